@@ -23,7 +23,7 @@ pub(crate) trait EffectSource: Send + Sync {
     async fn start_recording(&self) -> Result<(), EnvError> {
         Ok(())
     }
-    /// The tables with their write counts. It is polled to tell when a service has finished.
+    /// The tables with their write counts. It is polled to detect that a service has finished.
     async fn activity(&self) -> Result<Vec<Table>, EnvError>;
     /// The tables with the rows that the `state` check compares.
     async fn snapshot(&self, check: &StateSpec) -> Result<Vec<Table>, EnvError>;

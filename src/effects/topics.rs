@@ -53,7 +53,7 @@ impl EffectSource for Topics<'_> {
 }
 
 impl Topics<'_> {
-    /// The topics that services use besides the unit's source and DLQ, as the suite writes them.
+    /// The topics that services use besides the unit's source and DLQ, with placeholders unfilled.
     fn service_topics(&self) -> BTreeSet<&String> {
         let mut topics = BTreeSet::new();
         for program in self.unit.programs() {
@@ -92,14 +92,12 @@ impl Topics<'_> {
 }
 
 /// The broker's name of a topic. Pulsar clients resolve short names in `public/default`.
-pub(crate) fn resolve(unit: &Unit, names: &UnitNames, written: &str) -> String {
+pub(crate) fn resolve(unit: &Unit, names: &UnitNames, template: &str) -> String {
     let group = names.destinations.values().next().map_or("", String::as_str);
     let values = [("topic", names.source.as_str()), ("group", group)];
-    let name = fill_placeholders(written.trim_start_matches("persistent://"), &values);
-    match unit.broker == BrokerKind::Pulsar && !name.contains('/') {
-        true => format!("public/default/{name}"),
-        false => name,
-    }
+    let name = fill_placeholders(template.trim_start_matches("persistent://"), &values);
+    let is_short = unit.broker == BrokerKind::Pulsar && !name.contains('/');
+    if is_short { format!("public/default/{name}") } else { name }
 }
 
 fn as_table(kind: TableKind, name: String, log: Vec<LogEntry>) -> Table {

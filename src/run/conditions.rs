@@ -61,13 +61,10 @@ async fn evaluate(
 
 fn both(first: PollOutcome<()>, second: PollOutcome<()>) -> PollOutcome<()> {
     match (first, second) {
-        (PollOutcome::Done(()), PollOutcome::Done(())) => PollOutcome::Done(()),
-        (PollOutcome::NotYet(a), PollOutcome::NotYet(b)) => {
-            PollOutcome::NotYet(format!("{a}; {b}"))
+        (PollOutcome::NotYet(first), PollOutcome::NotYet(second)) => {
+            PollOutcome::NotYet(format!("{first}; {second}"))
         }
-        (PollOutcome::NotYet(seen), _) | (_, PollOutcome::NotYet(seen)) => {
-            PollOutcome::NotYet(seen)
-        }
+        (PollOutcome::Done(()), outcome) | (outcome, PollOutcome::Done(())) => outcome,
     }
 }
 
@@ -98,25 +95,24 @@ async fn dlq_publish_failed(context: &UnitContext) -> PollOutcome<()> {
     PollOutcome::when(has_failed, || "no DLQ publish has been rejected")
 }
 
-/// Nobody is between the death of this worker and its next start.
+/// Whether every fault that has ended a process of this worker has also restarted it.
 fn has_restarted(context: &UnitContext, worker: &str) -> PollOutcome<()> {
-    let mut faults =
-        context.unit.faults.iter().filter(|fault| fault.restarted_worker() == Some(worker));
-    let is_open =
-        |id: &str| context.progress().is_triggered(id) && !context.progress().is_fault_finished(id);
-    match faults.find(|fault| is_open(fault.id())) {
-        Some(fault) => {
-            PollOutcome::NotYet(format!("{worker} has not yet restarted after {}", fault.id()))
+    let progress = context.progress();
+    for fault in &context.unit.faults {
+        let id = fault.id();
+        let restarts_it = fault.restarted_worker() == Some(worker);
+        if restarts_it && progress.is_triggered(id) && !progress.is_fault_finished(id) {
+            return PollOutcome::NotYet(format!("{worker} has not yet restarted after {id}"));
         }
-        None => PollOutcome::Done(()),
     }
+    PollOutcome::Done(())
 }
 
-/// Every publication is confirmed, and no destination has anything left to acknowledge.
+/// Whether everything is published, and no group or subscription has a backlog.
 async fn drained(context: &UnitContext) -> PollOutcome<()> {
     match published(context).await {
         PollOutcome::Done(()) => acknowledged(context, TopicRole::Source).await,
-        seen @ PollOutcome::NotYet(_) => seen,
+        not_yet => not_yet,
     }
 }
 
@@ -132,14 +128,14 @@ async fn published(context: &UnitContext) -> PollOutcome<()> {
 async fn relayed(context: &UnitContext, application: &str) -> PollOutcome<()> {
     match outbox::published_of(context, application).await {
         PollOutcome::Done(()) => acknowledged(context, TopicRole::Source).await,
-        seen @ PollOutcome::NotYet(_) => seen,
+        not_yet => not_yet,
     }
 }
 
 async fn redriven(context: &UnitContext) -> PollOutcome<()> {
     match acknowledged(context, TopicRole::DeadLetter).await {
         PollOutcome::Done(()) => drained(context).await,
-        seen @ PollOutcome::NotYet(_) => seen,
+        not_yet => not_yet,
     }
 }
 
@@ -163,6 +159,7 @@ async fn acknowledged(context: &UnitContext, topic: TopicRole) -> PollOutcome<()
     }
 }
 
+/// Whether the broker no longer has a group's committed offsets or a subscription's cursor.
 async fn forgotten(context: &UnitContext, destination: &str) -> PollOutcome<()> {
     let Some(group) = context.names.destinations.get(destination) else {
         return PollOutcome::NotYet(format!(
@@ -178,37 +175,39 @@ async fn forgotten(context: &UnitContext, destination: &str) -> PollOutcome<()> 
     }
 }
 
+/// Whether the DLQ has as many messages as there are poison events, and the source is drained.
 async fn dead_lettered(context: &UnitContext) -> PollOutcome<()> {
-    let last = context.progress().feed.last(&context.unit);
-    let wanted = context.unit.workload.poison.iter().filter(|n| **n <= last).count() as u64;
+    let last_ordinal = context.progress().feed.last(&context.unit);
+    let poison = context.unit.workload.poison.iter();
+    let expected = poison.filter(|ordinal| **ordinal <= last_ordinal).count() as u64;
     match context.broker.counts(&context.names, TopicRole::DeadLetter).await {
-        Ok(counts) if counts.messages_in.unwrap_or(0) >= wanted => drained(context).await,
+        Ok(counts) if counts.messages_in.unwrap_or(0) >= expected => drained(context).await,
         Ok(counts) => PollOutcome::NotYet(match counts.messages_in {
-            Some(count) => format!("{count} of {wanted} dead letters"),
-            None => format!("no DLQ message count is available, expected {wanted}"),
+            Some(count) => format!("{count} of {expected} dead letters"),
+            None => format!("no DLQ message count is available, expected {expected}"),
         }),
         Err(error) => PollOutcome::NotYet(error.to_string()),
     }
 }
 
-/// Waits for the end that the scenario promises, unless its story was stopped early.
+/// Waits for an empty backlog if the scenario requires one. Fails if the unit is halted.
 pub(super) async fn wait_for_backlog(context: &UnitContext) -> Result<String, EnvError> {
-    if let Some(why) = context.progress().halt_reason() {
-        return Err(EnvError::new("the scenario was stopped early", why));
+    if let Some(reason) = context.progress().halt_reason() {
+        return Err(EnvError::new("the scenario was stopped early", reason));
     }
     if !context.unit.scope.drained {
         return Ok(String::from("the scenario does not require an empty backlog"));
     }
-    let what = "the backlog to drain";
-    wait::until(what, context.deadline.clone(), context.poll_interval(), || async {
-        match context.progress().halt_reason() {
-            Some(why) => PollOutcome::Done(Err(EnvError::new("stopped early", why))),
-            None => match drained(context).await {
-                PollOutcome::Done(()) => PollOutcome::Done(Ok(String::from("drained"))),
-                PollOutcome::NotYet(seen) => PollOutcome::NotYet(seen),
-            },
+    let poll = || async {
+        if let Some(reason) = context.progress().halt_reason() {
+            return PollOutcome::Done(Err(EnvError::new("stopped early", reason)));
         }
-    })
-    .await
-    .map_err(|e| EnvError::new("settle", e))?
+        match drained(context).await {
+            PollOutcome::Done(()) => PollOutcome::Done(Ok(String::from("drained"))),
+            PollOutcome::NotYet(observation) => PollOutcome::NotYet(observation),
+        }
+    };
+    wait::until("the backlog to drain", context.deadline.clone(), context.poll_interval(), poll)
+        .await
+        .map_err(|timeout| EnvError::new("settle", timeout))?
 }

@@ -12,50 +12,56 @@ use crate::brokers::{Broker, UnitNames};
 use crate::env::{EnvError, LockWait, TrafficCounters};
 use crate::evidence::Recorder;
 use crate::evidence::event::{Event, Exit, FailpointHit, FaultProbe, ProbeTiming, Process};
+use crate::faults::kill::SIGKILL;
 use crate::faults::target::{
     Outcome, Probes, Processes, Progress, Proxy, ServerControl, Servers, Target,
 };
-use crate::names::{Role, TopicRole};
+use crate::names::{Position, Role, TopicRole};
 use crate::spec::cut::{NetworkFault, ServerRole};
 use crate::spec::swap::ServerUpgradePath;
 use crate::spec::terminate::SIGTERM;
-use crate::suite::model::Topology;
+use crate::suite::model::{Topology, WorkerSpec};
 use crate::wait::{self, Deadline, PollOutcome};
 use crate::workers::live::LiveWorker;
 use crate::workers::protocol::ToWorker;
 
-/// How long a process may take to be reaped after SIGKILL: the kernel's time, not the worker's.
-const REAP: Duration = Duration::from_secs(10);
+/// The time for the kernel to act on SIGKILL, SIGSTOP or SIGCONT. It does not depend on the worker.
+const SIGNAL_TIMEOUT: Duration = Duration::from_secs(10);
 
 impl UnitContext {
-    /// Whether a consumer is at work.
-    fn has_consumers(&self) -> bool {
-        let consumes = |live: &Arc<LiveWorker>| self.role(&live.process) == Some(Role::Consumer);
-        self.running_processes().iter().any(consumes)
+    fn has_running_consumer(&self) -> bool {
+        let running = self.running_processes();
+        running.iter().any(|worker| self.role(&worker.process) == Some(Role::Consumer))
     }
 
-    /// A worker that is to be told something.
-    fn told(&self, process: &Process, what: &str) -> Result<Arc<LiveWorker>, EnvError> {
-        let error =
-            || EnvError::new(format!("cannot {what} {process}"), "the process was never started");
-        self.started_process(process).ok_or_else(error)
+    /// The handle for signalling a process. `action` is for the error message.
+    fn signal_target(&self, process: &Process, action: &str) -> Result<Arc<LiveWorker>, EnvError> {
+        self.started_process(process).ok_or_else(|| {
+            EnvError::new(format!("cannot {action} {process}"), "the process was never started")
+        })
     }
 
-    /// The topic that a process receives from, and its physical group there.
-    fn receives_from(&self, process: &Process) -> (TopicRole, String, String) {
-        let spec = self.unit.workers.get(self.worker_name(process));
-        let destination = spec
-            .and_then(|spec| spec.destination.clone())
-            .or_else(|| self.unit.topology.destinations.keys().next().cloned())
-            .unwrap_or_default();
-        match self.role(process) {
-            Some(Role::Redriver) => {
-                (TopicRole::DeadLetter, self.names.redriver.clone(), destination)
-            }
-            _ => {
-                let group = self.names.destinations.get(&destination).cloned().unwrap_or_default();
-                (TopicRole::Source, group, destination)
-            }
+    /// The destination of a worker, which defaults to the first one of the topology.
+    pub(super) fn destination_or_default(&self, spec: Option<&WorkerSpec>) -> String {
+        let declared = spec.and_then(|spec| spec.destination.as_ref());
+        declared.or(self.unit.topology.destinations.keys().next()).cloned().unwrap_or_default()
+    }
+
+    /// Whether the broker shows the ACK of a position, for a process in this role.
+    async fn is_acknowledged(
+        &self,
+        role: Option<Role>,
+        destination: &str,
+        position: &Position,
+    ) -> Result<bool, EnvError> {
+        let (topic, group) = if role == Some(Role::Redriver) {
+            (TopicRole::DeadLetter, self.names.redriver.as_str())
+        } else {
+            (TopicRole::Source, self.names.destinations.get(destination).map_or("", String::as_str))
+        };
+        match self.broker.cursor(&self.names, topic, group).await {
+            Ok(cursor) => Ok(cursor.acknowledges(position)),
+            Err(error) => Err(EnvError::new("cannot read the committed offset or cursor", error)),
         }
     }
 }
@@ -77,51 +83,50 @@ impl Target for UnitContext {
 #[async_trait]
 impl Processes for UnitContext {
     async fn kill(&self, process: &Process) -> Result<Exit, EnvError> {
-        let worker = self.told(process, "kill")?;
+        let worker = self.signal_target(process, "kill")?;
         let was_terminated = self.progress().signal_sent(process) == Some(SIGTERM);
-        self.progress().note_signalled(process.clone(), 9);
+        self.progress().note_signalled(process.clone(), SIGKILL);
         // After SIGTERM, children can outlive their launcher.
-        if let Some(exit) = self.progress().exit_status(process).filter(|_| was_terminated) {
+        if was_terminated && let Some(exit) = self.progress().exit_status(process) {
             worker.kill_process_tree();
             return Ok(exit);
         }
-        worker.kill().map_err(|e| EnvError::new(format!("cannot kill {process}"), e))?;
-        self.wait_for_exit(process, Instant::now() + REAP).await
+        worker.kill().map_err(|error| EnvError::new(format!("cannot kill {process}"), error))?;
+        self.wait_for_exit(process, Instant::now() + SIGNAL_TIMEOUT).await
     }
 
     fn terminate(&self, process: &Process) -> Result<(), EnvError> {
-        let worker = self.told(process, "terminate")?;
+        let worker = self.signal_target(process, "terminate")?;
         // Noted first, so that the supervisor leaves the restart to the fault.
         self.progress().note_signalled(process.clone(), SIGTERM);
-        worker.terminate().map_err(|e| EnvError::new(format!("cannot terminate {process}"), e))
+        let sent = worker.terminate();
+        sent.map_err(|error| EnvError::new(format!("cannot terminate {process}"), error))
     }
 
     async fn exit_within(&self, process: &Process, grace: Duration) -> Option<Exit> {
         let worker = self.started_process(process)?;
-        let what = format!("{process} to exit");
-        wait::until(&what, Instant::now() + grace, LOOK_EVERY, || async {
+        let condition = format!("{process} to exit");
+        let exit = wait::until(&condition, Instant::now() + grace, LOOK_EVERY, || async {
             // Using the grace period is not a stall.
             self.deadline.note_progress();
-            match self.progress().exit_status(process).filter(|_| worker.process_tree().is_empty())
-            {
-                Some(exit) => PollOutcome::Done(exit),
-                None => PollOutcome::NotYet(String::from("the process is still running")),
+            match self.progress().exit_status(process) {
+                Some(exit) if worker.process_tree().is_empty() => PollOutcome::Done(exit),
+                _ => PollOutcome::NotYet(String::from("the process is still running")),
             }
-        })
-        .await
-        .ok()
+        });
+        exit.await.ok()
     }
 
     async fn freeze(&self, process: &Process) -> Result<String, EnvError> {
-        let worker = self.told(process, "freeze")?;
+        let worker = self.signal_target(process, "freeze")?;
         worker.freeze();
-        state_is(&worker, "stopped", |letter| letter == 'T').await
+        wait_for_kernel_state(&worker, "stopped", |state| state == 'T').await
     }
 
     async fn thaw(&self, process: &Process) -> Result<String, EnvError> {
-        let worker = self.told(process, "thaw")?;
+        let worker = self.signal_target(process, "thaw")?;
         worker.thaw();
-        state_is(&worker, "running", |letter| letter != 'T').await
+        wait_for_kernel_state(&worker, "running", |state| state != 'T').await
     }
 
     async fn restart(&self, process: &Process) -> Result<(), EnvError> {
@@ -135,21 +140,18 @@ impl Processes for UnitContext {
             subjects::start_process(self, self.worker_name(process), next.clone()).await?;
         }
         drop(supervised);
-        // Nothing may be left for it, and the story would end before it is back. Where it never is,
-        // the history has no receipt of that.
-        let what = format!("{next} to be ready");
-        let _ = wait::until(&what, self.deadline(), LOOK_EVERY, || async {
-            let is_back = |own: &Arc<LiveWorker>| {
-                own.process.worker == next.worker
-                    && own.process >= next
-                    && self.progress().is_ready(&own.process)
-            };
-            match self.started_processes().iter().any(is_back)
-                || self.progress().halt_reason().is_some()
-            {
-                true => PollOutcome::Done(()),
-                false => PollOutcome::NotYet(String::from("the worker has not subscribed")),
-            }
+        // With no work left, the scenario would end before the process is back. After a timeout,
+        // the history has no receipt of the restart.
+        let is_ready_successor = |worker: &Arc<LiveWorker>| {
+            worker.process.worker == next.worker
+                && worker.process >= next
+                && self.progress().is_ready(&worker.process)
+        };
+        let condition = format!("{next} to be ready");
+        let _ = wait::until(&condition, self.deadline(), LOOK_EVERY, || async {
+            let is_over = self.started_processes().iter().any(is_ready_successor)
+                || self.progress().halt_reason().is_some();
+            PollOutcome::when(is_over, || "the worker has not subscribed")
         })
         .await;
         Ok(())
@@ -159,12 +161,12 @@ impl Processes for UnitContext {
         handover::hand_over(self, slow, event).await
     }
 
-    fn resume(&self, held: &FailpointHit) {
-        if let Some(worker) = self.started_process(&held.process) {
+    fn resume(&self, paused: &FailpointHit) {
+        if let Some(worker) = self.started_process(&paused.process) {
             worker.send(&ToWorker::Proceed {
-                point: held.point,
-                event: held.event.clone(),
-                delivery: held.delivery,
+                point: paused.point,
+                event: paused.event.clone(),
+                delivery: paused.delivery,
             });
         }
     }
@@ -179,20 +181,20 @@ impl Processes for UnitContext {
 }
 
 impl Proxy for UnitContext {
-    fn cut(&self, link: ServerRole, process: Option<&Process>, how: NetworkFault) {
-        if let Some(lanes) = self.proxies() {
-            lanes.cut(link, process, how);
+    fn cut(&self, server: ServerRole, process: Option<&Process>, how: NetworkFault) {
+        if let Some(proxies) = self.proxies() {
+            proxies.cut(server, process, how);
         }
     }
 
-    fn heal(&self, link: ServerRole, process: Option<&Process>) {
-        if let Some(lanes) = self.proxies() {
-            lanes.heal(link, process);
+    fn heal(&self, server: ServerRole, process: Option<&Process>) {
+        if let Some(proxies) = self.proxies() {
+            proxies.heal(server, process);
         }
     }
 
-    fn traffic(&self, link: ServerRole) -> TrafficCounters {
-        self.proxies().map(|lanes| lanes.traffic(link)).unwrap_or_default()
+    fn traffic(&self, server: ServerRole) -> TrafficCounters {
+        self.proxies().map(|proxies| proxies.traffic(server)).unwrap_or_default()
     }
 
     fn is_frame_held(&self, fault: &str) -> bool {
@@ -239,29 +241,25 @@ impl Probes for UnitContext {
         &self,
         fault: &str,
         when: ProbeTiming,
-        held: &FailpointHit,
+        handling: &FailpointHit,
     ) -> Result<FaultProbe, EnvError> {
-        let (topic, group, destination) = self.receives_from(&held.process);
-        let role = self.role(&held.process);
-        let effects = match (role, outbox::of(self, self.worker_name(&held.process))) {
+        let FailpointHit { process, event, .. } = handling;
+        let destination = self.destination_or_default(self.worker_spec(process));
+        let role = self.role(process);
+        let effects = match (role, outbox::of(self, self.worker_name(process))) {
             (Some(Role::Relay), Some(outbox)) => {
-                self.postgres().count_published_rows(outbox, &held.event).await?
+                self.postgres().count_published_rows(outbox, event).await?
             }
-            (_, Some(_)) => self.postgres().count_orders(&held.event).await?,
-            (_, None) => self.postgres().count_event_effects(&held.event, &destination).await?,
+            (_, Some(_)) => self.postgres().count_orders(event).await?,
+            (_, None) => self.postgres().count_event_effects(event, &destination).await?,
         };
-        let position = subjects::of_process(self, &held.process).position(held).await;
+        let position = subjects::of_process(self, process).position(handling).await;
         let acked = match &position {
-            // Who publishes acknowledges nothing.
-            Some(_) if role.is_some_and(Role::publishes) => None,
-            None => None,
-            Some(position) => {
-                let cursor =
-                    self.broker.cursor(&self.names, topic, &group).await.map_err(|e| {
-                        EnvError::new("cannot read the committed offset or cursor", e)
-                    })?;
-                Some(cursor.acknowledges(position))
+            // A publisher acknowledges nothing.
+            Some(position) if !role.is_some_and(Role::publishes) => {
+                Some(self.is_acknowledged(role, &destination, position).await?)
             }
+            _ => None,
         };
         let redriven = match role {
             Some(Role::Redriver) => Some(self.postgres().count_redriven_events().await?),
@@ -270,7 +268,7 @@ impl Probes for UnitContext {
         Ok(FaultProbe {
             fault: fault.to_owned(),
             when,
-            event: held.event.clone(),
+            event: event.clone(),
             destination,
             effects,
             acked,
@@ -283,20 +281,20 @@ impl Probes for UnitContext {
         self.postgres().count_all_effects().await
     }
 
-    async fn record_lock_waits(&self, held: &FailpointHit) -> Result<Vec<LockWait>, EnvError> {
-        let pairs = self.postgres().lock_waits().await?;
-        for pair in &pairs {
+    async fn record_lock_waits(&self, paused: &FailpointHit) -> Result<Vec<LockWait>, EnvError> {
+        let lock_waits = self.postgres().lock_waits().await?;
+        for lock_wait in &lock_waits {
             self.recorder.record(Event::Blocked {
-                event: held.event.clone(),
-                waiter: pair.waiter.clone(),
-                blocker: pair.blocker.clone(),
+                event: paused.event.clone(),
+                waiter: lock_wait.waiter.clone(),
+                blocker: lock_wait.blocker.clone(),
             });
         }
-        Ok(pairs)
+        Ok(lock_waits)
     }
 
-    fn record_sockets(&self, why: &str) {
-        self.record_sockets_of(&self.running_processes(), why);
+    fn record_sockets(&self, reason: &str) {
+        self.record_sockets_of(&self.running_processes(), reason);
     }
 }
 
@@ -310,15 +308,15 @@ impl Progress for UnitContext {
     }
 
     fn events_reached(&self) -> u32 {
-        match self.has_consumers() {
-            true => self.progress().events_received(),
-            false => u32::try_from(self.progress().confirmed_events()).unwrap_or(u32::MAX),
+        if self.has_running_consumer() {
+            return self.progress().events_received();
         }
+        u32::try_from(self.progress().confirmed_events()).unwrap_or(u32::MAX)
     }
 
-    fn phase_midpoint(&self, passed: u32) -> u32 {
-        let left = self.workload_events().saturating_sub(passed);
-        passed + if self.has_consumers() { left.div_ceil(2) } else { left.min(1) }
+    fn phase_midpoint(&self, initial: u32) -> u32 {
+        let remaining = self.workload_events().saturating_sub(initial);
+        initial + if self.has_running_consumer() { remaining.div_ceil(2) } else { remaining.min(1) }
     }
 
     fn published_in_phase(&self) -> Vec<String> {
@@ -345,14 +343,13 @@ impl Progress for UnitContext {
         self.progress().has_received(process, event)
     }
 
-    fn is_redelivered(&self, held: &FailpointHit) -> bool {
+    fn is_redelivered(&self, paused: &FailpointHit) -> bool {
         let destination = |process: &Process| {
-            let spec = self.unit.workers.get(self.worker_name(process));
-            spec.and_then(|spec| spec.destination.as_ref())
+            self.worker_spec(process).and_then(|spec| spec.destination.as_ref())
         };
-        // Another destination has each event anyway.
-        let receivers = self.progress().later_receivers(&held.event, &held.process);
-        receivers.iter().any(|other| destination(other) == destination(&held.process))
+        // Other groups and subscriptions receive each event anyway.
+        let receivers = self.progress().later_receivers(&paused.event, &paused.process);
+        receivers.iter().any(|receiver| destination(receiver) == destination(&paused.process))
     }
 
     fn acknowledged_by(&self, process: &Process) -> Vec<FailpointHit> {
@@ -360,22 +357,19 @@ impl Progress for UnitContext {
     }
 }
 
-/// Waits until the kernel shows every process of a worker in a state; the signal alone proves none.
-async fn state_is(
+/// Waits until a process and its children are all in a state. Sending a signal does not prove that.
+async fn wait_for_kernel_state(
     worker: &LiveWorker,
-    what: &str,
-    is: impl Fn(char) -> bool,
+    state_name: &str,
+    is_expected: impl Fn(char) -> bool,
 ) -> Result<String, EnvError> {
-    let waited = format!("{} to be {what}", worker.process);
-    wait::until(&waited, Instant::now() + REAP, LOOK_EVERY, || async {
+    let condition = format!("{} to be {state_name}", worker.process);
+    let proof = wait::until(&condition, Instant::now() + SIGNAL_TIMEOUT, LOOK_EVERY, || async {
         let states = worker.process_states();
-        let shown: Vec<String> = states.iter().map(|(pid, s)| format!("{pid} {s}")).collect();
-        let shown = shown.join(", ");
-        match !states.is_empty() && states.iter().all(|(_, letter)| is(*letter)) {
-            true => PollOutcome::Done(format!("process states: {shown}")),
-            false => PollOutcome::NotYet(format!("process states: {shown}")),
-        }
-    })
-    .await
-    .map_err(|e| EnvError::new("process state", e))
+        let entries: Vec<_> = states.iter().map(|(pid, state)| format!("{pid} {state}")).collect();
+        let observation = format!("process states: {}", entries.join(", "));
+        let is_met = !states.is_empty() && states.iter().all(|(_, state)| is_expected(*state));
+        if is_met { PollOutcome::Done(observation) } else { PollOutcome::NotYet(observation) }
+    });
+    proof.await.map_err(|timeout| EnvError::new("process state", timeout))
 }

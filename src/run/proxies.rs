@@ -10,7 +10,7 @@ use super::context::UnitContext;
 use super::frame_buffer::Frames;
 use super::subjects::{self, service};
 use super::triggers::{chaos, frame};
-use super::{servers, workload};
+use super::workload;
 use crate::checks::ExtraEvidence;
 use crate::env::TrafficCounters;
 use crate::evidence::Recorder;
@@ -25,7 +25,7 @@ use crate::spec::FaultSpec;
 use crate::spec::cut::{NetworkFault, ServerRole};
 use crate::wire::{self, Direction, Frame, FrameSummary, Resource};
 
-/// The unit's lanes on the links to its two servers.
+/// A unit's proxied connections to its broker and its database.
 #[derive(Debug)]
 pub struct UnitProxies {
     broker: Arc<UnitConnections>,
@@ -34,105 +34,103 @@ pub struct UnitProxies {
 }
 
 impl UnitProxies {
-    /// Takes a lane on both links, if there are faults to be seen there, or a check needs one.
+    /// Registers the unit with both proxies, if it has faults or its traffic must be observed.
     pub fn open(context: &Arc<UnitContext>) {
-        let has_program = context.unit.workers.values().any(|spec| spec.program.is_some());
-        let is_followed = has_program
-            || context.unit.records.is_some()
-            || context.unit.needs_evidence(ExtraEvidence::Statements);
-        if is_followed || !context.unit.faults.is_empty() {
-            let lane =
-                |server: &servers::Server| server.lane(Box::new(Wire(Arc::downgrade(context))));
-            let (broker, database) = (lane(&context.server), lane(&context.database));
+        let unit = &context.unit;
+        let is_observed = unit.workers.values().any(|spec| spec.program.is_some())
+            || unit.records.is_some()
+            || unit.needs_evidence(ExtraEvidence::Statements);
+        if is_observed || !unit.faults.is_empty() {
+            let broker = context.server.lane(Box::new(UnitHooks(Arc::downgrade(context))));
+            let database = context.database.lane(Box::new(UnitHooks(Arc::downgrade(context))));
             let _ = context.lanes.set(Self { broker, database, frames: Frames::default() });
         }
     }
 
-    /// Writes down what passed around the faults.
+    /// Records the frames that the proxy saw shortly before and after each fault.
     pub fn record_frames(&self, recorder: &Recorder) {
         for frame in self.frames.around(&recorder.triggers()) {
             recorder.record(Event::FrameSeen(frame));
         }
     }
 
-    fn of(&self, link: ServerRole) -> &UnitConnections {
-        match link {
+    fn connections_to(&self, server: ServerRole) -> &UnitConnections {
+        match server {
             ServerRole::Broker => &self.broker,
             ServerRole::Database => &self.database,
         }
     }
 
-    /// Puts the connections of one process, or of all, into the condition of a cut.
-    pub fn cut(&self, link: ServerRole, process: Option<&Process>, how: NetworkFault) {
+    /// Injects a network fault into the connections of one process, or of all.
+    pub fn cut(&self, server: ServerRole, process: Option<&Process>, how: NetworkFault) {
         let condition = match how {
             NetworkFault::Refused => NetworkCondition::Refused,
             NetworkFault::Silent => NetworkCondition::Silent,
             NetworkFault::SilentToServer => NetworkCondition::SilentTo(Direction::ToServer),
             NetworkFault::SilentToWorker => NetworkCondition::SilentTo(Direction::ToWorker),
             NetworkFault::HalfOpen => NetworkCondition::HalfOpen,
-            NetworkFault::Slow(pace) => NetworkCondition::Slow(RateLimit {
-                bytes: pace.bytes_per_s,
-                piece: pace.piece_bytes,
+            NetworkFault::Slow(bandwidth) => NetworkCondition::Slow(RateLimit {
+                bytes: bandwidth.bytes_per_s,
+                piece: bandwidth.piece_bytes,
             }),
         };
-        self.of(link).set_condition(whose(process), condition);
+        self.connections_to(server).set_condition(scope_of(process), condition);
     }
 
-    /// Makes them whole again.
-    pub fn heal(&self, link: ServerRole, process: Option<&Process>) {
-        self.of(link).set_condition(whose(process), NetworkCondition::Whole);
+    /// Ends a network fault.
+    pub fn heal(&self, server: ServerRole, process: Option<&Process>) {
+        self.connections_to(server).set_condition(scope_of(process), NetworkCondition::Whole);
     }
 
-    /// Takes a process from its servers: to them it is dead.
+    /// Closes the server side of all connections of a process, so that it seems to have crashed.
     pub(super) fn disconnect(&self, process: &Process) {
-        for lane in [&self.broker, &self.database] {
-            lane.set_condition(ConnectionScope::Of(process.clone()), NetworkCondition::Parted);
+        for connections in [&self.broker, &self.database] {
+            connections.set_condition(scope_of(Some(process)), NetworkCondition::Parted);
         }
     }
 
-    /// Lets its connections go, now that it is dead to itself.
+    /// Closes the remaining side after `disconnect`, once the process has been killed.
     pub(super) fn close_connections(&self, process: &Process) {
-        for lane in [&self.broker, &self.database] {
-            lane.set_condition(ConnectionScope::Of(process.clone()), NetworkCondition::Whole);
-        }
+        self.heal(ServerRole::Broker, Some(process));
+        self.heal(ServerRole::Database, Some(process));
     }
 
-    /// What was seen of the unit's connections to a server.
-    pub fn traffic(&self, link: ServerRole) -> TrafficCounters {
-        self.of(link).traffic()
+    pub fn traffic(&self, server: ServerRole) -> TrafficCounters {
+        self.connections_to(server).traffic()
     }
 }
 
-/// Whether a frame is a statement for the database.
-fn is_statement(kind: &str) -> bool {
-    let message = kind.split('+').next();
+fn scope_of(process: Option<&Process>) -> ConnectionScope {
+    process.cloned().map_or(ConnectionScope::All, ConnectionScope::Of)
+}
+
+fn is_sql_statement(frame_kind: &str) -> bool {
+    let message = frame_kind.split('+').next();
     matches!(message, Some("Begin" | "Commit" | "Execute" | "Query" | "Rollback"))
 }
 
-/// A program can connect before its start has returned, so it is identified by its mark.
-fn marked_program(context: &UnitContext, holder: &SocketOwner) -> Option<Process> {
-    let own = holder.mark.as_ref()?.strip_prefix(&context.mark)?.strip_prefix('/')?;
-    let (worker, incarnation) = own.rsplit_once('/')?;
+/// A service can connect before it is registered, so it is identified by its process tag.
+fn service_by_tag(context: &UnitContext, owner: &SocketOwner) -> Option<Process> {
+    let process_name = owner.mark.as_ref()?.strip_prefix(&context.mark)?.strip_prefix('/')?;
+    let (worker, incarnation) = process_name.rsplit_once('/')?;
     let process = Process { worker: worker.to_owned(), incarnation: incarnation.parse().ok()? };
     (!context.reports_progress(&process) && process.belongs_to(context.worker_name(&process)))
         .then_some(process)
 }
 
-fn whose(process: Option<&Process>) -> ConnectionScope {
-    process.cloned().map_or(ConnectionScope::All, ConnectionScope::Of)
-}
-
-/// The unit behind its lanes. It does not keep the unit alive.
-struct Wire(Weak<UnitContext>);
+/// The proxies' callbacks into a unit. The proxies outlive it, and must not keep it alive.
+struct UnitHooks(Weak<UnitContext>);
 
 #[async_trait]
-impl ProxyHooks for Wire {
-    fn process_of(&self, holder: &SocketOwner) -> Option<Process> {
+impl ProxyHooks for UnitHooks {
+    fn process_of(&self, owner: &SocketOwner) -> Option<Process> {
         let context = self.0.upgrade()?;
-        let live =
-            context.running_processes().into_iter().find(|worker| worker.owns_socket(holder));
-        let process =
-            live.map(|own| own.process.clone()).or_else(|| marked_program(&context, holder))?;
+        let running = context.running_processes();
+        let process = match running.iter().find(|worker| worker.owns_socket(owner)) {
+            Some(worker) => worker.process.clone(),
+            None => service_by_tag(&context, owner)?,
+        };
+        // A consumer is ready only once it asks for messages.
         if !context.reports_progress(&process) && context.role(&process) != Some(Role::Consumer) {
             service::note_ready(&context, &process);
         }
@@ -149,7 +147,7 @@ impl ProxyHooks for Wire {
         let subjects = subjects::of_unit(&context);
         kinds.extend(wire::frame_kinds(server).into_iter().filter(|kind| {
             unit.records.is_some()
-                || counts_statements && is_statement(kind)
+                || counts_statements && is_sql_statement(kind)
                 || unit.chaos().is_some_and(|spec| chaos::frames::wants(spec, server, kind))
                 || subjects.iter().any(|subject| subject.observes(kind))
         }));
@@ -157,8 +155,8 @@ impl ProxyHooks for Wire {
     }
 
     fn asked_for(&self, process: &Process, resource: Resource) {
-        if let Some(context) = self.0.upgrade().filter(|context| !context.reports_progress(process))
-        {
+        let Some(context) = self.0.upgrade() else { return };
+        if !context.reports_progress(process) {
             context.progress().programs.note_asked(context.worker_name(process), resource);
         }
     }
@@ -172,22 +170,29 @@ impl ProxyHooks for Wire {
         &self,
         server: ServerKind,
         process: &Process,
-        way: Direction,
+        direction: Direction,
         frames: Vec<FrameSummary>,
     ) {
-        let Some(context) = self.0.upgrade().filter(|_| server != ServerKind::Postgres) else {
+        if server == ServerKind::Postgres {
             return;
-        };
-        let Some(UnitProxies { frames: kept, .. }) = context.proxies() else { return };
+        }
+        let Some(context) = self.0.upgrade() else { return };
+        let Some(proxies) = context.proxies() else { return };
         for FrameSummary { kind, mut events, bytes } in frames {
             events.retain(|event| workload::is_planned(event, context.unit.workload.events));
             if events.is_empty() {
                 continue;
             }
-            let (process, bytes, seen_us) = (process.clone(), bytes as u64, 0);
-            let to_server = way == Direction::ToServer;
-            let frame = ObservedFrame { seen_us, process, to_server, frame: kind, events, bytes };
-            kept.keep(|| context.recorder.now_us(), frame);
+            let frame = ObservedFrame {
+                // The buffer sets the time under its lock.
+                seen_us: 0,
+                process: process.clone(),
+                to_server: direction == Direction::ToServer,
+                frame: kind,
+                events,
+                bytes: bytes as u64,
+            };
+            proxies.frames.keep(|| context.recorder.now_us(), frame);
         }
     }
 
@@ -198,52 +203,50 @@ impl ProxyHooks for Wire {
         frame: &Frame,
     ) -> Option<FrameInjection> {
         let context = self.0.upgrade()?;
-        if server == ServerKind::Postgres && is_statement(&frame.kind) {
+        if server == ServerKind::Postgres && is_sql_statement(&frame.kind) {
             context.progress().note_statement(process);
         }
-        if let Some(action) = chaos::frames::strike(&context, server, process, frame) {
-            return Some(action);
+        if let Some(injection) = chaos::frames::on_frame(&context, server, process, frame) {
+            return Some(injection);
         }
         if context.unit.records.as_deref() == Some(context.worker_name(process)) {
-            record_passed(&context, server, process, frame);
+            record_frame(&context, server, process, frame);
         }
-        let action = frame::on_frame(&context, server, process, frame);
-        if action.is_none() {
+        let injection = frame::on_frame(&context, server, process, frame);
+        if injection.is_none() {
             subjects::of_process(&context, process).observe_frame(process, frame);
         }
-        action
+        injection
     }
 
-    async fn hold(&self, action: &FrameInjection, process: &Process, frame: &Frame) {
+    async fn hold(&self, injection: &FrameInjection, process: &Process, frame: &Frame) {
         let Some(context) = self.0.upgrade() else { return };
-        match fault_of(&context, action) {
+        match suite_fault(&context, injection) {
             Some(fault) => frame::on_held(&context, fault, process, frame).await,
-            None => chaos::frames::hold(&context, action).await,
+            None => chaos::frames::on_held(&context, injection).await,
         }
     }
 
-    fn struck(&self, action: FrameInjection, process: &Process, frame: &Frame, copies: u32) {
+    fn struck(&self, injection: FrameInjection, process: &Process, frame: &Frame, copies: u32) {
         let Some(context) = self.0.upgrade() else { return };
-        match fault_of(&context, &action) {
-            Some(fault) => {
-                frame::on_applied(&context, fault.clone(), process.clone(), frame, copies)
-            }
-            None => chaos::frames::struck(&context, action, process, frame, copies),
+        match suite_fault(&context, &injection).cloned() {
+            Some(fault) => frame::on_applied(&context, fault, process.clone(), frame, copies),
+            None => chaos::frames::on_applied(&context, injection, process, frame, copies),
         }
     }
 }
 
-/// The suite fault that asked for an action, or `None` for a step of a chaos schedule.
-fn fault_of<'a>(context: &'a UnitContext, strike: &FrameInjection) -> Option<&'a FaultSpec> {
-    context.unit.faults.iter().find(|fault| fault.id() == strike.fault)
+/// The fault that an injection belongs to, or `None` for a step of a chaos schedule.
+fn suite_fault<'a>(context: &'a UnitContext, injection: &FrameInjection) -> Option<&'a FaultSpec> {
+    context.unit.faults.iter().find(|fault| fault.id() == injection.fault)
 }
 
-/// A frame that goes on, unless it is background and hands over nothing.
-fn record_passed(context: &UnitContext, server: ServerKind, process: &Process, frame: &Frame) {
+/// Records a frame, unless it is background traffic that refers to no event.
+fn record_frame(context: &UnitContext, server: ServerKind, process: &Process, frame: &Frame) {
     let events = context.planned_events(frame);
     if events.is_empty() && wire::is_background(server, &frame.kind) {
         return;
     }
-    let (process, frame) = (process.clone(), frame.kind.clone());
-    context.recorder.record(Event::FramePassed { process, server, frame, events });
+    let frame = frame.kind.clone();
+    context.recorder.record(Event::FramePassed { process: process.clone(), server, frame, events });
 }

@@ -3,6 +3,7 @@
 use super::context::{UnitContext, abort};
 use super::node::Node;
 use super::workload;
+use crate::brokers::BrokerError;
 use crate::checks::ExtraEvidence;
 use crate::effects::postgres::handler_tables::InboxFilter;
 use crate::env::EnvError;
@@ -12,7 +13,7 @@ use crate::names::{Cause, TopicRole};
 use crate::spec::FaultSpec;
 use crate::suite::model::Phase;
 
-/// The audit trail at the end of a phase, if a check looks at that moment.
+/// Records the audit table at the end of a phase, if a check needs it.
 pub(super) async fn record_audit(context: &UnitContext, phase: &str) -> Result<(), EnvError> {
     if !context.unit.needs_evidence(ExtraEvidence::AuditAfter(phase)) {
         return Ok(());
@@ -22,23 +23,27 @@ pub(super) async fn record_audit(context: &UnitContext, phase: &str) -> Result<(
     Ok(())
 }
 
-/// What the broker shows at this moment: where everybody stands, what the topics hold.
-pub(super) async fn record_reads(context: &UnitContext, phase: &Phase) -> Result<(), EnvError> {
-    // A topic that is compacted need not keep everything, and the broker has to say that it is.
-    let is_compared = context.unit.needs_evidence(ExtraEvidence::Settings)
-        || context.unit.topology.is_compacted();
-    if is_compared {
-        let values = context.broker.settings(&context.names, &context.unit.topology).await;
-        let values = values.map_err(|e| EnvError::new("read", e))?;
+/// Records the settings, committed offsets and messages of the topics at the end of a phase.
+pub(super) async fn record_broker_state(
+    context: &UnitContext,
+    phase: &Phase,
+) -> Result<(), EnvError> {
+    let unit = &context.unit;
+    // A compacted topic may drop messages, so the broker must confirm that it is compacted.
+    let needs_settings =
+        unit.needs_evidence(ExtraEvidence::Settings) || unit.topology.is_compacted();
+    if needs_settings {
+        let values =
+            context.broker.settings(&context.names, &unit.topology).await.map_err(read_error)?;
         context.recorder.record(Event::Settings { values });
     }
     // The final read follows the last phase, and finds the same log unless something deletes it.
-    let is_redundant = workload::is_large(&context.unit)
-        && context.unit.phases.last().is_some_and(|last| last.name == phase.name)
-        && !is_compared
-        && !context.unit.faults.iter().any(|fault| matches!(fault, FaultSpec::Admin(_)));
+    let skips_source_log = workload::is_large(unit)
+        && unit.phases.last().is_some_and(|last| last.name == phase.name)
+        && !needs_settings
+        && !unit.faults.iter().any(|fault| matches!(fault, FaultSpec::Admin(_)));
     for topic in context.topics() {
-        if is_redundant && topic == TopicRole::Source {
+        if skips_source_log && topic == TopicRole::Source {
             read_summary(context, topic, ReadKind::During).await?;
         } else {
             read_topic(context, topic, ReadKind::During).await?;
@@ -47,7 +52,7 @@ pub(super) async fn record_reads(context: &UnitContext, phase: &Phase) -> Result
     Ok(())
 }
 
-/// What it costs by now to ask whether each event was handled, if a check compares that.
+/// Measures the cost of looking up whether each event was processed, if a check compares it.
 pub(super) async fn record_lookups(context: &UnitContext) -> Result<(), EnvError> {
     if !context.unit.needs_evidence(ExtraEvidence::Lookups) {
         return Ok(());
@@ -66,24 +71,17 @@ pub(super) async fn record_handler_state(context: &UnitContext) -> Result<(), En
     for (process, sent) in context.progress().statements() {
         context.recorder.record(Event::Statements { process, sent });
     }
-    let inbox = if context.unit.needs_evidence(ExtraEvidence::Inbox)
-        || !workload::is_large(&context.unit)
-    {
-        InboxFilter::All
-    } else {
-        InboxFilter::Superseded
-    };
+    let reads_whole_inbox =
+        context.unit.needs_evidence(ExtraEvidence::Inbox) || !workload::is_large(&context.unit);
+    let inbox = if reads_whole_inbox { InboxFilter::All } else { InboxFilter::Superseded };
     context.postgres().stream_handler_rows(inbox, |row| context.recorder.record(row)).await?;
-    context
-        .postgres()
-        .outbox_changes()
-        .await?
-        .into_iter()
-        .for_each(|row| context.recorder.record(row));
+    for change in context.postgres().outbox_changes().await? {
+        context.recorder.record(change);
+    }
     Ok(())
 }
 
-pub(super) async fn final_reads(
+pub(super) async fn record_final_state(
     context: &UnitContext,
     audited: &mut Vec<i64>,
 ) -> Result<String, EnvError> {
@@ -94,8 +92,11 @@ pub(super) async fn final_reads(
     Ok(String::from("read the audit table, data tables, positions, counts and logs"))
 }
 
-/// The audit trail and where everybody stands: what must not move any more after the final read.
-pub(super) async fn teardown_reads(context: &UnitContext, audited: &[i64]) -> Result<(), EnvError> {
+/// Reads the audit table and the committed offsets again. Neither may change after the final read.
+pub(super) async fn record_teardown_state(
+    context: &UnitContext,
+    audited: &[i64],
+) -> Result<(), EnvError> {
     if workload::is_large(&context.unit)
         && context.postgres().audit_sequence_numbers().await? == audited
     {
@@ -104,82 +105,80 @@ pub(super) async fn teardown_reads(context: &UnitContext, audited: &[i64]) -> Re
         read_audit(context, ReadKind::Teardown).await?;
     }
     for topic in context.topics() {
-        stands(context, topic, ReadKind::Teardown).await?;
+        read_cursors(context, topic, ReadKind::Teardown).await?;
     }
     Ok(())
 }
 
 /// Records the audit table, and returns the sequence numbers of its rows.
-async fn read_audit(context: &UnitContext, why: ReadKind) -> Result<Vec<i64>, EnvError> {
-    let mut numbers = Vec::new();
-    let read = context.postgres().stream_audit_rows(why, |row| {
-        numbers.push(row.audit_seq);
+async fn read_audit(context: &UnitContext, kind: ReadKind) -> Result<Vec<i64>, EnvError> {
+    let mut sequence_numbers = Vec::new();
+    let read = context.postgres().stream_audit_rows(kind, |row| {
+        sequence_numbers.push(row.audit_seq);
         context.recorder.record(Event::AuditRow(row));
     });
     read.await?;
-    Ok(numbers)
+    Ok(sequence_numbers)
 }
 
-/// Everything that the broker shows of a topic: positions, counts, then the log itself.
-///
-/// # Errors
-/// When the broker does not answer; what was read until then is recorded.
+/// Records a topic's cursors, counts and messages. After an error, the earlier records remain.
 pub async fn read_topic(
     context: &UnitContext,
     topic: TopicRole,
-    why: ReadKind,
+    kind: ReadKind,
 ) -> Result<(), EnvError> {
-    read_summary(context, topic, why).await?;
+    read_summary(context, topic, kind).await?;
     let mut entries = 0;
     let mut sink = |chunk: Vec<LogEntry>| {
         entries += chunk.len() as u64;
         for entry in chunk {
-            context.recorder.record(Event::LogEntry(LogEntry { why, ..entry }));
+            context.recorder.record(Event::LogEntry(LogEntry { why: kind, ..entry }));
         }
     };
-    let read = context.broker.stream_log(&context.names, topic, &mut sink).await;
-    read.map_err(|e| EnvError::new("read", e))?;
-    context.recorder.record(Event::LogRead { topic, why, entries });
+    context.broker.stream_log(&context.names, topic, &mut sink).await.map_err(read_error)?;
+    context.recorder.record(Event::LogRead { topic, why: kind, entries });
     Ok(())
 }
 
-/// Records the positions and counts of a topic.
+/// Records the cursors and counts of a topic.
 async fn read_summary(
     context: &UnitContext,
     topic: TopicRole,
-    why: ReadKind,
+    kind: ReadKind,
 ) -> Result<(), EnvError> {
-    stands(context, topic, why).await?;
-    let counts = context.broker.counts(&context.names, topic).await;
-    let mut counts = counts.map_err(|e| EnvError::new("read", e))?;
-    counts.why = why;
+    read_cursors(context, topic, kind).await?;
+    let mut counts = context.broker.counts(&context.names, topic).await.map_err(read_error)?;
+    counts.why = kind;
     context.recorder.record(Event::TopicCounts(counts));
     Ok(())
 }
 
-async fn stands(context: &UnitContext, topic: TopicRole, why: ReadKind) -> Result<(), EnvError> {
-    // Checks know destinations by the plan's names, the broker by its own.
+/// Records the committed offsets or the cursor of each group that reads a topic.
+async fn read_cursors(
+    context: &UnitContext,
+    topic: TopicRole,
+    kind: ReadKind,
+) -> Result<(), EnvError> {
+    let names = &context.names;
+    // Checks use the plan's name of a group, which differs from its name on the broker.
     let redriver = context.unit.scope.redriver.clone().unwrap_or_else(|| String::from("redriver"));
     let groups: Vec<(String, String)> = match topic {
-        TopicRole::Source => context.names.destinations.clone().into_iter().collect(),
-        TopicRole::DeadLetter => vec![(redriver, context.names.redriver.clone())],
+        TopicRole::Source => names.destinations.clone().into_iter().collect(),
+        TopicRole::DeadLetter => vec![(redriver, names.redriver.clone())],
         TopicRole::Retry => context.retry_destination().into_iter().collect(),
     };
     for (destination, group) in groups {
-        let cursor = context
-            .broker
-            .cursor(&context.names, topic, &group)
-            .await
-            .map_err(|e| EnvError::new("read", e))?;
-        context.recorder.record(Event::Stands { topic, destination, why, cursor });
+        let cursor = context.broker.cursor(names, topic, &group).await.map_err(read_error)?;
+        context.recorder.record(Event::Stands { topic, destination, why: kind, cursor });
     }
     Ok(())
 }
 
-/// Records it if a server has ever said that its disk is full.
-///
-/// # Errors
-/// When its log cannot be read.
+fn read_error(error: BrokerError) -> EnvError {
+    EnvError::new("read", error)
+}
+
+/// Records the line of a server's log that reports a full disk, if there is one.
 pub async fn full_disk(recorder: &Recorder, node: &Node) -> Result<(), EnvError> {
     let container = node.container();
     if let Some(line) = container.disk_full_line().await? {
@@ -188,7 +187,7 @@ pub async fn full_disk(recorder: &Recorder, node: &Node) -> Result<(), EnvError>
     Ok(())
 }
 
-/// Whether the servers still run, and whether one of them has ever said that its disk is full.
+/// Records the state of each server's container, and whether its disk was ever full.
 pub(super) async fn inspect_servers(context: &UnitContext) {
     let nodes = context.server.nodes.iter().chain(&context.database.nodes);
     for node in nodes.filter(|node| node.session().is_none()) {
@@ -197,9 +196,7 @@ pub(super) async fn inspect_servers(context: &UnitContext) {
         }
         match node.container().state().await {
             Ok(state) => context.recorder.record(Event::Container(state)),
-            Err(error) => {
-                abort(context, Cause::Environment, "container state", error.to_string());
-            }
+            Err(error) => abort(context, Cause::Environment, "container state", error.to_string()),
         }
     }
 }

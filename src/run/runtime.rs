@@ -111,7 +111,7 @@ impl Runtime for LiveRuntime<'_> {
     }
 
     async fn read_broker(&self, phase: &Phase) -> Result<(), EnvError> {
-        reads::record_reads(self.context, phase).await
+        reads::record_broker_state(self.context, phase).await
     }
 
     async fn wait_for_backlog(&self) -> Result<String, EnvError> {
@@ -138,11 +138,11 @@ impl Runtime for LiveRuntime<'_> {
     }
 
     async fn read_final_state(&self, audited: &mut Vec<i64>) -> Result<String, EnvError> {
-        reads::final_reads(self.context, audited).await
+        reads::record_final_state(self.context, audited).await
     }
 
     async fn read_teardown_state(&self, audited: &[i64]) -> Result<(), EnvError> {
-        reads::teardown_reads(self.context, audited).await
+        reads::record_teardown_state(self.context, audited).await
     }
 
     async fn inspect_servers(&self) {
@@ -168,7 +168,7 @@ fn client_subscribes(unit: &Unit, destination: &str) -> bool {
     let sets_position = |spec: &WorkerSpec| {
         let options = spec.options.get(&unit.broker);
         spec.role == Role::Consumer
-            && spec.destination.as_deref().is_none_or(|own| own == destination)
+            && spec.destination.as_deref().is_none_or(|name| name == destination)
             && options.is_some_and(|options| options.contains_key("initial_position"))
     };
     unit.broker.semantics().needs_subscription

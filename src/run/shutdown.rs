@@ -1,4 +1,4 @@
-//! Stops a unit's workers, and waits until the database has noticed.
+//! Stops a unit's workers, and waits until the database has closed their connections.
 
 use std::time::{Duration, Instant};
 
@@ -6,103 +6,96 @@ use super::context::UnitContext;
 use crate::env::EnvError;
 use crate::evidence::event::Event;
 use crate::faults::target::{Probes, Processes, Progress};
+use crate::spec::terminate::SIGTERM;
 use crate::wait::{self, PollOutcome};
 use crate::workers::live::LiveWorker;
 
-/// Time after SIGTERM in which a worker has to end in good order.
+/// The time after SIGTERM in which a worker must exit.
 const GRACE: Duration = Duration::from_secs(5);
 /// A protocol worker that is still running this long after SIGTERM hangs, and is not just slow.
-const HANG: Duration = Duration::from_secs(30);
-/// Time in which everything that a worker has said before its end is heard.
-const HEARD: Duration = Duration::from_secs(30);
-/// Time in which the database has to notice that a worker is gone: its connection check runs every
-/// 500 ms.
-const BACKENDS_GONE: Duration = Duration::from_secs(10);
-const LOOK_EVERY: Duration = Duration::from_millis(20);
+const HANG_TIMEOUT: Duration = Duration::from_secs(30);
+/// The time for handling the remaining messages of a worker that has exited.
+const OUTPUT_TIMEOUT: Duration = Duration::from_secs(30);
+/// The time for PostgreSQL to notice that a worker is gone. It checks connections every 500 ms.
+const DISCONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Ends the processes of one worker, or all: TERM, a grace, then KILL; each is reaped.
+/// Stops the processes of one worker, or of all: SIGTERM first, and SIGKILL for those that remain.
 ///
 /// # Errors
-/// When one had to be killed or could not be reaped.
+/// When a protocol worker or its child exceeded the grace period, or a process cannot be reaped.
+/// A worker that never exits is recorded as `StopIgnored` instead.
 pub async fn stop_workers(context: &UnitContext, only: Option<&str>) -> Result<String, EnvError> {
-    context
-        .progress()
-        .programs
-        .supervised
-        .lock()
-        .await
-        .retain(|name| only.is_some_and(|own| own != name));
-    let workers: Vec<_> = context
-        .running_processes()
-        .into_iter()
-        .filter(|live| only.is_none_or(|name| context.worker_name(&live.process) == name))
-        .collect();
+    let is_selected = |name: &str| only.is_none_or(|selected| selected == name);
+    context.progress().programs.supervised.lock().await.retain(|name| !is_selected(name));
+    let mut workers = context.running_processes();
+    workers.retain(|worker| is_selected(context.worker_name(&worker.process)));
     context.record_sockets("stop");
     for worker in &workers {
-        context.progress().note_signalled(worker.process.clone(), 15);
+        context.progress().note_signalled(worker.process.clone(), SIGTERM);
         // A worker that has just been reaped needs no signal.
         let _ = worker.terminate();
     }
-    let grace = Instant::now() + GRACE;
-    let hang = Instant::now() + HANG;
-    let mut stubborn = Vec::new();
+    let grace_end = Instant::now() + GRACE;
+    let hang_deadline = Instant::now() + HANG_TIMEOUT;
+    let mut late = Vec::new();
     for worker in &workers {
-        let mut ended = context.wait_for_exit(&worker.process, grace).await.is_ok();
-        if !ended && worker.process_states().is_empty() {
-            ended = context.wait_for_exit(&worker.process, Instant::now() + HEARD).await.is_ok();
+        let process = &worker.process;
+        let mut has_exited = context.wait_for_exit(process, grace_end).await.is_ok();
+        if !has_exited && worker.process_states().is_empty() {
+            let deadline = Instant::now() + OUTPUT_TIMEOUT;
+            has_exited = context.wait_for_exit(process, deadline).await.is_ok();
         }
-        // The grace period is part of the worker protocol. A program is just killed after it.
-        let has_promised = context.reports_progress(&worker.process);
-        if !ended && has_promised && context.wait_for_exit(&worker.process, hang).await.is_ok() {
-            stubborn.push(worker.process.to_string());
-            worker.kill_process_tree();
-        } else if !ended {
-            if has_promised {
-                let process = worker.process.clone();
-                context.recorder.record(Event::StopIgnored { process, waited_s: HANG.as_secs() });
+        // The grace period is part of the worker protocol. A service is just killed after it.
+        let uses_protocol = context.reports_progress(process);
+        if has_exited {
+            if !children_exit_by(worker, grace_end).await {
+                late.extend(uses_protocol.then(|| format!("a child process of {process}")));
+                worker.kill_process_tree();
             }
-            context.kill(&worker.process).await?;
-        } else if family_gone(worker, grace).await.is_err() {
-            stubborn.extend(has_promised.then(|| format!("a child process of {}", worker.process)));
+        } else if uses_protocol && context.wait_for_exit(process, hang_deadline).await.is_ok() {
+            late.push(process.to_string());
             worker.kill_process_tree();
+        } else {
+            if uses_protocol {
+                let waited_s = HANG_TIMEOUT.as_secs();
+                context.recorder.record(Event::StopIgnored { process: process.clone(), waited_s });
+            }
+            context.kill(process).await?;
         }
     }
-    if stubborn.is_empty() {
+    if late.is_empty() {
         return Ok(format!("{} processes ended", workers.len()));
     }
     let detail =
-        format!("{} did not exit within {} s of SIGTERM", stubborn.join(", "), GRACE.as_secs());
+        format!("{} did not exit within {} s of SIGTERM", late.join(", "), GRACE.as_secs());
     Err(EnvError::new("stop workers", detail))
 }
 
-/// A worker behind a launcher ends after the launcher has.
-async fn family_gone(worker: &LiveWorker, grace: Instant) -> Result<(), wait::WaitError> {
-    wait::until("the worker's child processes to exit", grace, LOOK_EVERY, || async {
-        match worker.process_tree().len() {
-            0 => PollOutcome::Done(()),
-            left => PollOutcome::NotYet(format!("{left} still running")),
-        }
-    })
-    .await
+/// A worker that was started by a launcher exits after that launcher.
+async fn children_exit_by(worker: &LiveWorker, deadline: Instant) -> bool {
+    let poll = || async {
+        let running = worker.process_tree().len();
+        PollOutcome::when(running == 0, || format!("{running} still running"))
+    };
+    wait::until("the worker's child processes to exit", deadline, POLL_INTERVAL, poll).await.is_ok()
 }
 
 pub(super) async fn wait_for_connections_to_close(
     context: &UnitContext,
 ) -> Result<String, EnvError> {
-    let deadline = Instant::now() + BACKENDS_GONE;
-    let outcome =
-        wait::until("the workers' database connections to close", deadline, LOOK_EVERY, || async {
-            match context.postgres().count_backends().await {
-                Ok(0) => PollOutcome::Done(()),
-                Ok(left) => {
-                    PollOutcome::NotYet(format!("{left} database connections are still open"))
-                }
-                Err(error) => PollOutcome::NotYet(error.to_string()),
-            }
-        })
-        .await;
+    let condition = "the workers' database connections to close";
+    let deadline = Instant::now() + DISCONNECT_TIMEOUT;
+    let closed = wait::until(condition, deadline, POLL_INTERVAL, || async {
+        match context.postgres().count_backends().await {
+            Ok(0) => PollOutcome::Done(()),
+            Ok(open) => PollOutcome::NotYet(format!("{open} database connections are still open")),
+            Err(error) => PollOutcome::NotYet(error.to_string()),
+        }
+    })
+    .await;
     let left = context.postgres().count_backends().await?;
     context.recorder.record(Event::Backends { left });
-    outcome.map_err(|e| EnvError::new("settle", e))?;
+    closed.map_err(|timeout| EnvError::new("settle", timeout))?;
     Ok(String::from("all database connections of the unit are closed"))
 }

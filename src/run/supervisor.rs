@@ -11,6 +11,7 @@ use crate::names::{Cause, Role};
 use crate::spec::FaultSpec;
 use crate::suite::model::PhaseEndCondition;
 use crate::wait;
+use crate::workers::live::LiveWorker;
 
 /// Exits in a row without progress after which a program is not restarted.
 const EXITS_MAX: u32 = 10;
@@ -19,31 +20,32 @@ const FAILED_STARTS_MAX: u32 = 5;
 /// The delay before a restart grows by this much with each exit.
 const BACKOFF: Duration = Duration::from_millis(300);
 
-/// Records that a program has exited by itself, and restarts it within the bounds.
-pub(super) fn exited(context: &Arc<UnitContext>, process: Process, exit: Exit) {
+/// Records that a process has exited by itself, and restarts it unless it has done so too often.
+pub(super) fn on_exit(context: &Arc<UnitContext>, process: Process, exit: Exit) {
+    let progress = context.progress();
     let name = context.worker_name(&process).to_owned();
-    let is_awaited =
-        context.unit.phases.iter().any(|own| own.until == PhaseEndCondition::Exited(name.clone()));
+    let exit_condition = PhaseEndCondition::Exited(name.clone());
+    let ends_phase = context.unit.phases.iter().any(|phase| phase.until == exit_condition);
     let is_job = matches!(context.role(&process), Some(Role::Producer | Role::Redriver));
-    if (is_awaited || is_job) && exit == Exit::Code(0) {
+    if (ends_phase || is_job) && exit == Exit::Code(0) {
         return;
     }
     let Some(worker) = context.started_process(&process) else { return };
     worker.kill_process_tree();
-    let output = last_errors(context, &process).unwrap_or_else(|| worker.log_tail());
+    let output = error_output(context, &worker);
     let exited = Event::ProgramExited { process: process.clone(), exit, output: output.clone() };
     context.recorder.record(exited);
-    if context.progress().programs.is_retired(&process) {
+    if progress.programs.is_retired(&process) {
         return;
     }
     // Exiting is a valid reaction to an outage, or to having nothing to do.
-    let has_started = context.progress().is_ready(&process);
-    let was_idle = has_started && !context.progress().has_deliveries(&process);
+    let has_subscribed = progress.is_ready(&process);
+    let was_idle = has_subscribed && !progress.has_deliveries(&process);
     if is_outage(context) || was_idle && exit == Exit::Code(0) {
-        context.progress().programs.forgive_exits();
+        progress.programs.forgive_exits();
     }
-    let exits = context.progress().programs.note_exit(&process);
-    if !has_started && exits >= FAILED_STARTS_MAX {
+    let exits = progress.programs.note_exit(&process);
+    if !has_subscribed && exits >= FAILED_STARTS_MAX {
         let detail = format!(
             "`{name}` exited {exits} times in a row, last with {exit} before it had subscribed; \
              its output ends with: {output}"
@@ -51,7 +53,7 @@ pub(super) fn exited(context: &Arc<UnitContext>, process: Process, exit: Exit) {
         return abort(context, Cause::NothingExamined, "program", detail);
     }
     if exits >= EXITS_MAX {
-        return context.progress().halt(format!("`{name}` exited {exits} times without progress"));
+        return progress.halt(format!("`{name}` exited {exits} times without progress"));
     }
     context.spawn(|context| async move {
         wait::sleep_until(Instant::now() + BACKOFF * exits).await;
@@ -67,28 +69,31 @@ pub(super) fn exited(context: &Arc<UnitContext>, process: Process, exit: Exit) {
     });
 }
 
-/// The last lines of a program's stderr, without the indented lines of a stack trace.
-pub(super) fn last_errors(context: &UnitContext, process: &Process) -> Option<String> {
-    let log = std::fs::read(context.log_of(process)).ok()?;
-    let log = String::from_utf8_lossy(&log);
-    let lines = log.lines().rev().filter(|line| line.starts_with(|c: char| !c.is_whitespace()));
-    let lines = lines.take(4).map(|line| line.chars().take(300).collect::<String>());
-    lines.reduce(|later, earlier| format!("{earlier}\n{later}"))
+/// The last lines of a process's stderr, without the indented lines of a stack trace.
+pub(super) fn error_output(context: &UnitContext, worker: &LiveWorker) -> String {
+    let log = std::fs::read(context.log_of(&worker.process)).unwrap_or_default();
+    String::from_utf8_lossy(&log)
+        .lines()
+        .rev()
+        .filter(|line| line.starts_with(|first: char| !first.is_whitespace()))
+        .take(4)
+        .map(|line| line.chars().take(300).collect::<String>())
+        .reduce(|later, earlier| format!("{earlier}\n{later}"))
+        .unwrap_or_else(|| worker.log_tail())
 }
 
-/// Whether a fault is keeping a server or topic from the program.
+/// Whether a fault is making a server or topic unavailable.
 fn is_outage(context: &UnitContext) -> bool {
+    let progress = context.progress();
     let is_active = |fault: &FaultSpec| match fault {
         FaultSpec::Withhold(spec) => {
-            spec.heal_in.as_ref().is_some_and(|phase| !context.progress().has_phase_begun(phase))
+            spec.heal_in.as_ref().is_some_and(|phase| !progress.has_phase_begun(phase))
         }
         FaultSpec::Cut(spec) => {
-            context.progress().is_triggered(&spec.id)
-                && !context.progress().is_fault_finished(&spec.id)
+            progress.is_triggered(&spec.id) && !progress.is_fault_finished(&spec.id)
         }
-        FaultSpec::Chaos(_) => context.progress().chaos.is_active(),
+        FaultSpec::Chaos(_) => progress.chaos.is_active(),
         _ => false,
     };
-    context.progress().programs.outage.try_lock().is_err()
-        || context.unit.faults.iter().any(is_active)
+    progress.programs.outage.try_lock().is_err() || context.unit.faults.iter().any(is_active)
 }

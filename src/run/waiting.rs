@@ -20,23 +20,24 @@ pub(super) async fn record_wait<F: Future<Output = PollOutcome<()>>>(
     poll: impl Fn() -> F,
     on_timeout: impl FnOnce(Duration),
 ) {
-    let what = format!("phase {phase}: {condition:?}");
+    let label = format!("phase {phase}: {condition:?}");
     let started = Instant::now();
-    let outcome = wait::until(&what, context.deadline.clone(), context.poll_interval(), || async {
-        if let Some(silent) = context.progress().overdue_hello(HELLO_TIMEOUT) {
-            let seconds = HELLO_TIMEOUT.as_secs();
-            let detail = format!("{silent} did not send `hello` within {seconds} s");
-            abort(context, Cause::RunnerError, "worker protocol", detail);
-        }
-        if let Some(reason) = context.progress().halt_reason() {
-            return PollOutcome::Done(Err(reason));
-        }
-        match poll().await {
-            PollOutcome::Done(()) => PollOutcome::Done(Ok(())),
-            PollOutcome::NotYet(observation) => PollOutcome::NotYet(observation),
-        }
-    })
-    .await;
+    let outcome =
+        wait::until(&label, context.deadline.clone(), context.poll_interval(), || async {
+            if let Some(process) = context.progress().overdue_hello(HELLO_TIMEOUT) {
+                let seconds = HELLO_TIMEOUT.as_secs();
+                let detail = format!("{process} did not send `hello` within {seconds} s");
+                abort(context, Cause::RunnerError, "worker protocol", detail);
+            }
+            if let Some(reason) = context.progress().halt_reason() {
+                return PollOutcome::Done(Err(reason));
+            }
+            match poll().await {
+                PollOutcome::Done(()) => PollOutcome::Done(Ok(())),
+                PollOutcome::NotYet(observation) => PollOutcome::NotYet(observation),
+            }
+        })
+        .await;
     let waited_us = u64::try_from(started.elapsed().as_micros()).unwrap_or(u64::MAX);
     let (met, last_seen) = match outcome {
         Ok(Ok(())) => (true, String::from("met")),
@@ -46,7 +47,7 @@ pub(super) async fn record_wait<F: Future<Output = PollOutcome<()>>>(
             (false, timeout.last_seen)
         }
     };
-    context.recorder.record(Event::Waited { what, waited_us, met, last_seen });
+    context.recorder.record(Event::Waited { what: label, waited_us, met, last_seen });
 }
 
 /// Whether a group has acknowledged everything in a topic. `label` names it in the observation.

@@ -100,6 +100,6 @@ pub(crate) async fn create_for_unit(
     if unit.programs().next().is_none() || unit.database.then.is_some() {
         return server.create_unit_schema(schema, prefix, &outboxes).await;
     }
-    let name = unit.programs().find_map(|own| own.database_name.as_deref());
+    let name = unit.programs().find_map(|program| program.database_name.as_deref());
     server.create_unit_database(name.unwrap_or(schema), schema, prefix, &outboxes).await
 }

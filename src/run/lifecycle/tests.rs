@@ -47,12 +47,18 @@ impl Fake {
 
     /// Runs the phases `flow` and `drain`, with a network fault in the first.
     async fn run(&self) -> Vec<String> {
+        let start = ["producer", "service"];
         let phases = json!([
-            {"name": "flow", "start": ["producer", "service"], "until": "drained", "stop": ["producer"]},
+            {"name": "flow", "start": start, "until": "drained", "stop": ["producer"]},
             {"name": "drain", "until": "drained"},
         ]);
-        let begins = json!({"in_phase": "flow"});
-        let cut = json!({"id": "cut", "link": "broker", "how": "refused", "begins": begins, "lasts": "1 ms"});
+        let cut = json!({
+            "id": "cut",
+            "link": "broker",
+            "how": "refused",
+            "begins": {"in_phase": "flow"},
+            "lasts": "1 ms",
+        });
         let phases: Vec<Phase> = serde_json::from_value(phases).expect("phases");
         let faults = [FaultSpec::Cut(serde_json::from_value(cut).expect("a fault"))];
         let life_cycle = LifeCycle {

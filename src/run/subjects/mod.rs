@@ -104,15 +104,12 @@ pub(super) fn of_process<'a>(context: &'a UnitContext, process: &Process) -> Box
 
 /// The subject that decides for a role. It is a service if any worker in that role is one.
 pub(super) fn of_role(context: &UnitContext, role: Role) -> Box<dyn Subject + '_> {
-    subject(context, service::in_role(context, role).next().is_some())
+    subject(context, service::workers_in_role(context, role).next().is_some())
 }
 
 /// Starts all processes of a worker of the scenario.
-///
-/// # Errors
-/// When the scenario has no such worker or a process cannot be started.
 pub async fn start_worker(context: &UnitContext, name: &str) -> Result<Vec<Process>, EnvError> {
-    let spec = spec(context, name)?;
+    let spec = find_spec(context, name)?;
     context.progress().programs.supervised.lock().await.insert(name.to_owned());
     let mut started = Vec::new();
     for ordinal in 1..=spec.count {
@@ -130,10 +127,10 @@ pub async fn start_process(
     name: &str,
     process: Process,
 ) -> Result<(), EnvError> {
-    of_worker(context, name).start_process(name, spec(context, name)?, process).await
+    of_worker(context, name).start_process(name, find_spec(context, name)?, process).await
 }
 
-fn spec<'a>(context: &'a UnitContext, name: &str) -> Result<&'a WorkerSpec, EnvError> {
+fn find_spec<'a>(context: &'a UnitContext, name: &str) -> Result<&'a WorkerSpec, EnvError> {
     context.unit.workers.get(name).ok_or_else(|| {
         EnvError::new(format!("worker {name}"), "not defined under `workers` in the scenario")
     })

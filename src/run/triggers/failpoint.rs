@@ -1,20 +1,28 @@
-//! Triggers faults when a worker pauses at a failpoint. A handler that no fault wants is resumed.
+//! Triggers faults when a worker pauses at a failpoint. A handler that no fault needs is resumed.
 
 use std::sync::Arc;
 
 use super::{announce, check_injection};
 use crate::evidence::event::FailpointHit;
 use crate::faults::target::Processes;
+use crate::names::event_id::event_id;
 use crate::run::context::UnitContext;
 use crate::run::progress::BarrierArrival;
-use crate::run::workload;
-use crate::spec::{EventRef, FaultSpec};
+use crate::spec::{EventRef, FailpointTrigger, FaultSpec};
+
+/// What happens to a paused handler.
+enum Decision {
+    Resume,
+    /// A barrier will release it, or a frame fault will kill it.
+    StayPaused,
+    Inject(FaultSpec),
+}
 
 pub(in crate::run) fn on_pause(context: &Arc<UnitContext>, paused: FailpointHit) {
-    match answer(context, &paused) {
-        Answer::Stay => {}
-        Answer::GoOn => context.resume(&paused),
-        Answer::Strike(fault) => context.spawn(|context| async move {
+    match decide(context, &paused) {
+        Decision::StayPaused => {}
+        Decision::Resume => context.resume(&paused),
+        Decision::Inject(fault) => context.spawn(|context| async move {
             let outcome = fault.injector().on_failpoint(&paused, context.as_ref()).await;
             check_injection(&context, fault.id(), outcome);
             announce(&context, fault.id());
@@ -23,86 +31,68 @@ pub(in crate::run) fn on_pause(context: &Arc<UnitContext>, paused: FailpointHit)
     }
 }
 
-/// What a held handler is told.
-enum Answer {
-    GoOn,
-    /// A barrier has it; it goes on with the others.
-    Stay,
-    Strike(FaultSpec),
-}
-
-fn answer(context: &UnitContext, at: &FailpointHit) -> Answer {
-    let barriers = context.unit.faults.iter().filter_map(|fault| match fault {
-        FaultSpec::Barrier(spec) => Some((fault, spec)),
-        _ => None,
-    });
-    for (fault, spec) in barriers {
-        let is_event = match spec.when.event {
-            EventRef::Ordinal(ordinal) => workload::event_id(ordinal) == at.event,
-            EventRef::Arrival(_) => false,
-        };
-        let comes = is_event && spec.when.point == at.point;
-        if !comes || !spec.includes(context.worker_name(&at.process)) {
+fn decide(context: &UnitContext, paused: &FailpointHit) -> Decision {
+    for fault in &context.unit.faults {
+        let FaultSpec::Barrier(spec) = fault else { continue };
+        if !is_at(&spec.when, paused) || !spec.includes(context.worker_name(&paused.process)) {
             continue;
         }
-        match context.progress().arrive_at_barrier(fault.id(), at) {
+        match context.progress().arrive_at_barrier(fault.id(), paused) {
             BarrierArrival::First => {
                 context.progress().mark_triggered(fault.id());
-                return Answer::Strike(fault.clone());
+                return Decision::Inject(fault.clone());
             }
-            BarrierArrival::Later => return Answer::Stay,
+            BarrierArrival::Later => return Decision::StayPaused,
             BarrierArrival::Closed => {}
         }
     }
-    if waits_for_its_end(context, at) {
-        return Answer::Stay;
+    if awaits_kill(context, paused) {
+        return Decision::StayPaused;
     }
-    fault_for(context, at).map_or(Answer::GoOn, Answer::Strike)
+    trigger_fault(context, paused).map_or(Decision::Resume, Decision::Inject)
 }
 
-/// Whether the process is to be killed over a frame about the event that it holds here.
-fn waits_for_its_end(context: &UnitContext, at: &FailpointHit) -> bool {
-    let worker = context.worker_name(&at.process);
-    let open = context
-        .unit
-        .faults
-        .iter()
-        .filter(|fault| !context.progress().is_fault_finished(fault.id()));
-    // Another process may be handed the same event once the struck one is dead.
-    let is_its = |fault: &&FaultSpec| {
-        context.progress().affected_process(fault.id()).is_none_or(|p| p == at.process)
-    };
-    open.into_iter().filter(is_its).any(|fault| match fault {
-        FaultSpec::Frame(spec) => spec.pause_before_kill().is_some_and(|when| {
-            let is_event = matches!(when.event, EventRef::Ordinal(ordinal)
-                if workload::event_id(ordinal) == at.event);
-            is_event && when.worker == worker && when.point == at.point
-        }),
-        _ => false,
+/// Whether a handler is paused at the trigger's failpoint, with the event that it names by ordinal.
+fn is_at(trigger: &FailpointTrigger, paused: &FailpointHit) -> bool {
+    trigger.point == paused.point
+        && matches!(trigger.event, EventRef::Ordinal(ordinal) if event_id(ordinal) == paused.event)
+}
+
+/// Whether a frame fault is going to kill the process while it is paused here.
+fn awaits_kill(context: &UnitContext, paused: &FailpointHit) -> bool {
+    let progress = context.progress();
+    let worker = context.worker_name(&paused.process);
+    context.unit.faults.iter().any(|fault| {
+        let FaultSpec::Frame(spec) = fault else { return false };
+        // Another process may receive the same event after the affected one was killed.
+        let may_kill_it = !progress.is_fault_finished(&spec.id)
+            && progress.affected_process(&spec.id).is_none_or(|process| process == paused.process);
+        let pause = spec.pause_before_kill();
+        may_kill_it && pause.is_some_and(|pause| pause.worker == worker && is_at(&pause, paused))
     })
 }
 
-/// The fault that this arrival fires, if any. Each of them counts every arrival, also those that
-/// fire another one.
-fn fault_for(context: &UnitContext, at: &FailpointHit) -> Option<FaultSpec> {
-    let mut fired = None;
+/// Marks the first fault that is due as triggered, and returns it. Every fault counts the arrival,
+/// even if another one is triggered by it.
+fn trigger_fault(context: &UnitContext, paused: &FailpointHit) -> Option<FaultSpec> {
+    let mut triggered = None;
     for fault in &context.unit.faults {
         let Some(trigger) = fault.failpoint() else { continue };
         if matches!(fault, FaultSpec::Barrier(_)) {
             continue;
         }
-        let here = trigger.worker == context.worker_name(&at.process)
-            && trigger.point.worker_failpoint() == at.point;
-        if !here || context.progress().is_triggered(fault.id()) {
+        let is_its_failpoint = trigger.worker == context.worker_name(&paused.process)
+            && trigger.point.worker_failpoint() == paused.point;
+        if !is_its_failpoint || context.progress().is_triggered(fault.id()) {
             continue;
         }
-        let due = match trigger.event {
-            EventRef::Ordinal(ordinal) => workload::event_id(ordinal) == at.event,
+        let is_due = match trigger.event {
+            EventRef::Ordinal(ordinal) => event_id(ordinal) == paused.event,
             EventRef::Arrival(nth) => context.progress().count_arrival(fault.id()) >= nth,
         };
-        if due && fired.is_none() && context.progress().mark_triggered(fault.id()) {
-            fired = Some(fault.clone());
+        if is_due && triggered.is_none() && context.progress().mark_triggered(fault.id()) {
+            triggered = Some(fault.clone());
         }
     }
-    fired
+    triggered
 }

@@ -7,10 +7,11 @@ use super::{announce, check_injection};
 use crate::evidence::event::{FaultStage, Process};
 use crate::faults::injection::Injection;
 use crate::faults::target::Probes;
+use crate::names::event_id::event_id;
 use crate::names::{ACK, ServerKind, kind_matches};
 use crate::proxy::{FrameInjection, ProxyAction};
 use crate::run::context::UnitContext;
-use crate::run::{subjects, workload};
+use crate::run::subjects;
 use crate::spec::FaultSpec;
 use crate::spec::frame::{FrameAction, FramePosition, FrameSelector};
 use crate::wire::{self, Frame};
@@ -28,10 +29,9 @@ pub(in crate::run) fn wanted_kinds(context: &UnitContext, server: ServerKind) ->
 
 /// Counting must see where an event's traffic starts, and no frame may pass a disconnection.
 fn needs_every_frame(fault: &FaultSpec) -> bool {
-    matches!(
-        fault.triggering_frame(),
-        Some((_, FrameSelector::Since(_) | FrameSelector::During(_)))
-    ) || matches!(fault, FaultSpec::Frame(spec)
+    let selector = fault.triggering_frame().map(|(_, selector)| selector);
+    matches!(selector, Some(FrameSelector::Since(_) | FrameSelector::During(_)))
+        || matches!(fault, FaultSpec::Frame(spec)
             if spec.action.disconnects() || spec.action == FrameAction::HandOver)
 }
 
@@ -47,20 +47,20 @@ pub(in crate::run) fn on_frame(
         context.unit.faults.iter().filter(|fault| fault.triggering_worker() == Some(worker));
     // Every fault counts the frame, even if another one is triggered by it.
     let due: Vec<_> = faults.filter(|fault| is_due(context, fault, server, frame)).collect();
-    let fault = due.into_iter().find(|fault| fires(context, fault))?;
+    let fault = due.into_iter().find(|fault| try_trigger(context, fault))?;
     // The process may exit in reaction to the frame, so its sockets are sampled now.
     if !context.progress().is_fault_finished(fault.id()) {
         context.record_sockets(fault.id());
     }
     context.progress().note_affected_process(fault.id(), process);
-    let does = match fault {
+    let action = match fault {
         FaultSpec::Frame(spec) => {
             ProxyAction::from_frame_action(spec.action, context.unit.scope.ack_timeout_ms)
         }
-        // Other faults take the server down over the frame.
+        // Other faults take the server down while the frame is held.
         _ => ProxyAction::HoldAndSever,
     };
-    Some(FrameInjection { fault: fault.id().to_owned(), does })
+    Some(FrameInjection { fault: fault.id().to_owned(), does: action })
 }
 
 /// Runs a fault's injector while the proxy holds its frame.
@@ -110,51 +110,51 @@ pub(in crate::run) fn on_applied(
     });
 }
 
-/// Whether the fault strikes now, and not over an earlier frame.
-fn fires(context: &UnitContext, fault: &FaultSpec) -> bool {
+/// Marks the fault as triggered, and returns whether to inject it. Only `every` repeats.
+fn try_trigger(context: &UnitContext, fault: &FaultSpec) -> bool {
     let is_first = context.progress().mark_triggered(fault.id());
     is_first || matches!(fault.triggering_frame(), Some((_, FrameSelector::Every)))
 }
 
-/// Whether this is a frame that the fault waits for.
+/// Counts the frame for the fault's selector, and returns whether it is selected.
 fn is_due(context: &UnitContext, fault: &FaultSpec, server: ServerKind, frame: &Frame) -> bool {
-    let Some((names, which)) = fault.triggering_frame() else { return false };
+    let Some((names_by_server, selector)) = fault.triggering_frame() else { return false };
+    let progress = context.progress();
     let id = fault.id();
-    let is_about = |ordinal| frame.events.contains(&workload::event_id(ordinal));
-    if let FrameSelector::Since(FramePosition { event, .. }) = which
-        && is_about(event)
-    {
-        context.progress().start_counting_frames(id);
-    }
-    if let FrameSelector::During(FramePosition { event, .. }) = which {
-        let (event, events) = (workload::event_id(event), context.planned_events(frame));
-        if !context
-            .progress()
-            .filter_frame(id, |own| own.includes(&event, server, &frame.kind, &events))
-        {
-            return false;
+    let refers_to = |ordinal| frame.events.contains(&event_id(ordinal));
+    match selector {
+        FrameSelector::Since(position) if refers_to(position.event) => {
+            progress.start_counting_frames(id);
         }
+        FrameSelector::During(position) => {
+            let event = event_id(position.event);
+            let events = context.planned_events(frame);
+            let belongs_to_event = progress
+                .filter_frame(id, |filter| filter.includes(&event, server, &frame.kind, &events));
+            if !belongs_to_event {
+                return false;
+            }
+        }
+        _ => {}
     }
+    let Some(name) = names_by_server.get(&server) else { return false };
     // A share fetch or a repeated offset commit may acknowledge nothing.
-    let is_alias = frame.kind != ACK && names.get(&server).is_some_and(|name| name == ACK);
-    if is_alias && frame.events.is_empty() {
-        return false;
-    }
+    let is_empty_ack = name == ACK && frame.kind != ACK && frame.events.is_empty();
     let is_early =
-        fault.outage_trigger().is_some_and(|(phase, _)| !context.progress().has_phase_begun(phase));
-    if !names.get(&server).is_some_and(|name| kind_matches(&frame.kind, name)) || is_early {
+        fault.outage_trigger().is_some_and(|(phase, _)| !progress.has_phase_begun(phase));
+    if !kind_matches(&frame.kind, name) || is_empty_ack || is_early {
         return false;
     }
     if matches!(fault, FaultSpec::Frame(spec) if !spec.action.applies_to(frame)) {
         return false;
     }
-    match which {
-        FrameSelector::Event(ordinal) => is_about(ordinal),
+    match selector {
+        FrameSelector::Event(ordinal) => refers_to(ordinal),
         FrameSelector::Since(FramePosition { nth, .. }) => {
-            context.progress().is_counting_frames(id) && context.progress().count_arrival(id) >= nth
+            progress.is_counting_frames(id) && progress.count_arrival(id) >= nth
         }
-        FrameSelector::Nth(n) | FrameSelector::During(FramePosition { nth: n, .. }) => {
-            context.progress().count_arrival(id) >= n
+        FrameSelector::Nth(nth) | FrameSelector::During(FramePosition { nth, .. }) => {
+            progress.count_arrival(id) >= nth
         }
         FrameSelector::Every => true,
     }

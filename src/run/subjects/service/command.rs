@@ -15,8 +15,8 @@ use crate::run::context::UnitContext;
 use crate::suite::model::WorkerSpec;
 use crate::suite::program::{COMMAND_PLACEHOLDERS, ProgramSpec, fill_placeholders};
 
-const IN_URL: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_');
-const VARIABLES: [(&str, &str); 12] = [
+const ESCAPED_IN_URL: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_');
+const DEFAULT_ENV: [(&str, &str); 12] = [
     ("BROKER", "{broker}"),
     ("TOPIC", "{topic}"),
     ("GROUP", "{group}"),
@@ -40,20 +40,26 @@ pub(super) async fn build(
     program: &ProgramSpec,
     process: &Process,
 ) -> Result<ProcessSpec, EnvError> {
-    let unset = |e| EnvError::new("environment", e);
+    let resolve =
+        |text: &str| resolve_references(text).map_err(|error| EnvError::new("environment", error));
     let login = context.postgres().create_login(process).await?;
     if let Some(user) = &program.database_user {
         let password = program.env.get("PGPASSWORD").map_or(login.password, String::as_str);
-        context.postgres().allow_login(user, &resolve_references(password).map_err(unset)?).await?;
+        context.postgres().allow_login(user, &resolve(password)?).await?;
     }
-    let (link, name) = (context.database.first().link.port(), context.postgres().database_name());
-    let address = format!("127.0.0.1:{link}/{}", utf8_percent_encode(name, IN_URL));
-    let (user, password) = (utf8_percent_encode(&login.user, IN_URL), login.password);
+    let database_port = context.database.first().link.port();
+    let database = context.postgres().database_name();
+    let address =
+        format!("127.0.0.1:{database_port}/{}", utf8_percent_encode(database, ESCAPED_IN_URL));
+    let user = utf8_percent_encode(&login.user, ESCAPED_IN_URL);
+    let password = login.password;
     let group = match spec.role {
         Role::Redriver => Some(&context.names.redriver),
-        _ => spec.destination.as_ref().and_then(|own| context.names.destinations.get(own)),
+        _ => spec.destination.as_ref().and_then(|name| context.names.destinations.get(name)),
     };
-    let output = context.unit.programs().find_map(|own| own.outputs.first());
+    let output = context.unit.programs().find_map(|service| service.outputs.first());
+    let output = output.map(|topic| topics::resolve(&context.unit, &context.names, topic));
+    // In the order of `COMMAND_PLACEHOLDERS`.
     let values: [String; COMMAND_PLACEHOLDERS.len()] = [
         context.broker_url(),
         String::from("127.0.0.1"),
@@ -61,34 +67,35 @@ pub(super) async fn build(
         context.names.source.clone(),
         group.or(context.names.destinations.values().next()).cloned().unwrap_or_default(),
         context.names.dead_letter.clone(),
-        output.map(|own| topics::resolve(&context.unit, &context.names, own)).unwrap_or_default(),
+        output.unwrap_or_default(),
         process.worker.clone(),
         PortAllocator::new(None).allocate()?.to_string(),
         format!("postgresql://{user}:{password}@{address}"),
         format!("jdbc:postgresql://{address}?user={user}&password={password}"),
         String::from("127.0.0.1"),
-        link.to_string(),
-        name.to_owned(),
+        database_port.to_string(),
+        database.to_owned(),
         login.user.clone(),
         password.to_owned(),
     ];
     let values: Vec<_> =
         COMMAND_PLACEHOLDERS.into_iter().zip(values.iter().map(String::as_str)).collect();
-    let fill = |text: &String| resolve_references(&fill_placeholders(text, &values)).map_err(unset);
-    let mut env = BTreeMap::from(VARIABLES.map(|(name, value)| (name.into(), value.into())));
+    let fill = |text: &String| resolve(&fill_placeholders(text, &values));
+    let mut env = BTreeMap::from(DEFAULT_ENV.map(|(name, value)| (name.into(), value.into())));
     env.extend(program.database_user.clone().map(|user| (String::from("PGUSER"), user)));
     env.extend(program.env.clone());
     for value in env.values_mut() {
         *value = fill(value)?;
     }
-    // The shell also runs a script that has no `#!` line.
-    let shell = ["sh", "-c", "exec \"$@\"", "sh"].into_iter().filter(|_| program.image.is_none());
-    let command = shell.map(|word| Ok(word.to_owned())).chain(program.command.iter().map(fill));
-    Ok(ProcessSpec {
-        command: command.collect::<Result<_, _>>()?,
-        folder: std::env::current_dir()
-            .map_err(|e| EnvError::new("cannot read the current directory", e))?,
-        env,
-        image: program.image.clone(),
-    })
+    let mut command = Vec::new();
+    if program.image.is_none() {
+        // The shell also runs a script that has no `#!` line.
+        command.extend(["sh", "-c", "exec \"$@\"", "sh"].map(String::from));
+    }
+    for argument in &program.command {
+        command.push(fill(argument)?);
+    }
+    let folder = std::env::current_dir()
+        .map_err(|error| EnvError::new("cannot read the current directory", error))?;
+    Ok(ProcessSpec { command, folder, env, image: program.image.clone() })
 }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use super::{consumers_of, starting};
+use super::{consumers_of, find_starting};
 use crate::evidence::History;
 use crate::evidence::event::{Event, Process};
 use crate::names::{ACK, BrokerKind, Cause, kind_matches};
@@ -21,7 +21,7 @@ const FIRST_ACK_WITHOUT_OFFSET_FETCH: Duration = Duration::from_secs(10);
 const DELIVERY_WITHIN: Duration = Duration::from_secs(70);
 
 /// Kafka responses that admit a member to its group.
-const JOINED: [&str; 4] = [
+const JOIN_RESPONSES: [&str; 4] = [
     "SyncGroupResponse",
     "ConsumerGroupHeartbeatResponse",
     "ShareGroupHeartbeatResponse",
@@ -37,13 +37,14 @@ pub(super) enum Activity {
     MigratesAtStart,
 }
 
+/// The observed consumption behaviour of a unit's services.
 #[derive(Debug, Default)]
 pub(in crate::run) struct Consumption(Mutex<State>);
 
 #[derive(Debug, Default)]
 struct State {
-    by_worker: BTreeMap<String, BTreeSet<Activity>>,
-    members: BTreeSet<Process>,
+    activities_by_worker: BTreeMap<String, BTreeSet<Activity>>,
+    group_members: BTreeSet<Process>,
     /// Destinations whose consumers track their own position.
     self_managed: BTreeSet<String>,
 }
@@ -54,11 +55,11 @@ impl Consumption {
     }
 
     pub(super) fn has_seen(&self, worker: &str, activity: Activity) -> bool {
-        self.lock().by_worker.get(worker).is_some_and(|seen| seen.contains(&activity))
+        self.lock().activities_by_worker.get(worker).is_some_and(|seen| seen.contains(&activity))
     }
 
     pub(super) fn has_joined(&self, process: &Process) -> bool {
-        self.lock().members.contains(process)
+        self.lock().group_members.contains(process)
     }
 
     pub(super) fn is_self_managed(&self, destination: &str) -> bool {
@@ -67,15 +68,15 @@ impl Consumption {
 }
 
 /// Whether [`observe`] needs broker frames of this kind.
-pub(super) fn wants(kind: &str) -> bool {
-    kind == OFFSET_FETCH || JOINED.contains(&kind) || kind_matches(kind, ACK)
+pub(super) fn observes(kind: &str) -> bool {
+    kind == OFFSET_FETCH || JOIN_RESPONSES.contains(&kind) || kind_matches(kind, ACK)
 }
 
 pub(super) fn observe(context: &UnitContext, process: &Process, frame: &Frame) {
     let consumption = &context.progress().programs.consumption;
     let activity = match frame.kind.as_str() {
-        kind if JOINED.contains(&kind) => {
-            if consumption.lock().members.insert(process.clone()) {
+        kind if JOIN_RESPONSES.contains(&kind) => {
+            if consumption.lock().group_members.insert(process.clone()) {
                 context.recorder.record(Event::Joined { process: process.clone() });
             }
             return;
@@ -88,11 +89,11 @@ pub(super) fn observe(context: &UnitContext, process: &Process, frame: &Frame) {
         _ => return,
     };
     let worker = context.worker_name(process).to_owned();
-    consumption.lock().by_worker.entry(worker).or_default().insert(activity);
+    consumption.lock().activities_by_worker.entry(worker).or_default().insert(activity);
 }
 
-/// Takes over what the fault-free runs have shown. Under a fault, a missing ACK proves nothing.
-pub(super) fn inherit(context: &UnitContext, references: &[History]) {
+/// Uses the result of the fault-free runs, because under a fault a missing ACK proves nothing.
+pub(super) fn inherit_self_managed(context: &UnitContext, references: &[History]) {
     for destination in references.iter().flat_map(History::self_managed_destinations) {
         note_self_managed(context, destination);
         let mut consumers = consumers_of(context, destination);
@@ -134,7 +135,7 @@ pub(super) fn detect_self_managed(context: &UnitContext, destination: &str) {
     }
     let programs = &context.progress().programs;
     let has_seen = |activity| programs.consumption.has_seen(worker, activity);
-    let patience = match context.unit.broker {
+    let required_idle_time = match context.unit.broker {
         // A reader acknowledges on a non-durable subscription. On a durable one, a consumer that
         // never acknowledges makes the backlog grow for ever.
         BrokerKind::Pulsar if programs.groups(worker).is_empty() => Duration::ZERO,
@@ -143,24 +144,21 @@ pub(super) fn detect_self_managed(context: &UnitContext, destination: &str) {
         BrokerKind::Kafka if has_seen(Activity::FetchesOffsets) => FIRST_ACK_WITHIN,
         BrokerKind::Kafka => FIRST_ACK_WITHOUT_OFFSET_FETCH,
     };
-    if programs.idle_for() >= patience {
+    if programs.idle_for() >= required_idle_time {
         note_self_managed(context, destination);
     }
 }
 
-/// Whether a self-managed service runs, has been sent every event, and has been idle for `pause`.
-/// An event that it never fetches is left for the checks.
-pub(super) fn caught_up(context: &UnitContext, pause: Duration) -> PollOutcome<()> {
-    if let Some(worker) = starting(context) {
+/// Whether a self-managed service runs, has been sent every event, and has been idle for
+/// `settle_time`. An event that it never fetches is left for the checks.
+pub(super) fn has_caught_up(context: &UnitContext, settle_time: Duration) -> PollOutcome<()> {
+    if let Some(worker) = find_starting(context) {
         return PollOutcome::NotYet(format!("{worker} has not subscribed"));
     }
     let counters = context.progress().counters();
     let undelivered = counters.confirmed.saturating_sub(counters.received);
-    let needed = if undelivered > 0 { pause.max(DELIVERY_WITHIN) } else { pause };
-    match context.progress().programs.idle_for() >= needed {
-        true => PollOutcome::Done(()),
-        false => PollOutcome::NotYet(format!(
-            "the service is active, with {undelivered} events to fetch"
-        )),
-    }
+    let required = if undelivered > 0 { settle_time.max(DELIVERY_WITHIN) } else { settle_time };
+    PollOutcome::when(context.progress().programs.idle_for() >= required, || {
+        format!("the service is active, with {undelivered} events to fetch")
+    })
 }

@@ -1,35 +1,37 @@
-//! Recognises a service that cannot be tested as it is configured, and tells the user why.
+//! Recognises a service that cannot be tested as it is configured, and explains why.
 
 use std::time::Duration;
 
-use super::in_role;
+use super::workers_in_role;
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::names::{Cause, Role};
 use crate::run::context::{UnitContext, abort};
-use crate::run::supervisor::last_errors;
+use crate::run::supervisor::error_output;
 use crate::suite::model::WorkerSpec;
 use crate::wire::Resource;
 
-/// After a timeout, ends the unit if a running consumer program has never asked for messages.
+/// After a timeout, aborts the unit if a running consumer has never asked for messages.
 pub(super) fn report_unsubscribed(context: &UnitContext, waited: Duration) {
-    let all = context.started_processes();
+    let progress = context.progress();
+    let started = context.started_processes();
     let has_subscribed = |name: &str| {
-        all.iter()
-            .any(|live| live.process.belongs_to(name) && context.progress().is_ready(&live.process))
+        let mut processes = started.iter().map(|worker| &worker.process);
+        processes.any(|process| process.belongs_to(name) && progress.is_ready(process))
     };
-    for live in context.running_processes() {
-        let name = context.worker_name(&live.process);
-        let is_consumer = in_role(context, Role::Consumer).any(|worker| worker == name);
-        if !is_consumer || has_subscribed(name) || context.progress().halt_reason().is_some() {
+    for worker in context.running_processes() {
+        let name = context.worker_name(&worker.process);
+        let is_consumer = workers_in_role(context, Role::Consumer).any(|consumer| consumer == name);
+        if !is_consumer || has_subscribed(name) || progress.halt_reason().is_some() {
             continue;
         }
-        let seen = match context.progress().programs.asked(name, Duration::ZERO).is_empty() {
-            true => "it sent no request for a topic or group; check that it connects to $BROKER",
-            false => "it reached the broker but fetched nothing, so it may hang or lack a topic",
+        let hint = if progress.programs.asked(name, Duration::ZERO).is_empty() {
+            "it sent no request for a topic or group; check that it connects to $BROKER"
+        } else {
+            "it reached the broker but fetched nothing, so it may hang or lack a topic"
         };
-        let mut detail = format!("`{name}` never subscribed in {} s: {seen}", waited.as_secs());
-        let output = last_errors(context, &live.process).unwrap_or_else(|| live.log_tail());
+        let mut detail = format!("`{name}` never subscribed in {} s: {hint}", waited.as_secs());
+        let output = error_output(context, &worker);
         if !output.is_empty() {
             detail.push_str(&format!("; its output ends with: {output}"));
         }
@@ -37,28 +39,29 @@ pub(super) fn report_unsubscribed(context: &UnitContext, waited: Duration) {
     }
 }
 
-/// Ends a unit at once if its service could not be used in a fault-free run.
-pub(super) fn repeat_trouble(context: &UnitContext, references: &[History]) {
-    let trouble = references.iter().flat_map(History::events).find_map(|event| match event {
-        Event::Trouble { cause, place, detail } if place == "program" => Some((*cause, detail)),
-        _ => None,
-    });
-    if let Some((cause, detail)) = trouble {
-        abort(context, cause, "program", detail.clone());
+/// Aborts a unit at once if its service could not be used in a fault-free run.
+pub(super) fn abort_if_known_unusable(context: &UnitContext, references: &[History]) {
+    for event in references.iter().flat_map(History::events) {
+        if let Event::Trouble { cause, place, detail } = event
+            && place == "program"
+        {
+            return abort(context, *cause, "program", detail.clone());
+        }
     }
 }
 
-/// Says which topic or group a service uses in place of the unit's, if any does.
+/// Describes the topic or group that a service uses instead of the unit's, if any does.
 pub(in crate::run) fn wrong_topic_or_group(context: &UnitContext) -> Option<String> {
-    let mut consumers = in_role(context, Role::Consumer);
-    consumers.find_map(|name| misdirected(context, name, &context.unit.workers[name]))
+    let mut consumers = workers_in_role(context, Role::Consumer);
+    consumers.find_map(|name| describe_wrong_names(context, name, &context.unit.workers[name]))
 }
 
-fn misdirected(context: &UnitContext, name: &str, spec: &WorkerSpec) -> Option<String> {
+fn describe_wrong_names(context: &UnitContext, name: &str, spec: &WorkerSpec) -> Option<String> {
     // A service may set up other consumers first.
-    let patience = Duration::from_secs(context.unit.limits.deadline_s.into()) / 4;
-    let (mut topics, mut groups) = (Vec::new(), Vec::new());
-    for resource in context.progress().programs.asked(name, patience) {
+    let unchanged_for = Duration::from_secs(context.unit.limits.deadline_s.into()) / 4;
+    let mut topics = Vec::new();
+    let mut groups = Vec::new();
+    for resource in context.progress().programs.asked(name, unchanged_for) {
         match resource {
             Resource::Topic(topic) => topics.push(topic),
             Resource::Group(group) => groups.push(group),
@@ -77,18 +80,20 @@ fn misdirected(context: &UnitContext, name: &str, spec: &WorkerSpec) -> Option<S
         topic.split("-partition-").next() == Some(source)
     };
     let has_topic = topics.iter().any(is_source) || context.progress().events_received() > 0;
-    let wrong = [
-        ("topic", &topics, has_topic, &context.names.source),
-        ("group", &groups, has_group, group),
-    ];
-    let wrong = wrong.iter().filter(|(_, used, is_right, _)| !used.is_empty() && !is_right);
-    let wrong = wrong.map(|(what, used, _, expected)| {
+    let describe = |kind: &str, used: &[String], expected: &str| {
         format!(
-            "`{name}` uses {what} {} instead of {expected}: declare a fixed name with \
-             `try --{what}`, read it from ${}, or pass `{{{what}}}` in an argument or variable",
+            "`{name}` uses {kind} {} instead of {expected}: declare a fixed name with \
+             `try --{kind}`, read it from ${}, or pass `{{{kind}}}` in an argument or variable",
             used.join(", "),
-            what.to_uppercase()
+            kind.to_uppercase()
         )
-    });
-    wrong.reduce(|first, second| format!("{first}; {second}"))
+    };
+    let mut problems = Vec::new();
+    if !has_topic && !topics.is_empty() {
+        problems.push(describe("topic", &topics, &context.names.source));
+    }
+    if !has_group && !groups.is_empty() {
+        problems.push(describe("group", &groups, group));
+    }
+    (!problems.is_empty()).then(|| problems.join("; "))
 }

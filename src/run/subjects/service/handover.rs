@@ -15,16 +15,17 @@ use crate::spec::cut::{NetworkFault, ServerRole};
 use crate::spec::frame::FrameAction;
 use crate::wait::{self, PollOutcome};
 
-const LOOK_EVERY: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// How long a second instance may make no progress, for example behind a lock in another service.
-const STANDSTILL: Duration = Duration::from_secs(10);
+const IDLE_LIMIT: Duration = Duration::from_secs(10);
 
 /// Empties the Kafka groups that a service has joined.
 pub(in crate::run) async fn evict(context: &UnitContext, worker: &str) {
-    let is_of_unit =
-        |group: &String| context.unit.has_fixed_names() || group.contains(&context.mark);
-    for group in context.progress().programs.groups(worker).into_iter().filter(is_of_unit) {
-        evict_group(context, group).await;
+    for group in context.progress().programs.groups(worker) {
+        let belongs_to_unit = context.unit.has_fixed_names() || group.contains(&context.mark);
+        if belongs_to_unit {
+            evict_group(context, group).await;
+        }
     }
 }
 
@@ -49,7 +50,7 @@ pub(in crate::run) fn disconnect(context: &UnitContext, process: &Process) {
 }
 
 /// The worker whose messages this fault gives to a second instance.
-pub(super) fn target(fault: &FaultSpec) -> Option<&str> {
+pub(super) fn target_worker(fault: &FaultSpec) -> Option<&str> {
     match fault {
         FaultSpec::Frame(spec) if spec.action == FrameAction::HandOver => Some(&spec.worker),
         _ => None,
@@ -59,8 +60,9 @@ pub(super) fn target(fault: &FaultSpec) -> Option<&str> {
 /// Starts the second instance before the first event, if the service runs DDL at start-up. Later,
 /// that DDL would wait for the held transaction.
 pub(super) async fn start_standby(context: &UnitContext) -> Result<(), EnvError> {
-    let consumption = &context.progress().programs.consumption;
-    for worker in context.unit.faults.iter().filter_map(target) {
+    let progress = context.progress();
+    let consumption = &progress.programs.consumption;
+    for worker in context.unit.faults.iter().filter_map(target_worker) {
         let [first] = &context.running_instances(worker)[..] else { continue };
         if !consumption.has_seen(worker, Activity::MigratesAtStart) {
             continue;
@@ -72,19 +74,12 @@ pub(super) async fn start_standby(context: &UnitContext) -> Result<(), EnvError>
         let second = start_instance(context, worker).await?;
         context.deadline.note_progress();
         // If it never starts, the handover reports that.
-        let _ = wait::until("a second instance", context.deadline(), LOOK_EVERY, || async {
-            let has_started =
-                context.progress().is_ready(&second) || consumption.has_joined(&second);
-            match has_started
-                || context
-                    .progress()
-                    .exit_status(&second)
-                    .or(context.progress().exit_status(first))
-                    .is_some()
-            {
-                true => PollOutcome::Done(()),
-                false => PollOutcome::NotYet(format!("{second} has not subscribed")),
-            }
+        let _ = wait::until("a second instance", context.deadline(), POLL_INTERVAL, || async {
+            let has_started = progress.is_ready(&second) || consumption.has_joined(&second);
+            let has_exited = |process: &Process| progress.exit_status(process).is_some();
+            PollOutcome::when(has_started || has_exited(&second) || has_exited(first), || {
+                format!("{second} has not subscribed")
+            })
         })
         .await;
         context.deadline.note_progress();
@@ -93,13 +88,13 @@ pub(super) async fn start_standby(context: &UnitContext) -> Result<(), EnvError>
 }
 
 async fn start_instance(context: &UnitContext, worker: &str) -> Result<Process, EnvError> {
-    let named = |ordinal| Process { worker: format!("{worker}-{ordinal}"), incarnation: 1 };
-    let mut ordinal = context.process_count(worker) + 1;
-    while context.started_process(&named(ordinal)).is_some() {
-        ordinal += 1;
+    let instance = |number| Process { worker: format!("{worker}-{number}"), incarnation: 1 };
+    let mut number = context.process_count(worker) + 1;
+    while context.started_process(&instance(number)).is_some() {
+        number += 1;
     }
-    start_process(context, worker, named(ordinal)).await?;
-    Ok(named(ordinal))
+    start_process(context, worker, instance(number)).await?;
+    Ok(instance(number))
 }
 
 /// Gives the unacknowledged messages of `slow` to a second instance. `slow` stays disconnected.
@@ -121,31 +116,34 @@ pub(in crate::run) async fn hand_over(
         start_instance(context, worker).await?;
     }
     context.progress().programs.note_progress();
-    Ok(takeover(context, slow, event, &standbys).await)
+    Ok(wait_for_takeover(context, slow, event, &standbys).await)
 }
 
 /// Waits until another instance has got as far with the event as it can. Returns what it did, or
 /// why it did not take over.
-async fn takeover(
+async fn wait_for_takeover(
     context: &UnitContext,
     slow: &Process,
     event: &str,
     standbys: &[Process],
-) -> Result<String, String> {
+) -> Outcome {
+    let progress = context.progress();
     let destination = context.worker_spec(slow).and_then(|spec| spec.destination.as_ref());
     let group = destination.and_then(|name| context.names.destinations.get(name));
     let group = group.cloned().unwrap_or_default();
-    let position = super::position(context, event).await;
-    let consumption = &context.progress().programs.consumption;
+    let position = super::position_of_event(context, event).await;
+    let consumption = &progress.programs.consumption;
     let runs_ddl = consumption.has_seen(context.worker_name(slow), Activity::MigratesAtStart);
     let not_redelivered = || format!("{event} was not redelivered to a second instance");
-    let outcome = wait::until("a handover", context.deadline(), LOOK_EVERY, || async {
+    let outcome = wait::until("a handover", context.deadline(), POLL_INTERVAL, || async {
         let cursor = context.broker.cursor(&context.names, TopicRole::Source, &group).await;
-        let is_acknowledged =
-            cursor.is_ok_and(|cursor| position.iter().any(|at| cursor.acknowledges(at)));
-        let receivers = context.progress().later_receivers(event, slow);
+        let is_acknowledged = match (cursor, &position) {
+            (Ok(cursor), Some(position)) => cursor.acknowledges(position),
+            _ => false,
+        };
+        let receivers = progress.later_receivers(event, slow);
         let is_blocked = context.postgres().has_lock_wait().await.unwrap_or(false);
-        let is_idle = context.progress().programs.idle_for() > STANDSTILL;
+        let is_idle = progress.programs.idle_for() > IDLE_LIMIT;
         // A new instance can prefetch the event while its start-up waits for the lock.
         let is_starting = receivers.is_empty()
             || runs_ddl && receivers.iter().all(|receiver| !standbys.contains(receiver));
@@ -153,7 +151,7 @@ async fn takeover(
         PollOutcome::Done(if is_blocked && is_starting && is_idle {
             Err(String::from("the start-up of a second instance waited for the held transaction"))
         } else if receivers.is_empty() {
-            if !is_acknowledged && context.progress().halt_reason().is_none() {
+            if !is_acknowledged && progress.halt_reason().is_none() {
                 return PollOutcome::NotYet(not_redelivered());
             }
             Err(not_redelivered())
@@ -161,7 +159,7 @@ async fn takeover(
             received("acknowledged it")
         } else if is_blocked && !is_starting {
             received("waited for a database lock")
-        } else if is_idle || context.progress().halt_reason().is_some() {
+        } else if is_idle || progress.halt_reason().is_some() {
             received("made no further progress")
         } else {
             return PollOutcome::NotYet(format!("a second instance was still handling {event}"));

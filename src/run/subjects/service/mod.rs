@@ -23,14 +23,14 @@ use crate::evidence::event::{Event, Exit, FailpointHit, Process};
 use crate::names::event_id::event_id;
 use crate::names::{Position, Role, TopicRole};
 use crate::proxy::TcpProxy;
-use crate::run::context::{UnitContext, count_delivery};
+use crate::run::context::{LOOK_EVERY, UnitContext, count_delivery};
 use crate::run::feed;
 use crate::run::waiting::{self, all_processes_have, backlog_is_empty};
 use crate::suite::model::{PhaseEndCondition, WorkerSpec};
 use crate::wait::{self, PollOutcome};
 use crate::wire::{self, Frame};
 
-const PUBLISH_TIMEOUT_S: u16 = 70;
+const DEFAULT_PUBLISH_TIMEOUT_S: u16 = 70;
 
 pub(super) struct Service<'a> {
     context: &'a UnitContext,
@@ -44,8 +44,8 @@ impl Subject for Service<'_> {
         let context = self.context;
         provision::open_ports(context, &mut *self.fixed_ports.lock().await).await?;
         let references = context.fault_free_runs();
-        diagnosis::repeat_trouble(context, &references);
-        consumption::inherit(context, &references);
+        diagnosis::abort_if_known_unusable(context, &references);
+        consumption::inherit_self_managed(context, &references);
         provision::commit_initial_offsets(context).await
     }
 
@@ -55,7 +55,7 @@ impl Subject for Service<'_> {
         let context = self.context;
         let records_late = effects::are_recorded_late(&context.unit);
         let has_handover =
-            context.unit.faults.iter().any(|fault| handover::target(fault).is_some());
+            context.unit.faults.iter().any(|fault| handover::target_worker(fault).is_some());
         let is_needed = (records_late || has_handover) && self.work_begins(workers);
         if !is_needed || !context.progress().programs.begin_audit() {
             return Ok(());
@@ -80,7 +80,7 @@ impl Subject for Service<'_> {
     }
 
     async fn wait_until_finished(&self) -> Result<(), EnvError> {
-        quiescence::until_finished(self.context).await
+        quiescence::wait_until_finished(self.context).await
     }
 
     async fn release(&self) {
@@ -133,11 +133,11 @@ impl Subject for Service<'_> {
     }
 
     async fn position(&self, handling: &FailpointHit) -> Option<Position> {
-        position(self.context, &handling.event).await
+        position_of_event(self.context, &handling.event).await
     }
 
     fn observes(&self, frame_kind: &str) -> bool {
-        is_fetch(frame_kind) || wire::is_delivery(frame_kind) || consumption::wants(frame_kind)
+        is_fetch(frame_kind) || wire::is_delivery(frame_kind) || consumption::observes(frame_kind)
     }
 
     fn observe_frame(&self, process: &Process, frame: &Frame) {
@@ -169,7 +169,8 @@ impl Subject for Service<'_> {
     }
 
     fn has_published(&self) -> PollOutcome<()> {
-        match in_role(self.context, Role::Producer).find(|name| !has_finished(self.context, name)) {
+        let mut producers = workers_in_role(self.context, Role::Producer);
+        match producers.find(|name| !has_finished(self.context, name)) {
             Some(name) => PollOutcome::NotYet(format!("{name} has not exited")),
             None => PollOutcome::Done(()),
         }
@@ -180,7 +181,7 @@ impl Subject for Service<'_> {
         consumption::detect_self_managed(context, destination);
         match context.unit.state_check() {
             Some(check) if context.progress().programs.consumption.is_self_managed(destination) => {
-                consumption::caught_up(context, quiescence::pause(check))
+                consumption::has_caught_up(context, quiescence::settle_time(check))
             }
             // The user of `try` knows the group, but not the suite's name for it.
             Some(_) => backlog_is_empty(context, TopicRole::Source, group, group).await,
@@ -190,7 +191,7 @@ impl Subject for Service<'_> {
 
     async fn has_redriven(&self) -> PollOutcome<()> {
         let context = self.context;
-        let redriver = in_role(context, Role::Redriver).next();
+        let redriver = workers_in_role(context, Role::Redriver).next();
         if redriver.is_some_and(|name| has_finished(context, name)) {
             return PollOutcome::Done(());
         }
@@ -199,15 +200,26 @@ impl Subject for Service<'_> {
         backlog_is_empty(context, TopicRole::DeadLetter, "redriver", group).await
     }
 
+    /// Whether a consumer has exited on a poison message, or held it beyond its publish timeout.
     fn has_attempted_dlq_publish(&self) -> bool {
-        has_tried_dlq(self.context)
+        let context = self.context;
+        let progress = context.progress();
+        let mut receivers = context.started_processes();
+        receivers.retain(|worker| {
+            let mut poison = context.unit.workload.poison.iter();
+            poison.any(|ordinal| progress.has_received(&worker.process, &event_id(*ordinal)))
+        });
+        let timeout_s = context.unit.programs().find_map(|program| program.publish_timeout_s);
+        let timeout = Duration::from_secs(timeout_s.unwrap_or(DEFAULT_PUBLISH_TIMEOUT_S).into());
+        let is_late = progress.programs.idle_for() > timeout;
+        receivers.iter().any(|worker| is_late || progress.exit_status(&worker.process).is_some())
     }
 
     fn is_idle(&self) -> bool {
         let context = self.context;
         let idle_for = context.progress().programs.idle_for();
-        context.unit.state_check().is_some_and(|check| idle_for > quiescence::pause(check))
-            && starting(context).is_none()
+        context.unit.state_check().is_some_and(|check| idle_for > quiescence::settle_time(check))
+            && find_starting(context).is_none()
     }
 
     fn explain_timeout(&self, waited: Duration) {
@@ -225,7 +237,7 @@ impl<'a> Service<'a> {
         let context = self.context;
         let will_run = |name: &String| starting.contains(name) || context.was_started(name);
         let mut workers = context.unit.workers.iter();
-        in_role(context, Role::Consumer).any(will_run)
+        workers_in_role(context, Role::Consumer).any(will_run)
             && workers.any(|(name, spec)| spec.role.has_workload() && will_run(name))
     }
 
@@ -243,7 +255,7 @@ impl<'a> Service<'a> {
         for consumer in &consumers {
             start_worker(context, consumer).await?;
         }
-        if let Some(worker) = starting(context) {
+        if let Some(worker) = find_starting(context) {
             let condition = PhaseEndCondition::Assigned(worker.clone());
             let poll = || async { self.is_assigned(worker) };
             let explain = |waited| self.explain_timeout(waited);
@@ -254,7 +266,7 @@ impl<'a> Service<'a> {
 }
 
 fn have_subscribed(context: &UnitContext) -> PollOutcome<()> {
-    match starting(context) {
+    match find_starting(context) {
         Some(worker) => PollOutcome::NotYet(format!("{worker} has not subscribed")),
         None => PollOutcome::Done(()),
     }
@@ -273,66 +285,58 @@ pub(in crate::run) fn note_ready(context: &UnitContext, process: &Process) {
     }
 }
 
-/// The workers that run a program in this role.
-pub(super) fn in_role(context: &UnitContext, role: Role) -> impl Iterator<Item = &String> {
+/// The names of the services that have this role.
+pub(super) fn workers_in_role(context: &UnitContext, role: Role) -> impl Iterator<Item = &String> {
     let workers = context.unit.workers.iter();
-    workers.filter(move |(_, spec)| spec.role == role && spec.program.is_some()).map(|own| own.0)
+    let services = workers.filter(move |(_, spec)| spec.role == role && spec.program.is_some());
+    services.map(|(name, _)| name)
 }
 
-/// The workers that run a program as a consumer of this destination.
+/// The names of the services that consume for this destination.
 fn consumers_of<'a>(
     context: &'a UnitContext,
     destination: &'a str,
 ) -> impl Iterator<Item = &'a String> {
-    in_role(context, Role::Consumer)
+    workers_in_role(context, Role::Consumer)
         .filter(move |name| context.unit.workers[*name].destination.as_deref() == Some(destination))
 }
 
-/// A program that should be running and has not connected yet.
-pub(in crate::run) fn starting(context: &UnitContext) -> Option<&String> {
-    let alive = context.running_processes();
-    let programs = context.unit.workers.iter().filter(|(_, spec)| spec.program.is_some());
-    programs.map(|(name, _)| name).find(|name| {
-        let mut own = alive.iter().filter(|own| own.process.belongs_to(name)).peekable();
-        // A standby instance never fetches.
-        context.progress().programs.is_restarting(name)
-            || own.peek().is_some() && !own.any(|own| context.progress().is_ready(&own.process))
+/// The name of a service that is being restarted, or that runs and has not subscribed yet.
+pub(in crate::run) fn find_starting(context: &UnitContext) -> Option<&String> {
+    let progress = context.progress();
+    let running = context.running_processes();
+    let services = context.unit.workers.iter().filter(|(_, spec)| spec.program.is_some());
+    services.map(|(name, _)| name).find(|name| {
+        let processes = running.iter().map(|worker| &worker.process);
+        let mut instances = processes.filter(|process| process.belongs_to(name)).peekable();
+        // One ready instance is enough, because a standby never fetches.
+        progress.programs.is_restarting(name)
+            || instances.peek().is_some() && !instances.any(|process| progress.is_ready(process))
     })
 }
 
 /// Whether a worker has exited by itself with code 0.
 fn has_finished(context: &UnitContext, worker: &str) -> bool {
-    context.started_processes().iter().map(|own| &own.process).any(|process| {
+    context.started_processes().iter().map(|started| &started.process).any(|process| {
         process.belongs_to(worker)
             && context.progress().exit_status(process) == Some(Exit::Code(0))
             && context.progress().signal_sent(process).is_none()
     })
 }
 
-/// Whether a consumer has exited on a poison message, or has held it beyond its publish timeout.
-fn has_tried_dlq(context: &UnitContext) -> bool {
-    let poison = || context.unit.workload.poison.iter().map(|n| event_id(*n));
-    let mut holders = context.started_processes();
-    holders
-        .retain(|own| poison().any(|event| context.progress().has_received(&own.process, &event)));
-    let timeout = context.unit.programs().find_map(|own| own.publish_timeout_s);
-    let timeout = Duration::from_secs(timeout.unwrap_or(PUBLISH_TIMEOUT_S).into());
-    let is_late = context.progress().programs.idle_for() > timeout;
-    holders.iter().any(|own| is_late || context.progress().exit_status(&own.process).is_some())
-}
-
-/// Where a delivered event stands. A program can receive it before the producer has reported that.
-async fn position(context: &UnitContext, event: &str) -> Option<Position> {
-    if in_role(context, Role::Producer).next().is_some() {
+/// The broker position of a delivered event. It can be delivered before the producer reports that.
+async fn position_of_event(context: &UnitContext, event: &str) -> Option<Position> {
+    if workers_in_role(context, Role::Producer).next().is_some() {
         let log = context.broker.read_log(&context.names, TopicRole::Source).await.ok()?;
-        return Some(log.into_iter().rfind(|own| own.event.as_deref() == Some(event))?.position);
+        let entry = log.into_iter().rfind(|entry| entry.event.as_deref() == Some(event))?;
+        return Some(entry.position);
     }
-    let (deadline, every) = (Instant::now() + Duration::from_secs(10), Duration::from_millis(5));
-    let confirmed = wait::until("the producer's result", deadline, every, || async {
+    let deadline = Instant::now() + Duration::from_secs(10);
+    let position = wait::until("the producer's result", deadline, LOOK_EVERY, || async {
         match context.progress().confirmations(event) {
             0 => PollOutcome::NotYet(format!("the publish of {event} is not acknowledged")),
             _ => PollOutcome::Done(context.progress().published_position(event)),
         }
     });
-    confirmed.await.ok().flatten()
+    position.await.ok().flatten()
 }

@@ -11,9 +11,11 @@ use crate::brokers::kafka::offsets;
 use crate::effects::{Migrator, topics};
 use crate::env::EnvError;
 use crate::evidence::event::{Exit, Process};
+use crate::evidence::hashing::sha256_of;
 use crate::names::id_scope::IdScope;
 use crate::names::{BrokerKind, Role};
 use crate::plan::Unit;
+use crate::process::tree::KillTreeOnDrop;
 use crate::proxy::TcpProxy;
 use crate::run::context::UnitContext;
 use crate::spec::FaultSpec;
@@ -24,12 +26,12 @@ use crate::workers::live::{LiveWorker, OutputConfig, WorkerMessage};
 
 /// Gives a unit event ids of its own.
 pub(in crate::run) fn scope_ids(unit: &mut Unit, run: &str, index: usize) {
-    let hash = crate::evidence::hashing::sha256_of(run.as_bytes());
+    let hash = sha256_of(run.as_bytes());
     let first = u32::from_str_radix(&hash[..7], 16).unwrap_or(0);
     unit.update_state_check(|spec| spec.ids = Some(IdScope(first.wrapping_add(index as u32))));
 }
 
-/// Replaces generated names by those that the unit's programs use.
+/// Replaces generated topic and group names by those that the unit's services use.
 pub(in crate::run) fn names(unit: &Unit, mut names: UnitNames) -> UnitNames {
     let is_pulsar = unit.broker == BrokerKind::Pulsar;
     if is_pulsar && unit.state_check().is_some() {
@@ -37,47 +39,44 @@ pub(in crate::run) fn names(unit: &Unit, mut names: UnitNames) -> UnitNames {
         names.redriver.insert_str(0, "ackproof-");
     }
     for spec in unit.workers.values() {
-        let Some(group) = spec.program.as_ref().and_then(|own| own.group.clone()) else { continue };
-        match spec.role {
-            Role::Redriver => names.redriver = group,
-            _ => {
-                let destination = spec.destination.clone().unwrap_or_default();
-                let Some(old) = names.destinations.get_mut(&destination) else { continue };
-                if names.share_groups.remove(old) {
-                    names.share_groups.insert(group.clone());
-                }
-                *old = group;
+        let Some(ProgramSpec { group: Some(group), .. }) = &spec.program else { continue };
+        let destination = spec.destination.as_deref().unwrap_or_default();
+        if spec.role == Role::Redriver {
+            names.redriver.clone_from(group);
+        } else if let Some(generated) = names.destinations.get_mut(destination) {
+            if names.share_groups.remove(generated) {
+                names.share_groups.insert(group.clone());
             }
+            generated.clone_from(group);
         }
     }
-    let own = |pick: fn(&ProgramSpec) -> Option<&String>| {
-        unit.programs().find_map(pick).map(String::as_str)
-    };
-    if let Some(source) = own(|own| own.topics.first()) {
+    if let Some(source) = unit.programs().find_map(|program| program.topics.first()) {
         names.source = topics::resolve(unit, &names, source);
     }
-    let usual = if is_pulsar { "{topic}-{group}-DLQ" } else { "{topic}.DLT" };
-    if let Some(dlq) = own(|own| own.dlq.as_ref()).or(unit.has_fixed_names().then_some(usual)) {
+    let declared_dlq = unit.programs().find_map(|program| program.dlq.as_deref());
+    let default_dlq = if is_pulsar { "{topic}-{group}-DLQ" } else { "{topic}.DLT" };
+    if let Some(dlq) = declared_dlq.or(unit.has_fixed_names().then_some(default_dlq)) {
         names.dead_letter = topics::resolve(unit, &names, dlq);
     }
-    if let Some(retry) = own(|own| own.retry_topic.as_ref()) {
+    if let Some(retry) = unit.programs().find_map(|program| program.retry_topic.as_ref()) {
         names.retry = topics::resolve(unit, &names, retry);
     }
     names
 }
 
-/// Listens on the programs' fixed ports. A port in use ends the unit before a program can connect
+/// Listens on the services' fixed ports. A port in use aborts the unit before a service can connect
 /// to whatever is there.
 pub(super) async fn open_ports(
     context: &UnitContext,
-    open: &mut Vec<TcpProxy>,
+    listeners: &mut Vec<TcpProxy>,
 ) -> Result<(), EnvError> {
-    for own in context.unit.programs() {
+    for program in context.unit.programs() {
         for (port, server) in
-            [(own.broker_port, &context.server), (own.database_port, &context.database)]
+            [(program.broker_port, &context.server), (program.database_port, &context.database)]
         {
-            if let Some(port) = port.filter(|port| open.iter().all(|link| link.port() != *port)) {
-                open.push(server.first().link.listen_also_on(port).await?);
+            let Some(port) = port else { continue };
+            if listeners.iter().all(|listener| listener.port() != port) {
+                listeners.push(server.first().link.listen_also_on(port).await?);
             }
         }
     }
@@ -100,8 +99,8 @@ pub(super) async fn commit_initial_offsets(context: &UnitContext) -> Result<(), 
         let partitions = context.unit.topology.partitions;
         let committed =
             offsets::commit_initial(&bootstrap, group, &context.names.source, partitions);
-        let what = format!("cannot commit the initial offsets of group {group}");
-        committed.await.map_err(|error| EnvError::new(what, error))?;
+        let problem = format!("cannot commit the initial offsets of group {group}");
+        committed.await.map_err(|error| EnvError::new(problem, error))?;
     }
     Ok(())
 }
@@ -112,19 +111,20 @@ impl Migrator for UnitContext {
         &self,
         name: &str,
         spec: &WorkerSpec,
-        own: &ProgramSpec,
+        program: &ProgramSpec,
     ) -> Result<(), EnvError> {
         let process = Process { worker: format!("{name}-migrate"), incarnation: 1 };
-        let migration = ProgramSpec { command: own.migrate.clone(), ..own.clone() };
+        let migration = ProgramSpec { command: program.migrate.clone(), ..program.clone() };
         let command = command::build(self, spec, &migration, &process).await?;
-        let ((said, mut heard), log) = (unbounded_channel(), self.log_of(&process));
-        let hearing = OutputConfig { said, claims_max: None, log: &log };
-        let _guard = crate::process::tree::KillTreeOnDrop(format!("{}/{process}", self.mark));
+        let (sender, mut messages) = unbounded_channel();
+        let log = self.log_of(&process);
+        let output = OutputConfig { said: sender, claims_max: None, log: &log };
+        let _guard = KillTreeOnDrop(format!("{}/{process}", self.mark));
         let mut worker =
-            LiveWorker::start(&self.spawner, command, process, &self.mark, hearing, drop).await?;
+            LiveWorker::start(&self.spawner, command, process, &self.mark, output, drop).await?;
         worker.close_input();
-        let limit = self.deadline.at().saturating_duration_since(Instant::now());
-        let ending = match tokio::time::timeout(limit, heard.recv()).await {
+        let timeout = self.deadline.at().saturating_duration_since(Instant::now());
+        let failure = match tokio::time::timeout(timeout, messages.recv()).await {
             Ok(Some(WorkerMessage::Ended(_, Exit::Code(0)))) => {
                 self.deadline.note_progress();
                 return Ok(());
@@ -132,14 +132,14 @@ impl Migrator for UnitContext {
             Ok(Some(WorkerMessage::Ended(_, exit))) => format!("exited with {exit}"),
             _ => String::from("did not exit before the deadline"),
         };
-        let detail = format!("{ending}; its output ends with: {}", worker.log_tail());
+        let detail = format!("{failure}; its output ends with: {}", worker.log_tail());
         Err(EnvError::new("migration command", detail))
     }
 }
 
 /// Whether the scenario tests a group or subscription that the broker has not seen before.
 pub(in crate::run) fn is_new_group(unit: &Unit) -> bool {
-    unit.faults.iter().any(
-        |fault| matches!(fault, FaultSpec::Withhold(spec) if spec.piece == WithheldResource::Subscription),
-    )
+    unit.faults.iter().any(|fault| {
+        matches!(fault, FaultSpec::Withhold(spec) if spec.piece == WithheldResource::Subscription)
+    })
 }

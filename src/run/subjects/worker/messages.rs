@@ -8,6 +8,7 @@ use tokio::sync::mpsc::UnboundedReceiver;
 use crate::evidence::event::{
     AttestedComponent, AttestedVersion, CallResult, Event, Exit, FailpointHit, Process,
 };
+use crate::faults::kill::SIGKILL;
 use crate::faults::target::Progress;
 use crate::names::{BrokerKind, CallOutcome, Cause, EvidenceSource, Failpoint, Operation, Role};
 use crate::run::context::{UnitContext, abort, count_delivery};
@@ -16,112 +17,127 @@ use crate::run::{supervisor, workload};
 use crate::workers::live::WorkerMessage;
 use crate::workers::protocol::{FromWorker, LoadedClient, PROTOCOL_VERSION};
 
-/// Hears the workers of a unit until the channel closes.
-pub async fn dispatch(context: Arc<UnitContext>, mut said: UnboundedReceiver<WorkerMessage>) {
-    while let Some(said) = said.recv().await {
-        match said {
-            WorkerMessage::Message(process, message) => message_came(&context, process, message),
-            WorkerMessage::Garbage(process, _)
-                if context.progress().was_signalled_before_hello(&process) => {}
-            // A kill at an arbitrary moment can cut the last line short.
-            WorkerMessage::Garbage(process, _)
-                if context.progress().chaos.has_started()
-                    && context.progress().signal_sent(&process) == Some(9) => {}
-            WorkerMessage::Garbage(process, why) => garbage_came(&context, process, why),
-            WorkerMessage::TooMuch(process, claims) => too_much_came(&context, process, claims),
+/// Handles the output of a unit's workers until the channel closes.
+pub async fn dispatch(context: Arc<UnitContext>, mut messages: UnboundedReceiver<WorkerMessage>) {
+    while let Some(message) = messages.recv().await {
+        match message {
+            WorkerMessage::Message(process, message) => on_message(&context, process, message),
+            WorkerMessage::Garbage(process, error) => on_invalid_line(&context, process, error),
+            WorkerMessage::TooMuch(process, limit) => on_message_limit(&context, process, limit),
             WorkerMessage::Credit(credit) => drop(credit),
-            WorkerMessage::Ended(process, exit) => process_ended(&context, process, exit),
+            WorkerMessage::Ended(process, exit) => on_exit(&context, process, exit),
         }
     }
 }
 
-fn garbage_came(context: &UnitContext, process: Process, what: String) {
-    let log_tail = context.started_process(&process).map(|w| w.log_tail()).unwrap_or_default();
-    let detail = format!("{process}: {what}");
-    context.recorder.record(Event::WorkerMisbehaved { process, what, log_tail });
+fn log_tail(context: &UnitContext, process: &Process) -> String {
+    context.started_process(process).map(|worker| worker.log_tail()).unwrap_or_default()
+}
+
+fn abort_for_violation(context: &UnitContext, process: Process, violation: String) {
+    let log_tail = log_tail(context, &process);
+    let detail = format!("{process}: {violation}");
+    context.recorder.record(Event::WorkerMisbehaved { process, what: violation, log_tail });
     abort(context, Cause::RunnerError, "worker protocol", detail);
 }
 
-/// Ends a worker that says more than its scenario can come to.
-fn too_much_came(context: &UnitContext, process: Process, claims: u64) {
+fn on_invalid_line(context: &UnitContext, process: Process, error: String) {
+    let progress = context.progress();
+    // A kill at an arbitrary moment can cut the last line short.
+    let is_caused_by_signal = progress.was_signalled_before_hello(&process)
+        || progress.chaos.has_started() && progress.signal_sent(&process) == Some(SIGKILL);
+    if !is_caused_by_signal {
+        abort_for_violation(context, process, error);
+    }
+}
+
+/// Kills a worker that sends more messages than its scenario can produce.
+fn on_message_limit(context: &UnitContext, process: Process, message_limit: u64) {
     if let Some(worker) = context.started_process(&process) {
-        context.progress().note_signalled(process.clone(), 9);
-        // One that has just been reaped has ended by itself.
+        context.progress().note_signalled(process.clone(), SIGKILL);
+        // It may have just exited by itself.
         let _ = worker.kill();
     }
-    // A unit that was stopped already, at its delivery cap for one, has its reason.
+    // A halted unit already has its reason, such as the delivery cap.
     if context.progress().halt_reason().is_none() {
         let limits = &context.unit.limits;
-        let what = format!(
-            "killed after sending more than {claims} protocol messages, the limit for {} \
+        let violation = format!(
+            "killed after sending more than {message_limit} protocol messages, the limit for {} \
              deliveries in {} s",
             limits.deliveries, limits.deadline_s
         );
-        garbage_came(context, process, what);
+        abort_for_violation(context, process, violation);
     }
 }
 
-fn process_ended(context: &Arc<UnitContext>, process: Process, exit: Exit) {
-    let signalled_by_us = context.progress().signal_sent(&process);
+fn on_exit(context: &Arc<UnitContext>, process: Process, exit: Exit) {
+    let progress = context.progress();
+    let signalled_by_us = progress.signal_sent(&process);
     let event = Event::WorkerExited { process: process.clone(), exit, signalled_by_us };
     context.recorder.record(event);
-    context.progress().note_exited(process.clone(), exit);
+    progress.note_exited(process.clone(), exit);
     let worker = context.worker_name(&process);
-    let was_to_end = matches!(exit, Exit::Code(code) if context.unit.may_exit_with(worker, code));
-    let is_own = signalled_by_us.is_none() && exit != Exit::Signal(9);
-    let is_casualty = context.progress().chaos.has_started()
+    let is_expected = matches!(exit, Exit::Code(code) if context.unit.may_exit_with(worker, code));
+    if is_expected || signalled_by_us.is_some() {
+        return;
+    }
+    // A SIGKILL that the runner did not send is taken to be from the OOM killer.
+    let is_oom_kill = exit == Exit::Signal(SIGKILL);
+    let failed_under_chaos = progress.chaos.has_started()
         && exit != Exit::Code(0)
         && !context.role(&process).is_some_and(Role::has_workload);
-    if (is_casualty || !context.reports_progress(&process)) && is_own && !was_to_end {
-        return supervisor::exited(context, process, exit);
+    if (failed_under_chaos || !context.reports_progress(&process)) && !is_oom_kill {
+        return supervisor::on_exit(context, process, exit);
     }
-    if exit == Exit::Code(0) || signalled_by_us.is_some() || was_to_end {
+    if exit == Exit::Code(0) {
         return;
     }
-    let log_tail = context.started_process(&process).map(|w| w.log_tail()).unwrap_or_default();
-    if let Some(error) = context.progress().fatal_error(&process) {
+    let log_tail = log_tail(context, &process);
+    if let Some(error) = progress.fatal_error(&process) {
         let detail =
             format!("{process} reported a fatal error: {error}; its stderr ends with: {log_tail}");
-        abort(context, Cause::Environment, "worker", detail);
-        return;
+        return abort(context, Cause::Environment, "worker", detail);
     }
-    let what = format!("exited unexpectedly with {exit}");
-    let detail = format!("{process}: {what}; its stderr ends with: {log_tail}");
-    context.recorder.record(Event::WorkerMisbehaved { process, what, log_tail });
-    let cause = if exit == Exit::Signal(9) { Cause::Oom } else { Cause::RunnerError };
+    let problem = format!("exited unexpectedly with {exit}");
+    let detail = format!("{process}: {problem}; its stderr ends with: {log_tail}");
+    context.recorder.record(Event::WorkerMisbehaved { process, what: problem, log_tail });
+    let cause = if is_oom_kill { Cause::Oom } else { Cause::RunnerError };
     abort(context, cause, "worker", detail);
 }
 
-/// What is wrong with a message at this place of a worker's talk, if anything.
-fn out_of_order(context: &UnitContext, process: &Process, message: &FromWorker) -> Option<String> {
-    let hello = matches!(message, FromWorker::Hello { .. });
+/// Describes a message that is out of order or refers to an unknown event.
+fn find_violation(
+    context: &UnitContext,
+    process: &Process,
+    message: &FromWorker,
+) -> Option<String> {
     if context.progress().has_sent_bye(process) {
         return Some(String::from("sent a message after `bye`"));
     }
-    if hello != context.progress().awaits_hello(process) {
-        let what = if hello { "sent `hello` twice" } else { "sent a message before `hello`" };
-        return Some(String::from(what));
+    let is_hello = matches!(message, FromWorker::Hello { .. });
+    if is_hello != context.progress().awaits_hello(process) {
+        let problem = if is_hello { "sent `hello` twice" } else { "sent a message before `hello`" };
+        return Some(String::from(problem));
     }
     let event = match message {
         FromWorker::At { event, .. } | FromWorker::Result { event: Some(event), .. } => event,
         _ => return None,
     };
-    let planned = workload::is_known(&context.unit, event);
-    (!planned).then(|| {
-        let shown: String = event.chars().take(40).flat_map(char::escape_default).collect();
-        format!("reported event '{shown}', which is not in the workload")
-    })
+    if workload::is_known(&context.unit, event) {
+        return None;
+    }
+    let escaped: String = event.chars().take(40).flat_map(char::escape_default).collect();
+    Some(format!("reported event '{escaped}', which is not in the workload"))
 }
 
-fn message_came(context: &Arc<UnitContext>, process: Process, message: FromWorker) {
-    if let Some(what) = out_of_order(context, &process, &message) {
-        garbage_came(context, process, what);
-        return;
+fn on_message(context: &Arc<UnitContext>, process: Process, message: FromWorker) {
+    if let Some(violation) = find_violation(context, &process, &message) {
+        return abort_for_violation(context, process, violation);
     }
     match message {
         FromWorker::Hello { protocol, clients, capabilities, .. } => {
-            capabilities_agree(context, &process, &capabilities);
-            hello(context, process, protocol, clients);
+            check_capabilities(context, &process, &capabilities);
+            on_hello(context, process, protocol, clients);
         }
         FromWorker::Options { effective } => {
             context.recorder.record(Event::ClaimOptions { process, effective });
@@ -144,7 +160,7 @@ fn message_came(context: &Arc<UnitContext>, process: Process, message: FromWorke
             fingerprint,
             held,
         } => {
-            let at = FailpointHit {
+            let hit = FailpointHit {
                 process,
                 point,
                 event,
@@ -154,17 +170,16 @@ fn message_came(context: &Arc<UnitContext>, process: Process, message: FromWorke
                 fingerprint,
                 held,
             };
-            point_reached(context, at);
+            on_failpoint(context, hit);
         }
         FromWorker::Result { operation, event, outcome, position, error, delivery } => {
             let event = event.unwrap_or_default();
-            result_came(
-                context,
-                CallResult { process, operation, event, outcome, delivery, position, error },
-            );
+            let result =
+                CallResult { process, operation, event, outcome, delivery, position, error };
+            on_call_result(context, result);
         }
-        FromWorker::Progress { redrive, done, stage: of, .. } => {
-            context.recorder.record(Event::ClaimProgress { process, redrive, done, stage: of });
+        FromWorker::Progress { redrive, done, stage, .. } => {
+            context.recorder.record(Event::ClaimProgress { process, redrive, done, stage });
         }
         FromWorker::Bye { reason, error } => {
             context.progress().note_bye(process.clone(), error.clone());
@@ -173,7 +188,8 @@ fn message_came(context: &Arc<UnitContext>, process: Process, message: FromWorke
     }
 }
 
-fn hello(
+/// Checks the protocol version and the client's version, and records the latter.
+fn on_hello(
     context: &UnitContext,
     process: Process,
     protocol: u32,
@@ -183,13 +199,11 @@ fn hello(
     if protocol != PROTOCOL_VERSION {
         let detail =
             format!("{process} uses protocol version {protocol}, expected {PROTOCOL_VERSION}");
-        abort(context, Cause::RunnerError, "worker protocol", detail);
-        return;
+        return abort(context, Cause::RunnerError, "worker protocol", detail);
     }
     let Some(client) = clients.get(&context.unit.broker) else {
         let detail = format!("{process} has no client for {}", context.unit.broker);
-        abort(context, Cause::RunnerError, "worker protocol", detail);
-        return;
+        return abort(context, Cause::RunnerError, "worker protocol", detail);
     };
     let pin = context.client_pin(&process);
     if client.version != pin {
@@ -207,66 +221,66 @@ fn hello(
     }));
 }
 
-/// A plan rests on the manifest's word; a worker that can do something else was not planned for.
-fn capabilities_agree(
+/// The plan was made from the manifest's capabilities, so the worker must report the same ones.
+fn check_capabilities(
     context: &UnitContext,
     process: &Process,
-    stated: &BTreeMap<BrokerKind, Vec<String>>,
+    capabilities: &BTreeMap<BrokerKind, Vec<String>>,
 ) {
-    let stated: BTreeSet<String> =
-        stated.get(&context.unit.broker).into_iter().flatten().cloned().collect();
+    let reported: BTreeSet<String> =
+        capabilities.get(&context.unit.broker).into_iter().flatten().cloned().collect();
     let Some(spec) = context.worker_spec(process) else { return };
-    let promised = &context.worker_build(spec).capabilities;
-    if stated != *promised {
-        let differ: Vec<&str> = stated.symmetric_difference(promised).map(String::as_str).collect();
+    let declared = &context.worker_build(spec).capabilities;
+    let different: Vec<_> = reported.symmetric_difference(declared).map(String::as_str).collect();
+    if !different.is_empty() {
         let detail = format!(
             "{process} and its manifest list different capabilities for the {} client: {}",
             context.unit.broker,
-            differ.join(", ")
+            different.join(", ")
         );
         abort(context, Cause::RunnerError, "worker manifest", detail);
     }
 }
 
-fn result_came(context: &Arc<UnitContext>, result: CallResult) {
-    // A producer of a few messages is gone before anything else makes the runner look. On a busy
-    // machine that can take a second, in which others are to be heard.
-    if result.operation == Operation::Publish
-        && context.progress().count_publish_result(&result.process)
-    {
-        let (own, there) = (Arc::clone(context), context.running_processes());
-        tokio::task::spawn_blocking(move || own.record_sockets_of(&there, "publish"));
+fn on_call_result(context: &Arc<UnitContext>, result: CallResult) {
+    let progress = context.progress();
+    // A producer of a few messages exits before its sockets would otherwise be sampled. On a busy
+    // machine, sampling can take a second, and must not delay other messages.
+    if result.operation == Operation::Publish && progress.count_publish_result(&result.process) {
+        let running = context.running_processes();
+        let context = Arc::clone(context);
+        tokio::task::spawn_blocking(move || context.record_sockets_of(&running, "publish"));
     }
     match (result.operation, result.outcome) {
         (Operation::Ack, CallOutcome::Ok) => {
-            context.progress().note_ack_succeeded(&result.process, &result.event)
+            progress.note_ack_succeeded(&result.process, &result.event);
         }
         (Operation::Publish, CallOutcome::Ok) => {
-            if context.progress().confirmations(&result.event) == 0 {
+            if progress.confirmations(&result.event) == 0 {
                 context.deadline.note_progress();
             }
-            context.progress().note_confirmed(&result.event, result.position.as_ref());
+            progress.note_confirmed(&result.event, result.position.as_ref());
         }
         (Operation::DeadLetter, CallOutcome::Error | CallOutcome::Unknown) => {
-            context.progress().note_dlq_publish_failed(&result.event);
+            progress.note_dlq_publish_failed(&result.event);
         }
         _ => {}
     }
     context.recorder.record(Event::ClaimResult(result));
 }
 
-fn point_reached(context: &Arc<UnitContext>, at: FailpointHit) {
-    context.recorder.record(Event::ClaimAt(at.clone()));
-    if context.progress().note_failpoint(&at) {
+fn on_failpoint(context: &Arc<UnitContext>, hit: FailpointHit) {
+    context.recorder.record(Event::ClaimAt(hit.clone()));
+    if context.progress().note_failpoint(&hit) {
         context.deadline.note_progress();
     }
-    if at.point == Failpoint::Received {
-        count_delivery(context, at.process.clone(), &at.event);
+    if hit.point == Failpoint::Received {
+        count_delivery(context, hit.process.clone(), &hit.event);
     }
-    if at.point == Failpoint::AckReturned {
-        context.progress().note_ack_returned(&at);
+    if hit.point == Failpoint::AckReturned {
+        context.progress().note_ack_returned(&hit);
     }
-    if at.held {
-        failpoint::on_pause(context, at);
+    if hit.held {
+        failpoint::on_pause(context, hit);
     }
 }

@@ -37,7 +37,7 @@ impl Subject for ProtocolWorker<'_> {
         let mut start = Box::new(start_message::build(context, worker, spec, &process));
         for value in start.options.values_mut() {
             *value = resolve_references(value)
-                .map_err(|why| EnvError::new(format!("worker {worker}"), why))?;
+                .map_err(|error| EnvError::new(format!("worker {worker}"), error))?;
         }
         let program = context.worker_build(spec).program.clone();
         let message_limit = message_limit(&context.unit.limits);
@@ -89,16 +89,17 @@ impl Subject for ProtocolWorker<'_> {
         if state_check.is_none() && chaos::has_published(context) {
             return PollOutcome::Done(());
         }
-        let last = context.progress().feed.last(&context.unit);
+        let last_ordinal = context.progress().feed.last(&context.unit);
         let withheld = state_check.and_then(|check| check.withheld);
-        let planned = last as usize - usize::from(withheld.is_some_and(|event| event <= last));
+        let skips_event = withheld.is_some_and(|ordinal| ordinal <= last_ordinal);
+        let planned = last_ordinal as usize - usize::from(skips_event);
         let confirmed = context.progress().confirmed_events();
         if confirmed < planned {
             return PollOutcome::NotYet(format!(
                 "{confirmed} of {planned} publishes are acknowledged"
             ));
         }
-        match missing_copy(context) {
+        match unpublished_duplicate(context) {
             Some(event) => {
                 PollOutcome::NotYet(format!("the second publish of {event} is not acknowledged"))
             }
@@ -115,8 +116,8 @@ impl Subject for ProtocolWorker<'_> {
     }
 }
 
-/// An event of which a producer that was started still has to publish the copy.
-fn missing_copy(context: &UnitContext) -> Option<String> {
+/// An event that a started producer has yet to publish again (`workload.again`).
+fn unpublished_duplicate(context: &UnitContext) -> Option<String> {
     let is_publisher = |spec: &WorkerSpec| {
         spec.role.has_workload() && includes_repeat_publishes(spec.publishes.as_ref())
     };
@@ -124,12 +125,12 @@ fn missing_copy(context: &UnitContext) -> Option<String> {
     if !workers.any(|(name, spec)| is_publisher(spec) && context.was_started(name)) {
         return None;
     }
-    let mut copies = BTreeMap::<u32, usize>::new();
-    for copy in &context.unit.workload.again {
-        *copies.entry(copy.event).or_default() += 1;
+    let mut repeats_by_ordinal = BTreeMap::<u32, u32>::new();
+    for repeat in &context.unit.workload.again {
+        *repeats_by_ordinal.entry(repeat.event).or_default() += 1;
     }
-    copies.into_iter().find_map(|(ordinal, copies)| {
+    repeats_by_ordinal.into_iter().find_map(|(ordinal, repeats)| {
         let event = event_id(ordinal);
-        (context.progress().confirmations(&event) as usize <= copies).then_some(event)
+        (context.progress().confirmations(&event) <= repeats).then_some(event)
     })
 }

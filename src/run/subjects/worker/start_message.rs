@@ -1,7 +1,7 @@
-//! Builds the `start` message, which tells a protocol worker what to do.
+//! Builds the `start` message, which has the settings and the work of a protocol worker.
 //! Workers get only proxy addresses, because faults are injected at the proxy.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::effects::postgres::outbox::outbox_table_name;
 use crate::evidence::event::Process;
@@ -24,14 +24,11 @@ pub(super) fn build(
     spec: &WorkerSpec,
     process: &Process,
 ) -> StartMessage {
-    let destination = spec
-        .destination
-        .clone()
-        .or_else(|| context.unit.topology.destinations.keys().next().cloned())
-        .unwrap_or_default();
+    let destination = context.destination_or_default(Some(spec));
+    // The database shows this name, so it must identify the unit.
+    let qualified_name = format!("{}.{}", context.short, process.worker);
     StartMessage {
-        // The database shows this name, so it says whose unit it is.
-        worker: format!("{}.{}", context.short, process.worker),
+        worker: qualified_name.clone(),
         incarnation: process.incarnation,
         role: spec.role,
         pattern: spec.pattern.clone(),
@@ -43,31 +40,32 @@ pub(super) fn build(
         provider: provider(context, spec),
         source: source(context, spec, &destination),
         target: target(context, spec),
-        dead_letter: spec.dead_letter.as_ref().map(|letter| DeadLetterConfig {
+        dead_letter: spec.dead_letter.as_ref().map(|policy| DeadLetterConfig {
             topic: context.names.dead_letter.clone(),
-            mode: letter.mode,
-            max_deliveries: letter.max_deliveries,
-            on_failure: letter.on_failure,
+            mode: policy.mode,
+            max_deliveries: policy.max_deliveries,
+            on_failure: policy.on_failure,
         }),
-        options: options(context, spec, process),
+        options: client_options(context, spec, &qualified_name),
         behaviour: behaviour(context, spec),
-        armed: armed(context, name),
-        workload: workload(context, name, spec, process),
+        armed: armed_failpoints(context, name),
+        workload: work_items(context, name, spec, process),
         redrive: spec.redrive.as_ref().map(|redrive| RedriveConfig {
             id: workload::REDRIVE_ID.to_owned(),
             pilot: redrive.pilot,
             rate_per_s: redrive.rate_per_s,
         }),
-        outbox: outbox::of(context, name).map(|of| OutboxConfig { table: outbox_table_name(of) }),
+        outbox: outbox::of(context, name)
+            .map(|owner| OutboxConfig { table: outbox_table_name(owner) }),
     }
 }
 
-/// A worker that has no memory of its own counts failures in its process, which is wrong.
+/// The pattern without a database is deliberately faulty: it counts failures in memory.
 fn needs_database(spec: &WorkerSpec) -> bool {
     spec.role != Role::Producer && spec.pattern.as_deref() != Some(PATTERN_WITHOUT_DATABASE)
 }
 
-fn workload(
+fn work_items(
     context: &UnitContext,
     name: &str,
     spec: &WorkerSpec,
@@ -120,46 +118,36 @@ fn target(context: &UnitContext, spec: &WorkerSpec) -> Option<TargetConfig> {
     }
 }
 
-/// The unit's options for this broker; `{worker}` stands for the process's own name.
-fn options(context: &UnitContext, spec: &WorkerSpec, process: &Process) -> Properties {
-    let own = format!("{}.{}", context.short, process.worker);
-    spec.options
-        .get(&context.unit.broker)
-        .map(|options| {
-            options
-                .iter()
-                .map(|(name, value)| (name.clone(), value.replace("{worker}", &own)))
-                .collect()
-        })
-        .unwrap_or_default()
+/// The worker's options for this broker, with the placeholder `{worker}` filled in.
+fn client_options(context: &UnitContext, spec: &WorkerSpec, qualified_name: &str) -> Properties {
+    let options = spec.options.get(&context.unit.broker).into_iter().flatten();
+    options.map(|(key, value)| (key.clone(), value.replace("{worker}", qualified_name))).collect()
 }
 
+/// The handler rules of each event that has any.
 fn behaviour(context: &UnitContext, spec: &WorkerSpec) -> BehaviourTable {
     let workload = &context.unit.workload;
-    let rules = |ordinal| {
-        rules_matching_event(&spec.handler, ordinal, workload).map(BehaviourRule::from_handler_rule)
-    };
     let selected: BTreeSet<u32> =
         spec.handler.iter().flat_map(|rule| rule.of.ordinals(workload, workload.events)).collect();
-    let events = selected
-        .into_iter()
-        .flat_map(|ordinal| {
-            let ids = workload::ids(&context.unit, ordinal).into_iter();
-            ids.map(move |id| (id, rules(ordinal).collect::<Vec<_>>()))
-        })
-        .filter(|(_, rules)| !rules.is_empty())
-        .collect();
+    let mut events = BTreeMap::new();
+    for ordinal in selected {
+        for id in workload::ids(&context.unit, ordinal) {
+            let rules = rules_matching_event(&spec.handler, ordinal, workload);
+            let rules: Vec<_> = rules.map(BehaviourRule::from_handler_rule).collect();
+            if !rules.is_empty() {
+                events.insert(id, rules);
+            }
+        }
+    }
     BehaviourTable { events }
 }
 
-/// Points that faults still wait for at this worker.
-fn armed(context: &UnitContext, name: &str) -> Vec<ArmedFailpoint> {
-    context
-        .unit
-        .faults
-        .iter()
+/// The failpoints at which this worker must pause, for the faults that are still pending.
+fn armed_failpoints(context: &UnitContext, name: &str) -> Vec<ArmedFailpoint> {
+    let faults = context.unit.faults.iter();
+    faults
         .filter(|fault| match fault {
-            // The others are still waited for.
+            // After its trigger, a barrier still waits for the other processes.
             FaultSpec::Barrier(_) => !context.progress().is_fault_finished(fault.id()),
             _ => !context.progress().is_triggered(fault.id()),
         })

@@ -3,16 +3,16 @@
 use std::collections::BTreeMap;
 use std::time::Instant;
 
-use super::length;
+use super::to_duration;
 use crate::evidence::event::Process;
 use crate::spec::chaos::{ChaosSpec, Step, StepFrame, StepKind};
 use crate::spec::cut::ServerRole;
 
-/// The frames that show progress. The values are bits of `Agenda::seen`.
+/// The frames that show a consumer's progress. The values are bit flags.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Sign {
+pub(super) enum ProgressFrame {
     Commit = 1,
-    Committed = 2,
+    CommitComplete = 2,
     Ack = 4,
 }
 
@@ -20,7 +20,7 @@ pub(super) enum Sign {
 #[derive(Debug, PartialEq, Eq)]
 enum Resource {
     Instance(String),
-    Link(ServerRole),
+    Connections(ServerRole),
     Server(ServerRole),
 }
 
@@ -28,7 +28,7 @@ enum Resource {
 pub(super) struct Entry {
     pub id: String,
     pub step: Step,
-    /// Frames that have passed. Each process counts its own, because their commits interleave.
+    /// Frames that have passed, by process, because the commits of processes interleave.
     skipped: BTreeMap<Process, u32>,
     due_since: Option<Instant>,
 }
@@ -37,13 +37,15 @@ pub(super) struct Entry {
 pub(super) struct Agenda {
     /// Ordered by event.
     pending: Vec<Entry>,
+    /// By step id: the resources that the step uses.
     active: BTreeMap<String, Vec<Resource>>,
-    /// By event ordinal: the frames that have mentioned it.
-    seen: Vec<u8>,
-    mentioned: u32,
-    /// Whether any commit has mentioned an event. Until then every commit counts as one.
-    has_ids: bool,
-    anonymous: u32,
+    /// By event ordinal: the flags of the frames that have referred to it.
+    frames_seen: Vec<u8>,
+    /// Distinct events that frames have referred to.
+    identified_events: u32,
+    /// Whether any commit has referred to an event. Until then every commit counts as one.
+    commits_have_ids: bool,
+    anonymous_commits: u32,
     /// Distinct events that the consumer has reached.
     pub progress: u32,
     /// Events that were never published. They count as reached.
@@ -65,24 +67,31 @@ impl Agenda {
         Self { pending, ..Self::default() }
     }
 
-    /// Notes a frame about these events, and returns the step that starts at it.
+    /// Returns the events reached, including the unpublished ones, and the result of `next_event`.
+    pub(super) fn advance(&mut self, received: u32, unpublished: u32) -> (u32, Option<u32>) {
+        self.progress = self.progress.max(received);
+        self.unsent = unpublished;
+        (self.progress + unpublished, self.next_event())
+    }
+
+    /// Counts a frame that refers to these events, and returns the step that starts at it.
     pub fn at_frame(
         &mut self,
-        sign: Sign,
+        frame: ProgressFrame,
         ordinals: &[u32],
         received: u32,
         process: &Process,
     ) -> Option<Entry> {
-        let is_first = self.note(sign, ordinals, received)?;
+        let is_first = self.count_frame(frame, ordinals, received)?;
         let mut reached = Vec::new();
-        for index in 0..self.due() {
+        for index in 0..self.count_due() {
             let entry = &mut self.pending[index];
-            let awaited = entry.step.at.map(|at| match at {
-                StepFrame::BeforeCommit => Sign::Commit,
-                StepFrame::AfterCommit => Sign::Committed,
-                StepFrame::BeforeAck | StepFrame::AfterAck => Sign::Ack,
+            let awaited = entry.step.at.map(|step_frame| match step_frame {
+                StepFrame::BeforeCommit => ProgressFrame::Commit,
+                StepFrame::AfterCommit => ProgressFrame::CommitComplete,
+                StepFrame::BeforeAck | StepFrame::AfterAck => ProgressFrame::Ack,
             });
-            if awaited != Some(sign) {
+            if awaited != Some(frame) {
                 continue;
             }
             // A step that cannot start here counts again from the next event.
@@ -94,44 +103,54 @@ impl Agenda {
                 None => {}
             }
         }
-        reached.into_iter().find_map(|index| self.start(index, Some(process)))
+        reached.into_iter().find_map(|index| self.try_start(index, Some(process)))
     }
 
     /// Returns whether a step can start counting here; `None` for a frame that handles no event.
-    fn note(&mut self, sign: Sign, ordinals: &[u32], received: u32) -> Option<bool> {
+    fn count_frame(
+        &mut self,
+        frame: ProgressFrame,
+        ordinals: &[u32],
+        received: u32,
+    ) -> Option<bool> {
+        let is_ack = frame == ProgressFrame::Ack;
         if ordinals.is_empty() {
-            if sign == Sign::Ack || self.has_ids || received == 0 {
+            if is_ack || self.commits_have_ids || received == 0 {
                 return None;
             }
-            self.anonymous = received.min(self.anonymous + u32::from(sign == Sign::Commit));
+            let commits = self.anonymous_commits + u32::from(frame == ProgressFrame::Commit);
+            self.anonymous_commits = commits.min(received);
+        } else if !is_ack {
+            self.commits_have_ids = true;
         }
-        self.has_ids |= sign != Sign::Ack && !ordinals.is_empty();
-        let mut is_first = sign == Sign::Ack || ordinals.is_empty();
+        let mut is_first = is_ack || ordinals.is_empty();
         for ordinal in ordinals.iter().map(|ordinal| *ordinal as usize) {
-            self.seen.resize(self.seen.len().max(ordinal + 1), 0);
-            self.mentioned += u32::from(self.seen[ordinal] == 0);
-            is_first |= self.seen[ordinal] & sign as u8 == 0;
-            self.seen[ordinal] |= sign as u8;
+            self.frames_seen.resize(self.frames_seen.len().max(ordinal + 1), 0);
+            let flags = &mut self.frames_seen[ordinal];
+            self.identified_events += u32::from(*flags == 0);
+            is_first |= *flags & frame as u8 == 0;
+            *flags |= frame as u8;
         }
-        self.progress = self.progress.max(self.mentioned).max(self.anonymous);
+        self.progress = self.progress.max(self.identified_events).max(self.anonymous_commits);
         Some(is_first)
     }
 
     /// Returns a step without a frame whose time has come, and its target among `ready`.
     pub fn at_time(&mut self, now: Instant, ready: &[Process]) -> Option<(Entry, Option<Process>)> {
-        for index in 0..self.due() {
+        for index in 0..self.count_due() {
             let Entry { step, due_since, .. } = &mut self.pending[index];
-            let delay = length(step.delay).unwrap_or_default();
+            let delay = to_duration(step.delay).unwrap_or_default();
             if step.at.is_some() || now < *due_since.get_or_insert(now) + delay {
                 continue;
             }
-            let first = step.event as usize % ready.len().max(1);
-            let targets: Vec<Option<&Process>> = match needs_process(step.fault) {
-                true => ready[first..].iter().chain(&ready[..first]).map(Some).collect(),
-                false => vec![None],
+            let targets: Vec<Option<&Process>> = if needs_process(step.fault) {
+                let first = step.event as usize % ready.len().max(1);
+                ready[first..].iter().chain(&ready[..first]).map(Some).collect()
+            } else {
+                vec![None]
             };
             for target in targets {
-                if let Some(entry) = self.start(index, target) {
+                if let Some(entry) = self.try_start(index, target) {
                     return Some((entry, target.cloned()));
                 }
             }
@@ -139,22 +158,23 @@ impl Agenda {
         None
     }
 
-    fn due(&self) -> usize {
+    fn count_due(&self) -> usize {
         self.pending.partition_point(|entry| entry.step.event <= self.progress + self.unsent)
     }
 
-    fn start(&mut self, index: usize, process: Option<&Process>) -> Option<Entry> {
+    /// Makes a pending step active, unless an active one uses its process or its server.
+    fn try_start(&mut self, index: usize, process: Option<&Process>) -> Option<Entry> {
         let step = &self.pending[index].step;
-        let instance = process.map(|own| Resource::Instance(own.worker.clone()));
+        let instance = process.map(|process| Resource::Instance(process.worker.clone()));
         let shared = match step.fault {
-            StepKind::Cut | StepKind::Stall => Some(Resource::Link(step.link())),
+            StepKind::Cut | StepKind::Stall => Some(Resource::Connections(step.link())),
             // Only one step at a time can wait for a request.
-            kind if kind.fails_request() => Some(Resource::Link(ServerRole::Broker)),
+            kind if kind.fails_request() => Some(Resource::Connections(ServerRole::Broker)),
             StepKind::Unload => Some(Resource::Server(ServerRole::Broker)),
             kind => kind.server().map(Resource::Server),
         };
-        let mut busy = self.active.values().flatten();
-        if busy.any(|own| [instance.as_ref(), shared.as_ref()].contains(&Some(own))) {
+        let mut in_use = self.active.values().flatten();
+        if in_use.any(|resource| [instance.as_ref(), shared.as_ref()].contains(&Some(resource))) {
             return None;
         }
         let instance = instance.filter(|_| needs_process(step.fault));
@@ -186,8 +206,8 @@ impl Agenda {
     /// although no fault is active keeps none.
     pub fn next_event(&self) -> Option<u32> {
         let mut steps = self.pending.iter().map(|entry| &entry.step);
-        let next = steps.find(|own| {
-            self.is_active() || own.at.is_none() || own.event > self.progress + self.unsent
+        let next = steps.find(|step| {
+            self.is_active() || step.at.is_none() || step.event > self.progress + self.unsent
         });
         next.map(|step| step.event)
     }
@@ -208,7 +228,7 @@ mod tests {
     use super::*;
     use crate::spec::duration::DurationSpec;
 
-    fn agenda(steps: &[Step]) -> Agenda {
+    fn scheduler(steps: &[Step]) -> Agenda {
         Agenda::of(&ChaosSpec { steps: steps.to_vec(), ..ChaosSpec::default() })
     }
 
@@ -219,10 +239,10 @@ mod tests {
     /// The index of the commit at which a kill from the second event starts.
     fn killed_at(skip: Option<u32>, commits: &[&[u32]]) -> Option<usize> {
         let at = Some(StepFrame::BeforeCommit);
-        let mut agenda = agenda(&[Step { at, skip, ..Step::new(StepKind::Kill, 2) }]);
-        commits
-            .iter()
-            .position(|own| agenda.at_frame(Sign::Commit, own, 9, &process("a")).is_some())
+        let mut scheduler = scheduler(&[Step { at, skip, ..Step::new(StepKind::Kill, 2) }]);
+        commits.iter().position(|ordinals| {
+            scheduler.at_frame(ProgressFrame::Commit, ordinals, 9, &process("a")).is_some()
+        })
     }
 
     #[test]
@@ -235,15 +255,17 @@ mod tests {
 
     #[test]
     fn other_processes_and_faults_do_not_shift_the_chosen_commit() {
-        let (at, skip) = (Some(StepFrame::BeforeCommit), Some(1));
-        let mut agenda = agenda(&[Step { at, skip, ..Step::new(StepKind::Kill, 1) }]);
-        let kills = |agenda: &mut Agenda, (name, event)| {
-            agenda.at_frame(Sign::Commit, &[event], 9, &process(name)).is_some()
+        let at = Some(StepFrame::BeforeCommit);
+        let mut scheduler =
+            scheduler(&[Step { at, skip: Some(1), ..Step::new(StepKind::Kill, 1) }]);
+        let kills = |scheduler: &mut Agenda, (name, event)| {
+            scheduler.at_frame(ProgressFrame::Commit, &[event], 9, &process(name)).is_some()
         };
-        agenda.reserve("other", &process("a"));
-        assert_eq!([("a", 1), ("b", 2), ("a", 1)].map(|own| kills(&mut agenda, own)), [false; 3]);
-        agenda.finish("other");
-        let killed = [("a", 1), ("a", 3), ("a", 3)].map(|own| kills(&mut agenda, own));
+        scheduler.reserve("other", &process("a"));
+        let killed = [("a", 1), ("b", 2), ("a", 1)].map(|commit| kills(&mut scheduler, commit));
+        assert_eq!(killed, [false; 3]);
+        scheduler.finish("other");
+        let killed = [("a", 1), ("a", 3), ("a", 3)].map(|commit| kills(&mut scheduler, commit));
         assert_eq!(killed, [false, false, true]);
     }
 
@@ -256,33 +278,33 @@ mod tests {
             StepKind::Unload,
             StepKind::Cut,
         ];
-        let mut agenda = agenda(&kinds.map(|kind| Step::new(kind, 1)));
-        let started = |agenda: &mut Agenda| -> Vec<String> {
-            let next = || agenda.at_time(Instant::now(), &[process("a")]);
+        let mut scheduler = scheduler(&kinds.map(|kind| Step::new(kind, 1)));
+        let start_all = |scheduler: &mut Agenda| -> Vec<String> {
+            let next = || scheduler.at_time(Instant::now(), &[process("a")]);
             std::iter::from_fn(next).map(|(entry, _)| entry.id).collect()
         };
-        assert!(started(&mut agenda).is_empty());
-        agenda.progress = 1;
-        assert_eq!(started(&mut agenda), ["/freeze-1", "/broker_restart-3", "/cut-5"]);
-        agenda.finish("/freeze-1");
-        assert_eq!(started(&mut agenda), ["/kill-2"]);
+        assert!(start_all(&mut scheduler).is_empty());
+        scheduler.advance(1, 0);
+        assert_eq!(start_all(&mut scheduler), ["/freeze-1", "/broker_restart-3", "/cut-5"]);
+        scheduler.finish("/freeze-1");
+        assert_eq!(start_all(&mut scheduler), ["/kill-2"]);
     }
 
     #[test]
     fn failed_publishes_do_not_postpone_a_step() {
-        let mut agenda = agenda(&[Step::new(StepKind::Cut, 9)]);
-        (agenda.progress, agenda.unsent) = (4, 5);
-        assert!(agenda.at_time(Instant::now(), &[]).is_some());
+        let mut scheduler = scheduler(&[Step::new(StepKind::Cut, 9)]);
+        scheduler.advance(4, 5);
+        assert!(scheduler.at_time(Instant::now(), &[]).is_some());
     }
 
     #[test]
     fn a_delay_starts_when_the_step_is_due() {
-        let mut agenda =
-            agenda(&[Step { delay: Some(DurationSpec::Ms(500)), ..Step::new(StepKind::Cut, 3) }]);
+        let delay = Some(DurationSpec::Ms(500));
+        let mut scheduler = scheduler(&[Step { delay, ..Step::new(StepKind::Cut, 3) }]);
         let now = Instant::now();
-        for (ms, progress, starts) in [(0, 2, false), (600, 3, false), (1100, 3, true)] {
-            agenda.progress = progress;
-            assert_eq!(agenda.at_time(now + Duration::from_millis(ms), &[]).is_some(), starts);
+        for (ms, received, starts) in [(0, 2, false), (600, 3, false), (1100, 3, true)] {
+            scheduler.advance(received, 0);
+            assert_eq!(scheduler.at_time(now + Duration::from_millis(ms), &[]).is_some(), starts);
         }
     }
 }

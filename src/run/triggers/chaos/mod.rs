@@ -28,17 +28,18 @@ use crate::wait::{self, PollOutcome};
 use crate::workers::protocol::STREAMED_WORKLOAD;
 
 const TICK: Duration = Duration::from_millis(10);
-const NUDGE_EVERY: Duration = Duration::from_millis(500);
-const SAMPLE_EVERY: Duration = Duration::from_secs(1);
+/// While a step waits for a request to fail, one more event is published at this interval.
+const NUDGE_INTERVAL: Duration = Duration::from_millis(500);
+const SAMPLE_INTERVAL: Duration = Duration::from_secs(1);
 /// The producer's largest lead over the consumer, in events. It bounds the wait after Ctrl-C.
-const LEAD: u32 = 20_000;
+const MAX_LEAD: u32 = 20_000;
 /// Longer than the usual auto-commit interval of 5 s.
-const IDLE: Duration = Duration::from_secs(8);
+const CONSUMER_IDLE_TIME: Duration = Duration::from_secs(8);
 /// Longer than a client needs to notice a dead connection and reconnect.
-const STUCK: Duration = Duration::from_secs(120);
+const PRODUCER_STUCK_TIME: Duration = Duration::from_secs(120);
 /// Longer than any step takes to heal.
-const HEALING: Duration = Duration::from_secs(600);
-const STARTING: Duration = Duration::from_secs(60);
+const HEAL_TIMEOUT: Duration = Duration::from_secs(600);
+const START_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The state of a unit's schedule.
 #[derive(Debug, Default)]
@@ -51,7 +52,7 @@ pub(in crate::run) struct Chaos {
 
 #[derive(Debug, Default)]
 struct State {
-    agenda: Agenda,
+    scheduler: Agenda,
     /// The step that waits for a request to fail, and the proxy's action on that request.
     awaiting_request: Option<(String, FrameAction)>,
     /// By step: the receipt of the frame that triggered it.
@@ -67,11 +68,11 @@ impl Chaos {
     }
 
     pub(in crate::run) fn is_active(&self) -> bool {
-        self.lock().agenda.is_active()
+        self.lock().scheduler.is_active()
     }
 
     pub(in crate::run) fn has_started(&self) -> bool {
-        self.lock().agenda.started > 0
+        self.lock().scheduler.started > 0
     }
 
     fn next_instance(&self) -> u32 {
@@ -82,7 +83,7 @@ impl Chaos {
 
     /// Starts no more steps, and makes the active ones heal.
     fn close(&self) {
-        self.lock().agenda.close();
+        self.lock().scheduler.close();
         self.end.send_replace(true);
     }
 
@@ -96,32 +97,29 @@ impl Chaos {
     }
 }
 
-fn length(time: Option<DurationSpec>) -> Option<Duration> {
+fn to_duration(time: Option<DurationSpec>) -> Option<Duration> {
     time?.to_millis(None).map(Duration::from_millis)
 }
 
 /// Waits for a condition. The caller or the verdict deals with one that stays unmet.
-async fn within(limit: Duration, is_met: impl Fn() -> bool) {
-    let _ = wait::until("a chaos step", Instant::now() + limit, LOOK_EVERY, || {
-        std::future::ready(if is_met() {
-            PollOutcome::Done(())
-        } else {
-            PollOutcome::NotYet(String::new())
-        })
-    })
-    .await;
+async fn wait_at_most(timeout: Duration, is_met: impl Fn() -> bool) {
+    let poll = || std::future::ready(PollOutcome::when(is_met(), String::new));
+    let _ = wait::until("a chaos step", Instant::now() + timeout, LOOK_EVERY, poll).await;
 }
 
 /// Makes a producer that gets its whole workload at once keep the schedule's pace by itself.
-pub(in crate::run) fn paced(mut unit: Unit, hired: &BTreeMap<String, WorkerBuild>) -> Unit {
-    let Some(duration) = unit.chaos().and_then(|spec| length(spec.duration)) else { return unit };
-    let every_ms = (duration / unit.workload.events.max(1)).as_millis();
+pub(in crate::run) fn paced(mut unit: Unit, builds: &BTreeMap<String, WorkerBuild>) -> Unit {
+    let duration = unit.chaos().and_then(|spec| to_duration(spec.duration)).unwrap_or_default();
+    let interval_ms = (duration / unit.workload.events.max(1)).as_millis();
+    if interval_ms == 0 {
+        return unit;
+    }
     let mut workers = unit.workers.clone();
-    for spec in workers.values_mut().filter(|own| own.role == Role::Producer) {
-        let hired = hired.get(unit.manifest_name_for(spec));
-        if every_ms > 0 && hired.is_some_and(|own| !own.capabilities.contains(STREAMED_WORKLOAD)) {
+    for spec in workers.values_mut().filter(|spec| spec.role == Role::Producer) {
+        let build = builds.get(unit.manifest_name_for(spec));
+        if build.is_some_and(|build| !build.capabilities.contains(STREAMED_WORKLOAD)) {
             let options = spec.options.entry(unit.broker).or_default();
-            options.entry(String::from("publish_every_ms")).or_insert(every_ms.to_string());
+            options.entry(String::from("publish_every_ms")).or_insert(interval_ms.to_string());
         }
     }
     unit.workers = workers;
@@ -131,10 +129,10 @@ pub(in crate::run) fn paced(mut unit: Unit, hired: &BTreeMap<String, WorkerBuild
 /// Arms the schedule before any worker starts. A signal then ends it and the workload early.
 pub(in crate::run) fn prepare(context: &Arc<UnitContext>, mut cancel: watch::Receiver<bool>) {
     let Some(spec) = context.unit.chaos() else { return };
-    context.progress().chaos.lock().agenda = Agenda::of(spec);
-    let phase = context.unit.phases.iter().filter(|phase| phase.name == spec.in_phase);
+    context.progress().chaos.lock().scheduler = Agenda::of(spec);
+    let phases = context.unit.phases.iter().filter(|phase| phase.name == spec.in_phase);
     let mut started =
-        phase.flat_map(|own| &own.start).filter_map(|own| context.unit.workers.get(own));
+        phases.flat_map(|phase| &phase.start).filter_map(|name| context.unit.workers.get(name));
     if started.any(|worker| worker.role == Role::Producer) {
         context.progress().feed.allow(1);
     }
@@ -158,123 +156,125 @@ pub(in crate::run) async fn during(
     let Some(spec) = context.unit.chaos().filter(|spec| spec.in_phase == phase) else {
         return phase_ends.await;
     };
-    let (board, chaos) = (context.progress(), &context.progress().chaos);
+    let progress = context.progress();
     let schedule = async {
         tokio::select! {
             () = phase_ends => {}
             () = drive(context, spec) => {}
         }
-        chaos.close();
-        board.feed.allow(u32::MAX);
-        within(HEALING, || !chaos.is_active()).await;
+        progress.chaos.close();
+        progress.feed.allow(u32::MAX);
+        wait_at_most(HEAL_TIMEOUT, || !progress.chaos.is_active()).await;
         // A worker that is stopped while it starts has shown neither version nor connections.
-        let is_up = |own: &Process| !context.reports_progress(own) || board.is_ready(own);
-        within(STARTING, || {
-            board.halt_reason().is_some()
-                || !board.programs.is_restarting(&spec.worker)
-                    && service::starting(context).is_none()
-                    && context.running_processes().iter().all(|own| is_up(&own.process))
+        let is_up =
+            |process: &Process| !context.reports_progress(process) || progress.is_ready(process);
+        wait_at_most(START_TIMEOUT, || {
+            progress.halt_reason().is_some()
+                || !progress.programs.is_restarting(&spec.worker)
+                    && service::find_starting(context).is_none()
+                    && context.running_processes().iter().all(|worker| is_up(&worker.process))
         })
         .await;
     };
     tokio::select! {
         () = schedule => {}
-        () = monitor::sample_offsets(context, SAMPLE_EVERY) => {}
+        () = monitor::sample_offsets(context, SAMPLE_INTERVAL) => {}
         () = sample_sockets(context) => {}
     }
 }
 
-/// The target's processes that can take a fault.
-fn ready(context: &UnitContext, spec: &ChaosSpec) -> Vec<Process> {
-    let alive = context.running_processes().into_iter().map(|own| own.process.clone());
-    alive
-        .filter(|own| context.worker_name(own) == spec.worker && context.progress().is_ready(own))
-        .collect()
-}
-
+/// Starts the steps that have no frame, and lets the producer advance. It runs until cancelled.
 async fn drive(context: &Arc<UnitContext>, spec: &ChaosSpec) {
-    let (board, chaos, events) =
-        (context.progress(), &context.progress().chaos, context.unit.workload.events);
+    let unit = &context.unit;
+    let progress = context.progress();
+    let chaos = &progress.chaos;
+    let events = unit.workload.events;
     // A service receives messages long before it handles them, so only its frames count.
-    let reports = context.unit.workers.get(&spec.worker).is_some_and(|own| own.program.is_none());
+    let reports = unit.workers.get(&spec.worker).is_some_and(|worker| worker.program.is_none());
     let references = context.fault_free_runs();
-    let (began, mut moved, mut last) = (Instant::now(), Instant::now(), None);
-    let (mut allowed, mut nudged, mut has_resent, mut has_restarted) = (1, began, false, false);
+    let started = Instant::now();
+    let mut last_counts = None;
+    let mut last_change = started;
+    let mut last_nudge = started;
+    let mut allowed = 1_u32;
+    let mut has_resent = false;
+    let mut has_restarted = false;
     loop {
-        let received = if reports { board.events_received() } else { 0 };
-        let (unsent, ready, counters) = (unsent(context), ready(context, spec), board.counters());
-        let (progress, next) = {
-            let agenda = &mut chaos.lock().agenda;
-            (agenda.progress, agenda.unsent) = (agenda.progress.max(received), unsent);
-            (agenda.progress + unsent, agenda.next_event())
-        };
-        let timed =
-            (progress < events).then(|| chaos.lock().agenda.at_time(Instant::now(), &ready));
-        if let Some((entry, process)) = timed.flatten() {
-            step::start(context, entry, process, None);
+        let received = if reports { progress.events_received() } else { 0 };
+        let unpublished = count_failed_publishes(context);
+        let mut targets = context.running_instances(&spec.worker);
+        targets.retain(|process| progress.is_ready(process));
+        let counters = progress.counters();
+        let (reached, next_event) = chaos.lock().scheduler.advance(received, unpublished);
+        if reached < events {
+            start_timed_step(context, &targets);
         }
-        let now = Some((progress, counters.effects, counters.acknowledged));
-        if now != last || chaos.is_active() {
-            (last, moved) = (now, Instant::now());
+        let counts = Some((reached, counters.effects, counters.acknowledged));
+        if counts != last_counts || chaos.is_active() {
+            last_counts = counts;
+            last_change = Instant::now();
             context.deadline.note_progress();
-            board.programs.forgive_exits();
+            progress.programs.forgive_exits();
         }
-        let limit = match chaos.has_ended() {
-            true => u32::MAX,
-            false => {
-                due(spec, events, began.elapsed()).min(kept(spec, events, progress, next, moved))
-            }
+        let limit = if chaos.has_ended() {
+            u32::MAX
+        } else {
+            let by_time = limit_by_time(spec, events, started.elapsed());
+            by_time.min(limit_by_steps(spec, events, reached, next_event, last_change))
         };
-        // An error response needs a request to answer.
-        if chaos.lock().awaiting_request.is_some() && nudged.elapsed() > NUDGE_EVERY {
-            (allowed, nudged) = (u32::saturating_add(allowed, 1), Instant::now());
+        if chaos.lock().awaiting_request.is_some() && last_nudge.elapsed() > NUDGE_INTERVAL {
+            allowed = allowed.saturating_add(1);
+            last_nudge = Instant::now();
         }
         allowed = limit.max(allowed);
-        board.feed.allow(allowed);
+        progress.feed.allow(allowed);
         // A consumer that has not caught up is for the checks to judge.
-        let has_caught_up = u64::from(progress - unsent) >= counters.confirmed;
+        let has_caught_up = u64::from(reached - unpublished) >= counters.confirmed;
         if has_caught_up {
-            give_up_on_stuck_producer(context, spec, moved.elapsed());
+            give_up_on_stuck_producer(context, spec, last_change.elapsed());
         }
         if !chaos.is_active() && has_published(context) {
+            let lacks_events = counters.confirmed < u64::from(events);
             // A restart would hide a consumer that hangs on an event that it has received.
-            let poison = context.unit.workload.poison.len() as u64;
-            let owed = effects_owed(&context.unit.checks, counters.confirmed, poison);
-            let is_idle = moved.elapsed() > IDLE
+            let is_idle = last_change.elapsed() > CONSUMER_IDLE_TIME
                 && has_caught_up
-                && counters.effects >= owed * context.names.destinations.len() as u64;
-            if !has_resent
-                && context.unit.state_check().is_some()
-                && counters.confirmed < u64::from(events)
-            {
+                && counters.effects >= total_required_effects(context, counters.confirmed);
+            if !has_resent && lacks_events && unit.state_check().is_some() {
                 has_resent = true;
                 chaos.close();
                 context.spawn(resend);
-            } else if !has_restarted
-                && is_idle
-                && may_have_lost_last_ack(context, &references).await
-            {
+            } else if !has_restarted && is_idle && may_have_lost_ack(context, &references).await {
                 has_restarted = true;
-                restart_idle(context, spec, ready);
+                restart_idle(context, spec, targets);
             }
         }
         wait::sleep_until(Instant::now() + TICK).await;
     }
 }
 
+fn start_timed_step(context: &Arc<UnitContext>, targets: &[Process]) {
+    // A separate statement, so that the lock is released before the step starts.
+    let due = context.progress().chaos.lock().scheduler.at_time(Instant::now(), targets);
+    if let Some((entry, process)) = due {
+        step::start(context, entry, process, None);
+    }
+}
+
 /// The deadline of a large workload can be hours away, and the producer is not the subject.
-fn give_up_on_stuck_producer(context: &UnitContext, spec: &ChaosSpec, quiet: Duration) {
-    let pace = length(spec.duration).unwrap_or_default() / context.unit.workload.events.max(1);
-    if quiet < STUCK + pace || context.progress().halt_reason().is_some() {
+fn give_up_on_stuck_producer(context: &UnitContext, spec: &ChaosSpec, idle_for: Duration) {
+    let progress = context.progress();
+    let pace = to_duration(spec.duration).unwrap_or_default() / context.unit.workload.events.max(1);
+    if idle_for < PRODUCER_STUCK_TIME + pace || progress.halt_reason().is_some() {
         return;
     }
-    let is_stuck = |own: &Process| {
-        context.role(own) == Some(Role::Producer)
-            && context.reports_progress(own)
-            && context.progress().publish_results(own) < context.progress().feed.planned().into()
-    };
-    if let Some(own) = context.running_processes().iter().find(|own| is_stuck(&own.process)) {
-        let (process, seconds) = (&own.process, quiet.as_secs());
+    let running = context.running_processes();
+    let stuck = running.iter().map(|worker| &worker.process).find(|process| {
+        context.role(process) == Some(Role::Producer)
+            && context.reports_progress(process)
+            && progress.publish_results(process) < u64::from(progress.feed.planned())
+    });
+    if let Some(process) = stuck {
+        let seconds = idle_for.as_secs();
         let detail = format!(
             "{process} has published nothing for {seconds} s without an active fault; its client \
              may not have reconnected, so check its log"
@@ -283,53 +283,55 @@ fn give_up_on_stuck_producer(context: &UnitContext, spec: &ChaosSpec, quiet: Dur
     }
 }
 
-/// Events whose publish failed, so that the consumer will not reach them.
-fn unsent(context: &UnitContext) -> u32 {
-    let producers = context
-        .started_processes()
-        .into_iter()
-        .filter(|own| context.role(&own.process) == Some(Role::Producer));
-    let results =
-        producers.map(|own| context.progress().publish_results(&own.process)).max().unwrap_or(0);
-    let counters = context.progress().counters();
+/// Counts the events whose publish failed, so that the consumer will not reach them.
+fn count_failed_publishes(context: &UnitContext) -> u32 {
+    let progress = context.progress();
+    let mut producers = context.started_processes();
+    producers.retain(|worker| context.role(&worker.process) == Some(Role::Producer));
+    let results = producers.iter().map(|producer| progress.publish_results(&producer.process));
+    let results = results.max().unwrap_or(0);
+    let counters = progress.counters();
     let arrived = counters.confirmed.max(counters.received);
-    u32::try_from(results.min(context.progress().feed.planned().into()).saturating_sub(arrived))
-        .unwrap_or(0)
+    let attempted = results.min(progress.feed.planned().into());
+    u32::try_from(attempted.saturating_sub(arrived)).unwrap_or(0)
 }
 
 /// How many events the schedule's duration allows by now.
-fn due(spec: &ChaosSpec, events: u32, elapsed: Duration) -> u32 {
-    let Some(duration) = length(spec.duration) else { return u32::MAX };
+fn limit_by_time(spec: &ChaosSpec, events: u32, elapsed: Duration) -> u32 {
+    let Some(duration) = to_duration(spec.duration) else { return u32::MAX };
     let due = u128::from(events) * elapsed.as_millis() / duration.as_millis().max(1);
     u32::try_from(due + 1).unwrap_or(u32::MAX)
 }
 
 /// The event after which the workload is kept for later steps. Lost events never count as
-/// progress, so the limit rises while nothing moves.
-fn kept(spec: &ChaosSpec, events: u32, progress: u32, next: Option<u32>, moved: Instant) -> u32 {
+/// progress, so the limit rises while nothing changes.
+fn limit_by_steps(
+    spec: &ChaosSpec,
+    events: u32,
+    reached: u32,
+    next_event: Option<u32>,
+    last_change: Instant,
+) -> u32 {
     let margin = (events / u32::try_from(spec.steps.len() * 2 + 8).unwrap_or(u32::MAX)).max(2);
-    let limit = next.map_or(u32::MAX, |event| event + margin).min(progress + LEAD);
-    let doublings = u32::try_from(moved.elapsed().as_secs() / 2).unwrap_or(u32::MAX);
-    limit.saturating_add(margin.min(LEAD).saturating_mul(2_u32.saturating_pow(doublings) - 1))
+    let limit = next_event.map_or(u32::MAX, |event| event + margin).min(reached + MAX_LEAD);
+    let doublings = u32::try_from(last_change.elapsed().as_secs() / 2).unwrap_or(u32::MAX);
+    limit.saturating_add(margin.min(MAX_LEAD).saturating_mul(2_u32.saturating_pow(doublings) - 1))
 }
 
 /// Whether the producers have finished. A fault may have made some of their publishes fail.
 pub(in crate::run) fn has_published(context: &UnitContext) -> bool {
+    let publishes = |process: &Process| context.role(process).is_some_and(Role::has_workload);
     context.progress().chaos.has_started()
         && context.progress().feed.is_over()
-        && context
-            .running_processes()
-            .iter()
-            .all(|own| !context.role(&own.process).is_some_and(Role::has_workload))
+        && !context.running_processes().iter().any(|worker| publishes(&worker.process))
 }
 
 /// Publishes the events that a fault left unconfirmed, because the `state` check needs them all.
 async fn resend(context: Arc<UnitContext>) {
     // They arrive late, which would be blamed on the service where the order is guaranteed.
     if crate::verdict::state::guarantees_order(&context.unit) {
-        return context
-            .progress()
-            .halt("a fault made a publish fail, and `state` needs every event");
+        context.progress().halt("a fault made a publish fail, and `state` needs every event");
+        return;
     }
     for (name, spec) in &context.unit.workers {
         if feed::streams_to(&context, spec)
@@ -340,9 +342,15 @@ async fn resend(context: Arc<UnitContext>) {
     }
 }
 
+fn total_required_effects(context: &UnitContext, confirmed: u64) -> u64 {
+    let poison = context.unit.workload.poison.len() as u64;
+    let destinations = context.names.destinations.len() as u64;
+    required_effects(&context.unit.checks, confirmed, poison) * destinations
+}
+
 /// A lower bound on the effects that the checks require of each destination.
-fn effects_owed(checks: &[CheckSpec], confirmed: u64, poison: u64) -> u64 {
-    let owed = checks.iter().map(|check| match check {
+fn required_effects(checks: &[CheckSpec], confirmed: u64, poison: u64) -> u64 {
+    let by_check = checks.iter().map(|check| match check {
         CheckSpec::Effects(spec) if spec.count.excludes_zero() => match spec.of {
             EventSet::All => confirmed,
             EventSet::Healthy => confirmed.saturating_sub(poison),
@@ -350,27 +358,24 @@ fn effects_owed(checks: &[CheckSpec], confirmed: u64, poison: u64) -> u64 {
         },
         _ => 0,
     });
-    owed.max().unwrap_or(0)
+    by_check.max().unwrap_or(0)
 }
 
 /// A consumer may leave a lost offset commit or cumulative ACK to its next one. After the last
 /// event there is none, so the backlog of a correct consumer would never drain.
-async fn may_have_lost_last_ack(context: &UnitContext, references: &[History]) -> bool {
+async fn may_have_lost_ack(context: &UnitContext, references: &[History]) -> bool {
     context.unit.broker.semantics().assigns_partitions
         || quiescence::has_written_all(context, references).await
 }
 
-fn restart_idle(context: &Arc<UnitContext>, spec: &ChaosSpec, ready: Vec<Process>) {
+/// Ends the schedule and restarts the consumers, so that they repeat a lost last ACK.
+fn restart_idle(context: &Arc<UnitContext>, spec: &ChaosSpec, consumers: Vec<Process>) {
     context.progress().chaos.close();
-    for process in ready {
+    for process in consumers {
         let id = format!("{}-{}", spec.final_restart(), process.worker);
-        context.progress().chaos.lock().agenda.reserve(&id, &process);
-        step::start(
-            context,
-            Entry::new(id, Step::new(StepKind::Terminate, 1)),
-            Some(process),
-            None,
-        );
+        context.progress().chaos.lock().scheduler.reserve(&id, &process);
+        let entry = Entry::new(id, Step::new(StepKind::Terminate, 1));
+        step::start(context, entry, Some(process), None);
     }
 }
 
@@ -378,28 +383,28 @@ fn restart_idle(context: &Arc<UnitContext>, spec: &ChaosSpec, ready: Vec<Process
 async fn sample_sockets(context: &Arc<UnitContext>) {
     let mut sampled = BTreeSet::new();
     loop {
-        let mut new = context.running_processes();
-        new.retain(|own| {
-            context.progress().is_ready(&own.process) && sampled.insert(own.process.clone())
+        let mut unsampled = context.running_processes();
+        unsampled.retain(|worker| {
+            context.progress().is_ready(&worker.process) && sampled.insert(worker.process.clone())
         });
-        if !new.is_empty() {
+        if !unsampled.is_empty() {
             let context = Arc::clone(context);
-            tokio::task::spawn_blocking(move || context.record_sockets_of(&new, "chaos"));
+            tokio::task::spawn_blocking(move || context.record_sockets_of(&unsampled, "chaos"));
         }
-        wait::sleep_until(Instant::now() + SAMPLE_EVERY / 4).await;
+        wait::sleep_until(Instant::now() + SAMPLE_INTERVAL / 4).await;
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::effects_owed;
+    use super::required_effects;
 
     #[test]
     fn only_required_effects_delay_the_final_restart() {
-        for (of, count, owed) in [("all", 1, 20), ("healthy", 1, 18), ("all", 0, 0)] {
-            let check = serde_json::json!({"effects": {"of": of, "count": {"exactly": count}}});
+        for (events, count, expected) in [("all", 1, 20), ("healthy", 1, 18), ("all", 0, 0)] {
+            let check = serde_json::json!({"effects": {"of": events, "count": {"exactly": count}}});
             let checks = [serde_json::from_value(check).expect("a check")];
-            assert_eq!(effects_owed(&checks, 20, 2), owed, "{of}, {count}");
+            assert_eq!(required_effects(&checks, 20, 2), expected, "{events}, {count}");
         }
     }
 }

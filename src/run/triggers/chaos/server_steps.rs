@@ -11,13 +11,14 @@ use crate::faults::admin;
 use crate::faults::outage::{Outage, READY_TIMEOUT};
 use crate::faults::target::ServerControl;
 use crate::names::TopicRole;
+use crate::run::context::UnitContext;
 use crate::run::node::Node;
 use crate::spec::admin::AdminAction;
 use crate::spec::chaos::StepKind;
 use crate::wait::{self, PollOutcome};
 
-const LOOK_EVERY: Duration = Duration::from_millis(250);
-const CLIENT_ACCESS_LIMIT: Duration = Duration::from_secs(15);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
+const CLIENT_ACCESS_TIMEOUT: Duration = Duration::from_secs(15);
 
 impl ActiveStep {
     pub async fn restart_database(&self) -> Healing {
@@ -29,14 +30,14 @@ impl ActiveStep {
     pub async fn restart_broker(&self) -> Healing {
         let nodes = &self.context.server.nodes;
         let leader = match self.step.fault {
-            StepKind::LeaderLoss => Some(self.leader(0, |own| own.is_replicated).await?),
+            StepKind::LeaderLoss => Some(self.wait_for_replication(0).await?),
             _ => None,
         };
         let index = leader.unwrap_or(self.step.event as usize % nodes.len());
         let proof = self.restart(&nodes[index], leader).await?;
         if nodes.len() > 1 {
             // The next fault must not take the last copy of a message.
-            self.leader(index + 1, |own| own.is_replicated).await?;
+            self.wait_for_replication(index + 1).await?;
         }
         self.reconnect().await?;
         Ok(proof)
@@ -45,63 +46,67 @@ impl ActiveStep {
     /// Waits until the runner's own clients have reconnected. If the workload drained during the
     /// fault, their next call is a read that must succeed.
     async fn reconnect(&self) -> Result<(), EnvError> {
-        let (broker, names) = (&self.context.broker, &self.context.names);
-        let read =
-            wait::until("the backlog", Instant::now() + READY_TIMEOUT, LOOK_EVERY, || async {
-                for group in names.destinations.values() {
-                    if let Err(error) = broker.backlog(names, TopicRole::Source, group).await {
-                        return PollOutcome::NotYet(error.to_string());
-                    }
+        let UnitContext { broker, names, .. } = self.context.as_ref();
+        let deadline = Instant::now() + READY_TIMEOUT;
+        let read = wait::until("the backlog", deadline, POLL_INTERVAL, || async {
+            for group in names.destinations.values() {
+                if let Err(error) = broker.backlog(names, TopicRole::Source, group).await {
+                    return PollOutcome::NotYet(error.to_string());
                 }
-                PollOutcome::Done(())
-            });
-        read.await.map_err(|e| EnvError::new("reconnect", e))
+            }
+            PollOutcome::Done(())
+        });
+        read.await.map_err(|timeout| EnvError::new("reconnect", timeout))
     }
 
-    /// `leader` is the node's index, if it stays down until another one leads.
-    async fn restart(&self, node: &Node, leader: Option<usize>) -> Healing {
+    /// `old_leader` is the node's index, if it stays down until another one leads.
+    async fn restart(&self, node: &Node, old_leader: Option<usize>) -> Healing {
         let outage = Outage::begin(self.injection(), node, self.step.down()).await?;
         self.release();
         let response = outage.probe_during(self.last().map(drop)).await;
-        if let Some(old) = leader {
-            let new = self.leader(old + 1, |own| index_of(own) != Some(old)).await;
-            let moved = new.map(|new| format!("node {} became the leader", new + 1));
-            self.injection().record_action("leader election", moved.map_err(|e| e.to_string()));
+        if let Some(old) = old_leader {
+            let elected = self.wait_for_leader(old + 1, |leader| index_of(leader) != Some(old));
+            let outcome = match elected.await {
+                Ok(index) => Ok(format!("node {} became the leader", index + 1)),
+                Err(error) => Err(error.to_string()),
+            };
+            self.injection().record_action("leader election", outcome);
         }
         outage.end(response).await?;
         node.ready(READY_TIMEOUT).await.map(|()| String::from("the readiness probe succeeded"))
     }
 
+    /// Waits until every replica of the source topic is in sync, and returns the leader's index.
+    async fn wait_for_replication(&self, polled_node: usize) -> Result<usize, EnvError> {
+        self.wait_for_leader(polled_node, |leader| leader.is_replicated).await
+    }
+
     /// Polls one broker until the source topic has an accepted leader, and returns its index.
-    async fn leader(
+    async fn wait_for_leader(
         &self,
-        asked: usize,
+        polled_node: usize,
         accepts: impl Fn(Leader) -> bool,
     ) -> Result<usize, EnvError> {
         let nodes = &self.context.server.nodes;
-        let address = format!("127.0.0.1:{}", nodes[asked % nodes.len()].link.port());
-        let found = wait::until(
-            "a partition leader",
-            Instant::now() + READY_TIMEOUT,
-            LOOK_EVERY,
-            || async {
-                match leader::fetch(&address, &self.context.names.source).await {
-                    Ok(own) => match index_of(own) {
-                        Some(index) if index < nodes.len() && accepts(own) => {
-                            PollOutcome::Done(index)
-                        }
-                        _ => PollOutcome::NotYet(format!("{own:?}")),
-                    },
-                    Err(why) => PollOutcome::NotYet(why),
-                }
-            },
-        );
-        found.await.map_err(|e| EnvError::new("cluster", e))
+        let address = format!("127.0.0.1:{}", nodes[polled_node % nodes.len()].link.port());
+        let deadline = Instant::now() + READY_TIMEOUT;
+        let elected = wait::until("a partition leader", deadline, POLL_INTERVAL, || async {
+            match leader::fetch(&address, &self.context.names.source).await {
+                Ok(leader) => match index_of(leader) {
+                    Some(index) if index < nodes.len() && accepts(leader) => {
+                        PollOutcome::Done(index)
+                    }
+                    _ => PollOutcome::NotYet(format!("{leader:?}")),
+                },
+                Err(error) => PollOutcome::NotYet(error),
+            }
+        });
+        elected.await.map_err(|timeout| EnvError::new("cluster", timeout))
     }
 
     pub async fn partition(&self) -> Healing {
         let nodes = &self.context.server.nodes;
-        let index = self.leader(0, |own| own.is_replicated).await?;
+        let index = self.wait_for_replication(0).await?;
         let mut peers: Vec<_> = nodes.iter().map(Node::container).collect();
         let isolated = peers.remove(index);
         let isolation = match isolated.isolate(&peers).await {
@@ -112,7 +117,7 @@ impl ActiveStep {
         self.release();
         self.last().await;
         let proof = isolated.rejoin(&peers).await?;
-        self.leader(index + 1, |own| own.is_replicated).await?;
+        self.wait_for_replication(index + 1).await?;
         nodes[index].ready(READY_TIMEOUT).await?;
         self.reconnect().await.map(|()| proof)
     }
@@ -122,10 +127,10 @@ impl ActiveStep {
     async fn check_client_access(&self, node: &Node) -> Result<(), String> {
         let address = format!("127.0.0.1:{}", node.link.port());
         let topic = &self.context.names.source;
-        leader::wait_for_response(&address, topic, CLIENT_ACCESS_LIMIT).await.map_err(|why| {
+        leader::wait_for_response(&address, topic, CLIENT_ACCESS_TIMEOUT).await.map_err(|error| {
             format!(
                 "clients cannot reach the isolated broker, so the container engine may not move \
-                 published ports between networks: {why}"
+                 published ports between networks: {error}"
             )
         })
     }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use super::agenda::Entry;
-use super::{length, within};
+use super::{to_duration, wait_at_most};
 use crate::env::EnvError;
 use crate::evidence::event::{FaultStage, Process};
 use crate::faults::injection::Injection;
@@ -21,15 +21,16 @@ use crate::spec::cut::{NetworkFault, ServerRole};
 use crate::wait;
 
 const RECENT_EVENTS: usize = 200;
-const LASTS: Duration = Duration::from_secs(2);
+const DEFAULT_DURATION: Duration = Duration::from_secs(2);
 /// How long a step waits for a reaction that confirms it.
-const REACTION: Duration = Duration::from_secs(15);
+const REACTION_TIMEOUT: Duration = Duration::from_secs(15);
 /// How long the proxy may take to act on a released frame whose connection is still open.
-const FORWARDING: Duration = Duration::from_secs(2);
+const FORWARD_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The proof that a fault is over. An error makes the unit inconclusive.
 pub(super) type Healing = Result<String, EnvError>;
 
+/// A step between its trigger and its healing.
 pub(super) struct ActiveStep {
     pub context: Arc<UnitContext>,
     id: String,
@@ -68,7 +69,7 @@ pub(super) fn start(
 impl Drop for ActiveStep {
     fn drop(&mut self) {
         self.release();
-        self.context.progress().chaos.lock().agenda.finish(&self.id);
+        self.context.progress().chaos.lock().scheduler.finish(&self.id);
     }
 }
 
@@ -77,13 +78,13 @@ impl ActiveStep {
         if let Some(process) = process {
             self.context.wait_until_registered(process).await;
         }
-        if self.step.at == Some(StepFrame::AfterAck) && self.forwarded().await != Some(1) {
+        if self.step.at == Some(StepFrame::AfterAck) && self.wait_for_proxy().await != Some(1) {
             return self.missed("the connection closed before the ACK was forwarded");
         }
         let target = || process.ok_or_else(|| EnvError::new(&self.id, "no target process"));
         match self.step.fault {
             StepKind::Kill | StepKind::Terminate | StepKind::ScaleDown => {
-                self.replace(target()?).await
+                self.stop_and_restart(target()?).await
             }
             StepKind::Freeze => self.freeze(target()?).await,
             StepKind::Stall => self.stall(target()?).await,
@@ -104,40 +105,42 @@ impl ActiveStep {
     }
 
     /// Ends a step that could not be injected, for example because of another fault.
-    pub fn missed(&self, why: &str) -> Healing {
-        self.injection().record_action("not injected", Err(why.to_owned()));
+    pub fn missed(&self, reason: &str) -> Healing {
+        self.injection().record_action("not injected", Err(reason.to_owned()));
         Ok(String::from("nothing to heal"))
     }
 
-    /// Lets the proxy go on with the frame that triggered the step.
+    /// Lets the proxy continue with the frame that triggered the step.
     pub fn release(&self) {
-        self.context.progress().chaos.released.send_if_modified(|all| all.insert(self.id.clone()));
+        let released = &self.context.progress().chaos.released;
+        released.send_if_modified(|step_ids| step_ids.insert(self.id.clone()));
     }
 
     /// Keeps the fault active for its duration, or until the schedule ends.
     pub async fn last(&self) -> Duration {
         let is_instant = matches!(self.step.fault, StepKind::Kill | StepKind::Terminate);
-        let usual = if is_instant { Duration::ZERO } else { LASTS };
-        let began = Instant::now();
+        let default = if is_instant { Duration::ZERO } else { DEFAULT_DURATION };
+        let started = Instant::now();
         tokio::select! {
-            () = wait::sleep_until(began + length(self.step.lasts).unwrap_or(usual)) => {}
+            () = wait::sleep_until(started + to_duration(self.step.lasts).unwrap_or(default)) => {}
             () = self.context.progress().chaos.ended() => {}
         }
-        began.elapsed()
+        started.elapsed()
     }
 
-    async fn reaction(&self, is_seen: impl Fn() -> bool) -> bool {
-        within(REACTION, || is_seen() || self.context.progress().chaos.has_ended()).await;
-        is_seen()
+    async fn wait_for_reaction(&self, has_reacted: impl Fn() -> bool) -> bool {
+        let chaos = &self.context.progress().chaos;
+        wait_at_most(REACTION_TIMEOUT, || has_reacted() || chaos.has_ended()).await;
+        has_reacted()
     }
 
     /// How many copies of its frame the proxy forwarded; `None` if the connection closed first.
-    async fn forwarded(&self) -> Option<u32> {
+    async fn wait_for_proxy(&self) -> Option<u32> {
         let copies = || match self.context.progress().chaos.lock().trigger_receipts.get(&self.id) {
             Some(FaultStage::FrameStruck { passed, .. }) => Some(*passed),
             _ => None,
         };
-        within(FORWARDING, || copies().is_some()).await;
+        wait_at_most(FORWARD_TIMEOUT, || copies().is_some()).await;
         copies()
     }
 
@@ -155,7 +158,7 @@ impl ActiveStep {
         Ok(())
     }
 
-    async fn launch(&self, process: &Process) -> Healing {
+    async fn start_process(&self, process: &Process) -> Healing {
         // The lock excludes a restart by the supervisor, and a database outage.
         let _supervised = self.context.progress().programs.supervised.lock().await;
         if self.context.started_process(process).is_none() {
@@ -165,35 +168,37 @@ impl ActiveStep {
         Ok(format!("{process} was started"))
     }
 
-    async fn replace(&self, process: &Process) -> Healing {
+    async fn stop_and_restart(&self, process: &Process) -> Healing {
         if let Err(error) = self.stop(process).await {
             // Another fault may have made it exit first.
-            self.context.wait_for_exit(process, Instant::now() + REACTION).await?;
+            self.context.wait_for_exit(process, Instant::now() + REACTION_TIMEOUT).await?;
             self.missed(&error.to_string())?;
         }
         self.last().await;
-        self.launch(&Process { incarnation: process.incarnation + 1, ..process.clone() }).await
+        let next = Process { incarnation: process.incarnation + 1, ..process.clone() };
+        self.start_process(&next).await
     }
 
     async fn scale_up(&self) -> Healing {
-        let (context, board) = (&self.context, self.context.progress());
-        let name = context.unit.chaos().map_or("", |spec| &spec.worker);
-        let number = context.process_count(name) + board.chaos.next_instance();
+        let progress = self.context.progress();
+        let name = self.context.unit.chaos().map_or("", |spec| &spec.worker);
+        let number = self.context.process_count(name) + progress.chaos.next_instance();
         let process = Process { worker: format!("{name}-{number}"), incarnation: 1 };
-        board.chaos.lock().agenda.reserve(&self.id, &process);
-        board.programs.retire(&process);
-        self.launch(&process).await?;
-        let has_exited = || board.exit_status(&process).is_some();
+        progress.chaos.lock().scheduler.reserve(&self.id, &process);
+        progress.programs.retire(&process);
+        self.start_process(&process).await?;
         self.release();
-        self.reaction(|| board.is_ready(&process) || has_exited()).await;
-        let outcome = match board.is_ready(&process) {
-            true => Ok(format!("{process} subscribed")),
-            false => Err(format!("{process} did not subscribe")),
+        let has_exited = || progress.exit_status(&process).is_some();
+        self.wait_for_reaction(|| progress.is_ready(&process) || has_exited()).await;
+        let outcome = if progress.is_ready(&process) {
+            Ok(format!("{process} subscribed"))
+        } else {
+            Err(format!("{process} did not subscribe"))
         };
         self.injection().record_action("scale up", outcome);
         self.last().await;
         if self.stop(&process).await.is_err() {
-            context.wait_for_exit(&process, Instant::now() + REACTION).await?;
+            self.context.wait_for_exit(&process, Instant::now() + REACTION_TIMEOUT).await?;
         }
         Ok(format!("{process} has exited"))
     }
@@ -212,50 +217,46 @@ impl ActiveStep {
     }
 
     async fn stall(&self, slow: &Process) -> Healing {
-        let (context, began) = (&self.context, Instant::now());
-        let is_peer = |other: &Process| context.worker_name(other) == context.worker_name(slow);
-        let is_moved =
-            |event: &String| context.progress().later_receivers(event, slow).iter().any(is_peer);
+        let context = &self.context;
+        let progress = context.progress();
+        let started = Instant::now();
+        let is_peer = |process: &Process| context.worker_name(process) == context.worker_name(slow);
+        let is_redelivered =
+            |event: &String| progress.later_receivers(event, slow).iter().any(is_peer);
         let mut held: Vec<String> = self.event.iter().cloned().collect();
         if held.is_empty() {
             // The frame names no event, so any recent delivery to the process may be the one.
-            let recent =
-                (1..=context.progress().feed.planned()).rev().take(RECENT_EVENTS).map(event_id);
-            held.extend(
-                recent.filter(|own| context.progress().has_received(slow, own) && !is_moved(own)),
-            );
+            held.extend((1..=progress.feed.planned()).rev().take(RECENT_EVENTS).map(event_id));
+            held.retain(|event| progress.has_received(slow, event) && !is_redelivered(event));
         }
         handover::disconnect(context, slow);
         let destination = context.worker_spec(slow).and_then(|spec| spec.destination.as_ref());
         if let Some(group) = destination.and_then(|name| context.names.destinations.get(name)) {
             handover::evict_group(context, group.clone()).await;
         }
-        let outcome = if self.reaction(|| held.iter().any(is_moved)).await {
+        let outcome = if self.wait_for_reaction(|| held.iter().any(is_redelivered)).await {
             Ok(String::from("after a redelivery to another process"))
         } else {
             Err(String::from("the wait for a redelivery ended"))
         };
         self.last().await;
-        self.injection().record_hold(slow, began.elapsed(), outcome);
+        self.injection().record_hold(slow, started.elapsed(), outcome);
         context.heal(ServerRole::Broker, Some(slow));
         self.release();
-        self.forwarded().await;
+        self.wait_for_proxy().await;
         Ok(String::from("the frame was released"))
     }
 
     async fn hold_frame(&self, process: &Process) -> Healing {
-        let held = self.last().await;
+        let held_for = self.last().await;
         self.release();
-        let outcome = match (self.step.fault, self.forwarded().await) {
+        let outcome = match (self.step.fault, self.wait_for_proxy().await) {
             (StepKind::DropFrame, Some(0)) => Ok("it was discarded and its connection reset"),
             (StepKind::DelayFrame, Some(1)) => Ok("it was forwarded"),
             _ => Err("its connection was closed or blocked"),
         };
-        self.injection().record_hold(
-            process,
-            held,
-            outcome.map(String::from).map_err(String::from),
-        );
+        let outcome = outcome.map(String::from).map_err(String::from);
+        self.injection().record_hold(process, held_for, outcome);
         Ok(String::from("the frame was released"))
     }
 
@@ -280,7 +281,7 @@ impl ActiveStep {
         if needs_reconnect {
             let disrupted = context.traffic(ServerRole::Broker).met;
             context.cut(ServerRole::Broker, None, NetworkFault::Refused);
-            self.reaction(|| context.traffic(ServerRole::Broker).met > disrupted).await;
+            self.wait_for_reaction(|| context.traffic(ServerRole::Broker).met > disrupted).await;
         }
         chaos.lock().awaiting_request = Some((self.id.clone(), action));
         if needs_reconnect {
@@ -288,7 +289,7 @@ impl ActiveStep {
         }
         self.release();
         let receipt = || chaos.lock().request_receipts.get(&self.id).cloned();
-        self.reaction(|| receipt().is_some()).await;
+        self.wait_for_reaction(|| receipt().is_some()).await;
         chaos.lock().awaiting_request.take_if(|(id, _)| *id == self.id);
         let Some(receipt) = receipt() else {
             let error = action.error_name().unwrap_or_default();
