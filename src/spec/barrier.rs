@@ -30,12 +30,12 @@ impl BarrierSpec {
         Descriptor::new("barrier", &self.id, Trigger::Failpoint(&self.when), "INB-2")
     }
 
-    /// Whether processes of this worker have to come.
+    /// Whether the processes of this worker must reach the barrier.
     pub fn includes(&self, worker: &str) -> bool {
         self.when.worker == worker || self.with.iter().any(|name| name == worker)
     }
 
-    /// Names of the workers that have to come, each once.
+    /// The names of the workers that must reach the barrier.
     pub fn workers(&self) -> BTreeSet<&str> {
         self.with.iter().chain([&self.when.worker]).map(String::as_str).collect()
     }

@@ -5,13 +5,14 @@ mod schedule;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use self::schedule::SplitMix64;
 use super::FaultSpec;
 use super::cut::{NetworkFault, ServerRole};
 use super::descriptor::{Descriptor, Trigger};
 use super::duration::DurationSpec;
 use super::frame::FrameAction;
 use super::restart::ShutdownMode;
-use crate::names::{BrokerKind, ID_PATTERN, serialized_name};
+use crate::names::{BrokerKind, ID_PATTERN, ServerKind, serialized_name};
 use crate::wire::BrokerError;
 
 pub(crate) const DEFAULT_STEPS: u32 = 10;
@@ -19,6 +20,17 @@ pub(crate) const DEFAULT_STEPS: u32 = 10;
 #[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) const COVERING_STEPS: u32 = 24;
 pub(crate) const MAX_STEPS: u32 = 1000;
+
+/// The frames that the proxy can hold for a generated step.
+const HELD_FRAMES: [StepFrame; 3] =
+    [StepFrame::BeforeCommit, StepFrame::AfterCommit, StepFrame::BeforeAck];
+const GENERATED_CUTS: [NetworkFault; 5] = [
+    NetworkFault::Refused,
+    NetworkFault::Silent,
+    NetworkFault::SilentToServer,
+    NetworkFault::SilentToWorker,
+    NetworkFault::HalfOpen,
+];
 
 /// A schedule of faults, generated from `seed` or listed under `steps`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -168,9 +180,9 @@ impl ChaosSpec {
 
     /// Each step with the fault id under which it is recorded.
     pub(crate) fn named_steps(&self) -> impl Iterator<Item = (String, &Step)> {
-        let numbered = (1_u32..).zip(&self.steps);
-        numbered
-            .map(|(n, step)| (format!("{}/{}-{n}", self.id, serialized_name(&step.fault)), step))
+        (1_u32..).zip(&self.steps).map(|(number, step)| {
+            (format!("{}/{}-{number}", self.id, serialized_name(&step.fault)), step)
+        })
     }
 
     /// The fault id of the restart that makes a consumer repeat a failed last offset commit.
@@ -202,13 +214,50 @@ impl Step {
 
     /// The action for the next request that it applies to, if the step [fails a request].
     ///
-    /// [fails a request]: Kind::fails_request
+    /// [fails a request]: StepKind::fails_request
     pub(crate) fn frame_action(&self) -> Option<FrameAction> {
         self.error.map(FrameAction::Error)
     }
 
     pub(crate) fn down(&self) -> ShutdownMode {
         self.down.unwrap_or(ShutdownMode::Killed)
+    }
+
+    /// Draws the trigger, the duration and the parameters of a generated step. Adding, removing or
+    /// reordering a draw changes the schedule of every seed.
+    fn vary(&mut self, environment: Environment, random: &mut SplitMix64) {
+        if self.fault.needs_frame() || random.below(2) == 0 {
+            self.at = random.pick(&HELD_FRAMES);
+        }
+        self.lasts = Some(random.duration(500, 3000));
+        match self.fault {
+            StepKind::Kill | StepKind::Terminate | StepKind::Unload => self.lasts = None,
+            StepKind::Freeze => self.lasts = Some(random.duration(1000, 8000)),
+            StepKind::Stall => self.lasts = Some(random.duration(3000, 5000)),
+            StepKind::Cut => {
+                self.link = random.pick(&[ServerRole::Broker, ServerRole::Database]);
+                self.cut = random.pick(&GENERATED_CUTS);
+            }
+            StepKind::ErrorResponse => {
+                let mut errors = BrokerError::ALL.to_vec();
+                errors.retain(|error| error.server() == ServerKind::from(environment.broker));
+                self.error = random.pick(&errors);
+                self.lasts = None;
+            }
+            StepKind::BrokerRestart | StepKind::DatabaseRestart | StepKind::LeaderLoss => {
+                // A lone Kafka broker that shuts down reports an empty cluster, after which
+                // librdkafka may never reconnect (docs/findings.md).
+                let must_kill = self.fault == StepKind::BrokerRestart
+                    && environment.broker == BrokerKind::Kafka
+                    && environment.nodes == 1;
+                let gentlest = if must_kill { ShutdownMode::Killed } else { ShutdownMode::Stopped };
+                self.down = random.pick(&[ShutdownMode::Killed, gentlest]);
+            }
+            // Long enough for an election.
+            StepKind::Partition => self.lasts = Some(random.duration(6000, 9000)),
+            StepKind::ScaleUp | StepKind::ScaleDown => {}
+            StepKind::DropFrame | StepKind::DelayFrame => {}
+        }
     }
 }
 
@@ -231,7 +280,7 @@ impl StepKind {
         Self::Partition,
     ];
 
-    /// The server that it makes unavailable to every unit.
+    /// The server that the fault makes unavailable to every unit.
     pub(crate) fn server(self) -> Option<ServerRole> {
         match self {
             Self::BrokerRestart | Self::LeaderLoss | Self::Partition => Some(ServerRole::Broker),
@@ -251,17 +300,17 @@ impl StepKind {
         matches!(self, Self::Stall | Self::DropFrame | Self::DelayFrame)
     }
 
-    /// What it requires and the setting lacks.
-    pub(crate) fn missing_requirement(self, setting: Environment) -> Option<&'static str> {
+    /// The requirement of this kind that the environment does not meet, if any.
+    pub(crate) fn missing_requirement(self, environment: Environment) -> Option<&'static str> {
         match self {
-            Self::Stall | Self::ScaleDown if setting.processes < 2 => {
+            Self::Stall | Self::ScaleDown if environment.processes < 2 => {
                 Some("a consumer with a `count` of 2 or more")
             }
-            Self::ScaleUp if !setting.can_scale => {
+            Self::ScaleUp if !environment.can_scale => {
                 Some("a consumer and a subscription type that allow another instance")
             }
-            Self::Unload if setting.broker != BrokerKind::Pulsar => Some("Pulsar"),
-            Self::LeaderLoss | Self::Partition if setting.nodes < 3 => {
+            Self::Unload if environment.broker != BrokerKind::Pulsar => Some("Pulsar"),
+            Self::LeaderLoss | Self::Partition if environment.nodes < 3 => {
                 Some("Kafka with 3 or more `nodes`")
             }
             _ => None,

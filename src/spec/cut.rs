@@ -64,7 +64,7 @@ pub enum ServerRole {
 }
 
 impl ServerRole {
-    /// Whether this is the one of that kind.
+    /// Whether a server of this kind has this role.
     pub fn matches(self, kind: ServerKind) -> bool {
         (self == Self::Database) == (kind == ServerKind::Postgres)
     }

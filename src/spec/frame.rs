@@ -58,11 +58,12 @@ pub struct FrameTrigger {
 }
 
 impl FrameTrigger {
-    /// What becomes of the frame over which a server goes down, as a fault of its own.
+    /// The equivalent `frame` fault for the frame that triggers an outage: the proxy discards it
+    /// and closes its connection.
     pub fn as_sever_fault(&self, fault: &str) -> FrameSpec {
         let Self { worker, frame, which } = self.clone();
-        let (id, action) = (fault.to_owned(), FrameAction::Sever);
-        FrameSpec { id, worker, frame, which, action, held_for: None, then: None }
+        let action = FrameAction::Sever;
+        FrameSpec { id: fault.to_owned(), worker, frame, which, action, held_for: None, then: None }
     }
 }
 
@@ -100,7 +101,7 @@ pub struct FramePosition {
 }
 
 impl FrameSelector {
-    /// The event by which it is found, if there is one.
+    /// The ordinal of the workload event that the selector refers to, if any.
     pub fn event(self) -> Option<u32> {
         match self {
             Self::Event(event)
@@ -192,7 +193,7 @@ impl FrameAction {
         }
     }
 
-    /// The action in the words of a receipt.
+    /// Describes the action in a receipt.
     pub(crate) fn label(self) -> String {
         match (self, self.error_name()) {
             (Self::Delay(time), _) => format!("delayed by {time}"),
@@ -230,13 +231,13 @@ impl FrameSpec {
         }
     }
 
-    /// The point at which the worker waits for its end, if it is to be killed.
+    /// The failpoint at which the worker pauses until it is killed, if it needs one.
     pub fn pause_before_kill(&self) -> Option<FailpointTrigger> {
-        // Whoever gets no answer from the database has the event in hand, whatever it does first.
+        // A handler that gets no response from the database cannot move on to another event.
         let is_stuck = self.action == FrameAction::Swallow
             && self.frame.keys().all(|server| *server == ServerKind::Postgres);
         match (self.then, self.which) {
-            // Whatever it still does, nobody hears of it.
+            // Nothing that a disconnected worker does reaches a server.
             _ if self.action.disconnects() => None,
             // A graceful shutdown needs a running handler.
             _ if self.action == FrameAction::Terminate => None,
@@ -252,7 +253,7 @@ impl FrameSpec {
         }
     }
 
-    /// How much later it arrives; nothing for other actions.
+    /// The duration of a `delay` action, or `None` for other actions.
     pub fn delay(&self, ack_timeout_ms: Option<u64>) -> Option<Duration> {
         match self.action {
             FrameAction::Delay(time) => time.to_millis(ack_timeout_ms).map(Duration::from_millis),

@@ -1,15 +1,11 @@
 //! Generates the steps of a schedule from its seed.
 
 use super::{ChaosSpec, DEFAULT_STEPS, Environment, Step, StepFrame, StepKind};
-use crate::names::{BrokerKind, ServerKind};
-use crate::spec::cut::{NetworkFault, ServerRole};
 use crate::spec::duration::DurationSpec;
-use crate::spec::restart::ShutdownMode;
-use crate::wire::BrokerError;
 
 /// Kills take these frames and `skip` values in turn. A handler can commit several times for one
 /// event, and a read-only transaction also ends with a commit.
-const KILLS: [(Option<StepFrame>, Option<u32>); 12] = [
+const KILL_TRIGGERS: [(Option<StepFrame>, Option<u32>); 12] = [
     (Some(StepFrame::AfterCommit), None),
     (Some(StepFrame::BeforeCommit), None),
     (Some(StepFrame::BeforeAck), None),
@@ -24,110 +20,73 @@ const KILLS: [(Option<StepFrame>, Option<u32>); 12] = [
     (None, None),
 ];
 /// Stalls take these in turn. One races an open transaction, the other a committed claim.
-const STALLS: [StepFrame; 2] = [StepFrame::BeforeCommit, StepFrame::AfterCommit];
-const HELD: [StepFrame; 3] =
-    [StepFrame::BeforeCommit, StepFrame::AfterCommit, StepFrame::BeforeAck];
-const CUTS: [NetworkFault; 5] = [
-    NetworkFault::Refused,
-    NetworkFault::Silent,
-    NetworkFault::SilentToServer,
-    NetworkFault::SilentToWorker,
-    NetworkFault::HalfOpen,
-];
+const STALL_FRAMES: [StepFrame; 2] = [StepFrame::BeforeCommit, StepFrame::AfterCommit];
 
-/// SplitMix64. A library generator could change the schedule of a seed with an upgrade.
-struct Random(u64);
+/// A random number generator. A library's could change the schedule of a seed with an upgrade.
+pub(super) struct SplitMix64(u64);
 
-impl Random {
-    fn below(&mut self, bound: u64) -> u64 {
+impl SplitMix64 {
+    pub(super) fn below(&mut self, bound: u64) -> u64 {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mixed = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
         let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
         (mixed ^ (mixed >> 31)) % bound.max(1)
     }
 
-    fn pick<T: Copy>(&mut self, all: &[T]) -> Option<T> {
-        all.get(self.below(all.len() as u64) as usize).copied()
+    pub(super) fn pick<T: Copy>(&mut self, choices: &[T]) -> Option<T> {
+        choices.get(self.below(choices.len() as u64) as usize).copied()
     }
 
-    fn time(&mut self, least_ms: u64, most_ms: u64) -> Option<DurationSpec> {
-        Some(DurationSpec::Ms(least_ms + self.below((most_ms - least_ms) / 100 + 1) * 100))
+    /// A duration within the inclusive bounds, in steps of 100 ms.
+    pub(super) fn duration(&mut self, min_ms: u64, max_ms: u64) -> DurationSpec {
+        DurationSpec::Ms(min_ms + self.below((max_ms - min_ms) / 100 + 1) * 100)
     }
 }
 
 impl ChaosSpec {
     /// The explicit steps, or those of the seed. Two in five generated steps are kills. The others
-    /// are dealt from a deck that has each kind once, and each of the `STALLS`.
-    pub(crate) fn schedule(&self, setting: Environment, events: u32) -> Vec<Step> {
-        let Some(mut random) = self.seed.map(Random) else { return self.steps.clone() };
+    /// are dealt from a deck that has each kind once, and a stall for each of the `STALL_FRAMES`.
+    pub(crate) fn schedule(&self, environment: Environment, events: u32) -> Vec<Step> {
+        let Some(mut random) = self.seed.map(SplitMix64) else { return self.steps.clone() };
         let is_chosen = |kind: &StepKind| self.faults.is_empty() || self.faults.contains(kind);
-        let mut others = [&StepKind::ALL[..], &[StepKind::Stall]].concat();
-        others.retain(|kind| {
+        let mut full_deck = [&StepKind::ALL[..], &[StepKind::Stall]].concat();
+        full_deck.retain(|kind| {
             is_chosen(kind)
                 && *kind != StepKind::Kill
-                && kind.missing_requirement(setting).is_none()
+                && kind.missing_requirement(environment).is_none()
         });
         let count = u64::from(self.count.unwrap_or(DEFAULT_STEPS));
         // The last fifth of the workload is left for late steps and for recovery.
         let span = u64::from(events) * 4 / 5;
-        let (mut steps, mut deck) = (Vec::<Step>::new(), Vec::new());
-        let (mut kills, mut stalls) = (KILLS.into_iter().cycle(), STALLS.into_iter().cycle());
+        let mut steps = Vec::<Step>::new();
+        let mut deck = Vec::new();
+        let mut kill_triggers = KILL_TRIGGERS.into_iter().cycle();
+        let mut stall_frames = STALL_FRAMES.into_iter().cycle();
         for index in 0..count {
             let event = 1 + (span * index + random.below(span)) / count;
             let mut step = Step::new(StepKind::Kill, u32::try_from(event).unwrap_or(events));
-            if is_chosen(&StepKind::Kill) && (matches!(index % 5, 0 | 2) || others.is_empty()) {
-                (step.at, step.skip) = kills.next().unwrap_or_default();
-            } else if others.is_empty() {
+            if is_chosen(&StepKind::Kill) && (matches!(index % 5, 0 | 2) || full_deck.is_empty()) {
+                (step.at, step.skip) = kill_triggers.next().unwrap_or_default();
+            } else if full_deck.is_empty() {
                 break;
             } else {
                 if deck.is_empty() {
-                    deck.clone_from(&others);
+                    deck.clone_from(&full_deck);
                 }
                 step.fault = deck.remove(random.below(deck.len() as u64) as usize);
-                vary(&mut step, setting, &mut random);
+                step.vary(environment, &mut random);
                 if step.fault == StepKind::Stall {
-                    step.at = stalls.next();
+                    step.at = stall_frames.next();
                 }
             }
             // A step without a frame starts during the previous fault or the recovery from it.
             if let (None, Some(previous)) = (step.at, steps.last()) {
-                (step.event, step.delay) = (previous.event, random.time(100, 800));
+                step.event = previous.event;
+                step.delay = Some(random.duration(100, 800));
             }
             steps.push(step);
         }
         steps
-    }
-}
-
-fn vary(step: &mut Step, setting: Environment, random: &mut Random) {
-    if step.fault.needs_frame() || random.below(2) == 0 {
-        step.at = random.pick(&HELD);
-    }
-    step.lasts = random.time(500, 3000);
-    match step.fault {
-        StepKind::Kill | StepKind::Terminate | StepKind::Unload => step.lasts = None,
-        StepKind::Freeze => step.lasts = random.time(1000, 8000),
-        StepKind::Stall => step.lasts = random.time(3000, 5000),
-        StepKind::Cut => {
-            step.link = random.pick(&[ServerRole::Broker, ServerRole::Database]);
-            step.cut = random.pick(&CUTS);
-        }
-        StepKind::ErrorResponse => {
-            let mut errors = BrokerError::ALL.to_vec();
-            errors.retain(|error| error.server() == ServerKind::from(setting.broker));
-            (step.error, step.lasts) = (random.pick(&errors), None);
-        }
-        StepKind::BrokerRestart | StepKind::DatabaseRestart | StepKind::LeaderLoss => {
-            // A lone Kafka broker that shuts down reports an empty cluster, after which librdkafka
-            // may never reconnect (docs/findings.md).
-            let is_last = step.fault == StepKind::BrokerRestart
-                && (setting.broker, setting.nodes) == (BrokerKind::Kafka, 1);
-            let orderly = if is_last { ShutdownMode::Killed } else { ShutdownMode::Stopped };
-            step.down = random.pick(&[ShutdownMode::Killed, orderly]);
-        }
-        // Long enough for an election.
-        StepKind::Partition => step.lasts = random.time(6000, 9000),
-        StepKind::ScaleUp | StepKind::ScaleDown | StepKind::DropFrame | StepKind::DelayFrame => {}
     }
 }
 
@@ -136,27 +95,30 @@ mod tests {
     use std::collections::BTreeSet;
 
     use super::*;
+    use crate::names::BrokerKind;
     use crate::spec::chaos::COVERING_STEPS;
+    use crate::spec::restart::ShutdownMode;
 
     const CLUSTER: Environment =
         Environment { broker: BrokerKind::Kafka, nodes: 3, processes: 2, can_scale: true };
 
     fn seeded(seed: u64, faults: &[StepKind]) -> ChaosSpec {
-        let (seed, count, faults) = (Some(seed), Some(30), faults.to_vec());
-        ChaosSpec { seed, count, faults, ..ChaosSpec::default() }
+        let faults = faults.to_vec();
+        ChaosSpec { seed: Some(seed), count: Some(30), faults, ..ChaosSpec::default() }
     }
 
-    fn kinds(spec: &ChaosSpec, setting: Environment) -> Vec<StepKind> {
-        let all: BTreeSet<_> = spec.schedule(setting, 100).iter().map(|own| own.fault).collect();
-        all.into_iter().collect()
+    fn kinds(spec: &ChaosSpec, environment: Environment) -> Vec<StepKind> {
+        let steps = spec.schedule(environment, 100);
+        let distinct: BTreeSet<_> = steps.iter().map(|step| step.fault).collect();
+        distinct.into_iter().collect()
     }
 
     #[test]
     fn the_seed_alone_decides_the_schedule() {
-        assert_eq!(Random(0).below(u64::MAX), 0xe220_a839_7b1d_cdaf);
-        let of = |seed| seeded(seed, &[]).schedule(CLUSTER, 1000);
-        assert_eq!(of(1), of(1));
-        assert_ne!(of(1), of(2));
+        assert_eq!(SplitMix64(0).below(u64::MAX), 0xe220_a839_7b1d_cdaf);
+        let schedule = |seed| seeded(seed, &[]).schedule(CLUSTER, 1000);
+        assert_eq!(schedule(1), schedule(1));
+        assert_ne!(schedule(1), schedule(2));
     }
 
     #[test]
@@ -177,34 +139,30 @@ mod tests {
             let spec = ChaosSpec { count: Some(COVERING_STEPS), ..seeded(seed, &[]) };
             assert_eq!(kinds(&spec, CLUSTER).len(), StepKind::ALL.len() - 1);
             let steps = spec.schedule(CLUSTER, 600);
-            let has = |aim| steps.iter().any(|own| (own.fault, own.at, own.skip) == aim);
-            for at in [Some(StepFrame::BeforeCommit), Some(StepFrame::AfterCommit)] {
-                assert!([None, Some(1), Some(2)].iter().all(|skip| has((
-                    StepKind::Kill,
-                    at,
-                    *skip
-                ))));
-                assert!(has((StepKind::Stall, at, None)));
+            let has_step = |kind: StepKind, at: StepFrame, skip: Option<u32>| {
+                steps.iter().any(|step| (step.fault, step.at, step.skip) == (kind, Some(at), skip))
+            };
+            for at in [StepFrame::BeforeCommit, StepFrame::AfterCommit] {
+                for skip in [None, Some(1), Some(2)] {
+                    assert!(has_step(StepKind::Kill, at, skip));
+                }
+                assert!(has_step(StepKind::Stall, at, None));
             }
         }
     }
 
     #[test]
-    fn only_a_lone_kafka_broker_is_never_stopped_in_order() {
-        let is_stopped = |kind, setting| {
-            let steps = seeded(1, &[kind]).schedule(setting, 600);
+    fn only_a_lone_kafka_broker_is_never_stopped_gracefully() {
+        let is_stopped = |kind, environment| {
+            let steps = seeded(1, &[kind]).schedule(environment, 600);
             steps.iter().any(|step| step.down == Some(ShutdownMode::Stopped))
         };
-        let lone = Environment { nodes: 1, ..CLUSTER };
-        assert!(
-            !is_stopped(StepKind::BrokerRestart, lone)
-                && is_stopped(StepKind::DatabaseRestart, lone)
-        );
+        let lone_kafka = Environment { nodes: 1, ..CLUSTER };
+        let lone_pulsar = Environment { broker: BrokerKind::Pulsar, ..lone_kafka };
+        assert!(!is_stopped(StepKind::BrokerRestart, lone_kafka));
+        assert!(is_stopped(StepKind::DatabaseRestart, lone_kafka));
         assert!(is_stopped(StepKind::BrokerRestart, CLUSTER));
-        assert!(is_stopped(
-            StepKind::BrokerRestart,
-            Environment { broker: BrokerKind::Pulsar, ..lone }
-        ));
+        assert!(is_stopped(StepKind::BrokerRestart, lone_pulsar));
     }
 
     #[test]
