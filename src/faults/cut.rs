@@ -105,12 +105,17 @@ mod tests {
     use crate::spec::duration::DurationSpec;
 
     fn spec(begins: CutTrigger) -> CutSpec {
-        let (link, how, lasts) = (ServerRole::Broker, NetworkFault::Refused, DurationSpec::Ms(1));
-        CutSpec { id: String::from("cut"), link, how, begins, lasts }
+        CutSpec {
+            id: String::from("cut"),
+            link: ServerRole::Broker,
+            how: NetworkFault::Refused,
+            begins,
+            lasts: DurationSpec::Ms(1),
+        }
     }
 
     #[tokio::test]
-    async fn the_handler_goes_on_while_its_links_are_cut() {
+    async fn the_handler_is_resumed_while_its_connections_are_cut() {
         let unit = FakeUnit::new(&[("e-1", &[(0, false)])], &[]);
         let cut = spec(CutTrigger::At(failpoint(Failpoint::InTransaction)));
         cut.on_failpoint(&paused(Failpoint::InTransaction, "e-1"), &unit).await.expect("a receipt");
@@ -118,7 +123,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_cut_in_a_phase_is_in_that_phase_alone() {
+    async fn a_cut_is_injected_only_in_its_phase() {
         let unit = FakeUnit::new(&[], &[]);
         let cut = spec(CutTrigger::InPhase(String::from("flow")));
         cut.during_phase("publish", &unit).await.expect("nothing");

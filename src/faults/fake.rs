@@ -23,32 +23,27 @@ use crate::spec::{EventRef, FailpointTrigger};
 use crate::suite::model::Topology;
 use crate::wait::Deadline;
 
-/// Effects of an event, and whether the broker shows its ACK.
+/// The number of effects of an event, and whether the broker shows its ACK.
 pub(crate) type ProbeResult = (u64, bool);
 
-/// One process and its events.
+/// A unit with one consumer process. It also plays each of its servers.
 pub(crate) struct FakeUnit {
     recorder: Recorder,
     deadline: Deadline,
-    /// By event; the last look of each stays.
-    looks: Mutex<BTreeMap<String, VecDeque<ProbeResult>>>,
+    /// By event: the results of its next probes. The last one repeats.
+    probes: Mutex<BTreeMap<String, VecDeque<ProbeResult>>>,
     acknowledged: Vec<FailpointHit>,
-    /// Events of which the worker's word comes late: after it was asked for once.
-    late: Mutex<BTreeSet<String>>,
+    /// Events for which `has_received` is false the first time.
+    reported_late: Mutex<BTreeSet<String>>,
     calls: Mutex<Vec<String>>,
-    path: ServerUpgradePath,
+    upgrade_path: ServerUpgradePath,
     _folder: TempDir,
 }
 
-/// The process that is held.
-fn holder() -> Process {
-    Process { worker: String::from("consumer"), incarnation: 1 }
-}
-
-/// The process held at a point with an event.
+/// The consumer process, paused at a failpoint with an event.
 pub(crate) fn paused(point: Failpoint, event: &str) -> FailpointHit {
     FailpointHit {
-        process: holder(),
+        process: Process { worker: String::from("consumer"), incarnation: 1 },
         point,
         event: event.to_owned(),
         delivery: 1,
@@ -59,7 +54,7 @@ pub(crate) fn paused(point: Failpoint, event: &str) -> FailpointHit {
     }
 }
 
-/// The trigger that holds it.
+/// A trigger for the consumer at this failpoint.
 pub(crate) fn failpoint(point: Failpoint) -> FailpointTrigger {
     FailpointTrigger {
         worker: String::from("consumer"),
@@ -70,21 +65,21 @@ pub(crate) fn failpoint(point: Failpoint) -> FailpointTrigger {
 }
 
 impl FakeUnit {
-    /// What the looks at each event show; ACKs of these events came back before.
-    pub(crate) fn new(looks: &[(&str, &[ProbeResult])], acknowledged: &[&str]) -> Self {
+    /// Takes the probe results of each event, and the events that the process has acknowledged.
+    pub(crate) fn new(probes: &[(&str, &[ProbeResult])], acknowledged: &[&str]) -> Self {
         let folder = TempDir::new().expect("a folder");
         let recorder = Recorder::create(&folder.path().join("h.ndjson"), Instant::now());
-        let looks =
-            looks.iter().map(|(event, looks)| (String::from(*event), looks.to_vec().into()));
+        let probes =
+            probes.iter().map(|(event, results)| (String::from(*event), results.to_vec().into()));
         let acknowledged = acknowledged.iter().map(|event| paused(Failpoint::AckReturned, event));
         Self {
             recorder: recorder.expect("a history"),
             deadline: (Instant::now() + Duration::from_secs(5)).into(),
-            looks: Mutex::new(looks.collect()),
+            probes: Mutex::new(probes.collect()),
             acknowledged: acknowledged.collect(),
-            late: Mutex::default(),
+            reported_late: Mutex::default(),
             calls: Mutex::default(),
-            path: ServerUpgradePath {
+            upgrade_path: ServerUpgradePath {
                 server: ServerKind::Kafka,
                 from: String::from("1"),
                 to: String::from("2"),
@@ -95,13 +90,11 @@ impl FakeUnit {
         }
     }
 
-    /// The worker's word on this event comes late.
     pub(crate) fn with_late_report(self, event: &str) -> Self {
-        let late = Mutex::new(BTreeSet::from([event.to_owned()]));
-        Self { late, ..self }
+        Self { reported_late: Mutex::new(BTreeSet::from([event.to_owned()])), ..self }
     }
 
-    /// What the fault did, in order: `look e-1: 0, true`, `kill`, `proceed`.
+    /// The calls so far, in order, such as `probe e-1: 0, true`, `kill` and `resume`.
     pub(crate) fn calls(&self) -> Vec<String> {
         self.calls.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
@@ -162,7 +155,7 @@ impl Processes for FakeUnit {
         Ok(Ok(String::new()))
     }
 
-    fn resume(&self, _held: &FailpointHit) {
+    fn resume(&self, _paused: &FailpointHit) {
         self.note("resume");
     }
 
@@ -176,16 +169,16 @@ impl Processes for FakeUnit {
 }
 
 impl Proxy for FakeUnit {
-    fn cut(&self, _link: ServerRole, _process: Option<&Process>, _how: NetworkFault) {
+    fn cut(&self, _server: ServerRole, _process: Option<&Process>, _how: NetworkFault) {
         self.note("cut");
     }
 
-    fn heal(&self, _link: ServerRole, _process: Option<&Process>) {
+    fn heal(&self, _server: ServerRole, _process: Option<&Process>) {
         self.note("heal");
     }
 
-    /// Something is heard after each call.
-    fn traffic(&self, _link: ServerRole) -> TrafficCounters {
+    /// The byte count rises with each call, so traffic always resumes after `heal`.
+    fn traffic(&self, _server: ServerRole) -> TrafficCounters {
         TrafficCounters { met: 1, to_workers: self.calls().len() as u64, slowed: 0 }
     }
 
@@ -220,7 +213,7 @@ impl Servers for FakeUnit {
     }
 
     fn upgrade_path(&self) -> Option<&ServerUpgradePath> {
-        Some(&self.path)
+        Some(&self.upgrade_path)
     }
 }
 
@@ -230,19 +223,19 @@ impl Probes for FakeUnit {
         &self,
         fault: &str,
         when: ProbeTiming,
-        held: &FailpointHit,
+        handling: &FailpointHit,
     ) -> Result<FaultProbe, EnvError> {
-        let mut looks = self.looks.lock().unwrap_or_else(PoisonError::into_inner);
-        let looks = looks.get_mut(&held.event).expect("looks at this event");
-        let (effects, acked) = *looks.front().expect("a look");
-        if looks.len() > 1 {
-            looks.pop_front();
+        let mut probes = self.probes.lock().unwrap_or_else(PoisonError::into_inner);
+        let results = probes.get_mut(&handling.event).expect("probe results for this event");
+        let (effects, acked) = *results.front().expect("a probe result");
+        if results.len() > 1 {
+            results.pop_front();
         }
-        self.note(format!("probe {}: {effects}, {acked}", held.event));
+        self.note(format!("probe {}: {effects}, {acked}", handling.event));
         Ok(FaultProbe {
             fault: fault.to_owned(),
             when,
-            event: held.event.clone(),
+            event: handling.event.clone(),
             destination: String::from("shop"),
             effects,
             acked: Some(acked),
@@ -251,17 +244,17 @@ impl Probes for FakeUnit {
         })
     }
 
-    /// One more at each look.
+    /// The count rises with each call.
     async fn count_effects(&self) -> Result<u64, EnvError> {
         self.note("count effects");
         Ok(self.calls().len() as u64)
     }
 
-    async fn record_lock_waits(&self, _held: &FailpointHit) -> Result<Vec<LockWait>, EnvError> {
+    async fn record_lock_waits(&self, _paused: &FailpointHit) -> Result<Vec<LockWait>, EnvError> {
         Ok(Vec::new())
     }
 
-    fn record_sockets(&self, _why: &str) {}
+    fn record_sockets(&self, _reason: &str) {}
 }
 
 impl Progress for FakeUnit {
@@ -277,8 +270,8 @@ impl Progress for FakeUnit {
         1
     }
 
-    fn phase_midpoint(&self, passed: u32) -> u32 {
-        passed
+    fn phase_midpoint(&self, initial: u32) -> u32 {
+        initial
     }
 
     fn published_in_phase(&self) -> Vec<String> {
@@ -302,24 +295,25 @@ impl Progress for FakeUnit {
     }
 
     fn has_received(&self, _process: &Process, event: &str) -> bool {
-        let is_late = self.late.lock().unwrap_or_else(PoisonError::into_inner).remove(event);
+        let is_late =
+            self.reported_late.lock().unwrap_or_else(PoisonError::into_inner).remove(event);
         if is_late {
-            self.note(format!("nothing of {event}"));
+            self.note(format!("{event} not reported"));
         }
         !is_late
     }
 
-    fn is_redelivered(&self, _held: &FailpointHit) -> bool {
+    fn is_redelivered(&self, _paused: &FailpointHit) -> bool {
         true
     }
 
     fn acknowledged_by(&self, process: &Process) -> Vec<FailpointHit> {
-        self.acknowledged.iter().filter(|at| at.process == *process).cloned().collect()
+        self.acknowledged.iter().filter(|ack| ack.process == *process).cloned().collect()
     }
 }
 
-/// What the engine shows does not matter here: `verdict` judges it.
-fn shown() -> ContainerState {
+/// Injectors only record container states, so one value serves for all of them.
+fn any_state() -> ContainerState {
     ContainerState {
         server: ServerKind::Kafka,
         node: None,
@@ -335,22 +329,22 @@ fn shown() -> ContainerState {
 impl ServerControl for FakeUnit {
     async fn state(&self) -> Result<ContainerState, EnvError> {
         self.note("state");
-        Ok(shown())
+        Ok(any_state())
     }
 
     async fn take_down(&self, how: ShutdownMode) -> Result<ContainerState, EnvError> {
         self.note(format!("down {how:?}"));
-        Ok(shown())
+        Ok(any_state())
     }
 
     async fn bring_back(&self, how: ShutdownMode) -> Result<ContainerState, EnvError> {
         self.note(format!("back {how:?}"));
-        Ok(shown())
+        Ok(any_state())
     }
 
     async fn come_back_as(&self, pin: &str) -> Result<ContainerState, EnvError> {
         self.note(format!("back as {pin}"));
-        Ok(shown())
+        Ok(any_state())
     }
 
     async fn write_down(&self) -> Result<Option<String>, EnvError> {
@@ -358,14 +352,14 @@ impl ServerControl for FakeUnit {
     }
 
     async fn take_in(&self, data: &str) -> Result<(), EnvError> {
-        self.note(format!("take in {data}"));
+        self.note(format!("restore {data}"));
         Ok(())
     }
 
     async fn attested(&self) -> Result<Attestation, EnvError> {
         self.note("attest");
-        let (version, grade) = (String::from("1"), EvidenceSource::Broker);
-        Ok(Attestation { version, grade, artifact: None, plausibility: None })
+        let grade = EvidenceSource::Broker;
+        Ok(Attestation { version: String::from("1"), grade, artifact: None, plausibility: None })
     }
 
     async fn ask(&self) -> Result<String, String> {
@@ -373,7 +367,7 @@ impl ServerControl for FakeUnit {
         Err(String::from("refused"))
     }
 
-    async fn ready(&self, _patience: Duration) -> Result<(), EnvError> {
+    async fn ready(&self, _timeout: Duration) -> Result<(), EnvError> {
         self.note("probe");
         Ok(())
     }

@@ -138,19 +138,19 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_held_frame_outlives_its_worker() {
+    async fn a_worker_is_killed_while_its_frame_is_held_and_restarted_afterwards() {
         let unit = FakeUnit::new(&[("e-1", &[(1, false), (1, false)])], &["e-1"]);
         let spec = spec(FrameAction::Hold, Some(AfterFrame::Restart));
         let process = paused(Failpoint::AckReturned, "e-1").process;
-        let look = "probe e-1: 1, false";
+        let probe = "probe e-1: 1, false";
         spec.on_frame_held(&process, &[], &unit).await.expect("a receipt");
-        assert_eq!(unit.calls(), [look, "kill", look]);
+        assert_eq!(unit.calls(), [probe, "kill", probe]);
         spec.after_frame(&process, &[], &unit).await.expect("a receipt");
-        assert_eq!(unit.calls(), [look, "kill", look, "restart"]);
+        assert_eq!(unit.calls(), [probe, "kill", probe, "restart"]);
     }
 
     #[tokio::test]
-    async fn a_worker_is_looked_at_before_and_after_it_dies_over_its_ack() {
+    async fn the_event_is_probed_before_and_after_the_kill() {
         let unit = FakeUnit::new(&[("e-1", &[(1, false)])], &["e-1"]);
         let spec = |then| spec(FrameAction::Drop, then);
         let process = paused(Failpoint::AckReturned, "e-1").process;
@@ -158,35 +158,35 @@ mod tests {
         assert!(unit.calls().is_empty());
         let restart = spec(Some(AfterFrame::Restart));
         restart.after_frame(&process, &[], &unit).await.expect("a receipt");
-        let look = "probe e-1: 1, false";
-        assert_eq!(unit.calls(), [look, "kill", look, "restart"]);
-        let dead = spec(Some(AfterFrame::StayDead));
-        dead.after_frame(&process, &[], &unit).await.expect("a receipt");
-        assert_eq!(unit.calls()[4..], [look, "kill", look]);
+        let probe = "probe e-1: 1, false";
+        assert_eq!(unit.calls(), [probe, "kill", probe, "restart"]);
+        let stay_dead = spec(Some(AfterFrame::StayDead));
+        stay_dead.after_frame(&process, &[], &unit).await.expect("a receipt");
+        assert_eq!(unit.calls()[4..], [probe, "kill", probe]);
     }
 
     #[tokio::test]
-    async fn every_event_of_a_gathered_ack_is_looked_at() {
-        let open = [(1, false)];
-        let events = [("e-1", &open[..]), ("e-2", &open), ("e-3", &open)];
+    async fn every_event_of_a_batched_ack_is_probed() {
+        let unacked = [(1, false)];
+        let events = [("e-1", &unacked[..]), ("e-2", &unacked), ("e-3", &unacked)];
         let unit = FakeUnit::new(&events, &["e-1", "e-2", "e-3"]);
         let process = paused(Failpoint::AckReturned, "e-3").process;
-        let gathered = ["e-2", "e-3"].map(String::from);
-        let dead = spec(FrameAction::Drop, Some(AfterFrame::StayDead));
-        dead.after_frame(&process, &gathered, &unit).await.expect("a receipt");
-        let looks = ["probe e-2: 1, false", "probe e-3: 1, false"];
-        assert_eq!(unit.calls(), [&looks[..], &["kill"], &looks].concat());
+        let batch = ["e-2", "e-3"].map(String::from);
+        let spec = spec(FrameAction::Drop, Some(AfterFrame::StayDead));
+        spec.after_frame(&process, &batch, &unit).await.expect("a receipt");
+        let probes = ["probe e-2: 1, false", "probe e-3: 1, false"];
+        assert_eq!(unit.calls(), [&probes[..], &["kill"], &probes].concat());
     }
 
     #[tokio::test]
-    async fn a_worker_is_heard_out_before_it_dies() {
-        let open = [(1, false)];
-        let unit = FakeUnit::new(&[("e-1", &open), ("e-2", &open)], &["e-1", "e-2"])
+    async fn the_kill_waits_until_the_worker_has_reported_the_events_of_the_frame() {
+        let unacked = [(1, false)];
+        let unit = FakeUnit::new(&[("e-1", &unacked), ("e-2", &unacked)], &["e-1", "e-2"])
             .with_late_report("e-1");
         let process = paused(Failpoint::AckReturned, "e-2").process;
-        let dead = spec(FrameAction::Drop, Some(AfterFrame::StayDead));
-        dead.after_frame(&process, &[String::from("e-1")], &unit).await.expect("a receipt");
-        let looks = ["probe e-1: 1, false", "probe e-2: 1, false"];
-        assert_eq!(unit.calls(), [&["nothing of e-1"], &looks[..], &["kill"], &looks].concat());
+        let spec = spec(FrameAction::Drop, Some(AfterFrame::StayDead));
+        spec.after_frame(&process, &[String::from("e-1")], &unit).await.expect("a receipt");
+        let probes = ["probe e-1: 1, false", "probe e-2: 1, false"];
+        assert_eq!(unit.calls(), [&["e-1 not reported"], &probes[..], &["kill"], &probes].concat());
     }
 }

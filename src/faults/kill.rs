@@ -79,18 +79,24 @@ mod tests {
             ],
             &["e-1", "e-2"],
         );
-        let (when, then) = (failpoint(Failpoint::BeforeAck), AfterKill::StayDead);
-        let spec = KillSpec { id: String::from("kill"), when, then, earlier_acks };
+        let when = failpoint(Failpoint::BeforeAck);
+        let spec =
+            KillSpec { id: String::from("kill"), when, then: AfterKill::StayDead, earlier_acks };
         spec.on_failpoint(&paused(Failpoint::BeforeAck, "e-3"), &unit).await.expect("a receipt");
         unit.calls()
     }
 
     #[tokio::test]
-    async fn a_kill_waits_until_the_broker_shows_what_was_acknowledged_before() {
-        let seen = ["probe e-1: 1, false", "probe e-1: 1, true"];
-        let seen = [&seen[..], &["probe e-2: 1, false"; 2], &["probe e-2: 1, true"]].concat();
-        let bracket = ["probe e-3: 1, false", "kill", "probe e-3: 1, false"];
-        assert_eq!(calls(Some(EarlierAcks::Visible)).await, [&seen[..], &bracket].concat());
-        assert_eq!(calls(None).await, bracket);
+    async fn a_kill_can_wait_until_the_broker_shows_earlier_acks() {
+        let waiting = [
+            "probe e-1: 1, false",
+            "probe e-1: 1, true",
+            "probe e-2: 1, false",
+            "probe e-2: 1, false",
+            "probe e-2: 1, true",
+        ];
+        let killing = ["probe e-3: 1, false", "kill", "probe e-3: 1, false"];
+        assert_eq!(calls(Some(EarlierAcks::Visible)).await, [&waiting[..], &killing].concat());
+        assert_eq!(calls(None).await, killing);
     }
 }

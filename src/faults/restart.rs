@@ -125,13 +125,19 @@ mod tests {
     use crate::spec::frame::{FrameSelector, FrameTrigger};
 
     fn restart(how: ShutdownMode, alone_for: Option<DurationSpec>) -> RestartSpec {
-        let (id, in_phase) = (String::from("outage"), String::from("flow"));
-        let (target, down_for) = (ServerRole::Broker, DurationSpec::Ms(1));
-        RestartSpec { id, target, how, in_phase, at: None, down_for, alone_for }
+        RestartSpec {
+            id: String::from("outage"),
+            target: ServerRole::Broker,
+            how,
+            in_phase: String::from("flow"),
+            at: None,
+            down_for: DurationSpec::Ms(1),
+            alone_for,
+        }
     }
 
     #[tokio::test]
-    async fn a_leader_goes_down_before_the_others_go_on() {
+    async fn the_leader_goes_down_before_its_followers_are_resumed() {
         let unit = FakeUnit::new(&[], &[]);
         let restart = restart(ShutdownMode::Killed, Some(DurationSpec::Ms(1)));
         restart.before_phase("publish", &unit).await.expect("nothing");
@@ -139,12 +145,12 @@ mod tests {
         restart.before_phase("flow", &unit).await.expect("frozen");
         assert_eq!(unit.calls(), ["down Paused", "state"]);
         restart.during_phase("flow", &unit).await.expect("a receipt");
-        let then = ["state", "down Killed", "state", "back Paused", "ask", "back Killed", "probe"];
-        assert_eq!(unit.calls()[2..], then);
+        let calls = ["state", "down Killed", "state", "back Paused", "ask", "back Killed", "probe"];
+        assert_eq!(unit.calls()[2..], calls);
     }
 
     #[tokio::test]
-    async fn a_server_comes_back_as_it_went_and_is_probed() {
+    async fn a_paused_server_is_unpaused_and_probed_for_readiness() {
         let unit = FakeUnit::new(&[], &[]);
         let restart = restart(ShutdownMode::Paused, None);
         restart.during_phase("publish", &unit).await.expect("nothing");
@@ -163,10 +169,10 @@ mod tests {
         };
         let restart = RestartSpec { at: Some(at), ..restart(ShutdownMode::Killed, None) };
         let process = paused(Failpoint::Received, "e-1").process;
-        let waits = restart.on_frame_held(&process, &[], &unit);
-        let (down, gone) = tokio::join!(restart.during_phase("flow", &unit), waits);
-        down.and(gone).expect("a receipt");
-        let then = ["state", "down Killed", "release", "ask", "back Killed", "probe"];
-        assert_eq!(unit.calls(), then);
+        let hold = restart.on_frame_held(&process, &[], &unit);
+        let (restarted, released) = tokio::join!(restart.during_phase("flow", &unit), hold);
+        restarted.and(released).expect("a receipt");
+        let expected = ["state", "down Killed", "release", "ask", "back Killed", "probe"];
+        assert_eq!(unit.calls(), expected);
     }
 }

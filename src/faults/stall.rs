@@ -140,33 +140,36 @@ mod tests {
     use crate::names::Failpoint;
     use crate::spec::freeze::FreezeSpec;
 
-    /// What a fault did while it held a worker until another one has the event.
-    async fn calls(point: Failpoint, looks: &[ProbeResult], fault: &dyn Injector) -> Vec<String> {
-        let unit = FakeUnit::new(&[("e-1", looks)], &[]);
+    /// The calls of a fault that is triggered at a failpoint, given the results of its probes.
+    async fn calls(point: Failpoint, probes: &[ProbeResult], fault: &dyn Injector) -> Vec<String> {
+        let unit = FakeUnit::new(&[("e-1", probes)], &[]);
         fault.on_failpoint(&paused(point, "e-1"), &unit).await.expect("a receipt");
         unit.calls()
     }
 
+    fn stall_until_redelivery(point: Failpoint) -> StallSpec {
+        let until = StallEnd::ReceivedElsewhere;
+        StallSpec { id: String::from("stall"), when: failpoint(point), until }
+    }
+
     #[tokio::test]
-    async fn an_effect_from_before_the_hold_does_not_end_it() {
-        let (id, until) = (String::from("stall"), StallEnd::ReceivedElsewhere);
-        let when = failpoint(Failpoint::InTransaction);
-        let stall = StallSpec { id: id.clone(), when: when.clone(), until: until.clone() };
+    async fn an_effect_from_before_the_pause_does_not_end_it() {
+        let stall = stall_until_redelivery(Failpoint::InTransaction);
+        let StallSpec { id, when, until } = stall.clone();
         let freeze = FreezeSpec { id, when, until };
-        let looks = [(1, false), (1, false), (1, false), (2, false)];
-        let ended = ["probe e-1: 2, false", "probe e-1: 2, false", "resume"];
-        for (fault, before) in [(&stall as &dyn Injector, 3), (&freeze, 4)] {
-            let calls = calls(Failpoint::InTransaction, &looks, fault).await;
+        let probes = [(1, false), (1, false), (1, false), (2, false)];
+        let last_calls = ["probe e-1: 2, false", "probe e-1: 2, false", "resume"];
+        for (fault, earlier_calls) in [(&stall as &dyn Injector, 3), (&freeze, 4)] {
+            let calls = calls(Failpoint::InTransaction, &probes, fault).await;
             let calls: Vec<_> = calls.iter().filter(|call| *call != "thaw").collect();
-            assert_eq!(calls[before..], ended, "{calls:?}");
+            assert_eq!(calls[earlier_calls..], last_calls, "{calls:?}");
         }
     }
 
-    /// Its own effect is there, and a worker that knows the event makes none.
+    /// The effect is committed, so a worker that deduplicates the event adds none.
     #[tokio::test]
-    async fn behind_the_commit_the_receipt_is_all_there_is() {
-        let (id, until) = (String::from("stall"), StallEnd::ReceivedElsewhere);
-        let stall = StallSpec { id, when: failpoint(Failpoint::BeforeAck), until };
+    async fn after_the_commit_a_redelivery_alone_ends_the_stall() {
+        let stall = stall_until_redelivery(Failpoint::BeforeAck);
         let calls = calls(Failpoint::BeforeAck, &[(1, false)], &stall).await;
         assert_eq!(calls, ["probe e-1: 1, false", "probe e-1: 1, false", "resume"]);
     }

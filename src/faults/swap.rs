@@ -138,22 +138,21 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_server_says_who_it_is_before_it_goes_and_when_it_is_back() {
+    async fn the_version_is_recorded_before_and_after_an_upgrade() {
         let unit = FakeUnit::new(&[], &[]);
         swap(UpgradeSide::New).during_phase("publish", &unit).await.expect("nothing");
         assert!(unit.calls().is_empty());
         swap(UpgradeSide::New).during_phase("flow", &unit).await.expect("a receipt");
-        let then = ["attest", "state", "down Stopped", "ask", "back as 2", "probe", "attest"];
-        assert_eq!(unit.calls(), then);
+        let expected = ["attest", "state", "down Stopped", "ask", "back as 2", "probe", "attest"];
+        assert_eq!(unit.calls(), expected);
     }
 
     #[tokio::test]
-    async fn of_a_cluster_one_broker_goes_after_the_other() {
+    async fn the_brokers_of_a_cluster_are_replaced_one_at_a_time() {
         let unit = FakeUnit::new(&[], &[]);
         let rolling = SwapSpec { target: ServerRole::Broker, ..swap(UpgradeSide::Old) };
         rolling.during_phase("flow", &unit).await.expect("a receipt");
-        let calls = unit.calls();
-        let each = ["attest", "state", "down Stopped", "ask", "back as 1", "probe", "attest"];
-        assert_eq!(calls, [each, each].concat());
+        let per_broker = ["attest", "state", "down Stopped", "ask", "back as 1", "probe", "attest"];
+        assert_eq!(unit.calls(), [per_broker, per_broker].concat());
     }
 }

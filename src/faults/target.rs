@@ -94,7 +94,7 @@ pub(crate) trait Probes: Send + Sync {
     fn record_sockets(&self, reason: &str);
 }
 
-/// Tells how far the unit and its processes have got.
+/// Reports how far the unit and its processes have got.
 pub(crate) trait Progress: Send + Sync {
     fn has_phase_begun(&self, phase: &str) -> bool;
     fn workload_events(&self) -> u32;
@@ -136,7 +136,7 @@ pub trait ServerControl: Send + Sync {
     async fn take_in(&self, data: &str) -> Result<(), EnvError>;
     /// The version that the server reports.
     async fn attested(&self) -> Result<Attestation, EnvError>;
-    /// Sends one small request. An error says why there was no response.
+    /// Sends one small request. An error explains why there was no response.
     async fn ask(&self) -> Result<String, String>;
     /// Waits until the readiness probe succeeds.
     async fn ready(&self, timeout: Duration) -> Result<(), EnvError>;

@@ -54,11 +54,11 @@ mod tests {
     #[tokio::test]
     async fn a_worker_that_ignores_sigterm_is_killed_after_the_grace_period() {
         let unit = FakeUnit::new(&[("e-1", &[(1, false)])], &[]);
-        let (when, then) = (failpoint(Failpoint::BeforeAck), AfterKill::Restart);
-        let spec = TerminateSpec { id: String::from("stop"), when, then };
+        let when = failpoint(Failpoint::BeforeAck);
+        let spec = TerminateSpec { id: String::from("stop"), when, then: AfterKill::Restart };
         spec.on_failpoint(&paused(Failpoint::BeforeAck, "e-1"), &unit).await.expect("a receipt");
-        let look = "probe e-1: 1, false";
-        let expected = [look, "terminate", "resume", "wait 30 s", "kill", look, "restart"];
+        let probe = "probe e-1: 1, false";
+        let expected = [probe, "terminate", "resume", "wait 30 s", "kill", probe, "restart"];
         assert_eq!(unit.calls(), expected);
     }
 }
