@@ -178,6 +178,11 @@ impl ChaosSpec {
         })
     }
 
+    /// Whether a seed draws steps of this kind, where the environment allows it.
+    fn generates(&self, kind: StepKind) -> bool {
+        self.faults.is_empty() || self.faults.contains(&kind)
+    }
+
     /// Each step with the fault id under which it is recorded.
     pub(crate) fn named_steps(&self) -> impl Iterator<Item = (String, &Step)> {
         (1_u32..).zip(&self.steps).map(|(number, step)| {

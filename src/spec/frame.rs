@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::descriptor::{Descriptor, Trigger};
 use super::duration::DurationSpec;
 use super::{EventRef, FailpointTrigger};
-use crate::names::{Failpoint, ID_PATTERN, ServerKind, serialized_name};
+use crate::names::{Failpoint, ID_PATTERN, ServerKind, kind_matches, serialized_name};
 use crate::wire::{BrokerError, Frame};
 
 /// A fault that the proxy injects into a worker's protocol frames.
@@ -171,13 +171,19 @@ impl FrameAction {
         }
     }
 
-    /// Whether the action makes requests of this kind fail.
-    #[cfg(feature = "servers")]
-    pub(crate) fn fails_requests(self, server: ServerKind, kind: &str) -> bool {
+    /// The server and the frame names of the requests that the action can make fail.
+    pub(crate) fn failing_requests(self) -> Option<(ServerKind, &'static [&'static str])> {
         match self {
-            Self::Error(error) => error.server() == server && error.request_kinds().contains(&kind),
-            _ => false,
+            Self::Error(error) => Some((error.server(), error.request_kinds())),
+            _ => None,
         }
+    }
+
+    /// Whether the action makes requests of this kind fail.
+    pub(crate) fn fails_requests(self, server: ServerKind, kind: &str) -> bool {
+        self.failing_requests().is_some_and(|(target, names)| {
+            target == server && names.iter().any(|name| kind_matches(kind, name))
+        })
     }
 
     /// How many copies of the frame the proxy must have forwarded for the receipt to be valid.

@@ -41,7 +41,8 @@ pub(crate) struct ChaosArguments {
     #[arg(long, value_name = "N")]
     #[arg(value_parser = value_parser!(u32).range(1..=i64::from(MAX_WORKLOAD_EVENTS)))]
     events: Option<u32>,
-    /// Inject only these kinds of fault, separated by commas. Defaults to all that apply.
+    /// Inject only these kinds of fault, separated by commas. Defaults to the standard kinds
+    /// that apply.
     #[arg(long, value_name = "KINDS", value_delimiter = ',', value_parser = fault_kind_parser())]
     faults: Vec<StepKind>,
     /// Schedule this many faults. Defaults to 24, or to more in a long run.

@@ -48,10 +48,9 @@ impl ChaosSpec {
     /// are dealt from a deck that has each kind once, and a stall for each of the `STALL_FRAMES`.
     pub(crate) fn schedule(&self, environment: Environment, events: u32) -> Vec<Step> {
         let Some(mut random) = self.seed.map(SplitMix64) else { return self.steps.clone() };
-        let is_chosen = |kind: &StepKind| self.faults.is_empty() || self.faults.contains(kind);
         let mut full_deck = [&StepKind::ALL[..], &[StepKind::Stall]].concat();
         full_deck.retain(|kind| {
-            is_chosen(kind)
+            self.generates(*kind)
                 && *kind != StepKind::Kill
                 && kind.missing_requirement(environment).is_none()
         });
@@ -65,7 +64,9 @@ impl ChaosSpec {
         for index in 0..count {
             let event = 1 + (span * index + random.below(span)) / count;
             let mut step = Step::new(StepKind::Kill, u32::try_from(event).unwrap_or(events));
-            if is_chosen(&StepKind::Kill) && (matches!(index % 5, 0 | 2) || full_deck.is_empty()) {
+            if self.generates(StepKind::Kill)
+                && (matches!(index % 5, 0 | 2) || full_deck.is_empty())
+            {
                 (step.at, step.skip) = kill_triggers.next().unwrap_or_default();
             } else if full_deck.is_empty() {
                 break;
@@ -107,6 +108,10 @@ mod tests {
         ChaosSpec { seed: Some(seed), count: Some(30), faults, ..ChaosSpec::default() }
     }
 
+    fn default_kinds() -> Vec<StepKind> {
+        StepKind::ALL.into_iter().filter(|kind| ChaosSpec::default().generates(*kind)).collect()
+    }
+
     fn kinds(spec: &ChaosSpec, environment: Environment) -> Vec<StepKind> {
         let steps = spec.schedule(environment, 100);
         let distinct: BTreeSet<_> = steps.iter().map(|step| step.fault).collect();
@@ -137,7 +142,7 @@ mod tests {
     fn every_seed_covers_each_kind_and_three_commits_of_an_event() {
         for seed in 0..40 {
             let spec = ChaosSpec { count: Some(COVERING_STEPS), ..seeded(seed, &[]) };
-            assert_eq!(kinds(&spec, CLUSTER).len(), StepKind::ALL.len() - 1);
+            assert_eq!(kinds(&spec, CLUSTER).len(), default_kinds().len() - 1);
             let steps = spec.schedule(CLUSTER, 600);
             let has_step = |kind: StepKind, at: StepFrame, skip: Option<u32>| {
                 steps.iter().any(|step| (step.fault, step.at, step.skip) == (kind, Some(at), skip))
@@ -167,7 +172,7 @@ mod tests {
 
     #[test]
     fn exactly_the_chosen_and_possible_kinds_occur() {
-        let mut possible = StepKind::ALL.to_vec();
+        let mut possible = default_kinds();
         possible.retain(|kind| *kind != StepKind::Unload);
         assert_eq!(kinds(&seeded(1, &[]), CLUSTER), possible);
         assert_eq!(kinds(&seeded(1, &[StepKind::Kill]), CLUSTER), [StepKind::Kill]);

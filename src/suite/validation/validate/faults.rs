@@ -340,12 +340,12 @@ fn validate_frame_names(validator: &mut Validator, route: &YamlPath, spec: &Fram
             let message = format!("unknown {server} frame `{name}`");
             let help = suggest(name, frame_names.iter().map(String::as_str));
             validator.report_with_suggestion(Rule::UnknownFrame, &name_route, message, help);
-        } else if let FrameAction::Error(error) = spec.action
-            && (error.server() != *server || !error.request_kinds().contains(&name.as_str()))
+        } else if let Some((target, requests)) = spec.action.failing_requests()
+            && !spec.action.fails_requests(*server, name)
         {
+            let error = spec.action.error_name().unwrap_or_default();
             let message = format!("{server} does not respond to `{name}` with {error}");
-            let help =
-                format!("use the {} frame {}", error.server(), error.request_kinds().join(" or "));
+            let help = format!("use the {target} frame {}", requests.join(" or "));
             validator.report_with_help(Rule::UnknownFrame, &route.key("action"), message, help);
         } else if spec.action == FrameAction::Forget
             && !crate::wire::fakeable_kinds(*server).contains(name)
