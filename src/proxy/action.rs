@@ -10,7 +10,7 @@ use super::unit_connections::ConnectionControl;
 #[cfg(feature = "servers")]
 use crate::spec::frame::FrameAction;
 use crate::wait;
-use crate::wire::{BrokerError, Direction, ErrorInjection, Frame};
+use crate::wire::{BrokerError, Direction, ErrorInjection, Frame, SqlError};
 
 /// A fault to inject at a frame.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -49,6 +49,8 @@ pub enum ProxyAction {
     Pause,
     /// The request gets this error response. The receipt follows once the response is sent.
     Error(BrokerError),
+    /// The statement fails with this error. The receipt follows once the response is sent.
+    SqlError(SqlError),
 }
 
 impl ProxyAction {
@@ -68,6 +70,7 @@ impl ProxyAction {
             FrameAction::Terminate | FrameAction::HandOver => Self::Pause,
             FrameAction::Forget => Self::Forget,
             FrameAction::Error(error) => Self::Error(error),
+            FrameAction::SqlError(error) => Self::SqlError(error),
             FrameAction::DieBefore => Self::PartBefore,
             FrameAction::DieAfter => Self::PartAfter,
         }
@@ -124,16 +127,19 @@ impl Connection<'_> {
                     0
                 }
                 Some(ErrorInjection::Request(request)) => {
-                    let receipt = PendingReceipt {
-                        injection: injection.clone(),
-                        request: frame.clone(),
-                        copies: u32::from(error.is_applied()),
-                    };
-                    self.pending_receipts.lock().await.insert(frame.id, receipt);
+                    let copies = u32::from(error.is_applied());
+                    self.defer_receipt(frame.id, injection, frame, copies).await;
                     return self.write(direction, &request).await.map(|()| None);
                 }
                 None => return self.write(direction, &frame.bytes).await.map(|()| None),
             },
+            ProxyAction::SqlError(error) => {
+                let Some(request) = self.inject_sql_error(frame, error) else {
+                    return self.write(direction, &frame.bytes).await.map(|()| None);
+                };
+                self.defer_receipt(Some(SqlError::RESPONSE_ID), injection, frame, 0).await;
+                return self.write(direction, &request).await.map(|()| None);
+            }
             ProxyAction::Forget => match self.success_response(frame) {
                 Some(response) => {
                     self.write(Direction::ToWorker, &response).await?;
@@ -151,6 +157,23 @@ impl Connection<'_> {
 
     fn inject_error(&self, request: &Frame, error: BrokerError) -> Option<ErrorInjection> {
         lock(self.parser.as_ref()?).inject_error(request, error)
+    }
+
+    fn inject_sql_error(&self, request: &Frame, error: SqlError) -> Option<Vec<u8>> {
+        lock(self.parser.as_ref()?).inject_sql_error(request, error)
+    }
+
+    /// Reports the injection once the response with this id has been sent to the worker.
+    async fn defer_receipt(
+        &self,
+        response_id: Option<u64>,
+        injection: &FrameInjection,
+        request: &Frame,
+        copies: u32,
+    ) {
+        let receipt =
+            PendingReceipt { injection: injection.clone(), request: request.clone(), copies };
+        self.pending_receipts.lock().await.insert(response_id, receipt);
     }
 
     fn success_response(&self, request: &Frame) -> Option<Vec<u8>> {

@@ -13,7 +13,7 @@ use super::duration::DurationSpec;
 use super::frame::FrameAction;
 use super::restart::ShutdownMode;
 use crate::names::{BrokerKind, ID_PATTERN, ServerKind, serialized_name};
-use crate::wire::BrokerError;
+use crate::wire::{BrokerError, SqlError};
 
 pub(crate) const DEFAULT_STEPS: u32 = 10;
 /// Enough for every kind of fault, and for kills around the first three commits of an event.
@@ -52,7 +52,8 @@ pub struct ChaosSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = MAX_STEPS))]
     pub(crate) count: Option<u32>,
-    /// The kinds of fault to generate. Default: all that the broker and the topology support.
+    /// The kinds of fault to generate. Default: all that the broker and the topology support,
+    /// except `sql_error`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) faults: Vec<StepKind>,
     /// Spreads the publishes over this time. Default: as fast as they are consumed.
@@ -137,6 +138,8 @@ pub(crate) enum StepKind {
     LeaderLoss,
     /// Kafka cluster: disconnect a partition leader from the other brokers.
     Partition,
+    /// Make one SQL statement of any worker fail with a deadlock.
+    SqlError,
 }
 
 /// The frame at which a step is injected.
@@ -180,7 +183,12 @@ impl ChaosSpec {
 
     /// Whether a seed draws steps of this kind, where the environment allows it.
     fn generates(&self, kind: StepKind) -> bool {
-        self.faults.is_empty() || self.faults.contains(&kind)
+        // A new default kind would change the schedule of every seed.
+        if self.faults.is_empty() {
+            kind != StepKind::SqlError
+        } else {
+            self.faults.contains(&kind)
+        }
     }
 
     /// Each step with the fault id under which it is recorded.
@@ -214,14 +222,20 @@ impl Step {
 
     /// The server whose connections the step affects.
     pub(crate) fn link(&self) -> ServerRole {
-        self.link.unwrap_or(ServerRole::Broker)
+        match self.fault {
+            StepKind::SqlError => ServerRole::Database,
+            _ => self.link.unwrap_or(ServerRole::Broker),
+        }
     }
 
     /// The action for the next request that it applies to, if the step [fails a request].
     ///
     /// [fails a request]: StepKind::fails_request
     pub(crate) fn frame_action(&self) -> Option<FrameAction> {
-        self.error.map(FrameAction::Error)
+        match self.fault {
+            StepKind::SqlError => Some(FrameAction::SqlError(SqlError::Deadlock)),
+            _ => self.error.map(FrameAction::Error),
+        }
     }
 
     pub(crate) fn down(&self) -> ShutdownMode {
@@ -236,7 +250,8 @@ impl Step {
         }
         self.lasts = Some(random.duration(500, 3000));
         match self.fault {
-            StepKind::Kill | StepKind::Terminate | StepKind::Unload => self.lasts = None,
+            StepKind::Kill | StepKind::Terminate => self.lasts = None,
+            StepKind::Unload | StepKind::SqlError => self.lasts = None,
             StepKind::Freeze => self.lasts = Some(random.duration(1000, 8000)),
             StepKind::Stall => self.lasts = Some(random.duration(3000, 5000)),
             StepKind::Cut => {
@@ -267,7 +282,7 @@ impl Step {
 }
 
 impl StepKind {
-    pub(crate) const ALL: [Self; 15] = [
+    pub(crate) const ALL: [Self; 16] = [
         Self::Kill,
         Self::Terminate,
         Self::Freeze,
@@ -283,6 +298,7 @@ impl StepKind {
         Self::Unload,
         Self::LeaderLoss,
         Self::Partition,
+        Self::SqlError,
     ];
 
     /// The server that the fault makes unavailable to every unit.
@@ -297,7 +313,7 @@ impl StepKind {
     /// Whether the fault is one action of the proxy on one request. Such a fault has no duration,
     /// and is injected and confirmed through [`Step::frame_action`] alone.
     pub(crate) fn fails_request(self) -> bool {
-        self == Self::ErrorResponse
+        matches!(self, Self::ErrorResponse | Self::SqlError)
     }
 
     /// Whether holding a frame is the fault itself.

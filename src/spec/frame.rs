@@ -10,8 +10,8 @@ use serde::{Deserialize, Serialize};
 use super::descriptor::{Descriptor, Trigger};
 use super::duration::DurationSpec;
 use super::{EventRef, FailpointTrigger};
-use crate::names::{Failpoint, ID_PATTERN, ServerKind, kind_matches, serialized_name};
-use crate::wire::{BrokerError, Frame};
+use crate::names::{Failpoint, ID_PATTERN, STATEMENT, ServerKind, kind_matches, serialized_name};
+use crate::wire::{BrokerError, Frame, SqlError};
 
 /// A fault that the proxy injects into a worker's protocol frames.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -150,6 +150,9 @@ pub enum FrameAction {
     /// Respond to the request with a retriable broker error. `which` counts only requests that can
     /// get this error.
     Error(BrokerError),
+    /// Make a PostgreSQL `Statement` fail with this error. The statement does not run, its
+    /// transaction is aborted on the server, and the connection stays open.
+    SqlError(SqlError),
 }
 
 impl FrameAction {
@@ -167,6 +170,7 @@ impl FrameAction {
     pub(crate) fn applies_to(self, frame: &Frame) -> bool {
         match self {
             Self::Error(error) => error.is_possible_for(frame),
+            Self::SqlError(_) => SqlError::is_possible_for(frame),
             _ => true,
         }
     }
@@ -175,6 +179,7 @@ impl FrameAction {
     pub(crate) fn failing_requests(self) -> Option<(ServerKind, &'static [&'static str])> {
         match self {
             Self::Error(error) => Some((error.server(), error.request_kinds())),
+            Self::SqlError(_) => Some((ServerKind::Postgres, &[STATEMENT])),
             _ => None,
         }
     }
@@ -190,7 +195,7 @@ impl FrameAction {
     pub(crate) fn forwarded_copies(self) -> RangeInclusive<u32> {
         match self {
             Self::Error(error) if error.is_applied() => 1..=1,
-            Self::Error(_) => 0..=0,
+            Self::Error(_) | Self::SqlError(_) => 0..=0,
             Self::Drop | Self::Sever | Self::Swallow | Self::Forget | Self::DieBefore => 0..=0,
             Self::Delay(_) | Self::SeverAfter | Self::DieAfter => 1..=1,
             Self::Duplicate => 2..=2,
@@ -212,6 +217,7 @@ impl FrameAction {
     pub(crate) fn error_name(self) -> Option<String> {
         match self {
             Self::Error(error) => Some(error.to_string()),
+            Self::SqlError(error) => Some(error.to_string()),
             _ => None,
         }
     }

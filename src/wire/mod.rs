@@ -20,6 +20,7 @@ pub use error::BrokerError;
 pub(crate) use error::ErrorInjection;
 pub(crate) use event_filter::EventFrameFilter;
 pub use event_index::EventIndex;
+pub use postgres::SqlError;
 #[cfg(feature = "servers")]
 pub(crate) use postgres::changes_schema;
 pub use pulsar::batch;
@@ -192,6 +193,8 @@ pub struct ConnectionParser {
     resources: Vec<Resource>,
     /// Error responses that will replace Kafka's own, by correlation id.
     injected_errors: BTreeMap<u32, Vec<u8>>,
+    /// The error that replaces PostgreSQL's rejection of a failing request.
+    injected_sql_error: Option<SqlError>,
     state: ParserState,
 }
 
@@ -224,6 +227,7 @@ impl ConnectionParser {
             summaries: Vec::new(),
             resources: Vec::new(),
             injected_errors: BTreeMap::new(),
+            injected_sql_error: None,
             state: ParserState::Parsing,
         }
     }
@@ -271,8 +275,13 @@ impl ConnectionParser {
             let response_id =
                 kafka::response_id(frame).filter(|_| direction == Direction::ToWorker);
             let injected_error = response_id.and_then(|id| self.injected_errors.remove(&id));
-            let frame = injected_error.as_deref().unwrap_or(frame);
+            let sql_error = self.injected_sql_error.filter(|_| direction == Direction::ToWorker);
+            let sql_error = sql_error.and_then(|error| error.replacement_for(frame));
+            let frame = injected_error.as_deref().or(sql_error.as_deref()).unwrap_or(frame);
             let mut parsed = self.parse(direction, frame, index);
+            if sql_error.is_some() {
+                parsed.id = Some(SqlError::RESPONSE_ID);
+            }
             self.resources.append(&mut parsed.resources);
             self.resources.truncate(QUEUE_MAX);
             if !parsed.events.is_empty() && self.summaries.len() < QUEUE_MAX {
@@ -334,6 +343,12 @@ impl ConnectionParser {
         self.injected_errors.insert(id, response);
         let bytes = if error.is_applied() { request.bytes.clone() } else { kafka::placeholder(id) };
         Some(ErrorInjection::Request(bytes))
+    }
+
+    /// Makes a statement fail. Returns the request to send in its place.
+    pub(crate) fn inject_sql_error(&mut self, request: &Frame, error: SqlError) -> Option<Vec<u8>> {
+        self.injected_sql_error = Some(error);
+        SqlError::failing_request(request)
     }
 
     /// The unforwarded bytes of an incomplete frame, for when the connection closes.

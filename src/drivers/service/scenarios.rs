@@ -26,6 +26,7 @@ use crate::suite::handler::{EventSelector, HandlerAction};
 use crate::suite::model::{
     PhaseEndCondition, RepeatPayload, RepeatPublish, ResourcePresence, WorkerSpec, WorkloadSubset,
 };
+use crate::wire::SqlError;
 
 const FAULT_ID: &str = "fault";
 /// Longer than the usual auto-commit interval of 5 s.
@@ -119,6 +120,9 @@ impl Scenarios<'_> {
                 scenarios.push(self.with_fault(&id, &title, frame_fault(at(frame, nth), action)));
             }
         }
+        let deadlock = frame_fault(at("Statement", 1), FrameAction::SqlError(SqlError::Deadlock));
+        let title = "A statement fails with a deadlock";
+        scenarios.push(self.with_fault("statement-fails", title, deadlock));
         if self.traffic.has_group {
             scenarios.push(self.ack_timeout(at("Commit", 1)));
         }
