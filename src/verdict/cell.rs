@@ -67,7 +67,8 @@ pub(super) fn cell_report(cell: &Cell, units: &JudgedUnits<'_>, run: &RunRecord)
     let (controls, control_problem) = judge_controls(cell, units, run);
     let known = KnownIssues::for_cell(cell, subject, run);
     let obstacle = incomplete_sweep(cell, units).or(control_problem);
-    let mut verdict = decide(cell, units, obstacle, &known, &details.marks);
+    let mut verdict =
+        decide(cell, units, obstacle, &known, &details.marks).unwrap_or_else(Verdict::inconclusive);
     if let Some(subject) = subject
         && verdict.outcome != Outcome::Inconclusive
     {
@@ -129,28 +130,27 @@ pub(super) fn fails_without_controls(
     // The obstacle rules out every outcome that depends on the controls.
     let obstacle =
         EvidenceProblem::new(Cause::ControlNotCaught, "no negative control was judged yet");
-    decide(cell, units, Some(obstacle), &known, &EventAnomalies::default()).outcome == Outcome::Fail
+    decide(cell, units, Some(obstacle), &known, &EventAnomalies::default())
+        .is_ok_and(|verdict| verdict.outcome == Outcome::Fail)
 }
 
 /// In order of precedence: invalid evidence, a failed check, missing evidence, a known issue.
-/// `obstacle` prevents a pass, but not a failure.
+/// `obstacle` prevents a pass, but not a failure. An error makes the cell inconclusive.
 fn decide(
     cell: &Cell,
     units: &JudgedUnits<'_>,
     obstacle: Option<EvidenceProblem>,
     known: &Result<KnownIssues, EvidenceProblem>,
     marks: &EventAnomalies,
-) -> Verdict {
+) -> Result<Verdict, EvidenceProblem> {
     if let Some(lack) = &cell.unsupported {
         let reason = format!("requires {}: {}", lack.capability, lack.reason);
-        return Verdict::new(Outcome::Unsupported, reason);
+        return Ok(Verdict::new(Outcome::Unsupported, reason));
     }
     let repetitions = Repetitions::new(cell, units);
-    let Some(subject) = repetitions.representative() else {
-        return Verdict::inconclusive(repetitions.missing_unit());
-    };
+    let subject = repetitions.representative().ok_or_else(|| repetitions.missing_unit())?;
     if let Some(problem) = subject.invalidating_problem() {
-        return Verdict::inconclusive(problem.clone());
+        return Err(problem.clone());
     }
     // A client that hangs even without faults has no passing baseline, but must still fail.
     let hangs = |unit: &JudgedUnit<'_>| unit.hang.is_some();
@@ -158,28 +158,23 @@ fn decide(
     if !always_hangs
         && let Some(problem) = cell.baseline_ids().find_map(|id| baseline_problem(&id, units))
     {
-        return Verdict::inconclusive(problem);
+        return Err(problem);
     }
-    let known = match known {
-        Ok(known) => known,
-        Err(problem) => return Verdict::inconclusive(problem.clone()),
-    };
+    let known = known.as_ref().map_err(Clone::clone)?;
     match repetitions.status(&known.excused_checks()) {
         UnitStatus::Failed(reason) => {
-            return Verdict::new(Outcome::Fail, format!("{reason}{}", known.expiry_notes()));
+            return Ok(Verdict::new(Outcome::Fail, format!("{reason}{}", known.expiry_notes())));
         }
-        UnitStatus::Invalid(problem) | UnitStatus::Inconclusive(problem) => {
-            return Verdict::inconclusive(problem);
-        }
+        UnitStatus::Invalid(problem) | UnitStatus::Inconclusive(problem) => return Err(problem),
         UnitStatus::Passed => {}
     }
     // The subject of such a cell is the deliberate defect, so it had to fail.
     if cell.only_control {
         let reason = "every check passed, so the deliberate defect was not caught";
-        return Verdict::inconclusive(EvidenceProblem::new(Cause::ControlNotCaught, reason));
+        return Err(EvidenceProblem::new(Cause::ControlNotCaught, reason));
     }
     if let Some(problem) = obstacle {
-        return Verdict::inconclusive(problem);
+        return Err(problem);
     }
     let mut verdict = if let Some(reason) = known.describe_absent() {
         Verdict::new(Outcome::Fail, reason)
@@ -191,7 +186,7 @@ fn decide(
     if let Some(rate) = repetitions.report(&known.excused_checks()) {
         verdict.prepend_pass_rate(&rate);
     }
-    verdict
+    Ok(verdict)
 }
 
 fn baseline_problem(id: &str, units: &JudgedUnits<'_>) -> Option<EvidenceProblem> {
@@ -233,10 +228,8 @@ fn judge_controls(
         problems.push(EvidenceProblem::new(Cause::NothingExamined, reason));
     }
     if cell.controls.is_empty() {
-        problems.push(EvidenceProblem::new(
-            Cause::ControlNotCaught,
-            "the cell has no negative control",
-        ));
+        let reason = "the cell has no negative control";
+        problems.push(EvidenceProblem::new(Cause::ControlNotCaught, reason));
     }
     let mut reports = Vec::new();
     for control in &cell.controls {
@@ -303,9 +296,8 @@ pub(super) fn truncate_event_lists(cell: &mut CellReport) {
 /// The run's command, with a filter for this cell in place of its selection.
 fn rerun_command(cell: &Cell, run: &RunRecord) -> String {
     let mut words = vec![String::from("ackproof")];
-    words.extend(
-        without_selection_options(&run.command).iter().map(|argument| shell_quote(argument)),
-    );
+    let arguments = without_selection_options(&run.command);
+    words.extend(arguments.iter().map(|argument| shell_quote(argument)));
     words.push(format!("--filter 'id({})'", cell.id));
     words.join(" ")
 }

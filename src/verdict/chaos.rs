@@ -50,10 +50,7 @@ pub(super) fn verdict_notes(unit: &Unit, faults: &[FaultReport], history: &Histo
     if !unconfirmed.is_empty() {
         let count = unconfirmed.len();
         let ids = format_ids(unconfirmed);
-        notes.push_str(&format!(
-            "; {count} of {} scheduled faults not confirmed: {ids}",
-            faults.len()
-        ));
+        notes += &format!("; {count} of {} scheduled faults not confirmed: {ids}", faults.len());
     }
     let final_restart = spec.final_restart();
     let mut exited = Vec::new();
@@ -72,10 +69,7 @@ pub(super) fn verdict_notes(unit: &Unit, faults: &[FaultReport], history: &Histo
         }
     }
     if !exited.is_empty() {
-        notes.push_str(&format!(
-            "; exited without a signal from the runner: {}",
-            format_ids(&exited)
-        ));
+        notes += &format!("; exited without a signal from the runner: {}", format_ids(&exited));
     }
     notes.extend(interventions);
     notes

@@ -101,12 +101,10 @@ fn histogram(deliveries: &DeliveriesByEvent) -> String {
 fn describe_deliveries(history: &History, deliveries: &DeliveriesByEvent) -> String {
     let mut limits = BTreeSet::new();
     for event in history.events() {
-        if let Event::ClaimOptions { effective, .. } = event {
-            let options = effective
-                .iter()
-                .filter(|(name, _)| DELIVERY_LIMIT_OPTIONS.contains(&name.as_str()));
-            limits.extend(options.map(|(name, value)| format!("{name}={value}")));
-        }
+        let Event::ClaimOptions { effective, .. } = event else { continue };
+        let options =
+            effective.iter().filter(|(name, _)| DELIVERY_LIMIT_OPTIONS.contains(&name.as_str()));
+        limits.extend(options.map(|(name, value)| format!("{name}={value}")));
     }
     let counts = histogram(deliveries);
     if limits.is_empty() {
@@ -173,11 +171,8 @@ fn consumer_errors(history: &History) -> Vec<String> {
         }
         let message = result.error.as_deref().unwrap_or_default();
         let message: String = message.chars().take(MAX_ERROR_CHARS).collect();
-        let error = format!(
-            "{} {}: {message}",
-            serialized_name(&result.operation),
-            serialized_name(&result.outcome)
-        );
+        let operation = serialized_name(&result.operation);
+        let error = format!("{operation} {}: {message}", serialized_name(&result.outcome));
         errors.insert(error.trim_end_matches(": ").to_owned());
     }
     errors.into_iter().take(MAX_DISTINCT_ERRORS).collect()

@@ -96,19 +96,19 @@ impl HangEvidence<'_> {
         let had_outage = self.triggered_faults().any(affects_broker);
         let hang_ms = if had_outage { HANG_AFTER_OUTAGE_MS } else { HANG_MS };
         let hang_ms = hang_ms.max(u64::from(self.unit.limits.deadline_s) * 1000 / 3);
-        let workers = WorkerProcesses::at_timeout(self.history);
-        workers.running.iter().find_map(|process| {
+        let (running, ready) = processes_at_timeout(self.history);
+        running.iter().find_map(|process| {
             let spec = self.worker_spec(process)?;
             let (_, timer_ms) = timers::longest(self.unit, spec);
             // An exclusive subscription makes a second consumer wait.
-            let mut ready_specs = workers.ready.iter().filter_map(|ready| self.worker_spec(ready));
+            let mut ready_specs = ready.iter().filter_map(|peer| self.worker_spec(peer));
             let has_ready_peer = ready_specs
                 .any(|peer| peer.role == Role::Consumer && peer.destination == spec.destination);
             let task = match spec.role {
                 Role::Producer if !self.accepts_writes() => return None,
-                Role::Producer if workers.ready.contains(process) => "finish publishing",
+                Role::Producer if ready.contains(process) => "finish publishing",
                 Role::Consumer if has_ready_peer => return None,
-                _ if workers.ready.contains(process) => return None,
+                _ if ready.contains(process) => return None,
                 _ => "connect",
             };
             let quiet_s = quiet_ms / 1000;
@@ -153,33 +153,26 @@ fn affects_broker(fault: &FaultSpec) -> bool {
     !matches!(fault, FaultSpec::Kill(_) | FaultSpec::Terminate(_))
 }
 
-/// The protocol workers that had loaded their client and not exited.
-#[derive(Default)]
-struct WorkerProcesses<'a> {
-    running: BTreeSet<&'a Process>,
-    ready: BTreeSet<&'a Process>,
-}
-
-impl<'a> WorkerProcesses<'a> {
-    fn at_timeout(history: &'a History) -> Self {
-        let mut workers = Self::default();
-        for event in history.global_events().take_while(|event| !is_timeout(event)) {
-            match event {
-                Event::Attested(attested) => {
-                    if let AttestedComponent::Client { process, .. } = &attested.subject {
-                        workers.running.insert(process);
-                    }
+/// Of the protocol workers that had not exited, those with a loaded client and the ready ones.
+fn processes_at_timeout(history: &History) -> (BTreeSet<&Process>, BTreeSet<&Process>) {
+    let mut running = BTreeSet::new();
+    let mut ready = BTreeSet::new();
+    for event in history.global_events().take_while(|event| !is_timeout(event)) {
+        match event {
+            Event::Attested(attested) => {
+                if let AttestedComponent::Client { process, .. } = &attested.subject {
+                    running.insert(process);
                 }
-                Event::ClaimReady { process } => {
-                    workers.ready.insert(process);
-                }
-                Event::WorkerExited { process, .. } => {
-                    workers.running.remove(process);
-                    workers.ready.remove(process);
-                }
-                _ => {}
             }
+            Event::ClaimReady { process } => {
+                ready.insert(process);
+            }
+            Event::WorkerExited { process, .. } => {
+                running.remove(process);
+                ready.remove(process);
+            }
+            _ => {}
         }
-        workers
     }
+    (running, ready)
 }

@@ -198,7 +198,7 @@ impl Backlog {
             return None;
         }
         let deadline = setting_names.deadline;
-        let explanation = match state {
+        let reason = match state {
             WorkState::Advancing | WorkState::NotDue => format!(
                 "time ran out with {} unfinished, but {reason}; raise {deadline} (now {})",
                 format_ids(&self.events),
@@ -209,12 +209,7 @@ impl Backlog {
             }
             WorkState::CrashLoop => reason,
         };
-        Some(UnfinishedWork {
-            events: self.events,
-            state,
-            reason: explanation,
-            quiet_ms: self.quiet_ms,
-        })
+        Some(UnfinishedWork { events: self.events, state, reason, quiet_ms: self.quiet_ms })
     }
 }
 
@@ -380,10 +375,8 @@ impl<'a> Activity<'a> {
         // The runner ends stale sessions for a `state` check, so only a reconnect can be due.
         let is_due = unit.state_check().is_some() && self.quiet_ms > UNKNOWN_DELAY_MS;
         if is_due && let Some(process) = first_ready {
-            return (
-                WorkState::Stalled,
-                format!("{process} did not fetch {event} for {quiet_s} s"),
-            );
+            let reason = format!("{process} did not fetch {event} for {quiet_s} s");
+            return (WorkState::Stalled, reason);
         }
         let last_exit = self.exits.last().map(|(process, exit, output)| {
             format!(" ({process} exited with {exit}; its output ends with: {output})")

@@ -23,10 +23,8 @@ pub(super) fn compare(
 ) -> Option<EventAttribution> {
     let spec = unit.state_check()?;
     // A service may rewrite the messages that it publishes, and reports no producer ACKs.
-    let is_producer = unit
-        .workers
-        .values()
-        .any(|worker| worker.program.is_some() && worker.role == Role::Producer);
+    let mut workers = unit.workers.values();
+    let is_producer = workers.any(|spec| spec.program.is_some() && spec.role == Role::Producer);
     if is_producer
         || unit.topology.dead_letter.is_some()
         || unit.retry_topic_destination().is_some()
@@ -43,12 +41,9 @@ pub(super) fn compare(
     let (Some(first), Some(second)) = (reference(0), reference(1)) else {
         return Some(EventAttribution::default());
     };
-    let (comparison, attribution) = spec.compare(
-        history,
-        [first.as_ref(), second.as_ref()],
-        guarantees_order(unit),
-        setting_names,
-    );
+    let references = [first.as_ref(), second.as_ref()];
+    let (comparison, attribution) =
+        spec.compare(history, references, guarantees_order(unit), setting_names);
     *findings.iter_mut().find(|finding| finding.check == "state")? = comparison;
     Some(attribution)
 }
@@ -79,9 +74,8 @@ pub(super) fn replace_counts(
     marks.lost = attribution.lost.clone();
     marks.doubled = attribution.duplicated.clone();
     let from_database = |events: usize| {
-        attribution
-            .is_complete
-            .then_some(SourcedCount { value: events as u64, grade: EvidenceSource::Ledger })
+        let count = SourcedCount { value: events as u64, grade: EvidenceSource::Ledger };
+        attribution.is_complete.then_some(count)
     };
     counts.lost = from_database(attribution.lost.len());
     counts.duplicates = from_database(attribution.duplicated.len());

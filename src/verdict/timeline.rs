@@ -6,8 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use self::entries::lanes_and_entries;
-use self::frames::frame_entries;
+use self::entries::{frame_entries, lanes_and_entries};
 use super::{EventAnomalies, SourcedCount};
 use crate::checks::deliveries::count_deliveries;
 use crate::checks::disposition::{
@@ -21,7 +20,6 @@ use crate::names::{EvidenceSource, Operation, serialized_name};
 use crate::spec::chaos::ChaosSpec;
 
 mod entries;
-mod frames;
 
 const MAX_EVENTS: usize = 32;
 /// Events that are shown as examples if none is notable.
@@ -197,6 +195,8 @@ pub(super) fn build_timeline(
         }
         events.truncate(events.len().div_ceil(2));
     };
+    let balances =
+        scope.map_or_else(Vec::new, |_| final_state_counts(totals.states_by_destination));
     Ok(Timeline {
         frames: frame_entries(history, &lanes, &entries),
         lanes,
@@ -204,9 +204,7 @@ pub(super) fn build_timeline(
         untold: (notable_count - events.len()) as u64,
         told: events,
         attempts: totals.events_by_delivery_count,
-        balances: scope
-            .map(|_| final_state_counts(totals.states_by_destination))
-            .unwrap_or_default(),
+        balances,
     })
 }
 

@@ -80,14 +80,16 @@ impl<'a> JudgedUnit<'a> {
         source: HistorySource<'_>,
     ) -> Self {
         let Some(loaded) = source.load(&unit.id, can_slice(unit)) else {
-            return Self::without_history(unit, missing_history(unit, run));
+            return Self::with_problems(unit, vec![missing_history(unit, run)]);
         };
         loaded
             .and_then(|loaded| Self::from_history(plan, unit, run, &loaded, source))
-            .unwrap_or_else(|error| Self::without_history(unit, unreadable_history(run, &error)))
+            .unwrap_or_else(|error| {
+                Self::with_problems(unit, vec![unreadable_history(run, &error)])
+            })
     }
 
-    fn without_history(unit: &'a Unit, problem: EvidenceProblem) -> Self {
+    fn with_problems(unit: &'a Unit, problems: Vec<EvidenceProblem>) -> Self {
         Self {
             unit,
             history: None,
@@ -95,7 +97,7 @@ impl<'a> JudgedUnit<'a> {
             affected_events: BTreeMap::new(),
             findings: Vec::new(),
             faults: Vec::new(),
-            problems: vec![problem],
+            problems,
             state: None,
             too_slow: None,
             stalled: None,
@@ -120,18 +122,13 @@ impl<'a> JudgedUnit<'a> {
         let setting_names = SettingNames::of_property(property);
         let attribution = state::compare(unit, history, source, setting_names, &mut facts.findings);
         let mut judged = Self {
-            unit,
             history: Some(history.outline()),
-            details: UnitDetails::default(),
             affected_events: facts.sets,
             findings: facts.findings,
             faults: facts.faults,
-            problems: facts.problems,
             state: attribution,
-            too_slow: None,
-            stalled: None,
-            hang: None,
             too_few_events: chaos::too_few_events(unit, &facts.counters),
+            ..Self::with_problems(unit, facts.problems)
         };
         judged.adjust_problems(&facts.counters.marks);
         let unfinished = facts.backlog.into_unfinished_work(unit, history, setting_names);
@@ -367,10 +364,8 @@ fn missing_history(unit: &Unit, run: &RunRecord) -> EvidenceProblem {
         // The unit is not named, so that reports can group the cells that have this reason.
         EvidenceProblem::new(Cause::Cancelled, "the run was cancelled before all units finished")
     } else if has_started {
-        EvidenceProblem::new(
-            Cause::DamagedEvidence,
-            format!("the history of {} is missing", unit.id),
-        )
+        let reason = format!("the history of {} is missing", unit.id);
+        EvidenceProblem::new(Cause::DamagedEvidence, reason)
     } else {
         EvidenceProblem::new(Cause::RunnerError, format!("{} never started", unit.id))
     }

@@ -30,20 +30,7 @@ impl EvidenceProblem {
 
     /// Whether the evidence itself is invalid, so that not even a failed check counts.
     pub(super) fn invalidates(&self) -> bool {
-        match self.cause {
-            Cause::WrongVersion
-            | Cause::Oom
-            | Cause::Environment
-            | Cause::Toolchain
-            | Cause::RunnerError
-            | Cause::DamagedEvidence
-            | Cause::HealNotVerified
-            | Cause::BaselineFailed
-            | Cause::Deadline
-            | Cause::NothingExamined
-            | Cause::Cancelled => true,
-            Cause::FaultNotLanded | Cause::ControlNotCaught => false,
-        }
+        !matches!(self.cause, Cause::FaultNotLanded | Cause::ControlNotCaught)
     }
 }
 
@@ -372,8 +359,8 @@ fn incomplete_settle_steps(history: &History) -> Vec<EvidenceProblem> {
             }
             // `unhealed_faults` reports a failed heal. A missed expected state is a finding.
             Some(false) if !matches!(step, SettleStep::Heal | SettleStep::Expected) => {
-                problems
-                    .push(EvidenceProblem::new(cause, format!("the runner could not {action}")));
+                let reason = format!("the runner could not {action}");
+                problems.push(EvidenceProblem::new(cause, reason));
             }
             _ => {}
         }

@@ -79,7 +79,10 @@ fn confirm_step(step: &Step, stages: &Stages<'_>) -> Receipt {
 
 fn confirm_fault(step: &Step, stages: &Stages<'_>) -> Receipt {
     // A step of any kind that could not be injected records that as a failed action.
-    let action = admin::confirm_step_action(stages)?;
+    let action = admin::find_action(stages);
+    if let Some((name, response, false)) = action {
+        return Err(format!("{name}: {response}"));
+    }
     match step.fault {
         StepKind::Kill => kill::confirm_step(stages),
         StepKind::Terminate | StepKind::ScaleDown => terminate::confirm_step(stages),
@@ -89,11 +92,11 @@ fn confirm_fault(step: &Step, stages: &Stages<'_>) -> Receipt {
         StepKind::BrokerRestart | StepKind::DatabaseRestart => restart::confirm_step(step, stages),
         StepKind::LeaderLoss => {
             let outage = restart::confirm_step(step, stages)?;
-            let (_, election) = action.ok_or(NO_EFFECT)?;
+            let (_, election, _) = action.ok_or(NO_EFFECT)?;
             Ok(format!("{outage}; {election}"))
         }
         StepKind::ScaleUp | StepKind::Unload | StepKind::Partition => {
-            let (name, response) = action.ok_or(NO_EFFECT)?;
+            let (name, response, _) = action.ok_or(NO_EFFECT)?;
             Ok(format!("{name}: {response}"))
         }
         kind if kind.fails_request() => frame::confirm_step(step, stages),

@@ -84,10 +84,7 @@ pub(super) fn affected_frames(
 ) -> Result<AffectedFrames, String> {
     let expected_event = match spec.which {
         FrameSelector::Event(ordinal) => history.event_id_at(ordinal),
-        FrameSelector::Nth(_)
-        | FrameSelector::Since(_)
-        | FrameSelector::During(_)
-        | FrameSelector::Every => None,
+        _ => None,
     };
     let allowed_copies = spec.action.forwarded_copies();
     let kill_seq = Kill::find(stages).map(|kill| kill.seq);

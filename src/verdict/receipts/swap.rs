@@ -29,12 +29,8 @@ pub(super) fn confirm(
         let change = VersionChange::from_stages(container_stages)
             .map_err(|reason| format!("the server {reason}"))?;
         let down_ms = change.down_ms;
-        if spec
-            .down_for
-            .to_millis(scope.ack_timeout_ms)
-            .is_none_or(|required_ms| down_ms < required_ms)
-        {
-            let required = spec.down_for;
+        let required = spec.down_for;
+        if required.to_millis(scope.ack_timeout_ms).is_none_or(|min_ms| down_ms < min_ms) {
             return Err(format!("the server was down for {down_ms} ms, less than {required}"));
         }
         if is_broker && !trigger::had_work_left(change.back_seq, stages, history) {

@@ -3,18 +3,22 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::TimelineEntryKind::{Claim, End, Fault, Frame, Heal, Phase, Seen};
 use super::{MAX_EVENTS, TimelineEntry, TimelineEntryKind, describe_dispositions};
 use crate::checks::disposition::{EventAccounts, EventFate};
 use crate::checks::format_count;
 use crate::evidence::History;
 use crate::evidence::event::{
-    CallResult, Event, Exit, FailpointHit, FaultProbe, FaultStage, ProbeTiming, Process, SettleStep,
+    CallResult, Event, Exit, FailpointHit, FaultProbe, FaultStage, ObservedFrame, ProbeTiming,
+    Process, SettleStep,
 };
 use crate::names::{CallOutcome, Failpoint, Operation, Role};
 use crate::verdict::receipts::SIGKILL;
 
-pub(super) const BROKER: &str = "broker";
+const BROKER: &str = "broker";
 const DATABASE: &str = "database";
+/// The limit for frames and faults together.
+const MAX_FRAME_ENTRIES: usize = 32;
 
 /// The names of the participants, and what they did with these events.
 pub(super) fn lanes_and_entries(
@@ -22,10 +26,10 @@ pub(super) fn lanes_and_entries(
     events: &[String],
     accounts: &EventAccounts,
 ) -> (Vec<String>, Vec<TimelineEntry>) {
-    let mut builder = TimelineBuilder::new(history, events, accounts);
+    let mut builder = TimelineBuilder::new(history, events);
     for record in history.records() {
         builder.at_us = record.at_us;
-        builder.add_record(&record.event);
+        builder.add_record(&record.event, accounts);
     }
     let mut lanes = builder.publishers;
     lanes.push(BROKER.to_owned());
@@ -34,9 +38,9 @@ pub(super) fn lanes_and_entries(
     (lanes, builder.entries)
 }
 
+#[derive(Default)]
 struct TimelineBuilder<'a> {
     selected: BTreeSet<&'a str>,
-    accounts: &'a EventAccounts,
     /// The workers that are drawn before the broker.
     publishers: Vec<String>,
     /// The workers that are drawn between the broker and the database.
@@ -50,17 +54,9 @@ struct TimelineBuilder<'a> {
 }
 
 impl<'a> TimelineBuilder<'a> {
-    fn new(history: &'a History, events: &'a [String], accounts: &'a EventAccounts) -> Self {
-        let mut builder = Self {
-            selected: events.iter().map(String::as_str).collect(),
-            accounts,
-            publishers: Vec::new(),
-            receivers: Vec::new(),
-            redrivers: BTreeSet::new(),
-            attempts: BTreeMap::new(),
-            at_us: 0,
-            entries: Vec::new(),
-        };
+    fn new(history: &'a History, events: &'a [String]) -> Self {
+        let selected = events.iter().map(String::as_str).collect();
+        let mut builder = Self { selected, ..Self::default() };
         for event in history.events() {
             let Event::WorkerStarted { process, role, .. } = event else { continue };
             if *role == Role::Redriver {
@@ -115,11 +111,9 @@ impl<'a> TimelineBuilder<'a> {
         self.push(kind, (None, None), &[], text);
     }
 
-    fn add_record(&mut self, event: &'a Event) {
+    fn add_record(&mut self, event: &'a Event, accounts: &EventAccounts) {
         match event {
-            Event::Phase { name } => {
-                self.push_global(TimelineEntryKind::Phase, format!("phase {name}"))
-            }
+            Event::Phase { name } => self.push_global(Phase, format!("phase {name}")),
             Event::WorkerStarted { process, .. } => self.add_process_change(process, "starts"),
             // Only a fault sends SIGKILL, and the fault's stage already has an entry.
             Event::WorkerExited {
@@ -142,33 +136,30 @@ impl<'a> TimelineBuilder<'a> {
             Event::Delivered { process, event } if self.selected.contains(event.as_str()) => {
                 let lanes = (Some(self.broker_lane()), self.worker_lane(process));
                 let text = self.count_delivery(process, event);
-                self.push(TimelineEntryKind::Frame, lanes, &[event], text);
+                self.push(Frame, lanes, &[event], text);
             }
             Event::Probe(probe) => self.add_probe(probe),
             Event::Fault(step) => self.add_fault_stage(&step.fault, &step.stage),
             Event::Blocked { event, waiter, blocker } if self.selected.contains(event.as_str()) => {
                 let lanes = (self.worker_lane(waiter), Some(self.database_lane()));
                 let text = format!("{waiter} waits for a row locked by {blocker}");
-                self.push(TimelineEntryKind::Seen, lanes, &[event], text);
+                self.push(Seen, lanes, &[event], text);
             }
             Event::CapReached { deliveries, cap } => {
                 let text = format!("stopped after {deliveries} deliveries (limit {cap})");
-                self.push_global(TimelineEntryKind::Seen, text);
+                self.push_global(Seen, text);
             }
             Event::DiskFull { server, line } => {
-                self.push_global(
-                    TimelineEntryKind::Seen,
-                    format!("{server} is out of disk space: {line}"),
-                );
+                self.push_global(Seen, format!("{server} is out of disk space: {line}"));
             }
             Event::Trouble { place, detail, .. } => {
-                self.push_global(TimelineEntryKind::Seen, format!("{place}: {detail}"));
+                self.push_global(Seen, format!("{place}: {detail}"));
             }
             Event::Settle { step: SettleStep::Heal, .. } => {
-                self.push_global(TimelineEntryKind::Phase, "settle".to_owned());
+                self.push_global(Phase, "settle".to_owned());
             }
             Event::Settle { step: SettleStep::FinalReads, done: true, .. } => {
-                self.add_final_states()
+                self.add_final_states(accounts);
             }
             _ => {}
         }
@@ -176,7 +167,7 @@ impl<'a> TimelineBuilder<'a> {
 
     fn add_process_change(&mut self, process: &Process, change: &str) {
         let lanes = (self.worker_lane(process), None);
-        self.push(TimelineEntryKind::Seen, lanes, &[], format!("{process} {change}"));
+        self.push(Seen, lanes, &[], format!("{process} {change}"));
     }
 
     /// Counts a delivery, and returns its description.
@@ -197,16 +188,11 @@ impl<'a> TimelineBuilder<'a> {
             if let Some(count) = hit.redelivery_count {
                 text.push_str(&format!(", redelivery count {count}"));
             }
-            self.push(
-                TimelineEntryKind::Claim,
-                (Some(self.broker_lane()), lane),
-                &[&hit.event],
-                text,
-            );
+            self.push(Claim, (Some(self.broker_lane()), lane), &[&hit.event], text);
         }
         if hit.held {
             let text = format!("{} is held at {}", hit.process, hit.point);
-            self.push(TimelineEntryKind::Seen, (lane, None), &[&hit.event], text);
+            self.push(Seen, (lane, None), &[&hit.event], text);
         }
     }
 
@@ -236,12 +222,7 @@ impl<'a> TimelineBuilder<'a> {
             (Operation::Effect, _) => Some(self.database_lane()),
             _ => Some(self.broker_lane()),
         };
-        self.push(
-            TimelineEntryKind::Claim,
-            (self.worker_lane(process), to),
-            &[&result.event],
-            text,
-        );
+        self.push(Claim, (self.worker_lane(process), to), &[&result.event], text);
     }
 
     fn add_probe(&mut self, probe: &FaultProbe) {
@@ -256,7 +237,7 @@ impl<'a> TimelineBuilder<'a> {
         };
         let text = format!("state {when}: {}{ack_state}", format_count(probe.effects, "effect"));
         let lanes = (Some(self.database_lane()), Some(self.broker_lane()));
-        self.push(TimelineEntryKind::Seen, lanes, &[&probe.event], text);
+        self.push(Seen, lanes, &[&probe.event], text);
     }
 
     fn add_fault_stage(&mut self, fault_id: &str, stage: &FaultStage) {
@@ -273,14 +254,12 @@ impl<'a> TimelineBuilder<'a> {
             _ => (None, Vec::new()),
         };
         let lane = process.and_then(|process| self.worker_lane(process));
-        let is_heal = matches!(stage, FaultStage::Healed { .. });
-        let kind = if is_heal { TimelineEntryKind::Heal } else { TimelineEntryKind::Fault };
+        let kind = if matches!(stage, FaultStage::Healed { .. }) { Heal } else { Fault };
         let text = format!("fault `{fault_id}`: {}", describe_stage(stage));
         self.push(kind, (lane, None), &events, text);
     }
 
-    fn add_final_states(&mut self) {
-        let accounts = self.accounts;
+    fn add_final_states(&mut self, accounts: &EventAccounts) {
         for ((event, destination), account) in accounts {
             if !self.selected.contains(event.as_str()) {
                 continue;
@@ -296,7 +275,7 @@ impl<'a> TimelineBuilder<'a> {
                 effects => format!(", {effects} effects"),
             };
             let text = format!("final state for `{destination}`: {state}{duplicates}");
-            self.push(TimelineEntryKind::End, (None, None), &[event], text);
+            self.push(End, (None, None), &[event], text);
         }
     }
 }
@@ -351,5 +330,51 @@ fn describe_exit(exit: Exit) -> String {
     match exit {
         Exit::Code(code) => format!("exits with code {code}"),
         Exit::Signal(signal) => format!("is killed by signal {signal}"),
+    }
+}
+
+/// The frames and the faults of `timeline` in time order, with equal consecutive frames merged.
+/// Empty if no frame was recorded. An entry shows that the proxy read a frame, not that it arrived.
+pub(super) fn frame_entries(
+    history: &History,
+    lanes: &[String],
+    timeline: &[TimelineEntry],
+) -> Vec<TimelineEntry> {
+    let frames = history.events().filter_map(|event| match event {
+        Event::FrameSeen(frame) => Some(frame_entry(frame, lanes)),
+        _ => None,
+    });
+    let mut entries: Vec<TimelineEntry> = frames.collect();
+    if entries.is_empty() {
+        return entries;
+    }
+    entries.extend(timeline.iter().filter(|entry| matches!(entry.kind, Fault | Heal)).cloned());
+    entries.sort_by_key(|entry| entry.at_us);
+    let mut merged: Vec<TimelineEntry> = Vec::new();
+    for entry in entries {
+        match merged.last_mut() {
+            Some(last) if last.kind == Frame && last.words == entry.words => {
+                last.events.extend(entry.events);
+            }
+            _ => merged.push(entry),
+        }
+    }
+    merged.truncate(MAX_FRAME_ENTRIES);
+    merged
+}
+
+fn frame_entry(frame: &ObservedFrame, lanes: &[String]) -> TimelineEntry {
+    let ObservedFrame { seen_us, process, to_server, frame, events, .. } = frame;
+    let worker = lanes.iter().position(|lane| *lane == process.worker);
+    let broker = lanes.iter().position(|lane| lane == BROKER);
+    let (from, to, direction) =
+        if *to_server { (worker, broker, "sends") } else { (broker, worker, "receives") };
+    TimelineEntry {
+        at_us: *seen_us,
+        kind: Frame,
+        lane: from,
+        to,
+        events: events.clone(),
+        words: format!("{process} {direction} {frame}"),
     }
 }
