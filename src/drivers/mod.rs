@@ -55,3 +55,9 @@ impl Error {
         }
     }
 }
+
+/// The problems as one message.
+fn render_problems(problems: &[Problem]) -> String {
+    let messages: Vec<&str> = problems.iter().map(|problem| &*problem.rendered).collect();
+    messages.join("\n")
+}

@@ -7,7 +7,7 @@ use super::pipeline::options::RunOptions;
 use super::pipeline::second_stage::FirstStage;
 use super::pipeline::{FinishedRun, Pipeline};
 use super::planning::RunnablePlan;
-use super::{Error, planning};
+use super::{Error, planning, render_problems};
 use crate::crash::{self, SweepMode, SweepTarget};
 use crate::evidence::event::Event;
 use crate::evidence::store::history_path;
@@ -73,12 +73,8 @@ impl Sweep {
         }
         let every_point =
             crash::plan_crash_points(suite_plan, &first_stage.plan, target, &frames, self.fault);
-        let selected =
-            plan::matching_cell_ids(&every_point, &self.filters).map_err(|problems| {
-                let messages: Vec<&str> =
-                    problems.iter().map(|problem| &*problem.rendered).collect();
-                messages.join("\n")
-            })?;
+        let selected = plan::matching_cell_ids(&every_point, &self.filters)
+            .map_err(|problems| render_problems(&problems))?;
         Ok(Some(every_point.keep_cells(&selected)))
     }
 }

@@ -1,6 +1,5 @@
 //! `ackproof bisect`: finds the first release of a server or client library that fails a scenario.
 
-mod results;
 mod search;
 mod target;
 
@@ -8,8 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::path::PathBuf;
 
-use self::results::VersionResults;
-use self::search::{Mark, Search, release_numbers, versions_between};
+use self::search::{Mark, Search, VersionResults, release_numbers, versions_between};
 use self::target::Target;
 use super::pipeline::Pipeline;
 use super::pipeline::interrupt::unless_interrupted;
@@ -72,12 +70,20 @@ pub(crate) async fn run(request: &BisectRequest) -> Result<BisectResult, Error> 
 
 impl Bisection<'_> {
     async fn run(mut self) -> Result<BisectResult, Error> {
-        let BisectRequest { name, options, .. } = self.request;
+        let BisectRequest { name, good, bad, options, .. } = self.request;
         self.check_request()?;
         let versions = self.versions().await?;
         self.note(&format!("bisecting {name}: {}", versions.join(", ")));
-        let (watched, bad_results) = self.confirm_ends().await?;
+        let bad_results = self.confirm("--bad", bad, Outcome::Fail).await?;
+        let failed = bad_results.scenarios_with(Outcome::Fail);
+        self.watched = Some(failed.clone());
+        let good_results = self.confirm("--good", good, Outcome::Pass).await?;
+        let watched = good_results.scenarios_with(Outcome::Pass);
+        for key in failed.difference(&watched) {
+            stderr::message(&format!("ignoring {}: it does not pass with {good}", key.name));
+        }
         self.watched = Some(watched.clone());
+
         let mut search = Search::over(versions.len());
         let mut marks = BTreeMap::from([
             (search.last_good, (Mark::Good, String::new())),
@@ -152,20 +158,6 @@ impl Bisection<'_> {
             }
         }
         Ok(versions_between(good, bad, &releases))
-    }
-
-    /// Returns the scenarios that fail only at the bad end, and that end's results.
-    async fn confirm_ends(&mut self) -> Result<(BTreeSet<ScenarioKey>, VersionResults), Error> {
-        let BisectRequest { good, bad, .. } = self.request;
-        let bad_results = self.confirm("--bad", bad, Outcome::Fail).await?;
-        let failed = bad_results.scenarios_with(Outcome::Fail);
-        self.watched = Some(failed.clone());
-        let good_results = self.confirm("--good", good, Outcome::Pass).await?;
-        let passed = good_results.scenarios_with(Outcome::Pass);
-        for key in failed.difference(&passed) {
-            stderr::message(&format!("ignoring {}: it does not pass with {good}", key.name));
-        }
-        Ok((passed, bad_results))
     }
 
     /// Fails unless some scenario has the expected outcome with this version.

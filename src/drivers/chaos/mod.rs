@@ -4,17 +4,15 @@ pub(crate) mod reference;
 mod rounds;
 mod shrink;
 pub(crate) mod suite;
-mod violation;
 
 use std::collections::BTreeSet;
 use std::num::NonZeroU32;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use self::rounds::FailedSeed;
+use self::rounds::{FailedSeed, Violation};
 use self::shrink::Case;
 use self::suite::ChaosSuite;
-use self::violation::Violation;
 use super::generated::{self, Workspace};
 use super::pipeline::{FinishedRun, Pipeline};
 use super::run_command::RunCommand;

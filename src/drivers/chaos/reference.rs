@@ -32,6 +32,7 @@ const SEQUENTIAL_PATTERNS: [&str; 7] = [
     "ack-then-effect",
 ];
 
+type Options = BTreeMap<String, String>;
 type Defaults = Vec<(&'static str, String)>;
 
 pub(crate) struct ReferenceWorkers {
@@ -41,8 +42,8 @@ pub(crate) struct ReferenceWorkers {
     pub payload_bytes: u32,
     /// The most events in one transaction.
     pub batch: Option<u32>,
-    pub consumer_options: BTreeMap<String, String>,
-    pub producer_options: BTreeMap<String, String>,
+    pub consumer_options: Options,
+    pub producer_options: Options,
     pub has_poison: bool,
     /// Whether every selected worker has the `batched_handling` capability.
     pub can_batch: bool,
@@ -78,14 +79,9 @@ impl ReferenceWorkers {
         scenario
     }
 
-    fn set_options(
-        &self,
-        spec: &mut WorkerSpec,
-        defaults: Defaults,
-        given: &BTreeMap<String, String>,
-    ) {
+    fn set_options(&self, spec: &mut WorkerSpec, defaults: Defaults, given: &Options) {
         let defaults = defaults.into_iter().map(|(name, value)| (name.to_owned(), value));
-        let mut options: BTreeMap<String, String> = defaults.collect();
+        let mut options: Options = defaults.collect();
         options.extend(given.clone());
         if !options.is_empty() {
             spec.options.insert(self.broker, options);

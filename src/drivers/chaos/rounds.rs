@@ -1,17 +1,19 @@
 //! Shrinks a failed seed: runs the shrinker's candidates in rounds, replays the smallest failure
 //! and saves it as a suite. This cannot change a verdict.
 
+use std::collections::BTreeSet;
+use std::fmt;
 use std::num::NonZeroU32;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use super::ChaosTest;
 use super::shrink::{Case, Failure, Shrinker};
-use super::violation::Violation;
-use crate::checks::format_count;
+use crate::checks::{FindingResult, format_count};
 use crate::drivers::pipeline::options::{ProgressOutput, RunOptions};
 use crate::drivers::pipeline::{Pipeline, interrupt};
-use crate::drivers::{generated, planning, stderr};
+use crate::drivers::{generated, planning, render_problems, stderr};
+use crate::names::event_id::ordinal_of;
 use crate::names::{Cause, Outcome};
 use crate::plan::Request;
 use crate::verdict::CellReport;
@@ -28,11 +30,8 @@ pub(crate) struct FailedSeed<'a> {
 }
 
 fn describe(Case { events, steps }: &Case) -> String {
-    format!(
-        "{} and {}",
-        format_count(steps.len() as u64, "fault"),
-        format_count((*events).into(), "event")
-    )
+    let faults = format_count(steps.len() as u64, "fault");
+    format!("{faults} and {}", format_count((*events).into(), "event"))
 }
 
 impl FailedSeed<'_> {
@@ -145,10 +144,7 @@ impl FailedSeed<'_> {
         // Skips validation, because a candidate without a fault always gets lint warnings.
         let loaded = planning::load(&files, &workspace.workers);
         let planned = planning::plan_validated(&loaded, &workspace.workers, request);
-        let runnable = planned.map_err(|problems| {
-            let messages: Vec<&str> = problems.iter().map(|problem| &*problem.rendered).collect();
-            messages.join("\n")
-        })?;
+        let runnable = planned.map_err(|problems| render_problems(&problems))?;
         let progress = ProgressOutput::Nothing;
         let options = RunOptions { out, progress, ..workspace.options.clone() };
         let mut pipeline = Pipeline::new(&runnable, &options, command);
@@ -205,6 +201,47 @@ impl FailedSeed<'_> {
     fn note(&self, text: &str) {
         if self.test.workspace.options.progress == ProgressOutput::Everything {
             stderr::message(&format!("shrinking {} ({}): {text}", self.seed(), self.violation));
+        }
+    }
+}
+
+/// The kind of a failure, which shrinking must preserve. One check can fail on both losses and
+/// duplicates, so these two go by the affected events.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Violation {
+    Lost,
+    Duplicated,
+    Check(String),
+}
+
+/// The violations of a failed cell with their events, most serious first.
+fn violations(cell: &CellReport) -> impl Iterator<Item = (Violation, &BTreeSet<String>)> {
+    let marks = [(Violation::Lost, &cell.marks.lost), (Violation::Duplicated, &cell.marks.doubled)];
+    let marks = marks.into_iter().filter(|(_, events)| !events.is_empty());
+    let failed = cell.findings.iter().filter(|finding| finding.result == FindingResult::Violated);
+    let checks = failed.map(|finding| (Violation::Check(finding.check.clone()), &finding.events));
+    marks.chain(checks).filter(move |_| cell.outcome == Outcome::Fail)
+}
+
+impl Violation {
+    /// The most serious violation of a failed cell.
+    pub(super) fn of(cell: &CellReport) -> Option<Self> {
+        violations(cell).next().map(|(violation, _)| violation)
+    }
+
+    /// The affected events, if the cell failed in this way.
+    fn events_in(&self, cell: &CellReport) -> Option<Vec<u32>> {
+        let (_, events) = violations(cell).find(|(violation, _)| violation == self)?;
+        Some(events.iter().filter_map(|event| ordinal_of(event)).collect())
+    }
+}
+
+impl fmt::Display for Violation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Lost => f.write_str("lost events"),
+            Self::Duplicated => f.write_str("duplicated effects"),
+            Self::Check(name) => write!(f, "failed `{name}` check"),
         }
     }
 }

@@ -92,9 +92,8 @@ impl ChaosSuite {
             scenario.faults.push(FaultSpec::Chaos(schedule));
             scenario.checks.push(CheckSpec::Offsets(OffsetsSpec::default()));
             if let Some(ms) = self.recover_within_ms {
-                scenario
-                    .checks
-                    .push(CheckSpec::Recovery(RecoverySpec { within: DurationSpec::Ms(ms) }));
+                let within = DurationSpec::Ms(ms);
+                scenario.checks.push(CheckSpec::Recovery(RecoverySpec { within }));
             }
         }
         scenario.topology.partitions = self.partitions;

@@ -59,10 +59,8 @@ impl Selection {
     /// Pins the cluster's version, and restricts the plan to what the cluster can run.
     fn plan_for_cluster(&self, suites: &Suites, path: &str) -> Result<RunnablePlan, Vec<Problem>> {
         let problem = |rule: Rule, message: String| {
-            vec![Problem::in_request(
-                rule,
-                ProblemDetails::new(format!("--cluster {path}: {message}")),
-            )]
+            let details = ProblemDetails::new(format!("--cluster {path}: {message}"));
+            vec![Problem::in_request(rule, details)]
         };
         let cluster = ClusterFile::read(Path::new(path))
             .map_err(|message| problem(Rule::BadOption, message))?;

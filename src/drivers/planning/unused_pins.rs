@@ -26,11 +26,10 @@ pub(super) fn check(
              take their versions from `paths`)"
         ));
     }
-    let problems: Vec<Problem> = request
-        .clients
-        .iter()
-        .filter_map(|name| check_client_set(name, loaded, &request, &runnable.plan))
-        .collect();
+    let mut problems = Vec::new();
+    for name in &request.clients {
+        problems.extend(check_client_set(name, loaded, &request, &runnable.plan));
+    }
     if problems.is_empty() { Ok(()) } else { Err(problems) }
 }
 
@@ -70,10 +69,8 @@ fn check_client_set(
         } else {
             "select a worker for its libraries with --workers, or remove it from --clients"
         };
-        return Some(Problem::in_request(
-            Rule::BadPin,
-            ProblemDetails::new(message).help(help.to_owned()),
-        ));
+        let details = ProblemDetails::new(message).help(help.to_owned());
+        return Some(Problem::in_request(Rule::BadPin, details));
     }
     for reason in reasons {
         stderr::message(&format!("warning: a pin of --clients {name} has no effect: {reason}"));

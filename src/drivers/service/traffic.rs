@@ -39,13 +39,10 @@ impl Traffic {
         let runs = histories.iter().map(|history| Self::of_run(service, history));
         // A commit that occurs in only one run is background work.
         let fewest_commits = runs.min_by_key(|run| run.commits).unwrap_or(Self::TYPICAL);
+        let mut self_managed = histories.iter().flat_map(History::self_managed_destinations);
         Self {
             has_fixed_port: fixed_port(histories).is_some(),
-            acknowledges: histories
-                .iter()
-                .flat_map(History::self_managed_destinations)
-                .next()
-                .is_none(),
+            acknowledges: self_managed.next().is_none(),
             has_group: has_group(histories, service.broker),
             ..fewest_commits
         }
