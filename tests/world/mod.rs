@@ -1,6 +1,5 @@
-//! A whole run for tests: one cell with its subject, its control and its baseline, all in order.
-//! Changes to its plan, record or stories come in; a `RunReport` comes out.
-//! It must never be the reason why a cell fails: as it is told here, the cell passes.
+//! A finished run for tests to modify and judge: the plan, the run record and the histories of one
+//! cell's subject, negative control and baseline. Unmodified, the cell passes.
 
 #![allow(dead_code)]
 
@@ -33,7 +32,7 @@ pub const CONTROL: &str = "control";
 pub const BASELINE: &str = "baseline";
 pub const RUN: &str = "r-1";
 
-/// Evidence of a run that passes, to be damaged.
+/// The evidence of a run. Histories are keyed by unit id.
 pub struct World {
     pub plan: Plan,
     pub run: RunRecord,
@@ -43,18 +42,17 @@ pub struct World {
 }
 
 impl World {
-    /// A consumer with an inbox, killed before its ACK of the second event, passes.
+    /// A consumer is killed before it acknowledges event 2. The subject's inbox deduplicates the
+    /// redelivery, and the control processes it twice.
     pub fn new() -> Self {
-        let stories = [
-            (SUBJECT, killed_story(SUBJECT, 1)),
-            (CONTROL, killed_story(CONTROL, 2)),
-            (BASELINE, quiet_story(BASELINE)),
-        ];
-        let stories = stories.map(|(unit, story)| (unit.to_owned(), story));
         Self {
             plan: plan(),
-            run: run(),
-            stories: BTreeMap::from(stories),
+            run: run_record(),
+            stories: BTreeMap::from([
+                (SUBJECT.to_owned(), history_with_kill(SUBJECT, 1)),
+                (CONTROL.to_owned(), history_with_kill(CONTROL, 2)),
+                (BASELINE.to_owned(), fault_free_history(BASELINE)),
+            ]),
             unreadable: BTreeMap::new(),
         }
     }
@@ -67,21 +65,20 @@ impl World {
         self.plan.units.iter_mut().find(|unit| unit.id == id).expect("a unit")
     }
 
-    /// Another story for a unit, made from the one that it has.
-    pub fn tell(&mut self, unit: &str, change: impl FnOnce(Story) -> Story) {
-        let story = self.stories.remove(unit).expect("a story");
-        self.stories.insert(unit.to_owned(), change(story));
+    pub fn tell(&mut self, unit: &str, edit: impl FnOnce(Story) -> Story) {
+        let history = self.stories.remove(unit).expect("a history");
+        self.stories.insert(unit.to_owned(), edit(history));
     }
 
-    /// The histories of all units, sealed or with the reason why they cannot be used.
+    /// Each unit's sealed history, or the reason why it cannot be used.
     pub fn histories(&self) -> BTreeMap<String, Result<History, String>> {
-        let told = self.stories.iter().map(|(unit, story)| {
-            let sealed = Event::Sealed { records: 0 };
-            (unit.clone(), Ok(story.clone().and(sealed).history()))
-        });
-        let mut histories: BTreeMap<String, Result<History, String>> = told.collect();
-        for (unit, why) in &self.unreadable {
-            histories.insert(unit.clone(), Err(why.clone()));
+        let mut histories = BTreeMap::new();
+        for (unit, history) in &self.stories {
+            let sealed = history.clone().and(Event::Sealed { records: 0 });
+            histories.insert(unit.clone(), Ok(sealed.history()));
+        }
+        for (unit, reason) in &self.unreadable {
+            histories.insert(unit.clone(), Err(reason.clone()));
         }
         histories
     }
@@ -95,15 +92,15 @@ impl World {
     }
 }
 
-fn run() -> RunRecord {
-    let unit = |id: &str| UnitRun {
+fn run_record() -> RunRecord {
+    let unit_run = |id: &str| UnitRun {
         history: format!("histories/{id}.ndjson"),
         sha256: String::from("0"),
         started_ms: 0,
         duration_ms: 7,
         waits: Vec::new(),
     };
-    let units = [SUBJECT, CONTROL, BASELINE].map(|id| (id.to_owned(), unit(id)));
+    let units = [SUBJECT, CONTROL, BASELINE].map(|id| (id.to_owned(), unit_run(id)));
     RunRecord {
         version: 3,
         id: RUN.to_owned(),
@@ -135,16 +132,16 @@ fn plan() -> Plan {
         seed: 7,
         profile: String::from("p"),
         left_out: Vec::new(),
-        cells: vec![cell()],
+        cells: vec![planned_cell()],
         units: vec![
-            unit(SUBJECT, UnitKind::Subject, vec![kill()]),
-            unit(CONTROL, UnitKind::Control(String::from("no-inbox")), vec![kill()]),
-            unit(BASELINE, UnitKind::Baseline, Vec::new()),
+            planned_unit(SUBJECT, UnitKind::Subject, vec![kill()]),
+            planned_unit(CONTROL, UnitKind::Control(String::from("no-inbox")), vec![kill()]),
+            planned_unit(BASELINE, UnitKind::Baseline, Vec::new()),
         ],
     }
 }
 
-/// A command line with words to quote, and with a selection that a cell's own replaces.
+/// Has an argument that needs quotes, and a filter that a cell's `reproduce` command replaces.
 const COMMAND: [&str; 9] = [
     "/bin/ackproof",
     "run",
@@ -157,7 +154,7 @@ const COMMAND: [&str; 9] = [
     "--seed=7",
 ];
 
-fn cell() -> Cell {
+fn planned_cell() -> Cell {
     Cell {
         id: String::from("at-least-once/kill@kafka-4.3.1+rdkafka-2.1.0"),
         scenario: String::from("at-least-once/kill"),
@@ -195,7 +192,11 @@ fn cell() -> Cell {
 }
 
 pub fn kill() -> FaultSpec {
-    FaultSpec::Kill(KillSpec {
+    FaultSpec::Kill(kill_spec())
+}
+
+pub(crate) fn kill_spec() -> KillSpec {
+    KillSpec {
         id: String::from("kill"),
         when: FailpointTrigger {
             worker: String::from("consumer"),
@@ -205,7 +206,7 @@ pub fn kill() -> FaultSpec {
         },
         then: AfterKill::Restart,
         earlier_acks: None,
-    })
+    }
 }
 
 /// Makes this the only fault of the unit.
@@ -218,8 +219,8 @@ pub fn effects(of: EventSet, count: Bound) -> CheckSpec {
     CheckSpec::Effects(ackproof::checks::effects::EffectsSpec { of, count, after: None })
 }
 
-fn unit(id: &str, kind: UnitKind, faults: Vec<FaultSpec>) -> Unit {
-    let key = |kind, pin: &str| ServerKey {
+fn planned_unit(id: &str, kind: UnitKind, faults: Vec<FaultSpec>) -> Unit {
+    let server_key = |kind, pin: &str| ServerKey {
         kind,
         pin: pin.to_owned(),
         settings: BTreeMap::new(),
@@ -231,8 +232,8 @@ fn unit(id: &str, kind: UnitKind, faults: Vec<FaultSpec>) -> Unit {
         id: id.to_owned(),
         kind,
         broker: BrokerKind::Kafka,
-        server: key(ServerKind::Kafka, "4.3.1"),
-        database: key(ServerKind::Postgres, "17"),
+        server: server_key(ServerKind::Kafka, "4.3.1"),
+        database: server_key(ServerKind::Postgres, "17"),
         lease: LeaseKind::Shared,
         database_lease: LeaseKind::Shared,
         worker_manifest: String::from("rust"),
@@ -298,7 +299,6 @@ fn attested(subject: AttestedComponent, version: &str) -> Event {
     })
 }
 
-/// A server's container as the story shows it.
 pub fn runs(server: ServerKind) -> ContainerState {
     ContainerState {
         server,
@@ -311,70 +311,77 @@ pub fn runs(server: ServerKind) -> ContainerState {
     }
 }
 
-/// A worker starts, attests its client and is ready.
-pub fn starts(who: &str, role: Role) -> Vec<Event> {
-    let (process, library) = (process(who), String::from("rdkafka"));
+/// A worker starts, reports its client version and becomes ready.
+pub fn starts(process_name: &str, role: Role) -> Vec<Event> {
+    let process = process(process_name);
+    let library = String::from("rdkafka");
     let client = AttestedComponent::Client { process: process.clone(), library };
-    vec![started(who, role), attested(client, "2.1.0"), Event::ClaimReady { process }]
+    vec![started(process_name, role), attested(client, "2.1.0"), Event::ClaimReady { process }]
 }
 
-pub fn ends(who: &str, exit: Exit, signalled_by_us: Option<i32>) -> Event {
-    Event::WorkerExited { process: process(who), exit, signalled_by_us }
+pub fn ends(process_name: &str, exit: Exit, signalled_by_us: Option<i32>) -> Event {
+    Event::WorkerExited { process: process(process_name), exit, signalled_by_us }
 }
 
-/// Servers attested, two events published.
-fn opening(unit: &str) -> Story {
-    let (unit, run) = (unit.to_owned(), RUN.to_owned());
+fn container_states() -> [Event; 2] {
+    [Event::Container(runs(ServerKind::Kafka)), Event::Container(runs(ServerKind::Postgres))]
+}
+
+/// The servers report their versions, and a producer publishes two events.
+fn history_until_published(unit: &str) -> Story {
+    let header = Event::Unit {
+        version: HISTORY_VERSION,
+        unit: unit.to_owned(),
+        run: RUN.to_owned(),
+        seed: 7,
+        began_ms: None,
+    };
     Story::new()
-        .and(Event::Unit { version: HISTORY_VERSION, unit, run, seed: 7, began_ms: None })
+        .and(header)
         .and(attested(AttestedComponent::Server(ServerKind::Kafka), "4.3.1"))
         .and(attested(AttestedComponent::Server(ServerKind::Postgres), "17.5"))
-        .all([
-            Event::Container(runs(ServerKind::Kafka)),
-            Event::Container(runs(ServerKind::Postgres)),
-        ])
+        .all(container_states())
         .all([planned(1), planned(2)])
         .all(starts("producer/1", Role::Producer))
         .all([confirmed(1, "0@0"), confirmed(2, "0@1")])
         .and(ends("producer/1", Exit::Code(0), None))
 }
 
-/// The five steps of settle with the reads, and the reads at teardown.
-fn closing(story: Story, who: &str, effects: &[(i64, &str, u32)]) -> Story {
-    let rows = |why| {
-        effects.iter().map(move |(seq, who, n)| {
-            let Event::AuditRow(mut row) = effect(*seq, who, *n) else { unreachable!() };
-            row.why = why;
+/// Appends the five settle steps, the final reads and the reads at teardown. Each audit row is
+/// given as its sequence number, its writer and its event's ordinal.
+fn finish_history(history: Story, last_consumer: &str, rows: &[(i64, &str, u32)]) -> Story {
+    let audit_rows = |read_kind| {
+        rows.iter().map(move |&(seq, writer, ordinal)| {
+            let Event::AuditRow(mut row) = effect(seq, writer, ordinal) else { unreachable!() };
+            row.why = read_kind;
             Event::AuditRow(row)
         })
     };
-    story
+    history
         .all([settle(SettleStep::Heal), settle(SettleStep::Expected)])
-        .and(sockets(who, 2, &[]))
-        .and(ends(who, Exit::Code(0), Some(15)))
+        .and(sockets(last_consumer, 2, &[]))
+        .and(ends(last_consumer, Exit::Code(0), Some(15)))
         .all([settle(SettleStep::StopWorkers), settle(SettleStep::NoBackend)])
         .all(keyed(log(TopicRole::Source, &[(1, "0@0"), (2, "0@1")])))
         .and(stands(committed(2)))
-        .all(rows(ReadKind::Final))
+        .all(audit_rows(ReadKind::Final))
         .and(settle(SettleStep::FinalReads))
         .and(stands_at(TopicRole::Source, SHOP, ReadKind::Teardown, committed(2)))
-        .all(rows(ReadKind::Teardown))
-        .all([
-            Event::Container(runs(ServerKind::Kafka)),
-            Event::Container(runs(ServerKind::Postgres)),
-        ])
+        .all(audit_rows(ReadKind::Teardown))
+        .all(container_states())
         .and(health(3))
 }
 
-fn quiet_story(unit: &str) -> Story {
-    let story = opening(unit).all(starts("consumer/1", Role::Consumer));
-    let story = story.all([received("consumer/1", 1), received("consumer/1", 2)]);
-    closing(story, "consumer/1", &[(1, "consumer/1", 1), (2, "consumer/1", 2)])
+fn fault_free_history(unit: &str) -> Story {
+    let history = history_until_published(unit)
+        .all(starts("consumer/1", Role::Consumer))
+        .all([received("consumer/1", 1), received("consumer/1", 2)]);
+    finish_history(history, "consumer/1", &[(1, "consumer/1", 1), (2, "consumer/1", 2)])
 }
 
-/// Killed before its ACK of the second event, of which there are this many effects in the end.
-fn killed_story(unit: &str, effects: usize) -> Story {
-    let story = opening(unit)
+/// The consumer is killed before it acknowledges event 2, which ends with `effect_count` effects.
+fn history_with_kill(unit: &str, effect_count: usize) -> Story {
+    let history = history_until_published(unit)
         .all(starts("consumer/1", Role::Consumer))
         .all([received("consumer/1", 1), received("consumer/1", 2)])
         .and(triggered("kill", "consumer/1", Failpoint::BeforeAck, 2))
@@ -385,6 +392,6 @@ fn killed_story(unit: &str, effects: usize) -> Story {
         .and(probe("kill", ProbeTiming::After, 2, 1, false))
         .all(starts("consumer/2", Role::Consumer))
         .and(received("consumer/2", 2));
-    let made = [(1, "consumer/1", 1), (2, "consumer/1", 2), (3, "consumer/2", 2)];
-    closing(story, "consumer/2", &made[..=effects])
+    let rows = [(1, "consumer/1", 1), (2, "consumer/1", 2), (3, "consumer/2", 2)];
+    finish_history(history, "consumer/2", &rows[..=effect_count])
 }

@@ -1,6 +1,4 @@
-//! Damage to a world and what its cell must come to.
-//! A change to the evidence comes in; nothing comes out but a failed test with the reason.
-//! It must never accept an outcome by itself: cause and reason are compared as well.
+//! Modifies a `RunFixture`, judges it, and asserts the outcome, cause and reason of its cell.
 
 use ackproof::evidence::event::{Event, FaultProbe, ProbeTiming, ReadKind};
 use ackproof::names::{Cause, Outcome};
@@ -9,59 +7,75 @@ use ackproof::verdict::CellReport;
 use super::{SUBJECT, World};
 use crate::story::{Story, effect};
 
-pub fn cell(damage: impl FnOnce(&mut World)) -> CellReport {
-    let mut world = World::new();
-    damage(&mut world);
-    world.outcome()
+/// Judges the passing run after `modify` has changed it.
+pub fn cell(modify: impl FnOnce(&mut World)) -> CellReport {
+    let mut fixture = World::new();
+    modify(&mut fixture);
+    fixture.outcome()
+}
+
+/// `reason` has to be a part of the cell's reason.
+#[track_caller]
+pub fn assert_outcome(report: &CellReport, outcome: Outcome, cause: Option<Cause>, reason: &str) {
+    assert_eq!((report.outcome, report.cause), (outcome, cause), "{}", report.reason);
+    assert!(report.reason.contains(reason), "'{}' does not contain '{reason}'", report.reason);
 }
 
 #[track_caller]
-pub fn assert_outcome(cell: &CellReport, outcome: Outcome, cause: Option<Cause>, reason: &str) {
-    assert_eq!((cell.outcome, cell.cause), (outcome, cause), "{}", cell.reason);
-    assert!(cell.reason.contains(reason), "'{}' does not say '{reason}'", cell.reason);
+pub(crate) fn assert_passes(report: &CellReport) {
+    assert_outcome(report, Outcome::Pass, None, "");
+}
+
+/// Asserts that the cell is inconclusive because a fault's injection was not confirmed.
+#[track_caller]
+pub(crate) fn assert_unconfirmed(report: &CellReport, reason: &str) {
+    assert_outcome(report, Outcome::Inconclusive, Some(Cause::FaultNotLanded), reason);
 }
 
 #[track_caller]
-pub fn inconclusive(cause: Cause, reason: &str, damage: impl FnOnce(&mut World)) {
-    assert_outcome(&cell(damage), Outcome::Inconclusive, Some(cause), reason);
+pub fn inconclusive(cause: Cause, reason: &str, modify: impl FnOnce(&mut World)) {
+    assert_outcome(&cell(modify), Outcome::Inconclusive, Some(cause), reason);
 }
 
-/// Events that this picks are taken out of the subject's story.
+/// Removes the matching records from the subject's history.
 #[track_caller]
-pub fn without(cause: Cause, reason: &str, pick: impl Fn(&Event) -> bool) {
-    inconclusive(cause, reason, |world| world.tell(SUBJECT, |story| story.without(pick)));
+pub fn without(cause: Cause, reason: &str, is_removed: impl Fn(&Event) -> bool) {
+    inconclusive(cause, reason, |fixture| {
+        fixture.tell(SUBJECT, |history| history.without(is_removed));
+    });
 }
 
-/// One more record at the end of the subject's story.
+/// Appends a record to the subject's history.
 #[track_caller]
 pub fn with(cause: Cause, reason: &str, event: Event) {
-    inconclusive(cause, reason, |world| world.tell(SUBJECT, |story| story.and(event)));
+    inconclusive(cause, reason, |fixture| fixture.tell(SUBJECT, |history| history.and(event)));
 }
 
-/// Probes of the subject are changed.
+/// Edits the subject's probe before or after the kill, which must leave the kill unconfirmed.
 #[track_caller]
-pub fn lying(reason: &str, when: ProbeTiming, change: impl Fn(&mut FaultProbe)) {
-    let change = |event: &mut Event| {
+pub fn lying(reason: &str, timing: ProbeTiming, edit_probe: impl Fn(&mut FaultProbe)) {
+    let edit = |event: &mut Event| {
         if let Event::Probe(probe) = event
-            && probe.when == when
+            && probe.when == timing
         {
-            change(probe);
+            edit_probe(probe);
         }
     };
-    let damage = |world: &mut World| world.tell(SUBJECT, |story| story.with(change));
-    inconclusive(Cause::FaultNotLanded, reason, damage);
+    let report = cell(|fixture| fixture.tell(SUBJECT, |history| history.with(edit)));
+    assert_unconfirmed(&report, reason);
 }
 
-pub fn doubled(story: Story) -> Story {
-    let again = |why| {
+/// Gives event 1 a second effect, which violates the `effects` check.
+pub fn doubled(history: Story) -> Story {
+    let duplicate = |read_kind| {
         let Event::AuditRow(mut row) = effect(9, "consumer/1", 1) else { unreachable!() };
-        row.why = why;
+        row.why = read_kind;
         Event::AuditRow(row)
     };
-    story.and(again(ReadKind::Final)).and(again(ReadKind::Teardown))
+    history.and(duplicate(ReadKind::Final)).and(duplicate(ReadKind::Teardown))
 }
 
-/// Something that the runner could not find out.
+/// The record of a problem that the runner had.
 pub fn trouble(cause: Cause) -> Event {
     Event::Trouble { cause, place: String::from("somewhere"), detail: String::from("broke") }
 }
