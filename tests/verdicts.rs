@@ -1,6 +1,5 @@
-//! Verdicts: a run that passes is damaged in one way at a time, and the outcome must follow.
-//! A `World` in order comes in; outcome, cause and reason of its cell are compared with a table.
-//! It must never let damaged evidence pass, nor a broken guarantee hide behind a weaker outcome.
+//! Tests of `ackproof::verdict`. Most modify a passing run in one way and check the cell's verdict.
+//! This file tests how the subject, baseline and negative controls combine into an outcome.
 
 #![allow(clippy::unwrap_used)]
 
@@ -37,6 +36,8 @@ mod outage;
 mod rate;
 #[path = "verdicts/receipts.rs"]
 mod receipts;
+#[path = "verdicts/receipts_cut.rs"]
+mod receipts_cut;
 #[path = "verdicts/shown.rs"]
 mod shown;
 #[path = "verdicts/validity.rs"]
@@ -53,7 +54,7 @@ use world::outcome::*;
 use world::*;
 
 #[test]
-fn the_world_passes_as_it_is() {
+fn unmodified_fixture_passes() {
     let report = World::new().report();
     let cell = &report.cells[0];
     assert_outcome(cell, Outcome::Pass, None, "6 checks passed");
@@ -77,223 +78,223 @@ fn the_world_passes_as_it_is() {
 }
 
 #[test]
-fn a_violated_check_fails_the_cell() {
-    let cell = cell(|world| world.tell(SUBJECT, doubled));
-    assert_outcome(&cell, Outcome::Fail, None, "effects: expected exactly 1");
-    assert!(cell.marks.doubled.contains(&id(1)));
-    let mut world = World::new();
-    world.tell(SUBJECT, doubled);
-    assert_eq!((world.report().exit_code(), world.report().summary.fail), (1, 1));
+fn violated_check_fails_the_cell() {
+    let mut fixture = World::new();
+    fixture.tell(SUBJECT, doubled);
+    let report = fixture.report();
+    assert_outcome(&report.cells[0], Outcome::Fail, None, "effects: expected exactly 1");
+    assert!(report.cells[0].marks.doubled.contains(&id(1)));
+    assert_eq!((report.exit_code(), report.summary.fail), (1, 1));
 }
 
 #[test]
-fn invalid_evidence_outranks_a_violated_check_and_the_finding_is_shown() {
+fn invalid_evidence_overrides_a_violation_but_keeps_its_finding() {
+    let failed_heal = FaultStage::Healed { proof: String::new(), verified: false };
     for (cause, event) in [
         (Cause::Oom, ends("consumer/2", Exit::Signal(9), None)),
         (Cause::Environment, trouble(Cause::Environment)),
         (Cause::RunnerError, trouble(Cause::RunnerError)),
         (Cause::Toolchain, trouble(Cause::Toolchain)),
         (Cause::Cancelled, trouble(Cause::Cancelled)),
-        (
-            Cause::HealNotVerified,
-            fault("f", FaultStage::Healed { proof: String::new(), verified: false }),
-        ),
+        (Cause::HealNotVerified, fault("f", failed_heal)),
     ] {
-        let cell = cell(|world| world.tell(SUBJECT, |story| doubled(story).and(event)));
-        assert_outcome(&cell, Outcome::Inconclusive, Some(cause), "");
-        let violated = cell.findings.iter().find(|f| f.result == FindingResult::Violated);
-        assert_eq!(violated.map(|finding| finding.check.as_str()), Some("effects"));
+        let report = cell(|fixture| fixture.tell(SUBJECT, |history| doubled(history).and(event)));
+        assert_outcome(&report, Outcome::Inconclusive, Some(cause), "");
+        let violation =
+            report.findings.iter().find(|finding| finding.result == FindingResult::Violated);
+        assert_eq!(violation.map(|finding| finding.check.as_str()), Some("effects"));
     }
 }
 
+fn remove_probes(history: Story) -> Story {
+    history.without(|event| matches!(event, Event::Probe(_)))
+}
+
+fn remove_socket_records(history: Story) -> Story {
+    history.without(|event| matches!(event, Event::Sockets { .. }))
+}
+
 #[test]
-fn a_violated_check_outranks_everything_that_is_merely_not_shown() {
-    let damages: [fn(&mut World); 4] = [
-        |world| world.tell(SUBJECT, |s| s.without(|e| matches!(e, Event::Probe(_)))),
-        |world| world.tell(SUBJECT, |s| s.and(trouble(Cause::FaultNotLanded))),
-        |world| world.tell(SUBJECT, |s| s.without(|e| matches!(e, Event::Sockets { .. }))),
-        |world| world.cell().controls.clear(),
+fn violation_overrides_missing_evidence() {
+    let modifications: [fn(&mut World); 4] = [
+        |fixture| fixture.tell(SUBJECT, remove_probes),
+        |fixture| fixture.tell(SUBJECT, |history| history.and(trouble(Cause::FaultNotLanded))),
+        |fixture| fixture.tell(SUBJECT, remove_socket_records),
+        |fixture| fixture.cell().controls.clear(),
     ];
-    for damage in damages {
-        let cell = cell(|world| {
-            damage(world);
-            world.tell(SUBJECT, doubled);
+    for modify in modifications {
+        let report = cell(|fixture| {
+            modify(fixture);
+            fixture.tell(SUBJECT, doubled);
         });
-        assert_outcome(&cell, Outcome::Fail, None, "effects");
+        assert_outcome(&report, Outcome::Fail, None, "effects");
     }
 }
 
 #[test]
-fn a_unit_that_was_stopped_at_its_cap_fails_as_a_hot_loop() {
-    let cell = cell(|world| {
-        world.tell(SUBJECT, |story| {
-            let unsettled = |event: &Event| {
-                matches!(event, Event::Settle { .. } | Event::AuditRow(_) | Event::Stands { .. })
-            };
-            story.without(unsettled).and(Event::CapReached { deliveries: 20, cap: 20 })
-        });
-    });
-    assert_outcome(&cell, Outcome::Fail, None, "hot_loop: expected at most 20 deliveries");
-}
-
-#[test]
-fn what_changes_after_the_final_reads_fails() {
-    let cell = cell(|world| {
-        world.tell(SUBJECT, |story| {
-            let Event::AuditRow(mut row) = effect(9, "consumer/1", 1) else { unreachable!() };
-            row.why = ReadKind::Teardown;
-            story.and(Event::AuditRow(row))
-        });
-    });
-    assert_outcome(&cell, Outcome::Fail, None, "settled");
-}
-
-#[test]
-fn a_baseline_that_does_not_pass_decides_nothing() {
-    let failed = Cause::BaselineFailed;
-    inconclusive(failed, "baseline: effects", |world| world.tell(BASELINE, doubled));
-    inconclusive(failed, "baseline: somewhere: broke", |world| {
-        world.tell(BASELINE, |story| story.and(trouble(Cause::Oom)));
-    });
-    inconclusive(failed, "baseline: ", |world| {
-        world.tell(BASELINE, |story| story.without(|e| matches!(e, Event::Sockets { .. })));
-    });
-    inconclusive(failed, "the plan has no unit", |world| world.cell().baseline.push('2'));
-    inconclusive(Cause::Cancelled, "before all units finished", |world| {
-        world.stories.remove(BASELINE);
-        world.run.cancelled = true;
-    });
-    // Neither does it let a failure stand: the same machine could not even do without a fault.
-    inconclusive(failed, "baseline", |world| {
-        world.tell(SUBJECT, doubled);
-        world.tell(BASELINE, doubled);
-    });
-}
-
-#[test]
-fn a_control_that_is_not_caught_makes_the_cell_inconclusive() {
-    let not = Cause::ControlNotCaught;
-    inconclusive(not, "no negative control", |world| world.cell().controls.clear());
-    let passing = |world: &mut World| {
-        let quiet = |event: &mut Event| {
-            if let Event::Unit { unit, .. } = event {
-                *unit = CONTROL.to_owned();
-            }
-        };
-        let story = world.stories[SUBJECT].clone().with(quiet);
-        world.stories.insert(CONTROL.to_owned(), story);
+fn reaching_the_delivery_cap_fails_as_a_hot_loop() {
+    let is_from_settling = |event: &Event| {
+        matches!(event, Event::Settle { .. } | Event::AuditRow(_) | Event::Stands { .. })
     };
-    inconclusive(not, "control no-inbox: effects did not fail", passing);
-    let shown = cell(passing).controls.remove(0).finding.unwrap();
-    assert_eq!((shown.check.as_str(), shown.result), ("effects", FindingResult::Holds));
-    inconclusive(not, "drained did not fail: drained: expected", |world| {
-        world.cell().controls[0].caught_by = String::from("drained");
-    });
-    inconclusive(not, "conserved did not fail: the check did not run", |world| {
-        world.cell().controls[0].caught_by = String::from("conserved");
-    });
-    inconclusive(not, "effects did not fail on e-0001", |world| {
-        world.cell().controls[0].strikes = EventSet::All;
-    });
-    inconclusive(not, "affects no events (set `poison`)", |world| {
-        world.cell().controls[0].strikes = EventSet::Poison;
-    });
-    inconclusive(not, "effects also failed on e-0001,", |world| world.tell(CONTROL, doubled));
-    inconclusive(not, "drained also failed on e-0001,", |world| {
-        world.tell(CONTROL, |story| {
-            let cursors = |event: &mut Event| {
-                if let Event::Stands { cursor, .. } = event {
-                    *cursor = committed(0);
-                }
-            };
-            story.with(cursors)
+    let report = cell(|fixture| {
+        fixture.tell(SUBJECT, |history| {
+            history.without(is_from_settling).and(Event::CapReached { deliveries: 20, cap: 20 })
         });
     });
-    inconclusive(not, "failed without naming an event: hot_loop", |world| {
-        world.tell(CONTROL, |story| {
-            let silent =
-                |e: &Event| matches!(e, Event::ClaimAt(at) if at.point == Failpoint::Received);
-            let by_nobody = |event: &mut Event| {
-                if let Event::AuditRow(row) = event {
-                    row.application.clear();
-                }
-            };
-            let story = story.without(silent).with(by_nobody);
-            story.and(Event::CapReached { deliveries: 20, cap: 20 })
-        });
-    });
+    assert_outcome(&report, Outcome::Fail, None, "hot_loop: expected at most 20 deliveries");
 }
 
 #[test]
-fn a_control_with_bad_evidence_keeps_its_own_cause() {
-    inconclusive(Cause::Oom, "control no-inbox: consumer/2 was killed by signal 9", |world| {
-        let dead = ends("consumer/2", Exit::Signal(9), None);
-        world.tell(CONTROL, |story| story.and(dead));
-    });
-    inconclusive(
-        Cause::FaultNotLanded,
-        "control no-inbox: fault kill was not confirmed",
-        |world| {
-            world.tell(CONTROL, |story| story.without(|e| matches!(e, Event::Probe(_))));
-        },
-    );
-    inconclusive(Cause::RunnerError, "the plan has no unit", |world| {
-        world.cell().controls[0].unit.push('2');
-    });
-    // A failure of the subject stands by itself.
-    let cell = cell(|world| {
-        world.tell(SUBJECT, doubled);
-        world.tell(CONTROL, |story| story.and(trouble(Cause::Oom)));
-    });
-    assert_outcome(&cell, Outcome::Fail, None, "effects");
+fn effect_after_the_final_reads_fails_the_cell() {
+    let Event::AuditRow(mut row) = effect(9, "consumer/1", 1) else { unreachable!() };
+    row.why = ReadKind::Teardown;
+    let report = cell(|fixture| fixture.tell(SUBJECT, |history| history.and(Event::AuditRow(row))));
+    assert_outcome(&report, Outcome::Fail, None, "settled");
 }
 
 #[test]
-fn other_rules_may_break_on_the_events_that_a_control_strikes() {
-    let cell = cell(|world| {
-        for unit in [SUBJECT, CONTROL] {
-            let conserved = serde_json::from_str(r#"{"conserved": {}}"#).unwrap();
-            world.unit(unit).checks.push(conserved);
+fn baseline_that_does_not_pass_makes_the_cell_inconclusive() {
+    let cause = Cause::BaselineFailed;
+    inconclusive(cause, "baseline: effects", |fixture| fixture.tell(BASELINE, doubled));
+    inconclusive(cause, "baseline: somewhere: broke", |fixture| {
+        fixture.tell(BASELINE, |history| history.and(trouble(Cause::Oom)));
+    });
+    inconclusive(cause, "baseline: ", |fixture| fixture.tell(BASELINE, remove_socket_records));
+    inconclusive(cause, "the plan has no unit", |fixture| fixture.cell().baseline.push('2'));
+    inconclusive(Cause::Cancelled, "before all units finished", |fixture| {
+        fixture.stories.remove(BASELINE);
+        fixture.run.cancelled = true;
+    });
+    // The subject's failure proves nothing if the same machine also fails without a fault.
+    inconclusive(cause, "baseline", |fixture| {
+        fixture.tell(SUBJECT, doubled);
+        fixture.tell(BASELINE, doubled);
+    });
+}
+
+/// Gives the control the subject's history, in which no check fails.
+fn make_control_pass(fixture: &mut World) {
+    let history = fixture.stories[SUBJECT].clone().with(|event| {
+        if let Event::Unit { unit, .. } = event {
+            *unit = CONTROL.to_owned();
         }
     });
-    assert_outcome(&cell, Outcome::Pass, None, "1/1 negative controls caught");
+    fixture.stories.insert(CONTROL.to_owned(), history);
 }
 
 #[test]
-fn a_check_on_nothing_is_inconclusive() {
-    inconclusive(Cause::NothingExamined, "effects: expected", |world| {
-        world.unit(SUBJECT).checks.push(effects(EventSet::Poison, Bound::Exactly(1)));
+fn uncaught_control_makes_the_cell_inconclusive() {
+    let cause = Cause::ControlNotCaught;
+    inconclusive(cause, "no negative control", |fixture| fixture.cell().controls.clear());
+    inconclusive(cause, "control no-inbox: effects did not fail", make_control_pass);
+    let finding = cell(make_control_pass).controls.remove(0).finding.unwrap();
+    assert_eq!((finding.check.as_str(), finding.result), ("effects", FindingResult::Holds));
+    inconclusive(cause, "drained did not fail: drained: expected", |fixture| {
+        fixture.cell().controls[0].caught_by = String::from("drained");
+    });
+    inconclusive(cause, "conserved did not fail: the check did not run", |fixture| {
+        fixture.cell().controls[0].caught_by = String::from("conserved");
+    });
+    inconclusive(cause, "effects did not fail on e-0001", |fixture| {
+        fixture.cell().controls[0].strikes = EventSet::All;
+    });
+    inconclusive(cause, "affects no events (set `poison`)", |fixture| {
+        fixture.cell().controls[0].strikes = EventSet::Poison;
+    });
+    inconclusive(cause, "effects also failed on e-0001,", |fixture| fixture.tell(CONTROL, doubled));
+
+    let reset_offset = |event: &mut Event| {
+        if let Event::Stands { cursor, .. } = event {
+            *cursor = committed(0);
+        }
+    };
+    inconclusive(cause, "drained also failed on e-0001,", |fixture| {
+        fixture.tell(CONTROL, |history| history.with(reset_offset));
+    });
+
+    let is_delivery =
+        |event: &Event| matches!(event, Event::ClaimAt(hit) if hit.point == Failpoint::Received);
+    let clear_writer = |event: &mut Event| {
+        if let Event::AuditRow(row) = event {
+            row.application.clear();
+        }
+    };
+    inconclusive(cause, "failed without naming an event: hot_loop", |fixture| {
+        fixture.tell(CONTROL, |history| {
+            let history = history.without(is_delivery).with(clear_writer);
+            history.and(Event::CapReached { deliveries: 20, cap: 20 })
+        });
     });
 }
 
 #[test]
-fn a_cell_that_is_a_control_fails_by_its_finding() {
-    let only = |unit: &str| {
-        let unit = unit.to_owned();
-        cell(|world| {
-            world.cell().only_control = true;
-            world.cell().controls.clear();
-            world.cell().subject = unit;
-            world.unit(CONTROL).kind = UnitKind::Control(String::from("no-inbox"));
-        })
-    };
-    assert_outcome(&only(CONTROL), Outcome::Fail, None, "effects: expected exactly 1");
-    let good = only(SUBJECT);
-    assert_outcome(&good, Outcome::Inconclusive, Some(Cause::ControlNotCaught), "not caught");
+fn control_with_invalid_evidence_gives_its_cause_to_the_cell() {
+    inconclusive(Cause::Oom, "control no-inbox: consumer/2 was killed by signal 9", |fixture| {
+        let oom_kill = ends("consumer/2", Exit::Signal(9), None);
+        fixture.tell(CONTROL, |history| history.and(oom_kill));
+    });
+    let report = cell(|fixture| fixture.tell(CONTROL, remove_probes));
+    assert_unconfirmed(&report, "control no-inbox: fault kill was not confirmed");
+    inconclusive(Cause::RunnerError, "the plan has no unit", |fixture| {
+        fixture.cell().controls[0].unit.push('2');
+    });
+    // A failure of the subject needs no control.
+    let report = cell(|fixture| {
+        fixture.tell(SUBJECT, doubled);
+        fixture.tell(CONTROL, |history| history.and(trouble(Cause::Oom)));
+    });
+    assert_outcome(&report, Outcome::Fail, None, "effects");
 }
 
 #[test]
-fn a_hazard_passes_when_it_is_shown_and_only_then() {
-    let hazard = |world: &mut World| {
-        world.cell().hazard = true;
-        world.unit(SUBJECT).checks = vec![effects(EventSet::Struck, Bound::AtMost(0))];
-        let FaultSpec::Kill(mut spec) = kill() else { unreachable!() };
+fn other_checks_may_fail_on_the_events_that_a_control_affects() {
+    let report = cell(|fixture| {
+        for unit in [SUBJECT, CONTROL] {
+            let conserved = serde_json::from_str(r#"{"conserved": {}}"#).unwrap();
+            fixture.unit(unit).checks.push(conserved);
+        }
+    });
+    assert_outcome(&report, Outcome::Pass, None, "1/1 negative controls caught");
+}
+
+#[test]
+fn check_that_examined_nothing_is_inconclusive() {
+    inconclusive(Cause::NothingExamined, "effects: expected", |fixture| {
+        fixture.unit(SUBJECT).checks.push(effects(EventSet::Poison, Bound::Exactly(1)));
+    });
+}
+
+#[test]
+fn control_run_as_a_cell_fails_if_caught_and_is_otherwise_inconclusive() {
+    let judge_as_control = |unit: &str| {
+        cell(|fixture| {
+            fixture.cell().only_control = true;
+            fixture.cell().controls.clear();
+            fixture.cell().subject = unit.to_owned();
+            fixture.unit(CONTROL).kind = UnitKind::Control(String::from("no-inbox"));
+        })
+    };
+    assert_outcome(&judge_as_control(CONTROL), Outcome::Fail, None, "effects: expected exactly 1");
+    let uncaught = judge_as_control(SUBJECT);
+    assert_outcome(&uncaught, Outcome::Inconclusive, Some(Cause::ControlNotCaught), "not caught");
+}
+
+#[test]
+fn hazard_passes_only_if_the_expected_loss_is_observed() {
+    let report = cell(|fixture| {
+        fixture.cell().hazard = true;
+        fixture.unit(SUBJECT).checks = vec![effects(EventSet::Struck, Bound::AtMost(0))];
+        let mut spec = kill_spec();
         spec.when.point = Failpoint::AckVisible;
-        set_fault(world.unit(SUBJECT), FaultSpec::Kill(spec));
-        world.tell(SUBJECT, |story| {
-            let second = |e: &Event| matches!(e, Event::AuditRow(row) if row.event == id(2));
-            story.without(second).with(|event| match event {
-                Event::Probe(probe) => (probe.effects, probe.acked) = (0, Some(true)),
+        set_fault(fixture.unit(SUBJECT), FaultSpec::Kill(spec));
+        fixture.tell(SUBJECT, |history| {
+            let is_effect_of_event_2 =
+                |event: &Event| matches!(event, Event::AuditRow(row) if row.event == id(2));
+            history.without(is_effect_of_event_2).with(|event| match event {
+                Event::Probe(probe) => {
+                    probe.effects = 0;
+                    probe.acked = Some(true);
+                }
                 Event::Fault(step) => {
                     if let FaultStage::Triggered { point, .. } = &mut step.stage {
                         *point = Some(Failpoint::AckReturned);
@@ -302,65 +303,61 @@ fn a_hazard_passes_when_it_is_shown_and_only_then() {
                 _ => {}
             })
         });
-    };
-    let shown = cell(hazard);
-    assert_outcome(&shown, Outcome::Pass, None, "checks passed");
-    assert_eq!(shown.hazard_shown.as_deref(), Some("expected loss observed: 1 event"));
-    assert_eq!(shown.marks.lost.iter().collect::<Vec<_>>(), [&id(2)]);
-    assert_eq!(shown.counts.lost.unwrap().value, 1);
-    inconclusive(Cause::NothingExamined, "the expected loss was not observed", |world| {
-        world.cell().hazard = true;
+    });
+    assert_outcome(&report, Outcome::Pass, None, "checks passed");
+    assert_eq!(report.hazard_shown.as_deref(), Some("expected loss observed: 1 event"));
+    assert_eq!(report.marks.lost.iter().collect::<Vec<_>>(), [&id(2)]);
+    assert_eq!(report.counts.lost.unwrap().value, 1);
+    inconclusive(Cause::NothingExamined, "the expected loss was not observed", |fixture| {
+        fixture.cell().hazard = true;
     });
 }
 
 #[test]
-fn exit_codes_and_runs_that_show_nothing() {
-    let lack = MissingCapability {
+fn exit_code_distinguishes_passed_failed_and_undecided_runs() {
+    let mut fixture = World::new();
+    fixture.cell().unsupported = Some(MissingCapability {
         capability: String::from("ack_timeout"),
         reason: String::from("has no such timer"),
         url: String::from("https://example.org"),
-    };
-    let mut world = World::new();
-    world.cell().unsupported = Some(lack);
-    world.stories.clear();
-    let report = world.report();
-    assert_outcome(
-        &report.cells[0],
-        Outcome::Unsupported,
-        None,
-        "requires ack_timeout: has no such",
-    );
+    });
+    fixture.stories.clear();
+    let report = fixture.report();
+    let reason = "requires ack_timeout: has no such";
+    assert_outcome(&report.cells[0], Outcome::Unsupported, None, reason);
     assert!(report.cells[0].histories.is_empty());
     assert_eq!(report.exit_code(), 3);
-    // One supported cell beside it is enough.
+    // One passing cell beside the unsupported one is enough.
     let passing = World::new().plan.cells.remove(0);
-    world.plan.cells.push(passing);
-    world.stories = World::new().stories;
-    assert_eq!(world.report().exit_code(), 0);
-    world.tell(SUBJECT, |story| story.without(|e| matches!(e, Event::Probe(_))));
-    assert_eq!(world.report().exit_code(), 3);
-    world.tell(SUBJECT, doubled);
-    assert_eq!(world.report().exit_code(), 1);
-    world.plan.cells.clear();
-    assert_eq!(world.report().exit_code(), 3);
-    inconclusive(Cause::RunnerError, "the plan has no unit", |w| w.cell().subject.push('2'));
+    fixture.plan.cells.push(passing);
+    fixture.stories = World::new().stories;
+    assert_eq!(fixture.report().exit_code(), 0);
+    fixture.tell(SUBJECT, remove_probes);
+    assert_eq!(fixture.report().exit_code(), 3);
+    fixture.tell(SUBJECT, doubled);
+    assert_eq!(fixture.report().exit_code(), 1);
+    fixture.plan.cells.clear();
+    assert_eq!(fixture.report().exit_code(), 3);
+    inconclusive(Cause::RunnerError, "the plan has no unit", |fixture| {
+        fixture.cell().subject.push('2');
+    });
 }
 
 #[test]
 fn shared_controls_are_counted_once() {
-    let mut world = World::new();
-    let twin = world.plan.cells[0].clone();
-    world.plan.cells.push(twin);
-    let summary = world.report().summary;
+    let mut fixture = World::new();
+    let second_cell = fixture.plan.cells[0].clone();
+    fixture.plan.cells.push(second_cell);
+    let summary = fixture.report().summary;
     assert_eq!((summary.cells, summary.controls, summary.controls_caught), (2, 1, 1));
-    world.stories.insert(CONTROL.to_owned(), world.stories[BASELINE].clone());
-    let summary = world.report().summary;
+    fixture.stories.insert(CONTROL.to_owned(), fixture.stories[BASELINE].clone());
+    let summary = fixture.report().summary;
     assert_eq!((summary.cells, summary.controls, summary.controls_caught), (2, 1, 0));
 }
 
 #[test]
-fn the_same_evidence_gives_the_same_report() {
-    let report = || serde_json::to_string(&World::new().report()).unwrap();
-    assert_eq!(report(), report());
-    assert!(report().contains(r#""check":"effects""#));
+fn same_evidence_gives_the_same_report() {
+    let report_json = || serde_json::to_string(&World::new().report()).unwrap();
+    assert_eq!(report_json(), report_json());
+    assert!(report_json().contains(r#""check":"effects""#));
 }

@@ -1,9 +1,8 @@
-//! Receipts of a barrier: all that came are in one event, by the word of ledger or database.
-//! A `World` whose fault is a barrier comes in; what it took to open is taken away or changed.
-//! It must never count a process that nobody but itself has seen there.
+//! Tests the receipt of a `barrier` fault: all its processes must handle the same event at the
+//! same time, and the database must agree with what they report.
 
 use ackproof::evidence::event::{Event, FailpointHit, FaultStage, ProbeTiming};
-use ackproof::names::{Cause, Failpoint, Outcome};
+use ackproof::names::Failpoint;
 use ackproof::spec::barrier::BarrierSpec;
 use ackproof::spec::{EventRef, FailpointTrigger, FaultSpec};
 use ackproof::verdict::CellReport;
@@ -12,41 +11,58 @@ use crate::receipts::instead;
 use crate::story::*;
 use crate::world::outcome::*;
 
-const ONE: &str = "consumer/1";
-const TWO: &str = "consumer/2";
+const FIRST: &str = "consumer/1";
+const SECOND: &str = "consumer/2";
 const POINT: Failpoint = Failpoint::InTransaction;
 
-/// A handler is held at a point with event 2.
-fn arrived_at(point: Failpoint, who: &str) -> Event {
-    let Event::ClaimAt(at) = received(who, 2) else { unreachable!() };
-    Event::ClaimAt(FailpointHit { point, held: true, ..at })
+const BOTH_HELD_RECEIPT: &str = "consumer/1 and consumer/2 handled e-0002 concurrently, all held \
+                                 at in_transaction; released after 9 ms";
+
+/// A process reports that it is held at a failpoint with event 2.
+fn arrived_at(point: Failpoint, process_name: &str) -> Event {
+    let Event::ClaimAt(hit) = received(process_name, 2) else { unreachable!() };
+    Event::ClaimAt(FailpointHit { point, held: true, ..hit })
 }
 
-fn arrived(who: &str) -> Event {
-    arrived_at(POINT, who)
+fn arrived(process_name: &str) -> Event {
+    arrived_at(POINT, process_name)
 }
 
-fn look(effects: u64) -> Event {
-    probe("b", ProbeTiming::After, 2, effects, false)
+fn trigger() -> Event {
+    triggered("b", FIRST, POINT, 2)
 }
 
-/// The database shows consumer/2 waiting.
-fn waits_for(blocker: &str) -> Event {
-    Event::Blocked { event: id(2), waiter: process(TWO), blocker: process(blocker) }
+/// The runner finds this many effects of event 2.
+fn probed(effect_count: u64) -> Event {
+    probe("b", ProbeTiming::After, 2, effect_count, false)
 }
 
-/// The barrier opens for those who are held and those who wait.
-fn opens(held: &[&str], waiting: &[&str], wanted: u32, complete: bool) -> Event {
-    let all = |list: &[&str]| list.iter().map(|who| process(who)).collect();
-    let (held, waiting, point) = (all(held), all(waiting), POINT);
-    fault("b", FaultStage::Gathered { point, held, waiting, wanted, held_us: 9000, complete })
+/// The database shows that consumer/2 waits for a lock.
+fn blocked_by(blocker: &str) -> Event {
+    Event::Blocked { event: id(2), waiter: process(SECOND), blocker: process(blocker) }
 }
 
-fn both() -> Event {
-    opens(&[ONE, TWO], &[], 2, true)
+fn released(held: &[&str], waiting: &[&str], wanted: u32, complete: bool) -> Event {
+    let stage = FaultStage::Gathered {
+        point: POINT,
+        held: held.iter().map(|name| process(name)).collect(),
+        waiting: waiting.iter().map(|name| process(name)).collect(),
+        wanted,
+        held_us: 9000,
+        complete,
+    };
+    fault("b", stage)
 }
 
-fn barrier_at(point: Failpoint, steps: Vec<Event>) -> CellReport {
+fn both_held() -> Event {
+    released(&[FIRST, SECOND], &[], 2, true)
+}
+
+fn second_waiting() -> Event {
+    released(&[FIRST], &[SECOND], 2, true)
+}
+
+fn judge_barrier(point: Failpoint, events: Vec<Event>) -> CellReport {
     let when = FailpointTrigger {
         worker: String::from("consumer"),
         point,
@@ -54,93 +70,98 @@ fn barrier_at(point: Failpoint, steps: Vec<Event>) -> CellReport {
         times: None,
     };
     let spec = BarrierSpec { id: String::from("b"), when, with: Vec::new() };
-    instead(FaultSpec::Barrier(spec), steps, None)
+    instead(FaultSpec::Barrier(spec), events, None)
 }
 
-/// Consumer/1 came first; then this happened.
-fn told(then: Vec<Event>) -> CellReport {
-    let first = [arrived(ONE), triggered("b", ONE, POINT, 2)];
-    barrier_at(POINT, first.into_iter().chain(then).collect())
-}
-
-#[track_caller]
-fn landed(cell: &CellReport, receipt: &str) {
-    assert_outcome(cell, Outcome::Pass, None, "");
-    assert_eq!(cell.faults[0].receipt, receipt);
+/// The events follow the arrival of consumer/1, which triggers the barrier.
+fn judge_after_trigger(events: Vec<Event>) -> CellReport {
+    judge_barrier(POINT, [vec![arrived(FIRST), trigger()], events].concat())
 }
 
 #[track_caller]
-fn refused(cell: &CellReport, reason: &str) {
-    assert_outcome(cell, Outcome::Inconclusive, Some(Cause::FaultNotLanded), reason);
+fn assert_confirmed(report: &CellReport, receipt: &str) {
+    assert_passes(report);
+    assert_eq!(report.faults[0].receipt, receipt);
 }
 
 #[test]
-fn it_opens_when_all_are_there() {
-    let both_held = "consumer/1 and consumer/2 handled e-0002 concurrently, all held at \
-                     in_transaction; released after 9 ms";
-    landed(&told(vec![arrived(TWO), look(0), both()]), both_held);
-    let one_waits = "consumer/1 and consumer/2 handled e-0002 concurrently, consumer/2 waiting \
-                     for the lock; released after 9 ms";
-    landed(&told(vec![waits_for(ONE), look(0), opens(&[ONE], &[TWO], 2, true)]), one_waits);
+fn barrier_is_confirmed_when_all_processes_are_held_or_blocked() {
+    let report = judge_after_trigger(vec![arrived(SECOND), probed(0), both_held()]);
+    assert_confirmed(&report, BOTH_HELD_RECEIPT);
+    let report = judge_after_trigger(vec![blocked_by(FIRST), probed(0), second_waiting()]);
+    let receipt = "consumer/1 and consumer/2 handled e-0002 concurrently, consumer/2 waiting \
+                   for the lock; released after 9 ms";
+    assert_confirmed(&report, receipt);
 }
 
 #[test]
-fn all_have_to_come_and_to_be_seen() {
-    let alone = |complete| opens(&[ONE], &[], 2, complete);
-    let waiting = || opens(&[ONE], &[TWO], 2, true);
-    for (then, reason) in [
-        (vec![arrived(TWO), look(0)], "no barrier formed"),
+fn barrier_needs_evidence_that_every_process_arrived() {
+    let first_alone = |complete| released(&[FIRST], &[], 2, complete);
+    let both = |wanted, complete| released(&[FIRST, SECOND], &[], wanted, complete);
+    let not_held = "consumer/2 was not held";
+    let not_blocked = "did not show consumer/2 blocked";
+    for (events, reason) in [
+        (vec![arrived(SECOND), probed(0)], "no barrier formed"),
         (
-            vec![look(0), alone(false)],
+            vec![probed(0), first_alone(false)],
             "1 of 2 reached in_transaction with e-0002 in 9 ms: consumer/1",
         ),
-        (vec![look(0), alone(true)], "1 of 2 reached"),
-        (vec![look(0), opens(&[ONE], &[ONE], 2, true)], "1 of 2 reached"),
-        // Two are a barrier at least, whatever was wanted; and what the runner says counts as well.
-        (vec![look(0), opens(&[ONE], &[], 1, true)], "1 of 1 reached"),
-        (vec![arrived(TWO), look(0), opens(&[ONE, TWO], &[], 3, true)], "2 of 3 reached"),
-        (vec![arrived(TWO), look(0), opens(&[ONE, TWO], &[], 2, false)], "2 of 2 reached"),
-        (vec![look(0), both()], "consumer/2 was not held"),
-        (vec![look(0), both(), arrived(TWO)], "consumer/2 was not held"),
-        (vec![arrived_at(Failpoint::Received, TWO), look(0), both()], "consumer/2 was not held"),
-        (vec![look(0), waiting()], "did not show consumer/2 blocked"),
-        (vec![look(0), waiting(), waits_for(ONE)], "did not show consumer/2 blocked"),
-        (vec![waits_for("other/1"), look(0), waiting()], "did not show consumer/2 blocked"),
+        (vec![probed(0), first_alone(true)], "1 of 2 reached"),
+        (vec![probed(0), released(&[FIRST], &[FIRST], 2, true)], "1 of 2 reached"),
+        // A barrier needs at least two processes, whatever number was wanted.
+        (vec![probed(0), released(&[FIRST], &[], 1, true)], "1 of 1 reached"),
+        (vec![arrived(SECOND), probed(0), both(3, true)], "2 of 3 reached"),
+        // The runner must also have recorded it as complete.
+        (vec![arrived(SECOND), probed(0), both(2, false)], "2 of 2 reached"),
+        (vec![probed(0), both_held()], not_held),
+        (vec![probed(0), both_held(), arrived(SECOND)], not_held),
+        (vec![arrived_at(Failpoint::Received, SECOND), probed(0), both_held()], not_held),
+        (vec![probed(0), second_waiting()], not_blocked),
+        (vec![probed(0), second_waiting(), blocked_by(FIRST)], not_blocked),
+        (vec![blocked_by("other/1"), probed(0), second_waiting()], not_blocked),
         (
-            vec![look(0), opens(&[ONE, "other/1"], &[], 2, true)],
+            vec![probed(0), released(&[FIRST, "other/1"], &[], 2, true)],
             "other/1 is not one of the barrier's workers: consumer",
         ),
     ] {
-        refused(&told(then), reason);
+        assert_unconfirmed(&judge_after_trigger(events), reason);
     }
-    // Who waited before the first one came did not wait for the barrier.
-    let early = [waits_for(ONE), arrived(ONE), triggered("b", ONE, POINT, 2), look(0), waiting()];
-    refused(&barrier_at(POINT, early.into()), "did not show consumer/2 blocked");
+    // A lock wait before the trigger has nothing to do with the barrier.
+    let events = vec![blocked_by(FIRST), arrived(FIRST), trigger(), probed(0), second_waiting()];
+    assert_unconfirmed(&judge_barrier(POINT, events), not_blocked);
 }
 
 #[test]
-fn the_ledger_has_to_agree_with_the_point() {
-    let (before, after) = (|| vec![arrived(TWO), look(0)], || vec![both(), look(0)]);
-    refused(&told([vec![arrived(TWO)], after()].concat()), "the state of e-0002 was not read");
-    refused(&told(vec![arrived(TWO), look(1), both()]), "already had 1 effect for e-0002");
-    // Only its own looks at this event count, and the last one while they were held.
-    let others = [
+fn effect_count_must_agree_with_the_failpoint() {
+    let not_read = "the state of e-0002 was not read";
+    let report = judge_after_trigger(vec![arrived(SECOND), both_held(), probed(0)]);
+    assert_unconfirmed(&report, not_read);
+    let report = judge_after_trigger(vec![arrived(SECOND), probed(1), both_held()]);
+    assert_unconfirmed(&report, "already had 1 effect for e-0002");
+    // Only this fault's last probe of this event between the trigger and the release counts.
+    let report = judge_after_trigger(vec![
+        arrived(SECOND),
+        probed(0),
         probe("b", ProbeTiming::After, 1, 1, false),
         probe("another", ProbeTiming::After, 2, 1, false),
-        both(),
-        look(1),
-    ];
-    let at_once = "consumer/1 and consumer/2 handled e-0002 concurrently, all held at \
-                   in_transaction; released after 9 ms";
-    landed(&told([before(), others.into()].concat()), at_once);
-    let early = [look(0), arrived(ONE), triggered("b", ONE, POINT, 2), arrived(TWO), both()];
-    refused(&barrier_at(POINT, early.into()), "the state of e-0002 was not read");
-    // Behind the commit there has to be an effect.
-    let committed = |effects| {
+        both_held(),
+        probed(1),
+    ]);
+    assert_confirmed(&report, BOTH_HELD_RECEIPT);
+    let events = vec![probed(0), arrived(FIRST), trigger(), arrived(SECOND), both_held()];
+    assert_unconfirmed(&judge_barrier(POINT, events), not_read);
+    // After the commit, the effect has to exist.
+    let judge_after_commit = |effect_count| {
         let point = Failpoint::BeforeAck;
-        let first = [arrived_at(point, ONE), triggered("b", ONE, point, 2), arrived_at(point, TWO)];
-        barrier_at(point, first.into_iter().chain([look(effects), both()]).collect())
+        let events = vec![
+            arrived_at(point, FIRST),
+            triggered("b", FIRST, point, 2),
+            arrived_at(point, SECOND),
+            probed(effect_count),
+            both_held(),
+        ];
+        judge_barrier(point, events)
     };
-    refused(&committed(0), "the database had no effect for e-0002");
-    assert_outcome(&committed(1), Outcome::Pass, None, "");
+    assert_unconfirmed(&judge_after_commit(0), "the database had no effect for e-0002");
+    assert_passes(&judge_after_commit(1));
 }

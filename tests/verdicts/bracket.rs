@@ -1,9 +1,8 @@
-//! The bracket of a kill: trigger, two looks, signal and death, each where it belongs.
-//! A `World` whose consumer was killed comes in; parts of its bracket are taken away or changed.
-//! It must never accept what the worker only announced.
+//! Tests the receipt of a `kill` fault. It needs the trigger, the SIGKILL, and probes of the
+//! database and the broker before and after it that agree with the self-reported failpoint.
 
 use ackproof::evidence::event::{Event, Exit, FaultStage, ProbeTiming};
-use ackproof::names::{Cause, Failpoint, Outcome, Role};
+use ackproof::names::{Cause, Failpoint, Role};
 use ackproof::spec::FaultSpec;
 use ackproof::verdict::CellReport;
 
@@ -11,293 +10,282 @@ use crate::story::*;
 use crate::world::outcome::*;
 use crate::world::*;
 
-#[test]
-fn a_kill_lands_only_with_its_whole_bracket() {
-    let not = Cause::FaultNotLanded;
-    let stage = |pick: fn(&FaultStage) -> bool| {
-        move |event: &Event| match event {
-            Event::Fault(step) => pick(&step.stage),
-            _ => false,
-        }
-    };
-    let probes = |when| move |event: &Event| matches!(event, Event::Probe(p) if p.when == when);
-    without(not, "never triggered", stage(|s| matches!(s, FaultStage::Triggered { .. })));
-    without(not, "but not killed", stage(|s| matches!(s, FaultStage::Killed { .. })));
-    without(not, "while consumer/1 was held", probes(ProbeTiming::Before));
-    without(not, "after consumer/1 was killed", probes(ProbeTiming::After));
-    lying("the database has no effect", ProbeTiming::Before, |probe| probe.effects = 0);
-    lying("effect count changed from 1 to 0", ProbeTiming::After, |p| p.effects = 0);
-    lying("was already acknowledged", ProbeTiming::Before, |p| p.acked = Some(true));
-    lying("by the time the worker was killed", ProbeTiming::After, |p| p.acked = Some(true));
-    lying("did not report the message's ACK state", ProbeTiming::Before, |p| p.acked = None);
-    lying("did not report the message's ACK state", ProbeTiming::After, |p| p.acked = None);
-    lying("different groups or subscriptions", ProbeTiming::After, |p| p.destination.push('2'));
-    lying("while consumer/1 was held", ProbeTiming::Before, |p| p.event = id(1));
-    lying("while consumer/1 was held", ProbeTiming::Before, |p| p.fault.push('2'));
-    // Both looks without an effect agree with each other, and not with what the worker says.
-    inconclusive(not, "the worker reported before_ack, but the database has no effect", |world| {
-        world.tell(SUBJECT, |story| {
-            story.with(|event| {
-                if let Event::Probe(probe) = event {
-                    probe.effects = 0;
-                }
-            })
-        });
-    });
+fn is_trigger(event: &Event) -> bool {
+    matches!(event, Event::Fault(step) if matches!(step.stage, FaultStage::Triggered { .. }))
+}
+
+fn is_kill(event: &Event) -> bool {
+    matches!(event, Event::Fault(step) if matches!(step.stage, FaultStage::Killed { .. }))
+}
+
+fn is_probe(event: &Event, timing: ProbeTiming) -> bool {
+    matches!(event, Event::Probe(probe) if probe.when == timing)
+}
+
+/// Judges the run after `edit` has been applied to each of the subject's records.
+fn judge_edited(edit: impl Fn(&mut Event)) -> CellReport {
+    cell(|fixture| fixture.tell(SUBJECT, |history| history.with(edit)))
 }
 
 #[test]
-fn a_kill_has_to_be_the_one_that_was_asked_for() {
-    let change = |reason: &str, change: fn(&mut FaultStage)| {
-        inconclusive(Cause::FaultNotLanded, reason, |world| {
-            world.tell(SUBJECT, |story| {
-                story.with(|event| {
-                    if let Event::Fault(step) = event {
-                        change(&mut step.stage);
-                    }
-                })
-            });
-        });
-    };
-    change("triggered at received", |stage| {
+fn kill_needs_its_trigger_its_signal_and_both_probes() {
+    use ProbeTiming::{After, Before};
+    let cause = Cause::FaultNotLanded;
+    without(cause, "never triggered", is_trigger);
+    without(cause, "but not killed", is_kill);
+    without(cause, "while consumer/1 was held", |event| is_probe(event, Before));
+    without(cause, "after consumer/1 was killed", |event| is_probe(event, After));
+    lying("the database has no effect", Before, |probe| probe.effects = 0);
+    lying("effect count changed from 1 to 0", After, |probe| probe.effects = 0);
+    lying("was already acknowledged", Before, |probe| probe.acked = Some(true));
+    lying("by the time the worker was killed", After, |probe| probe.acked = Some(true));
+    lying("did not report the message's ACK state", Before, |probe| probe.acked = None);
+    lying("did not report the message's ACK state", After, |probe| probe.acked = None);
+    lying("different groups or subscriptions", After, |probe| probe.destination.push('2'));
+    lying("while consumer/1 was held", Before, |probe| probe.event = id(1));
+    lying("while consumer/1 was held", Before, |probe| probe.fault.push('2'));
+    // These probes agree with each other, but not with the worker's report.
+    let report = judge_edited(|event| {
+        if let Event::Probe(probe) = event {
+            probe.effects = 0;
+        }
+    });
+    assert_unconfirmed(&report, "the worker reported before_ack, but the database has no effect");
+}
+
+#[track_caller]
+fn assert_stage_refutes_kill(reason: &str, edit_stage: fn(&mut FaultStage)) {
+    let report = judge_edited(|event| {
+        if let Event::Fault(step) = event {
+            edit_stage(&mut step.stage);
+        }
+    });
+    assert_unconfirmed(&report, reason);
+}
+
+#[test]
+fn kill_must_match_the_scenario() {
+    assert_stage_refutes_kill("triggered at received", |stage| {
         if let FaultStage::Triggered { point, .. } = stage {
             *point = Some(Failpoint::Received);
         }
     });
-    change("triggered by e-0001, not by event 2", |stage| {
+    assert_stage_refutes_kill("triggered by e-0001, not by event 2", |stage| {
         if let FaultStage::Triggered { event, .. } = stage {
             *event = Some(id(1));
         }
     });
-    change("triggered by other/1, not by consumer", |stage| {
-        if let FaultStage::Triggered { process: who, .. } = stage {
-            *who = Some(process("other/1"));
+    assert_stage_refutes_kill("triggered by other/1, not by consumer", |stage| {
+        if let FaultStage::Triggered { process: target, .. } = stage {
+            *target = Some(process("other/1"));
         }
     });
-    change("lacks a worker", |stage| {
+    assert_stage_refutes_kill("lacks a worker", |stage| {
         if let FaultStage::Triggered { process, .. } = stage {
             *process = None;
         }
     });
-    change("consumer/1 was held, but consumer/0 was killed", |stage| {
-        if let FaultStage::Killed { process: who, .. } = stage {
-            *who = process("consumer/0");
+    assert_stage_refutes_kill("consumer/1 was held, but consumer/0 was killed", |stage| {
+        if let FaultStage::Killed { process: target, .. } = stage {
+            *target = process("consumer/0");
         }
     });
-    change("signal 15 and exited with code 0", |stage| {
+    assert_stage_refutes_kill("signal 15 and exited with code 0", |stage| {
         if let FaultStage::Killed { signal, exit, .. } = stage {
-            (*signal, *exit) = (15, Exit::Code(0));
+            *signal = 15;
+            *exit = Exit::Code(0);
         }
     });
-    change("signal 9 and exited with code 0", |stage| {
+    assert_stage_refutes_kill("signal 9 and exited with code 0", |stage| {
         if let FaultStage::Killed { exit, .. } = stage {
             *exit = Exit::Code(0);
         }
     });
 }
 
-/// Kill at another point, with these two looks (effects, acknowledged).
-fn kill_at(point: Failpoint, before: (u64, bool), after: (u64, bool)) -> CellReport {
-    cell(|world| {
-        let FaultSpec::Kill(mut spec) = kill() else { unreachable!() };
-        spec.when.point = point;
-        set_fault(world.unit(SUBJECT), FaultSpec::Kill(spec));
-        world.tell(SUBJECT, |story| {
-            story.with(|event| match event {
-                Event::Fault(step) => {
-                    if let FaultStage::Triggered { point: at, .. } = &mut step.stage {
-                        *at = Some(point.worker_failpoint());
-                    }
-                }
-                Event::Probe(probe) => {
-                    let seen = if probe.when == ProbeTiming::Before { before } else { after };
-                    (probe.effects, probe.acked) = (seen.0, Some(seen.1));
-                }
-                _ => {}
-            })
-        });
+fn plan_kill_at(fixture: &mut World, point: Failpoint) {
+    let mut spec = kill_spec();
+    spec.when.point = point;
+    set_fault(fixture.unit(SUBJECT), FaultSpec::Kill(spec));
+}
+
+/// Changes the failpoint of a trigger's record, and leaves other records alone.
+fn set_trigger_point(event: &mut Event, failpoint: Failpoint) {
+    if let Event::Fault(step) = event
+        && let FaultStage::Triggered { point, .. } = &mut step.stage
+    {
+        *point = Some(failpoint);
+    }
+}
+
+/// Each probe is given as its effect count and whether the message is acknowledged.
+fn judge_kill_at(point: Failpoint, before: (u64, bool), after: (u64, bool)) -> CellReport {
+    let edit = |event: &mut Event| {
+        set_trigger_point(event, point.worker_failpoint());
+        if let Event::Probe(probe) = event {
+            let (effect_count, is_acked) =
+                if probe.when == ProbeTiming::Before { before } else { after };
+            probe.effects = effect_count;
+            probe.acked = Some(is_acked);
+        }
+    };
+    cell(|fixture| {
+        plan_kill_at(fixture, point);
+        fixture.tell(SUBJECT, |history| history.with(edit));
     })
 }
 
 #[test]
-fn the_looks_have_to_agree_with_the_point() {
-    let (no, yes) = (false, true);
+fn probes_must_agree_with_the_failpoint() {
     for (point, before, after) in [
-        (Failpoint::Received, (0, no), (0, no)),
-        (Failpoint::BeforeEffect, (0, no), (0, no)),
-        (Failpoint::BeforeEffect, (0, yes), (0, yes)),
-        (Failpoint::InTransaction, (0, no), (0, no)),
-        (Failpoint::EffectCommitted, (1, no), (1, no)),
-        (Failpoint::BeforeAck, (1, no), (1, no)),
-        (Failpoint::AckReturned, (1, no), (1, yes)),
-        (Failpoint::AckVisible, (0, yes), (0, yes)),
-        (Failpoint::BeforeNack, (0, no), (0, no)),
-        (Failpoint::DlqPublished, (0, no), (0, no)),
+        (Failpoint::Received, (0, false), (0, false)),
+        (Failpoint::BeforeEffect, (0, false), (0, false)),
+        (Failpoint::BeforeEffect, (0, true), (0, true)),
+        (Failpoint::InTransaction, (0, false), (0, false)),
+        (Failpoint::EffectCommitted, (1, false), (1, false)),
+        (Failpoint::BeforeAck, (1, false), (1, false)),
+        (Failpoint::AckReturned, (1, false), (1, true)),
+        (Failpoint::AckVisible, (0, true), (0, true)),
+        (Failpoint::BeforeNack, (0, false), (0, false)),
+        (Failpoint::DlqPublished, (0, false), (0, false)),
     ] {
-        let cell = kill_at(point, before, after);
-        assert_outcome(&cell, Outcome::Pass, None, "");
+        assert_passes(&judge_kill_at(point, before, after));
     }
     for (point, before, after, reason) in [
-        (Failpoint::Received, (1, no), (1, no), "received, but its effect was already committed"),
+        (
+            Failpoint::Received,
+            (1, false),
+            (1, false),
+            "received, but its effect was already committed",
+        ),
         (
             Failpoint::BeforeEffect,
-            (1, no),
-            (1, no),
+            (1, false),
+            (1, false),
             "before_effect, but its effect was already committed",
         ),
-        (Failpoint::InTransaction, (0, no), (1, no), "effect count changed from 0 to 1"),
+        (Failpoint::InTransaction, (0, false), (1, false), "effect count changed from 0 to 1"),
         (
             Failpoint::InTransaction,
-            (1, no),
-            (1, no),
+            (1, false),
+            (1, false),
             "in_transaction, but its effect was already committed",
         ),
-        (Failpoint::EffectCommitted, (0, no), (0, no), "the database has no effect"),
-        (Failpoint::EffectCommitted, (1, yes), (1, yes), "already acknowledged"),
-        (Failpoint::BeforeAck, (1, no), (1, yes), "by the time the worker was killed"),
-        (Failpoint::AckVisible, (0, no), (0, yes), "before the ACK was visible"),
-        (Failpoint::AckVisible, (0, yes), (0, no), "the ACK was lost after the crash"),
+        (Failpoint::EffectCommitted, (0, false), (0, false), "the database has no effect"),
+        (Failpoint::EffectCommitted, (1, true), (1, true), "already acknowledged"),
+        (Failpoint::BeforeAck, (1, false), (1, true), "by the time the worker was killed"),
+        (Failpoint::AckVisible, (0, false), (0, true), "before the ACK was visible"),
+        (Failpoint::AckVisible, (0, true), (0, false), "the ACK was lost after the crash"),
         (
             Failpoint::BeforeNack,
-            (0, yes),
-            (0, yes),
+            (0, true),
+            (0, true),
             "before_nack, but the message was already acknowledged",
         ),
-        (Failpoint::DlqPublished, (0, no), (0, yes), "by the time"),
+        (Failpoint::DlqPublished, (0, false), (0, true), "by the time"),
     ] {
-        let cell = kill_at(point, before, after);
-        let cause = Some(Cause::FaultNotLanded);
-        assert_outcome(&cell, Outcome::Inconclusive, cause, reason);
+        assert_unconfirmed(&judge_kill_at(point, before, after), reason);
     }
 }
 
 #[test]
-fn what_another_worker_did_meanwhile_is_not_the_dead_ones() {
-    let cell = cell(|world| {
-        world.tell(SUBJECT, |story| {
-            let before = |event: &Event| {
-                !matches!(event, Event::Probe(probe) if probe.when == ProbeTiming::After)
-            };
-            let acked = probe("kill", ProbeTiming::After, 2, 1, true);
-            // Its successor had it, and acknowledged it, before the runner could look again.
-            story.without(|event| !before(event)).and(acked)
+fn successor_may_acknowledge_before_the_second_probe() {
+    let late_probe = probe("kill", ProbeTiming::After, 2, 1, true);
+    let report = cell(|fixture| {
+        fixture.tell(SUBJECT, |history| {
+            history.without(|event| is_probe(event, ProbeTiming::After)).and(late_probe)
         });
     });
-    assert_outcome(&cell, Outcome::Pass, None, "");
+    assert_passes(&report);
 }
 
 #[test]
-fn an_effect_of_an_earlier_handing_over_is_no_lie() {
-    let earlier = |world: &mut World| {
-        let FaultSpec::Kill(mut spec) = kill() else { unreachable!() };
-        spec.when.point = Failpoint::Received;
-        set_fault(world.unit(SUBJECT), FaultSpec::Kill(spec));
-        world.tell(SUBJECT, |story| {
-            let events: Vec<_> = story.history().events().cloned().collect();
-            let events = events.into_iter().flat_map(|event| match event {
-                Event::Fault(mut step) => {
-                    if let FaultStage::Triggered { point, .. } = &mut step.stage {
-                        *point = Some(Failpoint::Received);
-                        return vec![received("consumer/1", 2), Event::Fault(step)];
-                    }
-                    vec![Event::Fault(step)]
+fn effect_of_an_earlier_delivery_does_not_contradict_the_failpoint() {
+    let report = cell(|fixture| {
+        plan_kill_at(fixture, Failpoint::Received);
+        fixture.tell(SUBJECT, |history| {
+            let mut events = Vec::new();
+            for mut event in history.history().events().cloned() {
+                if is_trigger(&event) {
+                    events.push(received("consumer/1", 2));
+                    set_trigger_point(&mut event, Failpoint::Received);
                 }
-                other => vec![other],
-            });
-            Story::new().all(events.collect::<Vec<_>>())
+                events.push(event);
+            }
+            Story::new().all(events)
         });
+    });
+    assert_passes(&report);
+}
+
+/// The killed process is a redriver, and the probes count this many redriven dead letters.
+fn judge_redriver_kill(point: Failpoint, before: Option<u64>, after: Option<u64>) -> CellReport {
+    let edit = |event: &mut Event| {
+        set_trigger_point(event, point);
+        match event {
+            Event::WorkerStarted { process: worker, role, .. }
+                if *worker == process("consumer/1") =>
+            {
+                *role = Role::Redriver;
+            }
+            Event::Probe(probe) => {
+                probe.redriven = if probe.when == ProbeTiming::Before { before } else { after };
+                probe.effects = 0;
+            }
+            _ => {}
+        }
     };
-    assert_outcome(&cell(earlier), Outcome::Pass, None, "");
+    cell(|fixture| {
+        plan_kill_at(fixture, point);
+        fixture.unit(SUBJECT).checks.clear();
+        fixture.tell(SUBJECT, |history| history.with(edit));
+    })
 }
 
 #[test]
-fn a_redriver_is_held_with_letters_recorded() {
-    let redriver = |held_at: Failpoint, before: Option<u64>, after: Option<u64>| {
-        cell(|world| {
-            let FaultSpec::Kill(mut spec) = kill() else { unreachable!() };
-            spec.when.point = held_at;
-            set_fault(world.unit(SUBJECT), FaultSpec::Kill(spec));
-            world.unit(SUBJECT).checks.clear();
-            world.tell(SUBJECT, |story| {
-                story.with(|event| match event {
-                    Event::WorkerStarted { process: who, role, .. }
-                        if *who == process("consumer/1") =>
-                    {
-                        *role = Role::Redriver;
-                    }
-                    Event::Fault(step) => {
-                        if let FaultStage::Triggered { point, .. } = &mut step.stage {
-                            *point = Some(held_at);
-                        }
-                    }
-                    Event::Probe(probe) => {
-                        let first = probe.when == ProbeTiming::Before;
-                        probe.redriven = if first { before } else { after };
-                        probe.effects = 0;
-                    }
-                    _ => {}
-                })
-            });
-        })
-    };
-    let landed = redriver(Failpoint::Redriven, Some(1), Some(1));
-    assert_outcome(&landed, Outcome::Pass, None, "");
-    assert!(landed.faults[0].receipt.contains("1 redriven"), "{}", landed.faults[0].receipt);
-    // Before its ACK of a letter it may have recorded none.
-    let landed = redriver(Failpoint::BeforeAck, Some(0), Some(0));
-    assert_outcome(&landed, Outcome::Pass, None, "");
-    let cause = Some(Cause::FaultNotLanded);
+fn kill_after_a_redrive_needs_a_recorded_redrive() {
+    let report = judge_redriver_kill(Failpoint::Redriven, Some(1), Some(1));
+    assert_passes(&report);
+    assert!(report.faults[0].receipt.contains("1 redriven"), "{}", report.faults[0].receipt);
+    // Before it acknowledges a dead letter, the redriver may have recorded none.
+    assert_passes(&judge_redriver_kill(Failpoint::BeforeAck, Some(0), Some(0)));
     for (before, after, reason) in [
         (Some(0), Some(0), "a redrive but recorded none"),
         (None, Some(1), "redriven dead letters was not read"),
         (Some(1), None, "redriven dead letters was not read"),
     ] {
-        let cell = redriver(Failpoint::Redriven, before, after);
-        assert_outcome(&cell, Outcome::Inconclusive, cause, reason);
+        assert_unconfirmed(&judge_redriver_kill(Failpoint::Redriven, before, after), reason);
     }
 }
 
-/// The subject's story with its looks of one kind moved before or behind a step of the fault.
-fn looked(when: ProbeTiming, place: Place, step: fn(&FaultStage) -> bool) -> CellReport {
-    cell(|world| {
-        world.tell(SUBJECT, |story| {
-            let (mut looks, mut events) = (Vec::new(), Vec::new());
-            for event in story.history().events().cloned() {
-                match &event {
-                    Event::Probe(probe) if probe.when == when => looks.push(event),
-                    _ => events.push(event),
-                }
-            }
-            let is_step = |event: &Event| matches!(event, Event::Fault(own) if step(&own.stage));
-            let at = events.iter().position(is_step).expect("the step");
-            let at = if place == Place::Behind { at + 1 } else { at };
-            events.splice(at..at, looks);
+#[derive(PartialEq)]
+enum Side {
+    Before,
+    After,
+}
+
+/// Moves the subject's probes with this timing to one side of the record that `is_anchor` matches.
+fn judge_moved_probe(timing: ProbeTiming, side: Side, is_anchor: fn(&Event) -> bool) -> CellReport {
+    cell(|fixture| {
+        fixture.tell(SUBJECT, |history| {
+            let (probes, mut events): (Vec<Event>, Vec<Event>) =
+                history.history().events().cloned().partition(|event| is_probe(event, timing));
+            let anchor = events.iter().position(is_anchor).expect("the step");
+            let index = if side == Side::After { anchor + 1 } else { anchor };
+            events.splice(index..index, probes);
             Story::new().all(events)
         });
     })
 }
 
-#[derive(PartialEq)]
-enum Place {
-    Before,
-    Behind,
-}
-
 #[test]
-fn a_look_counts_on_its_own_side_of_the_death() {
-    let triggered = |stage: &FaultStage| matches!(stage, FaultStage::Triggered { .. });
-    let killed = |stage: &FaultStage| matches!(stage, FaultStage::Killed { .. });
-    for (cell, reason) in [
-        (looked(ProbeTiming::Before, Place::Before, triggered), "while consumer/1 was held"),
-        (looked(ProbeTiming::Before, Place::Behind, killed), "while consumer/1 was held"),
-        (looked(ProbeTiming::After, Place::Before, killed), "after consumer/1 was killed"),
-    ] {
-        assert_outcome(&cell, Outcome::Inconclusive, Some(Cause::FaultNotLanded), reason);
-    }
-    for (when, place, step) in [
-        (ProbeTiming::Before, Place::Behind, triggered as fn(&FaultStage) -> bool),
-        (ProbeTiming::After, Place::Behind, killed),
-    ] {
-        assert_outcome(&looked(when, place, step), Outcome::Pass, None, "");
-    }
+fn probe_counts_only_on_its_side_of_the_kill() {
+    let report = judge_moved_probe(ProbeTiming::Before, Side::Before, is_trigger);
+    assert_unconfirmed(&report, "while consumer/1 was held");
+    let report = judge_moved_probe(ProbeTiming::Before, Side::After, is_kill);
+    assert_unconfirmed(&report, "while consumer/1 was held");
+    let report = judge_moved_probe(ProbeTiming::After, Side::Before, is_kill);
+    assert_unconfirmed(&report, "after consumer/1 was killed");
+    assert_passes(&judge_moved_probe(ProbeTiming::Before, Side::After, is_trigger));
+    assert_passes(&judge_moved_probe(ProbeTiming::After, Side::After, is_kill));
 }

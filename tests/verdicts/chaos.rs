@@ -1,4 +1,4 @@
-//! Verdicts of chaos schedules: each step has a receipt, and a pass claims only confirmed ones.
+//! Tests the verdicts of chaos schedules: each step's receipt, and how many steps a pass needs.
 
 use ackproof::checks::{CheckSpec, FindingResult, Scope};
 use ackproof::evidence::event::{ContainerState, Event, Exit, FaultStage};
@@ -11,8 +11,6 @@ use crate::story::*;
 use crate::world::outcome::*;
 use crate::world::{SUBJECT, ends, runs, set_fault};
 
-const UNCONFIRMED: Option<Cause> = Some(Cause::FaultNotLanded);
-
 fn schedule(seed: Option<u64>, kinds: &[&str]) -> FaultSpec {
     let steps: Vec<_> = kinds.iter().map(|kind| json!({"fault": kind, "event": 1})).collect();
     let spec =
@@ -20,49 +18,53 @@ fn schedule(seed: Option<u64>, kinds: &[&str]) -> FaultSpec {
     serde_json::from_value(json!({"chaos": spec})).unwrap()
 }
 
-fn records(kind: &str, stages: Vec<FaultStage>) -> Vec<Event> {
-    let id = format!("c/{kind}-1");
-    let first = FaultStage::Triggered { process: None, point: None, event: None };
-    [first].into_iter().chain(stages).map(|own| fault(&id, own)).chain([healed(&id)]).collect()
+/// The records of a schedule's first step: its trigger, these stages and its heal.
+fn step_events(kind: &str, stages: Vec<FaultStage>) -> Vec<Event> {
+    let step_id = format!("c/{kind}-1");
+    let trigger = FaultStage::Triggered { process: None, point: None, event: None };
+    let mut events = vec![fault(&step_id, trigger)];
+    events.extend(stages.into_iter().map(|stage| fault(&step_id, stage)));
+    events.push(healed(&step_id));
+    events
 }
 
-fn exited(exit: Exit) -> Vec<FaultStage> {
+fn kill_stages(exit: Exit) -> Vec<FaultStage> {
     vec![FaultStage::Killed { process: process("consumer/1"), signal: 9, exit }]
 }
 
-fn one_kill() -> Vec<Event> {
-    records("kill", exited(Exit::Signal(9)))
+fn confirmed_kill() -> Vec<Event> {
+    step_events("kill", kill_stages(Exit::Signal(9)))
 }
 
 #[test]
-fn a_seed_passes_with_the_confirmed_steps_and_a_list_needs_all() {
+fn seeded_schedule_tolerates_an_unconfirmed_step_but_an_explicit_one_does_not() {
     let seeded = || schedule(Some(1), &["kill", "cut"]);
-    let cell = instead(seeded(), one_kill(), None);
-    assert_outcome(&cell, Outcome::Pass, None, "1 fault confirmed");
-    assert!(cell.reason.contains("1 of 2 scheduled faults not confirmed: c/cut-2"));
-    let cell = instead(seeded(), Vec::new(), None);
-    assert_outcome(&cell, Outcome::Inconclusive, UNCONFIRMED, "c/kill-1 was not confirmed");
-    let cell = instead(schedule(None, &["kill", "cut"]), one_kill(), None);
-    assert_outcome(&cell, Outcome::Inconclusive, UNCONFIRMED, "c/cut-2 was not confirmed");
+    let report = instead(seeded(), confirmed_kill(), None);
+    assert_outcome(&report, Outcome::Pass, None, "1 fault confirmed");
+    assert!(report.reason.contains("1 of 2 scheduled faults not confirmed: c/cut-2"));
+    let report = instead(seeded(), Vec::new(), None);
+    assert_unconfirmed(&report, "c/kill-1 was not confirmed");
+    let report = instead(schedule(None, &["kill", "cut"]), confirmed_kill(), None);
+    assert_unconfirmed(&report, "c/cut-2 was not confirmed");
 }
 
 #[test]
-fn a_duplicate_fails_whatever_was_confirmed() {
-    let cell = cell(|world| {
-        set_fault(world.unit(SUBJECT), schedule(Some(1), &["cut"]));
-        world.tell(SUBJECT, doubled);
+fn duplicate_effect_fails_even_without_a_confirmed_step() {
+    let report = cell(|fixture| {
+        set_fault(fixture.unit(SUBJECT), schedule(Some(1), &["cut"]));
+        fixture.tell(SUBJECT, doubled);
     });
-    assert_outcome(&cell, Outcome::Fail, None, "effects");
+    assert_outcome(&report, Outcome::Fail, None, "effects");
 }
 
 #[test]
-fn a_step_that_never_healed_is_inconclusive() {
-    let cell = instead(schedule(Some(1), &["kill"]), one_kill()[..2].to_vec(), None);
-    assert_outcome(&cell, Outcome::Inconclusive, Some(Cause::HealNotVerified), "c/kill-1");
+fn step_that_never_healed_is_inconclusive() {
+    let report = instead(schedule(Some(1), &["kill"]), confirmed_kill()[..2].to_vec(), None);
+    assert_outcome(&report, Outcome::Inconclusive, Some(Cause::HealNotVerified), "c/kill-1");
 }
 
 #[test]
-fn a_step_is_confirmed_only_by_its_effect() {
+fn step_is_confirmed_only_if_it_took_effect() {
     let cut = |connections| vec![FaultStage::Cut { connections, lasted_ms: 5 }];
     let unload = |took_effect| {
         vec![FaultStage::Administered { action: "unload".into(), answer: "?".into(), took_effect }]
@@ -74,9 +76,9 @@ fn a_step_is_confirmed_only_by_its_effect() {
         let back = FaultStage::ServerBack { now, down_ms: 5, told: String::new(), answered };
         vec![FaultStage::ServerDown { before, then }, back]
     };
-    for (kind, stages, landed) in [
-        ("kill", exited(Exit::Code(1)), false),
-        ("terminate", exited(Exit::Signal(9)), false),
+    for (kind, stages, is_confirmed) in [
+        ("kill", kill_stages(Exit::Code(1)), false),
+        ("terminate", kill_stages(Exit::Signal(9)), false),
         ("cut", cut(1), true),
         ("cut", cut(0), false),
         ("unload", unload(true), true),
@@ -86,54 +88,58 @@ fn a_step_is_confirmed_only_by_its_effect() {
         ("broker_restart", outage(false, "first"), false),
         ("leader_loss", outage(false, "later"), false),
     ] {
-        let cell = instead(schedule(None, &[kind]), records(kind, stages), None);
-        assert_eq!(cell.faults[0].landed, landed, "{kind}: {}", cell.faults[0].receipt);
+        let report = instead(schedule(None, &[kind]), step_events(kind, stages), None);
+        assert_eq!(report.faults[0].landed, is_confirmed, "{kind}: {}", report.faults[0].receipt);
     }
 }
 
 #[test]
-fn a_worker_may_exit_after_a_fault_but_not_before() {
-    let (exit, output) = (Exit::Code(1), String::new());
-    let supervised = Event::ProgramExited { process: process("consumer/3"), exit, output };
-    let exits = vec![ends("consumer/3", exit, None), supervised];
-    let cell = instead(schedule(None, &["kill"]), [one_kill(), exits.clone()].concat(), None);
-    assert_outcome(&cell, Outcome::Pass, None, "without a signal from the runner: consumer/3");
-    let cell = instead(schedule(None, &["kill"]), [exits, one_kill()].concat(), None);
-    assert_outcome(&cell, Outcome::Inconclusive, Some(Cause::Environment), "exited unexpectedly");
+fn worker_may_exit_after_a_fault_but_not_before() {
+    let exit = Exit::Code(1);
+    let exits = vec![
+        ends("consumer/3", exit, None),
+        Event::ProgramExited { process: process("consumer/3"), exit, output: String::new() },
+    ];
+    let judge = |events| instead(schedule(None, &["kill"]), events, None);
+    let report = judge([confirmed_kill(), exits.clone()].concat());
+    assert_outcome(&report, Outcome::Pass, None, "without a signal from the runner: consumer/3");
+    let report = judge([exits, confirmed_kill()].concat());
+    assert_outcome(&report, Outcome::Inconclusive, Some(Cause::Environment), "exited unexpectedly");
 }
 
 #[test]
-fn a_seed_needs_half_of_its_steps_unless_it_was_interrupted() {
-    let seeded = |events| instead(schedule(Some(1), &["kill", "cut", "freeze"]), events, None);
-    assert_outcome(&seeded(one_kill()), Outcome::Inconclusive, UNCONFIRMED, "(1; a pass needs 2)");
-    let signal = vec![Event::Interrupted {}];
-    let cell = seeded([one_kill(), signal.clone()].concat());
-    assert_outcome(&cell, Outcome::Pass, None, "ended the schedule early");
-    assert_outcome(&seeded(signal), Outcome::Inconclusive, UNCONFIRMED, "(0; a pass needs 1)");
+fn seeded_schedule_needs_half_of_its_steps_unless_it_was_interrupted() {
+    let judge = |events| instead(schedule(Some(1), &["kill", "cut", "freeze"]), events, None);
+    assert_unconfirmed(&judge(confirmed_kill()), "(1; a pass needs 2)");
+    let interruption = vec![Event::Interrupted {}];
+    let report = judge([confirmed_kill(), interruption.clone()].concat());
+    assert_outcome(&report, Outcome::Pass, None, "ended the schedule early");
+    assert_unconfirmed(&judge(interruption), "(0; a pass needs 1)");
 }
 
 #[test]
 fn too_few_published_events_prevent_a_pass_but_not_a_failure() {
-    let judged = |events: u32, change: fn(Story) -> Story| {
-        cell(|world| {
-            set_fault(world.unit(SUBJECT), schedule(Some(1), &["kill"]));
-            world.unit(SUBJECT).workload.events = events;
-            world.tell(SUBJECT, |story| {
-                let story = story.without(|event| matches!(event, Event::Fault(_)));
-                change(story.all(one_kill()).all((3..=events).map(planned)))
+    // Only the fixture's two events are published.
+    let judge = |planned_count: u32, edit: fn(Story) -> Story| {
+        cell(|fixture| {
+            set_fault(fixture.unit(SUBJECT), schedule(Some(1), &["kill"]));
+            fixture.unit(SUBJECT).workload.events = planned_count;
+            fixture.tell(SUBJECT, |history| {
+                let history = history.without(|event| matches!(event, Event::Fault(_)));
+                edit(history.all(confirmed_kill()).all((3..=planned_count).map(planned)))
             });
         })
     };
-    assert_outcome(&judged(4, |story| story), Outcome::Pass, None, "1 fault confirmed");
+    assert_outcome(&judge(4, |history| history), Outcome::Pass, None, "1 fault confirmed");
     let cause = Some(Cause::NothingExamined);
-    assert_outcome(&judged(5, |story| story), Outcome::Inconclusive, cause, "2 of 5 events");
-    assert_outcome(&judged(5, doubled), Outcome::Fail, None, "effects");
+    assert_outcome(&judge(5, |history| history), Outcome::Inconclusive, cause, "2 of 5 events");
+    assert_outcome(&judge(5, doubled), Outcome::Fail, None, "effects");
 }
 
 #[test]
-fn a_refused_publish_violates_a_check_unless_chaos_can_explain_it() {
-    let refused = [planned(1), publish(1, CallOutcome::Error, None), reads_done()];
-    let history = Story::new().all(refused).history();
+fn refused_publish_violates_a_check_unless_chaos_can_explain_it() {
+    let events = [planned(1), publish(1, CallOutcome::Error, None), reads_done()];
+    let history = Story::new().all(events).history();
     for name in ["effects", "charges"] {
         let check = json!({name: {"of": "all", "count": {"exactly": 1}}});
         let check: CheckSpec = serde_json::from_value(check).unwrap();

@@ -1,167 +1,161 @@
-//! Claims that cannot be: of other contents, of another place, of a delivery that never was.
-//! A `World` in order comes in with one claim changed or added; the evidence must be invalid.
-//! It must never let a worker's word stand beside a record of the runner that says otherwise.
+//! Tests that a worker's report invalidates the evidence if it contradicts the workload, the
+//! broker's log or the worker's other reports.
 
-use ackproof::evidence::event::Event;
+use ackproof::evidence::event::{Event, FailpointHit};
 use ackproof::names::{CallOutcome, Cause, Failpoint, Operation, Outcome, Role, TopicRole};
 use ackproof::suite::workload::{RepeatPayload, RepeatPublish};
+use ackproof::verdict::CellReport;
 
 use crate::story::*;
 use crate::world::outcome::*;
 use crate::world::*;
 
-/// A claim of the consumer that it received event 1, with contents and place.
-fn received_as(contents: &str, place: &str) -> Event {
-    let Event::ClaimAt(mut at) = received("consumer/2", 1) else { unreachable!() };
-    at.fingerprint = Some(contents.to_owned());
-    at.position = Some(place.parse().expect("a position"));
-    Event::ClaimAt(at)
+/// The consumer reports that it received event 1 with this payload hash, at this position.
+fn reported_delivery(fingerprint: &str, position: &str) -> Event {
+    let Event::ClaimAt(mut hit) = received("consumer/2", 1) else { unreachable!() };
+    hit.fingerprint = Some(fingerprint.to_owned());
+    hit.position = Some(position.parse().expect("a position"));
+    Event::ClaimAt(hit)
 }
 
-fn contents(n: u32) -> String {
-    let Event::Planned(planned) = planned(n) else { unreachable!() };
-    planned.payload_sha256
+fn fingerprint_of(ordinal: u32) -> String {
+    let Event::Planned(event) = planned(ordinal) else { unreachable!() };
+    event.payload_sha256
 }
 
-fn impossible(reason: &str, event: Event) {
+/// Event 1 with its real payload. The broker has it at `orders/0@0`.
+fn reported_at(position: &str) -> Event {
+    reported_delivery(&fingerprint_of(1), position)
+}
+
+fn judge_with_appended(events: Vec<Event>) -> CellReport {
+    cell(|fixture| fixture.tell(SUBJECT, |history| history.all(events)))
+}
+
+#[track_caller]
+fn assert_inconsistent(reason: &str, event: Event) {
     with(Cause::RunnerError, reason, event);
 }
 
 #[test]
-fn a_claim_that_agrees_with_workload_and_log_is_taken() {
-    let right = received_as(&contents(1), "orders/0@0");
-    let cell = cell(|world| world.tell(SUBJECT, |story| story.and(right.clone())));
-    assert_outcome(&cell, Outcome::Pass, None, "");
+fn report_that_agrees_with_the_workload_and_the_log_is_accepted() {
+    assert_passes(&judge_with_appended(vec![reported_at("orders/0@0")]));
 }
 
 #[test]
-fn contents_that_nobody_published_are_no_claim() {
-    impossible("a payload that was never published", received_as(&contents(2), "orders/0@0"));
-    // The second publication may have other ones, and may be trimmed before anybody reads it.
-    let published_again = |event, payload| {
-        cell(|world| {
-            world.unit(SUBJECT).workload.again.push(RepeatPublish { event, payload, key: None });
-            world.tell(SUBJECT, |story| story.and(received_as(&contents(2), "orders/0@0")));
+fn payload_that_was_never_published_is_inconsistent() {
+    let wrong_payload = || reported_delivery(&fingerprint_of(2), "orders/0@0");
+    let reason = "a payload that was never published";
+    assert_inconsistent(reason, wrong_payload());
+    let judge_with_repeat = |event, payload| {
+        cell(|fixture| {
+            fixture.unit(SUBJECT).workload.again.push(RepeatPublish { event, payload, key: None });
+            fixture.tell(SUBJECT, |history| history.and(wrong_payload()));
         })
     };
-    assert_outcome(&published_again(1, RepeatPayload::Other), Outcome::Pass, None, "");
-    // Nor does it excuse another event, or one whose second publication is the same.
-    for cell in [published_again(2, RepeatPayload::Other), published_again(1, RepeatPayload::Same)]
-    {
-        let cause = Some(Cause::RunnerError);
-        assert_outcome(&cell, Outcome::Inconclusive, cause, "a payload that was never published");
+    // A repeated publish may have another payload, and be trimmed before the runner reads it.
+    assert_passes(&judge_with_repeat(1, RepeatPayload::Other));
+    // A repeat of another event, or with the same payload, explains nothing.
+    for (ordinal, payload) in [(2, RepeatPayload::Other), (1, RepeatPayload::Same)] {
+        let report = judge_with_repeat(ordinal, payload);
+        assert_outcome(&report, Outcome::Inconclusive, Some(Cause::RunnerError), reason);
     }
 }
 
 #[test]
-fn a_place_where_the_broker_has_something_else_is_no_claim() {
-    impossible("where the broker has e-0002", received_as(&contents(1), "orders/0@1"));
-    impossible("has no such message", received_as(&contents(1), "orders/0@9"));
-    impossible("has no such message", received_as(&contents(1), "nowhere/9@99"));
-    // Where a publication is unknown, the event may stand anywhere.
-    let cell = cell(|world| {
-        world.tell(SUBJECT, |story| {
-            let lost = publish(1, CallOutcome::Unknown, None);
-            story.and(lost).and(received_as(&contents(1), "orders/0@9"))
-        });
-    });
-    assert_outcome(&cell, Outcome::Pass, None, "");
-    // What was confirmed when it was tried again says nothing of the first attempt.
-    let cell = self::cell(|world| {
-        world.tell(SUBJECT, |story| {
-            let tried = [(CallOutcome::Unknown, None), (CallOutcome::Ok, Some("orders/0@0"))];
-            let tried = tried.map(|(outcome, position)| publish(1, outcome, position));
-            story.all(tried).and(received_as(&contents(1), "orders/0@9"))
-        });
-    });
-    assert_outcome(&cell, Outcome::Pass, None, "");
+fn position_that_contradicts_the_log_is_inconsistent() {
+    assert_inconsistent("where the broker has e-0002", reported_at("orders/0@1"));
+    assert_inconsistent("has no such message", reported_at("orders/0@9"));
+    assert_inconsistent("has no such message", reported_at("nowhere/9@99"));
+    // After a publish with an unknown outcome, the event can be at any position.
+    let unknown = || publish(1, CallOutcome::Unknown, None);
+    assert_passes(&judge_with_appended(vec![unknown(), reported_at("orders/0@9")]));
+    // An acknowledged retry does not reveal what became of the first attempt.
+    let retry = publish(1, CallOutcome::Ok, Some("orders/0@0"));
+    assert_passes(&judge_with_appended(vec![unknown(), retry, reported_at("orders/0@9")]));
 }
 
-/// Confirmations alone do not say that there is nothing else.
+/// Producer acknowledgments alone do not prove that the log has no other copy.
 #[test]
-fn where_the_log_was_not_read_to_its_end_no_place_is_wrong() {
-    let is_read = |event: &Event| matches!(event, Event::LogRead { topic: TopicRole::Source, .. });
-    let cell = cell(|world| {
-        world.tell(SUBJECT, |story| {
-            story.without(is_read).and(received_as(&contents(1), "orders/0@9"))
+fn any_position_is_accepted_if_the_log_was_not_read_to_its_end() {
+    let is_end_of_read =
+        |event: &Event| matches!(event, Event::LogRead { topic: TopicRole::Source, .. });
+    let report = cell(|fixture| {
+        fixture.tell(SUBJECT, |history| {
+            history.without(is_end_of_read).and(reported_at("orders/0@9"))
         });
     });
-    assert_ne!(cell.cause, Some(Cause::RunnerError), "{}", cell.reason);
+    assert_ne!(report.cause, Some(Cause::RunnerError), "{}", report.reason);
 }
 
 #[test]
-fn a_result_needs_a_delivery() {
-    let acked = |delivery| {
+fn call_result_needs_a_reported_delivery() {
+    let ack_of = |delivery| {
         let ack = call("consumer/2", Operation::Ack, 2, CallOutcome::Ok, None);
         let Event::ClaimResult(mut result) = ack else { unreachable!() };
         result.delivery = Some(delivery);
         Event::ClaimResult(result)
     };
-    impossible("a result for unreported delivery 2 of e-0002", acked(2));
-    let known = cell(|world| world.tell(SUBJECT, |story| story.and(acked(1))));
-    assert_outcome(&known, Outcome::Pass, None, "");
-    // A redriver receives letters: its claims are about another topic.
-    let redriver = cell(|world| {
-        world.tell(SUBJECT, |story| {
-            let Event::ClaimAt(at) = received_as("other", "letters/0@7") else { unreachable!() };
-            let at = ackproof::evidence::event::FailpointHit {
-                process: process("redriver/1"),
-                point: Failpoint::Received,
-                ..at
-            };
-            story.and(started("redriver/1", Role::Redriver)).and(Event::ClaimAt(at))
-        });
-    });
-    assert_ne!(redriver.cause, Some(Cause::RunnerError), "{}", redriver.reason);
+    assert_inconsistent("a result for unreported delivery 2 of e-0002", ack_of(2));
+    assert_passes(&judge_with_appended(vec![ack_of(1)]));
+    // A redriver receives dead letters, so its reports concern another topic.
+    let Event::ClaimAt(hit) = reported_delivery("other", "letters/0@7") else { unreachable!() };
+    let hit = FailpointHit { process: process("redriver/1"), point: Failpoint::Received, ..hit };
+    let report =
+        judge_with_appended(vec![started("redriver/1", Role::Redriver), Event::ClaimAt(hit)]);
+    assert_ne!(report.cause, Some(Cause::RunnerError), "{}", report.reason);
 }
 
-/// It says that it is held, works on, and keeps silent about it: the trail has what it did.
+/// A worker could report that it is held and silently carry on. The audit table exposes that.
 #[test]
-fn an_effect_of_an_event_that_was_never_received_is_hidden_work() {
-    impossible("an effect for e-0001 without a reported delivery", effect(9, "consumer/2", 1));
+fn effect_needs_a_reported_delivery() {
+    let reason = "an effect for e-0001 without a reported delivery";
+    assert_inconsistent(reason, effect(9, "consumer/2", 1));
 }
 
-/// It would be a publication that nobody can account for.
-#[test]
-fn a_producer_that_came_to_its_end_has_a_word_on_each_of_its_messages() {
-    let told = |spec: &str, again: &[u32], signalled_by_us: Option<i32>| {
-        cell(|world| {
-            let spec = serde_json::from_str(spec).expect("a producer");
-            let unit = world.unit(SUBJECT);
-            unit.workers.insert(String::from("producer"), spec);
-            let copies = again.iter().map(|event| RepeatPublish {
-                event: *event,
-                payload: RepeatPayload::Same,
-                key: None,
-            });
-            unit.workload.again.extend(copies);
-            let second = |event: &Event| match event {
-                Event::ClaimResult(result) => again.is_empty() && result.event == id(2),
-                _ => false,
-            };
-            let stop = |event: &mut Event| {
-                if let Event::WorkerExited { process, signalled_by_us: by, .. } = event
-                    && process.belongs_to("producer")
-                {
-                    *by = signalled_by_us;
-                }
-            };
-            world.tell(SUBJECT, |story| story.without(second).with(stop));
-        })
+/// `repeats` lists the events that the workload publishes again, for which the history has no
+/// further results. Without repeats, the only result for event 2 is removed instead.
+fn judge_producer(spec_json: &str, repeats: &[u32], stop_signal: Option<i32>) -> CellReport {
+    let is_removed = |event: &Event| match event {
+        Event::ClaimResult(result) => repeats.is_empty() && result.event == id(2),
+        _ => false,
     };
-    let all = r#"{"role": "producer"}"#;
-    let silent =
-        [(all, &[][..]), (all, &[2]), (r#"{"role": "producer", "publishes": "again"}"#, &[2, 2])];
-    for (spec, again) in silent {
-        let reason =
-            "inconsistent report from producer/1: it finished without a publish result for e-0002";
-        let cause = Some(Cause::RunnerError);
-        assert_outcome(&told(spec, again, None), Outcome::Inconclusive, cause, reason);
+    let set_stop_signal = |event: &mut Event| {
+        if let Event::WorkerExited { process, signalled_by_us, .. } = event
+            && process.belongs_to("producer")
+        {
+            *signalled_by_us = stop_signal;
+        }
+    };
+    cell(|fixture| {
+        let spec = serde_json::from_str(spec_json).expect("a producer");
+        let unit = fixture.unit(SUBJECT);
+        unit.workers.insert(String::from("producer"), spec);
+        for &event in repeats {
+            let repeat = RepeatPublish { event, payload: RepeatPayload::Same, key: None };
+            unit.workload.again.push(repeat);
+        }
+        fixture.tell(SUBJECT, |history| history.without(is_removed).with(set_stop_signal));
+    })
+}
+
+#[test]
+fn producer_that_finished_must_report_a_result_for_each_message() {
+    let publishes_all = r#"{"role": "producer"}"#;
+    let publishes_repeats = r#"{"role": "producer", "publishes": "again"}"#;
+    let publishes_event_1 = r#"{"role": "producer", "publishes": {"events": [1]}}"#;
+    let reason =
+        "inconsistent report from producer/1: it finished without a publish result for e-0002";
+    for report in [
+        judge_producer(publishes_all, &[], None),
+        judge_producer(publishes_all, &[2], None),
+        judge_producer(publishes_repeats, &[2, 2], None),
+    ] {
+        assert_outcome(&report, Outcome::Inconclusive, Some(Cause::RunnerError), reason);
     }
-    // Not its own; a second word for the second copy; or it was stopped before it came to that.
-    let first = r#"{"role": "producer", "publishes": {"events": [1]}}"#;
-    assert_outcome(&told(first, &[], None), Outcome::Pass, None, "");
-    let copies = r#"{"role": "producer", "publishes": "again"}"#;
-    assert_outcome(&told(copies, &[2], None), Outcome::Pass, None, "");
-    assert_outcome(&told(all, &[], Some(15)), Outcome::Pass, None, "");
+    assert_passes(&judge_producer(publishes_event_1, &[], None));
+    // Its one result for event 2 is that of the repeat.
+    assert_passes(&judge_producer(publishes_repeats, &[2], None));
+    // It was stopped before it reached event 2.
+    assert_passes(&judge_producer(publishes_all, &[], Some(15)));
 }

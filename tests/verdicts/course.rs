@@ -1,31 +1,29 @@
-//! The course of a story: which events are told, in which words, and where all of them are.
-//! A run in order, or with one thing changed, comes in; moments and sums are compared.
-//! It must never look at a report's format.
+//! Tests a cell's timeline: which events it shows, its entries, and the counts of final states.
 
 use ackproof::evidence::event::Event;
 use ackproof::names::{EvidenceSource, Failpoint, Role};
+use ackproof::verdict::SourcedCount;
 use ackproof::verdict::timeline::{FinalStateCounts, Timeline, TimelineEntryKind};
-use ackproof::verdict::{CellReport, SourcedCount};
 
 use crate::story::*;
 use crate::world::SUBJECT;
 use crate::world::outcome::{cell, doubled};
 
-/// Each of these is said, one after the other.
+/// Other entries may come between the expected ones.
 #[track_caller]
-fn tells(course: &Timeline, expected: &[&str]) {
-    let mut words = course.moments.iter().map(|moment| moment.words.as_str());
+fn assert_entries_in_order(timeline: &Timeline, expected: &[&str]) {
+    let texts: Vec<&str> = timeline.moments.iter().map(|entry| entry.words.as_str()).collect();
+    let mut remaining = texts.iter();
     for sentence in expected {
-        let told: Vec<_> = course.moments.iter().map(|moment| &moment.words).collect();
-        assert!(words.any(|own| own == *sentence), "'{sentence}' is not told in {told:#?}");
+        assert!(remaining.any(|text| text == sentence), "'{sentence}' is missing in {texts:#?}");
     }
 }
 
 #[test]
-fn a_struck_event_is_told_from_its_publication_to_its_end() {
-    let CellReport { course, .. } = cell(|_| {});
-    assert_eq!(course.lanes, ["producer", "broker", "consumer", "database"]);
-    assert_eq!((course.told.as_slice(), course.untold), ([id(2)].as_slice(), 0));
+fn affected_event_is_shown_from_publish_to_final_state() {
+    let timeline = cell(|_| {}).course;
+    assert_eq!(timeline.lanes, ["producer", "broker", "consumer", "database"]);
+    assert_eq!((timeline.told.as_slice(), timeline.untold), ([id(2)].as_slice(), 0));
     let expected = [
         "producer/1 publishes",
         "consumer/1 receives it, attempt 1",
@@ -35,50 +33,50 @@ fn a_struck_event_is_told_from_its_publication_to_its_end() {
         "consumer/2 receives it, attempt 2",
         "final state for `shop`: effect",
     ];
-    tells(&course, &expected);
-    assert_eq!(Vec::from_iter(course.attempts), [(1, 1), (2, 1)]);
+    assert_entries_in_order(&timeline, &expected);
+    assert_eq!(Vec::from_iter(timeline.attempts), [(1, 1), (2, 1)]);
     let parts =
         vec![("effect".to_owned(), SourcedCount { value: 2, grade: EvidenceSource::Ledger })];
     assert_eq!(
-        course.balances,
+        timeline.balances,
         [FinalStateCounts { destination: SHOP.to_owned(), published: 2, parts }]
     );
 }
 
 #[test]
-fn what_is_wrong_is_told_first() {
-    let course = cell(|world| world.tell(SUBJECT, doubled)).course;
-    assert_eq!(course.told, [id(1), id(2)]);
-    tells(&course, &["final state for `shop`: effect, 2 effects"]);
+fn events_with_a_problem_come_first() {
+    let timeline = cell(|fixture| fixture.tell(SUBJECT, doubled)).course;
+    assert_eq!(timeline.told, [id(1), id(2)]);
+    assert_entries_in_order(&timeline, &["final state for `shop`: effect, 2 effects"]);
 }
 
 #[test]
-fn a_claim_is_no_observation() {
-    let course = cell(|_| {}).course;
-    let kind = |words: &str| course.moments.iter().find(|own| own.words.contains(words)).unwrap();
-    assert_eq!(kind("publishes").kind, TimelineEntryKind::Claim);
-    assert_eq!(kind("state before the fault").kind, TimelineEntryKind::Seen);
+fn self_reports_are_distinguished_from_observations() {
+    let entries = cell(|_| {}).course.moments;
+    let entry_with = |text: &str| entries.iter().find(|entry| entry.words.contains(text)).unwrap();
+    assert_eq!(entry_with("publishes").kind, TimelineEntryKind::Claim);
+    assert_eq!(entry_with("state before the fault").kind, TimelineEntryKind::Seen);
 }
 
 #[test]
-fn an_event_that_comes_for_ever_is_told_briefly() {
-    let again = |story: Story| {
-        let story = story.and(started("consumer/9", Role::Consumer));
-        story.all((0..300).map(|_| at("consumer/9", Failpoint::Received, 1)))
+fn endless_redeliveries_are_abbreviated() {
+    let add_redeliveries = |history: Story| {
+        let history = history.and(started("consumer/9", Role::Consumer));
+        history.all((0..300).map(|_| at("consumer/9", Failpoint::Received, 1)))
     };
-    let course = cell(|world| world.tell(SUBJECT, again)).course;
-    assert!(course.moments.len() <= 56, "{}", course.moments.len());
-    assert!(course.moments.iter().any(|own| own.words.ends_with("similar steps omitted")));
-    assert_eq!(course.attempts.keys().max(), Some(&301));
+    let timeline = cell(|fixture| fixture.tell(SUBJECT, add_redeliveries)).course;
+    assert!(timeline.moments.len() <= 56, "{}", timeline.moments.len());
+    assert!(timeline.moments.iter().any(|entry| entry.words.ends_with("similar steps omitted")));
+    assert_eq!(timeline.attempts.keys().max(), Some(&301));
 }
 
 #[test]
 fn deliveries_seen_at_the_proxy_are_counted() {
-    let delivered = |story: Story| {
-        let story = story.and(started("consumer/9", Role::Consumer));
-        story.and(Event::Delivered { process: process("consumer/9"), event: id(1) })
+    let add_delivery = |history: Story| {
+        let history = history.and(started("consumer/9", Role::Consumer));
+        history.and(Event::Delivered { process: process("consumer/9"), event: id(1) })
     };
-    let course = cell(|world| world.tell(SUBJECT, delivered)).course;
-    tells(&course, &["consumer/9 receives it, attempt 2"]);
-    assert_eq!(Vec::from_iter(course.attempts), [(2, 2)]);
+    let timeline = cell(|fixture| fixture.tell(SUBJECT, add_delivery)).course;
+    assert_entries_in_order(&timeline, &["consumer/9 receives it, attempt 2"]);
+    assert_eq!(Vec::from_iter(timeline.attempts), [(2, 2)]);
 }

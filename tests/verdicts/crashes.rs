@@ -1,6 +1,5 @@
-//! Sweeps: which moments an exchange has, which stories they become, and the map of what hurts.
-//! Recorded frames, a plan and outcomes come in; turns, faults, rows and windows are compared.
-//! It must never take an order for granted that the recording does not show.
+//! Tests crash-point sweeps: finding round trips in recorded frames, planning a cell for each crash
+//! point, and building the crash map from their verdicts.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,48 +13,48 @@ use ackproof::verdict::crash_map::Harm;
 
 use crate::story::*;
 use crate::world::outcome::doubled;
-use crate::world::{SUBJECT, World};
+use crate::world::{BASELINE, SUBJECT, World, set_fault};
 
-fn passed(server: ServerKind, frame: &str, about: &[u32]) -> Event {
+fn forwarded_frame(server: ServerKind, frame: &str, ordinals: &[u32]) -> Event {
     Event::FramePassed {
         process: process("consumer/1"),
         server,
         frame: frame.to_owned(),
-        events: about.iter().map(|n| id(*n)).collect(),
+        events: ordinals.iter().map(|ordinal| id(*ordinal)).collect(),
     }
 }
 
-/// A consumer that handles event 1, a frame a millisecond, and then event 2.
-fn recorded() -> Story {
+/// A consumer handles event 1 and starts on event 2, at one frame per millisecond.
+fn recorded_traffic() -> Story {
     use ServerKind::{Kafka, Postgres};
-    let frames = [
-        (Kafka, "OffsetCommitRequest", &[][..]),
-        (Kafka, "FetchResponse", &[1][..]),
-        (Postgres, "Begin", &[]),
-        (Postgres, "BeginComplete", &[]),
-        (Postgres, "Bind", &[1]),
-        (Postgres, "Execute", &[1]),
-        (Postgres, "CommandComplete", &[1]),
-        (Postgres, "Execute", &[1]),
-        (Postgres, "CommandComplete", &[1]),
-        (Postgres, "Commit", &[1]),
-        (Postgres, "CommitComplete", &[1]),
-        (Kafka, "OffsetCommitRequest", &[1]),
-        (Kafka, "OffsetCommitResponse", &[1]),
-        (Kafka, "FetchResponse", &[2]),
-        (Postgres, "Begin", &[]),
-    ];
-    Story::new().all(frames.map(|(server, frame, about)| passed(server, frame, about)))
+    Story::new().all([
+        forwarded_frame(Kafka, "OffsetCommitRequest", &[]),
+        forwarded_frame(Kafka, "FetchResponse", &[1]),
+        forwarded_frame(Postgres, "Begin", &[]),
+        forwarded_frame(Postgres, "BeginComplete", &[]),
+        forwarded_frame(Postgres, "Bind", &[1]),
+        forwarded_frame(Postgres, "Execute", &[1]),
+        forwarded_frame(Postgres, "CommandComplete", &[1]),
+        forwarded_frame(Postgres, "Execute", &[1]),
+        forwarded_frame(Postgres, "CommandComplete", &[1]),
+        forwarded_frame(Postgres, "Commit", &[1]),
+        forwarded_frame(Postgres, "CommitComplete", &[1]),
+        forwarded_frame(Kafka, "OffsetCommitRequest", &[1]),
+        forwarded_frame(Kafka, "OffsetCommitResponse", &[1]),
+        forwarded_frame(Kafka, "FetchResponse", &[2]),
+        forwarded_frame(Postgres, "Begin", &[]),
+    ])
 }
 
 #[test]
-fn an_exchange_has_a_turn_for_each_frame_that_is_answered() {
-    let turns = recorded_round_trips(&recorded().history(), &id(1));
-    let told: Vec<_> = turns
+fn round_trips_pair_each_request_with_its_response() {
+    let trips = recorded_round_trips(&recorded_traffic().history(), &id(1));
+    let actual: Vec<_> = trips
         .iter()
-        .map(|turn| {
-            let answer = turn.answer.as_ref().map(|answer| (answer.frame.as_str(), answer.nth));
-            (turn.frame.as_str(), turn.nth, turn.at_us / 1000, answer)
+        .map(|trip| {
+            let response =
+                trip.answer.as_ref().map(|response| (response.frame.as_str(), response.nth));
+            (trip.frame.as_str(), trip.nth, trip.at_us / 1000, response)
         })
         .collect();
     let expected = [
@@ -66,14 +65,14 @@ fn an_exchange_has_a_turn_for_each_frame_that_is_answered() {
         ("Commit", 1, 8, Some(("CommitComplete", 1))),
         ("OffsetCommitRequest", 1, 10, Some(("OffsetCommitResponse", 1))),
     ];
-    assert_eq!(told, expected);
-    assert!(recorded_round_trips(&recorded().history(), &id(3)).is_empty());
+    assert_eq!(actual, expected);
+    assert!(recorded_round_trips(&recorded_traffic().history(), &id(3)).is_empty());
 }
 
-/// A world whose consumer dies over its ACK of event 1.
-fn over_its_ack() -> World {
-    let mut world = World::new();
-    let fault = FaultSpec::Frame(FrameSpec {
+/// A run that can be swept: a `frame` fault kills its consumer at the offset commit of event 1.
+fn sweepable_run() -> World {
+    let mut fixture = World::new();
+    let spec = FaultSpec::Frame(FrameSpec {
         id: String::from("death"),
         worker: String::from("consumer"),
         frame: BTreeMap::from([(ServerKind::Kafka, String::from("OffsetCommitRequest"))]),
@@ -82,111 +81,115 @@ fn over_its_ack() -> World {
         then: Some(AfterFrame::Restart),
         held_for: None,
     });
-    let unit = world.unit(SUBJECT);
-    unit.faults = vec![fault.clone()];
-    unit.scope.faults = vec![fault];
-    world
+    set_fault(fixture.unit(SUBJECT), spec);
+    fixture
 }
 
 #[test]
-fn each_side_of_each_frame_becomes_a_story() {
-    let plan = over_its_ack().plan;
-    let (first, swept) = plan_recording(&plan).unwrap();
-    assert_eq!((swept.worker.as_str(), swept.event), ("consumer", 1));
-    let [recorder, control] = first.units.as_slice() else { panic!("{:#?}", first.units) };
+fn each_side_of_each_frame_becomes_a_cell() {
+    let plan = sweepable_run().plan;
+    let (first_stage, target) = plan_recording(&plan).unwrap();
+    assert_eq!((target.worker.as_str(), target.event), ("consumer", 1));
+    let [recorder, control] = first_stage.units.as_slice() else {
+        panic!("{:#?}", first_stage.units)
+    };
     assert_eq!((recorder.kind.clone(), recorder.faults.len()), (UnitKind::Baseline, 0));
     assert_eq!(recorder.records.as_deref(), Some("consumer"));
     assert!(matches!(control.kind, UnitKind::Control(_)));
 
-    let turns = recorded_round_trips(&recorded().history(), &id(1));
-    let whole = plan_crash_points(&plan, &first, &swept, &turns, SweepMode::Kill);
-    assert_eq!((whole.cells.len(), whole.units.len()), (11, 13));
-    let ids: BTreeSet<&String> = whole.units.iter().map(|unit| &unit.id).collect();
-    assert_eq!(ids.len(), 13);
-    let cell = whole.cells.iter().find(|cell| cell.scenario.ends_with("-04-after-execute-2"));
+    let trips = recorded_round_trips(&recorded_traffic().history(), &id(1));
+    let sweep = plan_crash_points(&plan, &first_stage, &target, &trips, SweepMode::Kill);
+    assert_eq!((sweep.cells.len(), sweep.units.len()), (11, 13));
+    let unit_ids: BTreeSet<&String> = sweep.units.iter().map(|unit| &unit.id).collect();
+    assert_eq!(unit_ids.len(), 13);
+    let cell = sweep.cells.iter().find(|cell| cell.scenario.ends_with("-04-after-execute-2"));
     let cell = cell.unwrap();
     assert_eq!(cell.id, "at-least-once/kill-04-after-execute-2@kafka-4.3.1+rdkafka-2.1.0");
     assert_eq!((&cell.baseline, cell.controls.len()), (&recorder.id, 1));
-    let unit = whole.units.iter().find(|unit| unit.id == cell.subject).unwrap();
-    let [FaultSpec::Frame(fault)] = unit.faults.as_slice() else { panic!("{:?}", unit.faults) };
-    // Its work is done when the answer is there, which the worker never sees.
-    assert_eq!(fault.frame[&ServerKind::Postgres], "CommandComplete");
-    assert_eq!(fault.which, FrameSelector::During(FramePosition { event: 1, nth: 2 }));
-    assert_eq!((fault.action, fault.then), (FrameAction::DieBefore, Some(AfterFrame::Restart)));
+    let unit = sweep.units.iter().find(|unit| unit.id == cell.subject).unwrap();
+    let [FaultSpec::Frame(spec)] = unit.faults.as_slice() else { panic!("{:?}", unit.faults) };
+    // The response proves that the statement ran. The worker is killed before it sees it.
+    assert_eq!(spec.frame[&ServerKind::Postgres], "CommandComplete");
+    assert_eq!(spec.which, FrameSelector::During(FramePosition { event: 1, nth: 2 }));
+    assert_eq!((spec.action, spec.then), (FrameAction::DieBefore, Some(AfterFrame::Restart)));
     assert_eq!(unit.scope.faults, unit.faults);
 
-    let cut = plan_crash_points(&plan, &first, &swept, &turns[5..], SweepMode::Cut);
-    let FaultSpec::Frame(fault) = &cut.units[2].faults[0] else { panic!("{:?}", cut.units[2]) };
-    assert_eq!((fault.action, fault.then), (FrameAction::Sever, None));
+    let cut = plan_crash_points(&plan, &first_stage, &target, &trips[5..], SweepMode::Cut);
+    let FaultSpec::Frame(spec) = &cut.units[2].faults[0] else { panic!("{:?}", cut.units[2]) };
+    assert_eq!((spec.action, spec.then), (FrameAction::Sever, None));
 }
 
 #[test]
-fn an_ack_that_nobody_answers_is_seen_to_arrive() {
-    let plan = over_its_ack().plan;
-    let (first, swept) = plan_recording(&plan).unwrap();
-    let frames = [("Message", &[1][..]), ("Ack", &[1])];
-    let frames = frames.map(|(frame, about)| passed(ServerKind::Pulsar, frame, about));
-    let turns = recorded_round_trips(&Story::new().all(frames).history(), &id(1));
-    for (how, action) in
+fn ack_without_a_response_is_forwarded_before_the_fault() {
+    let plan = sweepable_run().plan;
+    let (first_stage, target) = plan_recording(&plan).unwrap();
+    let frames = ["Message", "Ack"].map(|frame| forwarded_frame(ServerKind::Pulsar, frame, &[1]));
+    let trips = recorded_round_trips(&Story::new().all(frames).history(), &id(1));
+    for (mode, action) in
         [(SweepMode::Kill, FrameAction::DieAfter), (SweepMode::Cut, FrameAction::SeverAfter)]
     {
-        let whole = plan_crash_points(&plan, &first, &swept, &turns, how);
-        let last = whole.units.last().unwrap();
-        let [FaultSpec::Frame(fault)] = last.faults.as_slice() else { panic!("{last:?}") };
-        assert_eq!((fault.frame[&ServerKind::Pulsar].as_str(), fault.action), ("Ack", action));
+        let sweep = plan_crash_points(&plan, &first_stage, &target, &trips, mode);
+        let last = sweep.units.last().unwrap();
+        let [FaultSpec::Frame(spec)] = last.faults.as_slice() else { panic!("{last:?}") };
+        assert_eq!((spec.frame[&ServerKind::Pulsar].as_str(), spec.action), ("Ack", action));
     }
 }
 
 #[test]
-fn a_plan_that_is_no_sweep_is_refused() {
-    let refused = plan_recording(&World::new().plan).unwrap_err();
-    assert!(refused.contains("exactly one fault: a `frame` fault"), "{refused}");
+fn plan_without_a_frame_fault_cannot_be_swept() {
+    let error = plan_recording(&World::new().plan).unwrap_err();
+    assert!(error.contains("exactly one fault: a `frame` fault"), "{error}");
 }
 
-/// The same cell at three moments; at the one in the middle an event is doubled.
-fn swept() -> World {
-    let mut world = World::new();
-    let told = world.stories[SUBJECT].clone();
-    let (cell, unit) = (world.plan.cells.remove(0), world.unit(SUBJECT).clone());
-    for (place, moment) in [(1, FrameSide::Before), (1, FrameSide::After), (2, FrameSide::Before)] {
-        let subject = format!("{place}-{moment:?}");
-        let point = CrashPoint {
-            place,
+/// The same cell at three crash points. The middle one duplicates an effect.
+fn finished_sweep() -> World {
+    let mut fixture = World::new();
+    let template_history = fixture.stories[SUBJECT].clone();
+    let template_cell = fixture.plan.cells.remove(0);
+    let template_unit = fixture.unit(SUBJECT).clone();
+    for (position, side) in [(1, FrameSide::Before), (1, FrameSide::After), (2, FrameSide::Before)]
+    {
+        let unit_id = format!("{position}-{side:?}");
+        let mut cell = template_cell.clone();
+        cell.id = format!("cell-{unit_id}");
+        cell.subject.clone_from(&unit_id);
+        cell.crash_point = Some(CrashPoint {
+            place: position,
             server: ServerKind::Postgres,
-            frame: String::from(if place == 1 { "Commit" } else { "Ack" }),
+            frame: String::from(if position == 1 { "Commit" } else { "Ack" }),
             nth: 1,
-            moment,
-            at_us: 1000 * world.plan.cells.len() as u64,
-        };
-        let mut cell = cell.clone();
-        (cell.id, cell.subject) = (format!("cell-{subject}"), subject.clone());
-        cell.crash_point = Some(point);
-        world.plan.cells.push(cell);
-        let mut unit = unit.clone();
-        unit.id.clone_from(&subject);
-        world.plan.units.push(unit);
-        let own = subject.clone();
-        let story = told.clone().with(move |event| {
+            moment: side,
+            at_us: 1000 * fixture.plan.cells.len() as u64,
+        });
+        fixture.plan.cells.push(cell);
+        let mut unit = template_unit.clone();
+        unit.id.clone_from(&unit_id);
+        fixture.plan.units.push(unit);
+        let history = template_history.clone().with(|event| {
             if let Event::Unit { unit, .. } = event {
-                unit.clone_from(&own);
+                unit.clone_from(&unit_id);
             }
         });
-        let story = if moment == FrameSide::After { doubled(story) } else { story };
-        let run = world.run.units[SUBJECT].clone();
-        world.run.units.insert(subject.clone(), run);
-        world.stories.insert(subject, story);
+        let history = if side == FrameSide::After { doubled(history) } else { history };
+        let unit_run = fixture.run.units[SUBJECT].clone();
+        fixture.run.units.insert(unit_id.clone(), unit_run);
+        fixture.stories.insert(unit_id, history);
     }
-    world
+    fixture
 }
 
 #[test]
-fn the_map_has_a_row_for_each_moment_and_names_the_window_that_hurts() {
-    let map = swept().report().crash_map.unwrap();
-    let again = BTreeSet::from([Harm::DuplicateDelivery]);
-    let twice = BTreeSet::from([Harm::DuplicateEffect, Harm::DuplicateDelivery]);
+fn map_has_a_row_for_each_crash_point_and_names_the_harmful_window() {
+    let map = finished_sweep().report().crash_map.unwrap();
+    let redelivered = BTreeSet::from([Harm::DuplicateDelivery]);
+    let duplicated = BTreeSet::from([Harm::DuplicateEffect, Harm::DuplicateDelivery]);
     let rows: Vec<_> = map.rows.iter().map(|row| (row.outcome, row.harms.clone())).collect();
-    let pass = Outcome::Pass;
-    assert_eq!(rows, [(pass, again.clone()), (Outcome::Fail, twice), (pass, again)]);
+    let expected = [
+        (Outcome::Pass, redelivered.clone()),
+        (Outcome::Fail, duplicated),
+        (Outcome::Pass, redelivered),
+    ];
+    assert_eq!(rows, expected);
     let [window] = map.windows.as_slice() else { panic!("{:#?}", map.windows) };
     assert_eq!((window.harm, window.least_us, window.most_us), (Harm::DuplicateEffect, 0, 2000));
     assert_eq!(
@@ -196,36 +199,47 @@ fn the_map_has_a_row_for_each_moment_and_names_the_window_that_hurts() {
 }
 
 #[test]
-fn nothing_is_said_of_a_moment_that_did_not_come() {
-    let mut world = swept();
-    world.tell("2-Before", |story| story.without(|event| matches!(event, Event::Fault(_))));
-    let map = world.report().crash_map.unwrap();
+fn crash_point_that_was_not_reached_reports_no_harm() {
+    let mut fixture = finished_sweep();
+    fixture.tell("2-Before", |history| history.without(|event| matches!(event, Event::Fault(_))));
+    let map = fixture.report().crash_map.unwrap();
     assert_eq!(map.rows[2].outcome, Outcome::Inconclusive);
     assert!(map.rows[2].harms.is_empty());
     assert!(World::new().report().crash_map.is_none());
 }
 
 #[test]
-fn a_sweep_that_missed_the_commit_or_the_ack_is_inconclusive() {
-    for (frames, missed) in [
-        (&["Execute", "Commit"][..], Some("the ACK of e-0001")),
-        (&["Execute", "OffsetCommitRequest"], Some("the database commit of e-0001")),
-        (&["Sync+Commit", "TxnOffsetCommitRequest"], None),
+fn sweep_that_missed_the_commit_or_the_ack_is_inconclusive() {
+    for (frames, outcome, reason) in [
+        (["Execute", "Commit"], Outcome::Inconclusive, "the ACK of e-0001"),
+        (
+            ["Execute", "OffsetCommitRequest"],
+            Outcome::Inconclusive,
+            "the database commit of e-0001",
+        ),
+        (["Sync+Commit", "TxnOffsetCommitRequest"], Outcome::Pass, "passed"),
     ] {
-        let mut world = World::new();
-        let unit = world.unit(SUBJECT);
-        unit.faults.clone_from(&over_its_ack().unit(SUBJECT).faults);
+        let mut fixture = World::new();
+        let unit = fixture.unit(SUBJECT);
+        unit.faults.clone_from(&sweepable_run().unit(SUBJECT).faults);
         let consumer = serde_json::from_str(r#"{"role": "consumer"}"#).unwrap();
         unit.workers.insert("consumer".into(), consumer);
-        let (server, frame, moment) = (ServerKind::Postgres, "Execute".into(), FrameSide::Before);
-        let point = CrashPoint { place: 1, server, frame, nth: 1, moment, at_us: 0 };
-        world.cell().crash_point = Some(point);
-        let of = |frame: &str| if frame.ends_with("Request") { ServerKind::Kafka } else { server };
-        let frames = frames.iter().map(|frame| passed(of(frame), frame, &[1]));
-        world.tell(crate::world::BASELINE, |story| story.all(frames));
-        let cell = world.outcome();
-        let expected = missed.map_or(Outcome::Pass, |_| Outcome::Inconclusive);
-        assert_eq!(cell.outcome, expected, "{}", cell.reason);
-        assert!(cell.reason.contains(missed.unwrap_or("passed")), "{}", cell.reason);
+        fixture.cell().crash_point = Some(CrashPoint {
+            place: 1,
+            server: ServerKind::Postgres,
+            frame: "Execute".into(),
+            nth: 1,
+            moment: FrameSide::Before,
+            at_us: 0,
+        });
+        let events = frames.map(|frame| {
+            let server =
+                if frame.ends_with("Request") { ServerKind::Kafka } else { ServerKind::Postgres };
+            forwarded_frame(server, frame, &[1])
+        });
+        fixture.tell(BASELINE, |history| history.all(events));
+        let report = fixture.outcome();
+        assert_eq!(report.outcome, outcome, "{}", report.reason);
+        assert!(report.reason.contains(reason), "{}", report.reason);
     }
 }

@@ -1,11 +1,10 @@
-//! Receipts of swaps: did another version go on with the data, by what the servers said?
-//! A `World` in order comes in, with a swap in place of its own fault; steps are changed.
-//! It must never accept a server that came back as what it was.
+//! Tests the receipt of a `swap` fault, which upgrades a server on its existing data, and the
+//! durations that are measured across the outage.
 
 use std::collections::BTreeMap;
 
 use ackproof::evidence::event::{ContainerState, Event, Exit, FaultStage};
-use ackproof::names::{CallOutcome, Cause, Operation, Outcome, Role, ServerKind};
+use ackproof::names::{CallOutcome, Operation, Role, ServerKind};
 use ackproof::spec::FaultSpec;
 use ackproof::spec::cut::ServerRole;
 use ackproof::spec::frame::{FrameSelector, FrameTrigger};
@@ -14,108 +13,125 @@ use ackproof::spec::swap::{ServerUpgradePath, SwapSpec, UpgradeOutcome, UpgradeS
 use ackproof::suite::duration::DurationSpec;
 use ackproof::verdict::CellReport;
 
+use crate::receipts::phase_trigger;
 use crate::story::*;
 use crate::world::outcome::*;
-use crate::world::{self, *};
+use crate::world::*;
 
-const LOST: Option<Cause> = Some(Cause::FaultNotLanded);
+/// The server reports its version.
+fn version(version: &str) -> Event {
+    fault("f", FaultStage::Attested { version: version.to_owned(), artifact: None })
+}
 
-fn step(stage: FaultStage) -> Event {
+fn restarted_container() -> ContainerState {
+    ContainerState { started_at: String::from("later"), ..runs(ServerKind::Kafka) }
+}
+
+fn exited_container(exit_code: i64) -> ContainerState {
+    ContainerState { running: false, exit_code: Some(exit_code), ..restarted_container() }
+}
+
+fn server_down() -> Event {
+    let before = runs(ServerKind::Kafka);
+    fault("f", FaultStage::ServerDown { before, then: exited_container(143) })
+}
+
+fn server_back(down_ms: u64) -> Event {
+    let stage = FaultStage::ServerBack {
+        now: restarted_container(),
+        down_ms,
+        told: String::from("connection refused"),
+        answered: false,
+    };
     fault("f", stage)
 }
 
-fn begun() -> Event {
-    step(FaultStage::Triggered { process: None, point: None, event: None })
+fn data_rejected() -> Event {
+    let stage = FaultStage::Refused {
+        pin: String::from("4.3.1"),
+        now: exited_container(1),
+        said: String::from("unknown record version"),
+    };
+    fault("f", stage)
 }
 
-fn says(version: &str) -> Event {
-    step(FaultStage::Attested { version: version.to_owned(), artifact: None })
+/// The start of a swap, until the old version is down.
+fn shutdown_events() -> Vec<Event> {
+    vec![phase_trigger(), version("4.1.2"), server_down()]
 }
 
-fn again() -> ContainerState {
-    ContainerState { started_at: String::from("later"), ..world::runs(ServerKind::Kafka) }
+fn complete_swap(old_version: &str, new_version: &str) -> Vec<Event> {
+    vec![
+        phase_trigger(),
+        version(old_version),
+        server_down(),
+        server_back(50),
+        version(new_version),
+        healed("f"),
+    ]
 }
 
-fn ended(code: i64) -> ContainerState {
-    ContainerState { running: false, exit_code: Some(code), ..again() }
+/// Judges an upgrade from 4.1.2 to 4.3.1, which is expected to accept the data.
+fn judge_upgrade(events: Vec<Event>) -> CellReport {
+    judge_swap(None, UpgradeOutcome::TakesOver, events)
 }
 
-fn down() -> Event {
-    step(FaultStage::ServerDown { before: world::runs(ServerKind::Kafka), then: ended(143) })
-}
-
-fn back(down_ms: u64) -> Event {
-    let (now, told) = (again(), String::from("connection refused"));
-    step(FaultStage::ServerBack { now, down_ms, told, answered: false })
-}
-
-fn refused() -> Event {
-    let (pin, said) = (String::from("4.3.1"), String::from("unknown record version"));
-    step(FaultStage::Refused { pin, now: ended(1), said })
-}
-
-/// The subject's cell with a swap from 4.1.2 to 4.3.1.
-fn swapped(forth: UpgradeOutcome, steps: Vec<Event>) -> CellReport {
-    swapped_over(None, forth, steps)
-}
-
-/// The same, perhaps over a frame.
-fn swapped_over(at: Option<FrameTrigger>, forth: UpgradeOutcome, steps: Vec<Event>) -> CellReport {
+fn judge_swap(
+    frame_trigger: Option<FrameTrigger>,
+    expected: UpgradeOutcome,
+    events: Vec<Event>,
+) -> CellReport {
     let spec = FaultSpec::Swap(SwapSpec {
         id: String::from("f"),
         target: ServerRole::Broker,
         to: UpgradeSide::New,
         how: ShutdownMode::Stopped,
         in_phase: String::from("flow"),
-        at,
+        at: frame_trigger,
         down_for: DurationSpec::Ms(50),
         expects: None,
     });
-    let (from, to) = (String::from("4.1.2"), String::from("4.3.1"));
     let path = ServerUpgradePath {
         server: ServerKind::Kafka,
-        from,
-        to,
-        forth,
+        from: String::from("4.1.2"),
+        to: String::from("4.3.1"),
+        forth: expected,
         back: UpgradeOutcome::TakesOver,
     };
-    cell(|world| {
-        set_fault(world.unit(SUBJECT), spec);
-        world.unit(SUBJECT).scope.path = Some(path);
-        world.tell(SUBJECT, |story| {
-            story.without(|event| matches!(event, Event::Fault(_))).all(steps)
+    cell(|fixture| {
+        set_fault(fixture.unit(SUBJECT), spec);
+        fixture.unit(SUBJECT).scope.path = Some(path);
+        fixture.tell(SUBJECT, |history| {
+            history.without(|event| matches!(event, Event::Fault(_))).all(events)
         });
     })
 }
 
 #[test]
-fn another_version_goes_on_with_the_data() {
-    let steps =
-        |before, after| vec![begun(), says(before), down(), back(50), says(after), healed("f")];
-    let landed = swapped(UpgradeOutcome::TakesOver, steps("4.1.2", "4.3.1"));
-    assert_outcome(&landed, Outcome::Pass, None, "");
-    let receipt = &landed.faults[0];
-    assert_eq!((receipt.kind.as_str(), receipt.target.as_str()), ("swap", "broker"));
-    let said = "4.1.2 exited with code 143 and restarted as 4.3.1 after 50 ms, on the same data, \
-                while phase flow was in progress";
-    assert_eq!(receipt.receipt, said);
-    for (before, after, reason) in [
+fn server_must_come_back_with_the_new_version() {
+    let report = judge_upgrade(complete_swap("4.1.2", "4.3.1"));
+    assert_passes(&report);
+    let swap = &report.faults[0];
+    assert_eq!((swap.kind.as_str(), swap.target.as_str()), ("swap", "broker"));
+    let receipt = "4.1.2 exited with code 143 and restarted as 4.3.1 after 50 ms, on the same \
+                   data, while phase flow was in progress";
+    assert_eq!(swap.receipt, receipt);
+    for (old_version, new_version, reason) in [
         ("4.3.1", "4.3.1", "the version did not change: the server restarted as 4.3.1"),
         ("4.1.2", "4.2.0", "4.1.2 restarted as 4.2.0, expected 4.3.1"),
     ] {
-        let cell = swapped(UpgradeOutcome::TakesOver, steps(before, after));
-        assert_outcome(&cell, Outcome::Inconclusive, LOST, reason);
+        assert_unconfirmed(&judge_upgrade(complete_swap(old_version, new_version)), reason);
     }
 }
 
 #[test]
-fn data_that_were_dumped_and_restored_are_told_as_such() {
-    let restored = step(FaultStage::Restored { bytes: 4_096 });
-    let steps =
-        vec![begun(), says("4.1.2"), down(), back(50), restored, says("4.3.1"), healed("f")];
-    let landed = swapped(UpgradeOutcome::TakesOver, steps);
-    assert_outcome(&landed, Outcome::Pass, None, "");
-    let receipt = &landed.faults[0].receipt;
+fn receipt_mentions_data_that_was_dumped_and_restored() {
+    let restored = fault("f", FaultStage::Restored { bytes: 4_096 });
+    let mut events = shutdown_events();
+    events.extend([server_back(50), restored, version("4.3.1"), healed("f")]);
+    let report = judge_upgrade(events);
+    assert_passes(&report);
+    let receipt = &report.faults[0].receipt;
     assert!(
         receipt.contains("restarted as 4.3.1 after 50 ms, with its data restored, while"),
         "{receipt}"
@@ -123,122 +139,122 @@ fn data_that_were_dumped_and_restored_are_told_as_such() {
 }
 
 #[test]
-fn a_swap_without_all_of_its_steps_has_not_landed() {
-    for (steps, reason) in [
-        (vec![healed("f")], "did not reach its midpoint"),
-        (vec![begun(), says("4.1.2"), healed("f")], "was not taken down"),
-        (vec![begun(), says("4.1.2"), down(), healed("f")], "was not brought back"),
+fn incomplete_swap_is_not_confirmed() {
+    let after_shutdown = |events: Vec<Event>| [shutdown_events(), events].concat();
+    for (mut events, reason) in [
+        (vec![], "did not reach its midpoint"),
+        (vec![phase_trigger(), version("4.1.2")], "was not taken down"),
+        (shutdown_events(), "was not brought back"),
+        (after_shutdown(vec![server_back(50)]), "reported its version 1 time,"),
         (
-            vec![begun(), says("4.1.2"), down(), back(50), healed("f")],
-            "reported its version 1 time,",
-        ),
-        (
-            vec![begun(), says("4.1.2"), down(), back(49), says("4.3.1"), healed("f")],
+            after_shutdown(vec![server_back(49), version("4.3.1")]),
             "was down for 49 ms, less than 50 ms",
         ),
     ] {
-        assert_outcome(
-            &swapped(UpgradeOutcome::TakesOver, steps),
-            Outcome::Inconclusive,
-            LOST,
-            reason,
-        );
+        events.push(healed("f"));
+        assert_unconfirmed(&judge_upgrade(events), reason);
     }
 }
 
 #[test]
-fn the_frame_over_which_a_version_goes_is_held_until_it_is_down() {
-    let name = || String::from("ProduceResponse");
-    let at = || FrameTrigger {
-        worker: String::from("producer"),
-        frame: BTreeMap::from([(ServerKind::Kafka, name())]),
-        which: FrameSelector::Event(2),
+fn triggering_frame_must_be_held_until_the_server_is_down() {
+    let frame_name = "ProduceResponse";
+    let response = |times_forwarded: u32| {
+        let stage = FaultStage::FrameStruck {
+            process: process("producer/1"),
+            frame: frame_name.to_owned(),
+            id: Some(9),
+            bytes: 80,
+            events: vec![id(2)],
+            passed: times_forwarded,
+        };
+        fault("f", stage)
     };
-    let struck = |passed: u32| {
-        let (process, frame, events) = (process("producer/1"), name(), vec![id(2)]);
-        step(FaultStage::FrameStruck { process, frame, id: Some(9), bytes: 80, events, passed })
+    let judge = |outage_events: Vec<Event>| {
+        let frame_trigger = FrameTrigger {
+            worker: String::from("producer"),
+            frame: BTreeMap::from([(ServerKind::Kafka, frame_name.to_owned())]),
+            which: FrameSelector::Event(2),
+        };
+        let mut events = vec![phase_trigger(), version("4.1.2")];
+        events.extend(outage_events);
+        events.extend([server_back(50), version("4.3.1"), healed("f")]);
+        judge_swap(Some(frame_trigger), UpgradeOutcome::TakesOver, events)
     };
-    let told = |steps: Vec<Event>| {
-        let end = [back(50), says("4.3.1"), healed("f")];
-        let steps = [begun(), says("4.1.2")].into_iter().chain(steps).chain(end).collect();
-        swapped_over(Some(at()), UpgradeOutcome::TakesOver, steps)
-    };
-    assert_outcome(&told(vec![down(), struck(0)]), Outcome::Pass, None, "");
-    for (steps, reason) in [
-        (vec![down()], "never triggered: no frame matched ProduceResponse of event 2"),
-        (vec![struck(0), down()], "was not held until the server was down"),
-        (vec![down(), struck(1)], "forwarded 1 time, expected 0"),
+    assert_passes(&judge(vec![server_down(), response(0)]));
+    for (events, reason) in [
+        (vec![server_down()], "never triggered: no frame matched ProduceResponse of event 2"),
+        (vec![response(0), server_down()], "was not held until the server was down"),
+        (vec![server_down(), response(1)], "forwarded 1 time, expected 0"),
     ] {
-        assert_outcome(&told(steps), Outcome::Inconclusive, LOST, reason);
+        assert_unconfirmed(&judge(events), reason);
     }
 }
 
 #[test]
-fn a_refusal_lands_where_it_is_expected() {
-    let steps = || {
-        let gone = [begun(), says("4.1.2"), down(), back(50), refused()];
-        gone.into_iter().chain([back(90), says("4.1.2"), healed("f")]).collect()
-    };
-    let landed = swapped(UpgradeOutcome::Refuses, steps());
-    assert_outcome(&landed, Outcome::Pass, None, "");
-    let said = "4.3.1 rejected its data as expected, and 4.1.2 resumed on that data";
-    assert!(landed.faults[0].receipt.contains(said), "{}", landed.faults[0].receipt);
-    let surprise = swapped(UpgradeOutcome::TakesOver, steps());
-    let reason = "4.3.1 rejected the data from 4.1.2: unknown record version";
-    assert_outcome(&surprise, Outcome::Inconclusive, LOST, reason);
-    let taken = vec![begun(), says("4.1.2"), down(), back(50), says("4.3.1"), healed("f")];
-    let reason = "accepted the data from 4.1.2 but should have rejected it";
-    assert_outcome(&swapped(UpgradeOutcome::Refuses, taken), Outcome::Inconclusive, LOST, reason);
+fn new_version_must_reject_the_data_exactly_if_that_is_expected() {
+    let mut rejection = shutdown_events();
+    rejection.extend([server_back(50), data_rejected()]);
+    rejection.extend([server_back(90), version("4.1.2"), healed("f")]);
+
+    let report = judge_swap(None, UpgradeOutcome::Refuses, rejection.clone());
+    assert_passes(&report);
+    let receipt = "4.3.1 rejected its data as expected, and 4.1.2 resumed on that data";
+    assert!(report.faults[0].receipt.contains(receipt), "{}", report.faults[0].receipt);
+    let report = judge_upgrade(rejection);
+    assert_unconfirmed(&report, "4.3.1 rejected the data from 4.1.2: unknown record version");
+    let report = judge_swap(None, UpgradeOutcome::Refuses, complete_swap("4.1.2", "4.3.1"));
+    assert_unconfirmed(&report, "accepted the data from 4.1.2 but should have rejected it");
 }
 
 #[test]
-fn the_longest_time_without_a_success_is_that_of_the_outage() {
-    let confirmed = || publish(1, CallOutcome::Ok, Some("orders/0@0"));
-    let mut world = World::new();
-    let story = Story::new()
-        .all([planned(1), started("consumer/1", Role::Consumer), confirmed()])
-        .all([received("consumer/1", 1), begun(), says("4.1.2"), down()])
+fn outage_durations_are_the_longest_gaps_between_successes() {
+    let acked_publish = || publish(1, CallOutcome::Ok, Some("orders/0@0"));
+    let history = Story::new()
+        .all([planned(1), started("consumer/1", Role::Consumer), acked_publish()])
+        .and(received("consumer/1", 1))
+        .all(shutdown_events())
         .wait_ms(300)
-        // From what the client still held.
-        .all([received("consumer/1", 1), back(50)])
+        // Delivered from the client's buffer.
+        .all([received("consumer/1", 1), server_back(50)])
         .wait_ms(700)
-        .all([says("4.3.1"), healed("f")])
+        .all([version("4.3.1"), healed("f")])
         .wait_ms(40)
-        .and(confirmed())
+        .and(acked_publish())
         .wait_ms(10)
         .and(received("consumer/1", 1));
-    world.stories.insert(SUBJECT.to_owned(), story);
-    let ages = world.outcome().ages;
-    let near = |ms: Option<u64>, wanted: u64| ms.is_some_and(|ms| ms.abs_diff(wanted) < 20);
-    assert!(near(ages.unconfirmed_ms, 1045), "{ages:?}");
-    assert!(near(ages.undelivered_ms, 750), "{ages:?}");
-    assert!(near(ages.recovery_ms, 40), "{ages:?}");
+    let mut fixture = World::new();
+    fixture.stories.insert(SUBJECT.to_owned(), history);
+    let durations = fixture.outcome().ages;
+    let is_near = |ms: Option<u64>, expected: u64| ms.is_some_and(|ms| ms.abs_diff(expected) < 20);
+    assert!(is_near(durations.unconfirmed_ms, 1045), "{durations:?}");
+    assert!(is_near(durations.undelivered_ms, 750), "{durations:?}");
+    assert!(is_near(durations.recovery_ms, 40), "{durations:?}");
 }
 
-/// All is delivered when the server goes, and who publishes comes when it is long back.
+/// Everything is delivered before the outage, and the next producer starts long after it.
 #[test]
-fn time_in_which_nobody_misses_anything_is_no_outage() {
-    let publishes = |who: &str, n, at| call(who, Operation::Publish, n, CallOutcome::Ok, Some(at));
-    let over = || Event::WorkerExited {
-        process: process("producer/1"),
-        exit: Exit::Code(0),
-        signalled_by_us: None,
+fn idle_time_does_not_count_as_an_outage() {
+    let acked_publish = |producer: &str, ordinal, position| {
+        call(producer, Operation::Publish, ordinal, CallOutcome::Ok, Some(position))
     };
-    let mut world = World::new();
-    let story = Story::new()
+    let history = Story::new()
         .all([planned(1), planned(2), started("consumer/1", Role::Consumer)])
-        .all([started("producer/1", Role::Producer), publishes("producer/1", 1, "orders/0@0")])
-        .all([received("consumer/1", 1), over(), begun(), says("4.1.2"), down(), back(50)])
-        .all([says("4.3.1"), healed("f")])
+        .and(started("producer/1", Role::Producer))
+        .and(acked_publish("producer/1", 1, "orders/0@0"))
+        .and(received("consumer/1", 1))
+        .and(ends("producer/1", Exit::Code(0), None))
+        .all(complete_swap("4.1.2", "4.3.1"))
         .wait_ms(5000)
         .and(started("later/1", Role::Producer))
         .wait_ms(20)
-        .and(publishes("later/1", 2, "orders/0@1"))
+        .and(acked_publish("later/1", 2, "orders/0@1"))
         .wait_ms(10)
         .and(received("consumer/1", 2));
-    world.stories.insert(SUBJECT.to_owned(), story);
-    let ages = world.outcome().ages;
-    for ms in [ages.unconfirmed_ms, ages.undelivered_ms, ages.recovery_ms] {
-        assert!(ms.is_none_or(|ms| ms < 1000), "{ages:?}");
+    let mut fixture = World::new();
+    fixture.stories.insert(SUBJECT.to_owned(), history);
+    let durations = fixture.outcome().ages;
+    for ms in [durations.unconfirmed_ms, durations.undelivered_ms, durations.recovery_ms] {
+        assert!(ms.is_none_or(|ms| ms < 1000), "{durations:?}");
     }
 }

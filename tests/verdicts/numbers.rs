@@ -1,6 +1,5 @@
-//! Numbers of a cell: marks, counts with their grades, ages, each from a story that has them.
-//! A `World` whose subject is told anew comes in; single numbers of its report are compared.
-//! It must never find a zero where nothing was read.
+//! Tests a cell's metrics: its lost, duplicated and reordered events, its counts with their
+//! evidence sources, and its durations.
 
 use ackproof::checks::Bound;
 use ackproof::checks::queries::audited_changes;
@@ -13,34 +12,34 @@ use ackproof::verdict::{CellReport, Counts, SourcedCount};
 use crate::story::*;
 use crate::world::*;
 
-const A: &str = "consumer/1";
+const CONSUMER: &str = "consumer/1";
 
-/// The report of a subject with this story and nothing asked of it.
-fn numbers(story: Story) -> CellReport {
-    let mut world = World::new();
-    world.unit(SUBJECT).checks = vec![effects(EventSet::All, Bound::AtMost(9))];
-    world.stories.insert(SUBJECT.to_owned(), story);
-    world.outcome()
+/// Judges a subject that has this history and only one lenient check.
+fn report_for(history: Story) -> CellReport {
+    let mut fixture = World::new();
+    fixture.unit(SUBJECT).checks = vec![effects(EventSet::All, Bound::AtMost(9))];
+    fixture.stories.insert(SUBJECT.to_owned(), history);
+    fixture.outcome()
 }
 
-fn graded(value: u64, grade: EvidenceSource) -> Option<SourcedCount> {
-    Some(SourcedCount { value, grade })
+fn sourced(value: u64, source: EvidenceSource) -> Option<SourcedCount> {
+    Some(SourcedCount { value, grade: source })
 }
 
-/// Five events: done, doubled, dead, lost, and one that may exist.
-fn five() -> Story {
-    let source = [(1, "0@0"), (2, "0@1"), (3, "0@2"), (4, "0@3")];
+/// Event 1 is processed, 2 duplicated, 3 dead-lettered and 4 lost. Event 5 may have been published.
+fn five_events() -> Story {
+    let source_log = [(1, "0@0"), (2, "0@1"), (3, "0@2"), (4, "0@3")];
     Story::new()
         .all([planned(1), planned(2), poison(3), planned(4), planned(5)])
         .all([confirmed(1, "0@0"), confirmed(2, "0@1"), confirmed(3, "0@2")])
         .and(publish(5, CallOutcome::Unknown, None))
         .and(started("redriver/1", Role::Redriver))
-        .all([received(A, 1), received(A, 2), received("consumer/2", 2), received(A, 3)])
-        .and(received("redriver/1", 3))
-        .all(keyed(log(TopicRole::Source, &source)))
+        .all([received(CONSUMER, 1), received(CONSUMER, 2), received("consumer/2", 2)])
+        .all([received(CONSUMER, 3), received("redriver/1", 3)])
+        .all(keyed(log(TopicRole::Source, &source_log)))
         .all(log(TopicRole::DeadLetter, &[(3, "0@0"), (3, "0@1")]))
         .and(stands(committed(4)))
-        .all([effect(1, A, 1), effect(2, A, 2), effect(3, "consumer/2", 2)])
+        .all([effect(1, CONSUMER, 1), effect(2, CONSUMER, 2), effect(3, "consumer/2", 2)])
         .and(Event::QuarantineRow {
             event: id(1),
             destination: SHOP.to_owned(),
@@ -50,7 +49,7 @@ fn five() -> Story {
 }
 
 #[test]
-fn numbers_that_must_not_be_taken_for_one_another() {
+fn each_count_has_its_value_and_evidence_source() {
     let Counts {
         published,
         confirmed,
@@ -64,133 +63,141 @@ fn numbers_that_must_not_be_taken_for_one_another() {
         backlog,
         lost,
         unresolved,
-    } = numbers(five()).counts;
-    assert_eq!(published, graded(4, EvidenceSource::Broker));
-    assert_eq!(confirmed, graded(3, EvidenceSource::Broker));
-    assert_eq!(unknown, graded(1, EvidenceSource::Claimed));
-    assert_eq!(deliveries, graded(4, EvidenceSource::Claimed));
-    assert_eq!(effects, graded(3, EvidenceSource::Ledger));
-    assert_eq!(duplicates, graded(1, EvidenceSource::Ledger));
-    assert_eq!(conflicts, graded(1, EvidenceSource::Ledger));
-    assert_eq!(dead_letters_ever, graded(1, EvidenceSource::Broker));
-    assert_eq!(dead_letters_unresolved, graded(1, EvidenceSource::Broker));
-    assert_eq!(backlog, graded(0, EvidenceSource::Broker));
-    assert_eq!(lost, graded(1, EvidenceSource::Ledger));
-    // The dead one and the lost one.
-    assert_eq!(unresolved, graded(2, EvidenceSource::Ledger));
+    } = report_for(five_events()).counts;
+    assert_eq!(published, sourced(4, EvidenceSource::Broker));
+    assert_eq!(confirmed, sourced(3, EvidenceSource::Broker));
+    assert_eq!(unknown, sourced(1, EvidenceSource::Claimed));
+    assert_eq!(deliveries, sourced(4, EvidenceSource::Claimed));
+    assert_eq!(effects, sourced(3, EvidenceSource::Ledger));
+    assert_eq!(duplicates, sourced(1, EvidenceSource::Ledger));
+    assert_eq!(conflicts, sourced(1, EvidenceSource::Ledger));
+    assert_eq!(dead_letters_ever, sourced(1, EvidenceSource::Broker));
+    assert_eq!(dead_letters_unresolved, sourced(1, EvidenceSource::Broker));
+    assert_eq!(backlog, sourced(0, EvidenceSource::Broker));
+    assert_eq!(lost, sourced(1, EvidenceSource::Ledger));
+    // The dead-lettered event and the lost one.
+    assert_eq!(unresolved, sourced(2, EvidenceSource::Ledger));
 }
 
 #[test]
-fn what_was_not_read_is_not_a_zero() {
-    let counts = numbers(Story::new()).counts;
-    assert_eq!(counts, Counts::default());
-    let unread = five().without(|e| matches!(e, Event::Settle { .. } | Event::LogRead { .. }));
-    let counts = numbers(unread).counts;
+fn count_that_was_not_observed_is_absent_rather_than_zero() {
+    assert_eq!(report_for(Story::new()).counts, Counts::default());
+
+    let without_final_reads = five_events()
+        .without(|event| matches!(event, Event::Settle { .. } | Event::LogRead { .. }));
+    let counts = report_for(without_final_reads).counts;
     assert_eq!((counts.effects, counts.duplicates, counts.conflicts), (None, None, None));
     assert_eq!((counts.backlog, counts.lost, counts.unresolved), (None, None, None));
-    // Confirmations stay claims where the read-back is missing.
-    assert_eq!(counts.confirmed, graded(3, EvidenceSource::Claimed));
-    let never = five().without(|event| match event {
+    // Until the log is read, producer acknowledgments are only self-reported.
+    assert_eq!(counts.confirmed, sourced(3, EvidenceSource::Claimed));
+
+    let without_dlq_read = five_events().without(|event| match event {
         Event::LogEntry(entry) => entry.topic == TopicRole::DeadLetter,
         Event::LogRead { topic, .. } => *topic == TopicRole::DeadLetter,
         _ => false,
     });
-    let counts = numbers(never.clone()).counts;
+    let counts = report_for(without_dlq_read.clone()).counts;
     assert_eq!((counts.dead_letters_ever, counts.dead_letters_unresolved), (None, None));
-    // None left to be read, but the broker has counted them; then no account is open.
-    let counted = never
+
+    // The broker counted two dead letters, but none is left to read or to resolve.
+    let with_emptied_dlq = without_dlq_read
         .and(letter_counts(ReadKind::During, 2, &[]))
         .and(letter_counts(ReadKind::Final, 0, &[]))
         .all(log(TopicRole::DeadLetter, &[]));
-    let counts = numbers(counted).counts;
-    assert_eq!(counts.dead_letters_ever, graded(2, EvidenceSource::Broker));
-    assert_eq!(counts.dead_letters_unresolved, graded(0, EvidenceSource::Broker));
-    assert_eq!(counts.lost, graded(2, EvidenceSource::Ledger));
+    let counts = report_for(with_emptied_dlq).counts;
+    assert_eq!(counts.dead_letters_ever, sourced(2, EvidenceSource::Broker));
+    assert_eq!(counts.dead_letters_unresolved, sourced(0, EvidenceSource::Broker));
+    assert_eq!(counts.lost, sourced(2, EvidenceSource::Ledger));
 }
 
 #[test]
-fn an_empty_dead_letter_topic_is_an_observed_zero() {
-    let empty = || Story::new().and(planned(1)).all(log(TopicRole::DeadLetter, &[]));
-    assert_eq!(numbers(empty()).counts.dead_letters_ever, graded(0, EvidenceSource::Broker));
-    // What came into the source topic is no letter.
-    let Event::TopicCounts(counts) = source_counts(0) else { unreachable!() };
-    let counted = Event::TopicCounts(TopicCounts { messages_in: Some(5), ..counts });
-    let counts = numbers(empty().and(counted)).counts;
-    assert_eq!(counts.dead_letters_ever, graded(0, EvidenceSource::Broker));
+fn empty_dead_letter_topic_is_an_observed_zero() {
+    let history = Story::new().and(planned(1)).all(log(TopicRole::DeadLetter, &[]));
+    let counts = report_for(history.clone()).counts;
+    assert_eq!(counts.dead_letters_ever, sourced(0, EvidenceSource::Broker));
+    // Messages in the source topic are not dead letters.
+    let Event::TopicCounts(source_stats) = source_counts(0) else { unreachable!() };
+    let source_stats = TopicCounts { messages_in: Some(5), ..source_stats };
+    let counts = report_for(history.and(Event::TopicCounts(source_stats))).counts;
+    assert_eq!(counts.dead_letters_ever, sourced(0, EvidenceSource::Broker));
 }
 
 #[test]
-fn unresolved_is_what_has_no_effect() {
-    let story = Story::new()
+fn events_without_an_effect_are_unresolved() {
+    let history = Story::new()
         .all([planned(1), planned(2), planned(3)])
         .all([confirmed(1, "0@0"), confirmed(2, "0@1"), confirmed(3, "0@2")])
         .all(log(TopicRole::Source, &[(1, "0@0"), (2, "0@1"), (3, "0@2")]))
         .and(stands(committed(1)))
-        .all([effect(1, A, 1), reads_done()]);
-    let counts = numbers(story).counts;
-    assert_eq!(counts.unresolved, graded(2, EvidenceSource::Ledger));
-    assert_eq!(counts.backlog, graded(2, EvidenceSource::Broker));
+        .all([effect(1, CONSUMER, 1), reads_done()]);
+    let counts = report_for(history).counts;
+    assert_eq!(counts.unresolved, sourced(2, EvidenceSource::Ledger));
+    assert_eq!(counts.backlog, sourced(2, EvidenceSource::Broker));
 }
 
 #[test]
-fn deliveries_that_the_broker_counted_are_the_brokers() {
-    let counted = |sent| numbers(five().and(source_counts(sent))).counts.deliveries;
-    assert_eq!(counted(4), graded(4, EvidenceSource::Broker));
-    assert_eq!(counted(5), graded(4, EvidenceSource::Claimed));
-    let none = Story::new().and(planned(1)).and(source_counts(0));
-    assert_eq!(numbers(none).counts.deliveries, graded(0, EvidenceSource::Claimed));
+fn delivery_count_is_self_reported_unless_the_broker_agrees() {
+    let deliveries_if_sent =
+        |sent| report_for(five_events().and(source_counts(sent))).counts.deliveries;
+    assert_eq!(deliveries_if_sent(4), sourced(4, EvidenceSource::Broker));
+    assert_eq!(deliveries_if_sent(5), sourced(4, EvidenceSource::Claimed));
+    let no_deliveries = Story::new().and(planned(1)).and(source_counts(0));
+    assert_eq!(report_for(no_deliveries).counts.deliveries, sourced(0, EvidenceSource::Claimed));
 }
 
 #[test]
-fn backlog_is_counted_by_destination() {
-    let left = five().with(|event| {
+fn uncommitted_events_are_backlog_and_not_lost() {
+    let history = five_events().with(|event| {
         if let Event::Stands { cursor, .. } = event {
             *cursor = committed(2);
         }
     });
-    let cell = numbers(left);
-    assert_eq!(cell.counts.backlog, graded(2, EvidenceSource::Broker));
-    assert!(cell.marks.lost.is_empty());
+    let report = report_for(history);
+    assert_eq!(report.counts.backlog, sourced(2, EvidenceSource::Broker));
+    assert!(report.marks.lost.is_empty());
 }
 
 #[test]
-fn marks_name_the_events() {
-    let marks = numbers(five()).marks;
+fn lost_and_duplicated_events_are_named() {
+    let marks = report_for(five_events()).marks;
     assert_eq!(marks.lost.into_iter().collect::<Vec<_>>(), [id(4)]);
     assert_eq!(marks.doubled.into_iter().collect::<Vec<_>>(), [id(2)]);
     assert!(marks.reordered.is_empty());
 }
 
 #[test]
-fn order_is_that_of_the_first_effects_of_a_key() {
-    let order = |events: &[u32]| {
-        let rows = (1..).zip(events).map(|(seq, n)| effect(seq, A, *n));
-        let story = Story::new().all((1..=6).map(planned)).all(rows.collect::<Vec<_>>());
-        numbers(story).marks.reordered.into_iter().collect::<Vec<_>>()
+fn reordering_compares_the_first_effects_within_a_key() {
+    // Odd and even ordinals have different keys.
+    let six_events = || Story::new().all((1..=6).map(planned));
+    let reordered = |effect_order: &[u32]| {
+        let rows = (1..).zip(effect_order).map(|(seq, ordinal)| effect(seq, CONSUMER, *ordinal));
+        report_for(six_events().all(rows)).marks.reordered.into_iter().collect::<Vec<_>>()
     };
-    // Odd and even ordinals are two keys.
-    assert!(order(&[1, 2, 3, 4, 5, 6]).is_empty());
-    assert!(order(&[2, 4, 1, 6, 3]).is_empty());
-    assert_eq!(order(&[3, 1, 5]), [id(1)]);
-    assert_eq!(order(&[5, 1, 3]), [id(1), id(3)]);
-    // A second effect of an early event is doubled, not late.
-    assert!(order(&[1, 3, 1]).is_empty());
-    // Nobody planned it, so it has no place.
-    assert!(order(&[9, 1, 3]).is_empty());
-    // An overwritten effect keeps its place.
-    let story = Story::new().all((1..=6).map(planned));
-    let story = story.all([change(1, "UPDATE", 1, A, 5), effect(2, A, 1), effect(3, A, 5)]);
-    assert!(numbers(story).marks.reordered.is_empty());
+    assert!(reordered(&[1, 2, 3, 4, 5, 6]).is_empty());
+    assert!(reordered(&[2, 4, 1, 6, 3]).is_empty());
+    assert_eq!(reordered(&[3, 1, 5]), [id(1)]);
+    assert_eq!(reordered(&[5, 1, 3]), [id(1), id(3)]);
+    // A second effect of an early event is a duplicate, not a reordering.
+    assert!(reordered(&[1, 3, 1]).is_empty());
+    // An event outside the workload has no place in the order.
+    assert!(reordered(&[9, 1, 3]).is_empty());
+    // A worker's update is not a first effect.
+    let update = change(1, "UPDATE", 1, CONSUMER, 5);
+    let history = six_events().all([update, effect(2, CONSUMER, 1), effect(3, CONSUMER, 5)]);
+    assert!(report_for(history).marks.reordered.is_empty());
 }
 
 #[test]
-fn a_programs_update_or_delete_is_an_effect() {
-    let standing = |writer: &str, operations: &[&str]| {
-        let rows = (1..).zip(operations).map(|(seq, kind)| change(seq, kind, seq, writer, 1));
-        let story = Story::new().and(Event::Subscribed { process: process(A) }).all(rows);
-        audited_changes(&story.history()).values().map(|changes| changes.standing).sum::<u64>()
+fn update_or_delete_is_an_effect_only_for_a_service() {
+    // Only a service has a `Subscribed` record.
+    let service = CONSUMER;
+    let effect_count = |writer: &str, operations: &[&str]| {
+        let rows =
+            (1..).zip(operations).map(|(seq, operation)| change(seq, operation, seq, writer, 1));
+        let history = Story::new().and(Event::Subscribed { process: process(service) }).all(rows);
+        audited_changes(&history.history()).values().map(|changes| changes.standing).sum::<u64>()
     };
-    for (operations, of_program, of_worker) in [
+    for (operations, service_effects, worker_effects) in [
         ("UPDATE", 1, 0),
         ("DELETE", 1, 0),
         ("INSERT UPDATE", 1, 1),
@@ -198,36 +205,41 @@ fn a_programs_update_or_delete_is_an_effect() {
         ("UPDATE DELETE", 0, 0),
     ] {
         let operations: Vec<&str> = operations.split(' ').collect();
-        assert_eq!(standing(A, &operations), of_program, "{operations:?}");
-        assert_eq!(standing("worker/1", &operations), of_worker, "{operations:?}");
+        assert_eq!(effect_count(service, &operations), service_effects, "{operations:?}");
+        assert_eq!(effect_count("worker/1", &operations), worker_effects, "{operations:?}");
     }
 }
 
 #[test]
-fn ages_are_the_longest_stretches() {
-    let ages = |story: Story| numbers(Story::new().and(planned(1)).and_all(story)).ages;
-    let retry = Story::new().and(received(A, 1)).wait_ms(9).and(received(A, 1)).wait_ms(4);
-    assert_eq!(ages(retry.clone().and(received(A, 1))).retry_ms, Some(15));
-    assert_eq!(ages(retry.and(received(A, 2))).retry_ms, Some(10));
-    assert_eq!(ages(Story::new().and(received(A, 1))).retry_ms, None);
-    let acked = |who| {
-        let story = Story::new().and(at(A, Failpoint::EffectCommitted, 1)).wait_ms(6);
-        ages(story.and(at(who, Failpoint::AckReturned, 1))).ack_latency_ms
+fn durations_are_the_longest_intervals() {
+    let durations = |history: Story| report_for(Story::new().and(planned(1)).and_all(history)).ages;
+    let delivery = |ordinal| received(CONSUMER, ordinal);
+    let retried = Story::new().and(delivery(1)).wait_ms(9).and(delivery(1)).wait_ms(4);
+    assert_eq!(durations(retried.clone().and(delivery(1))).retry_ms, Some(15));
+    assert_eq!(durations(retried.and(delivery(2))).retry_ms, Some(10));
+    assert_eq!(durations(Story::new().and(delivery(1))).retry_ms, None);
+
+    let ack_latency_ms = |acknowledger| {
+        let history = Story::new().and(at(CONSUMER, Failpoint::EffectCommitted, 1)).wait_ms(6);
+        durations(history.and(at(acknowledger, Failpoint::AckReturned, 1))).ack_latency_ms
     };
-    assert_eq!(acked(A), Some(7));
-    assert_eq!(acked("consumer/2"), None);
-    let redriven = |outcome| {
-        let buried = call(A, Operation::DeadLetter, 1, CallOutcome::Ok, None);
-        let story = Story::new().and(buried.clone()).wait_ms(1).and(buried).wait_ms(1);
-        ages(story.and(call("redriver/1", Operation::Redrive, 1, outcome, None))).dlq_ms
+    assert_eq!(ack_latency_ms(CONSUMER), Some(7));
+    assert_eq!(ack_latency_ms("consumer/2"), None);
+
+    let dlq_ms = |redrive_outcome| {
+        let dead_letter = || call(CONSUMER, Operation::DeadLetter, 1, CallOutcome::Ok, None);
+        let redrive = call("redriver/1", Operation::Redrive, 1, redrive_outcome, None);
+        let history = Story::new().and(dead_letter()).wait_ms(1).and(dead_letter()).wait_ms(1);
+        durations(history.and(redrive)).dlq_ms
     };
-    assert_eq!(redriven(CallOutcome::Ok), Some(4));
-    assert_eq!(redriven(CallOutcome::Error), None);
+    assert_eq!(dlq_ms(CallOutcome::Ok), Some(4));
+    assert_eq!(dlq_ms(CallOutcome::Error), None);
 }
 
 #[test]
-fn what_a_redriver_receives_is_no_retry() {
-    let story = Story::new().all([planned(1), started("redriver/1", Role::Redriver)]);
-    let story = story.and(received(A, 1)).and(received("redriver/1", 1));
-    assert_eq!(numbers(story).ages.retry_ms, None);
+fn delivery_to_a_redriver_is_not_a_retry() {
+    let history = Story::new()
+        .all([planned(1), started("redriver/1", Role::Redriver)])
+        .all([received(CONSUMER, 1), received("redriver/1", 1)]);
+    assert_eq!(report_for(history).ages.retry_ms, None);
 }

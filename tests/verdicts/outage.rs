@@ -1,6 +1,5 @@
-//! Receipts of restarts: was a server down as the scenario wants, and is it the same one since?
-//! A `World` in order comes in, with a restart in place of its own fault; steps are changed.
-//! It must never accept a server that answered, or that came to its end in another way.
+//! Tests the receipt of a `restart` fault: the server must go down in the requested way, respond
+//! to nothing for long enough, and come back.
 
 use std::collections::BTreeMap;
 
@@ -11,254 +10,270 @@ use ackproof::spec::cut::ServerRole;
 use ackproof::spec::frame::{FrameSelector, FrameTrigger};
 use ackproof::spec::restart::{RestartSpec, ShutdownMode};
 use ackproof::suite::duration::DurationSpec;
+use ackproof::verdict::CellReport;
 
-use crate::receipts::instead;
+use crate::receipts::{instead, phase_trigger};
 use crate::story::*;
-use crate::world;
 use crate::world::outcome::*;
+use crate::world::{ends, runs};
 
-const LOST: Option<Cause> = Some(Cause::FaultNotLanded);
-
-fn spec(how: ShutdownMode) -> FaultSpec {
-    restart(how, None)
-}
-
-fn restart(how: ShutdownMode, alone_for: Option<DurationSpec>) -> FaultSpec {
-    FaultSpec::Restart(RestartSpec {
+fn restart_spec(mode: ShutdownMode) -> RestartSpec {
+    RestartSpec {
         id: String::from("f"),
         target: ServerRole::Broker,
-        how,
+        how: mode,
         in_phase: String::from("flow"),
         at: None,
         down_for: DurationSpec::Ms(50),
-        alone_for,
-    })
+        alone_for: None,
+    }
 }
 
-/// The container that goes down.
-fn runs() -> ContainerState {
-    world::runs(ServerKind::Kafka)
+fn judge_restart(mode: ShutdownMode, events: Vec<Event>) -> CellReport {
+    instead(FaultSpec::Restart(restart_spec(mode)), events, None)
 }
 
-fn ended(code: i64) -> ContainerState {
-    ContainerState { running: false, exit_code: Some(code), ..runs() }
+fn running_broker() -> ContainerState {
+    runs(ServerKind::Kafka)
 }
 
-fn again() -> ContainerState {
-    ContainerState { started_at: String::from("later"), ..runs() }
+fn exited_broker(exit_code: i64) -> ContainerState {
+    ContainerState { running: false, exit_code: Some(exit_code), ..running_broker() }
 }
 
-fn begun() -> Event {
-    fault("f", FaultStage::Triggered { process: None, point: None, event: None })
+fn restarted_broker() -> ContainerState {
+    ContainerState { started_at: String::from("later"), ..running_broker() }
 }
 
-fn down(then: ContainerState) -> Event {
-    fault("f", FaultStage::ServerDown { before: runs(), then })
+fn server_down(state: ContainerState) -> Event {
+    fault("f", FaultStage::ServerDown { before: running_broker(), then: state })
 }
 
-fn back(now: ContainerState, down_ms: u64, told: Result<&str, &str>) -> Event {
-    let (answered, told) = (told.is_ok(), told.unwrap_or_else(|why| why).to_owned());
-    fault("f", FaultStage::ServerBack { now, down_ms, told, answered })
+fn server_killed() -> Event {
+    server_down(exited_broker(137))
+}
+
+/// `probe_result` is what the runner got for a request during the outage.
+fn server_back(state: ContainerState, down_ms: u64, probe_result: Result<&str, &str>) -> Event {
+    let (Ok(text) | Err(text)) = probe_result;
+    let stage = FaultStage::ServerBack {
+        now: state,
+        down_ms,
+        told: text.to_owned(),
+        answered: probe_result.is_ok(),
+    };
+    fault("f", stage)
+}
+
+fn server_restarted(probe_error: &str) -> Event {
+    server_back(restarted_broker(), 50, Err(probe_error))
 }
 
 #[test]
-fn a_killed_server_was_down_and_is_started_again() {
-    let refused = || back(again(), 50, Err("connection refused"));
-    let steps = |last: &str| {
-        let last = ContainerState { started_at: last.to_owned(), ..runs() };
-        vec![begun(), down(ended(137)), refused(), healed("f"), Event::Container(last)]
+fn killed_server_must_stay_down_and_be_restarted_once() {
+    let restarted = || server_restarted("connection refused");
+    let judge_with_last_start = |started_at: &str| {
+        let last_state = ContainerState { started_at: started_at.to_owned(), ..running_broker() };
+        let mut events = vec![phase_trigger(), server_killed(), restarted(), healed("f")];
+        events.push(Event::Container(last_state));
+        judge_restart(ShutdownMode::Killed, events)
     };
-    let landed = instead(spec(ShutdownMode::Killed), steps("later"), None);
-    assert_outcome(&landed, Outcome::Pass, None, "");
-    let receipt = &landed.faults[0];
-    assert_eq!((receipt.kind.as_str(), receipt.target.as_str()), ("restart", "broker"));
-    assert_eq!(receipt.trigger, "in phase flow");
-    let said = "the broker was killed and was down for 50 ms, while phase flow was in progress; \
-                probe result: connection refused";
-    assert_eq!(receipt.receipt, said);
-    // Whoever starts it once more is not the fault.
-    let twice = instead(spec(ShutdownMode::Killed), steps("later still"), None);
-    assert_outcome(
-        &twice,
-        Outcome::Inconclusive,
-        Some(Cause::Environment),
-        "restarted unexpectedly",
-    );
-    for (steps, reason) in [
+    let report = judge_with_last_start("later");
+    assert_passes(&report);
+    let restart = &report.faults[0];
+    assert_eq!((restart.kind.as_str(), restart.target.as_str()), ("restart", "broker"));
+    assert_eq!(restart.trigger, "in phase flow");
+    let receipt = "the broker was killed and was down for 50 ms, while phase flow was in \
+                   progress; probe result: connection refused";
+    assert_eq!(restart.receipt, receipt);
+    // The fault does not explain a second restart.
+    let report = judge_with_last_start("later still");
+    let cause = Some(Cause::Environment);
+    assert_outcome(&report, Outcome::Inconclusive, cause, "restarted unexpectedly");
+
+    let after_kill = |event| vec![phase_trigger(), server_killed(), event];
+    for (mut events, reason) in [
         (vec![healed("f")], "did not reach its midpoint"),
-        (vec![begun(), healed("f")], "was not taken down"),
-        (vec![begun(), down(runs()), refused()], "kept running instead of being killed"),
-        (vec![begun(), down(ended(1)), refused()], "exited with code Some(1)"),
-        (vec![begun(), down(ended(137))], "was not brought back"),
+        (vec![phase_trigger(), healed("f")], "was not taken down"),
         (
-            vec![begun(), down(ended(137)), back(runs(), 50, Err("refused"))],
+            vec![phase_trigger(), server_down(running_broker()), restarted()],
+            "kept running instead of being killed",
+        ),
+        (
+            vec![phase_trigger(), server_down(exited_broker(1)), restarted()],
+            "exited with code Some(1)",
+        ),
+        (vec![phase_trigger(), server_killed()], "was not brought back"),
+        (
+            after_kill(server_back(running_broker(), 50, Err("refused"))),
             "did not restart: its start time is unchanged",
         ),
         (
-            vec![begun(), down(ended(137)), back(again(), 50, Ok("4.3.1"))],
+            after_kill(server_back(restarted_broker(), 50, Ok("4.3.1"))),
             "responded during the planned outage: 4.3.1",
         ),
         (
-            vec![begun(), down(ended(137)), back(again(), 49, Err("refused"))],
+            after_kill(server_back(restarted_broker(), 49, Err("refused"))),
             "was down for 49 ms, less than 50 ms",
         ),
     ] {
-        let steps = steps.into_iter().chain([healed("f")]).collect();
-        let cell = instead(spec(ShutdownMode::Killed), steps, None);
-        assert_outcome(&cell, Outcome::Inconclusive, LOST, reason);
+        events.push(healed("f"));
+        assert_unconfirmed(&judge_restart(ShutdownMode::Killed, events), reason);
     }
 }
 
 #[test]
-fn a_server_that_was_asked_to_stop_ends_by_itself() {
-    let told = |code| {
-        let steps = vec![begun(), down(ended(code)), back(again(), 50, Err("")), healed("f")];
-        instead(spec(ShutdownMode::Stopped), steps, None)
+fn stopped_server_must_exit_without_being_killed() {
+    let judge = |exit_code| {
+        let down = server_down(exited_broker(exit_code));
+        let events = vec![phase_trigger(), down, server_restarted(""), healed("f")];
+        judge_restart(ShutdownMode::Stopped, events)
     };
-    assert_outcome(&told(143), Outcome::Pass, None, "");
-    assert_outcome(&told(137), Outcome::Inconclusive, LOST, "had to be killed to stop");
+    assert_passes(&judge(143));
+    assert_unconfirmed(&judge(137), "had to be killed to stop");
 }
 
 #[test]
-fn a_paused_server_is_not_started_again() {
-    let frozen = || ContainerState { paused: true, ..runs() };
-    let told = |now| {
-        let steps = vec![begun(), down(frozen()), back(now, 50, Err("")), healed("f")];
-        instead(spec(ShutdownMode::Paused), steps, None)
+fn paused_server_must_not_be_restarted() {
+    let judge = |state_afterwards| {
+        let paused = server_down(ContainerState { paused: true, ..running_broker() });
+        let back = server_back(state_afterwards, 50, Err(""));
+        judge_restart(ShutdownMode::Paused, vec![phase_trigger(), paused, back, healed("f")])
     };
-    assert_outcome(&told(runs()), Outcome::Pass, None, "");
-    let reason = "was restarted instead of frozen";
-    assert_outcome(&told(again()), Outcome::Inconclusive, LOST, reason);
+    assert_passes(&judge(running_broker()));
+    assert_unconfirmed(&judge(restarted_broker()), "was restarted instead of frozen");
 }
 
 #[test]
-fn a_server_that_is_not_ready_again_or_died_of_hunger_is_no_evidence() {
-    let steps = |then| vec![begun(), down(then), back(again(), 50, Err("refused"))];
-    let cell = instead(spec(ShutdownMode::Killed), steps(ended(137)), None);
-    assert_outcome(
-        &cell,
-        Outcome::Inconclusive,
-        Some(Cause::HealNotVerified),
-        "f was not confirmed healed",
-    );
-    let hungry = ContainerState { oom_killed: true, ..ended(137) };
-    let steps = steps(hungry).into_iter().chain([healed("f")]).collect();
-    let cell = instead(spec(ShutdownMode::Killed), steps, None);
-    assert_outcome(&cell, Outcome::Inconclusive, Some(Cause::Oom), "ran out of memory");
+fn server_that_is_not_ready_again_or_ran_out_of_memory_is_inconclusive() {
+    let events = vec![phase_trigger(), server_killed(), server_restarted("refused")];
+    let report = judge_restart(ShutdownMode::Killed, events);
+    let cause = Some(Cause::HealNotVerified);
+    assert_outcome(&report, Outcome::Inconclusive, cause, "f was not confirmed healed");
+
+    let oom_kill = server_down(ContainerState { oom_killed: true, ..exited_broker(137) });
+    let events = vec![phase_trigger(), oom_kill, server_restarted("refused"), healed("f")];
+    let report = judge_restart(ShutdownMode::Killed, events);
+    assert_outcome(&report, Outcome::Inconclusive, Some(Cause::Oom), "ran out of memory");
 }
 
 #[test]
-fn a_server_that_nobody_needed_was_not_down_for_anybody() {
-    let told = |later: Option<Event>| {
-        let steps = [
-            started("consumer/9", Role::Consumer),
-            begun(),
-            down(ended(137)),
-            back(again(), 50, Err("")),
-        ];
-        let exit = Event::WorkerExited {
-            process: process("consumer/9"),
-            exit: Exit::Code(0),
-            signalled_by_us: Some(15),
+fn broker_outage_needs_work_that_had_to_wait_for_it() {
+    let judge = |later_work: Option<Event>| {
+        let mut events = vec![started("consumer/9", Role::Consumer), phase_trigger()];
+        events.extend([server_killed(), server_restarted("")]);
+        events.extend(later_work);
+        events.extend([healed("f"), ends("consumer/9", Exit::Code(0), Some(15))]);
+        judge_restart(ShutdownMode::Killed, events)
+    };
+    assert_unconfirmed(&judge(None), "had finished before the broker outage");
+    let new_event = judge(Some(received("consumer/9", 3)));
+    assert!(!new_event.faults[0].landed, "an event that came afterwards did not wait");
+    let redelivery = judge(Some(received("consumer/9", 2)));
+    assert!(redelivery.faults[0].landed, "{}", redelivery.faults[0].receipt);
+}
+
+/// A faulty worker may not wait for the database to come back, so work during the outage suffices.
+#[test]
+fn database_outage_needs_work_while_the_database_is_down() {
+    let as_database = |state| ContainerState { server: ServerKind::Postgres, ..state };
+    let fault_report = |work: Option<Event>| {
+        let mut spec = restart_spec(ShutdownMode::Killed);
+        spec.target = ServerRole::Database;
+        let down = FaultStage::ServerDown {
+            before: as_database(running_broker()),
+            then: as_database(exited_broker(137)),
         };
-        let steps = steps.into_iter().chain(later).chain([healed("f"), exit]).collect();
-        instead(spec(ShutdownMode::Killed), steps, None)
+        let mut events =
+            vec![started("consumer/9", Role::Consumer), phase_trigger(), fault("f", down)];
+        events.extend(work);
+        events.extend([server_back(as_database(restarted_broker()), 50, Err("")), healed("f")]);
+        instead(FaultSpec::Restart(spec), events, None).faults.remove(0)
     };
-    assert_outcome(
-        &told(None),
-        Outcome::Inconclusive,
-        LOST,
-        "had finished before the broker outage",
-    );
-    let later = told(Some(received("consumer/9", 3)));
-    assert!(!later.faults[0].landed, "what came afterwards had not waited for it");
-    let again = told(Some(received("consumer/9", 2)));
-    assert!(again.faults[0].landed, "{}", again.faults[0].receipt);
-}
-
-/// A wrong worker does not wait for it; but somebody has to be at work while it is away.
-#[test]
-fn a_database_is_gone_for_those_who_work_meanwhile() {
-    let FaultSpec::Restart(broker) = spec(ShutdownMode::Killed) else { unreachable!() };
-    let spec = FaultSpec::Restart(RestartSpec { target: ServerRole::Database, ..broker });
-    let of = |state| ContainerState { server: ServerKind::Postgres, ..state };
-    let told = |meanwhile: Option<Event>| {
-        let gone = FaultStage::ServerDown { before: of(runs()), then: of(ended(137)) };
-        let steps = [started("consumer/9", Role::Consumer), begun(), fault("f", gone)];
-        let back = [back(of(again()), 50, Err("")), healed("f")];
-        let steps = steps.into_iter().chain(meanwhile).chain(back).collect();
-        instead(spec.clone(), steps, None).faults.remove(0)
-    };
-    let idle = told(None);
+    let idle = fault_report(None);
     assert!(!idle.landed && idle.receipt.contains("finished before the database"), "{idle:?}");
-    let at_work = told(Some(received("consumer/9", 2)));
-    assert!(at_work.landed, "{at_work:?}");
+    let busy = fault_report(Some(received("consumer/9", 2)));
+    assert!(busy.landed, "{busy:?}");
 }
 
-/// A killed broker that had answered the commit of event 2.
-fn over_an_answer() -> FaultSpec {
-    let FaultSpec::Restart(spec) = spec(ShutdownMode::Killed) else { unreachable!() };
-    let at = FrameTrigger {
+/// The broker is killed after it has responded to the offset commit of event 2.
+fn judge_kill_at_commit_response(mut events: Vec<Event>) -> CellReport {
+    let mut spec = restart_spec(ShutdownMode::Killed);
+    spec.at = Some(FrameTrigger {
         worker: String::from("consumer"),
         frame: BTreeMap::from([(ServerKind::Kafka, String::from("OffsetCommitResponse"))]),
         which: FrameSelector::Event(2),
-    };
-    FaultSpec::Restart(RestartSpec { at: Some(at), ..spec })
+    });
+    events.extend([server_restarted("refused"), healed("f")]);
+    instead(FaultSpec::Restart(spec), events, None)
 }
 
 #[test]
-fn a_frame_over_which_a_server_goes_down_is_held_until_then_and_never_arrives() {
-    let struck = |n: u32, passed: u32| {
-        let (process, frame) = (process("consumer/1"), String::from("OffsetCommitResponse"));
-        let (id, events) = (Some(9), vec![id(n)]);
-        fault("f", FaultStage::FrameStruck { process, frame, id, bytes: 80, events, passed })
+fn triggering_frame_must_be_held_until_the_server_is_down_and_then_dropped() {
+    let response = |ordinal: u32, times_forwarded: u32| {
+        let stage = FaultStage::FrameStruck {
+            process: process("consumer/1"),
+            frame: String::from("OffsetCommitResponse"),
+            id: Some(9),
+            bytes: 80,
+            events: vec![id(ordinal)],
+            passed: times_forwarded,
+        };
+        fault("f", stage)
     };
-    let told = |steps: Vec<Event>| {
-        let end = [back(again(), 50, Err("refused")), healed("f")];
-        instead(over_an_answer(), steps.into_iter().chain(end).collect(), None)
-    };
-    let gone = || down(ended(137));
-    let landed = told(vec![begun(), gone(), struck(2, 0)]);
-    assert_outcome(&landed, Outcome::Pass, None, "");
-    assert_eq!(landed.faults[0].trigger, "OffsetCommitResponse of event 2");
-    let said = "while OffsetCommitResponse 9 of consumer/1 for e-0002, 80 bytes, not forwarded;";
-    assert!(landed.faults[0].receipt.contains(said), "{}", landed.faults[0].receipt);
-    for (steps, reason) in [
+    let report =
+        judge_kill_at_commit_response(vec![phase_trigger(), server_killed(), response(2, 0)]);
+    assert_passes(&report);
+    assert_eq!(report.faults[0].trigger, "OffsetCommitResponse of event 2");
+    let receipt = "while OffsetCommitResponse 9 of consumer/1 for e-0002, 80 bytes, not forwarded;";
+    assert!(report.faults[0].receipt.contains(receipt), "{}", report.faults[0].receipt);
+    for (events, reason) in [
         (
-            vec![begun(), gone()],
+            vec![phase_trigger(), server_killed()],
             "never triggered: no frame matched OffsetCommitResponse of event 2",
         ),
-        (vec![begun(), struck(2, 0), gone()], "was not held until the server was down"),
-        (vec![begun(), gone(), struck(2, 1)], "forwarded 1 time, expected 0"),
-        (vec![begun(), gone(), struck(1, 0)], "is not for e-0002"),
+        (
+            vec![phase_trigger(), response(2, 0), server_killed()],
+            "was not held until the server was down",
+        ),
+        (vec![phase_trigger(), server_killed(), response(2, 1)], "forwarded 1 time, expected 0"),
+        (vec![phase_trigger(), server_killed(), response(1, 0)], "is not for e-0002"),
     ] {
-        assert_outcome(&told(steps), Outcome::Inconclusive, LOST, reason);
+        assert_unconfirmed(&judge_kill_at_commit_response(events), reason);
     }
 }
 
+/// The runner inspects the other brokers, and finds each of them paused or not.
+fn followers_inspected(is_paused: &[bool]) -> Event {
+    let followers = (2..).zip(is_paused).map(|(node, &paused)| ContainerState {
+        node: Some(node),
+        paused,
+        ..running_broker()
+    });
+    fault("f", FaultStage::FollowersFrozen { followers: followers.collect() })
+}
+
 #[test]
-fn a_leader_was_alone_only_if_the_others_were_frozen_until_it_was_gone() {
-    let looked = |paused: &[bool]| {
-        let follower = |(node, paused): (u32, &bool)| ContainerState {
-            node: Some(node),
-            paused: *paused,
-            ..runs()
-        };
-        let followers = (2..).zip(paused).map(follower).collect();
-        fault("f", FaultStage::FollowersFrozen { followers })
+fn followers_must_stay_frozen_until_the_leader_is_down() {
+    let judge = |paused_before: &[bool], paused_after: &[bool]| {
+        let mut spec = restart_spec(ShutdownMode::Killed);
+        spec.alone_for = Some(DurationSpec::Ms(9));
+        let events = vec![
+            followers_inspected(paused_before),
+            phase_trigger(),
+            server_killed(),
+            followers_inspected(paused_after),
+            server_restarted(""),
+            healed("f"),
+        ];
+        instead(FaultSpec::Restart(spec), events, None)
     };
-    let told = |first: &[bool], last: &[bool]| {
-        let gone = [looked(first), begun(), down(ended(137)), looked(last)];
-        let steps = gone.into_iter().chain([back(again(), 50, Err("")), healed("f")]).collect();
-        instead(restart(ShutdownMode::Killed, Some(DurationSpec::Ms(9))), steps, None)
-    };
-    let landed = told(&[true, true], &[true, true]);
-    assert_outcome(&landed, Outcome::Pass, None, "");
-    let said = "while 2 other brokers had been frozen since phase flow began";
-    assert!(landed.faults[0].receipt.contains(said), "{}", landed.faults[0].receipt);
-    for (first, last) in [(&[][..], &[][..]), (&[true, false], &[true, true]), (&[true], &[false])]
+    let report = judge(&[true, true], &[true, true]);
+    assert_passes(&report);
+    let receipt = "while 2 other brokers had been frozen since phase flow began";
+    assert!(report.faults[0].receipt.contains(receipt), "{}", report.faults[0].receipt);
+    for report in [judge(&[], &[]), judge(&[true, false], &[true, true]), judge(&[true], &[false])]
     {
-        let cell = told(first, last);
-        assert_outcome(&cell, Outcome::Inconclusive, LOST, "did not stay frozen");
+        assert_unconfirmed(&report, "did not stay frozen");
     }
 }

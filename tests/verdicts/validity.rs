@@ -1,7 +1,9 @@
-//! Validity of evidence: wrong versions, unexplained deaths, torn histories, a settle without end.
-//! A `World` in order comes in, damaged in one way at a time; the cause must be the right one.
-//! It must never let a run pass whose evidence somebody could not have vouched for.
+//! Tests that invalid evidence makes a cell inconclusive, with the right cause: wrong versions,
+//! unexplained exits, damaged histories and incomplete settling.
 
+use std::collections::BTreeMap;
+
+use ackproof::checks::{Pin, PinSubject};
 use ackproof::evidence::event::{
     AttestedComponent, ContainerState, Event, Exit, ReadKind, SettleStep,
 };
@@ -9,401 +11,374 @@ use ackproof::names::{CallOutcome, Cause, Operation, Outcome, Role, ServerKind};
 use ackproof::spec::FaultSpec;
 use ackproof::spec::kill::AfterKill;
 use ackproof::suite::handler::{CRASH_EXIT_CODE, FATAL_EXIT_CODE};
+use ackproof::verdict::judge;
 
 use crate::story::*;
 use crate::world::outcome::*;
 use crate::world::*;
 
-#[test]
-fn versions_that_nobody_attested_or_that_are_others_are_wrong() {
-    let about = |subject: fn(&AttestedComponent) -> bool| {
-        move |event: &Event| match event {
-            Event::Attested(attested) => subject(&attested.subject),
-            _ => false,
+type ComponentFilter = fn(&AttestedComponent) -> bool;
+
+fn is_kafka(component: &AttestedComponent) -> bool {
+    *component == AttestedComponent::Server(ServerKind::Kafka)
+}
+
+fn is_client(component: &AttestedComponent) -> bool {
+    matches!(component, AttestedComponent::Client { .. })
+}
+
+fn is_consumer(component: &AttestedComponent) -> bool {
+    matches!(component, AttestedComponent::Client { process, .. } if process.belongs_to("consumer"))
+}
+
+fn is_second_consumer(component: &AttestedComponent) -> bool {
+    let second = process("consumer/2");
+    matches!(component, AttestedComponent::Client { process, .. } if *process == second)
+}
+
+fn is_version_of(event: &Event, filter: ComponentFilter) -> bool {
+    matches!(event, Event::Attested(attested) if filter(&attested.subject))
+}
+
+/// Changes the version that the matching components report.
+fn set_version(history: Story, filter: ComponentFilter, version: &str) -> Story {
+    history.with(|event| {
+        if let Event::Attested(attested) = event
+            && filter(&attested.subject)
+        {
+            attested.version = version.to_owned();
         }
-    };
-    let wrong = Cause::WrongVersion;
-    let kafka = |s: &AttestedComponent| *s == AttestedComponent::Server(ServerKind::Kafka);
-    let client = |s: &AttestedComponent| matches!(s, AttestedComponent::Client { .. });
-    let second = |s: &AttestedComponent| match s {
-        AttestedComponent::Client { process: p, .. } => *p == process("consumer/2"),
-        AttestedComponent::Server(_) => false,
-    };
-    without(wrong, "version not verified: kafka 4.3.1", about(kafka));
-    without(wrong, "version not verified: rdkafka 2.1.0", about(client));
-    without(wrong, "version not verified: rdkafka 2.1.0 in consumer/2", about(second));
+    })
+}
+
+#[test]
+fn every_pinned_version_must_be_reported_and_match() {
+    let cause = Cause::WrongVersion;
+    without(cause, "version not verified: kafka 4.3.1", |event| is_version_of(event, is_kafka));
+    without(cause, "version not verified: rdkafka 2.1.0", |event| is_version_of(event, is_client));
+    without(cause, "version not verified: rdkafka 2.1.0 in consumer/2", |event| {
+        is_version_of(event, is_second_consumer)
+    });
     for (version, reason) in
         [("4.3.0", "kafka is 4.3.0, but the pin is 4.3.1"), ("4", "kafka is 4,")]
     {
-        inconclusive(wrong, reason, |world| {
-            world.tell(SUBJECT, |story| {
-                story.with(|event| {
-                    if let Event::Attested(attested) = event
-                        && attested.subject == AttestedComponent::Server(ServerKind::Kafka)
-                    {
-                        attested.version = version.to_owned();
-                    }
-                })
-            });
+        inconclusive(cause, reason, |fixture| {
+            fixture.tell(SUBJECT, |history| set_version(history, is_kafka, version));
         });
     }
-    inconclusive(wrong, "rdkafka in consumer/2 is 2.0.0", |world| {
-        world.tell(SUBJECT, |story| {
-            story.with(|event| {
-                if let Event::Attested(attested) = event
-                    && second(&attested.subject)
-                {
-                    attested.version = String::from("2.0.0");
-                }
-            })
-        });
+    inconclusive(cause, "rdkafka in consumer/2 is 2.0.0", |fixture| {
+        fixture.tell(SUBJECT, |history| set_version(history, is_second_consumer, "2.0.0"));
     });
-    // Who never came to do anything owes no version.
-    let cell = cell(|w| {
-        w.tell(SUBJECT, |s| {
-            s.and(started("consumer/3", Role::Producer)).and(ends(
-                "consumer/3",
-                Exit::Code(0),
-                None,
-            ))
-        })
-    });
-    assert_outcome(&cell, Outcome::Pass, None, "");
+    // A process that did nothing need not report a version.
+    let events = [started("consumer/3", Role::Producer), ends("consumer/3", Exit::Code(0), None)];
+    assert_passes(&cell(|fixture| fixture.tell(SUBJECT, |history| history.all(events))));
 }
 
-/// Each of these shows that the process got as far as using its client.
 #[test]
-fn whoever_does_anything_owes_the_version_of_its_client() {
-    let who = "consumer/3";
-    for done in [
-        Event::ClaimReady { process: process(who) },
-        received(who, 1),
-        call(who, Operation::Ack, 1, CallOutcome::Ok, None),
+fn process_that_used_its_client_must_report_its_version() {
+    let consumer = "consumer/3";
+    for activity in [
+        Event::ClaimReady { process: process(consumer) },
+        received(consumer, 1),
+        call(consumer, Operation::Ack, 1, CallOutcome::Ok, None),
     ] {
+        let events =
+            [started(consumer, Role::Consumer), activity, ends(consumer, Exit::Code(0), Some(15))];
         let reason = "version not verified: rdkafka 2.1.0 in consumer/3";
-        inconclusive(Cause::WrongVersion, reason, |world| {
-            world.tell(SUBJECT, |story| {
-                let story = story.and(started(who, Role::Consumer)).and(done);
-                story.and(ends(who, Exit::Code(0), Some(15)))
-            });
+        inconclusive(Cause::WrongVersion, reason, |fixture| {
+            fixture.tell(SUBJECT, |history| history.all(events));
         });
     }
 }
 
 #[test]
-fn a_process_may_end_itself_where_its_handler_is_told_to() {
-    let ended = |worker: &str, does: &str, code| {
-        cell(|world| {
-            let rule = format!(
-                r#"{{"role": "consumer", "handler": [{{"of": "all", "does": "{does}"}}]}}"#
-            );
-            let spec = serde_json::from_str(&rule).unwrap();
-            world.unit(SUBJECT).workers.insert(worker.to_owned(), spec);
-            let crashed = ends("consumer/3", Exit::Code(code), None);
-            world.tell(SUBJECT, |s| s.and(started("consumer/3", Role::Consumer)).and(crashed));
+fn worker_may_exit_if_its_handler_is_configured_to_crash() {
+    let judge_exit = |worker: &str, action: &str, exit_code| {
+        let spec_json =
+            format!(r#"{{"role": "consumer", "handler": [{{"of": "all", "does": "{action}"}}]}}"#);
+        let exit = ends("consumer/3", Exit::Code(exit_code), None);
+        let events = [started("consumer/3", Role::Consumer), exit];
+        cell(|fixture| {
+            let spec = serde_json::from_str(&spec_json).unwrap();
+            fixture.unit(SUBJECT).workers.insert(worker.to_owned(), spec);
+            fixture.tell(SUBJECT, |history| history.all(events));
         })
     };
-    assert_outcome(&ended("consumer", "crash", CRASH_EXIT_CODE), Outcome::Pass, None, "");
-    for (worker, does, code) in [
+    assert_passes(&judge_exit("consumer", "crash", CRASH_EXIT_CODE));
+    for (worker, action, exit_code) in [
         ("consumer", "hang", CRASH_EXIT_CODE),
         ("other", "crash", CRASH_EXIT_CODE),
         ("consumer", "crash", 1),
     ] {
-        let reason = format!("consumer/3 exited unexpectedly with code {code}");
-        let cause = Some(Cause::Environment);
-        assert_outcome(&ended(worker, does, code), Outcome::Inconclusive, cause, &reason);
+        let report = judge_exit(worker, action, exit_code);
+        let reason = format!("consumer/3 exited unexpectedly with code {exit_code}");
+        assert_outcome(&report, Outcome::Inconclusive, Some(Cause::Environment), &reason);
     }
 }
 
+/// A consumer starts, reports a fatal error and exits.
+fn fatal_error_events(process_name: &str, error: &str, exit_code: i32) -> [Event; 3] {
+    let bye = Event::ClaimBye {
+        process: process(process_name),
+        reason: String::from("fatal"),
+        error: Some(error.to_owned()),
+    };
+    [started(process_name, Role::Consumer), bye, ends(process_name, Exit::Code(exit_code), None)]
+}
+
 #[test]
-fn a_worker_that_has_to_give_up_may_end_itself() {
-    let refused = |worker: &str, code| {
-        cell(|world| {
-            let check = format!(r#"{{"gives_up": {{"worker": "{worker}", "of": "all"}}}}"#);
+fn worker_may_exit_if_a_check_expects_it_to_give_up() {
+    let judge_exit = |expected_worker: &str, exit_code| {
+        cell(|fixture| {
+            let check =
+                format!(r#"{{"gives_up": {{"worker": "{expected_worker}", "of": "all"}}}}"#);
             let spec = serde_json::from_str(r#"{"role": "consumer"}"#).expect("a consumer");
-            let unit = world.unit(SUBJECT);
+            let unit = fixture.unit(SUBJECT);
             unit.workers.insert(String::from("second"), spec);
             unit.checks.push(serde_json::from_str(&check).expect("a check"));
-            let (process, reason) = (process("second/1"), String::from("fatal"));
-            let bye = Event::ClaimBye { process, reason, error: Some(String::from("taken")) };
-            let second = started("second/1", Role::Consumer);
-            let end = ends("second/1", Exit::Code(code), None);
-            world.tell(SUBJECT, |story| story.and(second).and(bye).and(end));
+            let events = fatal_error_events("second/1", "taken", exit_code);
+            fixture.tell(SUBJECT, |history| history.all(events));
         })
     };
-    assert_outcome(&refused("second", FATAL_EXIT_CODE), Outcome::Pass, None, "");
-    let cause = Some(Cause::Environment);
-    for (worker, code) in [("second", 2), ("consumer", FATAL_EXIT_CODE)] {
-        let cell = refused(worker, code);
-        assert_outcome(&cell, Outcome::Inconclusive, cause, "second/1 exited with an error: taken");
+    assert_passes(&judge_exit("second", FATAL_EXIT_CODE));
+    let reason = "second/1 exited with an error: taken";
+    for (expected_worker, exit_code) in [("second", 2), ("consumer", FATAL_EXIT_CODE)] {
+        let report = judge_exit(expected_worker, exit_code);
+        assert_outcome(&report, Outcome::Inconclusive, Some(Cause::Environment), reason);
     }
 }
 
 #[test]
-fn a_worker_that_gives_up_is_quoted() {
-    let who = || process("consumer/3");
-    inconclusive(
-        Cause::Environment,
-        "consumer/3 exited with an error: no route to the broker",
-        |world| {
-            let (reason, error) =
-                (String::from("fatal"), Some(String::from("no route to the broker")));
-            let bye = Event::ClaimBye { process: who(), reason, error };
-            let began = started("consumer/3", Role::Consumer);
-            world.tell(SUBJECT, |s| {
-                s.and(began).and(bye).and(ends("consumer/3", Exit::Code(1), None))
-            });
-        },
-    );
-}
-
-#[test]
-fn a_producer_of_another_client_attests_that_one() {
-    let mixed = |version: &'static str| {
-        move |world: &mut World| {
-            let pin = ackproof::checks::Pin {
-                subject: ackproof::checks::PinSubject::Producer("kafka-clients".to_owned()),
-                version: "4.1.0".to_owned(),
-            };
-            for unit in [SUBJECT, CONTROL, BASELINE] {
-                world.unit(unit).scope.pins.push(pin.clone());
-                world.tell(unit, |story| {
-                    story.with(|event| {
-                        if let Event::Attested(attested) = event
-                            && let AttestedComponent::Client { process: p, library } =
-                                &mut attested.subject
-                            && *p == process("producer/1")
-                        {
-                            *library = "kafka-clients".to_owned();
-                            attested.version = version.to_owned();
-                        }
-                    })
-                });
-            }
-        }
-    };
-    assert_outcome(&cell(mixed("4.1.0")), Outcome::Pass, None, "");
-    let wrong = Cause::WrongVersion;
-    inconclusive(wrong, "kafka-clients in producer/1 is 4.0.0, but the pin", mixed("4.0.0"));
-    // Its own client would do for consumers alone.
-    inconclusive(wrong, "version not verified: kafka-clients 4.1.0", |world| {
-        mixed("4.1.0")(world);
-        world.tell(SUBJECT, |story| {
-            story.with(|event| {
-                if let Event::Attested(attested) = event
-                    && let AttestedComponent::Client { process: p, library } = &mut attested.subject
-                    && *p == process("producer/1")
-                {
-                    *library = "rdkafka".to_owned();
-                }
-            })
-        });
+fn fatal_error_of_a_worker_is_quoted() {
+    let events = fatal_error_events("consumer/3", "no route to the broker", 1);
+    let reason = "consumer/3 exited with an error: no route to the broker";
+    inconclusive(Cause::Environment, reason, |fixture| {
+        fixture.tell(SUBJECT, |history| history.all(events));
     });
 }
 
-/// Else a story of two versions side by side would pass with one.
-#[test]
-fn a_consumer_with_the_client_before_attests_that_one() {
-    let with_old = |version: &'static str| {
-        move |world: &mut World| {
-            let (name, library) = ("consumer".to_owned(), "rdkafka".to_owned());
-            let subject = ackproof::checks::PinSubject::Worker { name, library };
-            let pin = ackproof::checks::Pin { subject, version: "2.0.0".to_owned() };
-            for unit in [SUBJECT, CONTROL, BASELINE] {
-                world.unit(unit).scope.pins.push(pin.clone());
-                world.tell(unit, |story| {
-                    story.with(|event| {
-                        if let Event::Attested(attested) = event
-                            && let AttestedComponent::Client { process, .. } = &attested.subject
-                            && process.belongs_to("consumer")
-                        {
-                            attested.version = version.to_owned();
-                        }
-                    })
-                });
-            }
+/// Changes the client that the producer reports.
+fn set_producer_client(history: Story, client_library: &str, version: &str) -> Story {
+    history.with(|event| {
+        if let Event::Attested(attested) = event
+            && let AttestedComponent::Client { process: worker, library } = &mut attested.subject
+            && *worker == process("producer/1")
+        {
+            *library = client_library.to_owned();
+            attested.version = version.to_owned();
         }
-    };
-    assert_outcome(&cell(with_old("2.0.0")), Outcome::Pass, None, "");
-    let reason = "rdkafka in consumer/1 is 2.1.0, but the pin is 2.0.0";
-    inconclusive(Cause::WrongVersion, reason, with_old("2.1.0"));
+    })
 }
 
 #[test]
-fn deaths_that_the_runner_did_not_cause_are_no_evidence() {
-    let ended = |exit, signalled| ends("producer/1", exit, signalled);
-    with(Cause::Oom, "signal 9, which the runner did not send", ended(Exit::Signal(9), None));
-    with(Cause::Oom, "signal 9, which the runner", ended(Exit::Signal(9), Some(15)));
-    with(Cause::Environment, "unexpectedly with signal 11", ended(Exit::Signal(11), None));
-    with(Cause::Environment, "unexpectedly with code 101", ended(Exit::Code(101), None));
-    let broke = Event::WorkerMisbehaved {
+fn producer_with_a_separate_pin_must_report_that_client() {
+    let pin_producer = |fixture: &mut World, reported_version: &str| {
+        let library = "kafka-clients";
+        let subject = PinSubject::Producer(library.to_owned());
+        let pin = Pin { subject, version: "4.1.0".to_owned() };
+        for unit in [SUBJECT, CONTROL, BASELINE] {
+            fixture.unit(unit).scope.pins.push(pin.clone());
+            fixture.tell(unit, |history| set_producer_client(history, library, reported_version));
+        }
+    };
+    assert_passes(&cell(|fixture| pin_producer(fixture, "4.1.0")));
+    let cause = Cause::WrongVersion;
+    inconclusive(cause, "kafka-clients in producer/1 is 4.0.0, but the pin", |fixture| {
+        pin_producer(fixture, "4.0.0");
+    });
+    // The cell's client library is valid only for its consumers.
+    inconclusive(cause, "version not verified: kafka-clients 4.1.0", |fixture| {
+        pin_producer(fixture, "4.1.0");
+        fixture.tell(SUBJECT, |history| set_producer_client(history, "rdkafka", "4.1.0"));
+    });
+}
+
+/// Otherwise, a scenario that mixes two client versions could pass with only one.
+#[test]
+fn consumer_pinned_to_an_earlier_client_must_report_that_version() {
+    let pin_consumer = |fixture: &mut World, reported_version: &str| {
+        let subject =
+            PinSubject::Worker { name: "consumer".to_owned(), library: "rdkafka".to_owned() };
+        let pin = Pin { subject, version: "2.0.0".to_owned() };
+        for unit in [SUBJECT, CONTROL, BASELINE] {
+            fixture.unit(unit).scope.pins.push(pin.clone());
+            fixture.tell(unit, |history| set_version(history, is_consumer, reported_version));
+        }
+    };
+    assert_passes(&cell(|fixture| pin_consumer(fixture, "2.0.0")));
+    let reason = "rdkafka in consumer/1 is 2.1.0, but the pin is 2.0.0";
+    inconclusive(Cause::WrongVersion, reason, |fixture| pin_consumer(fixture, "2.1.0"));
+}
+
+/// Appends an edited copy of the last container state to the subject's history.
+#[track_caller]
+fn assert_container_invalidates(cause: Cause, reason: &str, edit: fn(&mut ContainerState)) {
+    let history = World::new().stories[SUBJECT].history();
+    let states = history.events().filter(|event| matches!(event, Event::Container(_)));
+    let Some(Event::Container(mut state)) = states.last().cloned() else { unreachable!() };
+    edit(&mut state);
+    with(cause, reason, Event::Container(state));
+}
+
+#[test]
+fn crash_that_the_runner_did_not_cause_is_inconclusive() {
+    let exited = |exit, sent_signal| ends("producer/1", exit, sent_signal);
+    with(Cause::Oom, "signal 9, which the runner did not send", exited(Exit::Signal(9), None));
+    with(Cause::Oom, "signal 9, which the runner", exited(Exit::Signal(9), Some(15)));
+    with(Cause::Environment, "unexpectedly with signal 11", exited(Exit::Signal(11), None));
+    with(Cause::Environment, "unexpectedly with code 101", exited(Exit::Code(101), None));
+    let protocol_violation = Event::WorkerMisbehaved {
         process: process("consumer/1"),
         what: String::from("no JSON"),
         log_tail: String::new(),
     };
-    with(Cause::RunnerError, "violated the protocol: no JSON", broke);
-    let containers = |change: fn(&mut ContainerState)| {
-        move |world: &mut World| {
-            world.tell(SUBJECT, |story| {
-                let history = story.history();
-                let states = history.events().filter(|event| matches!(event, Event::Container(_)));
-                let Some(Event::Container(mut state)) = states.last().cloned() else {
-                    unreachable!()
-                };
-                change(&mut state);
-                story.and(Event::Container(state))
-            });
-        }
-    };
-    inconclusive(Cause::Oom, "container ran out of memory", containers(|s| s.oom_killed = true));
-    inconclusive(Cause::Environment, "was not running", containers(|s| s.running = false));
-    inconclusive(
-        Cause::Environment,
-        "restarted unexpectedly",
-        containers(|s| s.started_at.push('2')),
-    );
+    with(Cause::RunnerError, "violated the protocol: no JSON", protocol_violation);
+    assert_container_invalidates(Cause::Oom, "container ran out of memory", |state| {
+        state.oom_killed = true;
+    });
+    assert_container_invalidates(Cause::Environment, "was not running", |state| {
+        state.running = false;
+    });
+    assert_container_invalidates(Cause::Environment, "restarted unexpectedly", |state| {
+        state.started_at.push('2');
+    });
 }
 
 #[test]
-fn a_server_whose_disk_is_full_is_no_evidence_and_explains_what_else_went_wrong() {
+fn full_disk_is_inconclusive_and_is_reported_before_its_consequences() {
     let line = "ERROR:  could not extend file \"base/1/2\": No space left on device";
-    let full = || Event::DiskFull { server: ServerKind::Postgres, line: line.to_owned() };
+    let disk_full = || Event::DiskFull { server: ServerKind::Postgres, line: line.to_owned() };
     let reason = format!("the postgres container ran out of disk space: {line}");
-    with(Cause::Environment, &reason, full());
-    // Neither a violated check nor what the worker did about it comes before the cause.
-    inconclusive(Cause::Environment, &reason, |world| {
-        world.tell(SUBJECT, |story| {
-            doubled(story)
+    with(Cause::Environment, &reason, disk_full());
+    inconclusive(Cause::Environment, &reason, |fixture| {
+        fixture.tell(SUBJECT, |history| {
+            doubled(history)
                 .and(trouble(Cause::RunnerError))
                 .and(ends("consumer/2", Exit::Code(1), None))
-                .and(full())
+                .and(disk_full())
         });
     });
-    inconclusive(Cause::BaselineFailed, &reason, |world| {
-        world.tell(BASELINE, |story| story.and(full()));
+    inconclusive(Cause::BaselineFailed, &reason, |fixture| {
+        fixture.tell(BASELINE, |history| history.and(disk_full()));
     });
-    inconclusive(Cause::Environment, &format!("control no-inbox: {reason}"), |world| {
-        world.tell(CONTROL, |story| story.and(full()));
+    inconclusive(Cause::Environment, &format!("control no-inbox: {reason}"), |fixture| {
+        fixture.tell(CONTROL, |history| history.and(disk_full()));
     });
 }
 
 #[test]
-fn a_history_must_be_whole_and_the_units_own() {
-    inconclusive(Cause::DamagedEvidence, "cannot be used: torn", |world| {
-        world.unreadable.insert(SUBJECT.to_owned(), String::from("torn"));
+fn history_must_be_complete_and_belong_to_its_unit() {
+    inconclusive(Cause::DamagedEvidence, "cannot be used: torn", |fixture| {
+        fixture.unreadable.insert(SUBJECT.to_owned(), String::from("torn"));
     });
-    inconclusive(Cause::Cancelled, "was cancelled: torn", |world| {
-        world.run.cancelled = true;
-        world.unreadable.insert(SUBJECT.to_owned(), String::from("torn"));
+    inconclusive(Cause::Cancelled, "was cancelled: torn", |fixture| {
+        fixture.run.cancelled = true;
+        fixture.unreadable.insert(SUBJECT.to_owned(), String::from("torn"));
     });
-    inconclusive(Cause::DamagedEvidence, "history of subject is missing", |world| {
-        world.stories.remove(SUBJECT);
+    inconclusive(Cause::DamagedEvidence, "history of subject is missing", |fixture| {
+        fixture.stories.remove(SUBJECT);
     });
-    inconclusive(Cause::RunnerError, "never started", |world| {
-        world.stories.remove(SUBJECT);
-        world.run.units.remove(SUBJECT);
+    inconclusive(Cause::RunnerError, "never started", |fixture| {
+        fixture.stories.remove(SUBJECT);
+        fixture.run.units.remove(SUBJECT);
     });
-    inconclusive(Cause::Cancelled, "before all units finished", |world| {
-        world.stories.remove(SUBJECT);
-        world.run.cancelled = true;
+    inconclusive(Cause::Cancelled, "before all units finished", |fixture| {
+        fixture.stories.remove(SUBJECT);
+        fixture.run.cancelled = true;
     });
-    inconclusive(Cause::RunnerError, "the history belongs to unit control", |world| {
-        let other = world.stories[CONTROL].clone();
-        world.stories.insert(SUBJECT.to_owned(), other);
+    inconclusive(Cause::RunnerError, "the history belongs to unit control", |fixture| {
+        let control_history = fixture.stories[CONTROL].clone();
+        fixture.stories.insert(SUBJECT.to_owned(), control_history);
     });
-    inconclusive(Cause::RunnerError, "belongs to run r-1", |world| world.run.id.push('0'));
-    inconclusive(Cause::RunnerError, "seed 7, but the plan has 8", |w| w.unit(SUBJECT).seed = 8);
-    inconclusive(Cause::RunnerError, "event count is 2 in the history but 3 in", |world| {
-        world.unit(SUBJECT).workload.events = 3;
+    inconclusive(Cause::RunnerError, "belongs to run r-1", |fixture| fixture.run.id.push('0'));
+    inconclusive(Cause::RunnerError, "seed 7, but the plan has 8", |fixture| {
+        fixture.unit(SUBJECT).seed = 8;
     });
-    inconclusive(Cause::RunnerError, "poison events in the history differ", |world| {
-        world.unit(SUBJECT).workload.poison = vec![2];
+    inconclusive(Cause::RunnerError, "event count is 2 in the history but 3 in", |fixture| {
+        fixture.unit(SUBJECT).workload.events = 3;
     });
-    inconclusive(Cause::RunnerError, "marked events in the history differ", |world| {
-        world.unit(SUBJECT).workload.marked = vec![2];
+    inconclusive(Cause::RunnerError, "poison events in the history differ", |fixture| {
+        fixture.unit(SUBJECT).workload.poison = vec![2];
+    });
+    inconclusive(Cause::RunnerError, "marked events in the history differ", |fixture| {
+        fixture.unit(SUBJECT).workload.marked = vec![2];
     });
     without(Cause::RunnerError, "does not start with a unit record", |event| {
         matches!(event, Event::Unit { .. })
     });
-    // A seal in the middle seals nothing.
-    let mut world = World::new();
-    world.tell(SUBJECT, |story| story.and(Event::Sealed { records: 0 }));
-    let unsealed = world.stories[SUBJECT].clone().and(health(1)).history();
-    let report = ackproof::verdict::judge(
-        &world.plan,
-        &world.run,
-        &[(SUBJECT.to_owned(), Ok(unsealed))].into(),
-        "",
-    );
+    // The seal has to be the last record.
+    let fixture = World::new();
+    let sealed = fixture.stories[SUBJECT].clone().and(Event::Sealed { records: 0 });
+    let histories = BTreeMap::from([(SUBJECT.to_owned(), Ok(sealed.and(health(1)).history()))]);
+    let report = judge(&fixture.plan, &fixture.run, &histories, "");
     assert!(report.cells[0].reason.contains("not sealed"), "{}", report.cells[0].reason);
 }
 
 #[test]
-fn every_step_of_settle_is_owed() {
-    for (step, cause, reason) in [
+fn every_settle_step_must_be_recorded_and_succeed() {
+    for (missing_step, cause, reason) in [
         (SettleStep::Heal, Cause::HealNotVerified, "heal"),
         (SettleStep::Expected, Cause::RunnerError, "expected state"),
         (SettleStep::StopWorkers, Cause::RunnerError, "stop the workers"),
         (SettleStep::NoBackend, Cause::Environment, "database sessions"),
         (SettleStep::FinalReads, Cause::RunnerError, "complete the final reads"),
     ] {
-        without(cause, reason, |e| matches!(e, Event::Settle { step: s, .. } if *s == step));
+        let is_step =
+            |event: &Event| matches!(event, Event::Settle { step, .. } if *step == missing_step);
+        without(cause, reason, is_step);
     }
-    for (step, cause, reason) in [
+    for (failed_step, cause, reason) in [
         (SettleStep::Heal, Cause::HealNotVerified, "the runner could not heal the faults"),
         (SettleStep::Expected, Cause::Deadline, "expected state was not reached"),
         (SettleStep::StopWorkers, Cause::RunnerError, "could not stop the workers"),
         (SettleStep::NoBackend, Cause::Environment, "could not confirm that all database sessions"),
         (SettleStep::FinalReads, Cause::RunnerError, "could not complete the final reads"),
     ] {
-        with(cause, reason, settle_as(step, false));
+        with(cause, reason, settle_as(failed_step, false));
     }
 }
 
 #[test]
-fn a_worker_past_its_link_invalidates_the_evidence() {
+fn worker_that_bypasses_the_proxy_invalidates_the_evidence() {
     let direct = sockets("consumer/2", 1, &["127.0.0.1:9092"]);
     with(Cause::Environment, "consumer/2 connected directly to 127.0.0.1:9092", direct);
     without(Cause::NothingExamined, "links_only", |event| matches!(event, Event::Sockets { .. }));
 }
 
 #[test]
-fn a_restart_that_nobody_saw_is_not_healed() {
-    without(
-        Cause::HealNotVerified,
-        "fault kill was not confirmed healed",
-        |event| matches!(event, Event::ClaimReady { process: p } if *p == process("consumer/2")),
-    );
-    let cell = cell(|world| {
-        let FaultSpec::Kill(mut spec) = kill() else { unreachable!() };
+fn killed_worker_must_become_ready_again_unless_it_stays_dead() {
+    let successor = process("consumer/2");
+    let is_successor_ready =
+        |event: &Event| matches!(event, Event::ClaimReady { process } if *process == successor);
+    without(Cause::HealNotVerified, "fault kill was not confirmed healed", is_successor_ready);
+    let report = cell(|fixture| {
+        let mut spec = kill_spec();
         spec.then = AfterKill::StayDead;
-        set_fault(world.unit(SUBJECT), FaultSpec::Kill(spec));
-        world.tell(SUBJECT, |story| {
-            story.without(|e| matches!(e, Event::ClaimReady { process: p } if p.incarnation == 2))
-        });
+        set_fault(fixture.unit(SUBJECT), FaultSpec::Kill(spec));
+        fixture.tell(SUBJECT, |history| history.without(is_successor_ready));
     });
-    assert_outcome(&cell, Outcome::Pass, None, "");
-    assert_eq!(cell.faults[0].healed, None);
+    assert_passes(&report);
+    assert_eq!(report.faults[0].healed, None);
 }
 
 #[test]
-fn a_workload_that_ended_early_has_exactly_the_recorded_events() {
+fn workload_that_ended_early_has_exactly_the_recorded_events() {
     for (events, expected) in [(2, Outcome::Pass), (3, Outcome::Inconclusive)] {
-        let mut world = World::new();
-        world.unit(SUBJECT).workload.events = 5;
-        world.unit(SUBJECT).workload.poison = vec![4];
-        world.tell(SUBJECT, |story| story.and(Event::WorkloadEnded { events }));
-        assert_eq!(world.outcome().outcome, expected);
+        let mut fixture = World::new();
+        fixture.unit(SUBJECT).workload.events = 5;
+        fixture.unit(SUBJECT).workload.poison = vec![4];
+        fixture.tell(SUBJECT, |history| history.and(Event::WorkloadEnded { events }));
+        assert_eq!(fixture.outcome().outcome, expected);
     }
 }
 
 #[test]
-fn an_unchanged_audit_table_need_not_be_recorded_twice() {
-    let is_repeat =
+fn unchanged_audit_table_need_not_be_recorded_twice() {
+    let is_teardown_row =
         |event: &Event| matches!(event, Event::AuditRow(row) if row.why == ReadKind::Teardown);
-    let mut world = World::new();
-    world.tell(SUBJECT, |story| story.without(is_repeat));
-    assert_ne!(world.outcome().outcome, Outcome::Pass);
-    world.tell(SUBJECT, |story| story.and(Event::AuditUnchanged { rows: 2 }));
-    assert_eq!(world.outcome().outcome, Outcome::Pass);
+    let mut fixture = World::new();
+    fixture.tell(SUBJECT, |history| history.without(is_teardown_row));
+    assert_ne!(fixture.outcome().outcome, Outcome::Pass);
+    fixture.tell(SUBJECT, |history| history.and(Event::AuditUnchanged { rows: 2 }));
+    assert_eq!(fixture.outcome().outcome, Outcome::Pass);
 }
