@@ -1,6 +1,6 @@
-//! Golden reports: hand-made verdicts in `fixtures/reports/*.json` through every renderer.
-//! Verdicts come in as JSON; the rendered files are compared with the ones that were reviewed.
-//! It must never run a server: what a report says is decided by verdicts alone.
+//! Tests of `ackproof::reports`. They render the sample verdicts in `fixtures/reports/*.json` in
+//! every format, and compare the output with golden files, the JSON Schema and the rules of XML.
+
 #![allow(clippy::unwrap_used)]
 
 #[path = "reports/diff.rs"]
@@ -47,21 +47,24 @@ fn golden(name: &str, text: &str) {
     golden_file::assert_golden(fixtures().join("golden").join(format!("{name}.txt")), text);
 }
 
+fn console_text(report: &RunReport) -> String {
+    console::render(report, Path::new("out"), Style::Plain)
+}
+
 #[test]
-fn every_sample_reads_as_it_was_reviewed() {
+fn every_sample_matches_its_golden_files() {
     for name in SAMPLES {
         let report = sample(name);
         golden(&format!("{name}.junit"), &junit::render(&report).unwrap());
         golden(&format!("{name}.report"), &json::render(&report).unwrap());
         golden(&format!("{name}.summary"), &markdown::render(&report));
-        let text = console::render(&report, Path::new("out"), Style::Plain);
-        golden(&format!("{name}.console"), &text);
+        golden(&format!("{name}.console"), &console_text(&report));
     }
 }
 
 // --- JUnit ---------------------------------------------------------------------------------------
 
-/// Names of the elements inside each test case that say how it ended.
+/// The `failure`, `error` and `skipped` elements of each test case. Panics on malformed XML.
 fn endings(xml: &str) -> Vec<Vec<String>> {
     let mut reader = quick_xml::Reader::from_str(xml);
     reader.config_mut().check_end_names = true;
@@ -89,46 +92,46 @@ fn endings(xml: &str) -> Vec<Vec<String>> {
 }
 
 #[test]
-fn each_outcome_becomes_its_own_junit_ending() {
-    let ending = |name: &str| endings(&junit::render(&sample(name)).unwrap());
-    assert_eq!(ending("pass-with-hazard"), [[""; 0]; 2]);
-    assert_eq!(ending("known"), [["skipped"]]);
-    assert_eq!(ending("strict-and-partial"), [["failure"]]);
-    assert_eq!(ending("fail-with-lost-event"), [["failure"]]);
-    // All of it unsupported: one more test case says that nothing was decided.
-    assert_eq!(ending("unsupported"), [["skipped"], ["error"]]);
-    assert_eq!(ending("inconclusive-each-cause"), [["error"]; 13]);
+fn each_outcome_maps_to_a_junit_status() {
+    let statuses = |name: &str| endings(&junit::render(&sample(name)).unwrap());
+    assert_eq!(statuses("pass-with-hazard"), [[""; 0]; 2]);
+    assert_eq!(statuses("known"), [["skipped"]]);
+    assert_eq!(statuses("strict-and-partial"), [["failure"]]);
+    assert_eq!(statuses("fail-with-lost-event"), [["failure"]]);
+    // Every cell is unsupported, so an extra test case reports that nothing was decided.
+    assert_eq!(statuses("unsupported"), [["skipped"], ["error"]]);
+    assert_eq!(statuses("inconclusive-each-cause"), [["error"]; 13]);
 }
 
 #[test]
-fn an_empty_run_is_not_green() {
+fn empty_run_does_not_pass() {
     let mut report = sample("known");
     report.cells.clear();
     report.summary = Summary::default();
     assert_eq!(endings(&junit::render(&report).unwrap()), [["error"]]);
     assert!(markdown::render(&report).starts_with("# ackproof: no conclusive results\n"));
-    let text = console::render(&report, Path::new("out"), Style::Plain);
+    let text = console_text(&report);
     assert!(text.contains("no conclusive results; cells: 0\n"), "{text}");
 }
 
 #[test]
-fn a_cell_that_was_not_decided_claims_no_mark() {
+fn undecided_cell_shows_no_metrics() {
     let xml = junit::render(&sample("unsupported")).unwrap();
     assert!(xml.contains("name=\"lost\" value=\"not decided\""), "{xml}");
     assert!(markdown::render(&sample("unsupported")).contains("| - / - | - | - | - | - |"));
 }
 
 #[test]
-fn what_is_known_is_told_everywhere_and_fails_nowhere() {
+fn known_issue_is_described_but_not_reported_as_a_failure() {
     let report = sample("known");
-    let console = console::render(&report, Path::new("out"), Style::Plain);
-    let texts = [junit::render(&report).unwrap(), markdown::render(&report), console];
-    for text in &texts {
-        for told in ["1234", "2030-12-31", "4.2.4", "starts again after an unload"] {
-            assert!(text.contains(told), "{told} is missing in {text}");
+    let xml = junit::render(&report).unwrap();
+    let summary = markdown::render(&report);
+    let console = console_text(&report);
+    for text in [&xml, &summary, &console] {
+        for detail in ["1234", "2030-12-31", "4.2.4", "starts again after an unload"] {
+            assert!(text.contains(detail), "{detail} is missing in {text}");
         }
     }
-    let [xml, summary, console] = texts;
     assert!(xml.contains("type=\"known\"") && xml.contains("<system-out>known: "), "{xml}");
     assert!(xml.contains("name=\"known.redelivery_counts\""), "{xml}");
     assert!(xml.contains("name=\"expectation.deliveries\""), "{xml}");
@@ -139,11 +142,11 @@ fn what_is_known_is_told_everywhere_and_fails_nowhere() {
 }
 
 #[test]
-fn an_error_carries_its_cause_as_type() {
+fn junit_error_has_the_cause_as_its_type() {
     let xml = junit::render(&sample("inconclusive-each-cause")).unwrap();
     for cell in sample("inconclusive-each-cause").cells {
-        let wanted = format!("type=\"{}\"", cell.cause.unwrap());
-        assert!(xml.contains(&wanted), "{wanted} is missing");
+        let attribute = format!("type=\"{}\"", cell.cause.unwrap());
+        assert!(xml.contains(&attribute), "{attribute} is missing");
     }
 }
 
@@ -163,41 +166,43 @@ fn every_junit_report_is_strict_xml() {
 }
 
 #[test]
-fn the_strict_reader_refuses_what_is_no_xml() {
+fn xml_validators_reject_invalid_xml() {
     assert!(!"a\u{0}".chars().all(is_xml_char));
     assert!(!"a\u{fffe}".chars().all(is_xml_char));
-    if installed("xmllint") {
+    if is_installed("xmllint") {
         assert!(xmllint("<a>\u{1}</a>").is_err());
         assert!(xmllint("<a>]]></a>").is_err());
     }
 }
 
-fn installed(program: &str) -> bool {
-    let mut probe = Command::new(program);
-    probe.arg("--version").stdout(Stdio::null()).stderr(Stdio::null());
-    probe.status().is_ok()
+fn is_installed(program: &str) -> bool {
+    let mut command = Command::new(program);
+    command.arg("--version").stdout(Stdio::null()).stderr(Stdio::null());
+    command.status().is_ok()
 }
 
-/// Asks libxml2, where it is installed: it is stricter than the Rust reader.
+/// Validates with libxml2 if it is installed, because it is stricter than `quick-xml`.
 fn xmllint(xml: &str) -> Result<(), String> {
-    if !installed("xmllint") {
+    if !is_installed("xmllint") {
         return Ok(());
     }
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("junit.xml");
     fs::write(&path, xml).unwrap();
     let output = Command::new("xmllint").arg("--noout").arg(&path).output().unwrap();
-    let error = String::from_utf8_lossy(&output.stderr).into_owned();
-    output.status.success().then_some(()).ok_or(error)
+    if output.status.success() {
+        return Ok(());
+    }
+    Err(String::from_utf8_lossy(&output.stderr).into_owned())
 }
 
 #[test]
-fn any_code_point_anywhere_stays_valid_xml() {
+fn junit_stays_valid_with_any_code_point_in_a_reason_or_id() {
     let mut report = sample("known");
-    let every_bmp = (0..0x1_1000u32).filter_map(char::from_u32).collect::<Vec<_>>();
+    let characters: Vec<char> = (0..0x1_1000u32).filter_map(char::from_u32).collect();
     report.cells[0].outcome = Outcome::Fail;
     let template = report.cells[0].clone();
-    report.cells = every_bmp
+    report.cells = characters
         .chunks(900)
         .map(|chunk| {
             let mut cell = template.clone();
@@ -212,17 +217,13 @@ fn any_code_point_anywhere_stays_valid_xml() {
 }
 
 #[test]
-fn megabytes_of_worker_output_are_cut() {
+fn megabytes_of_worker_output_are_truncated() {
     let mut report = sample("fail-with-lost-event");
     let huge = "\u{1b}é]]>".repeat(1 << 20);
     report.cells[0].reason = huge.clone();
     report.cells[0].findings[1].observed = huge.clone();
     report.cells[0].reproduce = huge;
-    let texts = [
-        junit::render(&report).unwrap(),
-        markdown::render(&report),
-        console::render(&report, Path::new("out"), Style::Plain),
-    ];
+    let texts = [junit::render(&report).unwrap(), markdown::render(&report), console_text(&report)];
     for text in texts {
         assert!(text.len() < 200_000, "{} bytes", text.len());
         assert!(text.contains("more characters)"));
@@ -232,84 +233,87 @@ fn megabytes_of_worker_output_are_cut() {
 // --- Console and Markdown ------------------------------------------------------------------------
 
 #[test]
-fn nothing_raw_reaches_the_terminal() {
+fn control_characters_do_not_reach_the_terminal() {
     let report = sample("hostile-strings");
     let text = console::render(&report, Path::new("o\u{1b}[2Jut"), Style::Plain);
-    let raw = text.chars().find(|c| c.is_control() && *c != '\n');
-    assert_eq!(raw, None, "{text:?}");
+    let control_character = text.chars().find(|c| c.is_control() && *c != '\n');
+    assert_eq!(control_character, None, "{text:?}");
     assert!(!text.contains('\u{202e}'));
     assert!(!text.lines().any(|line| line.starts_with("PASS")), "a forged line: {text}");
 }
 
 #[test]
-fn colours_are_only_the_five_of_the_outcomes() {
+fn only_escape_sequences_are_the_outcome_colours() {
     let report = sample("hostile-strings");
     let text = console::render(&report, Path::new("out"), Style::Coloured);
-    let sequences: Vec<_> = text.split('\u{1b}').skip(1).map(|rest| &rest[..4]).collect();
-    assert!(!sequences.is_empty());
-    assert!(
-        sequences.iter().all(|s| s.starts_with("[31m") || s.starts_with("[0m")),
-        "{sequences:?}"
-    );
+    let codes: Vec<_> = text.split('\u{1b}').skip(1).map(|rest| &rest[..4]).collect();
+    assert!(!codes.is_empty());
+    let is_red_or_reset = |code: &str| code.starts_with("[31m") || code.starts_with("[0m");
+    assert!(codes.iter().copied().all(is_red_or_reset), "{codes:?}");
 }
 
 #[test]
-fn a_pipe_gets_no_colours() {
+fn redirected_output_has_no_colours() {
     let file = tempfile::tempfile().unwrap();
     assert_eq!(Style::for_stream(&file), Style::Plain);
 }
 
+/// Removes the indented code blocks and the code spans, in which markup has no effect.
+fn without_code(markdown: &str) -> String {
+    let lines = markdown.lines().filter(|line| !line.starts_with("    "));
+    lines.map(|line| line.split('`').step_by(2).collect::<String>() + "\n").collect()
+}
+
 #[test]
-fn text_from_outside_is_no_markup() {
+fn external_text_cannot_inject_markdown() {
     let text = markdown::render(&sample("hostile-strings"));
     for tag in ["<script", "<img", "<b>"] {
-        let outside_code = text.lines().filter(|line| !line.starts_with("    "));
-        let outside_spans = outside_code.map(|line| line.split('`').step_by(2).collect::<String>());
-        assert!(!outside_spans.into_iter().any(|line| line.contains(tag)), "{tag} in {text}");
+        assert!(!without_code(&text).contains(tag), "{tag} in {text}");
     }
     assert!(!text.lines().any(|line| line.starts_with("## injected")));
     assert!(!text.lines().any(|line| line.starts_with("- fake")));
 }
 
-// --- The document and its schema -----------------------------------------------------------------
+// --- JSON and its schema -------------------------------------------------------------------------
 
-/// The part of JSON Schema that `report.schema.json` uses; `at` is the path for messages.
-fn check(schema: &Value, root: &Value, value: &Value, at: &str) -> Vec<String> {
+/// Implements the subset of JSON Schema that `report.schema.json` uses. `root` is the whole schema,
+/// and `path` locates `value` in error messages.
+fn schema_errors(schema: &Value, root: &Value, value: &Value, path: &str) -> Vec<String> {
     if let Some(reference) = schema.get("$ref").and_then(Value::as_str) {
         let target = root.pointer(reference.trim_start_matches('#')).unwrap();
-        return check(target, root, value, at);
+        return schema_errors(target, root, value, path);
     }
-    let mut wrong = Vec::new();
-    if let Some(wanted) = schema.get("const")
-        && wanted != value
+    let mut errors = Vec::new();
+    if let Some(expected) = schema.get("const")
+        && expected != value
     {
-        wrong.push(format!("{at}: expected {wanted}"));
+        errors.push(format!("{path}: expected {expected}"));
     }
     if let Some(allowed) = schema.get("enum").and_then(Value::as_array)
         && !allowed.contains(value)
     {
-        wrong.push(format!("{at}: {value} is not listed"));
+        errors.push(format!("{path}: {value} is not listed"));
     }
-    if let Some(any) = schema.get("anyOf").and_then(Value::as_array)
-        && any.iter().all(|one| !check(one, root, value, at).is_empty())
+    if let Some(forms) = schema.get("anyOf").and_then(Value::as_array)
+        && forms.iter().all(|form| !schema_errors(form, root, value, path).is_empty())
     {
-        wrong.push(format!("{at}: fits none of the forms"));
+        errors.push(format!("{path}: fits none of the forms"));
     }
-    wrong.extend(check_type(schema, value, at));
-    match value {
-        Value::Object(_) => wrong.extend(check_object(schema, root, value, at)),
-        Value::Array(items) => {
-            if let Some(item) = schema.get("items") {
-                let each = items.iter().enumerate();
-                wrong.extend(each.flat_map(|(i, v)| check(item, root, v, &format!("{at}/{i}"))));
-            }
+    errors.extend(type_error(schema, value, path));
+    if value.is_object() {
+        errors.extend(object_errors(schema, root, value, path));
+    }
+    if let Some(items) = value.as_array()
+        && let Some(item_schema) = schema.get("items")
+    {
+        for (index, item) in items.iter().enumerate() {
+            errors.extend(schema_errors(item_schema, root, item, &format!("{path}/{index}")));
         }
-        _ => {}
     }
-    wrong
+    errors
 }
 
-fn check_type(schema: &Value, value: &Value, at: &str) -> Option<String> {
+fn type_error(schema: &Value, value: &Value, path: &str) -> Option<String> {
     let actual = match value {
         Value::Null => "null",
         Value::Bool(_) => "boolean",
@@ -319,102 +323,106 @@ fn check_type(schema: &Value, value: &Value, at: &str) -> Option<String> {
         Value::Array(_) => "array",
         Value::Object(_) => "object",
     };
-    let fits = match schema.get("type")? {
-        Value::String(one) => one == actual,
-        Value::Array(several) => several.iter().any(|one| one == actual),
+    let is_allowed = match schema.get("type")? {
+        Value::String(name) => name == actual,
+        Value::Array(names) => names.iter().any(|name| name == actual),
         _ => false,
     };
-    (!fits).then(|| format!("{at}: {actual} is not allowed"))
+    (!is_allowed).then(|| format!("{path}: {actual} is not allowed"))
 }
 
-fn check_object(schema: &Value, root: &Value, value: &Value, at: &str) -> Vec<String> {
-    let mut wrong = Vec::new();
+fn object_errors(schema: &Value, root: &Value, value: &Value, path: &str) -> Vec<String> {
+    let mut errors = Vec::new();
     let required = schema.get("required").and_then(Value::as_array);
     for key in required.into_iter().flatten().filter_map(Value::as_str) {
         if value.get(key).is_none() {
-            wrong.push(format!("{at}/{key}: missing"));
+            errors.push(format!("{path}/{key}: missing"));
         }
     }
-    for (key, inside) in value.as_object().into_iter().flatten() {
-        let named = schema.get("properties").and_then(|all| all.get(key));
-        match named.or(schema.get("additionalProperties")) {
-            Some(Value::Bool(false)) => wrong.push(format!("{at}/{key}: not in the schema")),
-            Some(part) => wrong.extend(check(part, root, inside, &format!("{at}/{key}"))),
+    for (key, field) in value.as_object().into_iter().flatten() {
+        let field_path = format!("{path}/{key}");
+        let declared = schema.get("properties").and_then(|properties| properties.get(key));
+        match declared.or(schema.get("additionalProperties")) {
+            Some(Value::Bool(false)) => errors.push(format!("{field_path}: not in the schema")),
+            Some(subschema) => errors.extend(schema_errors(subschema, root, field, &field_path)),
             None => {}
         }
     }
-    wrong
+    errors
 }
 
-fn schema() -> Value {
+fn report_schema() -> Value {
     let text = fs::read_to_string(fixtures().join("report.schema.json")).unwrap();
     serde_json::from_str(&text).unwrap()
 }
 
-fn rendered(name: &str) -> Value {
+fn json_report(name: &str) -> Value {
     serde_json::from_str(&json::render(&sample(name)).unwrap()).unwrap()
 }
 
 #[test]
-fn every_document_fits_the_published_schema() {
-    let schema = schema();
+fn every_json_report_fits_the_published_schema() {
+    let schema = report_schema();
     for name in SAMPLES {
-        assert_eq!(check(&schema, &schema, &rendered(name), name), [""; 0]);
+        assert_eq!(schema_errors(&schema, &schema, &json_report(name), name), [""; 0]);
     }
 }
 
 #[test]
-fn the_schema_refuses_what_is_no_report() {
-    let schema = schema();
-    let refused = |change: &dyn Fn(&mut Value)| {
-        let mut document = rendered("fail-with-lost-event");
-        change(&mut document);
-        check(&schema, &schema, &document, "").join("; ")
+fn schema_rejects_invalid_reports() {
+    let schema = report_schema();
+    let errors_after = |edit: &dyn Fn(&mut Value)| {
+        let mut report = json_report("fail-with-lost-event");
+        edit(&mut report);
+        schema_errors(&schema, &schema, &report, "").join("; ")
     };
-    let missing = refused(&|d| drop(d["run"].as_object_mut().unwrap().remove("root_hash")));
-    assert_eq!(missing, "/run/root_hash: missing");
-    let unknown = refused(&|d| d["cells"][0]["verdict"] = "pass".into());
-    assert_eq!(unknown, "/cells/0/verdict: not in the schema");
-    assert_eq!(refused(&|d| d["version"] = 1.into()), "/version: expected 2");
-    let status = refused(&|d| d["cells"][0]["known"][0]["status"] = "gone".into());
-    assert_eq!(status, "/cells/0/known/0/status: \"gone\" is not listed");
-    let outcome = refused(&|d| d["cells"][0]["outcome"] = "passed".into());
-    assert_eq!(outcome, "/cells/0/outcome: \"passed\" is not listed");
-    let grade = refused(&|d| d["cells"][0]["counts"]["effects"] = 17.into());
-    assert_eq!(grade, "/cells/0/counts/effects: fits none of the forms");
+    let errors = errors_after(&|report| {
+        report["run"].as_object_mut().unwrap().remove("root_hash");
+    });
+    assert_eq!(errors, "/run/root_hash: missing");
+    let errors = errors_after(&|report| report["cells"][0]["verdict"] = "pass".into());
+    assert_eq!(errors, "/cells/0/verdict: not in the schema");
+    let errors = errors_after(&|report| report["version"] = 1.into());
+    assert_eq!(errors, "/version: expected 2");
+    let errors = errors_after(&|report| report["cells"][0]["known"][0]["status"] = "gone".into());
+    assert_eq!(errors, "/cells/0/known/0/status: \"gone\" is not listed");
+    let errors = errors_after(&|report| report["cells"][0]["outcome"] = "passed".into());
+    assert_eq!(errors, "/cells/0/outcome: \"passed\" is not listed");
+    let errors = errors_after(&|report| report["cells"][0]["counts"]["effects"] = 17.into());
+    assert_eq!(errors, "/cells/0/counts/effects: fits none of the forms");
 }
 
-/// Both directions: what serde writes is in the schema (above), and the schema names nothing else.
+/// Since the samples fit the schema, this proves that it has exactly the fields that serde writes.
 #[test]
-fn every_object_of_the_schema_is_closed_and_requires_all_it_names() {
-    fn walk(value: &Value, at: &str) {
-        if let Some(properties) = value.get("properties").and_then(Value::as_object) {
-            assert_eq!(value["additionalProperties"], Value::Bool(false), "{at} is open");
-            let required = value["required"].as_array().unwrap();
+fn every_schema_object_is_closed_and_requires_all_its_properties() {
+    fn assert_closed(schema: &Value, path: &str) {
+        if let Some(properties) = schema.get("properties").and_then(Value::as_object) {
+            assert_eq!(schema["additionalProperties"], Value::Bool(false), "{path} is open");
+            let required = schema["required"].as_array().unwrap();
             let names: Vec<_> = properties.keys().map(|key| Value::from(key.as_str())).collect();
             let optional: Vec<_> = names.iter().filter(|name| !required.contains(name)).collect();
-            assert!(optional.is_empty(), "{at}: {optional:?} should be required");
+            assert!(optional.is_empty(), "{path}: {optional:?} should be required");
         }
-        for (key, inside) in value.as_object().into_iter().flatten() {
-            walk(inside, &format!("{at}/{key}"));
+        for (key, subschema) in schema.as_object().into_iter().flatten() {
+            assert_closed(subschema, &format!("{path}/{key}"));
         }
     }
-    walk(&schema(), "");
+    assert_closed(&report_schema(), "");
 }
 
 #[test]
-fn the_document_comes_back_as_it_was() {
+fn json_report_round_trips() {
     for name in SAMPLES {
         let report = sample(name);
         let text = json::render(&report).unwrap();
-        let back: json::Document = serde_json::from_str(&text).unwrap();
-        assert_eq!(back, json::document(&report), "{name}");
+        let parsed: json::Document = serde_json::from_str(&text).unwrap();
+        assert_eq!(parsed, json::document(&report), "{name}");
     }
 }
 
 // --- Files ---------------------------------------------------------------------------------------
 
-fn listing(dir: &Path) -> Vec<String> {
+fn file_names(dir: &Path) -> Vec<String> {
     let entries = fs::read_dir(dir).unwrap();
     let mut names: Vec<_> =
         entries.map(|entry| entry.unwrap().file_name().into_string().unwrap()).collect();
@@ -423,23 +431,23 @@ fn listing(dir: &Path) -> Vec<String> {
 }
 
 #[test]
-fn the_directory_holds_the_reports_and_nothing_else() {
+fn output_directory_contains_only_the_reports() {
     let dir = tempfile::tempdir().unwrap();
     let out = dir.path().join("a/b");
     reports::write_all(&out, &sample("known")).unwrap();
-    assert_eq!(listing(&out), ["index.html", "junit.xml", "report.json", "summary.md"]);
+    assert_eq!(file_names(&out), ["index.html", "junit.xml", "report.json", "summary.md"]);
     let first = fs::read(out.join("report.json")).unwrap();
     reports::write_all(&out, &sample("known")).unwrap();
     assert_eq!(fs::read(out.join("report.json")).unwrap(), first);
 }
 
 #[test]
-fn one_report_that_cannot_be_written_costs_only_itself() {
+fn unwritable_report_does_not_prevent_the_others() {
     let dir = tempfile::tempdir().unwrap();
-    // A directory where the file should be: the rename fails, whoever runs the test.
+    // A directory in the file's place makes the rename fail, even for root.
     fs::create_dir_all(dir.path().join("junit.xml/in-the-way")).unwrap();
     let error = reports::write_all(dir.path(), &sample("known")).unwrap_err();
     assert!(error.to_string().starts_with("cannot write junit.xml: "), "{error}");
-    assert_eq!(listing(dir.path()), ["index.html", "junit.xml", "report.json", "summary.md"]);
+    assert_eq!(file_names(dir.path()), ["index.html", "junit.xml", "report.json", "summary.md"]);
     assert!(dir.path().join("junit.xml").is_dir());
 }

@@ -1,6 +1,4 @@
-//! Two saved runs held against each other; in the second a control stands for a broken client.
-//! Reports of real runs go in, without what no comparison reads; every form is the reviewed one.
-//! It must never need a newer report: that older ones can still be compared is what it shows.
+//! Tests the comparison of two runs in every output format.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -12,22 +10,22 @@ use ackproof::reports::json;
 
 use crate::{endings, fixtures, golden, sample};
 
-fn saved(name: &str) -> Report {
+/// The report of a real run, reduced to the fields that a comparison reads. Do not regenerate these
+/// files: they prove that older reports can still be compared.
+fn saved_report(name: &str) -> Report {
     let path = fixtures().join("runs").join(format!("{name}.json"));
     fs::read_to_string(path).unwrap().parse().unwrap()
 }
 
-fn diff(old: &Report, new: &Report) -> Diff {
-    Diff::compare(
-        old,
-        new,
-        &DiffOptions { budgets: Budgets::with_defaults(&[]), accepted: BTreeSet::new() },
-    )
+fn compare(old: &Report, new: &Report) -> Diff {
+    let options = DiffOptions { budgets: Budgets::with_defaults(&[]), accepted: BTreeSet::new() };
+    Diff::compare(old, new, &options)
 }
 
 #[test]
-fn a_client_that_became_worse_reads_as_it_was_reviewed() {
-    let diff = diff(&saved("sigkill"), &saved("sigkill-ack-then-effect"));
+fn regression_matches_its_golden_files() {
+    // In the second run, a negative control stands in for a client with a regression.
+    let diff = compare(&saved_report("sigkill"), &saved_report("sigkill-ack-then-effect"));
     assert_eq!(diff.verdict, Verdict::Regression);
     golden("worse-client.diff", &diff.text(Style::Plain));
     golden("worse-client.diff-summary", &diff.markdown());
@@ -36,17 +34,17 @@ fn a_client_that_became_worse_reads_as_it_was_reviewed() {
 }
 
 #[test]
-fn text_from_outside_stays_text_in_a_comparison() {
+fn external_text_is_escaped_in_a_comparison() {
     let new: Report = json::render(&sample("hostile-strings")).unwrap().parse().unwrap();
     let mut old = new.clone();
     old.cells[0].outcome = Outcome::Pass;
-    let diff = diff(&old, &new);
+    let diff = compare(&old, &new);
     for text in [diff.text(Style::Plain), diff.markdown()] {
-        let raw = text.chars().find(|c| c.is_control() && *c != '\n');
-        assert_eq!(raw, None, "{text:?}");
+        let control_character = text.chars().find(|c| c.is_control() && *c != '\n');
+        assert_eq!(control_character, None, "{text:?}");
     }
-    let page = diff.markdown();
-    assert!(!page.contains("<script") && !page.contains("<failure"), "{page}");
-    assert!(!page.lines().any(|line| line.starts_with("## ")), "{page}");
+    let markdown = diff.markdown();
+    assert!(!markdown.contains("<script") && !markdown.contains("<failure"), "{markdown}");
+    assert!(!markdown.lines().any(|line| line.starts_with("## ")), "{markdown}");
     assert_eq!(endings(&diff.junit().unwrap()), [["failure"]]);
 }

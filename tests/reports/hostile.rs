@@ -1,20 +1,16 @@
-//! A hundred hostile payloads and worker lines in every string of a report, in all five formats.
-//! Texts that act somewhere come in; each format keeps the shape that it has with harmless ones.
-//! It must never compare with the renderers' own list of what is dangerous.
+//! Puts a hundred injection payloads into every free-text string of a report and into a worker's
+//! log. Each of the five formats must keep the structure that it has with harmless text.
 
-use std::path::Path;
-
-use ackproof::reports::console::{self, Style};
 use ackproof::reports::html::{self, Logs};
 use ackproof::reports::logs::LogTail;
 use ackproof::reports::{json, junit, markdown};
 use ackproof::verdict::RunReport;
 use serde_json::Value;
 
-use super::{is_xml_char, sample};
+use super::{console_text, is_xml_char, sample, without_code};
 
-/// None has `@` before `~` or `#`: an id may say so much of itself.
-const SEEDS: [&str; 25] = [
+/// None has `@` before `~` or `#`, because those characters legitimately structure a cell id.
+const BASE_PAYLOADS: [&str; 25] = [
     "<script>alert(1)</script>",
     "</script><script>alert(1)</script>",
     "<img src=x onerror=alert(1)>",
@@ -42,43 +38,48 @@ const SEEDS: [&str; 25] = [
     "{\"at\":{\"point\":\"received\"}}\n{\"bye\":{}}\t",
 ];
 
-/// As it is, inside of a line, twice, and after more than any format shows.
+/// Each base payload alone, inside a line, twice, and after more text than any format shows.
 fn payloads() -> impl Iterator<Item = String> {
-    SEEDS.into_iter().flat_map(|seed| {
-        let (inside, twice) = (format!("e {seed} e"), format!("{seed}{seed}"));
-        [seed.to_owned(), inside, twice, format!("{}{seed}", "x".repeat(5_000))]
+    BASE_PAYLOADS.into_iter().flat_map(|payload| {
+        [
+            payload.to_owned(),
+            format!("e {payload} e"),
+            format!("{payload}{payload}"),
+            format!("{}{payload}", "x".repeat(5_000)),
+        ]
     })
 }
 
-/// Calls this with every string of a document.
-fn each_string(value: &mut Value, change: &mut dyn FnMut(&mut String)) {
+fn for_each_string(value: &mut Value, visit: &mut dyn FnMut(&mut String)) {
     match value {
-        Value::String(text) => change(text),
-        Value::Array(items) => items.iter_mut().for_each(|item| each_string(item, change)),
-        Value::Object(fields) => fields.values_mut().for_each(|field| each_string(field, change)),
+        Value::String(text) => visit(text),
+        Value::Array(items) => items.iter_mut().for_each(|item| for_each_string(item, visit)),
+        Value::Object(fields) => {
+            fields.values_mut().for_each(|field| for_each_string(field, visit));
+        }
         _ => {}
     }
 }
 
-/// Puts a text into the strings with these numbers, each time with its number in front.
-fn with(report: &Value, free: &dyn Fn(usize) -> bool, payload: &str) -> Value {
-    let (mut report, mut number) = (report.clone(), 0);
-    each_string(&mut report, &mut |text| {
-        if free(number) {
-            *text = format!("§{number:04}{payload}");
+/// Replaces the strings whose index is selected with `§`, that index and the payload. `None` if the
+/// result is no longer a valid report.
+fn inject(report: &Value, is_selected: &dyn Fn(usize) -> bool, payload: &str) -> Option<RunReport> {
+    let mut report = report.clone();
+    let mut index = 0;
+    for_each_string(&mut report, &mut |text| {
+        if is_selected(index) {
+            *text = format!("§{index:04}{payload}");
         }
-        number += 1;
+        index += 1;
     });
-    report
-}
-
-fn read(report: Value) -> Option<RunReport> {
     serde_json::from_value(report).ok()
 }
 
-/// Tags with the names of their attributes: what is left when every text is taken away.
-fn shape(markup: &str) -> String {
-    let (mut shape, mut in_tag, mut in_value) = (String::new(), false, false);
+/// The tags and attribute names of HTML or XML, without text and attribute values.
+fn structure(markup: &str) -> String {
+    let mut tags = String::new();
+    let mut in_tag = false;
+    let mut in_value = false;
     for c in markup.chars() {
         match c {
             '"' if in_tag => in_value = !in_value,
@@ -86,94 +87,91 @@ fn shape(markup: &str) -> String {
             '<' => in_tag = true,
             '>' => {
                 in_tag = false;
-                shape.push('\n');
+                tags.push('\n');
             }
             _ => {}
         }
         if in_tag {
-            shape.push(c);
+            tags.push(c);
         }
     }
-    shape
+    tags
 }
 
-struct Written {
-    page: String,
+struct RenderedReports {
+    html: String,
     junit: String,
-    summary: String,
+    markdown: String,
     console: String,
     json: String,
 }
 
-impl Written {
-    /// A worker has said the same on its standard error.
-    fn of(report: &RunReport, said: &str) -> Self {
-        let log = LogTail { path: format!("§{said}"), text: format!("§{said}\n§{said}") };
+impl RenderedReports {
+    /// `log_text` also goes into the path and the lines of a worker's log.
+    fn new(report: &RunReport, log_text: &str) -> Self {
+        let log =
+            LogTail { path: format!("§{log_text}"), text: format!("§{log_text}\n§{log_text}") };
         let logs: Logs = [(report.cells[0].id.clone(), vec![log])].into();
         Self {
-            page: html::render(report, &logs),
+            html: html::render(report, &logs),
             junit: junit::render(report).unwrap(),
-            summary: markdown::render(report),
-            console: console::render(report, Path::new("out"), Style::Plain),
+            markdown: markdown::render(report),
+            console: console_text(report),
             json: json::render(report).unwrap(),
         }
     }
 
-    fn all(&self) -> [&String; 5] {
-        [&self.page, &self.junit, &self.summary, &self.console, &self.json]
+    fn texts(&self) -> [&String; 5] {
+        [&self.html, &self.junit, &self.markdown, &self.console, &self.json]
     }
 }
 
-/// Controls of terminals, marks that turn or hide text, and what is no character.
-fn acts(c: char) -> bool {
-    let hides = matches!(
+/// Terminal controls, invisible or bidirectional marks, and characters that XML forbids. This list
+/// is independent of the renderers', so that it catches an omission there.
+fn is_dangerous(c: char) -> bool {
+    let is_invisible = matches!(
         c,
         '\u{200b}'..='\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}' | '\u{feff}'
     );
-    c.is_control() && c != '\n' || hides || !is_xml_char(c)
-}
-
-fn outside_code(summary: &str) -> String {
-    let lines = summary.lines().filter(|line| !line.starts_with("    "));
-    lines.map(|line| line.split('`').step_by(2).collect::<String>() + "\n").collect()
+    (c.is_control() && c != '\n') || is_invisible || !is_xml_char(c)
 }
 
 #[test]
-fn a_hundred_hostile_texts_change_the_shape_of_no_format() {
+fn no_payload_changes_the_structure_of_any_format() {
     let report = serde_json::to_value(sample("fail-with-lost-event")).unwrap();
-    let mut strings = 0;
-    each_string(&mut report.clone(), &mut |_| strings += 1);
-    // The others are words of closed lists.
-    let free: Vec<bool> =
-        (0..strings).map(|n| read(with(&report, &|own| own == n, "x")).is_some()).collect();
-    let told = |payload: &str| read(with(&report, &|n| free[n], payload)).unwrap();
-    assert!(free.iter().filter(|free| **free).count() > 100, "strings are left out");
-    let harmless = Written::of(&told("x"), "x");
-    let mut payloads_seen = 0;
+    let mut string_count = 0;
+    for_each_string(&mut report.clone(), &mut |_| string_count += 1);
+    // The other strings are enum values, which cannot be replaced.
+    let free_text_indexes: Vec<usize> = (0..string_count)
+        .filter(|&candidate| inject(&report, &|index| index == candidate, "x").is_some())
+        .collect();
+    assert!(free_text_indexes.len() > 100, "strings are left out");
+    let report_with =
+        |payload: &str| inject(&report, &|index| free_text_indexes.contains(&index), payload);
+    let harmless = RenderedReports::new(&report_with("x").unwrap(), "x");
+    assert_eq!(payloads().count(), 100);
     for payload in payloads() {
-        payloads_seen += 1;
-        let hostile = told(&payload);
-        let written = Written::of(&hostile, &payload);
-        for text in written.all() {
+        let hostile_report = report_with(&payload).unwrap();
+        let hostile = RenderedReports::new(&hostile_report, &payload);
+        for text in hostile.texts() {
             assert!(text.matches('§').count() > 10, "{payload:.80?} is not shown");
-            assert_eq!(text.chars().find(|c| acts(*c)), None, "{payload:.80?}");
+            assert_eq!(text.chars().find(|c| is_dangerous(*c)), None, "{payload:.80?}");
         }
-        assert_eq!(shape(&written.page), shape(&harmless.page), "{payload:.80?}");
-        assert_eq!(shape(&written.junit), shape(&harmless.junit), "{payload:.80?}");
-        assert_eq!(written.console.lines().count(), harmless.console.lines().count());
-        assert_eq!(written.summary.lines().count(), harmless.summary.lines().count());
-        assert!(!outside_code(&written.summary).contains(['<', '\r']), "{payload:.80?}");
-        let document: Value = serde_json::from_str(&written.json).unwrap();
-        assert_eq!(document, serde_json::to_value(json::document(&hostile)).unwrap());
+        assert_eq!(structure(&hostile.html), structure(&harmless.html), "{payload:.80?}");
+        assert_eq!(structure(&hostile.junit), structure(&harmless.junit), "{payload:.80?}");
+        assert_eq!(hostile.console.lines().count(), harmless.console.lines().count());
+        assert_eq!(hostile.markdown.lines().count(), harmless.markdown.lines().count());
+        assert!(!without_code(&hostile.markdown).contains(['<', '\r']), "{payload:.80?}");
+        let document: Value = serde_json::from_str(&hostile.json).unwrap();
+        assert_eq!(document, serde_json::to_value(json::document(&hostile_report)).unwrap());
     }
-    assert_eq!(payloads_seen, 100);
 }
 
 #[test]
-fn the_shape_shows_what_gets_through() {
-    let harmless = shape("<p class=\"a\">x</p>");
-    assert_eq!(shape("<p class=\"a &gt; b\">&lt;b&gt;</p>"), harmless);
-    for wrong in ["<p class=\"a\"><b>x</b></p>", "<p class=\"a\" onload=\"\">x</p>"] {
-        assert_ne!(shape(wrong), harmless);
+fn structure_reveals_injected_tags_and_attributes() {
+    let harmless = structure("<p class=\"a\">x</p>");
+    assert_eq!(structure("<p class=\"a &gt; b\">&lt;b&gt;</p>"), harmless);
+    for injected in ["<p class=\"a\"><b>x</b></p>", "<p class=\"a\" onload=\"\">x</p>"] {
+        assert_ne!(structure(injected), harmless);
     }
 }

@@ -1,8 +1,8 @@
-//! The page for people: every link leads somewhere, and a large run stays a small file.
-//! Hand-made verdicts come in; the rendered page is read as text, its body compared as reviewed.
-//! It must never need a browser: what one makes of the page is in `ci/browser`.
+//! Tests the HTML report as text: its golden files, its internal links, its logs, and its size for
+//! a large run. The tests that need a browser are in `ci/browser`.
 
 use std::collections::BTreeSet;
+use std::fs;
 
 use ackproof::names::Cause;
 use ackproof::reports::html::{self, Logs};
@@ -10,72 +10,73 @@ use ackproof::reports::logs::{self, LogTail};
 use ackproof::verdict::RunReport;
 use ackproof::verdict::timeline::{Timeline, TimelineEntry, TimelineEntryKind};
 
-use super::{golden, sample};
+use super::{SAMPLES, golden, sample};
 
-/// The page without its style and script, an element a line.
-fn body(report: &RunReport) -> String {
+/// The page without its style and script, with one element per line.
+fn page_body(report: &RunReport) -> String {
     let page = html::render(report, &Logs::new());
-    let body = page.split_once("<body>").unwrap().1.split_once("<script>").unwrap().0;
+    let (_, rest) = page.split_once("<body>").unwrap();
+    let (body, _) = rest.split_once("<script>").unwrap();
     body.replace("><", ">\n<")
 }
 
 #[test]
-fn the_page_reads_as_it_was_reviewed() {
+fn page_matches_its_golden_files() {
     for name in ["fail-with-lost-event", "pass-with-hazard", "hostile-strings"] {
-        golden(&format!("{name}.page"), &body(&sample(name)));
+        golden(&format!("{name}.page"), &page_body(&sample(name)));
     }
 }
 
 #[test]
-fn every_link_of_the_page_leads_somewhere() {
-    let mut samples: Vec<_> = super::SAMPLES.iter().map(|name| sample(name)).collect();
-    samples.push(large());
-    for report in samples {
+fn every_internal_link_has_exactly_one_target() {
+    let mut reports: Vec<_> = SAMPLES.iter().map(|name| sample(name)).collect();
+    reports.push(large_report());
+    for report in reports {
         let page = html::render(&report, &Logs::new());
-        let after = |mark: &str| -> Vec<String> {
-            let rest = page.split(mark).skip(1);
-            rest.map(|rest| rest.split('"').next().unwrap().to_owned()).collect()
+        let attribute_values = |prefix: &str| -> Vec<String> {
+            let occurrences = page.split(prefix).skip(1);
+            occurrences.map(|rest| rest.split('"').next().unwrap().to_owned()).collect()
         };
-        let ids = after(" id=\"");
-        let distinct: BTreeSet<_> = ids.iter().collect();
-        assert_eq!(ids.len(), distinct.len(), "an id stands twice");
-        assert!(after("href=\"#").iter().all(|link| distinct.contains(link)));
+        let ids = attribute_values(" id=\"");
+        let distinct_ids: BTreeSet<_> = ids.iter().collect();
+        assert_eq!(ids.len(), distinct_ids.len(), "an id is duplicated");
+        assert!(attribute_values("href=\"#").iter().all(|target| distinct_ids.contains(target)));
     }
 }
 
-/// 200 cells that fail with 50 events each, told at the greatest length.
-fn large() -> RunReport {
+/// 200 cells that each fail on 50 events and have a timeline of the maximum length.
+fn large_report() -> RunReport {
     let mut report = sample("fail-with-lost-event");
-    let events: BTreeSet<String> = (1..=50).map(|n| format!("e-{n:04}")).collect();
-    let told: Vec<String> = events.iter().take(32).cloned().collect();
-    let moment = |n: usize| TimelineEntry {
-        at_us: n as u64 * 12_345,
+    let events: BTreeSet<String> = (1..=50).map(|ordinal| format!("e-{ordinal:04}")).collect();
+    let shown_events: Vec<String> = events.iter().take(32).cloned().collect();
+    let entry = |index: usize| TimelineEntry {
+        at_us: index as u64 * 12_345,
         kind: TimelineEntryKind::Claim,
         lane: Some(2),
-        to: Some(n % 2),
-        events: told[n % 16..n % 16 + 3].to_vec(),
-        words: format!("consumer/{n} receives it, attempt 2, redelivery count 1"),
+        to: Some(index % 2),
+        events: shown_events[index % 16..index % 16 + 3].to_vec(),
+        words: format!("consumer/{index} receives it, attempt 2, redelivery count 1"),
     };
     let lanes = ["producer", "broker", "consumer", "database"].map(String::from).to_vec();
-    let moments = (0..56).map(moment).collect();
+    let entries = (0..56).map(entry).collect();
     let mut cell = report.cells.remove(0);
-    cell.course = Timeline { lanes, moments, told, ..cell.course };
+    cell.course = Timeline { lanes, moments: entries, told: shown_events, ..cell.course };
     cell.marks.lost = events.clone();
     for finding in &mut cell.findings {
         finding.events = events.clone();
     }
     report.cells = vec![cell; 200];
-    for (n, cell) in report.cells.iter_mut().enumerate() {
-        cell.id = format!("at-least-once/story-{n}@kafka-4.3.1+kafka-clients-4.3.1");
-        cell.scenario = format!("at-least-once/story-{n}");
+    for (index, cell) in report.cells.iter_mut().enumerate() {
+        cell.id = format!("at-least-once/story-{index}@kafka-4.3.1+kafka-clients-4.3.1");
+        cell.scenario = format!("at-least-once/story-{index}");
     }
     report
 }
 
 #[test]
 fn two_hundred_cells_with_ten_thousand_events_stay_below_five_megabytes() {
-    let report = large();
-    // As many logs as are shown at most.
+    let report = large_report();
+    // The largest number of logs that the page shows.
     let log = LogTail { path: "logs/unit/consumer-1.stderr".into(), text: "x".repeat(2000) };
     let logs = report.cells.iter().take(20).map(|cell| (cell.id.clone(), vec![log.clone(); 6]));
     let page = html::render(&report, &logs.collect());
@@ -84,30 +85,32 @@ fn two_hundred_cells_with_ten_thousand_events_stay_below_five_megabytes() {
 }
 
 #[test]
-fn logs_are_those_of_the_run_and_never_behind_a_link() {
+fn logs_are_read_from_the_run_without_following_symlinks() {
     let mut report = sample("fail-with-lost-event");
-    let unit = report.cells[0].histories[0].unit.clone();
     report.cells[0].cause = Some(Cause::HealNotVerified);
+    let cell = &report.cells[0];
     let dir = tempfile::tempdir().unwrap();
-    let (own, elsewhere) = (dir.path().join("run"), dir.path().join("elsewhere"));
-    for folder in [own.join("logs").join(&unit), elsewhere.clone()] {
-        std::fs::create_dir_all(&folder).unwrap();
-        std::fs::write(folder.join("consumer-1.stderr"), "a complaint").unwrap();
+    let run_dir = dir.path().join("run");
+    let unit_logs = run_dir.join("logs").join(&cell.histories[0].unit);
+    let outside_dir = dir.path().join("elsewhere");
+    for folder in [&unit_logs, &outside_dir] {
+        fs::create_dir_all(folder).unwrap();
+        fs::write(folder.join("consumer-1.stderr"), "a complaint").unwrap();
     }
-    let server = format!("{}-{}", report.cells[0].broker, report.cells[0].server_pin);
-    for log in [format!("{server}.log"), format!("{server}-2.log")] {
-        std::fs::write(own.join("logs").join(log), "ready").unwrap();
+    let server = format!("{}-{}", cell.broker, cell.server_pin);
+    for file_name in [format!("{server}.log"), format!("{server}-2.log")] {
+        fs::write(run_dir.join("logs").join(file_name), "ready").unwrap();
     }
-    let seen = || logs::tails(&own, &report).remove(&report.cells[0].id).unwrap().len();
-    assert_eq!(seen(), 3);
-    std::fs::remove_dir_all(own.join("logs").join(&unit)).unwrap();
-    std::os::unix::fs::symlink(&elsewhere, own.join("logs").join(&unit)).unwrap();
-    assert_eq!(seen(), 2, "a link was followed");
+    let log_count = || logs::tails(&run_dir, &report).remove(&cell.id).unwrap().len();
+    assert_eq!(log_count(), 3);
+    fs::remove_dir_all(&unit_logs).unwrap();
+    std::os::unix::fs::symlink(&outside_dir, &unit_logs).unwrap();
+    assert_eq!(log_count(), 2, "a symlink was followed");
 }
 
 #[test]
 fn many_seeds_with_hundreds_of_faults_stay_readable() {
-    let mut report = large();
+    let mut report = large_report();
     for cell in &mut report.cells {
         cell.faults = vec![cell.faults[0].clone(); 500];
         cell.faults[499].landed = false;
