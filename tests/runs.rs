@@ -1,6 +1,8 @@
-//! The program itself on real servers: what users see, and what must never be left behind.
-//! Command lines go in; exit codes, reports and the engine's state come out.
-//! A test here must never look inside the program: it is one of its users.
+//! End-to-end tests that run the `ackproof` binary as a user would, mostly against real servers.
+//! They check exit codes, reports and what is left in the container engine.
+//!
+//! Tests that need containers are `#[ignore]`d. `ci/test` and `ci/extended` select them by module
+//! and function name, so update those scripts when you rename one.
 
 mod runs {
     pub mod engine;

@@ -1,24 +1,24 @@
-//! One short chaos seed on each broker, and an aimed kill that exposes a faulty consumer.
+//! Runs one short chaos seed on each broker, and a targeted kill that exposes a faulty consumer.
 
 use super::program::run;
 
 #[test]
 #[ignore = "needs a container engine"]
 fn a_correct_consumer_passes_a_seed_and_a_faulty_one_fails_a_step() {
-    let ended = run(&["run", "fixtures/suites/chaos.yaml", "suites/pins.yaml"]);
-    ended.expect_code(1);
+    let output = run(&["run", "fixtures/suites/chaos.yaml", "suites/pins.yaml"]);
+    output.expect_code(1);
     for broker in ["kafka", "pulsar"] {
-        let cell = ended.cell(&format!("chaos/seed@{broker}"));
+        let cell = output.cell(&format!("chaos/seed@{broker}"));
         assert_eq!(cell["outcome"], "pass", "{broker}: {}", cell["reason"]);
         let faults = cell["faults"].as_array().expect("faults");
         let confirmed = faults.iter().filter(|fault| fault["landed"] == true).count();
         assert!(faults.len() == 8 && confirmed >= 5, "{broker}: {faults:#?}");
-        let cell = ended.cell(&format!("chaos/duplicate@{broker}"));
+        let cell = output.cell(&format!("chaos/duplicate@{broker}"));
         assert_eq!(cell["outcome"], "fail", "{broker}: {}", cell["reason"]);
         assert!(cell["marks"]["doubled"].to_string().contains("e-0007"), "{}", cell["marks"]);
     }
-    let cell = ended.cell("chaos/last-commit@kafka");
+    let cell = output.cell("chaos/last-commit@kafka");
     assert_eq!(cell["outcome"], "pass", "{}", cell["reason"]);
     assert!(cell["reason"].to_string().contains("restarted to commit"), "{}", cell["reason"]);
-    run(&["verify", ended.out.path().to_str().expect("UTF-8")]).expect_code(0);
+    output.expect_verified();
 }

@@ -1,53 +1,51 @@
-//! `validate --worker` on real servers: who keeps the protocol passes, who only says so does not.
-//! Folders of workers go in; exit codes and the cells of the stories come out.
-//! It must never take the probes for enough: a worker can answer all of them and hold nowhere.
+//! Runs `validate --worker`, the worker protocol check, on real servers. It must catch a worker
+//! that answers every probe correctly but does not pause at failpoints.
 
 use std::path::Path;
 
 use super::program::{Ended, run};
 
-/// The worker of a folder, with the reference worker as its producer unless it is that one.
-pub fn conform(folder: &Path) -> Ended {
-    let out = tempfile::tempdir().expect("a temporary folder");
-    let place = |path: &Path| path.to_str().expect("UTF-8").to_owned();
-    let (folder, evidence) = (place(folder), place(out.path()));
-    let mut words = vec!["validate", "--worker", &folder, "--out", &evidence];
-    if !folder.starts_with("fixtures/workers/") {
-        words.extend(["--producer", "fixtures/workers/rust"]);
+/// Runs `validate --worker`. Any worker but a reference worker gets the Rust worker as producer.
+pub fn conform(worker_dir: &Path) -> Ended {
+    let temp_dir = tempfile::tempdir().expect("a temporary directory");
+    let worker_path = worker_dir.to_str().expect("UTF-8");
+    let out_path = temp_dir.path().to_str().expect("UTF-8");
+    let mut arguments = vec!["validate", "--worker", worker_path, "--out", out_path];
+    if !worker_path.starts_with("fixtures/workers/") {
+        arguments.extend(["--producer", "fixtures/workers/rust"]);
     }
-    let ended = run(&words);
-    Ended { out, ..ended }
+    let output = run(&arguments);
+    Ended { out: temp_dir, ..output }
 }
 
-/// `docs/worker-protocol.md` sends its readers there: what they copy has to be right, and short.
+/// Readers of `docs/worker-protocol.md` copy this worker.
 #[test]
 #[ignore = "starts containers; ci/test runs it"]
-fn the_worked_example_keeps_the_protocol() {
-    let folder = Path::new("fixtures/example-worker");
-    let text = std::fs::read_to_string(folder.join("worker.py")).expect("the example");
-    assert!(text.lines().count() < 80, "{} lines", text.lines().count());
-    let ended = conform(folder);
-    ended.expect_code(0);
-    assert!(ended.cells().iter().all(|cell| cell["client"]["family"] == "confluent-kafka"));
+fn the_example_worker_is_short_and_follows_the_protocol() {
+    let worker_dir = Path::new("fixtures/example-worker");
+    let source = std::fs::read_to_string(worker_dir.join("worker.py")).expect("the example");
+    assert!(source.lines().count() < 80, "{} lines", source.lines().count());
+    let output = conform(worker_dir);
+    output.expect_code(0);
+    assert!(output.cells().iter().all(|cell| cell["client"]["family"] == "confluent-kafka"));
 }
 
-/// It answers every probe, and then goes on where it says that it is held.
 #[test]
 #[ignore = "starts containers; ci/test runs it"]
-fn a_worker_that_only_says_that_it_is_held_is_caught() {
-    let liar = tempfile::tempdir().expect("a temporary folder");
+fn a_worker_that_reports_a_failpoint_but_does_not_pause_is_caught() {
+    let worker_dir = tempfile::tempdir().expect("a temporary directory");
     for name in ["worker.py", "worker.yaml", "requirements.lock"] {
-        let text = std::fs::read_to_string(Path::new("fixtures/example-worker").join(name));
-        let text =
-            text.expect("the example").replace("    while held and ", "    while False and ");
-        // Workers of one name share a folder, and the test above can run at the same time.
+        let path = Path::new("fixtures/example-worker").join(name);
+        let text = std::fs::read_to_string(path).expect("the example");
+        let text = text.replace("    while held and ", "    while False and ");
+        // Workers with the same name share a directory, and the test above can run in parallel.
         let text = text.replace("\nname: example\n", "\nname: liar\n");
-        std::fs::write(liar.path().join(name), text).expect("written");
+        std::fs::write(worker_dir.path().join(name), text).expect("written");
     }
-    let ended = conform(liar.path());
-    assert_ne!(ended.code, 0, "{}", ended.stdout);
-    assert!(!ended.stdout.contains("FAIL"), "its probes are right: {}", ended.stdout);
-    // A kill comes at once: what the liar does next may still be on its way then. A stall waits.
-    let cell = ended.cell("conformance/held-longer-than-keep-alive@");
+    let output = conform(worker_dir.path());
+    assert_ne!(output.code, 0, "{}", output.stdout);
+    assert!(!output.stdout.contains("FAIL"), "the probes must pass: {}", output.stdout);
+    // A kill is immediate and can arrive before the worker's next step, so check the stall.
+    let cell = output.cell("conformance/held-longer-than-keep-alive@");
     assert_eq!(cell["cause"], "fault_not_landed", "{cell:#}");
 }

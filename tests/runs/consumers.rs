@@ -1,4 +1,5 @@
-//! Verdicts on black-box consumers, and on slow, refused and aborted work.
+//! Checks the verdicts on the black-box consumers in `fixtures/consumers`, including slow, refused
+//! and aborted work.
 
 use super::program::{Ended, run_with};
 
@@ -39,34 +40,37 @@ const VERDICTS: &[(&str, &str, &str)] = &[
     ("sweep", "pass", ""),
 ];
 
-pub(super) fn run_python(arguments: &[&str], variables: &[(&str, &str)]) -> Ended {
-    let python = std::env::var("ACKPROOF_TEST_PYTHON_BIN").expect("set by ci/test");
-    let path = format!("{python}:{}", std::env::var("PATH").expect("PATH"));
+/// Runs `ackproof` with the Python environment for consumers first on `PATH`.
+pub(super) fn run_with_python(arguments: &[&str], variables: &[(&str, &str)]) -> Ended {
+    let python_bin = std::env::var("ACKPROOF_TEST_PYTHON_BIN").expect("set by ci/test");
+    let path = format!("{python_bin}:{}", std::env::var("PATH").expect("PATH"));
     run_with(arguments, &[&[("PATH", path.as_str())], variables].concat())
 }
 
 #[test]
 #[ignore = "needs a container engine"]
 fn consumers_get_their_known_verdicts() {
-    let ended = run_python(&["run", "fixtures/consumers"], &[]);
-    let cells = ended.expect_code(1).cells();
-    for (scenario, verdict, reason) in VERDICTS {
-        let own = cells.iter().filter(|cell| cell["scenario"] == format!("consumers/{scenario}"));
-        assert_ne!(own.clone().count(), 0, "{scenario} did not run");
-        for cell in own {
-            let found = cell["cause"].as_str().or(cell["outcome"].as_str());
-            let why = cell["reason"].as_str().expect("a reason");
-            assert!(found == Some(verdict) && why.contains(reason), "{scenario}: {found:?}: {why}");
+    let output = run_with_python(&["run", "fixtures/consumers"], &[]);
+    let cells = output.expect_code(1).cells();
+    for &(scenario, expected_verdict, reason_part) in VERDICTS {
+        let id = format!("consumers/{scenario}");
+        let matching: Vec<_> = cells.iter().filter(|cell| cell["scenario"] == id).collect();
+        assert!(!matching.is_empty(), "{scenario} did not run");
+        for cell in matching {
+            let verdict = cell["cause"].as_str().or(cell["outcome"].as_str());
+            let reason = cell["reason"].as_str().expect("a reason");
+            assert_eq!(verdict, Some(expected_verdict), "{scenario}: {reason}");
+            assert!(reason.contains(reason_part), "{scenario}: {reason}");
         }
     }
-    assert!(!ended.stdout.contains("ackproof doctor"), "{}", ended.stdout);
+    assert!(!output.stdout.contains("ackproof doctor"), "{}", output.stdout);
 }
 
 #[test]
 #[ignore = "needs a container engine"]
 fn a_sweep_follows_one_event_of_a_fetch_to_its_ack() {
-    let ended = run_python(&["sweep", "--suite", "fixtures/consumers/sweep.yaml"], &[]);
-    let rows = super::sweep::table(ended.expect_code(1));
+    let output = run_with_python(&["sweep", "--suite", "fixtures/consumers/sweep.yaml"], &[]);
+    let rows = super::sweep::table(output.expect_code(1));
     let expected = [
         "before FetchResponse 1: pass []",
         "before Execute 1: pass [duplicate_delivery]",
@@ -79,7 +83,7 @@ fn a_sweep_follows_one_event_of_a_fetch_to_its_ack() {
     assert_eq!(rows, expected);
 }
 
-/// Unusual tables, compressed topics, size-limited volumes and inherited `PG*` variables.
+/// Covers unusual tables, compressed topics, size-limited volumes and inherited `PG*` variables.
 #[test]
 #[ignore = "needs a container engine"]
 fn the_runner_causes_no_failure_itself() {
@@ -89,7 +93,7 @@ fn the_runner_causes_no_failure_itself() {
         ("PGSERVICE", "none"),
         ("PGOPTIONS", "-c default_transaction_read_only=on"),
     ];
-    let ended = run_python(&["run", "fixtures/suites/runner"], &variables);
-    let cells = ended.expect_code(0).cells();
-    assert!(cells.iter().all(|cell| cell["outcome"] == "pass"), "{}", ended.stdout);
+    let output = run_with_python(&["run", "fixtures/suites/runner"], &variables);
+    let cells = output.expect_code(0).cells();
+    assert!(cells.iter().all(|cell| cell["outcome"] == "pass"), "{}", output.stdout);
 }

@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 
 use serde_json::Value;
 
-use super::engine::left_of;
+use super::engine::expect_cleaned_up;
 use super::program::run;
 use super::stories::expect_quick_evidence;
 
@@ -20,7 +20,8 @@ const BEYOND_CORE: [(&str, &str); 4] = [
     ("chaos", "chaos/last-commit"),
 ];
 
-static CORE: LazyLock<Vec<Value>> = LazyLock::new(|| run_cells(&["suites", "--profile", "core"]));
+static CORE_CELLS: LazyLock<Vec<Value>> =
+    LazyLock::new(|| run_cells(&["suites", "--profile", "core"]));
 
 fn list(value: &Value) -> &[Value] {
     value.as_array().expect("a list")
@@ -28,25 +29,25 @@ fn list(value: &Value) -> &[Value] {
 
 /// Runs a selection of the shipped suites, which must succeed, and returns its cells.
 fn run_cells(selection: &[&str]) -> Vec<Value> {
-    let ended = run(&[&["run"], selection].concat());
-    ended.expect_code(0).expect_strict_xml();
-    let report = ended.report();
+    let output = run(&[&["run"], selection].concat());
+    output.expect_code(0).expect_strict_xml();
+    let report = output.report();
     assert!(report["summary"]["controls"].as_u64() > Some(0));
     assert_eq!(report["summary"]["controls"], report["summary"]["controls_caught"]);
-    assert_eq!(left_of(report["run"]["id"].as_str().expect("an id")), Vec::<String>::new());
-    run(&["verify", ended.out.path().to_str().expect("UTF-8")]).expect_code(0);
-    ended.cells()
+    expect_cleaned_up(&output);
+    output.expect_verified();
+    output.cells()
 }
 
 fn planned_cells(profile: &str) -> Vec<Value> {
-    let ended = run(&["plan", "suites", "--profile", profile, "--json"]);
-    let plan: Value = serde_json::from_str(&ended.expect_code(0).stdout).expect("JSON");
+    let output = run(&["plan", "suites", "--profile", profile, "--json"]);
+    let plan: Value = serde_json::from_str(&output.expect_code(0).stdout).expect("JSON");
     list(&plan["cells"]).to_vec()
 }
 
 fn core_result(planned: &Value) -> Value {
-    let found = CORE.iter().find(|cell| cell["id"] == planned["id"]);
-    found.unwrap_or_else(|| panic!("{} is not in the core report", planned["id"])).clone()
+    let result = CORE_CELLS.iter().find(|cell| cell["id"] == planned["id"]);
+    result.unwrap_or_else(|| panic!("{} is not in the core report", planned["id"])).clone()
 }
 
 /// A chaos schedule is reported as its steps, with ids such as `storm/kill-1`.
@@ -67,8 +68,8 @@ fn confirmed_kinds(cells: &[Value]) -> BTreeSet<String> {
 }
 
 fn implemented_fault_kinds() -> BTreeSet<String> {
-    let ended = run(&["schema", "suite"]);
-    let schema: Value = serde_json::from_str(&ended.expect_code(0).stdout).expect("JSON");
+    let output = run(&["schema", "suite"]);
+    let schema: Value = serde_json::from_str(&output.expect_code(0).stdout).expect("JSON");
     let variants = list(&schema["$defs"]["FaultSpec"]["oneOf"]).iter();
     let kinds = variants.map(|variant| variant["required"][0].as_str().expect("a fault kind"));
     kinds.filter(|kind| !NOT_IMPLEMENTED.contains(kind)).map(str::to_owned).collect()
@@ -78,14 +79,14 @@ fn implemented_fault_kinds() -> BTreeSet<String> {
 #[ignore = "starts containers; ci/test runs it"]
 fn every_supported_cell_of_the_core_profile_passes() {
     let planned = planned_cells("core");
-    assert_eq!(CORE.len(), planned.len());
+    assert_eq!(CORE_CELLS.len(), planned.len());
     for cell in &planned {
         let expected = if cell["unsupported"].is_null() { "pass" } else { "unsupported" };
         let result = core_result(cell);
         assert_eq!(result["outcome"], expected, "{result:#}");
     }
     // The plan alone would not reveal cells that were dropped or became unsupported.
-    let passed = CORE.iter().filter(|cell| cell["outcome"] == "pass").count();
+    let passed = CORE_CELLS.iter().filter(|cell| cell["outcome"] == "pass").count();
     assert!(passed >= 128, "only {passed} cells passed");
 }
 
@@ -116,7 +117,7 @@ fn the_fault_kinds_beyond_core_are_confirmed_in_passing_cells() {
 #[test]
 #[ignore = "starts containers; ci/test runs it"]
 fn every_other_implemented_fault_kind_is_confirmed_in_a_passing_core_cell() {
-    let mut covered = confirmed_kinds(&CORE);
+    let mut covered = confirmed_kinds(&CORE_CELLS);
     covered.extend(BEYOND_CORE.map(|(kind, _)| kind.to_owned()));
     assert_eq!(covered, implemented_fault_kinds(), "add a scenario to BEYOND_CORE");
 }

@@ -1,10 +1,11 @@
-//! The container engine as the tests see it, by its command line.
-//! A run's id comes in; what is left of it at the engine comes out.
-//! It must never remove what another run owns.
+//! Inspects the container engine through the `docker` command. Other runs can share the engine, so
+//! a test may remove only what it created.
 
 use std::process::Command;
 
-/// Runs docker and gives what it printed.
+use super::program::Ended;
+
+/// Runs a `docker` command that must succeed, and returns its trimmed standard output.
 pub fn docker(arguments: &[&str]) -> String {
     let output = Command::new("docker").args(arguments).output().expect("docker runs");
     assert!(
@@ -16,25 +17,31 @@ pub fn docker(arguments: &[&str]) -> String {
     String::from_utf8_lossy(&output.stdout).trim().to_owned()
 }
 
-/// Containers, volumes and networks that carry the run's label.
-pub fn left_of(run: &str) -> Vec<String> {
-    let filter = format!("label=dev.ackproof.run={run}");
-    let mut left = Vec::new();
-    for list in [["container", "ls", "-aq"], ["volume", "ls", "-q"], ["network", "ls", "-q"]] {
-        let mut arguments = list.to_vec();
-        arguments.extend(["--filter", &filter]);
-        left.extend(docker(&arguments).lines().map(|id| format!("{} {id}", list[0])));
+/// The containers, volumes and networks that have the run's label.
+pub fn left_of(run_id: &str) -> Vec<String> {
+    let filter = format!("label=dev.ackproof.run={run_id}");
+    let mut resources = Vec::new();
+    for (kind, flags) in [("container", "-aq"), ("volume", "-q"), ("network", "-q")] {
+        let ids = docker(&[kind, "ls", flags, "--filter", &filter]);
+        resources.extend(ids.lines().map(|id| format!("{kind} {id}")));
     }
-    left
+    resources
 }
 
-/// Ids of the runs that own a container now.
+/// Asserts that a finished run left no container, volume or network behind.
+pub(super) fn expect_cleaned_up(output: &Ended) {
+    let report = output.report();
+    let run_id = report["run"]["id"].as_str().expect("a run id");
+    assert_eq!(left_of(run_id), Vec::<String>::new());
+}
+
+/// The sorted ids of the runs that have a container, running or stopped.
 pub fn runs() -> Vec<String> {
     let format = "{{.Label \"dev.ackproof.run\"}}";
     let filter = "label=dev.ackproof.run";
-    let ids = docker(&["container", "ls", "-a", "--filter", filter, "--format", format]);
-    let mut ids: Vec<String> = ids.lines().map(str::to_owned).collect();
-    ids.sort();
-    ids.dedup();
-    ids
+    let labels = docker(&["container", "ls", "-a", "--filter", filter, "--format", format]);
+    let mut run_ids: Vec<String> = labels.lines().map(str::to_owned).collect();
+    run_ids.sort();
+    run_ids.dedup();
+    run_ids
 }

@@ -2,24 +2,24 @@
 
 use serde_json::{Value, json};
 
-use super::consumers::run_python;
+use super::consumers::run_with_python;
 use super::program::{Ended, run};
 
 /// Runs a command line in a fresh directory, verifies its evidence and returns its cells.
-pub(super) fn cells_of(line: &str, exit_code: i32) -> Vec<Value> {
+pub(super) fn run_and_verify(line: &str, exit_code: i32) -> Vec<Value> {
     let directory = tempfile::tempdir().expect("a temporary directory");
     let mut arguments: Vec<&str> = line.split(' ').collect();
     arguments.insert(1, "--dir");
     arguments.insert(2, directory.path().to_str().expect("UTF-8"));
-    let ended = run_python(&arguments, &[]);
-    let ended = Ended { out: directory, ..ended };
-    ended.expect_code(exit_code);
-    run(&["verify", ended.path("out").to_str().expect("UTF-8")]).expect_code(0);
-    ended.cells_in("out")
+    let output = run_with_python(&arguments, &[]);
+    let output = Ended { out: directory, ..output };
+    output.expect_code(exit_code);
+    run(&["verify", output.path("out").to_str().expect("UTF-8")]).expect_code(0);
+    output.cells_in("out")
 }
 
 /// The options and the command for a mode of the example service.
-fn service(mode: &str) -> String {
+fn service_arguments(mode: &str) -> String {
     let directory = "fixtures/services/python";
     let message = r#"{"id":"{event}","customer":"{key}","cents":{amount}}"#;
     let options = format!("--schema {directory}/schema.sql --message {message} --settle 1");
@@ -61,8 +61,8 @@ fn failed_checks(cell: &Value) -> Vec<&str> {
 #[ignore = "starts containers; ci/test runs it"]
 fn try_passes_a_correct_service_on_pulsar() {
     let scenarios = ["killed-after-commit", "killed-before-ack", "ack-timeout"];
-    let line = format!("try --broker pulsar --only {} {}", scenarios.join(","), service("inbox"));
-    let cells = cells_of(&line, 0);
+    let options = format!("--broker pulsar --only {}", scenarios.join(","));
+    let cells = run_and_verify(&format!("try {options} {}", service_arguments("inbox")), 0);
     assert_eq!(cells.len(), scenarios.len());
     for scenario in scenarios {
         let cell = expect_cell(&cells, &format!("try/{scenario}"), "pass", &["frame"]);
@@ -74,7 +74,7 @@ fn try_passes_a_correct_service_on_pulsar() {
 #[ignore = "starts containers; ci/test runs it"]
 fn try_fails_a_faulty_service_on_kafka_only_after_its_commit() {
     let options = "--broker kafka --only killed-before-commit,killed-after-commit";
-    let cells = cells_of(&format!("try {options} {}", service("no-dedup")), 1);
+    let cells = run_and_verify(&format!("try {options} {}", service_arguments("no-dedup")), 1);
     assert_eq!(cells.len(), 2);
     expect_cell(&cells, "try/killed-before-commit", "pass", &["frame"]);
     let cell = expect_cell(&cells, "try/killed-after-commit", "fail", &["frame"]);
@@ -89,7 +89,7 @@ fn try_fails_a_faulty_service_on_kafka_only_after_its_commit() {
 #[ignore = "starts containers; ci/test runs it"]
 fn chaos_fails_a_faulty_service_on_pulsar() {
     let options = "--broker pulsar --events 20 --faults kill --fault-count 1 --no-shrink";
-    let cells = cells_of(&format!("chaos {options} {}", service("no-dedup")), 1);
+    let cells = run_and_verify(&format!("chaos {options} {}", service_arguments("no-dedup")), 1);
     let cell = expect_cell(&cells, "chaos/seed-1", "fail", &["kill"]);
     assert_eq!(cell["broker"]["name"], "pulsar");
     assert_eq!(failed_checks(cell), ["state"]);
@@ -103,7 +103,7 @@ fn chaos_fails_a_faulty_service_on_pulsar() {
 fn chaos_passes_a_correct_consumer_through_a_partition_and_a_leader_loss() {
     let faults = "--faults leader_loss,partition --fault-count 2 --seed 1";
     let line = format!("chaos --broker kafka --nodes 3 {faults} --duration 10s --no-shrink");
-    let cells = cells_of(&line, 0);
+    let cells = run_and_verify(&line, 0);
     let cell = expect_cell(&cells, "chaos/seed-1", "pass", &["partition", "leader_loss"]);
     assert!(list(&cell["faults"]).iter().all(|fault| fault["healed"] == true), "{cell:#}");
 }

@@ -1,10 +1,11 @@
-//! Workers that misbehave: each costs its own cell, and never the run.
+//! Runs workers that break the worker protocol. Each makes only its own cell inconclusive, and the
+//! run still finishes.
 
 use std::fs;
 use std::path::Path;
 
 use super::broken::KAFKA_STORY;
-use super::engine::left_of;
+use super::engine::expect_cleaned_up;
 use super::program::run;
 
 /// A folder of `fixtures/hostile`, its library name, the expected cause and part of the reason.
@@ -24,50 +25,50 @@ const RUNS: [&[Case]; 3] = [
     &[Case("flood", "rdkafka", "runner_error", "killed after sending more than")],
 ];
 
-/// Copies the manifests below `root` and returns the folder to pass as `--workers`.
-fn gather(root: &Path, cases: &[Case]) -> String {
-    let fixtures = Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures");
-    fs::create_dir(root.join("hostile")).expect("a folder");
-    fs::copy(fixtures.join("hostile/worker.rs"), root.join("hostile/worker.rs")).expect("copied");
+/// Copies the workers below `root` and returns the folder to pass as `--workers`.
+fn copy_workers(root: &Path, cases: &[Case]) -> String {
+    let source_dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures/hostile");
+    let target_dir = root.join("hostile");
+    fs::create_dir(&target_dir).expect("a directory");
+    fs::copy(source_dir.join("worker.rs"), target_dir.join("worker.rs")).expect("copied");
     for Case(worker, library, ..) in cases {
-        let [from, to] = [fixtures.as_path(), root].map(|base| base.join("hostile").join(worker));
-        let manifest = fs::read_to_string(from.join("worker.yaml"))
+        let manifest = fs::read_to_string(source_dir.join(worker).join("worker.yaml"))
             .expect("a manifest")
             .replace("library: rdkafka", &format!("library: {library}"));
-        fs::create_dir_all(&to).expect("a folder");
-        fs::write(to.join("worker.yaml"), manifest).expect("written");
+        let worker_dir = target_dir.join(worker);
+        fs::create_dir_all(&worker_dir).expect("a directory");
+        fs::write(worker_dir.join("worker.yaml"), manifest).expect("written");
     }
-    root.join("hostile").display().to_string()
+    target_dir.display().to_string()
 }
 
 #[test]
 #[ignore = "starts containers; ci/test runs it"]
-fn hostile_workers_are_named_and_the_reports_stay_readable() {
+fn hostile_workers_are_reported_and_the_reports_stay_readable() {
     for cases in RUNS {
-        let root = tempfile::tempdir().expect("a temporary folder");
-        let folder = gather(root.path(), cases);
-        let ended = run(&["run", "suites", "--workers", &folder, "--filter", KAFKA_STORY]);
-        ended.expect_code(3).expect_strict_xml();
-        let cells = ended.cells();
-        assert_eq!(cells.len(), cases.len(), "{}", ended.stdout);
-        for &Case(worker, library, cause, words) in cases {
+        let root = tempfile::tempdir().expect("a temporary directory");
+        let workers_dir = copy_workers(root.path(), cases);
+        let output = run(&["run", "suites", "--workers", &workers_dir, "--filter", KAFKA_STORY]);
+        output.expect_code(3).expect_strict_xml();
+        let cells = output.cells();
+        assert_eq!(cells.len(), cases.len(), "{}", output.stdout);
+        for &Case(worker, library, cause, reason_part) in cases {
             let cell = cells.iter().find(|cell| cell["client"]["family"] == library).expect(worker);
             assert_eq!(cell["outcome"], "inconclusive", "{worker}: {cell:#}");
             assert_eq!(cell["cause"], cause, "{worker}: {cell:#}");
             let reason = cell["reason"].as_str().expect("a reason");
-            assert!(reason.contains(words), "{worker}: {reason}");
-            forget(&format!("hostile-{worker}"));
+            assert!(reason.contains(reason_part), "{worker}: {reason}");
+            remove_from_build_cache(&format!("hostile-{worker}"));
         }
-        let control = |c: char| c.is_control() && c != '\n' && c != '\t';
-        assert!(!ended.stdout.contains(control), "control characters reached the terminal");
-        let report = ended.report();
-        let id = report["run"]["id"].as_str().expect("an id");
-        assert_eq!(left_of(id), Vec::<String>::new());
+        let is_unprintable = |c: char| c.is_control() && c != '\n' && c != '\t';
+        assert!(!output.stdout.contains(is_unprintable), "control characters reached the terminal");
+        expect_cleaned_up(&output);
     }
 }
 
-/// Takes a worker out of the cache that nobody will ask for again.
-fn forget(worker: &str) {
-    let folder = ackproof::workers::cache::root().join("workers").join(worker);
-    std::fs::remove_dir_all(&folder).unwrap_or_else(|e| panic!("{}: {e}", folder.display()));
+/// No later run would reuse these builds.
+fn remove_from_build_cache(worker: &str) {
+    let directory = ackproof::workers::cache::root().join("workers").join(worker);
+    fs::remove_dir_all(&directory)
+        .unwrap_or_else(|error| panic!("{}: {error}", directory.display()));
 }

@@ -1,7 +1,7 @@
-//! `pins.lock` on real images: what is locked runs, and whatever else is behind a pin does not.
-//! A folder of suites with a lock goes in, intact or changed; exit codes and messages are compared.
-//! It must never write into the project's own lock.
+//! Checks `images --lock` and `run --locked` with real images. A locked run starts only if the
+//! images and client versions match `pins.lock`.
 
+use std::fs;
 use std::path::Path;
 
 use tempfile::TempDir;
@@ -9,58 +9,55 @@ use tempfile::TempDir;
 use super::engine::runs;
 use super::program::{Ended, run};
 
-const LOCK: &str = "pins.lock";
-
-/// The pins and one small story of this project, in a folder of their own.
-fn suites() -> TempDir {
-    let folder = tempfile::tempdir().expect("a temporary folder");
+/// Copies the pins and one small suite, so that the project's own lock file is not overwritten.
+fn copy_suite() -> TempDir {
+    let suite_dir = tempfile::tempdir().expect("a temporary directory");
     for file in ["pins.yaml", "inbox/kept-long-enough.yaml"] {
-        let to = folder.path().join(Path::new(file).file_name().expect("a name"));
-        std::fs::copy(Path::new("suites").join(file), to).expect("copied");
+        let target = suite_dir.path().join(Path::new(file).file_name().expect("a name"));
+        fs::copy(Path::new("suites").join(file), target).expect("copied");
     }
-    folder
+    suite_dir
 }
 
-fn verb(verb: &[&str], suites: &TempDir) -> Ended {
-    let path = suites.path().to_str().expect("UTF-8");
-    let filter = ["--filter", "broker(kafka)"];
-    run(&[verb, &[path], &filter].concat())
+fn run_on_kafka(subcommand: &[&str], suite_dir: &TempDir) -> Ended {
+    let mut arguments = subcommand.to_vec();
+    arguments.extend([suite_dir.path().to_str().expect("UTF-8"), "--filter", "broker(kafka)"]);
+    run(&arguments)
 }
 
 #[test]
 #[ignore = "starts containers; ci/test runs it"]
-fn a_locked_run_wants_what_is_locked_and_nothing_else() {
-    let suites = suites();
-    let file = suites.path().join(LOCK);
-    let before = runs();
-    let missing = verb(&["run", "--locked"], &suites);
-    assert_eq!(missing.code, 3, "{}", missing.stderr);
-    assert!(missing.stderr.contains("pins.lock"), "{}", missing.stderr);
-    let next = format!("`ackproof images --lock {}` to lock", suites.path().display());
-    assert!(missing.stderr.contains(&next), "{}", missing.stderr);
-    assert!(!missing.path("junit.xml").exists(), "nothing was run");
+fn a_locked_run_requires_a_matching_lock_file() {
+    let suite_dir = copy_suite();
+    let lock_path = suite_dir.path().join("pins.lock");
+    let runs_before = runs();
+    let no_lock = run_on_kafka(&["run", "--locked"], &suite_dir);
+    assert_eq!(no_lock.code, 3, "{}", no_lock.stderr);
+    assert!(no_lock.stderr.contains("pins.lock"), "{}", no_lock.stderr);
+    let hint = format!("`ackproof images --lock {}` to lock", suite_dir.path().display());
+    assert!(no_lock.stderr.contains(&hint), "{}", no_lock.stderr);
+    assert!(!no_lock.path("junit.xml").exists(), "nothing may run");
 
-    let written = verb(&["images", "--lock"], &suites);
-    written.expect_code(0);
-    let lock = std::fs::read_to_string(&file).expect("a lock");
+    run_on_kafka(&["images", "--lock"], &suite_dir).expect_code(0);
+    let lock = fs::read_to_string(&lock_path).expect("a lock file");
     assert!(lock.contains("\"kafka-4.3.1\"") && !lock.contains("pulsar-4"), "{lock}");
-    verb(&["run", "--locked"], &suites).expect_code(0);
-    assert_eq!(std::fs::read_to_string(&file).expect("a lock"), lock, "a run writes no lock");
+    run_on_kafka(&["run", "--locked"], &suite_dir).expect_code(0);
+    let lock_after_run = fs::read_to_string(&lock_path).expect("a lock file");
+    assert_eq!(lock_after_run, lock, "a run must not change the lock file");
 
-    let is_hash = |line: &&str| line.contains("\"kafka-4.3.1\"");
-    let line = lock.lines().find(is_hash).expect("an entry");
-    let hash = line.split('"').nth(3).expect("a hash");
-    let other = "0".repeat(64);
-    std::fs::write(&file, lock.replace(hash, &other)).expect("written");
-    let refused = verb(&["run", "--locked"], &suites);
+    let kafka_entry = lock.lines().find(|line| line.contains("\"kafka-4.3.1\"")).expect("an entry");
+    let hash = kafka_entry.split('"').nth(3).expect("a hash");
+    let wrong_hash = "0".repeat(64);
+    fs::write(&lock_path, lock.replace(hash, &wrong_hash)).expect("written");
+    let refused = run_on_kafka(&["run", "--locked"], &suite_dir);
     assert_eq!(refused.code, 3, "{}", refused.stderr);
-    let said = format!("kafka-4.3.1: expected sha256 {other}, found {hash}");
-    assert!(refused.stderr.contains(&said), "{}", refused.stderr);
-    assert!(!refused.path("junit.xml").exists(), "nothing was run");
+    let expected = format!("kafka-4.3.1: expected sha256 {wrong_hash}, found {hash}");
+    assert!(refused.stderr.contains(&expected), "{}", refused.stderr);
+    assert!(!refused.path("junit.xml").exists(), "nothing may run");
 
-    std::fs::write(&file, lock.replace("\"rdkafka\": \"", "\"rdkafka\": \"9")).expect("written");
-    let refused = verb(&["run", "--locked"], &suites);
+    fs::write(&lock_path, lock.replace("\"rdkafka\": \"", "\"rdkafka\": \"9")).expect("written");
+    let refused = run_on_kafka(&["run", "--locked"], &suite_dir);
     assert_eq!(refused.code, 3, "{}", refused.stderr);
     assert!(refused.stderr.contains("worker rust: expected rdkafka 9"), "{}", refused.stderr);
-    assert_eq!(runs(), before);
+    assert_eq!(runs(), runs_before);
 }

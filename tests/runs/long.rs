@@ -1,7 +1,7 @@
-//! Live tests that take minutes each: every worker against everything that a worker can be told,
-//! old versions of clients with faults that are known, brokers whose disks fill up.
-//! Command lines go in; cells, and what they say, come out.
-//! It must never hold what a change of the runner alone breaks often: `ci/test` leaves these out.
+//! Live tests that take minutes each: every reference worker with every handler behaviour, known
+//! bugs of old clients, and full broker disks.
+//!
+//! Only `ci/extended` runs them, so put tests that changes to the runner often break elsewhere.
 
 use std::path::Path;
 
@@ -9,16 +9,16 @@ use super::conformance::conform;
 use super::full_disk::{NO_SPACE, fill};
 use super::program::run;
 
-/// What a handler is told, it does in other languages too; what a client lacks is said and not run.
+/// A behaviour that a client lacks is reported as unsupported, and is not run.
 #[test]
 #[ignore = "takes minutes; ci/extended runs it"]
-fn handlers_of_every_client_do_what_they_are_told() {
-    // A control there makes the client's own limit smaller, and kafkajs has none.
-    let stories = "not (id(behaviours/too-large*) and client(kafkajs))";
-    let workers = ["--workers", "fixtures/workers", "--without", "rust"];
-    let suites = ["run", "fixtures/suites/behaviours", "--filter", stories];
-    let ended = run(&[&suites[..], &workers].concat());
-    ended.expect_code(0);
+fn every_other_worker_implements_the_handler_behaviours() {
+    // A control of `too-large` lowers the client's message size limit, which kafkajs lacks.
+    let filter = "not (id(behaviours/too-large*) and client(kafkajs))";
+    let mut arguments = vec!["run", "fixtures/suites/behaviours", "--filter", filter];
+    arguments.extend(["--workers", "fixtures/workers", "--without", "rust"]);
+    let output = run(&arguments);
+    let all_cells = output.expect_code(0).cells();
     for library in [
         "confluent-kafka",
         "franz-go",
@@ -28,100 +28,100 @@ fn handlers_of_every_client_do_what_they_are_told() {
         "pulsar-client-java",
         "pulsar-client-python",
     ] {
-        let cells = ended.cells();
-        let own = || cells.iter().filter(|cell| cell["client"]["family"] == library);
-        let passed = own().filter(|cell| cell["outcome"] == "pass").count();
-        let lacking = own().filter(|cell| cell["outcome"] == "unsupported").count();
-        assert!(passed >= 7 && passed + lacking == own().count(), "{library}: {}", ended.stdout);
+        let cells: Vec<_> =
+            all_cells.iter().filter(|cell| cell["client"]["family"] == library).collect();
+        let passed = cells.iter().filter(|cell| cell["outcome"] == "pass").count();
+        let unsupported = cells.iter().filter(|cell| cell["outcome"] == "unsupported").count();
+        assert!(passed >= 7, "{library}: {}", output.stdout);
+        assert_eq!(passed + unsupported, cells.len(), "{library}: {}", output.stdout);
     }
 }
 
 #[test]
 #[ignore = "takes minutes; ci/extended runs it"]
-fn the_reference_workers_keep_the_protocol() {
+fn the_reference_workers_follow_the_protocol() {
     for worker in ["go", "java", "node", "python", "rust"] {
-        let ended = conform(&Path::new("fixtures/workers").join(worker));
-        ended.expect_code(0);
-        let cells = ended.cells();
-        let held = |id: &str| cells.iter().any(|cell| cell["scenario"] == id);
-        assert!(held("conformance/held-longer-than-keep-alive"), "{}", ended.stdout);
+        let output = conform(&Path::new("fixtures/workers").join(worker));
+        let cells = output.expect_code(0).cells();
+        let scenario = "conformance/held-longer-than-keep-alive";
+        assert!(cells.iter().any(|cell| cell["scenario"] == scenario), "{}", output.stdout);
     }
 }
 
-/// What a story says wrongly of a version or of a broker's memory is found by what they do.
+/// These scenarios deliberately expect the wrong thing of a rollback, an upgrade or a broker crash.
 #[test]
 #[ignore = "takes minutes; ci/extended runs it"]
-fn versions_and_brokers_that_do_otherwise_than_a_story_says_are_red() {
-    let ended = run(&["run", "fixtures/suites/upgrades"]);
-    ended.expect_code(1);
-    for (story, seen) in [
+fn upgrade_scenarios_with_wrong_expectations_fail() {
+    let output = run(&["run", "fixtures/suites/upgrades"]);
+    output.expect_code(1);
+    for (scenario, reason_part) in [
         ("refusal-not-expected", "4.1.2 rejected the data: "),
         ("refusal-that-does-not-come", "4.3.1 accepted data that it should reject"),
         ("what-is-forgotten", "the ACK from `billing` was lost"),
     ] {
-        let cell = ended.cell(&format!("upgrades/{story}"));
-        assert_eq!(cell["outcome"], "fail", "{}", ended.stdout);
+        let cell = output.cell(&format!("upgrades/{scenario}"));
+        assert_eq!(cell["outcome"], "fail", "{}", output.stdout);
         let reason = cell["reason"].as_str().expect("a reason");
-        assert!(reason.contains(seen), "{reason}");
+        assert!(reason.contains(reason_part), "{reason}");
     }
 }
 
-/// Nothing but the client's pin differs between a red run and a green one.
-fn red_then_green(report: &str, [broken, mended]: [&str; 2], seen: &str) {
-    let id = format!("reports/{report}@pulsar");
-    let with = |version: &str| {
-        let (pin, story) = (format!("pulsar-client-java={version}"), format!("id({id}*)"));
-        let story = ["--filter", &story, "--workers", "fixtures/workers/java"];
-        run(&[&["run", "suites", "--pin", &pin][..], &story].concat())
+/// Runs a scenario of `suites/reports` with two versions of the Pulsar Java client, and nothing
+/// else changed. It must fail with the buggy version and pass with the fixed one.
+fn expect_bug_then_fix(scenario: &str, buggy: &str, fixed: &str, reason_part: &str) {
+    let id_prefix = format!("reports/{scenario}@pulsar");
+    let filter = format!("id({id_prefix}*)");
+    let run_version = |version: &str| {
+        let pin = format!("pulsar-client-java={version}");
+        let workers = "fixtures/workers/java";
+        run(&["run", "suites", "--pin", &pin, "--filter", &filter, "--workers", workers])
     };
-    let red = with(broken);
-    red.expect_code(1);
-    let cell = red.cell(&id);
-    assert_eq!(cell["client"]["attested"], broken, "{}", red.stdout);
+    let buggy_run = run_version(buggy);
+    let cell = buggy_run.expect_code(1).cell(&id_prefix);
+    assert_eq!(cell["client"]["attested"], buggy, "{}", buggy_run.stdout);
     let reason = cell["reason"].as_str().expect("a reason");
-    assert!(reason.contains(seen), "{reason}");
-    let green = with(mended);
-    green.expect_code(0);
-    let cell = green.cell(&id);
-    assert_eq!((&cell["client"]["attested"], &cell["outcome"]), (&mended.into(), &"pass".into()));
+    assert!(reason.contains(reason_part), "{reason}");
+    let fixed_run = run_version(fixed);
+    let cell = fixed_run.expect_code(0).cell(&id_prefix);
+    assert_eq!(cell["client"]["attested"], fixed);
+    assert_eq!(cell["outcome"], "pass");
 }
 
-/// B30: from Java client 4.0.1 on, a message in chunks that was given back never came again; mended
-/// in 4.1.3.
+/// From Java client 4.0.1 on, a nacked chunked message was never redelivered. Fixed in 4.1.3.
 #[test]
 #[ignore = "takes minutes; ci/extended runs it"]
-fn b30_is_red_on_the_broken_client_and_green_on_the_mended_one() {
-    red_then_green("b30-chunked-comes-again", ["4.0.8", "4.1.3"], "e-0003: 1");
+fn b30_fails_with_the_buggy_client_and_passes_with_the_fixed_one() {
+    expect_bug_then_fix("b30-chunked-comes-again", "4.0.8", "4.1.3", "e-0003: 1");
 }
 
 /// Java client 2.10.1 never returns from `reconsumeLater` if the retry topic rejects its producer.
 #[test]
 #[ignore = "takes minutes; ci/extended runs it"]
 fn a_client_that_hangs_fails() {
-    let cell = ["--filter", "id(client/pulsar-retry-refuses)", "--workers", "java"];
-    let ended =
-        run(&[&["run", "suites", "--pin", "pulsar-client-java=2.10.1"][..], &cell].concat());
-    let cell = ended.expect_code(1).cell("client/pulsar-retry-refuses");
+    let mut arguments = vec!["run", "suites", "--pin", "pulsar-client-java=2.10.1"];
+    arguments.extend(["--filter", "id(client/pulsar-retry-refuses)", "--workers", "java"]);
+    let output = run(&arguments);
+    let cell = output.expect_code(1).cell("client/pulsar-retry-refuses");
     assert!(cell["reason"].to_string().contains("the client hung"), "{cell:#}");
 }
 
-/// B14: what was acknowledged in its last attempt was published as a dead letter; mended in 4.0.13
-/// and 4.2.4.
+/// A message acknowledged on its last attempt was still sent to the DLQ. Fixed in Java clients
+/// 4.0.13 and 4.2.4.
 #[test]
 #[ignore = "takes minutes; ci/extended runs it"]
-fn b14_is_red_on_the_broken_client_and_green_on_the_mended_one() {
-    red_then_green("b14-acked-is-not-dead", ["4.2.3", "4.2.4"], "e-0008: 1 letter");
+fn b14_fails_with_the_buggy_client_and_passes_with_the_fixed_one() {
+    expect_bug_then_fix("b14-acked-is-not-dead", "4.2.3", "4.2.4", "e-0008: 1 letter");
 }
 
 #[test]
 #[ignore = "takes minutes; ci/extended runs it"]
-fn a_kafka_broker_that_fills_up_in_a_story_is_said_to_be_full() {
+fn a_full_kafka_disk_is_reported() {
     fill("kafka", "kafka", "/var/lib/kafka/data", &[NO_SPACE]);
 }
 
 #[test]
 #[ignore = "takes minutes; ci/extended runs it"]
-fn a_pulsar_broker_that_fills_up_in_a_story_is_said_to_be_full() {
-    // A write that fails, or its own look every 10 s, whichever comes first.
+fn a_full_pulsar_disk_is_reported() {
+    // The error comes from the disk check every 10 s or from a failed write, whichever is first.
     fill("pulsar", "pulsar", "/pulsar/data", &["is out-of-space", NO_SPACE]);
 }

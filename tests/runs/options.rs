@@ -1,4 +1,4 @@
-//! Run options that are independent of each other, tested on two shared runs to save server boots.
+//! Tests independent options of `run`. The tests share two runs, to save server boots.
 
 use std::process::Command;
 use std::sync::LazyLock;
@@ -10,98 +10,108 @@ use super::engine::{docker, left_of};
 use super::program::{Ended, command, ended, run, run_with};
 
 // Statics are never dropped, so these hold observations and no files or containers.
-static KEPT: LazyLock<KeptRun> = LazyLock::new(kept_run);
-static PULLED: LazyLock<PulledRun> = LazyLock::new(pulled_run);
+static KEPT_RUN: LazyLock<KeptRun> = LazyLock::new(run_and_keep_containers);
+static PULLED_RUN: LazyLock<PulledRun> = LazyLock::new(run_with_pulled_images);
 
 /// A run with `--keep`, `--jobs 4`, a fixed port range and a worker behind a launcher.
 struct KeptRun {
     cell: Value,
-    spans: Vec<(u64, u64)>,
+    unit_spans: Vec<UnitSpan>,
     ports: Vec<u16>,
-    after_run: Vec<String>,
-    after_clean: Vec<String>,
-    after_clean_all: Vec<String>,
+    resources_after_run: Vec<String>,
+    resources_after_clean: Vec<String>,
+    resources_after_clean_all: Vec<String>,
 }
 
 /// The Rust worker as the child of a shell: it must still work, and be killed with the shell.
 fn worker_behind_a_launcher() -> tempfile::TempDir {
-    let folder = tempfile::tempdir().expect("a temporary folder");
-    run(&["export", "rust", folder.path().to_str().expect("UTF-8")]).expect_code(0);
-    let path = folder.path().join("worker.yaml");
+    let worker_dir = tempfile::tempdir().expect("a temporary directory");
+    run(&["export", "rust", worker_dir.path().to_str().expect("UTF-8")]).expect_code(0);
+    let path = worker_dir.path().join("worker.yaml");
     let manifest = std::fs::read_to_string(&path).expect("a manifest");
     let (before, after) = manifest.split_once(r#"run: ["{artifact}"]"#).expect("a run command");
     let launcher = r#"run: [sh, -c, '"$0"; exit 0', "{artifact}"]"#;
     std::fs::write(&path, [before, launcher, after].concat()).expect("written");
-    folder
+    worker_dir
 }
 
-fn kept_run() -> KeptRun {
-    let folder = worker_behind_a_launcher();
-    let worker = folder.path().to_str().expect("UTF-8");
-    let ended = run_with(
-        &["run", "suites", "--filter", KAFKA_STORY, "--keep", "--jobs", "4", "--workers", worker],
-        &[("ACKPROOF_PORTS", "19200-19209")],
-    );
-    let report = ended.report();
-    let id = report["run"]["id"].as_str().expect("an id");
-    let (ports, after_run) = (ports_of(id), left_of(id));
+fn run_and_keep_containers() -> KeptRun {
+    let worker_dir = worker_behind_a_launcher();
+    let worker_path = worker_dir.path().to_str().expect("UTF-8");
+    let mut arguments = vec!["run", "suites", "--filter", KAFKA_STORY];
+    arguments.extend(["--keep", "--jobs", "4", "--workers", worker_path]);
+    let output = run_with(&arguments, &[("ACKPROOF_PORTS", "19200-19209")]);
+    let report = output.report();
+    let run_id = report["run"]["id"].as_str().expect("a run id");
+    let ports = ports_of_run(run_id);
+    let resources_after_run = left_of(run_id);
     run(&["clean"]).expect_code(0);
-    let after_clean = left_of(id);
+    let resources_after_clean = left_of(run_id);
     run(&["clean", "--all"]).expect_code(0);
-    ended.expect_code(0);
-    let cell = ended.cell("at-least-once/sigkill-before-ack@kafka");
+    output.expect_code(0);
     KeptRun {
-        cell,
-        spans: spans(&ended),
+        cell: output.cell("at-least-once/sigkill-before-ack@kafka"),
+        unit_spans: read_unit_spans(&output),
         ports,
-        after_run,
-        after_clean,
-        after_clean_all: left_of(id),
+        resources_after_run,
+        resources_after_clean,
+        resources_after_clean_all: left_of(run_id),
     }
 }
 
 /// The ports that a run's containers publish, and the proxy port that Kafka advertises.
-fn ports_of(run: &str) -> Vec<u16> {
-    let label = format!("label=dev.ackproof.run={run}");
-    let ports = docker(&["ps", "--filter", &label, "--format", "{{.Ports}}"]);
-    let ids = docker(&["ps", "-q", "--filter", &label]);
-    let proxies: Vec<String> = ids
-        .lines()
-        .map(|id| docker(&["inspect", "--format", "{{.Config.Env}}", id]))
-        .filter_map(|env| Some(env.split("LINK://127.0.0.1:").nth(1)?.split(',').next()?.into()))
-        .collect();
-    let published = ports
-        .split("127.0.0.1:")
-        .skip(1)
-        .map(|rest| rest[..rest.find('-').expect("->")].to_owned());
-    published.chain(proxies).map(|port| port.parse().expect("a port")).collect()
+fn ports_of_run(run_id: &str) -> Vec<u16> {
+    let filter = format!("label=dev.ackproof.run={run_id}");
+    let mut ports = Vec::new();
+    // Each mapping looks like `127.0.0.1:19200->9092/tcp`.
+    let mappings = docker(&["ps", "--filter", &filter, "--format", "{{.Ports}}"]);
+    for mapping in mappings.split("127.0.0.1:").skip(1) {
+        let (host_port, _) = mapping.split_once('-').expect("->");
+        ports.push(host_port.parse().expect("a port"));
+    }
+    for container in docker(&["ps", "-q", "--filter", &filter]).lines() {
+        let environment = docker(&["inspect", "--format", "{{.Config.Env}}", container]);
+        if let Some(listeners) = environment.split("LINK://127.0.0.1:").nth(1) {
+            let proxy_port = listeners.split(',').next().unwrap_or_default();
+            ports.push(proxy_port.parse().expect("a port"));
+        }
+    }
+    ports
 }
 
 /// A run with `--jobs 1` and `--images upstream`, against a temporary local registry.
 struct PulledRun {
     report: Value,
-    spans: Vec<(u64, u64)>,
+    unit_spans: Vec<UnitSpan>,
 }
 
-fn pulled_run() -> PulledRun {
-    let (mut ours, out) = command(&["run", "suites", "--filter", KAFKA_STORY, "--jobs", "1"]);
+fn run_with_pulled_images() -> PulledRun {
+    let (mut runner, out_dir) = command(&["run", "suites", "--filter", KAFKA_STORY, "--jobs", "1"]);
     // Only the arguments reach the wrapper, so the worker cannot be set by a variable.
-    ours.args(["--images", "upstream", "--workers", "fixtures/workers/rust"]);
-    let mut check = Command::new("ci/images/registry-check");
-    check.current_dir(env!("CARGO_MANIFEST_DIR")).arg("--");
-    check.arg(ours.get_program()).args(ours.get_args());
-    let ended = ended(check.output().expect("it runs"), out);
-    ended.expect_code(0);
-    PulledRun { report: ended.report(), spans: spans(&ended) }
+    runner.args(["--images", "upstream", "--workers", "fixtures/workers/rust"]);
+    let mut wrapper = Command::new("ci/images/registry-check");
+    wrapper.current_dir(env!("CARGO_MANIFEST_DIR")).arg("--");
+    wrapper.arg(runner.get_program()).args(runner.get_args());
+    let output = ended(wrapper.output().expect("the wrapper runs"), out_dir);
+    output.expect_code(0);
+    PulledRun { report: output.report(), unit_spans: read_unit_spans(&output) }
 }
 
-/// Start and end of each unit in milliseconds, sorted by start.
-fn spans(ended: &Ended) -> Vec<(u64, u64)> {
-    let record: Value = serde_json::from_str(&ended.text("run.json")).expect("JSON");
-    let units = record["units"].as_object().expect("units");
-    let ms = |unit: &Value, key: &str| unit[key].as_u64().expect("a number");
-    let span = |unit| (ms(unit, "started_ms"), ms(unit, "started_ms") + ms(unit, "duration_ms"));
-    let mut spans: Vec<_> = units.values().map(span).collect();
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct UnitSpan {
+    start_ms: u64,
+    end_ms: u64,
+}
+
+/// When each unit ran, sorted by start.
+fn read_unit_spans(output: &Ended) -> Vec<UnitSpan> {
+    let run_record: Value = serde_json::from_str(&output.text("run.json")).expect("JSON");
+    let mut spans = Vec::new();
+    for unit in run_record["units"].as_object().expect("units").values() {
+        let start_ms = unit["started_ms"].as_u64().expect("a number");
+        let duration_ms = unit["duration_ms"].as_u64().expect("a number");
+        spans.push(UnitSpan { start_ms, end_ms: start_ms + duration_ms });
+    }
     spans.sort_unstable();
     spans
 }
@@ -109,7 +119,7 @@ fn spans(ended: &Ended) -> Vec<(u64, u64)> {
 #[test]
 #[ignore = "starts containers; ci/test runs it"]
 fn only_ports_of_the_configured_range_are_used() {
-    let ports = &KEPT.ports;
+    let ports = &KEPT_RUN.ports;
     assert_eq!(ports.len(), 4, "{ports:?}");
     assert!(ports.iter().all(|port| (19200..=19209).contains(port)), "{ports:?}");
 }
@@ -117,32 +127,34 @@ fn only_ports_of_the_configured_range_are_used() {
 #[test]
 #[ignore = "starts containers; ci/test runs it"]
 fn only_clean_all_removes_a_kept_run() {
-    assert!(!KEPT.after_run.is_empty(), "`--keep` must keep the containers");
-    assert!(!KEPT.after_clean.is_empty(), "`clean` must spare a kept run");
-    assert_eq!(KEPT.after_clean_all, Vec::<String>::new());
+    assert!(!KEPT_RUN.resources_after_run.is_empty(), "`--keep` must keep the containers");
+    assert!(!KEPT_RUN.resources_after_clean.is_empty(), "`clean` must spare a kept run");
+    assert_eq!(KEPT_RUN.resources_after_clean_all, Vec::<String>::new());
 }
 
 #[test]
 #[ignore = "starts containers; ci/test runs it"]
 fn a_worker_behind_a_launcher_works_and_is_killed_with_it() {
-    let findings = KEPT.cell["findings"].as_array().expect("findings");
-    let links = findings.iter().find(|f| f["check"] == "links_only").expect("links_only");
-    // The shell has no socket, so these belong to its child.
-    assert!(links["examined"].as_u64() > Some(0), "{links:#}");
+    let findings = KEPT_RUN.cell["findings"].as_array().expect("findings");
+    let proxy_check = findings.iter().find(|finding| finding["check"] == "links_only");
+    let proxy_check = proxy_check.expect("links_only");
+    // The shell has no socket, so the examined sockets belong to its child.
+    assert!(proxy_check["examined"].as_u64() > Some(0), "{proxy_check:#}");
 }
 
 #[test]
 #[ignore = "starts containers; ci/test runs it"]
 fn units_overlap_only_with_several_jobs() {
-    let (serial, parallel) = (&PULLED.spans, &KEPT.spans);
-    assert!(serial.windows(2).all(|pair| pair[0].1 <= pair[1].0), "{serial:?}");
-    assert!(parallel.windows(2).any(|pair| pair[0].1 > pair[1].0), "{parallel:?}");
+    let serial = &PULLED_RUN.unit_spans;
+    let parallel = &KEPT_RUN.unit_spans;
+    assert!(serial.windows(2).all(|pair| pair[0].end_ms <= pair[1].start_ms), "{serial:?}");
+    assert!(parallel.windows(2).any(|pair| pair[0].end_ms > pair[1].start_ms), "{parallel:?}");
 }
 
 #[test]
 #[ignore = "starts containers; ci/test runs it"]
 fn upstream_images_are_pulled_from_the_configured_registry() {
-    let servers = PULLED.report["run"]["servers"].as_array().expect("servers");
+    let servers = PULLED_RUN.report["run"]["servers"].as_array().expect("servers");
     assert_eq!(servers.len(), 2);
     for server in servers {
         assert_eq!(server["source"], "upstream", "{server:#}");

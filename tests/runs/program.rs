@@ -1,6 +1,4 @@
-//! The program under test and what it wrote.
-//! Arguments come in; an ended run with its exit code, output and report document comes out.
-//! It must never run two programs in one output directory.
+//! Runs the `ackproof` binary, and reads its output and reports.
 
 use std::path::PathBuf;
 use std::process::{Child, Command, Output, Stdio};
@@ -8,107 +6,106 @@ use std::process::{Child, Command, Output, Stdio};
 use serde_json::Value;
 use tempfile::TempDir;
 
-/// A run that has ended.
+/// The result of an `ackproof` process that has exited.
 pub struct Ended {
+    /// -1 if a signal killed the process.
     pub code: i32,
     pub stdout: String,
     pub stderr: String,
+    /// The `--out` directory, with the reports and histories.
     pub out: TempDir,
 }
 
-/// The command with a fresh output directory; the caller adds what it needs.
+/// Builds a command with a fresh output directory, because two runs cannot share one.
 pub fn command(arguments: &[&str]) -> (Command, TempDir) {
-    let out = tempfile::tempdir().expect("a temporary folder");
-    let mut command = Command::new(env!("CARGO_BIN_EXE_ackproof"));
-    command.current_dir(env!("CARGO_MANIFEST_DIR")).stdin(Stdio::null());
-    // One client is enough for what the runner itself does; a test of clients names others.
-    command.args(arguments).env("ACKPROOF_WORKERS", "fixtures/workers/rust");
+    let out_dir = tempfile::tempdir().expect("a temporary directory");
+    let mut ackproof = Command::new(env!("CARGO_BIN_EXE_ackproof"));
+    ackproof.current_dir(env!("CARGO_MANIFEST_DIR")).stdin(Stdio::null());
+    // One worker is enough to test the runner. Tests of other clients pass `--workers`.
+    ackproof.args(arguments).env("ACKPROOF_WORKERS", "fixtures/workers/rust");
     if matches!(arguments.first(), Some(&"run" | &"sweep")) {
-        command.arg("--out").arg(out.path());
+        ackproof.arg("--out").arg(out_dir.path());
     }
-    (command, out)
+    (ackproof, out_dir)
 }
 
-/// Runs the program to its end.
+/// Runs `ackproof` and waits for it to exit.
 pub fn run(arguments: &[&str]) -> Ended {
     run_with(arguments, &[])
 }
 
-/// Runs the program to its end, with more variables.
 pub fn run_with(arguments: &[&str], variables: &[(&str, &str)]) -> Ended {
-    let (mut command, out) = command(arguments);
-    command.envs(variables.iter().copied());
-    ended(command.output().expect("the program runs"), out)
+    let (mut ackproof, out_dir) = command(arguments);
+    ackproof.envs(variables.iter().copied());
+    ended(ackproof.output().expect("ackproof runs"), out_dir)
 }
 
-/// Starts the program without waiting for it. A `run` prints detailed progress to wait on.
+/// Starts `ackproof` without waiting for it. A `run` prints detailed progress to wait on.
 pub fn start(arguments: &[&str]) -> (Child, TempDir) {
-    let (mut command, out) = command(arguments);
+    let (mut ackproof, out_dir) = command(arguments);
     if arguments.first() == Some(&"run") {
-        command.arg("--verbose");
+        ackproof.arg("--verbose");
     }
-    let child =
-        command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("the program starts");
-    (child, out)
+    ackproof.stdout(Stdio::piped()).stderr(Stdio::piped());
+    (ackproof.spawn().expect("ackproof starts"), out_dir)
 }
 
-/// What a program that was started by hand came to.
-pub fn ended(output: Output, out: TempDir) -> Ended {
+/// Wraps the output of a process that the test ran itself, and its output directory.
+pub fn ended(output: Output, directory: TempDir) -> Ended {
     Ended {
         code: output.status.code().unwrap_or(-1),
         stdout: String::from_utf8_lossy(&output.stdout).into_owned(),
         stderr: String::from_utf8_lossy(&output.stderr).into_owned(),
-        out,
+        out: directory,
     }
 }
 
 impl Ended {
-    /// Fails with everything that the program said, unless the code is this one.
-    pub fn expect_code(&self, code: i32) -> &Self {
-        assert_eq!(self.code, code, "stdout:\n{}\nstderr:\n{}", self.stdout, self.stderr);
+    pub fn expect_code(&self, expected: i32) -> &Self {
+        assert_eq!(self.code, expected, "stdout:\n{}\nstderr:\n{}", self.stdout, self.stderr);
         self
     }
 
+    /// The path of a file in the output directory.
     pub fn path(&self, name: &str) -> PathBuf {
         self.out.path().join(name)
     }
 
+    /// Reads a file in the output directory.
     pub fn text(&self, name: &str) -> String {
-        std::fs::read_to_string(self.path(name)).unwrap_or_else(|e| panic!("{name}: {e}"))
+        std::fs::read_to_string(self.path(name)).unwrap_or_else(|error| panic!("{name}: {error}"))
     }
 
-    /// The report document.
     pub fn report(&self) -> Value {
         serde_json::from_str(&self.text("report.json")).expect("report.json is JSON")
     }
 
-    /// All cells of the report.
     pub fn cells(&self) -> Vec<Value> {
         self.report()["cells"].as_array().expect("cells").clone()
     }
 
     /// All cells of the report in a subdirectory, such as `out` after `try` or `chaos`.
     pub fn cells_in(&self, directory: &str) -> Vec<Value> {
-        let text = self.text(&format!("{directory}/report.json"));
-        let report: Value = serde_json::from_str(&text).expect("report.json is JSON");
+        let json = self.text(&format!("{directory}/report.json"));
+        let report: Value = serde_json::from_str(&json).expect("report.json is JSON");
         report["cells"].as_array().expect("cells").clone()
     }
 
-    /// The only cell whose id begins so.
-    pub fn cell(&self, start: &str) -> Value {
-        let mut found = self
+    /// The only cell whose id starts with `id_prefix`.
+    pub fn cell(&self, id_prefix: &str) -> Value {
+        let mut matching = self
             .cells()
             .into_iter()
-            .filter(|cell| cell["id"].as_str().is_some_and(|id| id.starts_with(start)));
-        let cell = found.next().unwrap_or_else(|| panic!("no cell {start}"));
-        assert!(found.next().is_none(), "more than one cell {start}");
+            .filter(|cell| cell["id"].as_str().is_some_and(|id| id.starts_with(id_prefix)));
+        let cell = matching.next().unwrap_or_else(|| panic!("no cell {id_prefix}"));
+        assert!(matching.next().is_none(), "more than one cell {id_prefix}");
         cell
     }
 
-    /// A strict XML parser reads the JUnit file to its end.
+    /// Asserts that `junit.xml` is well-formed XML 1.0.
     pub fn expect_strict_xml(&self) -> &Self {
-        let text = self.text("junit.xml");
-        let mut reader = quick_xml::Reader::from_str(&text);
+        let xml = self.text("junit.xml");
+        let mut reader = quick_xml::Reader::from_str(&xml);
         loop {
             match reader.read_event() {
                 Ok(quick_xml::events::Event::Eof) => break,
@@ -116,11 +113,16 @@ impl Ended {
                 Err(error) => panic!("junit.xml: {error}"),
             }
         }
-        let legal = |c: char| {
+        let is_legal = |c: char| {
             matches!(c, '\t' | '\n' | '\r' | '\u{20}'..='\u{d7ff}'
             | '\u{e000}'..='\u{fffd}' | '\u{10000}'..='\u{10ffff}')
         };
-        assert!(text.chars().all(legal), "junit.xml holds characters that XML 1.0 forbids");
+        assert!(xml.chars().all(is_legal), "junit.xml contains characters that XML 1.0 forbids");
         self
+    }
+
+    /// Asserts that `ackproof verify` accepts the output directory.
+    pub(crate) fn expect_verified(&self) {
+        run(&["verify", self.out.path().to_str().expect("UTF-8")]).expect_code(0);
     }
 }

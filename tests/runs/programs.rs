@@ -1,72 +1,76 @@
-//! Ordinary programs, as their teams wrote them: the right ones pass, and each mistake is named.
+//! Runs the unmodified consumers in `fixtures/programs`, from suites and with `try`. The correct
+//! ones pass, and each bug is reported.
 
 use std::process::Command;
 
-use serde_json::Value;
-
-use super::engine::left_of;
+use super::engine::expect_cleaned_up;
 use super::program::run;
 
-/// What the programs use, from their registries.
-fn install() {
-    let installed = Command::new("fixtures/programs/install").output().expect("a shell");
-    assert!(installed.status.success(), "{}", String::from_utf8_lossy(&installed.stderr));
+fn install_dependencies() {
+    let output = Command::new("fixtures/programs/install").output().expect("the script runs");
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
 }
 
 #[test]
 #[ignore = "takes minutes; ci/extended runs it"]
-fn programs_that_know_nothing_of_this_are_killed_and_judged() {
-    install();
-    let ended = run(&["run", "fixtures/programs"]);
-    ended.expect_code(0);
-    let (cells, summary) = (ended.cells(), ended.report()["summary"].clone());
-    assert_eq!((cells.len(), &summary["pass"]), (4, &Value::from(4)), "{}", ended.stdout);
-    assert_eq!((&summary["controls"], &summary["controls_caught"]), (&4.into(), &4.into()));
+fn unmodified_consumers_are_judged_from_their_traffic_and_database() {
+    install_dependencies();
+    let output = run(&["run", "fixtures/programs"]);
+    let cells = output.expect_code(0).cells();
+    assert_eq!(cells.len(), 4, "{}", output.stdout);
+    let report = output.report();
+    let summary = &report["summary"];
+    assert_eq!(summary["pass"], 4, "{}", output.stdout);
+    assert_eq!(summary["controls"], 4);
+    assert_eq!(summary["controls_caught"], 4);
     for cell in &cells {
         let findings = cell["findings"].as_array().expect("findings");
-        let grade = |name: &str| {
-            findings.iter().find(|found| found["check"] == name).map(|found| found["grade"].clone())
-        };
-        assert_eq!(grade("deliveries"), Some("wire".into()), "{cell:#}");
-        assert_eq!(grade("effects"), Some("ledger".into()), "{cell:#}");
+        for (check, evidence_source) in [("deliveries", "wire"), ("effects", "ledger")] {
+            let finding = findings.iter().find(|finding| finding["check"] == check).expect(check);
+            assert_eq!(finding["grade"], evidence_source, "{cell:#}");
+        }
     }
-    assert_eq!(left_of(ended.report()["run"]["id"].as_str().expect("an id")), Vec::<String>::new());
+    expect_cleaned_up(&output);
 }
 
-/// Tries one of the payments programs in a folder of its own, and gives exit code and sentences.
-/// The `--command` is what stands behind the two dashes. Orders have ids of this type, and messages
-/// say them so.
-fn tried(program: &str, id: (&str, &str)) -> (i32, String) {
-    let folder = tempfile::tempdir().expect("a temporary folder");
-    let at = |name: &str| folder.path().join(name).display().to_string();
-    let (suite, schema) = (at("suite"), at("schema.sql"));
-    let tables = std::fs::read_to_string("fixtures/programs/payments/schema.sql").expect("SQL");
-    let typed = tables.replacen(" text PRIMARY KEY", &format!(" {} PRIMARY KEY", id.0), 1);
-    std::fs::write(&schema, typed).expect("a schema");
-    let message = format!(r#"{{"id":{},"customer":"{{key}}","cents":{{amount}}}}"#, id.1);
-    let mut arguments = vec!["try", "--quiet", "--broker", "kafka", "--dir", &suite];
-    arguments.extend(["--workers", "fixtures/workers/rust", "--schema", &schema]);
+/// The SQL type of the order id, and the JSON template for that id in a message.
+type IdFormat = (&'static str, &'static str);
+
+const TEXT_ID: IdFormat = ("text", r#""{event}""#);
+
+/// Runs `try` on a payments script in a fresh directory. Returns the exit code and all output.
+fn try_payments_service(script: &str, (sql_type, id_template): IdFormat) -> (i32, String) {
+    let directory = tempfile::tempdir().expect("a temporary directory");
+    let suite_dir = directory.path().join("suite").display().to_string();
+    let schema_path = directory.path().join("schema.sql").display().to_string();
+    let schema = std::fs::read_to_string("fixtures/programs/payments/schema.sql").expect("SQL");
+    let schema = schema.replacen(" text PRIMARY KEY", &format!(" {sql_type} PRIMARY KEY"), 1);
+    std::fs::write(&schema_path, schema).expect("written");
+    let message = format!(r#"{{"id":{id_template},"customer":"{{key}}","cents":{{amount}}}}"#);
+    let mut arguments = vec!["try", "--quiet", "--broker", "kafka", "--dir", &suite_dir];
+    arguments.extend(["--workers", "fixtures/workers/rust", "--schema", &schema_path]);
     arguments.extend(["--effects", "payments.order_id", "--message", &message]);
     arguments.extend(["--env", "NODE_PATH=target/programs/payments/node_modules"]);
-    arguments.extend(["--env", "SESSION_TIMEOUT_MS=6000", "--", "node", program]);
-    let ended = run(&arguments);
-    // The suite for next time is one.
-    assert_eq!(run(&["validate", &suite]).code, 0);
-    (ended.code, ended.stdout + &ended.stderr)
+    arguments.extend(["--env", "SESSION_TIMEOUT_MS=6000", "--", "node", script]);
+    let output = run(&arguments);
+    assert_eq!(run(&["validate", &suite_dir]).code, 0, "the saved suite must be valid");
+    (output.code, output.stdout + &output.stderr)
 }
-
-const TEXT: (&str, &str) = ("text", r#""{event}""#);
 
 #[test]
 #[ignore = "takes minutes; ci/extended runs it"]
-fn a_command_is_tried_without_a_suite() {
-    install();
-    for id in [TEXT, ("uuid", r#""{uuid}""#), ("integer", "{integer}")] {
-        let (code, said) = tried("fixtures/programs/payments/payments.js", id);
-        let passed = said.lines().filter(|line| line.ends_with(": passed")).count();
-        assert_eq!((code, passed), (0, 11), "{said}");
-        assert!(!said.contains("the SQL has no event id"), "{said}");
+fn try_judges_a_service_with_text_uuid_or_integer_ids() {
+    install_dependencies();
+    for id_format in [TEXT_ID, ("uuid", r#""{uuid}""#), ("integer", "{integer}")] {
+        let (exit_code, printed) =
+            try_payments_service("fixtures/programs/payments/payments.js", id_format);
+        let passed = printed.lines().filter(|line| line.ends_with(": passed")).count();
+        assert_eq!(exit_code, 0, "{printed}");
+        assert_eq!(passed, 11, "{printed}");
+        assert!(!printed.contains("the SQL has no event id"), "{printed}");
     }
-    let (code, said) = tried("fixtures/programs/payments/payments-hasty.js", TEXT);
-    assert!(code == 1 && said.contains("a statement hangs: FAILED, e-0007 lost"), "{said}");
+    let (exit_code, printed) =
+        try_payments_service("fixtures/programs/payments/payments-hasty.js", TEXT_ID);
+    assert_eq!(exit_code, 1, "{printed}");
+    assert!(printed.contains("a statement hangs: FAILED, e-0007 lost"), "{printed}");
 }

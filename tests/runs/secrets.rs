@@ -1,15 +1,16 @@
-//! A consumer receives its secrets, and no output of the run contains them.
+//! Checks that a consumer receives its secrets, and that no output of the run contains them.
 
 use std::path::Path;
 
-use super::program::{run, run_with};
+use super::program::run_with;
 
-fn contents(path: &Path) -> String {
+/// The text of a file, or of all files below a directory.
+fn read_recursively(path: &Path) -> String {
     if path.is_dir() {
         return path
             .read_dir()
             .expect("readable")
-            .map(|entry| contents(&entry.expect("readable").path()))
+            .map(|entry| read_recursively(&entry.expect("readable").path()))
             .collect();
     }
     String::from_utf8_lossy(&std::fs::read(path).expect("readable")).into_owned()
@@ -17,15 +18,16 @@ fn contents(path: &Path) -> String {
 
 #[test]
 #[ignore = "needs a container engine"]
-fn printed_secrets_reach_no_output() {
+fn secrets_that_a_consumer_prints_are_redacted_everywhere() {
     let variables = [("ACKPROOF_HIDE", "fixtures/secrets/hide.txt"), ("PGPASSWORD", "FAKEenv777")];
-    let ended = run_with(&["run", "fixtures/secrets"], &variables);
-    let all = contents(ended.expect_code(3).out.path()) + &ended.stdout + &ended.stderr;
+    let output = run_with(&["run", "fixtures/secrets"], &variables);
+    output.expect_code(3);
+    let all_text = read_recursively(output.out.path()) + &output.stdout + &output.stderr;
     for secret in ["FAKE", "ACME-", "BETA-"] {
-        assert_eq!(all.lines().find(|line| line.contains(secret)), None);
+        assert_eq!(all_text.lines().find(|line| line.contains(secret)), None);
     }
-    for kept in ["argument *** has 10 characters", "Unexpected token: END"] {
-        assert!(all.contains(kept), "{kept}");
+    for expected in ["argument *** has 10 characters", "Unexpected token: END"] {
+        assert!(all_text.contains(expected), "{expected}");
     }
-    run(&["verify", ended.out.path().to_str().expect("readable")]).expect_code(0);
+    output.expect_verified();
 }

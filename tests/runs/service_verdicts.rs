@@ -1,10 +1,9 @@
-//! Verdicts on the services in `fixtures/services/designs`, whose right answers are known.
+//! Checks that each service in `fixtures/services/designs` gets its known verdict.
 
 use serde_json::{Value, json};
 
-use super::consumers::run_python;
-use super::generated::{cells_of, expect_cell};
-use super::program::run;
+use super::consumers::run_with_python;
+use super::generated::{expect_cell, run_and_verify};
 
 const DIRECTORY: &str = "fixtures/services/designs";
 
@@ -26,26 +25,26 @@ const VERDICTS: &[(&str, &str, &str)] = &[
 #[test]
 #[ignore = "starts containers; ci/test runs it"]
 fn each_design_gets_its_known_verdict() {
-    let ended = run_python(&["run", DIRECTORY, "suites/pins.yaml"], &[]);
-    let cells = ended.expect_code(1).cells();
-    for (scenario, verdict, reason) in VERDICTS {
-        let is_of_scenario = |cell: &&Value| cell["scenario"] == format!("designs/{scenario}");
-        let matching: Vec<&Value> = cells.iter().filter(is_of_scenario).collect();
+    let output = run_with_python(&["run", DIRECTORY, "suites/pins.yaml"], &[]);
+    let cells = output.expect_code(1).cells();
+    for &(scenario, expected_verdict, reason_part) in VERDICTS {
+        let id = format!("designs/{scenario}");
+        let matching: Vec<_> = cells.iter().filter(|cell| cell["scenario"] == id).collect();
         assert!(!matching.is_empty(), "{scenario} did not run");
         for cell in matching {
-            let found = cell["cause"].as_str().or(cell["outcome"].as_str());
-            assert_eq!(found, Some(*verdict), "{cell:#}");
-            assert!(cell["reason"].to_string().contains(reason), "{cell:#}");
+            let verdict = cell["cause"].as_str().or(cell["outcome"].as_str());
+            assert_eq!(verdict, Some(expected_verdict), "{cell:#}");
+            assert!(cell["reason"].to_string().contains(reason_part), "{cell:#}");
         }
     }
-    run(&["verify", ended.out.path().to_str().expect("UTF-8")]).expect_code(0);
+    output.expect_verified();
 }
 
 fn run_design(options: &str, design: &str, exit_code: i32) -> Vec<Value> {
     let message = r#"{"id":"{event}","customer":"{key}","cents":{amount}}"#;
     let service = format!("--schema {DIRECTORY}/schema.sql --message {message} --settle 1");
     let command = format!("python3 {DIRECTORY}/consumer.py {design}");
-    cells_of(&format!("{options} {service} -- {command}"), exit_code)
+    run_and_verify(&format!("{options} {service} -- {command}"), exit_code)
 }
 
 /// The service listens on `{port}`, has a race, and starts a new group at the end of the topic.
@@ -73,7 +72,7 @@ fn chaos_passes_a_service_without_a_group() {
 
 #[test]
 #[ignore = "starts containers; ci/test runs it"]
-fn a_cumulative_ack_that_the_broker_lost_is_no_failure() {
+fn a_cumulative_ack_that_the_broker_lost_is_not_a_failure() {
     let cells = run_design("try --broker pulsar --only broker-restart", "group extend-once", 0);
     expect_cell(&cells, "try/broker-restart", "pass", &["restart"]);
 }

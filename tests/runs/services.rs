@@ -1,9 +1,9 @@
-//! Verdicts of the `state` check on correct and faulty services. `ci/services` covers the rest.
+//! Checks the verdicts of the `state` check on correct and faulty services. `ci/services` covers
+//! the other example services.
 
 use serde_json::json;
 
-use super::consumers::run_python;
-use super::program::run;
+use super::consumers::run_with_python;
 
 /// Scenario, outcome, and a part of the `state` finding.
 const VERDICTS: &[(&str, &str, &str)] = &[
@@ -18,20 +18,21 @@ const VERDICTS: &[(&str, &str, &str)] = &[
 #[test]
 #[ignore = "needs a container engine"]
 fn services_are_judged_by_their_final_state() {
-    let ended = run_python(&["run", "fixtures/services/python", "suites/pins.yaml"], &[]);
-    assert_eq!(ended.expect_code(1).cells().len(), VERDICTS.len());
-    let cell = |scenario: &str| ended.cell(&format!("services/{scenario}@"));
-    for &(scenario, outcome, part) in VERDICTS {
-        let cell = cell(scenario);
+    let output = run_with_python(&["run", "fixtures/services/python", "suites/pins.yaml"], &[]);
+    assert_eq!(output.expect_code(1).cells().len(), VERDICTS.len());
+    let cell_of = |scenario: &str| output.cell(&format!("services/{scenario}@"));
+    for &(scenario, outcome, finding_part) in VERDICTS {
+        let cell = cell_of(scenario);
         assert_eq!(cell["outcome"], outcome, "{scenario}: {}", cell["reason"]);
         assert_eq!(cell["controls"][0]["caught"], true, "{scenario}: {}", cell["controls"]);
         let findings = cell["findings"].as_array().expect("findings");
-        let state = findings.iter().find(|own| own["check"] == "state").expect("a finding");
-        assert!(state["observed"].as_str().is_some_and(|own| own.contains(part)), "{state:#}");
+        let finding = findings.iter().find(|finding| finding["check"] == "state").expect("state");
+        let observed = finding["observed"].as_str().expect("an observation");
+        assert!(observed.contains(finding_part), "{finding:#}");
     }
-    assert_eq!(cell("killed-mode-inbox-then-effect")["marks"]["lost"], json!(["e-0007"]));
-    let slow = cell("slow-mode-check-then-insert");
-    assert_eq!(slow["marks"]["doubled"], json!(["e-0007"]));
-    assert!(slow["reason"].to_string().contains("forced the rebalance"), "{}", slow["reason"]);
-    run(&["verify", ended.out.path().to_str().expect("UTF-8")]).expect_code(0);
+    assert_eq!(cell_of("killed-mode-inbox-then-effect")["marks"]["lost"], json!(["e-0007"]));
+    let race = cell_of("slow-mode-check-then-insert");
+    assert_eq!(race["marks"]["doubled"], json!(["e-0007"]));
+    assert!(race["reason"].to_string().contains("forced the rebalance"), "{}", race["reason"]);
+    output.expect_verified();
 }

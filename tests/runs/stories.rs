@@ -1,35 +1,41 @@
-//! The four stories of the quick profile: green with real workers, red with the controls.
+//! Runs shipped and fixture scenarios. They pass with correct workers, and fail when the negative
+//! controls are the subject.
 
 use std::collections::BTreeSet;
 
-use super::engine::{left_of, runs};
+use super::engine::{expect_cleaned_up, runs};
 use super::program::{Ended, run};
 
-/// Every cell passes, every control was caught, and nothing is left.
-fn expect_green(ended: &Ended, cells: usize) {
-    ended.expect_code(0).expect_strict_xml();
-    let report = ended.report();
+/// Asserts that every cell passed, every control was caught, nothing is left behind, and `judge`
+/// reproduces the report.
+fn expect_all_passed(output: &Ended, cell_count: usize) {
+    output.expect_code(0).expect_strict_xml();
+    let report = output.report();
     let summary = &report["summary"];
-    assert_eq!(summary["pass"], cells, "{}", ended.stdout);
+    assert_eq!(summary["pass"], cell_count, "{}", output.stdout);
     assert_eq!(summary["controls"], summary["controls_caught"]);
     assert!(summary["controls"].as_u64() > Some(0));
-    let caught = summary["controls"].to_string();
-    assert!(ended.stdout.contains(&format!("controls caught: {caught}/{caught}")));
-    let run = report["run"]["id"].as_str().expect("an id");
-    assert_eq!(left_of(run), Vec::<String>::new());
-    let (report, again) = (ended.text("report.json"), run_judge(ended));
-    assert!(again.stderr.contains("the same, byte for byte"), "{}", again.stderr);
-    assert_eq!(again.code, 0);
-    assert_eq!(ended.text("report.json"), report);
-    // A report that says something else than the evidence is kept, and does not pass for nothing.
-    std::fs::write(ended.path("report.json"), report.replace("pass", "fail")).expect("written");
-    assert_eq!(run_judge(ended).code, 3);
-    assert_eq!(ended.text("report.json"), report);
-    assert!(ended.path("report.json.former").is_file());
+    let controls = summary["controls"].to_string();
+    assert!(output.stdout.contains(&format!("controls caught: {controls}/{controls}")));
+    expect_cleaned_up(output);
+    expect_judge_reproduces_report(output);
 }
 
-fn run_judge(ended: &Ended) -> Ended {
-    run(&["judge", ended.out.path().to_str().expect("UTF-8")])
+fn expect_judge_reproduces_report(output: &Ended) {
+    let original = output.text("report.json");
+    let judged = run_judge(output);
+    assert!(judged.stderr.contains("the same, byte for byte"), "{}", judged.stderr);
+    assert_eq!(judged.code, 0);
+    assert_eq!(output.text("report.json"), original);
+    // `judge` fails on a report that contradicts the evidence, restores it and keeps a copy.
+    std::fs::write(output.path("report.json"), original.replace("pass", "fail")).expect("written");
+    assert_eq!(run_judge(output).code, 3);
+    assert_eq!(output.text("report.json"), original);
+    assert!(output.path("report.json.former").is_file());
+}
+
+fn run_judge(output: &Ended) -> Ended {
+    run(&["judge", output.out.path().to_str().expect("UTF-8")])
 }
 
 /// The cells of the quick profile cover both brokers, with confirmed faults and non-empty checks.
@@ -41,89 +47,89 @@ pub fn expect_quick_evidence(cells: &[serde_json::Value]) {
         let faults = cell["faults"].as_array().expect("faults");
         assert!(faults.iter().all(|fault| fault["landed"] == true), "{cell:#}");
         let findings = cell["findings"].as_array().expect("findings");
-        assert!(!findings.is_empty() && findings.iter().all(|f| f["examined"].as_u64() > Some(0)));
+        assert!(!findings.is_empty());
+        assert!(findings.iter().all(|finding| finding["examined"].as_u64() > Some(0)));
     }
 }
 
-/// One byte of a history changed afterwards spoils its cell, and only its own.
-fn a_changed_history_is_not_believed(ended: &Ended) {
-    let cell = ended.cell("at-least-once/sigkill-before-ack@kafka");
-    let path = cell["histories"][0]["path"].as_str().expect("a path").to_owned();
-    let text = ended.text(&path);
-    std::fs::write(ended.path(&path), text.replacen("e-0007", "e-0008", 1)).expect("written");
-    let again = run_judge(ended);
-    assert_eq!(again.code, 3, "{}", again.stdout);
-    assert!(again.stderr.contains("DIFFERS"), "{}", again.stderr);
-    assert_eq!(ended.cell("at-least-once/sigkill-before-ack@kafka")["outcome"], "inconclusive");
-    assert_eq!(ended.cell("redrive/interrupted@kafka")["outcome"], "pass");
-    std::fs::write(ended.path(&path), text).expect("written back");
+/// Changing one byte of a history makes its cell inconclusive, and leaves other cells alone.
+fn expect_tampered_history_is_detected(output: &Ended) {
+    let id_prefix = "at-least-once/sigkill-before-ack@kafka";
+    let cell = output.cell(id_prefix);
+    let path = cell["histories"][0]["path"].as_str().expect("a path");
+    let history = output.text(path);
+    std::fs::write(output.path(path), history.replacen("e-0007", "e-0008", 1)).expect("written");
+    let judged = run_judge(output);
+    assert_eq!(judged.code, 3, "{}", judged.stdout);
+    assert!(judged.stderr.contains("DIFFERS"), "{}", judged.stderr);
+    assert_eq!(output.cell(id_prefix)["outcome"], "inconclusive");
+    assert_eq!(output.cell("redrive/interrupted@kafka")["outcome"], "pass");
+    std::fs::write(output.path(path), history).expect("restored");
 }
 
 #[test]
 #[ignore = "starts containers; ci/test runs it"]
-fn the_quick_profile_is_green_on_the_previous_versions() {
-    let ended = run(&["run", "suites", "--profile", "quick", "--set", "previous"]);
-    expect_green(&ended, 11);
-    let attested = |start: &str| ended.cell(start)["broker"]["attested"].clone();
-    assert_eq!(attested("redrive/interrupted@kafka"), "4.1.2");
-    assert_eq!(attested("redrive/interrupted@pulsar"), "4.0.7");
-    expect_quick_evidence(&ended.cells());
-    a_changed_history_is_not_believed(&ended);
+fn the_quick_profile_passes_on_the_previous_versions() {
+    let output = run(&["run", "suites", "--profile", "quick", "--set", "previous"]);
+    expect_all_passed(&output, 11);
+    assert_eq!(output.cell("redrive/interrupted@kafka")["broker"]["attested"], "4.1.2");
+    assert_eq!(output.cell("redrive/interrupted@pulsar")["broker"]["attested"], "4.0.7");
+    expect_quick_evidence(&output.cells());
+    expect_tampered_history_is_detected(&output);
 }
 
 #[test]
 #[ignore = "starts containers; ci/test runs it"]
-fn controls_as_the_real_worker_fail_by_the_check_that_they_name() {
-    let ended = run(&["run", "suites", "--only-controls"]);
-    ended.expect_code(1).expect_strict_xml();
-    let cells = ended.cells();
-    assert!(cells.len() >= 13, "{}", ended.stdout);
-    for (start, check) in [
+fn negative_controls_run_as_subjects_fail_their_named_check() {
+    let output = run(&["run", "suites", "--only-controls"]);
+    output.expect_code(1).expect_strict_xml();
+    let cells = output.cells();
+    assert!(cells.len() >= 13, "{}", output.stdout);
+    for (id_prefix, check) in [
         ("at-least-once/sigkill-before-ack@kafka-4.3.1+rdkafka-0.39.0~no-inbox", "effects"),
         ("at-least-once/sigkill-before-ack@pulsar-4.2.4+pulsar-6.9.1~ack-then", "conserved"),
         ("dead-letter/missing-topic@kafka-4.3.1+rdkafka-0.39.0~log-and-ack", "conserved"),
         ("redrive/interrupted@pulsar-4.2.4+pulsar-6.9.1~ack-before", "conserved"),
     ] {
-        let cell = ended.cell(start);
-        assert_eq!(cell["outcome"], "fail", "{start}");
+        let cell = output.cell(id_prefix);
+        assert_eq!(cell["outcome"], "fail", "{id_prefix}");
         let findings = cell["findings"].as_array().expect("findings");
-        let named = findings.iter().find(|finding| finding["check"] == check).expect(check);
-        assert_eq!(named["outcome"], "violated", "{start}: {named:#}");
-        assert!(!named["events"].as_array().expect("events").is_empty());
+        let finding = findings.iter().find(|finding| finding["check"] == check).expect(check);
+        assert_eq!(finding["outcome"], "violated", "{id_prefix}: {finding:#}");
+        assert!(!finding["events"].as_array().expect("events").is_empty());
     }
-    assert!(cells.iter().all(|cell| cell["outcome"] == "fail"), "{}", ended.stdout);
+    assert!(cells.iter().all(|cell| cell["outcome"] == "fail"), "{}", output.stdout);
 }
 
 #[test]
 #[ignore = "starts containers; ci/test runs it"]
-fn the_first_suite_that_init_writes_is_green() {
+fn the_first_suite_that_init_writes_passes() {
     for broker in ["kafka", "pulsar"] {
-        let folder = tempfile::tempdir().expect("a temporary folder");
-        let dir = folder.path().join("first").display().to_string();
-        run(&["init", &dir, "--broker", broker]).expect_code(0);
-        expect_green(&run(&["run", &dir]), 1);
+        let directory = tempfile::tempdir().expect("a temporary directory");
+        let suite_dir = directory.path().join("first").display().to_string();
+        run(&["init", &suite_dir, "--broker", broker]).expect_code(0);
+        expect_all_passed(&run(&["run", &suite_dir]), 1);
     }
 }
 
 #[test]
 #[ignore = "starts containers; ci/test runs it"]
-fn handlers_do_what_they_are_told() {
-    let ended = run(&["run", "fixtures/suites/behaviours"]);
-    expect_green(&ended, 18);
-    let rate = &ended.cell("behaviours/forgotten-ack@pulsar")["rate"];
-    assert_eq!(
-        (&rate["runs"], &rate["held"], &rate["proven_per_mille"]),
-        (&3.into(), &3.into(), &368.into())
-    );
-    assert!(ended.cell("behaviours/crash@kafka")["rate"].is_null());
+fn the_rust_worker_implements_the_handler_behaviours() {
+    let output = run(&["run", "fixtures/suites/behaviours"]);
+    expect_all_passed(&output, 18);
+    let rate = &output.cell("behaviours/forgotten-ack@pulsar")["rate"];
+    assert_eq!(rate["runs"], 3);
+    assert_eq!(rate["held"], 3);
+    assert_eq!(rate["proven_per_mille"], 368);
+    assert!(output.cell("behaviours/crash@kafka")["rate"].is_null());
 }
 
 #[test]
 #[ignore = "starts containers; ci/test runs it"]
-fn servers_that_are_booted_for_their_own_sake_are_told_of_and_go() {
-    let before = runs();
-    let ended = run(&["images", "suites", "--boot"]);
-    ended.expect_code(0);
-    assert!(ended.stdout.contains("\nall ready after "), "{}", ended.stdout);
-    assert_eq!(runs(), before);
+fn images_boot_starts_and_removes_the_servers() {
+    let runs_before = runs();
+    let output = run(&["images", "suites", "--boot"]);
+    output.expect_code(0);
+    assert!(output.stdout.contains("\nall ready after "), "{}", output.stdout);
+    assert_eq!(runs(), runs_before);
 }

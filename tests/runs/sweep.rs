@@ -1,94 +1,98 @@
-//! Sweeps of the reference consumer, right and wrong: where a crash hurts, on both brokers.
-//! A pattern comes in; the windows of its map have to be the ones that its order of steps opens.
-//! It must never accept a window that is too long: its neighbours are moments without the harm.
+//! Runs crash-point sweeps of the reference consumer on both brokers. A correct pattern survives
+//! every crash point, and each faulty pattern fails in exactly one window of crash points.
 
 use serde_json::Value;
 
 use super::program::{Ended, run};
 
+/// Each broker, and the frame with which its consumers acknowledge a message.
 const BROKERS: [(&str, &str); 2] = [("kafka", "OffsetCommitRequest"), ("pulsar", "Ack")];
 
-fn sweep(broker: &str, more: &[&str]) -> Ended {
-    run(&[&["sweep", "--broker", broker], more].concat())
+fn sweep(broker: &str, options: &[&str]) -> Ended {
+    run(&[&["sweep", "--broker", broker], options].concat())
 }
 
-/// Each moment with its harms, in the order of the exchange.
-pub fn table(ended: &Ended) -> Vec<String> {
-    let report = ended.report();
-    let rows = report["crash_map"]["rows"].as_array().expect("a map").clone();
-    let row = |row: &Value| {
-        let point = &row["point"];
-        let (moment, frame, nth) = (&point["moment"], &point["frame"], &point["nth"]);
-        format!("{moment} {frame} {nth}: {} {}", row["outcome"], row["harms"]).replace('"', "")
-    };
-    rows.iter().map(row).collect()
+/// For example `after Ack 1`.
+fn format_crash_point(point: &Value) -> String {
+    format!("{} {} {}", point["moment"], point["frame"], point["nth"]).replace('"', "")
 }
 
-/// `lost: after Ack 1 to before Commit 1`
-fn windows(ended: &Ended) -> Vec<String> {
-    let report = ended.report();
-    let windows = report["crash_map"]["windows"].as_array().expect("a map").clone();
-    let point = |point: &Value| {
-        format!("{} {} {}", point["moment"], point["frame"], point["nth"]).replace('"', "")
+/// Each crash point with its outcome and harms, in protocol order: `after Ack 1: fail [lost]`.
+pub fn table(output: &Ended) -> Vec<String> {
+    let report = output.report();
+    let rows = report["crash_map"]["rows"].as_array().expect("a crash map");
+    let format_row = |row: &Value| {
+        let point = format_crash_point(&row["point"]);
+        format!("{point}: {} {}", row["outcome"], row["harms"]).replace('"', "")
     };
-    let window = |window: &Value| {
+    rows.iter().map(format_row).collect()
+}
+
+/// Each range of crash points that causes harm: `lost: after Ack 1 to before Commit 1`.
+fn harmful_windows(output: &Ended) -> Vec<String> {
+    let report = output.report();
+    let windows = report["crash_map"]["windows"].as_array().expect("a crash map");
+    let format_window = |window: &Value| {
         let harm = window["harm"].as_str().expect("a harm");
-        format!("{harm}: {} to {}", point(&window["from"]), point(&window["to"]))
+        let from = format_crash_point(&window["from"]);
+        let to = format_crash_point(&window["to"]);
+        format!("{harm}: {from} to {to}")
     };
-    windows.iter().map(window).collect()
+    windows.iter().map(format_window).collect()
 }
 
 #[test]
 #[ignore = "takes minutes; ci/extended runs it"]
-fn the_safe_consumer_can_die_anywhere() {
+fn a_correct_consumer_survives_every_crash_point() {
     for (broker, ack) in BROKERS {
-        let ended = sweep(broker, &[]);
-        ended.expect_code(0).expect_strict_xml();
-        let rows = table(&ended);
+        let output = sweep(broker, &[]);
+        output.expect_code(0).expect_strict_xml();
+        let rows = table(&output);
         assert!(rows.len() >= 9, "{rows:#?}");
         assert!(rows.iter().all(|row| row.contains(": pass ")), "{rows:#?}");
-        for moment in [format!("before {ack} 1"), "after Commit 1".to_owned()] {
-            assert!(rows.iter().any(|row| row.starts_with(&moment)), "{moment}: {rows:#?}");
+        for point in [format!("before {ack} 1"), "after Commit 1".to_owned()] {
+            assert!(rows.iter().any(|row| row.starts_with(&point)), "{point}: {rows:#?}");
         }
-        assert_eq!(windows(&ended), Vec::<String>::new());
-        assert!(ended.stdout.contains("No event was lost or processed twice"), "{}", ended.stdout);
-        // The same worker has the same table.
-        assert_eq!(table(&sweep(broker, &[])), rows);
-        let judged = run(&["judge", ended.out.path().to_str().expect("UTF-8")]);
+        assert_eq!(harmful_windows(&output), Vec::<String>::new());
+        let stdout = &output.stdout;
+        assert!(stdout.contains("No event was lost or processed twice"), "{stdout}");
+        assert_eq!(table(&sweep(broker, &[])), rows, "a second sweep must give the same map");
+        let judged = run(&["judge", output.out.path().to_str().expect("UTF-8")]);
         assert!(judged.stderr.contains("the same, byte for byte"), "{}", judged.stderr);
     }
 }
 
 #[test]
 #[ignore = "takes minutes; ci/extended runs it"]
-fn each_wrong_order_has_its_own_window() {
+fn each_faulty_pattern_fails_in_its_known_window() {
     for (broker, ack) in BROKERS {
         for (pattern, expected) in [
             ("ack-then-effect", format!("lost: after {ack} 1 to before Commit 1")),
             ("no-inbox", format!("duplicate_effect: after Commit 1 to before {ack} 1")),
-            // Its row is a statement by itself, before the transaction of the effect.
+            // The inbox row is inserted by a separate statement, before the effect's transaction.
             ("inbox-before", "lost: after Execute 1 to before Commit 1".to_owned()),
-            // It looks, makes the effect, and remembers: the third statement is its row.
+            // The three statements read the inbox, write the effect and insert the inbox row.
             ("inbox-after", "duplicate_effect: after Commit 1 to before Execute 3".to_owned()),
         ] {
-            let ended = sweep(broker, &["--pattern", pattern]);
-            ended.expect_code(1);
-            assert_eq!(windows(&ended), [expected], "{broker}, {pattern}:\n{}", ended.stdout);
+            let output = sweep(broker, &["--pattern", pattern]);
+            output.expect_code(1);
+            let windows = harmful_windows(&output);
+            assert_eq!(windows, [expected], "{broker}, {pattern}:\n{}", output.stdout);
         }
     }
 }
 
-/// `--cut` ends the connection and lets the worker live; `--filter` takes some of the moments.
+/// `--cut` closes the connection instead of killing the worker.
 #[test]
 #[ignore = "takes minutes; ci/extended runs it"]
-fn a_connection_can_end_at_the_same_moments() {
+fn a_correct_consumer_survives_a_disconnect_at_the_filtered_crash_points() {
     let filters = ["id(*commit*)", "id(*commit*) or id(*-ack)"];
     for ((broker, ack), filter) in BROKERS.into_iter().zip(filters) {
-        let ended = sweep(broker, &["--cut", "--filter", filter]);
-        ended.expect_code(0);
-        let rows = table(&ended);
-        let is_taken = |row: &String| row.contains("Commit 1") || row.contains(ack);
-        assert!(rows.len() >= 4 && rows.iter().all(is_taken), "{rows:#?}");
-        assert_eq!(windows(&ended), Vec::<String>::new());
+        let output = sweep(broker, &["--cut", "--filter", filter]);
+        output.expect_code(0);
+        let rows = table(&output);
+        let matches_filter = |row: &String| row.contains("Commit 1") || row.contains(ack);
+        assert!(rows.len() >= 4 && rows.iter().all(matches_filter), "{rows:#?}");
+        assert_eq!(harmful_windows(&output), Vec::<String>::new());
     }
 }
