@@ -1,9 +1,9 @@
-//! The dissectors on recorded connections: each tape under `fixtures/wire` with its frames beside.
-//! Tapes of real clients and servers come in, whole, cut up and damaged; frames are compared.
-//! It must never pass without a tape of each server, nor lose a byte whatever a tape holds.
+//! Tests the Kafka, Pulsar and PostgreSQL frame parsers on the traffic captures in `fixtures/wire`.
+//! Each `.wire` capture has its expected frames in a `.frames` file. The parser must forward every
+//! byte unchanged, even if the stream is split differently or corrupted.
 //!
-//! `ACKPROOF_WIRE=DIR ackproof run …` records tapes; `UPDATE_GOLDEN=1 cargo test --test wire`
-//! writes the frames anew.
+//! `ACKPROOF_WIRE=DIR ackproof run …` records captures. `UPDATE_GOLDEN=1 cargo test --test wire`
+//! rewrites the `.frames` files.
 
 #![allow(clippy::expect_used)]
 
@@ -19,109 +19,118 @@ use ackproof::wire::{
 };
 use proptest::prelude::*;
 
-/// Who spoke, and what was read at once.
-type Said = (Direction, Vec<u8>);
+/// The bytes of one socket read, and their direction.
+type Chunk = (Direction, Vec<u8>);
 
 const SERVERS: [ServerKind; 3] = [ServerKind::Kafka, ServerKind::Pulsar, ServerKind::Postgres];
+const DIRECTIONS: [Direction; 2] = [Direction::ToServer, Direction::ToWorker];
 
-fn tapes() -> Vec<(PathBuf, ServerKind, Vec<Said>)> {
+/// The kind that these tests give to bytes that the parser forwards at once, without holding them.
+const FORWARDED_KIND: &str = "free";
+
+/// The path, server and traffic of each capture, sorted by path.
+fn read_captures() -> Vec<(PathBuf, ServerKind, Vec<Chunk>)> {
     let mut paths: Vec<PathBuf> = fs::read_dir("fixtures/wire")
         .expect("fixtures/wire")
         .map(|entry| entry.expect("an entry").path())
         .filter(|path| path.extension().is_some_and(|extension| extension == "wire"))
         .collect();
     paths.sort();
-    let read = |path: PathBuf| {
+    let mut captures = Vec::new();
+    for path in paths {
         let name = path.file_name().expect("a name").to_string_lossy().into_owned();
-        let of = |server: &&ServerKind| name.starts_with(&server.to_string());
-        let server = *SERVERS.iter().find(of).expect("a tape begins with its server's name");
-        let text = fs::read_to_string(&path).expect("a tape");
-        (path, server, text.lines().map(said).collect())
-    };
-    paths.into_iter().map(read).collect()
+        let server = SERVERS.into_iter().find(|server| name.starts_with(&server.to_string()));
+        let server = server.expect("a capture's name starts with its server");
+        let text = fs::read_to_string(&path).expect("a capture");
+        captures.push((path, server, text.lines().map(parse_chunk).collect()));
+    }
+    captures
 }
 
-fn said(line: &str) -> Said {
-    let way = if line.starts_with('>') { Direction::ToServer } else { Direction::ToWorker };
-    let digits = line.as_bytes()[1..].chunks(2);
-    let byte = |pair| u8::from_str_radix(std::str::from_utf8(pair).expect("text"), 16);
-    (way, digits.map(|pair| byte(pair).expect("hexadecimal")).collect())
+/// A line is `>` (to the server) or `<` (to the worker), followed by hexadecimal bytes.
+fn parse_chunk(line: &str) -> Chunk {
+    let direction = if line.starts_with('>') { Direction::ToServer } else { Direction::ToWorker };
+    let digit_pairs = line.as_bytes()[1..].chunks(2);
+    let parse_byte = |pair| u8::from_str_radix(std::str::from_utf8(pair).expect("text"), 16);
+    (direction, digit_pairs.map(|pair| parse_byte(pair).expect("hexadecimal")).collect())
 }
 
-/// The frames of a connection, all of them wanted, and whatever was left at its end.
-fn frames(server: ServerKind, said: &[Said]) -> Vec<(Direction, Frame)> {
-    frames_after(everything(server), said, &mut EventIndex::default())
+/// A parser that holds back frames of every kind.
+fn parser_holding_all(server: ServerKind) -> ConnectionParser {
+    ConnectionParser::new(server, frame_kinds(server).into_iter().collect())
 }
 
-/// The same, where other connections have told something before.
-fn frames_after(
-    mut of: ConnectionParser,
-    said: &[Said],
-    known: &mut EventIndex,
+/// Parses a connection on its own, holding back every frame.
+fn parse_all(server: ServerKind, chunks: &[Chunk]) -> Vec<(Direction, Frame)> {
+    parse_connection(parser_holding_all(server), chunks, &mut EventIndex::default())
+}
+
+/// Returns the frames of a connection, then any incomplete frame at its end. `index` can contain
+/// the events of earlier connections.
+fn parse_connection(
+    mut parser: ConnectionParser,
+    chunks: &[Chunk],
+    index: &mut EventIndex,
 ) -> Vec<(Direction, Frame)> {
     let mut frames = Vec::new();
-    for (way, bytes) in said {
-        let taken = take(&mut of, *way, bytes, known);
-        frames.extend(taken.into_iter().map(|frame| (*way, frame)));
+    for (direction, bytes) in chunks {
+        for frame in feed(&mut parser, *direction, bytes, index) {
+            frames.push((*direction, frame));
+        }
     }
-    for way in [Direction::ToServer, Direction::ToWorker] {
-        frames.extend(piece("rest", &of.take_unforwarded(way)).map(|frame| (way, frame)));
+    for direction in DIRECTIONS {
+        if let Some(frame) = pseudo_frame("rest", &parser.take_unforwarded(direction)) {
+            frames.push((direction, frame));
+        }
     }
     frames
 }
 
-fn everything(server: ServerKind) -> ConnectionParser {
-    ConnectionParser::new(server, frame_kinds(server).into_iter().collect())
-}
-
-/// What may go on at once, and the frames that may not.
-fn take(
-    of: &mut ConnectionParser,
-    way: Direction,
+/// Feeds one chunk. Returns the bytes that are forwarded at once, then the held frames.
+fn feed(
+    parser: &mut ConnectionParser,
+    direction: Direction,
     bytes: &[u8],
-    known: &mut EventIndex,
+    index: &mut EventIndex,
 ) -> Vec<Frame> {
-    let free = piece(FREE, of.feed(way, bytes));
-    free.into_iter().chain(of.parse_frames(way, known)).collect()
+    let forwarded = pseudo_frame(FORWARDED_KIND, parser.feed(direction, bytes));
+    forwarded.into_iter().chain(parser.parse_frames(direction, index)).collect()
 }
 
-const FREE: &str = "free";
-
-/// Bytes that are no frame.
-fn piece(kind: &str, bytes: &[u8]) -> Option<Frame> {
-    let (kind, bytes) = (kind.to_owned(), bytes.to_vec());
-    (!bytes.is_empty()).then(|| Frame { kind, id: None, events: Vec::new(), bytes })
+/// Wraps bytes that are not a frame, so that tests can treat all output alike.
+fn pseudo_frame(kind: &str, bytes: &[u8]) -> Option<Frame> {
+    if bytes.is_empty() {
+        return None;
+    }
+    Some(Frame { kind: kind.to_owned(), id: None, events: Vec::new(), bytes: bytes.to_vec() })
 }
 
-fn bytes_of(way: Direction, said: impl IntoIterator<Item = Said>) -> Vec<u8> {
-    said.into_iter().filter(|(to, _)| *to == way).flat_map(|(_, bytes)| bytes).collect()
-}
-
-/// Nothing is lost and nothing is changed, in either direction.
-fn is_whole(said: &[Said], frames: &[(Direction, Frame)]) -> bool {
-    let passed = || frames.iter().map(|(way, frame)| (*way, frame.bytes.clone()));
-    [Direction::ToServer, Direction::ToWorker]
-        .into_iter()
-        .all(|way| bytes_of(way, said.iter().cloned()) == bytes_of(way, passed()))
+/// Whether the frames contain exactly the bytes of the chunks, in each direction.
+fn preserves_bytes(chunks: &[Chunk], frames: &[(Direction, Frame)]) -> bool {
+    DIRECTIONS.into_iter().all(|wanted| {
+        let input = chunks.iter().filter(|(direction, _)| *direction == wanted);
+        let output = frames.iter().filter(|(direction, _)| *direction == wanted);
+        input.flat_map(|(_, bytes)| bytes).eq(output.flat_map(|(_, frame)| &frame.bytes))
+    })
 }
 
 #[test]
-fn recorded_connections_have_their_frames() {
-    let tapes = tapes();
+fn captures_parse_into_their_golden_frames() {
+    let captures = read_captures();
     for server in SERVERS {
-        assert!(tapes.iter().any(|(_, of, _)| *of == server), "no tape of {server}");
+        assert!(captures.iter().any(|(_, kind, _)| *kind == server), "no capture of {server}");
     }
-    // As in a unit: what is fetched on one connection is committed on the next.
-    let mut known = EventIndex::default();
-    for (path, server, said) in tapes {
-        let frames = frames_after(everything(server), &said, &mut known);
-        assert!(is_whole(&said, &frames), "{}: bytes were changed", path.display());
+    // The index is shared, as in a unit: events fetched on one connection are committed on another.
+    let mut index = EventIndex::default();
+    for (path, server, chunks) in captures {
+        let frames = parse_connection(parser_holding_all(server), &chunks, &mut index);
+        assert!(preserves_bytes(&chunks, &frames), "{}: bytes were changed", path.display());
         let mut text = String::new();
-        for (way, frame) in &frames {
-            let sign = if *way == Direction::ToServer { '>' } else { '<' };
+        for (direction, frame) in &frames {
+            let arrow = if *direction == Direction::ToServer { '>' } else { '<' };
             let id = frame.id.map(|id| format!(" {id}")).unwrap_or_default();
             let events = frame.events.join(" ");
-            let line = format!("{sign} {}{id}, {} bytes: {events}", frame.kind, frame.bytes.len());
+            let line = format!("{arrow} {}{id}, {} bytes: {events}", frame.kind, frame.bytes.len());
             writeln!(text, "{}", line.trim_end_matches([':', ' '])).expect("written");
             assert!(frame_kinds(server).contains(&frame.kind), "{}: {line}", path.display());
         }
@@ -129,137 +138,152 @@ fn recorded_connections_have_their_frames() {
     }
 }
 
-/// What is said in the place of a server is what the server itself could have said.
 #[test]
-fn an_answer_in_the_place_of_a_server_belongs_to_its_question() {
-    let mut answered = std::collections::BTreeMap::new();
-    for (path, server, said) in tapes() {
-        let (mut conversation, mut known) = (everything(server), EventIndex::default());
-        for (way, bytes) in said {
-            for frame in take(&mut conversation, way, &bytes, &mut known) {
-                let is_answered = ackproof::wire::fakeable_kinds(server).contains(&frame.kind);
-                let answer = conversation.success_response(&frame);
-                assert_eq!(answer.is_some(), is_answered, "{}: {}", path.display(), frame.kind);
-                let Some(answer) = answer.filter(|answer| !answer.is_empty()) else { continue };
-                let read = take(&mut conversation, Direction::ToWorker, &answer, &mut known);
-                let [read] = &read[..] else { panic!("{}: {answer:?}", path.display()) };
-                let kinds = (frame.kind.as_str(), read.kind.as_str());
-                let pairs = [
-                    ("Send", "SendReceipt"),
-                    ("ProduceRequest", "ProduceResponse"),
-                    ("OffsetCommitRequest", "OffsetCommitResponse"),
-                ];
-                assert!(pairs.contains(&kinds), "{kinds:?}");
-                assert_eq!((read.id, &read.events), (frame.id, &frame.events));
-                *answered.entry(frame.kind).or_insert(0) += 1;
+fn a_faked_response_has_the_kind_id_and_events_of_a_real_one() {
+    let request_response_kinds = [
+        ("Send", "SendReceipt"),
+        ("ProduceRequest", "ProduceResponse"),
+        ("OffsetCommitRequest", "OffsetCommitResponse"),
+    ];
+    let mut faked_kinds = std::collections::BTreeSet::new();
+    for (path, server, chunks) in read_captures() {
+        let path = path.display();
+        let mut parser = parser_holding_all(server);
+        let mut index = EventIndex::default();
+        for (direction, bytes) in chunks {
+            for frame in feed(&mut parser, direction, &bytes, &mut index) {
+                let is_fakeable = ackproof::wire::fakeable_kinds(server).contains(&frame.kind);
+                let faked = parser.success_response(&frame);
+                assert_eq!(faked.is_some(), is_fakeable, "{path}: {}", frame.kind);
+                // The response is empty if the client expects none.
+                let Some(faked) = faked.filter(|faked| !faked.is_empty()) else { continue };
+                let responses = feed(&mut parser, Direction::ToWorker, &faked, &mut index);
+                let [response] = &responses[..] else { panic!("{path}: {faked:?}") };
+                let kinds = (frame.kind.as_str(), response.kind.as_str());
+                assert!(request_response_kinds.contains(&kinds), "{kinds:?}");
+                assert_eq!(response.id, frame.id);
+                assert_eq!(response.events, frame.events);
+                faked_kinds.insert(frame.kind);
             }
         }
     }
-    assert_eq!(answered.len(), 3, "{answered:?}");
+    assert_eq!(faked_kinds.len(), 3, "{faked_kinds:?}");
 }
 
 #[test]
-fn a_frame_that_is_too_long_is_not_waited_for() {
+fn an_oversized_frame_is_forwarded_without_buffering() {
     for server in SERVERS {
-        let (mut conversation, mut known) = (everything(server), EventIndex::default());
+        let mut parser = parser_holding_all(server);
+        let mut index = EventIndex::default();
+        // Each of the three protocols reads a huge length from these bytes.
         let mut bytes = vec![0x7f; 9];
         bytes[0] = b'D';
-        let frames = take(&mut conversation, Direction::ToWorker, &bytes, &mut known);
-        assert_eq!(frames.len(), 1, "{server}: it is held");
-        assert_eq!((&frames[0].kind[..], &frames[0].bytes), (UNKNOWN_KIND, &bytes));
-        let lost = conversation.oversized_frame().expect("a reason");
-        assert!(
-            lost.length > FRAME_MAX && lost.to_string().contains("exceeds the limit"),
-            "{lost}"
-        );
+        let frames = feed(&mut parser, Direction::ToWorker, &bytes, &mut index);
+        assert_eq!(frames.len(), 1, "{server}: the frame was buffered");
+        assert_eq!(frames[0].kind, UNKNOWN_KIND);
+        assert_eq!(frames[0].bytes, bytes);
+        let oversized = parser.oversized_frame().expect("an oversized frame");
+        assert!(oversized.length > FRAME_MAX, "{oversized}");
+        assert!(oversized.to_string().contains("exceeds the limit"), "{oversized}");
     }
 }
 
 #[test]
-fn what_is_encrypted_passes_and_is_called_so() {
+fn tls_traffic_is_forwarded_and_labelled_as_tls() {
     for server in SERVERS {
-        let said = [
+        let chunks = [
             (Direction::ToServer, vec![0x16, 3, 1, 2, 0, 1]),
             (Direction::ToWorker, vec![0x16, 3, 3]),
         ];
-        let frames = frames(server, &said);
-        assert!(is_whole(&said, &frames));
+        let frames = parse_all(server, &chunks);
+        assert!(preserves_bytes(&chunks, &frames));
         assert!(frames.iter().all(|(_, frame)| frame.kind == TLS_KIND), "{server}: {frames:?}");
     }
 }
 
-/// The same bytes in other pieces; every piece stays in its place between the other direction's.
-fn cut_up(said: &[Said], cuts: &[usize]) -> Vec<Said> {
-    let mut cuts = cuts.iter().cycle();
-    let mut pieces = Vec::new();
-    for (way, bytes) in said {
+/// Splits each chunk into smaller ones, cycling through `sizes`. The order of all bytes is kept.
+fn split_chunks(chunks: &[Chunk], sizes: &[usize]) -> Vec<Chunk> {
+    let mut sizes = sizes.iter().cycle();
+    let mut smaller_chunks = Vec::new();
+    for (direction, bytes) in chunks {
         let mut rest = &bytes[..];
         while !rest.is_empty() {
-            let cut = cuts.next().copied().unwrap_or(1).clamp(1, rest.len());
-            pieces.push((*way, rest[..cut].to_vec()));
-            rest = &rest[cut..];
+            let size = sizes.next().copied().unwrap_or(1).clamp(1, rest.len());
+            smaller_chunks.push((*direction, rest[..size].to_vec()));
+            rest = &rest[size..];
         }
     }
-    pieces
+    smaller_chunks
+}
+
+fn frames_of_kind(frames: &[(Direction, Frame)], kind: &str) -> Vec<(Direction, Frame)> {
+    frames.iter().filter(|(_, frame)| frame.kind == kind).cloned().collect()
 }
 
 proptest! {
     #![proptest_config(ProptestConfig { cases: 48, ..ProptestConfig::default() })]
 
     #[test]
-    fn however_a_stream_is_cut_its_frames_are_the_same(
-        cuts in proptest::collection::vec(1_usize..3000, 1..40),
+    fn frames_do_not_depend_on_chunk_boundaries(
+        sizes in proptest::collection::vec(1_usize..3000, 1..40),
     ) {
-        for (path, server, said) in tapes() {
-            let pieces = cut_up(&said, &cuts);
-            prop_assert!(frames(server, &said) == frames(server, &pieces), "{}", path.display());
+        for (path, server, chunks) in read_captures() {
+            let expected = parse_all(server, &chunks);
+            let actual = parse_all(server, &split_chunks(&chunks, &sizes));
+            prop_assert!(actual == expected, "{}", path.display());
         }
     }
 
     #[test]
-    fn what_nobody_wants_goes_on_and_the_rest_is_the_same(
-        cuts in proptest::collection::vec(1_usize..3000, 1..40),
-        wanted in any::<prop::sample::Index>(),
+    fn holding_one_kind_yields_its_frames_and_forwards_the_rest(
+        sizes in proptest::collection::vec(1_usize..3000, 1..40),
+        held_frame in any::<prop::sample::Index>(),
     ) {
-        for (path, server, said) in tapes() {
-            let all = frames(server, &said);
-            let wanted = wanted.get(&all).1.kind.clone();
-            let of = ConnectionParser::new(server, [wanted.clone()].into());
-            let some = frames_after(of, &cut_up(&said, &cuts), &mut EventIndex::default());
-            prop_assert!(is_whole(&said, &some), "{}: {wanted}", path.display());
-            let of_it = |frames: &[(Direction, Frame)]| -> Vec<(Direction, Frame)> {
-                frames.iter().filter(|(_, frame)| frame.kind == wanted).cloned().collect()
-            };
-            prop_assert!(of_it(&all) == of_it(&some), "{}: {wanted}", path.display());
-            let is_free = some.iter().any(|(_, frame)| frame.kind == FREE);
-            let can_be = server != ServerKind::Postgres && all.iter().any(|f| f.1.kind != wanted);
-            prop_assert!(is_free == can_be, "{}: {wanted}", path.display());
+        for (path, server, chunks) in read_captures() {
+            let all_frames = parse_all(server, &chunks);
+            let held_kind = held_frame.get(&all_frames).1.kind.clone();
+            let parser = ConnectionParser::new(server, [held_kind.clone()].into());
+            let smaller_chunks = split_chunks(&chunks, &sizes);
+            let frames = parse_connection(parser, &smaller_chunks, &mut EventIndex::default());
+            prop_assert!(preserves_bytes(&chunks, &frames), "{}: {held_kind}", path.display());
+            let expected = frames_of_kind(&all_frames, &held_kind);
+            let actual = frames_of_kind(&frames, &held_kind);
+            prop_assert!(actual == expected, "{}: {held_kind}", path.display());
+            // PostgreSQL frames are always held until they are complete.
+            let has_other_kinds = all_frames.iter().any(|(_, frame)| frame.kind != held_kind);
+            let should_forward = server != ServerKind::Postgres && has_other_kinds;
+            let did_forward = frames.iter().any(|(_, frame)| frame.kind == FORWARDED_KIND);
+            prop_assert!(did_forward == should_forward, "{}: {held_kind}", path.display());
         }
     }
 
     #[test]
-    fn damaged_streams_pass_unchanged(
+    fn corrupted_streams_are_forwarded_unchanged(
         damage in proptest::collection::vec((any::<u32>(), any::<u8>()), 1..20),
     ) {
-        for (path, server, mut said) in tapes() {
-            for (place, byte) in &damage {
-                let line = *place as usize % said.len();
-                let at = (*place as usize / said.len()) % said[line].1.len();
-                said[line].1[at] = *byte;
+        for (path, server, mut chunks) in read_captures() {
+            for (position, byte) in &damage {
+                let chunk_index = *position as usize % chunks.len();
+                let offset = (*position as usize / chunks.len()) % chunks[chunk_index].1.len();
+                chunks[chunk_index].1[offset] = *byte;
             }
-            prop_assert!(is_whole(&said, &frames(server, &said)), "{}", path.display());
+            let frames = parse_all(server, &chunks);
+            prop_assert!(preserves_bytes(&chunks, &frames), "{}", path.display());
         }
     }
 
     #[test]
-    fn any_bytes_pass_unchanged(
-        said in proptest::collection::vec(
+    fn arbitrary_bytes_are_forwarded_unchanged(
+        reads in proptest::collection::vec(
             (any::<bool>(), proptest::collection::vec(any::<u8>(), 1..80)), 1..12),
     ) {
-        let way = |to_server| if to_server { Direction::ToServer } else { Direction::ToWorker };
-        let said: Vec<Said> = said.into_iter().map(|(to, bytes)| (way(to), bytes)).collect();
+        let mut chunks: Vec<Chunk> = Vec::new();
+        for (to_server, bytes) in reads {
+            let direction = if to_server { Direction::ToServer } else { Direction::ToWorker };
+            chunks.push((direction, bytes));
+        }
         for server in SERVERS {
-            prop_assert!(is_whole(&said, &frames(server, &said)));
+            prop_assert!(preserves_bytes(&chunks, &parse_all(server, &chunks)));
         }
     }
 }

@@ -52,7 +52,7 @@ async fn auditing_keeps_the_results_of_sql_and_misses_no_change() {
                 .create_unit_schema(&schema, &format!("{schema}."), &[])
                 .await
                 .unwrap();
-            let error = check(case, &unit, &options).await.err().map(|error| error.to_string());
+            let error = run_case(case, &unit, &options).await.err().map(|error| error.to_string());
             match (&error, &case.error) {
                 (Some(error), Some(part)) => {
                     assert!(error.contains(part), "{}: {error}", case.name)
@@ -65,7 +65,7 @@ async fn auditing_keeps_the_results_of_sql_and_misses_no_change() {
 }
 
 /// Returns the errors of the runner and the database, and panics on a wrong result.
-async fn check(
+async fn run_case(
     case: &Case,
     unit: &UnitDatabase,
     options: &PgConnectOptions,
@@ -80,10 +80,10 @@ async fn check(
         runner.execute(AssertSqlSafe(watch_all)).await?;
     }
 
-    let mut first = log_in(unit, "a", options).await?;
-    let mut second = log_in(unit, "b", options).await?;
+    let mut worker_a = log_in(unit, "a", options).await?;
+    let mut worker_b = log_in(unit, "b", options).await?;
     for (worker, sql) in case.run.iter().flatten() {
-        let connection = if worker == "a" { &mut first } else { &mut second };
+        let connection = if worker == "a" { &mut worker_a } else { &mut worker_b };
         connection.execute(AssertSqlSafe(sql.clone())).await?;
     }
 

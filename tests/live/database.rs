@@ -1,29 +1,26 @@
-//! A database for the live tests: gone at the end.
-//! A pin comes in; a ledger and the URL of a worker come out.
-//! It must never end a container that it did not start.
+//! Starts a PostgreSQL container for the live tests, and removes it on drop.
 
 use std::collections::BTreeMap;
 
-use ackproof::containers::spec::ServerAddresses;
 use ackproof::effects::postgres::{EffectsDatabase, server_spec, worker_url};
 
-use super::{Container, answers, free_ports};
+use super::{Container, free_addresses, wait_until_ready};
 
 pub struct Database {
     _container: Container,
+    /// The runner's access to the server.
     pub ledger: EffectsDatabase,
-    /// As workers get it.
     pub url: String,
 }
 
 impl Database {
-    /// Starts it and waits until it answers.
+    /// Starts the server and waits until it is ready.
     pub async fn start(pin: &str) -> Self {
-        let [link, observer] = free_ports();
-        let addresses = ServerAddresses { link, behind_link: link, observer, seat: None };
-        let container = Container::start(&server_spec(pin, &BTreeMap::new(), addresses), link);
-        let ledger = EffectsDatabase::connect_lazy(link);
-        answers("the database", async || ledger.probe_ready().await).await;
-        Self { _container: container, ledger, url: worker_url(link) }
+        let addresses = free_addresses();
+        let port = addresses.link;
+        let container = Container::start(&server_spec(pin, &BTreeMap::new(), addresses), port);
+        let database = EffectsDatabase::connect_lazy(port);
+        wait_until_ready("the database", async || database.probe_ready().await).await;
+        Self { _container: container, ledger: database, url: worker_url(port) }
     }
 }

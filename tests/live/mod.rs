@@ -1,9 +1,12 @@
-//! A server for the live tests: a container made by hand from a `ServerSpec`, gone at the end.
-//! A broker and a pin come in; a ready, observed server comes out.
-//! It must never end a container that it did not start.
+//! Starts a broker for the live tests. It runs `docker` directly with the adapter's `ServerSpec`,
+//! and removes the container on drop.
 
 mod auditing;
 pub mod database;
+mod kafka;
+mod pulsar;
+mod topics;
+mod worker_schema;
 
 use std::collections::BTreeMap;
 use std::net::TcpListener;
@@ -19,12 +22,13 @@ use ackproof::suite::model::{
 };
 use ackproof::wait::{self, PollOutcome};
 
-/// Pins to try, from a variable like `ACKPROOF_LIVE_KAFKA=4.3.1,4.4.0`.
+/// The versions to test, from a variable like `ACKPROOF_LIVE_KAFKA=4.3.1,4.4.0`.
 pub fn pins(variable: &str, default: &str) -> Vec<String> {
-    let pins = std::env::var(variable).unwrap_or_else(|_| default.to_owned());
-    pins.split(',').map(str::to_owned).collect()
+    let list = std::env::var(variable).unwrap_or_else(|_| default.to_owned());
+    list.split(',').map(str::to_owned).collect()
 }
 
+/// A broker in a container, and the adapter under test.
 pub struct Server {
     container: Container,
     spec: ServerSpec,
@@ -33,63 +37,63 @@ pub struct Server {
 }
 
 impl Server {
-    /// Starts it and waits until the adapter's own probe says ready.
+    /// Starts the broker and waits until the adapter's readiness probe succeeds.
     pub async fn start(kind: BrokerKind, pin: &str) -> Self {
-        let [link, observer] = free_ports();
-        // No proxy stands before the server here, so the link is the server's own port.
-        let addresses = ServerAddresses { link, behind_link: link, observer, seat: None };
+        let addresses = free_addresses();
         let spec = brokers::server_spec(kind, pin, &BTreeMap::new(), addresses.clone()).unwrap();
-        let container = Container::start(&spec, link);
+        let container = Container::start(&spec, addresses.link);
         let broker = brokers::connect(kind, &addresses).unwrap();
         let server = Self { container, spec, addresses, broker };
         let started = Instant::now();
-        server.ready().await;
+        server.wait_for_broker().await;
         eprintln!("{kind} {pin}: ready after {} ms", started.elapsed().as_millis());
         server
     }
 
-    async fn ready(&self) {
-        answers("the server", async || self.broker.probe_ready().await).await;
+    async fn wait_for_broker(&self) {
+        wait_until_ready("the server", async || self.broker.probe_ready().await).await;
     }
 
-    /// SIGKILL and a start of the same container.
+    /// Sends SIGKILL, starts the same container again and waits until it is ready.
     pub async fn crash(&self) {
         docker(&["kill".to_owned(), "-s".to_owned(), "KILL".to_owned(), self.container.id.clone()]);
         docker(&["start".to_owned(), self.container.id.clone()]);
         let started = Instant::now();
-        self.ready().await;
+        self.wait_for_broker().await;
         eprintln!("{}: ready {} ms after a crash", self.spec.kind, started.elapsed().as_millis());
     }
 
+    /// Runs the command that prints the server's version, if its spec has one.
     pub fn attest_output(&self) -> Option<String> {
         let command = self.spec.attest_command.clone()?;
         Some(docker(&[vec!["exec".to_owned(), self.container.id.clone()], command].concat()))
     }
 }
 
-/// A container with its data; both go when it does.
+/// A container and its data volume. Dropping it removes both.
 struct Container {
     id: String,
     volume: String,
 }
 
 impl Container {
-    fn start(spec: &ServerSpec, link: u16) -> Self {
-        let volume = format!("ackproof-live-{link}");
-        let mut run = vec!["run".to_owned(), "-d".to_owned()];
-        run.extend(["-v".to_owned(), format!("{volume}:{}", spec.data_path)]);
+    /// `port` makes the volume's name unique.
+    fn start(spec: &ServerSpec, port: u16) -> Self {
+        let volume = format!("ackproof-live-{port}");
+        let mut arguments = vec!["run".to_owned(), "-d".to_owned()];
+        arguments.extend(["-v".to_owned(), format!("{volume}:{}", spec.data_path)]);
         if let Ok(network) = std::env::var("ACKPROOF_LIVE_NETWORK") {
-            run.extend(["--network".to_owned(), network]);
+            arguments.extend(["--network".to_owned(), network]);
         }
-        for (host, inside) in &spec.ports {
-            run.extend(["-p".to_owned(), format!("127.0.0.1:{host}:{inside}")]);
+        for (host_port, container_port) in &spec.ports {
+            arguments.extend(["-p".to_owned(), format!("127.0.0.1:{host_port}:{container_port}")]);
         }
         for (name, value) in &spec.env {
-            run.extend(["-e".to_owned(), format!("{name}={value}")]);
+            arguments.extend(["-e".to_owned(), format!("{name}={value}")]);
         }
-        run.push(spec.local_image.clone());
-        run.extend(spec.command.clone());
-        Self { id: docker(&run), volume }
+        arguments.push(spec.local_image.clone());
+        arguments.extend(spec.command.clone());
+        Self { id: docker(&arguments), volume }
     }
 }
 
@@ -100,10 +104,9 @@ impl Drop for Container {
     }
 }
 
-/// Waits until a server's own probe says that it answers.
-async fn answers<E: ToString>(what: &str, probe: impl AsyncFn() -> Result<(), E>) {
+async fn wait_until_ready<E: ToString>(description: &str, probe: impl AsyncFn() -> Result<(), E>) {
     let deadline = Instant::now() + Duration::from_secs(180);
-    wait::until(what, deadline, Duration::from_millis(50), || async {
+    wait::until(description, deadline, Duration::from_millis(50), || async {
         match probe().await {
             Ok(()) => PollOutcome::Done(()),
             Err(error) => PollOutcome::NotYet(error.to_string()),
@@ -115,32 +118,36 @@ async fn answers<E: ToString>(what: &str, probe: impl AsyncFn() -> Result<(), E>
 
 fn docker(arguments: &[String]) -> String {
     let output = Command::new("docker").args(arguments).output().unwrap();
-    let error = String::from_utf8_lossy(&output.stderr).into_owned();
-    assert!(output.status.success(), "docker {}: {error}", arguments.join(" "));
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success(), "docker {}: {stderr}", arguments.join(" "));
     String::from_utf8_lossy(&output.stdout).trim().to_owned()
 }
 
-/// Two free ports below the range from which the kernel takes its own.
-fn free_ports() -> [u16; 2] {
+/// Addresses on pseudo-random free ports below the kernel's ephemeral range.
+fn free_addresses() -> ServerAddresses {
     let mut seed = u64::from(std::process::id()) ^ u64::from(clock_nanos());
-    let mut next = || loop {
+    let mut next_free_port = || loop {
         seed = seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
         let port = 20_000 + u16::try_from((seed >> 33) % 12_000).unwrap();
         if TcpListener::bind(("127.0.0.1", port)).is_ok() {
             return port;
         }
     };
-    [next(), next()]
+    let client_port = next_free_port();
+    let observer = next_free_port();
+    // These tests have no proxy, so `link` is the server's own port.
+    ServerAddresses { link: client_port, behind_link: client_port, observer, seat: None }
 }
 
 fn clock_nanos() -> u32 {
     std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap().subsec_nanos()
 }
 
+/// A source topic with the groups or subscriptions `billing` and `shipping`, and a DLQ.
 pub fn topology(
     partitions: u32,
-    topic: ResourcePresence,
-    subscription: ResourcePresence,
+    dlq_topic: ResourcePresence,
+    dlq_subscription: ResourcePresence,
 ) -> Topology {
     let shared = Destination { subscription: SubscriptionType::Shared, group: BTreeMap::new() };
     Topology {
@@ -151,7 +158,11 @@ pub fn topology(
             ("billing".to_owned(), shared.clone()),
             ("shipping".to_owned(), shared),
         ]),
-        dead_letter: Some(DeadLetterTopology { topic, subscription, partitions: None }),
+        dead_letter: Some(DeadLetterTopology {
+            topic: dlq_topic,
+            subscription: dlq_subscription,
+            partitions: None,
+        }),
         server: BTreeMap::new(),
         database: BTreeMap::new(),
         settings: BTreeMap::new(),
