@@ -48,7 +48,7 @@ fn the_reference_workers_follow_the_protocol() {
     }
 }
 
-/// These scenarios deliberately expect the wrong thing of a rollback, an upgrade or a broker crash.
+/// These scenarios deliberately expect a wrong result of a rollback, an upgrade or a broker crash.
 #[test]
 #[ignore = "takes minutes; ci/extended runs it"]
 fn upgrade_scenarios_with_wrong_expectations_fail() {

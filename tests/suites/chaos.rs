@@ -1,4 +1,4 @@
-//! Validation and planning of chaos scenarios.
+//! Tests how chaos scenarios are validated and planned.
 
 use ackproof::cli::validate::validate;
 use serde_json::json;
@@ -11,14 +11,16 @@ const SUITE: &str = include_str!("../../fixtures/suites/valid/chaos.yaml");
 fn the_plan_lists_the_steps_and_shares_a_small_control() {
     let plan = Project::new(SUITE).plan(".");
     let units = plan["units"].as_array().unwrap();
-    let named =
-        |part: &'static str| units.iter().filter(move |own| own["id"].to_string().contains(part));
-    assert_eq!(named("~").count(), 2, "one for each broker");
-    for control in named("~") {
-        assert_eq!((&control["workload"]["events"], &control["faults"]), (&json!(20), &json!([])));
+    // The id of a negative control has a suffix such as `~no-inbox`.
+    let controls: Vec<_> =
+        units.iter().filter(|unit| unit["id"].to_string().contains('~')).collect();
+    assert_eq!(controls.len(), 2, "one for each broker");
+    for control in controls {
+        assert_eq!(control["workload"]["events"], 20);
+        assert_eq!(control["faults"], json!([]));
     }
     for (id, unloads) in [("chaos-seed@kafka", false), ("chaos-seed@pulsar", true)] {
-        let unit = named(id).next().unwrap();
+        let unit = units.iter().find(|unit| unit["id"].to_string().contains(id)).unwrap();
         let steps = unit["faults"][0]["chaos"]["steps"].as_array().unwrap();
         assert_eq!(steps.len(), 6);
         assert_eq!(steps.iter().any(|step| step["fault"] == "unload"), unloads);

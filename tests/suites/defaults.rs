@@ -1,11 +1,11 @@
-//! Scenarios that omit keys.
+//! Tests the default values, checks and controls of scenarios that omit keys.
 
 use ackproof::cli::validate::validate;
 use ackproof::suite;
 
 use super::project::{FULL, Project, SHORT, edited};
 
-const FOLDER: &str = "fixtures/suites/short";
+const SHORT_SUITES_DIR: &str = "fixtures/suites/short";
 
 #[test]
 fn plan_shows_the_defaults_of_a_short_scenario() {
@@ -26,12 +26,13 @@ fn plan_shows_the_defaults_of_a_short_scenario() {
 
 #[test]
 fn each_fault_gets_its_standard_controls() {
-    let found = validate(&[FOLDER]);
-    assert!(found.problems.is_empty(), "{}", found.text());
-    assert_eq!(found.scenarios, 9);
-    let loaded = suite::load(&[FOLDER]);
+    let validation = validate(&[SHORT_SUITES_DIR]);
+    assert!(validation.problems.is_empty(), "{}", validation.text());
+    assert_eq!(validation.scenarios, 9);
+    let loaded = suite::load(&[SHORT_SUITES_DIR]);
     for (.., scenario) in loaded.scenarios() {
-        let ids: Vec<&str> = scenario.controls.iter().map(|own| own.value.id.as_str()).collect();
+        let ids: Vec<&str> =
+            scenario.controls.iter().map(|control| control.value.id.as_str()).collect();
         let expected = match scenario.id.value.as_str() {
             "sigkill-before-ack" => "no-inbox ack-then-effect",
             "kill-in-transaction" => "inbox-before inbox-after",
@@ -63,7 +64,8 @@ fn a_program_is_judged_by_its_final_state() {
     assert_eq!(checks, ["state", "drained"]);
     assert_eq!(scenario.controls.len(), 1);
     let control = &scenario.controls[0].value;
-    assert_eq!((control.id.as_str(), control.change.withhold_event), ("event-withheld", Some(9)));
+    assert_eq!(control.id, "event-withheld");
+    assert_eq!(control.change.withhold_event, Some(9));
 }
 
 #[test]

@@ -1,4 +1,5 @@
-//! Files in the forms that people and their tools write.
+//! Tests the variations in hand-written and generated files: spellings, encodings, YAML document
+//! markers, directory layouts and pin formats.
 
 use std::os::unix::fs::symlink;
 
@@ -43,19 +44,19 @@ fn encodings_and_document_markers_give_the_same_plan() {
     let plain = edited(FULL, "title: A", "title: Café A");
     let expected = Project::new(&plain).plan(".");
     let windows = format!("\u{feff}{}", plain.replace('\n', "\r\n"));
-    let forms: [Vec<u8>; 4] = [
+    let encodings: [Vec<u8>; 4] = [
         windows.encode_utf16().flat_map(u16::to_le_bytes).collect(),
         windows.into_bytes(),
         plain.chars().map(|c| u8::try_from(c).unwrap()).collect(),
         format!("%YAML 1.2\n--- # suite\n{plain}...\n---\n").into_bytes(),
     ];
-    for bytes in forms {
+    for bytes in encodings {
         assert_eq!(Project::new(bytes).plan("."), expected);
     }
 }
 
 #[test]
-fn fragments_may_have_markers_and_lie_beside_pins_yml() {
+fn fragments_may_have_markers_and_be_in_the_directory_of_pins_yml() {
     let suite = edited(FULL, "scenarios:", "include: [../parts.yaml]\nscenarios:");
     let project = Project::new(FULL);
     let expected = project.plan(".");
@@ -99,15 +100,15 @@ fn errors_keep_their_position_after_markers_respelling_and_defaults() {
 
 #[test]
 fn no_yaml_file_is_skipped_silently() {
-    let other = Project::new(edited(SHORT, "orders", "linked")).without("pins.yaml");
+    let linked = Project::new(edited(SHORT, "orders", "linked")).without("pins.yaml");
     let project = Project::new(FULL)
         .with("SHORT.YML", SHORT)
         .with("docker-compose.yaml", "services:\n  db:\n    image: !override postgres:17\n")
         .with("chart.yaml", "apiVersion: v1\nkind: Service\n{{- if .Values.port }}\n")
         .with(".draft/suite.yaml", FULL)
         .with("suite.yaml.txt", FULL);
-    symlink(other.path(""), project.path("linked")).unwrap();
-    symlink(other.path(""), project.path("linked-again")).unwrap();
+    symlink(linked.path(""), project.path("linked")).unwrap();
+    symlink(linked.path(""), project.path("linked-again")).unwrap();
     symlink(".", project.path("loop")).unwrap();
     assert_eq!(project.cells(), 3);
     let (_, notes) = project.run("validate --deny-warnings .");

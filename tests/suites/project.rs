@@ -1,4 +1,4 @@
-//! A user's directory with a suite and pins, and the program run inside it.
+//! Creates a temporary user project with a suite and pins, and runs `ackproof` inside it.
 
 use std::fs;
 use std::path::PathBuf;
@@ -9,7 +9,9 @@ use ackproof::suite::Problem;
 use serde_json::Value;
 use tempfile::TempDir;
 
+/// One scenario that is written out in full, so that no default is filled in.
 pub const FULL: &str = include_str!("../../fixtures/suites/valid/smallest.yaml");
+/// One scenario that relies on the defaults.
 pub const SHORT: &str = include_str!("../../fixtures/suites/short/sigkill.yaml");
 /// These differ from the built-in pins, so a test notices which ones are used.
 pub const PINS: &str =
@@ -60,13 +62,15 @@ impl Project {
         self.plan(".")["cells"].as_array().unwrap().len()
     }
 
+    /// Validates the project, which must have exactly one problem.
     pub fn only_problem(&self) -> Problem {
-        let mut found = validate(&[self.0.path()]);
-        assert_eq!(found.problems.len(), 1, "{}", found.text());
-        found.problems.remove(0)
+        let mut validation = validate(&[self.0.path()]);
+        assert_eq!(validation.problems.len(), 1, "{}", validation.text());
+        validation.problems.remove(0)
     }
 }
 
+/// Replaces every `from`, which must occur in the text.
 pub fn edited(text: &str, from: &str, to: &str) -> String {
     assert!(text.contains(from), "{from}");
     text.replace(from, to)

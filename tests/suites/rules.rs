@@ -1,6 +1,5 @@
-//! The rules that files and requests can break: each has a golden, and each format shows it.
-//! Fixtures, requests and the program itself come in; what they answer is compared with goldens.
-//! It must never leave a rule without a case in which it is shown.
+//! Tests the validation rules for files and command lines. Every rule must appear in a golden file,
+//! and every output format must report the problems.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -13,118 +12,130 @@ use ackproof::plan::{self, Request};
 use ackproof::suite::rule::{Rule, Severity};
 use ackproof::suite::{self, LoadedFiles};
 
-use super::{INVALID, VALID, fixtures, request, worker};
+use super::{INVALID, VALID, fixture_worker, list_fixtures, plan_request};
 
-const REQUESTS: &str = "fixtures/suites/requests.txt";
+/// The expected diagnostics of invalid command lines.
+const REQUESTS_GOLDEN: &str = "fixtures/suites/requests.txt";
 
-/// The rules that headings of goldens name: `error[rule]: …`.
-fn named(text: &str) -> BTreeSet<String> {
-    let headings = text.lines().filter_map(|line| {
+/// The rule names in headings such as `error[rule]: …`.
+fn reported_rules(diagnostics: &str) -> BTreeSet<String> {
+    let names = diagnostics.lines().filter_map(|line| {
         let rest = line.strip_prefix("error[").or(line.strip_prefix("warning["))?;
         Some(rest.split_once("]: ")?.0.to_owned())
     });
-    headings.collect()
+    names.collect()
 }
 
-/// What every fixture shows now (another test compares it with its golden), and what requests do.
-fn goldens() -> Vec<(String, String)> {
-    let shown = |path: &std::path::PathBuf| (path.display().to_string(), validate(&[path]).text());
-    let requests = std::fs::read_to_string(REQUESTS).unwrap();
-    let fixtures = fixtures(INVALID);
-    fixtures.iter().map(shown).chain([(REQUESTS.to_owned(), requests)]).collect()
+/// The path and current diagnostics of each invalid fixture, then those of the command lines.
+/// Other tests keep these equal to the golden files.
+fn diagnostics_by_path() -> Vec<(String, String)> {
+    let mut diagnostics = Vec::new();
+    for path in list_fixtures(INVALID) {
+        diagnostics.push((path.display().to_string(), validate(&[&path]).text()));
+    }
+    let requests = std::fs::read_to_string(REQUESTS_GOLDEN).unwrap();
+    diagnostics.push((REQUESTS_GOLDEN.to_owned(), requests));
+    diagnostics
 }
 
 #[test]
-fn every_rule_has_a_golden_and_no_golden_has_another_rule() {
-    let goldens = goldens();
+fn golden_files_cover_every_rule_and_name_no_unknown_rule() {
+    let diagnostics = diagnostics_by_path();
     let known: BTreeSet<&str> = Rule::ALL.iter().map(|rule| rule.name()).collect();
-    for (path, text) in &goldens {
-        let unknown: Vec<String> =
-            named(text).into_iter().filter(|name| !known.contains(name.as_str())).collect();
-        assert!(unknown.is_empty(), "{path} names {unknown:?}");
+    for (path, text) in &diagnostics {
+        for name in reported_rules(text) {
+            assert!(known.contains(name.as_str()), "{path} names the unknown rule `{name}`");
+        }
     }
     for rule in Rule::ALL {
-        let shown = goldens.iter().find(|(path, text)| {
-            (path == REQUESTS) == rule.is_command_line_rule() && named(text).contains(rule.name())
+        let is_covered = diagnostics.iter().any(|(path, text)| {
+            let is_command_line = path == REQUESTS_GOLDEN;
+            is_command_line == rule.is_command_line_rule()
+                && reported_rules(text).contains(rule.name())
         });
-        assert!(shown.is_some(), "no golden shows `{rule}`");
+        assert!(is_covered, "no golden file shows `{rule}`");
     }
 }
 
-/// What the lint refuses has a neighbour that is just inside.
+/// The two fixtures are on either side of the rule's boundary.
 #[test]
-fn every_rule_of_the_contract_has_a_neighbour_that_is_just_inside() {
-    let of_contract = Rule::ALL.iter().filter(|rule| rule.is_contract_rule());
-    assert!(of_contract.clone().count() >= 7);
-    for rule in of_contract {
-        let outside = validate(&[format!("{INVALID}/{rule}.yaml")]);
-        let rules: Vec<Rule> = outside.problems.iter().map(|problem| problem.rule).collect();
-        assert_eq!(rules, [*rule], "{}", outside.text());
-        assert!(outside.problems[0].note.is_some(), "`{rule}` names no clause");
-        let inside = validate(&[format!("{VALID}/{rule}.yaml")]);
-        assert_eq!((inside.scenarios, inside.problems.len()), (1, 0), "{}", inside.text());
+fn every_contract_rule_has_an_invalid_and_a_valid_fixture() {
+    let contract_rules = Rule::ALL.iter().filter(|rule| rule.is_contract_rule());
+    assert!(contract_rules.clone().count() >= 7);
+    for rule in contract_rules {
+        let invalid = validate(&[format!("{INVALID}/{rule}.yaml")]);
+        let broken: Vec<Rule> = invalid.problems.iter().map(|problem| problem.rule).collect();
+        assert_eq!(broken, [*rule], "{}", invalid.text());
+        assert!(invalid.problems[0].note.is_some(), "`{rule}` names no clause");
+        let valid = validate(&[format!("{VALID}/{rule}.yaml")]);
+        assert_eq!(valid.scenarios, 1, "{}", valid.text());
+        assert!(valid.problems.is_empty(), "{}", valid.text());
     }
 }
 
 #[test]
-fn problems_stand_in_the_order_of_their_places() {
-    let found = validate(&[INVALID]);
-    let places: Vec<_> = found.problems.iter().map(|p| (&p.file, p.line, p.column)).collect();
-    assert!(places.is_sorted());
-    for problem in &found.problems {
+fn problems_are_sorted_by_position_and_have_a_severity_span_and_help() {
+    let problems = validate(&[INVALID]).problems;
+    let positions = problems.iter().map(|problem| (&problem.file, problem.line, problem.column));
+    assert!(positions.is_sorted());
+    for problem in &problems {
         assert_eq!(problem.severity, problem.rule.severity());
         assert!(problem.line == 0 || problem.end as usize >= problem.column, "{problem}");
         assert!(!problem.help.contains('\n') && !problem.help.is_empty(), "{problem}");
     }
 }
 
-fn asked(loaded: &LoadedFiles, change: impl FnOnce(&mut Request)) -> String {
-    let mut request = request(&["new"], vec![worker()]);
+/// The diagnostics for a request that `change` makes impossible to plan.
+fn plan_errors(loaded: &LoadedFiles, change: impl FnOnce(&mut Request)) -> String {
+    let mut request = plan_request(&["new"], vec![fixture_worker()]);
     change(&mut request);
     let problems = plan::build(loaded, &request).unwrap_err();
     problems.iter().map(|problem| format!("{problem}\n\n")).collect()
 }
 
 #[test]
-fn requests_show_the_problems_of_their_golden() {
+fn invalid_requests_produce_their_golden_diagnostics() {
     let load = || {
         let files = ["smallest", "pins", "profile"].map(|name| format!("{VALID}/{name}.yaml"));
         suite::load(&files)
     };
-    let (suites, mut unmatched, mut needy) = (load(), load(), load());
-    let need = suite::load(&["suites/ack-timeout"]).suites[0].file.scenarios[0].value.needs.clone();
-    needy.suites[0].file.scenarios[0].value.needs = need;
-    for read in &mut unmatched.profiles {
-        read.file.scenarios[0].value = "example/eno".to_owned();
+    let suites = load();
+    let mut with_needs = load();
+    with_needs.suites[0].file.scenarios[0].value.needs =
+        suite::load(&["suites/ack-timeout"]).suites[0].file.scenarios[0].value.needs.clone();
+    let mut misspelt_profile = load();
+    for profile in &mut misspelt_profile.profiles {
+        profile.file.scenarios[0].value = "example/eno".to_owned();
     }
-    let ranges = ["by-version", "pins"].map(|name| format!("{VALID}/{name}.yaml"));
-    let answers = [
-        asked(&suite::load(&ranges), |request| request.overrides = vec!["kafka=4".to_owned()]),
-        asked(&suites, |request| request.sets = Vec::new()),
-        asked(&suites, |request| request.sets = vec!["nwe".to_owned(), "zebra".to_owned()]),
-        asked(&suites, |request| {
+    let with_version_ranges =
+        suite::load(&["by-version", "pins"].map(|name| format!("{VALID}/{name}.yaml")));
+    let errors = [
+        plan_errors(&with_version_ranges, |request| request.overrides = vec!["kafka=4".to_owned()]),
+        plan_errors(&suites, |request| request.sets = Vec::new()),
+        plan_errors(&suites, |request| request.sets = vec!["nwe".to_owned(), "zebra".to_owned()]),
+        plan_errors(&suites, |request| {
             let pins = ["kafka", "kafak=4.3.1", "kafka=newest"];
             request.overrides = pins.map(str::to_owned).to_vec();
         }),
-        asked(&suites, |request| {
+        plan_errors(&suites, |request| {
             let pins = ["rdkafka=0.39.1", "rdkakfa=0.39.0"];
             request.overrides = pins.map(str::to_owned).to_vec();
         }),
-        asked(&suites, |request| request.clients = vec!["odler".to_owned()]),
-        asked(&suites, |request| request.producer = Some("rdkakfa".to_owned())),
-        // The worker at hand has one version of each.
-        asked(&suites, |request| request.clients = vec!["older".to_owned()]),
-        asked(&suites, |request| request.filters = vec!["name(x)".to_owned()]),
-        asked(&suites, |request| request.filters = vec!["id(x".to_owned()]),
-        asked(&suites, |request| request.filters = vec!["id(nothing/*)".to_owned()]),
-        asked(&suites, |request| request.filters = vec!["none()".to_owned()]),
-        asked(&suites, |request| request.shard = Some("3/2".to_owned())),
-        asked(&suites, |request| request.without = vec!["pulsra".to_owned()]),
-        asked(&suites, |request| request.profile = Some("quikc".to_owned())),
-        asked(&unmatched, |request| request.profile = Some("quick".to_owned())),
-        asked(&suites, |request| request.manifests = Vec::new()),
-        asked(&suites, |request| request.manifests.push(request.manifests[0].clone())),
-        asked(&needy, |request| {
+        plan_errors(&suites, |request| request.clients = vec!["odler".to_owned()]),
+        plan_errors(&suites, |request| request.producer = Some("rdkakfa".to_owned())),
+        // The request has a worker with only one version of each client.
+        plan_errors(&suites, |request| request.clients = vec!["older".to_owned()]),
+        plan_errors(&suites, |request| request.filters = vec!["name(x)".to_owned()]),
+        plan_errors(&suites, |request| request.filters = vec!["id(x".to_owned()]),
+        plan_errors(&suites, |request| request.filters = vec!["id(nothing/*)".to_owned()]),
+        plan_errors(&suites, |request| request.filters = vec!["none()".to_owned()]),
+        plan_errors(&suites, |request| request.shard = Some("3/2".to_owned())),
+        plan_errors(&suites, |request| request.without = vec!["pulsra".to_owned()]),
+        plan_errors(&suites, |request| request.profile = Some("quikc".to_owned())),
+        plan_errors(&misspelt_profile, |request| request.profile = Some("quick".to_owned())),
+        plan_errors(&suites, |request| request.manifests = Vec::new()),
+        plan_errors(&suites, |request| request.manifests.push(request.manifests[0].clone())),
+        plan_errors(&with_needs, |request| {
             for client in request.manifests[0].clients.values_mut() {
                 client.capabilities.clear();
                 client.lacks.clear();
@@ -132,42 +143,42 @@ fn requests_show_the_problems_of_their_golden() {
         }),
     ];
     let choice = init::Choice { broker: BrokerKind::Kafka, partitions: 3 };
-    let occupied = init::init(Path::new("suites"), choice).unwrap_err();
-    let unpinned = validate(&["fixtures/suites/no-paths.yaml"]).problems.remove(0);
-    let answers = format!("{}{occupied}\n\n{unpinned}\n\n", answers.concat());
-    crate::golden_file::assert_golden(Path::new(REQUESTS), &answers);
+    let init_error = init::init(Path::new("suites"), choice).unwrap_err();
+    let no_paths_error = validate(&["fixtures/suites/no-paths.yaml"]).problems.remove(0);
+    let diagnostics = format!("{}{init_error}\n\n{no_paths_error}\n\n", errors.concat());
+    crate::golden_file::assert_golden(Path::new(REQUESTS_GOLDEN), &diagnostics);
 }
 
 #[test]
-fn programs_and_reviews_are_told_the_same() {
+fn the_json_and_github_formats_print_one_line_per_problem() {
     let paths = ["many-problems", "check-untested", "not-utf8"]
         .map(|name| format!("{INVALID}/{name}.yaml"));
-    let found = validate(&paths);
-    for (format, golden) in [(MessageFormat::Json, "jsonl"), (MessageFormat::Github, "github")] {
-        let text = found.shown(format);
-        assert_eq!(text.lines().count(), found.problems.len());
-        let golden = format!("fixtures/suites/problems.{golden}");
-        crate::golden_file::assert_golden(Path::new(&golden), &text);
+    let validation = validate(&paths);
+    for (format, extension) in [(MessageFormat::Json, "jsonl"), (MessageFormat::Github, "github")] {
+        let text = validation.shown(format);
+        assert_eq!(text.lines().count(), validation.problems.len());
+        let golden_path = format!("fixtures/suites/problems.{extension}");
+        crate::golden_file::assert_golden(Path::new(&golden_path), &text);
     }
 }
 
-/// A name could end a workflow command early, and begin another.
+/// Otherwise a file name could end the GitHub workflow command and start another.
 #[test]
-fn a_workflow_command_ends_where_it_should() {
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("a,b:c%\n::error::x.yaml");
+fn file_names_are_escaped_in_github_annotations() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("a,b:c%\n::error::x.yaml");
     std::fs::write(&path, "kind: sweet\n").unwrap();
     let text = validate(&[&path]).shown(MessageFormat::Github);
     assert_eq!(text.lines().count(), 1, "{text}");
     assert!(text.contains("a%2Cb%3Ac%25%0A%3A%3Aerror%3A%3Ax.yaml,line=1,"), "{text}");
 }
 
-/// Exit code and standard output of `ackproof validate`.
-fn program(arguments: &[&str], surroundings: &[(&str, &str)]) -> (Option<i32>, String) {
+/// Returns the exit code and standard output of `ackproof validate`.
+fn run_validate(arguments: &[&str], variables: &[(&str, &str)]) -> (Option<i32>, String) {
     let mut command = Command::new(env!("CARGO_BIN_EXE_ackproof"));
     command.arg("validate").args(arguments).env_remove("GITHUB_ACTIONS");
     command.env("ACKPROOF_WORKERS", "fixtures/workers/rust");
-    let output = command.envs(surroundings.iter().copied()).output().unwrap();
+    let output = command.envs(variables.iter().copied()).output().unwrap();
     (output.status.code(), String::from_utf8(output.stdout).unwrap())
 }
 
@@ -175,42 +186,43 @@ fn program(arguments: &[&str], surroundings: &[(&str, &str)]) -> (Option<i32>, S
 fn severities_decide_the_exit_code() {
     let warning = format!("{INVALID}/check-untested.yaml");
     let error = format!("{INVALID}/unknown-check.yaml");
-    assert_eq!(program(&[&warning], &[]).0, Some(0));
-    assert_eq!(program(&[&warning, "--deny-warnings"], &[]).0, Some(2));
-    assert_eq!(program(&[&error], &[]).0, Some(2));
-    assert_eq!(program(&[VALID, "--deny-warnings"], &[]).0, Some(0));
+    assert_eq!(run_validate(&[&warning], &[]).0, Some(0));
+    assert_eq!(run_validate(&[&warning, "--deny-warnings"], &[]).0, Some(2));
+    assert_eq!(run_validate(&[&error], &[]).0, Some(2));
+    assert_eq!(run_validate(&[VALID, "--deny-warnings"], &[]).0, Some(0));
 }
 
 #[test]
-fn the_environment_adds_annotations_and_a_format_replaces_them() {
+fn github_actions_gets_annotations_unless_a_format_is_chosen() {
     let path = format!("{INVALID}/unknown-check.yaml");
-    let here = [("GITHUB_ACTIONS", "true")];
-    let (_, human) = program(&[&path], &[]);
-    let (_, both) = program(&[&path], &here);
-    let (_, github) = program(&[&path, "--message-format", "github"], &[]);
-    assert_eq!(both, format!("{human}{github}"));
+    let in_github_actions = [("GITHUB_ACTIONS", "true")];
+    let (_, human) = run_validate(&[&path], &[]);
+    let (_, annotated) = run_validate(&[&path], &in_github_actions);
+    let (_, github) = run_validate(&[&path, "--message-format", "github"], &[]);
+    assert_eq!(annotated, format!("{human}{github}"));
     assert!(github.starts_with("::error file=fixtures/suites/invalid/unknown-check.yaml,line="));
-    let (_, chosen) = program(&[&path, "--message-format", "human"], &here);
+    let (_, chosen) = run_validate(&[&path, "--message-format", "human"], &in_github_actions);
     assert_eq!(chosen, human);
-    let (_, json) = program(&[&path, "--message-format", "json"], &here);
-    let first: serde_json::Value = serde_json::from_str(json.lines().next().unwrap()).unwrap();
+    let (_, json) = run_validate(&[&path, "--message-format", "json"], &in_github_actions);
+    let problem: serde_json::Value = serde_json::from_str(json.lines().next().unwrap()).unwrap();
     for key in ["rule", "severity", "file", "line", "column", "end", "message", "help"] {
-        assert!(!first[key].is_null(), "no {key} in {json}");
+        assert!(!problem[key].is_null(), "no {key} in {json}");
     }
 }
 
 #[test]
-fn the_rules_are_listed_one_a_line() {
-    let (code, text) = program(&["--rules"], &[]);
-    assert_eq!((code, text.as_str()), (Some(0), rules().as_str()));
-    let of_files = Rule::ALL.iter().filter(|rule| !rule.is_command_line_rule());
-    assert_eq!(text.lines().count(), of_files.clone().count());
-    for (line, rule) in text.lines().zip(of_files) {
-        let words: Vec<&str> = line.split_whitespace().take(2).collect();
+fn the_rules_option_lists_each_file_rule_with_its_severity() {
+    let (exit_code, listing) = run_validate(&["--rules"], &[]);
+    assert_eq!(exit_code, Some(0));
+    assert_eq!(listing, rules());
+    let file_rules = Rule::ALL.iter().filter(|rule| !rule.is_command_line_rule());
+    assert_eq!(listing.lines().count(), file_rules.clone().count());
+    for (line, rule) in listing.lines().zip(file_rules) {
+        let columns: Vec<&str> = line.split_whitespace().take(2).collect();
         let severity = match rule.severity() {
             Severity::Error => "error",
             Severity::Warning => "warning",
         };
-        assert_eq!(words, [rule.name(), severity]);
+        assert_eq!(columns, [rule.name(), severity]);
     }
 }

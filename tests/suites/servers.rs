@@ -1,4 +1,4 @@
-//! Server pins: release lines, images, missing features and upgrade paths.
+//! Tests how server pins are planned: release lines, images, missing features and upgrade paths.
 
 use ackproof::plan::{Plan, Unit};
 use ackproof::run::servers::{NO_ADDRESSES, server_spec};
@@ -12,21 +12,21 @@ fn plan(project: &Project, arguments: &str) -> Plan {
     serde_json::from_str(&project.run(&format!("plan --json {arguments}")).0).unwrap()
 }
 
-fn unit(project: &Project, arguments: &str) -> Unit {
+fn first_unit(project: &Project, arguments: &str) -> Unit {
     plan(project, arguments).units.remove(0)
 }
 
 #[test]
 fn a_pin_gives_the_version_and_the_image() {
-    let full = format!("localhost:5000/db:17.5@sha256:{}", "0".repeat(64));
+    let with_digest = format!("localhost:5000/db:17.5@sha256:{}", "0".repeat(64));
     for (pin, version, image) in [
         ("17-alpine", "17-alpine", "postgres:17-alpine"),
-        (full.as_str(), "17.5", full.as_str()),
+        (with_digest.as_str(), "17.5", with_digest.as_str()),
         ("17=acme/db:stable", "17", "acme/db:stable"),
     ] {
         let in_file = Project::new(FULL).with("pins.yaml", edited(PINS, "16", &format!("'{pin}'")));
         let option = format!(". --pin postgres={pin}");
-        for unit in [unit(&in_file, "."), unit(&Project::new(FULL), &option)] {
+        for unit in [first_unit(&in_file, "."), first_unit(&Project::new(FULL), &option)] {
             let spec = server_spec(&unit.database, NO_ADDRESSES).unwrap();
             assert_eq!((spec.pin.as_str(), spec.upstream_image.as_str()), (version, image));
             assert!(!spec.command.concat().contains("ackproof:"));
@@ -37,15 +37,15 @@ fn a_pin_gives_the_version_and_the_image() {
 #[test]
 fn a_described_image_changes_the_container_of_its_version_only() {
     let project = Project::new(FULL).with("vendor.yaml", VENDOR);
-    assert!(unit(&project, ". --pin kafka=4.3.1").server.settings.is_empty());
-    let key = unit(&project, ". --pin kafka=4.3.1-vendor").server;
+    assert!(first_unit(&project, ". --pin kafka=4.3.1").server.settings.is_empty());
+    let key = first_unit(&project, ". --pin kafka=4.3.1-vendor").server;
     let spec = server_spec(&key, NO_ADDRESSES).unwrap();
-    let value = |name: &str| spec.env.iter().find(|(own, _)| own == name).unwrap().1.as_str();
-    assert_eq!(spec.command, ["serve", value("CLUSTER_ID")]);
+    let env = |name: &str| spec.env.iter().find(|(key, _)| key == name).unwrap().1.as_str();
+    assert_eq!(spec.command, ["serve", env("CLUSTER_ID")]);
     assert_eq!(spec.ports, [(0, 19092), (0, 19095)]);
-    assert!(value("STREAM_CFG_LISTENERS").starts_with("LINK://:19092,OBSERVER://:19095,"));
-    assert_eq!([spec.data_path.as_str(), value("STREAM_CFG_LOG_DIRS")], ["/srv/stream"; 2]);
-    assert!(value("STREAM_JAVA_OPTIONS").starts_with(value("KAFKA_HEAP_OPTS")));
+    assert!(env("STREAM_CFG_LISTENERS").starts_with("LINK://:19092,OBSERVER://:19095,"));
+    assert_eq!([spec.data_path.as_str(), env("STREAM_CFG_LOG_DIRS")], ["/srv/stream"; 2]);
+    assert!(env("STREAM_JAVA_OPTIONS").starts_with(env("KAFKA_HEAP_OPTS")));
 }
 
 #[test]
@@ -95,8 +95,9 @@ fn a_feature_is_unsupported_before_its_first_release() {
         for (pin, expected) in [(before, Some(feature)), (since, None)] {
             let plan =
                 plan(&project, &format!("shipped/{file}.yaml --workers java --pin kafka={pin}"));
-            let lack = plan.cells[0].unsupported.as_ref();
-            assert_eq!(lack.map(|lack| lack.capability.as_str()), expected, "{file} on {pin}");
+            let unsupported = plan.cells[0].unsupported.as_ref();
+            let missing_feature = unsupported.map(|missing| missing.capability.as_str());
+            assert_eq!(missing_feature, expected, "{file} on {pin}");
             assert_eq!(plan.units.is_empty(), expected.is_some());
         }
     }
@@ -104,12 +105,14 @@ fn a_feature_is_unsupported_before_its_first_release() {
 
 #[test]
 fn an_upgrade_suite_uses_the_paths_beside_it_unless_others_are_given() {
-    let own = "kind: pins\npaths: [{server: postgres, from: 15, to: 18}]\n";
-    let project = Project::new(FULL).with("own.yaml", own);
+    let upgrade_paths = "kind: pins\npaths: [{server: postgres, from: 15, to: 18}]\n";
+    let project = Project::new(FULL).with("own.yaml", upgrade_paths);
     std::os::unix::fs::symlink(SUITES, project.path("shipped")).unwrap();
-    for (more, to) in [("", "-to-17"), (" pins.yaml", "-to-17"), (" own.yaml", "-to-18")] {
-        let files = format!("shipped/upgrade/database.yaml{more}");
+    for (extra_file, id_part) in [("", "-to-17"), (" pins.yaml", "-to-17"), (" own.yaml", "-to-18")]
+    {
+        let files = format!("shipped/upgrade/database.yaml{extra_file}");
         project.run(&format!("validate {files}"));
-        assert!(plan(&project, &files).cells.iter().all(|cell| cell.id.contains(to)), "{files}");
+        let cells = plan(&project, &files).cells;
+        assert!(cells.iter().all(|cell| cell.id.contains(id_part)), "{files}");
     }
 }
