@@ -27,25 +27,26 @@ use std::sync::LazyLock;
 
 use markdown::Page;
 
-/// Updating happens here so that no test reads a page while another rewrites it.
+/// The README, the changelog and every page of the manual.
 static PAGES: LazyLock<Vec<Page>> = LazyLock::new(|| {
     let mut paths = vec![PathBuf::from("README.md"), PathBuf::from("CHANGELOG.md")];
-    paths.extend(files(Path::new("docs"), "md"));
+    paths.extend(find_files(Path::new("docs"), "md"));
     paths.sort();
     paths.iter().map(|path| Page::read(path)).collect()
 });
 
-fn files(directory: &Path, extension: &str) -> Vec<PathBuf> {
-    let mut found = Vec::new();
+/// All files with this extension below `directory`.
+fn find_files(directory: &Path, extension: &str) -> Vec<PathBuf> {
+    let mut files = Vec::new();
     for entry in fs::read_dir(directory).unwrap() {
         let path = entry.unwrap().path();
         if path.is_dir() {
-            found.extend(files(&path, extension));
-        } else if path.extension().is_some_and(|own| own == extension) {
-            found.push(path);
+            files.extend(find_files(&path, extension));
+        } else if path.extension().is_some_and(|actual| actual == extension) {
+            files.push(path);
         }
     }
-    found
+    files
 }
 
 fn page(path: &str) -> &'static Page {
@@ -53,7 +54,7 @@ fn page(path: &str) -> &'static Page {
 }
 
 /// Returns the binary's standard output, or all of its output as the error if it fails.
-fn execute(directory: &Path, arguments: &[&str]) -> Result<String, String> {
+fn run_ackproof(directory: &Path, arguments: &[&str]) -> Result<String, String> {
     let output = Command::new(env!("CARGO_BIN_EXE_ackproof"))
         .current_dir(directory)
         .args(arguments)
@@ -70,6 +71,7 @@ fn execute(directory: &Path, arguments: &[&str]) -> Result<String, String> {
     }
 }
 
+/// Fails if `check` returns a problem for any page.
 fn check_pages(check: fn(&Page) -> Vec<String>) {
     let mut problems = Vec::new();
     for page in PAGES.iter() {

@@ -1,6 +1,6 @@
-//! The project's own rules as a test: who imports whom, what is pure, how long a file may be.
-//! All text files of the project come in; a list of places that break a rule comes out.
-//! It must never need a server or the network, and every rule is shown red on a bad example.
+//! Enforces the source conventions on every text file of the project: layer order, pure modules,
+//! size limits and file names. Each rule also has a test with examples that violate it.
+
 #![allow(clippy::unwrap_used)]
 
 #[path = "tidy/layers.rs"]
@@ -19,19 +19,19 @@ use source::{Source, project};
 
 type Rule = fn(&Source) -> Complaints;
 
-/// Fails with one line for each place that breaks the rule.
-fn tidy(rule: Rule) {
-    let complaints: Vec<_> = project().iter().flat_map(rule).collect();
-    assert!(complaints.is_empty(), "\n{}\n", complaints.join("\n"));
+/// Fails with one line for each violation in the project.
+fn enforce(rule: Rule) {
+    let violations: Vec<_> = project().iter().flat_map(rule).collect();
+    assert!(violations.is_empty(), "\n{}\n", violations.join("\n"));
 }
 
-/// What a rule says about an example.
-fn says(rule: Rule, path: &str, text: &str) -> Complaints {
+/// Applies a rule to an example file.
+fn apply(rule: Rule, path: &str, text: &str) -> Complaints {
     rule(&Source::new(path, text))
 }
 
 #[test]
-fn the_project_is_found() {
+fn project_files_are_read_but_build_output_is_not() {
     let paths: Vec<_> = project().iter().map(|source| source.path.as_str()).collect();
     for known in ["Cargo.toml", "src/names.rs", "src/checks/mod.rs", "tests/tidy/table.rs"] {
         assert!(paths.contains(&known), "{known} was not read");
@@ -41,8 +41,8 @@ fn the_project_is_found() {
 
 #[test]
 fn no_chain_of_imports_leads_to_a_higher_layer() {
-    let complaints = layers::violations(project());
-    assert!(complaints.is_empty(), "\n{}\n", complaints.join("\n"));
+    let violations = layers::violations(project());
+    assert!(violations.is_empty(), "\n{}\n", violations.join("\n"));
 }
 
 /// With the test above, this keeps every judging module away from servers.
@@ -70,7 +70,7 @@ fn a_two_hop_violation_is_reported_with_its_chain() {
 
 #[test]
 fn upward_imports_and_unknown_modules_are_reported() {
-    for (path, text, complaints) in [
+    for (path, text, expected_count) in [
         ("src/names.rs", "use crate::plan::Plan;", 1),
         ("src/checks/x.rs", "use super::super::env::Link;", 1),
         ("src/checks/x.rs", "fn f() { crate::run::go() }", 1),
@@ -82,18 +82,18 @@ fn upward_imports_and_unknown_modules_are_reported() {
         ("src/checks/x.rs", "#[cfg(test)]\nmod tests { use crate::brokers; }", 0),
         ("tests/live.rs", "use crate::anything;", 0),
     ] {
-        let found = layers::violations(&[Source::new(path, text)]);
-        assert_eq!(found.len(), complaints, "{path}: {text}: {found:?}");
+        let violations = layers::violations(&[Source::new(path, text)]);
+        assert_eq!(violations.len(), expected_count, "{path}: {text}: {violations:?}");
     }
 }
 
 #[test]
 fn pure_modules_have_no_network_no_process_and_no_clock() {
-    tidy(rules::purity);
+    enforce(rules::purity);
 }
 
 #[test]
-fn impurity_is_seen() {
+fn impure_imports_are_reported_only_in_pure_modules() {
     let impure = [
         ("src/checks/x.rs", "use std::time::{Duration, Instant};", 2),
         ("src/verdict.rs", "fn f() { std::time::SystemTime::now() }", 2),
@@ -103,8 +103,8 @@ fn impurity_is_seen() {
         ("src/reports/x.rs", "async fn f() { tokio::fs::write(a, b).await }", 1),
         ("src/evidence/history.rs", "use sqlx::PgPool;", 1),
     ];
-    for (path, text, complaints) in impure {
-        assert_eq!(says(rules::purity, path, text).len(), complaints, "{path}: {text}");
+    for (path, text, expected_count) in impure {
+        assert_eq!(apply(rules::purity, path, text).len(), expected_count, "{path}: {text}");
     }
     let pure = [
         ("src/checks/x.rs", "use std::time::Duration; // tokio"),
@@ -112,97 +112,99 @@ fn impurity_is_seen() {
         ("src/run/x.rs", "use tokio::sync::Mutex;"),
     ];
     for (path, text) in pure {
-        assert_eq!(says(rules::purity, path, text), [""; 0], "{path}: {text}");
+        assert_eq!(apply(rules::purity, path, text), [""; 0], "{path}: {text}");
     }
 }
 
 #[test]
-fn a_library_is_used_in_one_module() {
-    tidy(rules::one_library_one_module);
+fn replaceable_libraries_are_confined_to_their_modules() {
+    enforce(rules::one_library_one_module);
 }
 
 #[test]
-fn a_library_outside_its_module_is_seen() {
-    let text = "use quick_junit::Report;";
+fn a_library_outside_its_module_is_reported() {
+    let check = |path, text| apply(rules::one_library_one_module, path, text);
+    let junit_import = "use quick_junit::Report;";
     let expected = ["src/run/x.rs:1: `quick_junit` belongs into src/reports/junit.rs only"];
-    assert_eq!(says(rules::one_library_one_module, "src/run/x.rs", text), expected);
-    assert_eq!(says(rules::one_library_one_module, "src/reports/junit.rs", text), [""; 0]);
-    let manifest = "use serde_saphyr::Spanned;";
-    assert_eq!(says(rules::one_library_one_module, "src/workers/manifest.rs", manifest), [""; 0]);
-    assert_eq!(says(rules::one_library_one_module, "src/workers/spawn.rs", manifest).len(), 1);
+    assert_eq!(check("src/run/x.rs", junit_import), expected);
+    assert_eq!(check("src/reports/junit.rs", junit_import), [""; 0]);
+    let yaml_import = "use serde_saphyr::Spanned;";
+    assert_eq!(check("src/workers/manifest.rs", yaml_import), [""; 0]);
+    assert_eq!(check("src/workers/spawn.rs", yaml_import).len(), 1);
 }
 
 #[test]
-fn every_source_file_has_a_head() {
-    tidy(rules::head);
+fn every_source_file_starts_with_a_module_comment() {
+    enforce(rules::head);
 }
 
 #[test]
-fn a_file_without_a_head_is_seen() {
+fn a_missing_module_comment_is_reported() {
     let expected = ["src/x.rs: does not begin with a `//!` head"];
-    assert_eq!(says(rules::head, "src/x.rs", "mod m {\n//! late\n}\n"), expected);
-    assert_eq!(says(rules::head, "src/x.rs", "//! Head.\n"), [""; 0]);
+    assert_eq!(apply(rules::head, "src/x.rs", "mod m {\n//! late\n}\n"), expected);
+    assert_eq!(apply(rules::head, "src/x.rs", "//! Head.\n"), [""; 0]);
 }
 
 #[test]
 fn files_functions_and_lines_are_short() {
-    tidy(rules::limits);
+    enforce(rules::limits);
 }
 
 #[test]
-fn what_is_too_long_is_seen() {
+fn long_files_lines_and_functions_are_reported() {
     let file = "//! x\n".repeat(501);
-    let complaint = "src/x.rs: 501 lines, at most 500: split it";
-    assert_eq!(says(rules::limits, "src/x.rs", &file), [complaint]);
+    let expected = ["src/x.rs: 501 lines, at most 500: split it"];
+    assert_eq!(apply(rules::limits, "src/x.rs", &file), expected);
     let line = format!("// {}", "ä".repeat(98));
-    assert_eq!(says(rules::limits, "src/x.rs", &line), ["src/x.rs:1: 101 columns"]);
+    assert_eq!(apply(rules::limits, "src/x.rs", &line), ["src/x.rs:1: 101 columns"]);
     let function = format!("\nfn long() {{\n{}}}\n", "    step();\n".repeat(69));
-    let complaint = "src/x.rs:2: 71 lines in one function: long";
-    assert_eq!(says(rules::limits, "src/x.rs", &function), [complaint]);
+    let expected = ["src/x.rs:2: 71 lines in one function: long"];
+    assert_eq!(apply(rules::limits, "src/x.rs", &function), expected);
     let function = format!("\nfn long() {{\n{}}}\n", "    step();\n".repeat(68));
-    assert_eq!(says(rules::limits, "src/x.rs", &function), [""; 0]);
+    assert_eq!(apply(rules::limits, "src/x.rs", &function), [""; 0]);
 }
 
 #[test]
 fn serde_attributes_keep_error_locations() {
-    tidy(rules::serde_options);
+    enforce(rules::serde_options);
 }
 
 #[test]
 fn a_serde_option_that_loses_locations_is_reported() {
-    let count = |text| says(rules::serde_options, "src/x.rs", text).len();
+    let count = |text| apply(rules::serde_options, "src/x.rs", text).len();
     assert_eq!(count("struct S {\n    #[serde(flatten)]\n    rest: Rest,\n}"), 1);
     assert_eq!(count("#[serde(untagged)]\nenum E {}"), 1);
     assert_eq!(count("fn f() { nested.iter().flatten() }"), 0);
 }
 
 #[test]
-fn file_names_say_what_is_inside() {
-    tidy(rules::file_names);
+fn no_file_or_directory_has_a_vague_name() {
+    enforce(rules::file_names);
 }
 
 #[test]
-fn a_vague_file_name_is_seen() {
+fn a_vague_file_name_is_reported() {
     let expected = ["src/env/utils.rs: `utils` says nothing; name what it holds"];
-    assert_eq!(says(rules::file_names, "src/env/utils.rs", ""), expected);
-    assert_eq!(says(rules::file_names, "src/helpers/x.rs", "").len(), 1);
-    assert_eq!(says(rules::file_names, "src/env/lease.rs", ""), [""; 0]);
+    assert_eq!(apply(rules::file_names, "src/env/utils.rs", ""), expected);
+    assert_eq!(apply(rules::file_names, "src/helpers/x.rs", "").len(), 1);
+    assert_eq!(apply(rules::file_names, "src/env/lease.rs", ""), [""; 0]);
 }
 
 #[test]
-fn no_registry_and_no_machine_is_named() {
-    tidy(rules::no_foreign_places);
+fn no_file_names_a_registry_or_a_machine_specific_path() {
+    enforce(rules::no_foreign_places);
 }
 
 #[test]
-fn a_registry_or_a_path_of_a_machine_is_seen() {
+fn a_registry_or_a_machine_specific_path_is_reported() {
+    let check = |path, text| apply(rules::no_foreign_places, path, text);
+    // `concat!` keeps this file from violating the rule.
     let image = concat!("image: docker", ".io/apache/kafka:4.3.1");
-    assert_eq!(says(rules::no_foreign_places, "suites/pins.yaml", image).len(), 1);
-    let path = concat!("cd /", "work/main && ls");
-    assert_eq!(says(rules::no_foreign_places, "ci/test", path).len(), 1);
-    assert_eq!(says(rules::no_foreign_places, "ci/test", concat!("OUT=/tmp", "/w/out")).len(), 1);
-    for fine in ["cd fixtures/work/x", "cd \"$dir/work/x\"", "image: apache/kafka:4.3.1"] {
-        assert_eq!(says(rules::no_foreign_places, "ci/test", fine), [""; 0], "{fine}");
+    assert_eq!(check("suites/pins.yaml", image).len(), 1);
+    assert_eq!(check("ci/test", concat!("cd /", "work/main && ls")).len(), 1);
+    assert_eq!(check("ci/test", concat!("OUT=/tmp", "/w/out")).len(), 1);
+    for allowed in ["cd fixtures/work/x", "cd \"$dir/work/x\"", "image: apache/kafka:4.3.1"] {
+        assert_eq!(check("ci/test", allowed), [""; 0], "{allowed}");
     }
-    assert_eq!(says(rules::no_foreign_places, "Cargo.lock", image), [""; 0]);
+    assert_eq!(check("Cargo.lock", image), [""; 0]);
 }

@@ -4,7 +4,7 @@ use ackproof::cli::command::definition;
 use regex::Regex;
 
 use crate::markdown::Page;
-use crate::{check_pages, execute, page};
+use crate::{check_pages, page, run_ackproof};
 
 /// The arguments of each command. Supports single quotes, comments and continuation lines.
 fn commands(page: &Page) -> Vec<Vec<String>> {
@@ -13,7 +13,7 @@ fn commands(page: &Page) -> Vec<Vec<String>> {
     for block in page.blocks.iter().filter(|block| block.language == "console") {
         let text = block.text.replace("\\\n", " ").replace("ROOTHASH", &"0".repeat(64));
         for line in text.lines().filter_map(|line| line.strip_prefix("$ ackproof ")) {
-            let words = argument.find_iter(line).map(|found| found.as_str());
+            let words = argument.find_iter(line).map(|word| word.as_str());
             let words = words.take_while(|word| *word != "#");
             commands.push(words.map(|word| word.trim_matches('\'').to_owned()).collect());
         }
@@ -54,6 +54,6 @@ fn the_tutorial_commands_succeed() {
     commands[2][0] = String::from("plan");
     for arguments in &commands {
         let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
-        execute(directory.path(), &arguments).unwrap();
+        run_ackproof(directory.path(), &arguments).unwrap();
     }
 }

@@ -8,7 +8,7 @@ use ackproof::suite;
 use tempfile::TempDir;
 
 use crate::markdown::{Block, Page};
-use crate::{check_pages, execute, page};
+use crate::{check_pages, page, run_ackproof};
 
 const SCENARIO: &str = include_str!("scenario.yaml");
 
@@ -22,28 +22,31 @@ fn top_level_key(line: &str) -> Option<&str> {
 }
 
 /// Completes an excerpt as text, so that the loader sees exactly what a reader would copy.
-fn complete(excerpt: &Block) -> String {
-    let given: Vec<&str> = excerpt.text.lines().filter_map(top_level_key).collect();
+fn complete_scenario(excerpt: &Block) -> String {
+    let given_keys: Vec<&str> = excerpt.text.lines().filter_map(top_level_key).collect();
     let mut lines: Vec<&str> = excerpt.text.lines().collect();
     let mut key = "";
     for line in SCENARIO.lines() {
         key = top_level_key(line).unwrap_or(key);
-        if !given.contains(&key) {
+        if !given_keys.contains(&key) {
             lines.push(line);
         }
     }
-    let (id, keys) = (excerpt.line, lines.join("\n    "));
+    let id = excerpt.line;
+    let keys = lines.join("\n    ");
     format!("kind: suite\nproperty: example\nscenarios:\n  - id: line-{id}\n    {keys}\n")
 }
 
+/// Checks that the file contains the excerpt, at any indentation.
 fn check_quotation(excerpt: &str, path: &str) -> Result<(), String> {
     let source = fs::read_to_string(path).map_err(|error| format!("{path}: {error}"))?;
     let source: Vec<&str> = source.lines().collect();
-    let found = source.windows(excerpt.lines().count()).any(|window| {
+    let is_quoted = source.windows(excerpt.lines().count()).any(|window| {
         let indent = &window[0][..window[0].len() - window[0].trim_start().len()];
-        window.iter().copied().map(|l| l.strip_prefix(indent).unwrap_or(l)).eq(excerpt.lines())
+        let dedented = window.iter().copied().map(|line| line.strip_prefix(indent).unwrap_or(line));
+        dedented.eq(excerpt.lines())
     });
-    if found { Ok(()) } else { Err(format!("these lines are not in {path}")) }
+    if is_quoted { Ok(()) } else { Err(format!("these lines are not in {path}")) }
 }
 
 fn write(path: &Path, text: &str) -> Result<(), String> {
@@ -52,12 +55,12 @@ fn write(path: &Path, text: &str) -> Result<(), String> {
 }
 
 /// Adds a suite example to the directory, or checks any other example directly.
-fn add(directory: &Path, block: &Block) -> Result<(), String> {
+fn add_example(directory: &Path, block: &Block) -> Result<(), String> {
     let unnamed = directory.join(format!("line-{}.yaml", block.line));
     let tag = block.tag.as_str();
     match tag.split_once('=').unwrap_or((tag, "")) {
         ("", "") => write(&unnamed, &block.text),
-        ("scenario", "") => write(&unnamed, &complete(block)),
+        ("scenario", "") => write(&unnamed, &complete_scenario(block)),
         ("file", path) => write(&directory.join(path), &block.text),
         ("from", path) => check_quotation(&block.text, path),
         ("implementation", "") => serde_saphyr::from_str::<Implementation>(&block.text)
@@ -70,12 +73,13 @@ fn add(directory: &Path, block: &Block) -> Result<(), String> {
 /// Returns the directory with the page's examples if all of them are valid.
 fn validate(page: &Page) -> Result<TempDir, String> {
     let directory = tempfile::tempdir().unwrap();
-    execute(directory.path(), &["init", "."])?;
+    run_ackproof(directory.path(), &["init", "."])?;
     fs::copy("suites/upgrade/paths.yaml", directory.path().join("paths.yaml")).unwrap();
     for block in page.blocks.iter().filter(|block| is_yaml(block)) {
-        add(directory.path(), block).map_err(|error| format!("line {}: {error}", block.line))?;
+        add_example(directory.path(), block)
+            .map_err(|error| format!("line {}: {error}", block.line))?;
     }
-    execute(directory.path(), &["validate", "--deny-warnings", "."])?;
+    run_ackproof(directory.path(), &["validate", "--deny-warnings", "."])?;
     Ok(directory)
 }
 

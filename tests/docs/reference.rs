@@ -11,7 +11,10 @@ const UNDOCUMENTED: [&str; 1] = ["skew"];
 
 pub(crate) fn table(header: [&str; 3], rows: impl Iterator<Item = [String; 3]>) -> String {
     let mut lines = vec![format!("| {} |\n|---|---|---|", header.join(" | "))];
-    lines.extend(rows.map(|row| format!("| {} |", row.map(|c| c.replace('|', "\\|")).join(" | "))));
+    for row in rows {
+        let cells = row.map(|cell| cell.replace('|', "\\|"));
+        lines.push(format!("| {} |", cells.join(" | ")));
+    }
     lines.join("\n")
 }
 

@@ -6,7 +6,7 @@ use std::sync::LazyLock;
 use regex::Regex;
 use serde_json::Value;
 
-use crate::{check_pages, files};
+use crate::{check_pages, find_files};
 
 /// Patterns and their replacements. Words that also have a standard meaning are not listed.
 const TERMS: &[(&str, &str)] = &[
@@ -43,45 +43,46 @@ static PATTERNS: LazyLock<Vec<Regex>> = LazyLock::new(|| {
     patterns.map(|pattern| Regex::new(&pattern).unwrap()).collect()
 });
 
-fn problems(text: &str) -> Vec<String> {
+fn wording_problems(text: &str) -> Vec<String> {
     let prose = CODE.replace_all(text, "#").to_lowercase();
     let prose = prose.split_whitespace().collect::<Vec<_>>().join(" ");
-    let mut found = Vec::new();
-    for (pattern, (_, better)) in PATTERNS.iter().zip(TERMS) {
+    let mut problems = Vec::new();
+    for (pattern, (_, replacement)) in PATTERNS.iter().zip(TERMS) {
         for term in pattern.find_iter(&prose) {
-            found.push(format!("replace '{}' with: {better}", term.as_str()));
+            problems.push(format!("replace '{}' with: {replacement}", term.as_str()));
         }
     }
-    found
+    problems
 }
 
 /// The string values of `key`, at any depth.
-fn strings(value: &Value, key: &str) -> Vec<String> {
-    let mut found: Vec<String> = match value {
-        Value::Array(items) => items.iter().flat_map(|item| strings(item, key)).collect(),
-        Value::Object(map) => map.values().flat_map(|item| strings(item, key)).collect(),
+fn strings_at(value: &Value, key: &str) -> Vec<String> {
+    let mut strings: Vec<String> = match value {
+        Value::Array(items) => items.iter().flat_map(|item| strings_at(item, key)).collect(),
+        Value::Object(map) => map.values().flat_map(|item| strings_at(item, key)).collect(),
         _ => Vec::new(),
     };
-    found.extend(value[key].as_str().map(str::to_owned));
-    found
+    strings.extend(value[key].as_str().map(str::to_owned));
+    strings
 }
 
-fn check_files(directory: &str, extension: &str, texts: fn(&str) -> Vec<String>) {
-    let (mut checked, mut found) = (0, Vec::new());
-    for path in files(Path::new(directory), extension) {
-        let texts = texts(&std::fs::read_to_string(&path).unwrap());
+fn check_files(directory: &str, extension: &str, extract_prose: fn(&str) -> Vec<String>) {
+    let mut checked = 0;
+    let mut problems = Vec::new();
+    for path in find_files(Path::new(directory), extension) {
+        let texts = extract_prose(&std::fs::read_to_string(&path).unwrap());
         checked += texts.len();
-        for problem in texts.iter().flat_map(|text| problems(text)) {
-            found.push(format!("{}: {problem}", path.display()));
+        for problem in texts.iter().flat_map(|text| wording_problems(text)) {
+            problems.push(format!("{}: {problem}", path.display()));
         }
     }
     assert!(checked > 0, "no text found in {directory}");
-    assert!(found.is_empty(), "\n{}", found.join("\n"));
+    assert!(problems.is_empty(), "\n{}", problems.join("\n"));
 }
 
 #[test]
 fn the_manual_uses_standard_terms() {
-    check_pages(|page| problems(&page.prose));
+    check_pages(|page| wording_problems(&page.prose));
 }
 
 #[test]
@@ -92,7 +93,7 @@ fn help_uses_standard_terms() {
 #[test]
 fn schema_descriptions_use_standard_terms() {
     check_files("fixtures/schemas", "json", |text| {
-        strings(&serde_json::from_str::<Value>(text).unwrap(), "description")
+        strings_at(&serde_json::from_str::<Value>(text).unwrap(), "description")
     });
 }
 
@@ -107,5 +108,5 @@ fn scenario_titles_use_standard_terms() {
 #[test]
 fn prose_is_reported_but_identifiers_are_not() {
     let text = "The history of `struck` [events](broker-dies.yaml): one Comes\n  again.";
-    assert_eq!(problems(text), ["replace 'comes again' with: is redelivered"]);
+    assert_eq!(wording_problems(text), ["replace 'comes again' with: is redelivered"]);
 }

@@ -9,6 +9,7 @@ use super::table::LAYERS;
 /// For each module, the modules that it imports and the location of the first such import.
 type Graph<'a> = BTreeMap<&'a str, BTreeMap<&'a str, String>>;
 
+/// The position of a module in `LAYERS`, lowest first.
 pub fn rank(module: &str) -> Option<usize> {
     LAYERS.iter().position(|layer| *layer == module)
 }
@@ -16,53 +17,53 @@ pub fn rank(module: &str) -> Option<usize> {
 /// Reports modules that have no layer, then upward chains with the shortest first.
 pub fn violations(sources: &[Source]) -> Complaints {
     let mut graph = Graph::new();
-    let mut complaints = Vec::new();
+    let mut messages = Vec::new();
     for source in sources {
         let Some(module) = source.module() else { continue };
         if rank(module).is_none() {
-            complaints.push(format!("{}: `{module}` is not in `LAYERS`", source.path));
+            messages.push(format!("{}: `{module}` is not in `LAYERS`", source.path));
             continue;
         }
         for (line, path) in &source.syntax.paths {
             let Some(path) = path.strip_prefix("crate::") else { continue };
             let target = path.split_once("::").map_or(path, |(first, _)| first);
-            let place = source.at(*line);
+            let location = source.at(*line);
             if target == "compat" {
                 // Only a re-export can name it, because unit tests build the library without it.
                 continue;
             }
             if rank(target).is_some() {
-                graph.entry(module).or_default().entry(target).or_insert(place);
+                graph.entry(module).or_default().entry(target).or_insert(location);
             } else if module != "lib" {
                 // A glob or re-export at the crate root would hide the real dependency.
-                complaints.push(format!("{place}: `{target}` is not in `LAYERS`"));
+                messages.push(format!("{location}: `{target}` is not in `LAYERS`"));
             }
         }
     }
     let mut chains: Vec<_> = graph.keys().flat_map(|start| upward_chains(&graph, start)).collect();
     chains.sort_by_key(Vec::len);
     for chain in chains {
-        let place = &graph[chain[0]][chain[1]];
-        complaints.push(format!("{place}: upward import: {}", chain.join(" -> ")));
+        let location = &graph[chain[0]][chain[1]];
+        messages.push(format!("{location}: upward import: {}", chain.join(" -> ")));
     }
-    complaints
+    messages
 }
 
 /// The shortest chain from `start` to each higher layer that it reaches.
 fn upward_chains<'a>(graph: &Graph<'a>, start: &'a str) -> Vec<Vec<&'a str>> {
-    let mut found = Vec::new();
-    let mut seen = BTreeSet::from([start]);
+    let mut chains = Vec::new();
+    let mut visited = BTreeSet::from([start]);
     let mut queue = VecDeque::from([(start, Vec::new())]);
     while let Some((module, mut chain)) = queue.pop_front() {
         chain.push(module);
         for &next in graph.get(module).into_iter().flat_map(BTreeMap::keys) {
-            if seen.insert(next) {
+            if visited.insert(next) {
                 queue.push_back((next, chain.clone()));
             }
         }
         if rank(module) > rank(start) {
-            found.push(chain);
+            chains.push(chain);
         }
     }
-    found
+    chains
 }

@@ -1,89 +1,92 @@
-//! The rules themselves, one function each.
-//! A source file comes in; sentences that say what is wrong, where, and what to do come out.
-//! A rule must never look at more than the one file that it is given.
+//! The conventions that can be checked on a single file, one function each. `layers.rs` checks
+//! imports across files.
 
 use super::source::Source;
 use super::table;
 
-/// What a rule says about one file.
+/// One message for each violation, with its location.
 pub type Complaints = Vec<String>;
 
 /// Whether `path` is `prefix` or an item below it.
-fn covers(prefix: &str, path: &str) -> bool {
+fn is_within(path: &str, prefix: &str) -> bool {
     path.strip_prefix(prefix).is_some_and(|rest| rest.is_empty() || rest.starts_with("::"))
 }
 
-/// Pure modules name no network, no process, no clock and no async runtime.
+/// Pure modules use no network, process, clock or async runtime.
 pub fn purity(source: &Source) -> Complaints {
-    let pure = source.module().is_some_and(|module| table::PURE.contains(&module));
-    if !pure || source.path == table::RECORDER {
+    let is_pure = source.module().is_some_and(|module| table::PURE.contains(&module));
+    if !is_pure || source.path == table::RECORDER {
         return Vec::new();
     }
-    let mut wrong = Vec::new();
-    for library in table::IMPURE {
-        for line in source.mentions(library) {
-            let line = source.at(line);
-            wrong.push(format!("{line}: a pure module must not name `{library}`"));
+    let mut violations = Vec::new();
+    for name in table::IMPURE {
+        for line in source.mentions(name) {
+            let location = source.at(line);
+            violations.push(format!("{location}: a pure module must not name `{name}`"));
         }
     }
     for (line, path) in &source.syntax.paths {
-        if table::IMPURE_PATHS.iter().any(|prefix| covers(prefix, path)) {
-            wrong.push(format!("{}: a pure module must not name `{path}`", source.at(*line)));
+        if table::IMPURE_PATHS.iter().any(|prefix| is_within(path, prefix)) {
+            let location = source.at(*line);
+            violations.push(format!("{location}: a pure module must not name `{path}`"));
         }
     }
-    wrong
+    violations
 }
 
-/// A library is used in one module only, so that it can be exchanged there.
+/// Each listed library is confined to its modules, so that it can be replaced.
 pub fn one_library_one_module(source: &Source) -> Complaints {
     if source.module().is_none() {
         return Vec::new();
     }
-    let mut wrong = Vec::new();
-    for (library, homes) in table::HOMES {
-        if homes.iter().any(|home| source.path.starts_with(home)) {
+    let mut violations = Vec::new();
+    for (library, allowed_paths) in table::HOMES {
+        if allowed_paths.iter().any(|prefix| source.path.starts_with(prefix)) {
             continue;
         }
         for line in source.mentions(library) {
-            let line = source.at(line);
-            wrong.push(format!("{line}: `{library}` belongs into {} only", homes.join(" and ")));
+            let location = source.at(line);
+            let allowed = allowed_paths.join(" and ");
+            violations.push(format!("{location}: `{library}` belongs into {allowed} only"));
         }
     }
-    wrong
+    violations
 }
 
-/// Every source file begins with a module comment.
+/// Every Rust file starts with a module comment.
 pub fn head(source: &Source) -> Complaints {
-    let headless = source.is_rust() && !source.text.starts_with("//! ");
-    let complaint = || format!("{}: does not begin with a `//!` head", source.path);
-    headless.then(complaint).into_iter().collect()
+    if !source.is_rust() || source.text.starts_with("//! ") {
+        return Vec::new();
+    }
+    vec![format!("{}: does not begin with a `//!` head", source.path)]
 }
 
-/// Files, columns and functions stay readable.
+/// Limits the length of Rust files, lines and functions.
 pub fn limits(source: &Source) -> Complaints {
     if !source.is_rust() {
         return Vec::new();
     }
-    let mut wrong = Vec::new();
+    let mut violations = Vec::new();
     let lines = source.text.lines().count();
     if lines > table::FILE_LINES {
-        let most = table::FILE_LINES;
-        wrong.push(format!("{}: {lines} lines, at most {most}: split it", source.path));
+        let limit = table::FILE_LINES;
+        violations.push(format!("{}: {lines} lines, at most {limit}: split it", source.path));
     }
     for (index, line) in source.text.lines().enumerate() {
         let columns = line.chars().count();
         if columns > table::COLUMNS {
-            wrong.push(format!("{}: {columns} columns", source.at(index + 1)));
+            violations.push(format!("{}: {columns} columns", source.at(index + 1)));
         }
     }
     for function in &source.syntax.functions {
-        if function.lines > table::FUNCTION_LINES {
-            let place = source.at(function.line);
-            let (name, lines) = (&function.name, function.lines);
-            wrong.push(format!("{place}: {lines} lines in one function: {name}"));
+        let lines = function.lines;
+        if lines > table::FUNCTION_LINES {
+            let location = source.at(function.line);
+            let name = &function.name;
+            violations.push(format!("{location}: {lines} lines in one function: {name}"));
         }
     }
-    wrong
+    violations
 }
 
 /// `flatten` and `untagged` buffer their input, so errors lose their location.
@@ -91,44 +94,46 @@ pub fn serde_options(source: &Source) -> Complaints {
     if !source.is_rust() || !source.path.starts_with("src/") {
         return Vec::new();
     }
-    let mut wrong = Vec::new();
+    let mut violations = Vec::new();
     for (line, option) in &source.syntax.serde_options {
         if matches!(option.as_str(), "flatten" | "untagged") {
-            wrong.push(format!("{}: serde `{option}` loses error locations", source.at(*line)));
+            let location = source.at(*line);
+            violations.push(format!("{location}: serde `{option}` loses error locations"));
         }
     }
-    wrong
+    violations
 }
 
-/// A file is named for what it holds.
+/// No file or directory has a name such as `utils`.
 pub fn file_names(source: &Source) -> Complaints {
-    let parts = source.path.split('/').map(|part| part.split('.').next().unwrap_or(part));
-    let vague = parts.filter(|part| table::VAGUE.contains(part));
-    vague
-        .map(|part| format!("{}: `{part}` says nothing; name what it holds", source.path))
+    let stems = source.path.split('/').map(|name| name.split('.').next().unwrap_or(name));
+    stems
+        .filter(|stem| table::VAGUE.contains(stem))
+        .map(|stem| format!("{}: `{stem}` says nothing; name what it holds", source.path))
         .collect()
 }
 
-/// Nothing depends on a registry's address or on the machine that it was written on.
+/// No file depends on a registry's address, or on the machine where it was written.
 pub fn no_foreign_places(source: &Source) -> Complaints {
-    let name = source.path.rsplit('/').next().unwrap_or("");
-    if table::LOCK_FILES.contains(&name) {
+    let file_name = source.path.rsplit('/').next().unwrap_or("");
+    if table::LOCK_FILES.contains(&file_name) {
         return Vec::new();
     }
-    let mut wrong = Vec::new();
+    let mut violations = Vec::new();
     for (index, line) in source.text.lines().enumerate() {
         for host in table::REGISTRY_HOSTS.iter().filter(|host| line.contains(**host)) {
-            wrong.push(format!("{}: names the registry {host}", source.at(index + 1)));
+            violations.push(format!("{}: names the registry {host}", source.at(index + 1)));
         }
-        for place in table::PLACES.iter().filter(|place| starts_a_path(line, place)) {
-            wrong.push(format!("{}: names a path of one machine, {place}", source.at(index + 1)));
+        for prefix in table::PLACES.iter().filter(|prefix| has_absolute_path(line, prefix)) {
+            let location = source.at(index + 1);
+            violations.push(format!("{location}: names a path of one machine, {prefix}"));
         }
     }
-    wrong
+    violations
 }
 
-/// `/x/` at the beginning of an absolute path, not inside a longer one.
-fn starts_a_path(line: &str, place: &str) -> bool {
-    let inside = |c: char| c.is_alphanumeric() || "._-/}$".contains(c);
-    line.match_indices(place).any(|(at, _)| !line[..at].chars().next_back().is_some_and(inside))
+/// Whether `prefix` occurs in the line as the start of a path, and not inside a longer one.
+fn has_absolute_path(line: &str, prefix: &str) -> bool {
+    let is_path_char = |c: char| c.is_alphanumeric() || "._-/}$".contains(c);
+    line.match_indices(prefix).any(|(start, _)| !line[..start].ends_with(is_path_char))
 }

@@ -6,8 +6,7 @@ use std::sync::OnceLock;
 
 use super::syntax::Syntax;
 
-/// Folders that are made, not written.
-const MADE: [&str; 9] = [
+const GENERATED_DIRS: [&str; 9] = [
     "target",
     ".git",
     "node_modules",
@@ -21,7 +20,7 @@ const MADE: [&str; 9] = [
 
 /// One text file of the project.
 pub struct Source {
-    /// Path below the project, with `/`.
+    /// Relative to the project root.
     pub path: String,
     pub text: String,
     /// Empty unless `is_rust`.
@@ -40,11 +39,11 @@ impl Source {
 
     /// Whether this is Rust code of the runner or its tests.
     pub fn is_rust(&self) -> bool {
-        let ours = self.path.starts_with("src/") || self.path.starts_with("tests/");
-        ours && self.path.ends_with(".rs")
+        let is_in_package = self.path.starts_with("src/") || self.path.starts_with("tests/");
+        is_in_package && self.path.ends_with(".rs")
     }
 
-    /// `src/checks/effects.rs` is in module `checks`; what is no Rust below `src` is in none.
+    /// The top-level module of a Rust file below `src`: `checks` for `src/checks/effects.rs`.
     pub fn module(&self) -> Option<&str> {
         if !self.path.ends_with(".rs") {
             return None;
@@ -53,7 +52,7 @@ impl Source {
         Some(first.strip_suffix(".rs").unwrap_or(first))
     }
 
-    /// Where line `line` (from 1) is, for messages.
+    /// `path:line`, for messages. Lines count from 1.
     pub fn at(&self, line: usize) -> String {
         format!("{}:{line}", self.path)
     }
@@ -61,8 +60,8 @@ impl Source {
     /// The line of each non-test path that has `name` as a segment.
     pub fn mentions(&self, name: &str) -> Vec<usize> {
         let paths = self.syntax.paths.iter();
-        let found = paths.filter(|(_, path)| path.split("::").any(|segment| segment == name));
-        found.map(|(line, _)| *line).collect()
+        let matching = paths.filter(|(_, path)| path.split("::").any(|segment| segment == name));
+        matching.map(|(line, _)| *line).collect()
     }
 }
 
@@ -75,21 +74,21 @@ pub fn project() -> &'static [Source] {
 fn read_project() -> Vec<Source> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let mut paths = Vec::new();
-    walk(root, &mut paths);
+    collect_files(root, &mut paths);
     paths.sort();
     let read = |path: PathBuf| {
-        let below = path.strip_prefix(root).ok()?.to_str()?.to_owned();
-        Some(Source::new(&below, &fs::read_to_string(&path).ok()?))
+        let relative = path.strip_prefix(root).ok()?.to_str()?.to_owned();
+        Some(Source::new(&relative, &fs::read_to_string(&path).ok()?))
     };
     paths.into_iter().filter_map(read).collect()
 }
 
-fn walk(dir: &Path, paths: &mut Vec<PathBuf>) {
+fn collect_files(dir: &Path, paths: &mut Vec<PathBuf>) {
     for entry in fs::read_dir(dir).unwrap().map(Result::unwrap) {
         let name = entry.file_name().to_string_lossy().into_owned();
         let kind = entry.file_type().unwrap();
-        if kind.is_dir() && !MADE.contains(&name.as_str()) {
-            walk(&entry.path(), paths);
+        if kind.is_dir() && !GENERATED_DIRS.contains(&name.as_str()) {
+            collect_files(&entry.path(), paths);
         } else if kind.is_file() && name != ".git" {
             paths.push(entry.path());
         }

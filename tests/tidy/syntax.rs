@@ -28,14 +28,14 @@ impl Syntax {
         let stem = path.trim_end_matches(".rs").trim_end_matches("/mod");
         let module = ["crate"].into_iter().chain(stem.split('/').skip(1));
         let module = module.map(str::to_owned).collect();
-        let mut collector = Collector { found: Self::default(), module, in_test: false };
+        let mut collector = Collector { syntax: Self::default(), module, in_test: false };
         collector.visit_file(&file);
-        collector.found
+        collector.syntax
     }
 }
 
 struct Collector {
-    found: Syntax,
+    syntax: Syntax,
     module: Vec<String>,
     in_test: bool,
 }
@@ -54,7 +54,7 @@ impl Collector {
                 resolved.push(segment.clone());
             }
         }
-        self.found.paths.push((line, resolved.join("::")));
+        self.syntax.paths.push((line, resolved.join("::")));
     }
 
     fn record_idents(&mut self, idents: Vec<Ident>) {
@@ -64,28 +64,31 @@ impl Collector {
         }
     }
 
-    fn use_tree(&mut self, prefix: &[String], tree: &UseTree) {
-        let with = |name: String| [prefix.to_vec(), vec![name]].concat();
+    fn record_use_tree(&mut self, prefix: &[String], tree: &UseTree) {
+        let path_to = |name: String| [prefix.to_vec(), vec![name]].concat();
         match tree {
-            UseTree::Path(path) => self.use_tree(&with(path.ident.to_string()), &path.tree),
+            UseTree::Path(path) => {
+                self.record_use_tree(&path_to(path.ident.to_string()), &path.tree)
+            }
             UseTree::Name(syn::UseName { ident })
             | UseTree::Rename(syn::UseRename { ident, .. }) => {
-                self.record(line_of(ident), &with(ident.to_string()));
+                self.record(line_of(ident), &path_to(ident.to_string()));
             }
             UseTree::Glob(glob) => {
-                self.record(glob.star_token.spans[0].start().line, &with("*".to_owned()));
+                self.record(glob.star_token.spans[0].start().line, &path_to("*".to_owned()));
             }
             UseTree::Group(group) => {
                 for item in &group.items {
-                    self.use_tree(prefix, item);
+                    self.record_use_tree(prefix, item);
                 }
             }
         }
     }
 
     /// `syn` leaves macro and attribute arguments unparsed, so look for `a::b` in their tokens.
-    fn tokens(&mut self, tokens: TokenStream) {
-        let (mut path, mut colons) = (Vec::new(), 0);
+    fn record_tokens(&mut self, tokens: TokenStream) {
+        let mut path = Vec::new();
+        let mut colons = 0;
         for token in tokens {
             if matches!(&token, TokenTree::Punct(punct) if punct.as_char() == ':') {
                 colons += 1;
@@ -97,17 +100,17 @@ impl Collector {
             colons = 0;
             match token {
                 TokenTree::Ident(ident) => path.push(ident),
-                TokenTree::Group(group) => self.tokens(group.stream()),
+                TokenTree::Group(group) => self.record_tokens(group.stream()),
                 TokenTree::Punct(_) | TokenTree::Literal(_) => {}
             }
         }
         self.record_idents(path);
     }
 
-    fn function(&mut self, signature: &syn::Signature, body: &syn::Block) {
+    fn record_function(&mut self, signature: &syn::Signature, body: &syn::Block) {
         let line = line_of(&signature.ident);
         let lines = body.brace_token.span.close().end().line - line + 1;
-        self.found.functions.push(Function { name: signature.ident.to_string(), line, lines });
+        self.syntax.functions.push(Function { name: signature.ident.to_string(), line, lines });
     }
 }
 
@@ -133,15 +136,15 @@ impl Visit<'_> for Collector {
         } else if list.path.is_ident("serde") && !self.in_test {
             let options = arguments(list);
             let names = options.iter().filter_map(|option| option.path().get_ident());
-            self.found.serde_options.extend(names.map(|name| (line_of(name), name.to_string())));
+            self.syntax.serde_options.extend(names.map(|name| (line_of(name), name.to_string())));
         }
         self.visit_path(&list.path);
-        self.tokens(list.tokens.clone());
+        self.record_tokens(list.tokens.clone());
     }
 
     fn visit_macro(&mut self, call: &syn::Macro) {
         self.visit_path(&call.path);
-        self.tokens(call.tokens.clone());
+        self.record_tokens(call.tokens.clone());
     }
 
     fn visit_path(&mut self, path: &syn::Path) {
@@ -150,7 +153,7 @@ impl Visit<'_> for Collector {
     }
 
     fn visit_use_tree(&mut self, tree: &UseTree) {
-        self.use_tree(&[], tree);
+        self.record_use_tree(&[], tree);
     }
 
     fn visit_item_mod(&mut self, item: &syn::ItemMod) {
@@ -160,18 +163,18 @@ impl Visit<'_> for Collector {
     }
 
     fn visit_item_fn(&mut self, item: &syn::ItemFn) {
-        self.function(&item.sig, &item.block);
+        self.record_function(&item.sig, &item.block);
         visit::visit_item_fn(self, item);
     }
 
     fn visit_impl_item_fn(&mut self, item: &syn::ImplItemFn) {
-        self.function(&item.sig, &item.block);
+        self.record_function(&item.sig, &item.block);
         visit::visit_impl_item_fn(self, item);
     }
 
     fn visit_trait_item_fn(&mut self, item: &syn::TraitItemFn) {
         if let Some(body) = &item.default {
-            self.function(&item.sig, body);
+            self.record_function(&item.sig, body);
         }
         visit::visit_trait_item_fn(self, item);
     }
@@ -188,7 +191,7 @@ fn arguments(list: &syn::MetaList) -> Punctuated<Meta, Token![,]> {
 fn requires_test(condition: &Meta) -> bool {
     match condition {
         Meta::List(list) if list.path.is_ident("all") => arguments(list).iter().any(requires_test),
-        other => other.path().is_ident("test"),
+        _ => condition.path().is_ident("test"),
     }
 }
 
@@ -240,7 +243,8 @@ mod tests {
         let text = "trait T { fn a(&self); }\nfn b(x: [u8; 4]) -> u8\nwhere T: X,\n{\n  '}';\n}\n\
             type F = fn(u32);\nimpl S { fn c() {\n} }";
         let functions = Syntax::parse("src/x.rs", text).functions;
-        let found: Vec<_> = functions.iter().map(|f| (f.line, f.lines)).collect();
-        assert_eq!(found, [(2, 5), (8, 2)]);
+        let spans: Vec<_> =
+            functions.iter().map(|function| (function.line, function.lines)).collect();
+        assert_eq!(spans, [(2, 5), (8, 2)]);
     }
 }

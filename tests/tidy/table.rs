@@ -34,13 +34,13 @@ pub const LAYERS: &[&str] = &[
 pub const LIVE: &[&str] =
     &["env", "process", "containers", "proxy", "brokers", "workers", "effects", "faults", "run"];
 
-/// Modules that give the same answer for the same input, today and from disk.
+/// Modules whose output depends only on their input, so that a saved run can be judged again.
 pub const PURE: &[&str] = &[
     "names", "wire", "evidence", "spec", "checks", "suite", "plan", "crash", "verdict", "reports",
     "saved",
 ];
 
-/// The one file of a pure module that has a clock: it gives every record its time.
+/// The only file of a pure module that may read the clock, because it timestamps each record.
 pub const RECORDER: &str = "src/evidence/recorder.rs";
 
 /// Names that no pure module may use.
@@ -68,7 +68,7 @@ pub const IMPURE_PATHS: [&str; 6] = [
     "std::time::SystemTime",
 ];
 
-/// Where a library is at home; elsewhere it is not named.
+/// Each replaceable library, and the path prefixes of the files that may use it.
 pub const HOMES: &[(&str, &[&str])] = &[
     ("serde_saphyr", &["src/suite/", "src/workers/manifest"]),
     ("granit_parser", &["src/suite/loading/expand/"]),
@@ -86,14 +86,14 @@ pub const FILE_LINES: usize = 500;
 pub const FUNCTION_LINES: usize = 70;
 pub const COLUMNS: usize = 100;
 
-/// File and folder names that say nothing.
+/// Forbidden file and directory names.
 pub const VAGUE: [&str; 9] =
     ["utils", "util", "manager", "managers", "helper", "helpers", "common", "misc", "stuff"];
 
-/// Generated files that list where packages came from.
+/// Generated files, which may name registries.
 pub const LOCK_FILES: [&str; 3] = ["Cargo.lock", "package-lock.json", "go.sum"];
 
-/// Addresses that belong into a user's own settings. In two parts, so that this file is clean too.
+/// Registry addresses belong in the user's settings. `concat!` keeps them out of this file's text.
 pub const REGISTRY_HOSTS: [&str; 13] = [
     concat!("docker", ".io/"),
     concat!("ghcr", ".io"),
@@ -110,5 +110,5 @@ pub const REGISTRY_HOSTS: [&str; 13] = [
     concat!("proxy.golang", ".org"),
 ];
 
-/// Absolute paths of one machine.
+/// Absolute paths that exist only on one development machine.
 pub const PLACES: [&str; 2] = [concat!("/", "work/"), concat!("/tmp", "/w/")];
