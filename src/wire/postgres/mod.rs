@@ -184,12 +184,14 @@ impl SqlError {
         Self::failing_request(request).is_some()
     }
 
-    /// A request that the server rejects, to send in place of a `Query` or a `Bind`.
+    /// A request that the server rejects, to send in place of a `Query`, `Bind` or `CopyData`.
     pub(super) fn failing_request(request: &Frame) -> Option<Vec<u8>> {
         match request.bytes.first()? {
             b'Q' => Some(encode(b'Q', &format!("EXECUTE {MISSING_STATEMENT}\0"))),
             // The unnamed portal, the statement, and no formats, parameters or result formats.
             b'B' => Some(encode(b'B', &format!("\0{MISSING_STATEMENT}\0\0\0\0\0\0\0"))),
+            // `CopyFail`, whose text the server repeats in its error.
+            b'd' => Some(encode(b'f', &format!("{MISSING_STATEMENT}\0"))),
             _ => None,
         }
     }
@@ -251,10 +253,11 @@ mod tests {
     }
 
     #[test]
-    fn copy_data_cannot_fail_like_a_statement() {
+    fn copy_data_is_replaced_with_copy_fail() {
         let mut parser = ConnectionParser::new(ServerKind::Postgres, BTreeSet::new());
         parse(&mut parser, Direction::ToServer, b"\0\0\0\x09\0\x03\0\0\0");
         let row = parse(&mut parser, Direction::ToServer, &encode(b'd', "e-0001\n"));
-        assert!(!SqlError::is_possible_for(&row));
+        let request = parser.inject_sql_error(&row, SqlError::ReadOnly);
+        assert_eq!(request, Some(encode(b'f', "ackproof_injected_error\0")));
     }
 }
