@@ -117,7 +117,7 @@ pub use crate::{
 
 /// Reads the suites, pins, profiles and worker manifests in these files and directories.
 ///
-/// Unreadable files are listed in [`Loaded::problems`] and rejected by [`build_plan`].
+/// Unreadable files are listed in [`LoadedFiles::problems`] and rejected by [`build_plan`].
 pub fn load<P: AsRef<std::path::Path>>(paths: &[P]) -> LoadedFiles {
     suite::load(paths)
 }

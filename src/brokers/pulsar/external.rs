@@ -77,7 +77,7 @@ impl PulsarObserver {
     pub(crate) fn external(session: &ClusterSession) -> io::Result<Self> {
         let gateway = Arc::clone(&session.gateway);
         let address = gateway.cluster.file.parse_admin_address().map_err(Error::other)?;
-        // `Remote` sets the port of each request.
+        // `ExternalCluster` sets the port of each request.
         let mut admin = AdminClient::new("http://127.0.0.1:0").map_err(Error::other)?;
         admin.external_cluster =
             Some(ExternalCluster { gateway, address, bootstrap: session.bootstrap.clone() });
