@@ -1,6 +1,5 @@
-//! Words of reports and of the worker protocol that no YAML file has, for `ackproof explain`.
-//! Types come in that other modules own; their schema comes out, with only the keys that hold them.
-//! It must never be written or read: `reports::json` and `workers::protocol` have the real forms.
+//! Schemas from which `ackproof explain` describes the keywords of reports, the worker protocol and
+//! the glossary. They are never serialised: see `reports::json` and `workers::protocol` for that.
 
 use schemars::JsonSchema;
 

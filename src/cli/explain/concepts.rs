@@ -1,6 +1,6 @@
 //! Maps common Kafka and Pulsar terms to the suite keywords that cover them.
 
-use super::wrapped;
+use super::wrap_list;
 
 struct Concept {
     name: &'static str,
@@ -67,5 +67,5 @@ pub(super) fn explain(word: &str) -> Option<String> {
     let concept = CONCEPTS.iter().find(|concept| concept.name == name)?;
     let summary = concept.summary.join("\n  ");
     let related: Vec<&str> = concept.related.split(' ').collect();
-    Some(format!("{name}  (concepts)\n  {summary}\n  see also:\n{}", wrapped(&related)))
+    Some(format!("{name}  (concepts)\n  {summary}\n  see also:\n{}", wrap_list(&related)))
 }
