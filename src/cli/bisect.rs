@@ -46,7 +46,7 @@ fn parse_version(text: &str) -> Result<String, &'static str> {
 pub(super) async fn run(arguments: BisectArguments) -> Result<u8, Error> {
     let BisectArguments { name, good, bad, versions, selection, planning, out, execution } =
         arguments;
-    let selection = selection.with(planning);
+    let selection = selection.into_selection(planning);
     let options = execution.into_run_options(out);
     let request = BisectRequest { name, good, bad, versions, selection, options };
     let result = bisect::run(&request).await?;

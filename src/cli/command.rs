@@ -1,16 +1,14 @@
-//! The command line: verbs and options, parsed by clap, handed to the functions of this folder.
-//! Arguments come in; the exit code of the verb comes out.
-//! It must never interpret a suite or a report: it only says who does.
+//! Defines the command line with clap, and dispatches each subcommand to its module.
 
 use std::path::PathBuf;
 
 use clap::builder::Resettable;
-use clap::{Arg, Args, CommandFactory, FromArgMatches, Parser, Subcommand};
+use clap::{Arg, CommandFactory, FromArgMatches, Parser, Subcommand};
+use tracing_subscriber::EnvFilter;
 
 use super::arguments::{WORKERS_VARIABLE, command_line, path_or_built_in};
 use super::explain::Explanations;
 use super::hidden::{RedactedStderr, hide_what_is_asked_for};
-use super::output::report_error;
 use super::run_options::{RunArguments, Verbosity};
 use super::selection::{PlanArguments, SelectionArguments};
 use super::{
@@ -20,25 +18,24 @@ use super::{
 };
 use crate::containers::cleanup::CleanupScope;
 use crate::containers::image::ImageChoice;
+use crate::drivers::Error;
 use crate::drivers::pipeline::baseline::BaselineReport;
 use crate::drivers::pipeline::options::RunOptions;
-use crate::drivers::pipeline::{interrupt, pins_lock, progress, reaper};
-use crate::drivers::planning::selection::Selection;
-use crate::drivers::planning::{secrets, worker_dirs};
-use crate::env::settings::ServerSettings;
+use crate::drivers::pipeline::{progress, reaper};
+use crate::drivers::planning::worker_dirs;
 use crate::names::BrokerKind;
 use crate::suite::Problem;
 
 /// Run chaos and conformance tests against real Kafka, Pulsar and PostgreSQL servers.
 #[derive(Debug, Parser)]
 #[command(version, propagate_version = true, max_term_width = 100)]
-struct Command {
+struct Cli {
     #[command(subcommand)]
-    verb: Verb,
+    verb: Command,
 }
 
 #[derive(Debug, Subcommand)]
-enum Verb {
+enum Command {
     /// Run suites on real servers and write reports.
     Run {
         #[command(flatten)]
@@ -214,7 +211,7 @@ enum Verb {
         #[arg(long, value_enum, default_value = "auto")]
         images: ImageChoice,
         #[command(flatten)]
-        doing: Doing,
+        doing: images::ImageAction,
     },
     /// Remove containers, volumes and networks left by runs that are no longer active.
     Clean {
@@ -233,19 +230,7 @@ enum Verb {
     Man,
 }
 
-/// What is done with images that are there.
-#[derive(Debug, Args)]
-struct Doing {
-    /// Start all servers in parallel, report their startup times, then remove them.
-    #[arg(long)]
-    boot: bool,
-    /// Write the hashes of image contents and worker lock files to `pins.lock`, next to
-    /// `pins.yaml`, for use with `run --locked`.
-    #[arg(long, conflicts_with = "boot")]
-    lock: bool,
-}
-
-/// Brokers, as the command line spells them.
+/// The command-line values of [`BrokerKind`].
 #[derive(Debug, Clone, Copy, clap::ValueEnum)]
 pub enum Broker {
     Kafka,
@@ -261,171 +246,133 @@ impl From<Broker> for BrokerKind {
     }
 }
 
-/// Every verb and option, as clap knows them.
+/// The clap definition of all subcommands and options.
 pub fn definition() -> clap::Command {
-    Command::command()
+    Cli::command()
 }
 
-/// The arguments as they were typed. An empty variable counts as not set, here as everywhere.
-fn parsed() -> Result<Command, clap::Error> {
+/// An empty `ACKPROOF_WORKERS` counts as unset, like every other variable.
+fn parse_arguments() -> Result<Command, clap::Error> {
     let is_empty = std::env::var_os(WORKERS_VARIABLE).is_some_and(|value| value.is_empty());
-    let without = |argument: Arg| match argument.get_env() {
+    let ignore_empty_variable = |argument: Arg| match argument.get_env() {
         Some(name) if is_empty && name == WORKERS_VARIABLE => argument.env(Resettable::Reset),
         _ => argument,
     };
-    let command = definition().mut_subcommands(|verb| verb.mut_args(without));
-    Command::from_arg_matches(&command.try_get_matches()?)
+    let parser = definition().mut_subcommands(|command| command.mut_args(ignore_empty_variable));
+    Ok(Cli::from_arg_matches(&parser.try_get_matches()?)?.verb)
 }
 
-/// Parses the arguments, does what they say, and gives the exit code.
+/// Parses the arguments, runs the subcommand and returns the exit code.
 pub fn main() -> u8 {
     if let Some(is_clean) = reaper::run_if_reaper() {
         return if is_clean { exit::OK } else { exit::INCONCLUSIVE };
     }
-    let command = match parsed() {
+    let command = match parse_arguments() {
         Ok(command) => command,
         Err(error) => {
+            // clap also returns `--help` and `--version` as errors, which go to standard output.
             let printed = error.print();
             return if error.use_stderr() { exit::USAGE } else { output::after(printed, exit::OK) };
         }
     };
-    log_to_stderr();
-    if let Verb::Run { verbosity, .. }
-    | Verb::Rerun { verbosity, .. }
-    | Verb::Try { verbosity, .. }
-    | Verb::Bisect { verbosity, .. }
-    | Verb::Chaos { verbosity, .. }
-    | Verb::Sweep { verbosity, .. } = &command.verb
+    init_logging();
+    if let Command::Run { verbosity, .. }
+    | Command::Rerun { verbosity, .. }
+    | Command::Try { verbosity, .. }
+    | Command::Bisect { verbosity, .. }
+    | Command::Chaos { verbosity, .. }
+    | Command::Sweep { verbosity, .. } = &command
     {
         progress::set_verbose(verbosity.verbose);
     }
-    match hide_what_is_asked_for() {
-        // It names this problem among the others.
-        Err(_) if matches!(command.verb, Verb::Doctor { .. }) => {}
-        Err(problems) => return output::report_invalid_variables(&problems),
-        Ok(()) => {}
+    // `doctor` lists these problems with its other checks.
+    if let Err(problems) = hide_what_is_asked_for()
+        && !matches!(command, Command::Doctor { .. })
+    {
+        return output::report_invalid_variables(&problems);
     }
-    let runtime = match tokio::runtime::Builder::new_multi_thread().enable_all().build() {
-        Ok(runtime) => runtime,
+    match tokio::runtime::Builder::new_multi_thread().enable_all().build() {
+        Ok(runtime) => runtime.block_on(dispatch(command)).unwrap_or_else(output::report_error),
         Err(error) => {
-            output::message(&format!("cannot start the runtime: {error}"));
-            return exit::INCONCLUSIVE;
+            output::fail(exit::INCONCLUSIVE, format!("cannot start the runtime: {error}"))
         }
-    };
-    runtime.block_on(dispatch(command.verb))
+    }
 }
 
-/// `RUST_LOG` decides; warnings by default.
-fn log_to_stderr() {
-    let filter = tracing_subscriber::EnvFilter::try_from_default_env().unwrap_or_else(|_| {
-        tracing_subscriber::EnvFilter::new("warn,librdkafka=error,sqlx::pool=error")
-    });
+/// Logs warnings to standard error, unless `RUST_LOG` sets another filter.
+fn init_logging() {
+    let filter = EnvFilter::try_from_default_env()
+        .unwrap_or_else(|_| EnvFilter::new("warn,librdkafka=error,sqlx::pool=error"));
     let log = tracing_subscriber::fmt().with_env_filter(filter).with_writer(|| RedactedStderr);
-    // It would say on standard error that it cannot write there, and panic over that: under
-    // `| head` any task that logs would end, and nobody wait for the rest of its unit.
+    // Reporting a failed write to standard error would panic. Under `| head`, that would end every
+    // task that logs, and leave its unit unsupervised.
     log.log_internal_errors(false).init();
 }
 
-/// Prints what came out, or the problem.
-fn told(result: Result<String, Problem>) -> u8 {
-    match result {
-        Ok(text) => output::result(&text, exit::OK),
-        Err(problem) => {
-            output::message(&problem.rendered);
-            exit::USAGE
-        }
-    }
-}
-
-async fn dispatch(verb: Verb) -> u8 {
-    match verb {
-        Verb::Run { selection, planning, out, running, locked, baseline, .. } => {
-            let (runnable, lock_file) = match selection.with(planning).load_and_plan() {
-                Ok(planned) => planned,
-                Err(problems) => return output::report_problems(&problems),
-            };
+async fn dispatch(command: Command) -> Result<u8, Error> {
+    let code = match command {
+        Command::Run { selection, planning, out, running, locked, baseline, .. } => {
+            let (runnable, lock_file) = selection.into_selection(planning).load_and_plan()?;
             let lock = locked.then_some(lock_file);
             let options = RunOptions { lock, baseline, ..running.into_run_options(out) };
             run::run_if_comparable(&options, command_line(), &runnable).await
         }
-        Verb::Rerun { dir, workers, out, running, .. } => {
+        Command::Rerun { dir, workers, out, running, .. } => {
             rerun::rerun(&dir, &workers, running.into_run_options(out)).await
         }
-        Verb::Try { arguments, service, .. } => {
-            try_command::run_with(&arguments, &service).await.unwrap_or_else(report_error)
+        Command::Try { arguments, service, .. } => {
+            try_command::run_with(&arguments, &service).await?
         }
-        Verb::Sweep { arguments, .. } => sweep::sweep(arguments, command_line()).await,
-        Verb::Bisect { arguments, .. } => {
-            bisect::run(*arguments).await.unwrap_or_else(report_error)
+        Command::Sweep { arguments, .. } => sweep::sweep(arguments, command_line()).await,
+        Command::Bisect { arguments, .. } => bisect::run(*arguments).await?,
+        Command::Chaos { options, .. } => chaos::run(&options).await?,
+        Command::Judge { dir } => judge::judge(&dir),
+        Command::Verify { report, expect } => verify::verify(&report, expect.as_ref()),
+        Command::List(arguments) => list::run(&arguments),
+        Command::Completions { shell } => {
+            output::result(&completions::completions(shell), exit::OK)
         }
-        Verb::Chaos { options, .. } => chaos::run(&options).await.unwrap_or_else(report_error),
-        Verb::Judge { dir } => judge::judge(&dir),
-        Verb::Verify { report, expect } => verify::verify(&report, expect.as_ref()),
-        Verb::List(arguments) => list::run(&arguments),
-        Verb::Completions { shell } => output::result(&completions::completions(shell), exit::OK),
-        Verb::Man => output::after(man::write(&mut std::io::stdout()), exit::OK),
-        Verb::Validate(arguments) => match arguments.candidate() {
-            Some(candidate) => conform::conform(&candidate).await,
+        Command::Man => output::after(man::write(&mut std::io::stdout()), exit::OK),
+        Command::Validate(arguments) => match arguments.candidate() {
+            Some(worker) => conform::conform(&worker).await,
             None => validate::run(&arguments, validate::Surroundings::here()),
         },
-        Verb::Init { dir, broker, partitions } => {
-            told(init::init(&dir, init::Choice { broker: broker.into(), partitions }))
+        Command::Init { dir, broker, partitions } => {
+            let options = init::Choice { broker: broker.into(), partitions };
+            print_text_or_problem(init::init(&dir, options))
         }
-        Verb::Export(arguments) => told(export::export(&arguments)),
-        Verb::Plan { selection, planning, json } => print_plan(&selection.with(planning), json),
-        Verb::Explain { word, suites } => told(match word {
-            Some(word) => Explanations::open(&suites).of(&word),
+        Command::Export(arguments) => print_text_or_problem(export::export(&arguments)),
+        Command::Plan { selection, planning, json } => {
+            plan::run(&selection.into_selection(planning), json)?
+        }
+        Command::Explain { word, suites } => print_text_or_problem(match word {
+            Some(keyword) => Explanations::open(&suites).of(&keyword),
             None => Ok(explain::list()),
         }),
-        Verb::Schema { kind } => output::result(&schema::text(kind.into()), exit::OK),
-        Verb::Diff(arguments) => diff::diff(&arguments),
-        Verb::Compare { dirs, json } => {
-            compare::compare(&dirs, if json { compare::Form::Json } else { compare::Form::here() })
+        Command::Schema { kind } => output::result(&schema::text(kind.into()), exit::OK),
+        Command::Diff(arguments) => diff::diff(&arguments),
+        Command::Compare { dirs, json } => {
+            let format = if json { compare::Form::Json } else { compare::Form::here() };
+            compare::compare(&dirs, format)
         }
-        Verb::Report { wanted } => report::report(&wanted),
-        Verb::Doctor { workers } => {
+        Command::Report { wanted: subcommand } => report::report(&subcommand),
+        Command::Doctor { workers } => {
             doctor::doctor(&workers.unwrap_or_else(worker_dirs::default_dir)).await
         }
-        Verb::Images { selection, images, doing } => get_images(selection, images, &doing).await,
-        Verb::Clean { all } => {
-            clean::clean(if all { CleanupScope::DeadAndKeptRuns } else { CleanupScope::DeadRuns })
-                .await
+        Command::Images { selection, images: choice, doing: action } => {
+            images::run(selection, choice, &action).await?
         }
-    }
-}
-
-fn print_plan(selection: &Selection, json: bool) -> u8 {
-    let suites = selection.load_suites();
-    let planned = match selection.plan(&suites) {
-        Ok(runnable) => runnable.plan,
-        Err(problems) => return output::report_problems(&problems),
+        Command::Clean { all } => {
+            let scope = if all { CleanupScope::DeadAndKeptRuns } else { CleanupScope::DeadRuns };
+            clean::clean(scope).await
+        }
     };
-    match secrets::redact(&planned).map(|redacted| redacted.unwrap_or(planned)) {
-        Ok(shown) if json => output::document("plan", plan::json(&shown)),
-        Ok(shown) => output::result(&plan::with_defaults(&shown, &suites.loaded), exit::OK),
-        Err(problem) => output::report_invalid_variables(&[problem]),
-    }
+    Ok(code)
 }
 
-async fn get_images(selection: SelectionArguments, choice: ImageChoice, doing: &Doing) -> u8 {
-    if let Err(problems) = ServerSettings::from_environment() {
-        return output::report_invalid_variables(&problems);
-    }
-    match selection.with(PlanArguments::DEFAULT).load_and_plan() {
-        Ok((_, lock_file)) if doing.lock && pins_lock::is_built_in(&lock_file) => {
-            let hint = pins_lock::relock_hint(&lock_file);
-            output::message(&format!("the built-in pins.lock is read-only; {hint}"));
-            exit::USAGE
-        }
-        Ok((runnable, lock_file)) if doing.lock => {
-            let locked = images::lock(&runnable, choice, &lock_file);
-            interrupt::unless_interrupted(locked).await.unwrap_or(exit::INTERRUPTED)
-        }
-        Ok((runnable, _)) if doing.boot => images::boot(&runnable.plan, choice).await,
-        Ok((runnable, _)) => {
-            let images = images::images(&runnable.plan, choice);
-            interrupt::unless_interrupted(images).await.unwrap_or(exit::INTERRUPTED)
-        }
-        Err(problems) => output::report_problems(&problems),
+fn print_text_or_problem(result: Result<String, Problem>) -> u8 {
+    match result {
+        Ok(text) => output::result(&text, exit::OK),
+        Err(problem) => output::fail(exit::USAGE, problem.rendered),
     }
 }

@@ -1,6 +1,5 @@
-//! `ackproof compare`: what each client showed in the same scenarios, and in what they differ.
-//! Output directories of runs come in; a page of Markdown, or a document, comes out.
-//! It must never use anything but the evidence, and never call a difference a fault.
+//! `ackproof compare`: shows how client libraries behaved in the same scenarios, according to the
+//! histories of saved runs. A difference between clients is not a failure.
 
 use std::collections::BTreeSet;
 use std::io::IsTerminal;
@@ -12,77 +11,65 @@ use crate::reports::client_comparison::{ClientComparison, ComparisonRow};
 use crate::reports::json;
 use crate::saved::combine;
 use crate::saved::parts::SavedRun;
+use crate::verdict::CellReport;
 use crate::verdict::client_behaviour::ClientBehaviour;
 
-/// How the comparison is written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Form {
-    /// For a terminal.
     Text,
     Markdown,
     Json,
 }
 
 impl Form {
-    /// What standard output takes best: people read no markup.
+    /// Plain text on a terminal, and Markdown otherwise.
     pub fn here() -> Self {
         if std::io::stdout().is_terminal() { Self::Text } else { Self::Markdown }
     }
 }
 
-/// Compares the cells of all these runs.
-pub fn compare(dirs: &[PathBuf], form: Form) -> u8 {
-    let (mut rows, mut code) = (Vec::new(), exit::OK);
+/// Prints the comparison of the runs in `dirs`, and returns the exit code.
+pub fn compare(dirs: &[PathBuf], format: Form) -> u8 {
+    let mut rows = Vec::new();
+    let mut code = exit::OK;
     let mut seen = BTreeSet::new();
     for dir in dirs {
         if !seen.insert(dir.canonicalize().unwrap_or_else(|_| dir.clone())) {
-            output::message(&format!("cannot compare: {} is specified twice", dir.display()));
-            return exit::USAGE;
+            let message = format!("cannot compare: {} is specified twice", dir.display());
+            return output::fail(exit::USAGE, message);
         }
-        match SavedRun::load(dir) {
-            Ok(run) => {
-                let all = run.parts.iter().map(|part| &part.evidence.files);
-                for (unit, files) in
-                    all.flat_map(|files| files.keys().map(move |unit| (unit, files)))
-                {
-                    if let Some(Err(why)) = HistorySource::Disk(files).load_whole(unit) {
-                        output::message(&format!("skipped {unit}: {why}"));
-                        code = exit::INCONCLUSIVE;
-                    }
+        let run = match SavedRun::load(dir) {
+            Ok(run) => run,
+            Err(error) => return output::fail(exit::USAGE, format!("cannot compare: {error}")),
+        };
+        for files in run.parts.iter().map(|part| &part.evidence.files) {
+            for unit in files.keys() {
+                if let Some(Err(reason)) = HistorySource::Disk(files).load_whole(unit) {
+                    code = output::fail(exit::INCONCLUSIVE, format!("skipped {unit}: {reason}"));
                 }
-                code = merge::require_complete(dir, &run, code);
-                rows.extend(rows_of(&run, &dir.display().to_string()));
-            }
-            Err(error) => {
-                output::message(&format!("cannot compare: {error}"));
-                return exit::USAGE;
             }
         }
+        code = merge::require_complete(dir, &run, code);
+        rows.extend(comparison_rows(&run, &dir.display().to_string()));
     }
     if rows.is_empty() {
-        output::message("nothing to compare: no cell has a history");
-        return exit::INCONCLUSIVE;
+        return output::fail(exit::INCONCLUSIVE, "nothing to compare: no cell has a history");
     }
-    let divergence = ClientComparison::from_rows(rows);
-    let text = match form {
-        Form::Text => Ok(divergence.text()),
-        Form::Markdown => Ok(divergence.markdown()),
-        Form::Json => json::to_pretty_string(&divergence),
+    let comparison = ClientComparison::from_rows(rows);
+    let text = match format {
+        Form::Text => Ok(comparison.text()),
+        Form::Markdown => Ok(comparison.markdown()),
+        Form::Json => json::to_pretty_string(&comparison),
     };
-    match text {
-        Ok(text) => output::result(&text, code),
-        Err(error) => {
-            output::message(&format!("cannot write the comparison: {error}"));
-            exit::INCONCLUSIVE
-        }
-    }
+    output::print_comparison(text, code)
 }
 
-/// A row for each cell whose story was told and recorded.
-fn rows_of(run: &SavedRun, dir: &str) -> Vec<(String, String, ComparisonRow)> {
-    let chosen = combine::effective_results(&run.parts);
-    let row = |result: &crate::verdict::CellReport| {
-        let evidence = &run.parts[chosen.get(result.id.as_str())?.0].evidence;
+/// The scenario, broker and row of each cell whose subject has a readable history.
+fn comparison_rows(run: &SavedRun, dir: &str) -> Vec<(String, String, ComparisonRow)> {
+    let results = combine::effective_results(&run.parts);
+    let to_row = |result: &CellReport| {
+        let &(part_index, _) = results.get(result.id.as_str())?;
+        let evidence = &run.parts[part_index].evidence;
         let cell = evidence.plan.cells.iter().find(|cell| cell.id == result.id)?;
         let history = HistorySource::Disk(&evidence.files).load_whole(&cell.subject)?.ok()?;
         let row = ComparisonRow {
@@ -95,5 +82,5 @@ fn rows_of(run: &SavedRun, dir: &str) -> Vec<(String, String, ComparisonRow)> {
         };
         Some((cell.scenario.clone(), cell.broker.to_string(), row))
     };
-    run.report.cells.iter().filter_map(row).collect()
+    run.report.cells.iter().filter_map(to_row).collect()
 }

@@ -1,13 +1,13 @@
-//! `ackproof validate --worker`: whether any worker keeps the protocol, with errors that teach.
-//! The folder of a worker comes in; a line a probe, the stories that need servers, a code come out.
-//! It must never judge a worker by its own word alone: the stories have receipts like any other.
+//! `ackproof validate --worker`: checks that a worker follows the worker protocol. Probes that need
+//! no server come first. Scenarios on real servers then confirm what the worker self-reports.
 
 use std::collections::BTreeSet;
-use std::io;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 use super::arguments::command_line;
-use super::{exit, output, run};
+use super::run::{self, RunRequest};
+use super::{exit, output};
 use crate::checks::format_count;
 use crate::drivers::pipeline::interrupt;
 use crate::drivers::pipeline::options::RunOptions;
@@ -22,202 +22,201 @@ use crate::suite::manifest::WorkerManifest;
 use crate::workers::build::{self, BuiltWorker};
 use crate::workers::probe::{ProbeResult, ProtocolProbe, run_probe};
 
-/// The stories and what they are run on, by the names under which they are kept.
-const STORIES: [(&str, &str); 3] = [
+/// The scenarios and their pins, each as a file name and the path of its built-in source.
+const SUITE_FILES: [(&str, &str); 3] = [
     ("worker.yaml", "fixtures/conformance/worker.yaml"),
     ("capabilities.yaml", "fixtures/conformance/capabilities.yaml"),
     ("pins.yaml", "suites/pins.yaml"),
 ];
 
-/// What is known of a client library in these stories, with the name of its file. A worker without
-/// that library never sees it: suites may name no library that nobody has.
-const KNOWN: [(&str, &str, &str); 1] =
-    [("kafkajs", "kafkajs.yaml", "fixtures/conformance/kafkajs.yaml")];
+/// Known deviations in these scenarios, by client library. A file is used only for a worker with
+/// that library, because a suite that names an unknown library is invalid.
+const DEVIATION_FILES: [(&str, (&str, &str)); 1] =
+    [("kafkajs", ("kafkajs.yaml", "fixtures/conformance/kafkajs.yaml"))];
 
-/// A worker that is put to the test.
 #[derive(Debug)]
 pub struct Candidate {
-    /// Its folder.
+    /// The worker's directory.
     pub worker: PathBuf,
-    /// The folder of the worker that publishes for it, if it does not do so itself.
+    /// The directory of another worker to publish with.
     pub producer: Option<PathBuf>,
-    /// Where evidence and reports of its stories go.
+    /// The directory for evidence and reports.
     pub out: PathBuf,
 }
 
-/// Probes the worker, and runs its stories if it kept the protocol so far.
-pub async fn conform(candidate: &Candidate) -> u8 {
-    let mut manifests = match worker_dirs::manifests(&candidate.worker, "--worker") {
+/// Probes the worker, and runs the scenarios if every probe passed. Returns the exit code.
+pub async fn conform(target: &Candidate) -> u8 {
+    let mut manifests = match worker_dirs::manifests(&target.worker, "--worker") {
         Ok(manifests) => manifests,
         Err(problems) => return output::report_problems(&problems),
     };
-    // Other versions are other programs; whoever pins one runs the stories of the suites with it.
+    // Each other client version is a separate build, which is tested by the runs that pin it.
     manifests.retain(|(manifest, _)| manifest.is_usual);
-    let mut wrong = 0;
-    for (manifest, folder) in &manifests {
-        match interrupt::unless_interrupted(answers(manifest, folder)).await {
-            Some(Ok(answers)) => wrong += told(manifest, &answers),
-            Some(Err(error)) => {
-                output::message(&error.to_string());
-                return exit::INCONCLUSIVE;
-            }
+    let mut failed_probes = 0;
+    for (manifest, dir) in &manifests {
+        let results = match interrupt::unless_interrupted(build_and_probe(manifest, dir)).await {
+            Some(Ok(results)) => results,
+            Some(Err(error)) => return output::fail(exit::INCONCLUSIVE, error),
             None => return exit::INTERRUPTED,
-        }
+        };
+        let lines: Vec<String> = results.iter().map(ProbeResult::to_string).collect();
+        output::result(&format!("worker {}\n{}", manifest.name, lines.join("\n")), exit::OK);
+        failed_probes += results.iter().filter(|result| result.wrong.is_some()).count();
     }
-    if wrong > 0 {
-        let left = "fix them before the scenarios can run on real servers";
-        output::message(&format!("{} failed; {left}", format_count(wrong as u64, "probe")));
-        return exit::BROKEN;
+    if failed_probes > 0 {
+        let probes = format_count(failed_probes as u64, "probe");
+        let help = "fix them before the scenarios can run on real servers";
+        return output::fail(exit::BROKEN, format!("{probes} failed; {help}"));
     }
-    let options = match stories(candidate, &manifests) {
-        Ok(options) => options,
+    let run_request = match prepare_scenarios(target, &manifests) {
+        Ok(run_request) => run_request,
         Err(error) => {
-            output::message(&format!("cannot prepare the conformance scenarios: {error}"));
-            return exit::INCONCLUSIVE;
+            let message = format!("cannot prepare the conformance scenarios: {error}");
+            return output::fail(exit::INCONCLUSIVE, message);
         }
     };
-    if candidate.producer.is_none() {
+    if target.producer.is_none() {
         output::message(
             "this worker is also used as the producer; if it cannot publish, select another \
              worker with --producer",
         );
     }
-    let shown = needs(&options.paths);
-    let code = run::run(options).await;
+    let tested = required_capabilities(&run_request.paths);
+    let code = run::run(run_request).await;
     for (manifest, _) in &manifests {
-        tell_unshown(manifest, &shown);
+        print_untested_capabilities(manifest, &tested);
     }
     code
 }
 
-/// Builds the worker and makes every probe on every broker that it has a client for.
-async fn answers(manifest: &WorkerManifest, folder: &Path) -> Result<Vec<ProbeResult>, EnvError> {
+/// Runs every probe for each broker that the worker has a client for.
+async fn build_and_probe(
+    manifest: &WorkerManifest,
+    dir: &Path,
+) -> Result<Vec<ProbeResult>, EnvError> {
     let lock = RunLock::acquire(Keep::Nothing)?;
-    let error = |e: io::Error| EnvError::new(folder.display().to_string(), e);
     output::message(&format!("building worker {}", manifest.name));
-    let folder = folder.canonicalize().map_err(error)?;
-    let BuiltWorker { program, .. } = build::build(manifest, &folder).await?;
+    let dir = dir.canonicalize().map_err(|e| EnvError::new(dir.display().to_string(), e))?;
+    let BuiltWorker { program, .. } = build::build(manifest, &dir).await?;
     let spawner = Spawner::start()?.with_labels(lock.labels());
-    let mark = format!("ap-{}-probe", lock.id());
-    let mut answers = Vec::new();
+    let tag = format!("ap-{}-probe", lock.id());
+    let mut results = Vec::new();
     for broker in manifest.clients.keys() {
-        for asked in ProtocolProbe::ALL {
-            let answer = run_probe(&spawner, &program, manifest, (asked, *broker), &mark).await?;
-            let is_mute = asked == ProtocolProbe::Hello && answer.wrong.is_some();
-            answers.push(answer);
-            // Each of the others would wait for the same `hello`.
-            if is_mute {
+        for probe in ProtocolProbe::ALL {
+            let result = run_probe(&spawner, &program, manifest, (probe, *broker), &tag).await?;
+            let hello_failed = probe == ProtocolProbe::Hello && result.wrong.is_some();
+            results.push(result);
+            // Each remaining probe would wait for the same `hello`.
+            if hello_failed {
                 break;
             }
         }
     }
-    Ok(answers)
+    Ok(results)
 }
 
-/// Prints the answers; gives the number of those that are wrong.
-fn told(manifest: &WorkerManifest, answers: &[ProbeResult]) -> usize {
-    let lines: Vec<String> = answers.iter().map(ProbeResult::to_string).collect();
-    output::result(&format!("worker {}\n{}", manifest.name, lines.join("\n")), exit::OK);
-    answers.iter().filter(|answer| answer.wrong.is_some()).count()
-}
-
-/// The stories that need servers, to be run like any suite. They stay where they are written, so
-/// that the commands in the report find them.
-fn stories(
-    candidate: &Candidate,
-    own: &[(WorkerManifest, PathBuf)],
-) -> io::Result<run::RunRequest> {
-    let folder = state_folder().join("conformance");
-    std::fs::create_dir_all(&folder)?;
-    let has = |library| own.iter().any(|(manifest, _)| manifest.libraries().any(|l| l == library));
-    let known = KNOWN.into_iter().filter(|(library, ..)| has(*library));
-    let files: Vec<_> =
-        STORIES.into_iter().chain(known.map(|(_, name, path)| (name, path))).collect();
-    for (name, path) in &files {
-        let partial = folder.join(format!(".{name}.{}", std::process::id()));
-        std::fs::write(&partial, embedded::text(path))?;
-        std::fs::rename(&partial, folder.join(name))?;
-    }
-    let paths: Vec<PathBuf> = files.iter().map(|(name, _)| folder.join(name)).collect();
-    let (workers, request) = match &candidate.producer {
-        None => {
-            (candidate.worker.clone(), Request { filters: own_brokers(own), ..Request::default() })
+/// Writes the scenarios as an ordinary suite. The files are kept, so that the commands in the
+/// report work.
+fn prepare_scenarios(
+    target: &Candidate,
+    manifests: &[(WorkerManifest, PathBuf)],
+) -> io::Result<RunRequest> {
+    let dir = state_folder().join("conformance");
+    fs::create_dir_all(&dir)?;
+    let mut files = SUITE_FILES.to_vec();
+    for (library, file) in DEVIATION_FILES {
+        if manifests.iter().any(|(manifest, _)| manifest.libraries().any(|name| name == library)) {
+            files.push(file);
         }
-        Some(producer) => with_producer(&folder, own, producer)?,
+    }
+    for (name, source) in &files {
+        let temporary = dir.join(format!(".{name}.{}", std::process::id()));
+        fs::write(&temporary, embedded::text(source))?;
+        fs::rename(&temporary, dir.join(name))?;
+    }
+    let paths: Vec<PathBuf> = files.iter().map(|(name, _)| dir.join(name)).collect();
+    let (workers, request) = match &target.producer {
+        None => {
+            let filters = broker_filters(manifests);
+            (target.worker.clone(), Request { filters, ..Request::default() })
+        }
+        Some(producer) => pair_with_producer(&dir, manifests, producer)?,
     };
-    let manner = RunOptions::new(candidate.out.clone());
-    let command = command(&paths, &workers, &request);
-    Ok(run::RunRequest { paths, workers, request, manner, command })
+    let command = equivalent_command(&paths, &workers, &request);
+    Ok(RunRequest { paths, workers, request, manner: RunOptions::new(target.out.clone()), command })
 }
 
-/// The brokers that a worker has a client for: nobody asks it for another one.
-fn own_brokers(own: &[(WorkerManifest, PathBuf)]) -> Vec<String> {
-    let brokers: BTreeSet<_> = own.iter().flat_map(|(worker, _)| worker.clients.keys()).collect();
+/// Selects only the brokers that the workers have a client for.
+fn broker_filters(manifests: &[(WorkerManifest, PathBuf)]) -> Vec<String> {
+    let brokers: BTreeSet<_> =
+        manifests.iter().flat_map(|(manifest, _)| manifest.clients.keys()).collect();
     brokers.into_iter().map(|broker| format!("broker({broker})")).collect()
 }
 
-/// A folder that has the worker and the one that publishes for it, and the stories of the first.
-fn with_producer(
-    stories: &Path,
-    own: &[(WorkerManifest, PathBuf)],
-    producer: &Path,
+/// Creates a workers directory with links to the worker and the producer. Returns it with a request
+/// that selects the worker's cells.
+fn pair_with_producer(
+    suite_dir: &Path,
+    manifests: &[(WorkerManifest, PathBuf)],
+    producer_dir: &Path,
 ) -> io::Result<(PathBuf, Request)> {
-    let wrong = |why: &str| io::Error::new(io::ErrorKind::InvalidInput, why.to_owned());
-    let [(manifest, folder)] = own else {
-        return Err(wrong("--producer requires a single worker; pass its directory to --worker"));
+    let invalid = |reason: &str| io::Error::new(io::ErrorKind::InvalidInput, reason.to_owned());
+    let [(manifest, worker_dir)] = manifests else {
+        return Err(invalid("--producer requires a single worker; pass its directory to --worker"));
     };
     let clients: Vec<_> = manifest.clients.iter().collect();
     let [(broker, client)] = clients.as_slice() else {
-        return Err(wrong("--producer requires a worker that supports exactly one broker"));
+        return Err(invalid("--producer requires a worker that supports exactly one broker"));
     };
-    let found = worker_dirs::manifests(producer, "--producer").unwrap_or_default();
-    let publisher = found.into_iter().next();
-    let library =
-        publisher.and_then(|(manifest, _)| Some(manifest.clients.get(*broker)?.library.clone()));
-    let library = library
-        .ok_or_else(|| wrong("the --producer worker has no client for the broker under test"))?;
+    let producers = worker_dirs::manifests(producer_dir, "--producer").unwrap_or_default();
+    let producer_client = producers.first().and_then(|(producer, _)| producer.clients.get(*broker));
+    let Some(producer_client) = producer_client else {
+        return Err(invalid("the --producer worker has no client for the broker under test"));
+    };
+    let library = producer_client.library.clone();
     if library == client.library {
-        return Err(wrong("--producer and --worker must use different client libraries"));
+        return Err(invalid("--producer and --worker must use different client libraries"));
     }
-    let together = stories.join(format!("{}-with-{library}", manifest.name));
-    std::fs::create_dir_all(&together)?;
-    for (name, folder) in [("worker", folder.as_path()), ("producer", producer)] {
-        let (link, partial) = (together.join(name), together.join(format!(".{name}")));
-        let _ = std::fs::remove_file(&partial);
-        std::os::unix::fs::symlink(folder.canonicalize()?, &partial)?;
-        std::fs::rename(&partial, &link)?;
+    let workers = suite_dir.join(format!("{}-with-{library}", manifest.name));
+    fs::create_dir_all(&workers)?;
+    for (name, dir) in [("worker", worker_dir.as_path()), ("producer", producer_dir)] {
+        let temporary = workers.join(format!(".{name}"));
+        let _ = fs::remove_file(&temporary);
+        std::os::unix::fs::symlink(dir.canonicalize()?, &temporary)?;
+        fs::rename(&temporary, workers.join(name))?;
     }
     let filters = vec![format!("client({})", client.library)];
-    let request = Request { filters, ..Request::default() };
-    Ok((together, Request { producer: Some(library), ..request }))
+    Ok((workers, Request { filters, producer: Some(library), ..Request::default() }))
 }
 
-/// The command that runs the same stories: reports name it.
-fn command(stories: &[PathBuf], workers: &Path, request: &Request) -> Vec<String> {
+/// The `ackproof run` command for the same scenarios, which the reports show.
+fn equivalent_command(paths: &[PathBuf], workers: &Path, request: &Request) -> Vec<String> {
     let program = command_line().into_iter().next().unwrap_or_else(|| "ackproof".into());
     let mut words = vec![program, "run".into()];
-    words.extend(stories.iter().map(|path| path.display().to_string()));
+    words.extend(paths.iter().map(|path| path.display().to_string()));
     words.extend(["--workers".into(), workers.display().to_string()]);
-    words.extend(request.producer.iter().flat_map(|own| ["--producer".into(), own.clone()]));
+    if let Some(library) = &request.producer {
+        words.extend(["--producer".to_owned(), library.clone()]);
+    }
     words
 }
 
-/// Capabilities that some story asks for.
-fn needs(stories: &[PathBuf]) -> BTreeSet<String> {
-    let loaded = suite::load(stories);
+/// The capabilities that any scenario in these files needs.
+fn required_capabilities(paths: &[PathBuf]) -> BTreeSet<String> {
+    let loaded = suite::load(paths);
     let needs = loaded.scenarios().flat_map(|(_, _, scenario)| &scenario.needs);
-    needs.map(|need| need.value.clone()).collect()
+    needs.map(|capability| capability.value.clone()).collect()
 }
 
-/// Says which of its declared capabilities no story here has looked at.
-fn tell_unshown(manifest: &WorkerManifest, shown: &BTreeSet<String>) {
+fn print_untested_capabilities(manifest: &WorkerManifest, tested: &BTreeSet<String>) {
     for (broker, client) in &manifest.clients {
-        let mut unshown = client.capabilities.clone();
-        unshown.retain(|capability| !shown.contains(capability));
-        if !unshown.is_empty() {
-            let (library, unshown) = (&client.library, unshown.join(", "));
+        let mut untested = client.capabilities.clone();
+        untested.retain(|capability| !tested.contains(capability));
+        if !untested.is_empty() {
             output::message(&format!(
-                "{library} on {broker}: capabilities declared but not tested: {unshown}"
+                "{} on {broker}: capabilities declared but not tested: {}",
+                client.library,
+                untested.join(", ")
             ));
         }
     }

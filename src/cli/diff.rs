@@ -1,6 +1,5 @@
-//! `ackproof diff`, and `--baseline` of `run`: what is worse than it was, and by how much.
-//! Reports of two runs come in; text, Markdown, JSON or JUnit comes out, and an exit code.
-//! It must never start a run, nor end with 0 where something could not be compared.
+//! `ackproof diff` and `run --baseline`: compare the reports of two runs and print the regressions.
+//! If anything cannot be compared, the exit code is not 0.
 
 use std::collections::BTreeSet;
 use std::io::{self, IsTerminal};
@@ -50,42 +49,36 @@ pub enum Format {
     Junit,
 }
 
-/// Holds the later run against the earlier one.
+/// Prints how the later run differs from the earlier one, and returns the exit code.
 pub fn diff(arguments: &Arguments) -> u8 {
     let (old, new) = match (ComparedRun::read(&arguments.old), ComparedRun::read(&arguments.new)) {
         (Ok(old), Ok(new)) => (old, new),
         (old, new) => {
-            let problems = [old.err(), new.err()].into_iter().flatten();
-            problems.for_each(|problem| output::message(&format!("cannot compare: {problem}")));
+            for problem in [old.err(), new.err()].into_iter().flatten() {
+                output::message(&format!("cannot compare: {problem}"));
+            }
             return exit::USAGE;
         }
     };
-    if let Err(problem) = refuse_unknown(&arguments.budgets, &[&old.report, &new.report]) {
-        output::message(&problem);
-        return exit::USAGE;
+    if let Err(problem) = check_metric_names(&arguments.budgets, &[&old.report, &new.report]) {
+        return output::fail(exit::USAGE, problem);
     }
-    let terms = DiffOptions {
+    let options = DiffOptions {
         budgets: Budgets::with_defaults(&arguments.budgets),
         accepted: arguments.accept.iter().copied().collect(),
     };
-    let diff = old.diff(&new, &terms);
-    let here = if io::stdout().is_terminal() { Format::Text } else { Format::Markdown };
-    let text = match arguments.format.unwrap_or(here) {
+    let diff = old.diff(&new, &options);
+    let default_format = if io::stdout().is_terminal() { Format::Text } else { Format::Markdown };
+    let text = match arguments.format.unwrap_or(default_format) {
         Format::Text => Ok(diff.text(Style::for_stream(&io::stdout()))),
         Format::Markdown => Ok(diff.markdown()),
         Format::Json => json::to_pretty_string(&diff),
         Format::Junit => diff.junit(),
     };
-    match text {
-        Ok(text) => output::result(&text, code(diff.verdict)),
-        Err(error) => {
-            output::message(&format!("cannot write the comparison: {error}"));
-            exit::INCONCLUSIVE
-        }
-    }
+    output::print_comparison(text, exit_code(diff.verdict))
 }
 
-fn code(verdict: Verdict) -> u8 {
+fn exit_code(verdict: Verdict) -> u8 {
     match verdict {
         Verdict::NoRegression => exit::OK,
         Verdict::Regression => exit::BROKEN,
@@ -93,50 +86,49 @@ fn code(verdict: Verdict) -> u8 {
     }
 }
 
-/// A budget for a number that no report has would never be exceeded.
-fn refuse_unknown(budgets: &[Budget], reports: &[&Report]) -> Result<(), String> {
+/// Rejects a budget for a metric that no report has, because it could never be exceeded.
+fn check_metric_names(budgets: &[Budget], reports: &[&Report]) -> Result<(), String> {
     let cells = reports.iter().flat_map(|report| &report.cells);
-    let known: BTreeSet<&String> = cells.flat_map(|cell| cell.metrics()).map(|(n, _)| n).collect();
+    let known: BTreeSet<&String> =
+        cells.flat_map(|cell| cell.metrics()).map(|(name, _)| name).collect();
     match budgets.iter().find(|budget| !known.contains(&budget.number)) {
-        Some(Budget { number, .. }) if !known.is_empty() => {
+        Some(Budget { number: metric, .. }) if !known.is_empty() => {
             let known: Vec<_> = known.into_iter().map(String::as_str).collect();
-            Err(format!("unknown metric `{number}` in --budget; use one of: {}", known.join(", ")))
+            Err(format!("unknown metric `{metric}` in --budget; use one of: {}", known.join(", ")))
         }
         _ => Ok(()),
     }
 }
 
 impl BaselineReport {
-    /// Shows how a run that has ended differs, and gives the worse of both exit codes. Cells that
-    /// the run was not asked for are not missing.
-    pub fn compare(&self, report: &RunReport, ended: u8) -> u8 {
-        self.compare_planned(report, None, ended)
+    /// Prints how a run differs from the baseline, and returns the worse of the run's exit code
+    /// and the comparison's. Cells that the run did not select do not count as missing.
+    pub fn compare(&self, report: &RunReport, code: u8) -> u8 {
+        self.compare_planned(report, None, code)
     }
 
     /// Like [`Self::compare`], using the run's plan to recognise unchanged scenarios.
-    pub(crate) fn compare_planned(&self, report: &RunReport, plan: Option<&Plan>, ended: u8) -> u8 {
-        let new = json::render(report).map_err(|error| error.to_string());
-        let new: Report = match new.and_then(|text| text.parse()) {
+    pub(crate) fn compare_planned(&self, report: &RunReport, plan: Option<&Plan>, code: u8) -> u8 {
+        let rendered = json::render(report).map_err(|error| error.to_string());
+        let new: Report = match rendered.and_then(|text| text.parse()) {
             Ok(new) => new,
-            Err(why) => {
-                output::message(&format!("cannot compare with the baseline: {why}"));
-                return worse(ended, exit::INCONCLUSIVE);
+            Err(reason) => {
+                let message = format!("cannot compare with the baseline: {reason}");
+                return output::fail(worse_code(code, exit::INCONCLUSIVE), message);
             }
         };
         let plans = plan.map(std::slice::from_ref).unwrap_or_default();
         let accepted = BTreeSet::from([Aspect::Missing]);
-        let diff = self.0.diff(
-            &ComparedRun::new(new, plans),
-            &DiffOptions { budgets: Budgets::with_defaults(&[]), accepted },
-        );
+        let options = DiffOptions { budgets: Budgets::with_defaults(&[]), accepted };
+        let diff = self.0.diff(&ComparedRun::new(new, plans), &options);
         let text = format!("\n{}", diff.text(Style::for_stream(&io::stdout())));
-        output::result(&text, worse(ended, code(diff.verdict)))
+        output::result(&text, worse_code(code, exit_code(diff.verdict)))
     }
 }
 
-fn worse(one: u8, other: u8) -> u8 {
+fn worse_code(first: u8, second: u8) -> u8 {
     let worst_first = [exit::INTERRUPTED, exit::USAGE, exit::BROKEN, exit::INCONCLUSIVE];
-    worst_first.into_iter().find(|code| [one, other].contains(code)).unwrap_or(exit::OK)
+    worst_first.into_iter().find(|code| [first, second].contains(code)).unwrap_or(exit::OK)
 }
 
 #[cfg(not(test))]

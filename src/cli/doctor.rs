@@ -18,78 +18,70 @@ use crate::suite::manifest;
 use crate::workers::build::probe_toolchain;
 use crate::workers::cache;
 
-/// Looks at everything that a run needs.
+/// Prints one line for each check, and returns the exit code.
 pub async fn doctor(workers: &Path) -> u8 {
     let mut lines = Vec::new();
-    let mut lacking = false;
-    let mut line = |has: bool, what: &str, detail: String| {
-        lacking |= !has;
-        lines.push(format!("{} {what}: {detail}", if has { "ok  " } else { "FAIL" }));
+    let mut code = exit::OK;
+    let mut record = |name: &str, result: Result<String, String>| match result {
+        Ok(detail) => lines.push(format!("ok   {name}: {detail}")),
+        Err(detail) => {
+            lines.push(format!("FAIL {name}: {detail}"));
+            code = exit::INCONCLUSIVE;
+        }
     };
-    let linux = cfg!(target_os = "linux");
-    let os = std::env::consts::OS;
-    line(
-        linux,
-        "system",
-        if linux { os.into() } else { format!("{os} is not supported; use Linux") },
-    );
-    let problems = [hide_what_is_asked_for().err(), ServerSettings::from_environment().err()];
-    match problems.into_iter().flatten().flatten().collect::<Vec<_>>() {
-        none if none.is_empty() => line(true, "environment variables", "valid".into()),
-        problems => problems.into_iter().for_each(|why| line(false, "environment variable", why)),
+    match std::env::consts::OS {
+        "linux" => record("system", Ok("linux".into())),
+        os => record("system", Err(format!("{os} is not supported; use Linux"))),
+    }
+    let mut problems = hide_what_is_asked_for().err().unwrap_or_default();
+    problems.extend(ServerSettings::from_environment().err().unwrap_or_default());
+    if problems.is_empty() {
+        record("environment variables", Ok("valid".into()));
+    }
+    for problem in problems {
+        record("environment variable", Err(problem));
     }
     match DockerEngine::connect().await {
         Ok(engine) => {
-            line(true, "container engine", engine.version().to_owned());
-            line(true, "engine address", engine.address());
-            if let Ok(left) = container_counts_by_run(&engine).await {
-                let runs: Vec<String> = left
-                    .iter()
-                    .map(|(run, count)| {
-                        format!("{run} ({})", format_count(*count as u64, "container"))
-                    })
-                    .collect();
+            record("container engine", Ok(engine.version().to_owned()));
+            record("engine address", Ok(engine.address()));
+            if let Ok(counts) = container_counts_by_run(&engine).await {
+                let mut runs = Vec::new();
+                for (run, count) in counts {
+                    runs.push(format!("{run} ({})", format_count(count as u64, "container")));
+                }
                 let detail = if runs.is_empty() { "none".into() } else { runs.join(", ") };
-                line(true, "runs with containers", detail);
+                record("runs with containers", Ok(detail));
             }
-            let (usable, detail) = check_ports(&engine).await;
-            line(usable, "published ports", detail);
+            let ports = check_ports(&engine).await;
+            record("published ports", ports);
         }
-        Err(error) => line(false, "container engine", error.to_string()),
+        Err(error) => record("container engine", Err(error.to_string())),
     }
     match recipes_folder() {
-        Some(folder) => line(true, "image recipes", folder.display().to_string()),
-        None => line(true, "image recipes", "not found; images must be pulled".into()),
+        Some(dir) => record("image recipes", Ok(dir.display().to_string())),
+        None => record("image recipes", Ok("not found; images must be pulled".into())),
     }
     let paths = manifest_paths(workers);
     if paths.is_empty() {
-        let folder = workers.display();
-        let detail = format!("no worker.yaml in {folder} or its subdirectories; set --workers");
-        line(false, "workers", detail);
+        let dir = workers.display();
+        let detail = format!("no worker.yaml in {dir} or its subdirectories; set --workers");
+        record("workers", Err(detail));
     }
     for path in paths {
-        let what = path.display().to_string();
-        match check_worker(&path).await {
-            Ok(detail) => line(true, &what, detail),
-            Err(detail) => line(false, &what, detail),
-        }
+        let result = check_worker(&path).await;
+        record(&path.display().to_string(), result);
     }
-    for (what, folder) in [("worker cache", cache::root()), ("run locks", state_folder())] {
-        let shown = folder.display();
-        match can_be_written(&folder) {
-            true => line(true, what, shown.to_string()),
-            false => line(false, what, format!("{shown} is not a writable directory")),
-        }
-    }
-    let code = if lacking { exit::INCONCLUSIVE } else { exit::OK };
+    record("worker cache", check_writable(&cache::root()));
+    record("run locks", check_writable(&state_folder()));
     output::result(&lines.join("\n"), code)
 }
 
-async fn check_ports(engine: &DockerEngine) -> (bool, String) {
+async fn check_ports(engine: &DockerEngine) -> Result<String, String> {
     match engine.probe_ports().await {
-        Ok(true) => (true, "reachable on 127.0.0.1".into()),
-        Ok(false) => (true, "not tested without a server image; run `ackproof images`".into()),
-        Err(error) => (false, error.to_string()),
+        Ok(true) => Ok("reachable on 127.0.0.1".into()),
+        Ok(false) => Ok("not tested without a server image; run `ackproof images`".into()),
+        Err(error) => Err(error.to_string()),
     }
 }
 
@@ -113,8 +105,11 @@ async fn check_worker(path: &Path) -> Result<String, String> {
     }
 }
 
-/// Whether the folder is there and open to us, or could be made.
-fn can_be_written(folder: &Path) -> bool {
-    let nearest = folder.ancestors().find(|path| path.exists()).unwrap_or(Path::new("."));
-    nearest.is_dir() && access(nearest, AccessFlags::W_OK | AccessFlags::X_OK).is_ok()
+/// Passes if the directory is writable or can be created.
+fn check_writable(dir: &Path) -> Result<String, String> {
+    let nearest = dir.ancestors().find(|path| path.exists()).unwrap_or(Path::new("."));
+    if nearest.is_dir() && access(nearest, AccessFlags::W_OK | AccessFlags::X_OK).is_ok() {
+        return Ok(dir.display().to_string());
+    }
+    Err(format!("{} is not a writable directory", dir.display()))
 }

@@ -1,14 +1,17 @@
-//! Exit codes: an interface that CI pipelines rely on.
-//! Nothing comes in; five numbers with their meaning come out.
-//! A number must never change its meaning.
+//! The exit codes. CI pipelines rely on them, so a code never changes its meaning.
 
-/// Nothing is broken.
+/// Nothing failed.
 pub const OK: u8 = 0;
-/// A guarantee is broken.
+/// A guarantee was violated.
 pub const BROKEN: u8 = 1;
-/// The command line or a suite is bad.
+/// The command line or a suite is invalid.
 pub const USAGE: u8 = 2;
-/// Nothing is broken but something is inconclusive.
+/// Nothing failed, but a result is inconclusive.
 pub const INCONCLUSIVE: u8 = 3;
-/// Interrupted; reports are written all the same.
+/// A signal interrupted the command. Reports are still written.
 pub const INTERRUPTED: u8 = 130;
+
+/// Turns `OK` into `INCONCLUSIVE`, and keeps any other code.
+pub(super) fn at_least_inconclusive(code: u8) -> u8 {
+    if code == OK { INCONCLUSIVE } else { code }
+}

@@ -6,7 +6,7 @@ use std::{fs, io};
 use clap::Args;
 use clap::builder::PossibleValuesParser;
 
-use super::init::{is_occupied, occupied, unwritable};
+use super::init::{require_vacant, write_problem};
 use super::schema;
 use crate::drivers::planning::worker_dirs::{WORKERS_DIR, built_in_names};
 use crate::env::checkout::embedded;
@@ -43,21 +43,19 @@ pub(super) fn export(arguments: &Arguments) -> Result<String, Problem> {
             (format!("{WORKERS_DIR}/{name}"), dir_or(&format!("workers/{name}")), "run --workers")
         }
     };
-    let shown = destination.display().to_string();
-    if is_occupied(&destination) {
-        let help = "choose another directory: `ackproof export` never overwrites files";
-        return Err(occupied(&destination, help));
-    }
+    let help = "choose another directory: `ackproof export` never overwrites files";
+    require_vacant(&destination, help)?;
     for file in embedded::files() {
         let Ok(relative) = Path::new(file.path).strip_prefix(&source) else { continue };
         // Unlike `join`, this adds no trailing slash when the source is a single file.
         let path: PathBuf = destination.components().chain(relative.components()).collect();
-        file.create(&path).map_err(|error| unwritable(&path, &error))?;
+        file.create(&path).map_err(|error| write_problem(&path, &error))?;
         if relative == Path::new("worker.yaml") {
-            add_schema(&path).map_err(|error| unwritable(&path, &error))?;
+            add_schema(&path).map_err(|error| write_problem(&path, &error))?;
         }
     }
-    Ok(format!("wrote {shown}\n\nUse it with:\n  ackproof {command} {}\n", shell_quote(&shown)))
+    let path = destination.display().to_string();
+    Ok(format!("wrote {path}\n\nUse it with:\n  ackproof {command} {}\n", shell_quote(&path)))
 }
 
 /// Points a manifest to a schema next to it. In suites and pins this would change the suite hash.

@@ -1,6 +1,5 @@
-//! What a user wants hidden in everything that is written: the file that a variable names.
-//! The variable comes in; its patterns hold for the whole of the program, or a problem comes out.
-//! It must never go on without patterns that were asked for.
+//! Sets up the redaction of secrets at startup: the user's patterns, inherited environment
+//! variables and the log writer.
 
 use std::io::{self, Write};
 
@@ -8,21 +7,18 @@ use crate::drivers::planning::secrets::REDACTION_VARIABLE;
 use crate::evidence::secrets;
 use crate::names::encoding::decode;
 
-/// Hides what fits the patterns of the user from now on.
-///
-/// # Errors
-/// What is wrong with the variable, its file or the patterns.
+/// Redacts, from now on, the patterns in the file that `ACKPROOF_HIDE` names. After an error the
+/// caller must stop, or it could write the secrets that these patterns cover.
 pub fn hide_what_is_asked_for() -> Result<(), Vec<String>> {
     let Some(file) = std::env::var_os(REDACTION_VARIABLE).filter(|file| !file.is_empty()) else {
         return Ok(());
     };
-    let named = |why: String| format!("{REDACTION_VARIABLE}={}: {why}", file.display());
-    let bytes = std::fs::read(&file).map_err(|error| vec![named(error.to_string())])?;
-    let text = decode(&bytes).map_err(|why| vec![named(why)])?;
-    let patterns = secrets::parse_patterns(&text);
-    secrets::set_user_patterns(
-        patterns.map_err(|whys| whys.into_iter().map(named).collect::<Vec<_>>())?,
-    );
+    let problem = |reason: String| format!("{REDACTION_VARIABLE}={}: {reason}", file.display());
+    let bytes = std::fs::read(&file).map_err(|error| vec![problem(error.to_string())])?;
+    let text = decode(&bytes).map_err(|reason| vec![problem(reason)])?;
+    let patterns = secrets::parse_patterns(&text)
+        .map_err(|reasons| reasons.into_iter().map(problem).collect::<Vec<_>>())?;
+    secrets::set_user_patterns(patterns);
     Ok(())
 }
 

@@ -1,17 +1,18 @@
-//! `ackproof images`: gets the images of all pinned servers, and starts each once if asked to.
-//! A plan comes in; images come to the engine and are named with their source.
-//! It must never run a unit, nor leave a server standing.
+//! `ackproof images`: finds, pulls or builds the images of the pinned servers. It can also write
+//! their hashes to `pins.lock`, or start each server once.
 
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Instant;
 
+use clap::Args;
 use tokio::sync::mpsc;
 
+use super::selection::{PlanArguments, SelectionArguments};
 use super::{exit, output};
 use crate::containers::engine::DockerEngine;
-use crate::containers::image;
-use crate::containers::image::{ImageChoice, ResolvedImage};
+use crate::containers::image::{self, ImageChoice, ResolvedImage};
+use crate::drivers::Error;
 use crate::drivers::pipeline::{interrupt, pins_lock};
 use crate::drivers::planning::RunnablePlan;
 use crate::env::ports::PortAllocator;
@@ -20,93 +21,117 @@ use crate::env::settings::ServerSettings;
 use crate::plan::{LeaseKind, Plan, ServerKey, Unit};
 use crate::run::servers::{BootSetup, Lease, NO_ADDRESSES, Servers, server_spec};
 
-/// Gets every image that the plan needs; without an engine, says which ones that would be.
+/// What to do with the images once they are available.
+#[derive(Debug, Args)]
+pub(super) struct ImageAction {
+    /// Start all servers in parallel, report their startup times, then remove them.
+    #[arg(long)]
+    boot: bool,
+    /// Write the hashes of image contents and worker lock files to `pins.lock`, next to
+    /// `pins.yaml`, for use with `run --locked`.
+    #[arg(long, conflicts_with = "boot")]
+    lock: bool,
+}
+
+pub(super) async fn run(
+    selection: SelectionArguments,
+    choice: ImageChoice,
+    action: &ImageAction,
+) -> Result<u8, Error> {
+    ServerSettings::from_environment().map_err(Error::Environment)?;
+    let (runnable, lock_file) = selection.into_selection(PlanArguments::DEFAULT).load_and_plan()?;
+    let code = if action.lock {
+        if pins_lock::is_built_in(&lock_file) {
+            let hint = pins_lock::relock_hint(&lock_file);
+            return Err(Error::Usage(format!("the built-in pins.lock is read-only; {hint}")));
+        }
+        interrupt::unless_interrupted(lock(&runnable, choice, &lock_file)).await
+    } else if action.boot {
+        Some(boot(&runnable.plan, choice).await)
+    } else {
+        interrupt::unless_interrupted(images(&runnable.plan, choice)).await
+    };
+    code.ok_or(Error::Interrupted)
+}
+
+/// Finds, pulls or builds each image that the plan needs. Without Docker, it only lists them.
 pub async fn images(plan: &Plan, choice: ImageChoice) -> u8 {
     let engine = match DockerEngine::connect().await {
         Ok(engine) => engine,
         Err(error) => {
-            for key in keys(plan) {
+            for key in server_keys(plan) {
                 if let Ok(spec) = server_spec(&key, NO_ADDRESSES) {
                     let names = image::candidate_names(&spec, choice).join(" or ");
-                    let needed = format!("{} {}: needs {names}", key.kind, key.pin);
-                    // The code is that of the missing engine, whatever became of this line.
-                    output::result(&needed, exit::INCONCLUSIVE);
+                    let line = format!("{} {}: needs {names}", key.kind, key.pin);
+                    output::result(&line, exit::INCONCLUSIVE);
                 }
             }
-            output::message(&error.to_string());
-            return exit::INCONCLUSIVE;
+            return output::fail(exit::INCONCLUSIVE, error);
         }
     };
     let recipes = image::recipes_folder();
     let mut code = exit::OK;
-    let mut done = BTreeSet::new();
-    // One image serves whatever settings a server has.
-    for key in keys(plan).into_iter().filter(|key| done.insert((key.kind, key.pin.clone()))) {
+    // Servers that differ only in their settings share an image.
+    let mut seen = BTreeSet::new();
+    for key in server_keys(plan).into_iter().filter(|key| seen.insert((key.kind, key.pin.clone())))
+    {
         let resolved = match server_spec(&key, NO_ADDRESSES) {
             Ok(spec) => image::resolve(&engine, &spec, choice, recipes.as_deref()).await,
             Err(error) => Err(error),
         };
-        match resolved {
-            Ok(image) => {
-                let ResolvedImage { name, source, digest } = image;
+        code = match resolved {
+            Ok(ResolvedImage { name, source, digest }) => {
                 let line = format!("{} {}: {name} ({source}, {digest})", key.kind, key.pin);
-                code = output::result(&line, code);
+                output::result(&line, code)
             }
-            Err(error) => {
-                output::message(&error.to_string());
-                code = exit::INCONCLUSIVE;
-            }
-        }
+            Err(error) => output::fail(exit::INCONCLUSIVE, error),
+        };
     }
     code
 }
 
-/// Writes what the images and workers hold beside `pins.yaml`.
+/// Writes the hashes of the plan's images and workers to the `pins.lock` at `path`.
 pub async fn lock(runnable: &RunnablePlan, choice: ImageChoice, path: &Path) -> u8 {
-    let written = async {
-        let run = RunLock::acquire(Keep::Nothing).map_err(|e| e.to_string())?;
-        let engine = DockerEngine::connect().await.map_err(|e| e.to_string())?;
-        let found = pins_lock::inspect(&engine, runnable, choice, &run.labels()).await;
-        let found = found.map_err(|e| e.to_string())?;
-        let said = found.servers.iter().map(|(pin, hash)| format!("{pin}: sha256 {hash}\n"));
-        let said: String = said.collect();
-        found.merge_into(path).map(|()| format!("{said}written to {}", path.display()))
-    };
-    match written.await {
-        Ok(said) => output::result(&said, exit::OK),
-        Err(error) => {
-            output::message(&error);
-            exit::INCONCLUSIVE
-        }
+    match update_lock_file(runnable, choice, path).await {
+        Ok(summary) => output::result(&summary, exit::OK),
+        Err(error) => output::fail(exit::INCONCLUSIVE, error),
     }
 }
 
-/// Starts every server that the plan needs, side by side, and says when each was ready.
+async fn update_lock_file(
+    runnable: &RunnablePlan,
+    choice: ImageChoice,
+    path: &Path,
+) -> Result<String, Box<dyn std::error::Error + Send + Sync>> {
+    let run_lock = RunLock::acquire(Keep::Nothing)?;
+    let engine = DockerEngine::connect().await?;
+    let hashes = pins_lock::inspect(&engine, runnable, choice, &run_lock.labels()).await?;
+    let lines: String =
+        hashes.servers.iter().map(|(pin, hash)| format!("{pin}: sha256 {hash}\n")).collect();
+    hashes.merge_into(path)?;
+    Ok(format!("{lines}written to {}", path.display()))
+}
+
+/// Starts the plan's shared servers in parallel, prints their startup times and removes them.
 pub async fn boot(plan: &Plan, choice: ImageChoice) -> u8 {
     let settings = match ServerSettings::from_environment() {
         Ok(settings) => settings,
         Err(problems) => return output::report_invalid_variables(&problems),
     };
-    let lock = match RunLock::acquire(Keep::Nothing) {
-        Ok(lock) => lock,
-        Err(error) => {
-            output::message(&error.to_string());
-            return exit::INCONCLUSIVE;
-        }
+    let run_lock = match RunLock::acquire(Keep::Nothing) {
+        Ok(run_lock) => run_lock,
+        Err(error) => return output::fail(exit::INCONCLUSIVE, error),
     };
     let engine = match DockerEngine::connect_for_servers().await {
         Ok(engine) => engine,
-        Err(error) => {
-            output::message(&error.to_string());
-            return exit::INCONCLUSIVE;
-        }
+        Err(error) => return output::fail(exit::INCONCLUSIVE, error),
     };
     let setup = BootSetup {
         engine: Ok(engine),
         images: choice,
         recipes: image::recipes_folder(),
-        run: lock.id().to_owned(),
-        labels: lock.labels(),
+        run: run_lock.id().to_owned(),
+        labels: run_lock.labels(),
         keep: Keep::Nothing,
         ports: PortAllocator::new(settings.ports.clone()),
         settings,
@@ -114,33 +139,34 @@ pub async fn boot(plan: &Plan, choice: ImageChoice) -> u8 {
     };
     let leases = plan.units.iter().flat_map(Unit::leases);
     let leases: BTreeSet<Lease> = leases.filter(|(_, kind)| *kind != LeaseKind::Own).collect();
-    let wanted = leases.len();
+    let total = leases.len();
     let started = Instant::now();
-    let (notices, mut events) = mpsc::unbounded_channel();
-    let servers = Servers::boot(leases, &setup, &notices);
-    let all = servers.all().await;
-    let joint_ms = started.elapsed().as_millis();
-    // Servers could still boot for one unit alone, and would tell of it.
-    drop((servers, notices));
-    let mut code = if all.len() == wanted { exit::OK } else { exit::INCONCLUSIVE };
+    let (sender, mut events) = mpsc::unbounded_channel();
+    let servers = Servers::boot(leases, &setup, &sender);
+    let ready = servers.all().await;
+    let elapsed_ms = started.elapsed().as_millis();
+    // Closes the channel. `servers` holds a sender too, for servers that start later for one unit.
+    drop((servers, sender));
+    let mut code = if ready.len() == total { exit::OK } else { exit::INCONCLUSIVE };
     if *setup.cancel.borrow() {
         code = exit::INTERRUPTED;
     }
     while let Some(event) = events.recv().await {
         code = output::result(&event.line(), code);
     }
-    let ready = match all.len() {
-        n if n == wanted => format!("all ready after {joint_ms} ms"),
-        n => format!("{n} of {wanted} ready after {joint_ms} ms"),
+    let summary = if ready.len() == total {
+        format!("all ready after {elapsed_ms} ms")
+    } else {
+        format!("{} of {total} ready after {elapsed_ms} ms", ready.len())
     };
-    code = output::result(&ready, code);
-    for server in &all {
+    code = output::result(&summary, code);
+    for server in &ready {
         server.remove().await;
     }
     code
 }
 
-fn keys(plan: &Plan) -> BTreeSet<ServerKey> {
+fn server_keys(plan: &Plan) -> BTreeSet<ServerKey> {
     let servers = plan.units.iter().flat_map(|unit| [&unit.server, &unit.database]);
     servers.flat_map(ServerKey::versions).collect()
 }

@@ -1,10 +1,8 @@
-//! `ackproof init`: a first suite, the versions that it is run on, and a profile, in a new folder.
-//! A folder and two choices come in; files and a text with the next command come out.
-//! It must never write into a folder that holds anything, nor a file that `validate` would refuse.
+//! `ackproof init`: writes a starter suite, pins and a profile into a new or empty directory.
 
 use std::fmt::Write as _;
-use std::io;
 use std::path::Path;
+use std::{fs, io};
 
 use super::schema;
 use crate::env::checkout::embedded;
@@ -18,26 +16,25 @@ use crate::verdict::command::shell_quote;
 const SUITE: &str = include_str!("../../fixtures/init/killed-before-ack.yaml");
 const PROFILE: &str = include_str!("../../fixtures/init/quick.yaml");
 
-/// Lines of the suite that a choice changes.
+/// The lines of [`SUITE`] that depend on the options.
 const BROKERS: &str = "    brokers: [kafka]\n";
 const PARTITIONS: &str = "      partitions: 3\n";
 const KAFKA_OPTIONS: &str = "options: {kafka:";
 
-/// What the first suite is about.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Choice {
     pub broker: BrokerKind,
-    /// Of the topic; 1 to 64.
+    /// The topic's partition count, from 1 to 64.
     pub partitions: u16,
 }
 
-/// The files of a first suite: path below the folder, and text.
-pub fn files(choice: Choice) -> Vec<(&'static str, String)> {
-    let here = embedded::text("suites/pins.yaml")
+/// The relative path and content of each file.
+pub fn files(options: Choice) -> Vec<(&'static str, String)> {
+    let pins = embedded::text("suites/pins.yaml")
         .replace("$schema=../fixtures/schemas/", "$schema=schemas/");
     vec![
-        ("at-least-once/killed-before-ack.yaml", suite(choice)),
-        ("pins.yaml", here),
+        ("at-least-once/killed-before-ack.yaml", suite(options)),
+        ("pins.yaml", pins),
         ("profiles/quick.yaml", PROFILE.to_owned()),
         ("schemas/suite.schema.json", schema::text(FileKind::Suite)),
         ("schemas/pins.schema.json", schema::text(FileKind::Pins)),
@@ -45,11 +42,11 @@ pub fn files(choice: Choice) -> Vec<(&'static str, String)> {
     ]
 }
 
-fn suite(choice: Choice) -> String {
+fn suite(options: Choice) -> String {
     let text = SUITE
-        .replace(BROKERS, &format!("    brokers: [{}]\n", choice.broker))
-        .replace(PARTITIONS, &format!("      partitions: {}\n", choice.partitions));
-    match choice.broker {
+        .replace(BROKERS, &format!("    brokers: [{}]\n", options.broker))
+        .replace(PARTITIONS, &format!("      partitions: {}\n", options.partitions));
+    match options.broker {
         BrokerKind::Kafka => text,
         BrokerKind::Pulsar => without_kafka_options(&text),
     }
@@ -70,58 +67,53 @@ fn without_kafka_options(suite: &str) -> String {
     kept.concat()
 }
 
-/// Writes a first suite into a new or empty folder, and says what to do with it.
-///
-/// # Errors
-/// A problem when the folder holds something or cannot be written.
-pub fn init(folder: &Path, choice: Choice) -> Result<String, Problem> {
-    let shown = folder.display().to_string();
-    if is_occupied(folder) {
-        let help = "choose a new or empty directory: `ackproof init DIR` never overwrites files";
-        return Err(occupied(folder, help));
-    }
+/// Writes the files and returns a summary with the commands that run them.
+pub fn init(dir: &Path, options: Choice) -> Result<String, Problem> {
+    let help = "choose a new or empty directory: `ackproof init DIR` never overwrites files";
+    require_vacant(dir, help)?;
     let mut text = String::new();
-    for (name, content) in files(choice) {
-        let path = folder.join(name);
-        write(&path, &content).map_err(|error| unwritable(&path, &error))?;
+    for (name, content) in files(options) {
+        let path = dir.join(name);
+        create_file(&path, &content).map_err(|error| write_problem(&path, &error))?;
         let _ = writeln!(text, "wrote {}", path.display());
     }
+    let quoted_dir = shell_quote(&dir.display().to_string());
     let _ = writeln!(text, "\nRun the suite with the built-in Rust worker:");
-    let shown = shell_quote(&shown);
-    let _ = writeln!(text, "  ackproof run {shown} --workers rust");
+    let _ = writeln!(text, "  ackproof run {quoted_dir} --workers rust");
     let _ = writeln!(text, "Or run it with your own worker (see docs/workers.md):");
-    let _ = writeln!(text, "  ackproof run {shown} --workers YOUR_WORKER_DIR");
+    let _ = writeln!(text, "  ackproof run {quoted_dir} --workers YOUR_WORKER_DIR");
     Ok(text)
 }
 
-/// A file, or a folder with anything in it. What cannot be read is not empty.
-pub(super) fn is_occupied(folder: &Path) -> bool {
-    match std::fs::read_dir(folder) {
-        Ok(mut entries) => entries.next().is_some(),
-        Err(error) => error.kind() != io::ErrorKind::NotFound,
-    }
-}
-
-pub(super) fn occupied(path: &Path, help: &str) -> Problem {
-    let message = match path.is_file() {
-        true => "the file already exists",
-        false => "the path already exists and is not an empty directory",
+/// Fails unless the path is missing or an empty directory. An unreadable directory also fails.
+pub(super) fn require_vacant(path: &Path, help: &str) -> Result<(), Problem> {
+    let is_vacant = match fs::read_dir(path) {
+        Ok(mut entries) => entries.next().is_none(),
+        Err(error) => error.kind() == io::ErrorKind::NotFound,
     };
-    let words = ProblemDetails::new(message).help(help.to_owned());
-    Problem::in_file(Rule::OccupiedFolder, &path.display().to_string(), words)
-}
-
-pub(super) fn unwritable(path: &Path, error: &io::Error) -> Problem {
-    let message = format!("cannot write the file: {error}");
-    let words = ProblemDetails::new(message).help("choose a writable directory".to_owned());
-    Problem::in_file(Rule::UnreadableFile, &path.display().to_string(), words)
-}
-
-fn write(path: &Path, text: &str) -> io::Result<()> {
-    if let Some(parent) = path.parent() {
-        std::fs::create_dir_all(parent)?;
+    if is_vacant {
+        return Ok(());
     }
-    let mut file = std::fs::File::create_new(path)?;
+    let message = if path.is_file() {
+        "the file already exists"
+    } else {
+        "the path already exists and is not an empty directory"
+    };
+    let details = ProblemDetails::new(message).help(help.to_owned());
+    Err(Problem::in_file(Rule::OccupiedFolder, &path.display().to_string(), details))
+}
+
+pub(super) fn write_problem(path: &Path, error: &io::Error) -> Problem {
+    let message = format!("cannot write the file: {error}");
+    let details = ProblemDetails::new(message).help("choose a writable directory".to_owned());
+    Problem::in_file(Rule::UnreadableFile, &path.display().to_string(), details)
+}
+
+fn create_file(path: &Path, text: &str) -> io::Result<()> {
+    if let Some(parent) = path.parent() {
+        fs::create_dir_all(parent)?;
+    }
+    let mut file = fs::File::create_new(path)?;
     io::Write::write_all(&mut file, text.as_bytes())
 }
 
@@ -130,7 +122,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn kafka_options_are_removed_whatever_their_comment_says() {
+    fn kafka_options_are_removed_with_their_comment() {
         for comment in ["", "  # One line.\n", "  # Two\n  # lines.\n"] {
             let text = format!("# Kept.\na:\n{comment}  options: {{kafka: {{x: 1}}}}\nb: 2\n");
             assert_eq!(without_kafka_options(&text), "# Kept.\na:\nb: 2\n");
@@ -139,8 +131,8 @@ mod tests {
 
     #[test]
     fn only_the_kafka_suite_has_kafka_options() {
-        let of = |broker| suite(Choice { broker, partitions: 3 }).to_lowercase();
-        assert!(of(BrokerKind::Kafka).contains("session.timeout.ms"));
-        assert!(!of(BrokerKind::Pulsar).contains("kafka"));
+        let suite_for = |broker| suite(Choice { broker, partitions: 3 }).to_lowercase();
+        assert!(suite_for(BrokerKind::Kafka).contains("session.timeout.ms"));
+        assert!(!suite_for(BrokerKind::Pulsar).contains("kafka"));
     }
 }

@@ -1,85 +1,90 @@
-//! `ackproof judge`: the verdicts of a run, recomputed from its evidence.
-//! An output directory comes in; its reports are written anew, byte for byte if nothing changed.
-//! It must never use anything but the evidence: no server, no suite file, no clock.
+//! `ackproof judge`: recomputes the verdicts of a saved run and rewrites its reports. It uses only
+//! the evidence (no server, suite file or clock), so an unchanged run gives the same bytes.
 
 use std::path::Path;
 
-use super::verify::audit::Audit;
-use super::verify::{Stored, listed};
+use super::verify::StoredDocument;
+use super::verify::audit::RejudgedRun;
 use super::{exit, merge, output};
 use crate::drivers::pipeline::output_dir;
-use crate::reports;
+use crate::reports::{self, JSON_FILE};
+use crate::saved::EvidenceError;
 use crate::saved::limit::SizeLimit;
 
-/// Where a report goes that the evidence does not bear out; the next one is `….former.2`.
-const FORMER: &str = "report.json.former";
+/// The new name of a report that does not match the evidence.
+const BACKUP_FILE: &str = "report.json.former";
 
-/// Judges a run again and says whether `report.json` held the same.
+/// Judges the run in `dir`, prints whether `report.json` changed and returns the exit code.
 pub fn judge(dir: &Path) -> u8 {
-    let document = dir.join(reports::JSON_FILE);
-    // A pipe would never end.
-    let before = document.is_file().then(|| SizeLimit::REPORT.read_bytes(&document)).transpose();
-    let (before, audit) = match before.and_then(|before| Ok((before, Audit::of(dir)?))) {
+    let (previous, rejudged) = match load(dir) {
         Ok(loaded) => loaded,
-        Err(error) => {
-            output::message(&format!("cannot judge: {error}"));
-            return exit::USAGE;
-        }
+        Err(error) => return output::fail(exit::USAGE, format!("cannot judge: {error}")),
     };
-    let report = &audit.run.report;
-    let code = merge::require_shards(dir, &audit.run, output::report(report, dir));
-    let now = match reports::json::render(report) {
+    let report = &rejudged.run.report;
+    let code = merge::require_shards(dir, &rejudged.run, output::report(report, dir));
+    let current = match reports::json::render(report) {
         Ok(text) => text.into_bytes(),
         Err(error) => {
-            output::message(&format!("cannot render the report: {error}"));
-            return exit::INCONCLUSIVE;
+            return output::fail(exit::INCONCLUSIVE, format!("cannot render the report: {error}"));
         }
     };
-    let (message, compared) = match before {
+    let (message, comparison_code) = match previous {
         None => (String::from("judged from the evidence; there was no previous report"), exit::OK),
-        Some(before) if before == now => {
+        Some(previous) if previous == current => {
             (String::from("judged again: the report is the same, byte for byte"), exit::OK)
         }
-        Some(before) => superseded(dir, &audit, &before),
+        Some(previous) => supersede(dir, &rejudged, &previous),
     };
     if let Err(error) = output_dir::write_reports(dir, report) {
-        output::message(&format!("the verdicts above are valid, but a report is missing: {error}"));
-        return if code == exit::OK { exit::INCONCLUSIVE } else { code };
+        let message = format!("the verdicts above are valid, but a report is missing: {error}");
+        return output::fail(exit::at_least_inconclusive(code), message);
     }
     output::message(&message);
-    if code == exit::OK { compared } else { code }
+    if code == exit::OK { comparison_code } else { code }
 }
 
-/// Saves a report that differs from the new one. Returns the explanation and an exit code.
-fn superseded(dir: &Path, audit: &Audit, before: &[u8]) -> (String, u8) {
-    let found = Stored::read(&dir.join(reports::JSON_FILE)).ok().map(|stored| stored.check(audit));
-    let Some(found) = found.filter(|found| audit.is_old() && found.unexplained.is_empty()) else {
-        let kept = keep(dir, FORMER, before);
-        return (format!("judged again: the report DIFFERS; {kept}"), exit::INCONCLUSIVE);
+/// Reads the previous `report.json`, if there is one, and judges the evidence.
+fn load(dir: &Path) -> Result<(Option<Vec<u8>>, RejudgedRun), EvidenceError> {
+    let path = dir.join(JSON_FILE);
+    // Reading a named pipe could block forever.
+    let previous = if path.is_file() { Some(SizeLimit::REPORT.read_bytes(&path)?) } else { None };
+    Ok((previous, RejudgedRun::load(dir)?))
+}
+
+/// Backs up a report that differs from the new one. Returns the explanation and an exit code.
+fn supersede(dir: &Path, rejudged: &RejudgedRun, previous: &[u8]) -> (String, u8) {
+    let stored = StoredDocument::read(&dir.join(JSON_FILE)).ok();
+    let corrected = match stored.map(|stored| stored.check(rejudged)) {
+        Some(differences) if rejudged.is_older_revision() && differences.unexplained.is_empty() => {
+            differences.corrected
+        }
+        _ => {
+            let backup = back_up(dir, BACKUP_FILE, previous);
+            return (format!("judged again: the report DIFFERS; {backup}"), exit::INCONCLUSIVE);
+        }
     };
-    let kept =
-        keep(dir, &format!("{}.revision-{}", reports::JSON_FILE, audit.run.revision), before);
-    if found.corrected.is_empty() {
-        return (format!("judged again: same results in the current wording; {kept}"), exit::OK);
+    let backup = back_up(dir, &format!("{JSON_FILE}.revision-{}", rejudged.run.revision), previous);
+    if corrected.is_empty() {
+        return (format!("judged again: same results in the current wording; {backup}"), exit::OK);
     }
     let heading = "judged again: rules corrected since this run change results";
-    (format!("{}\n{kept}", listed(heading, &found.corrected)), exit::INCONCLUSIVE)
+    (format!("{}\n{backup}", output::format_list(heading, &corrected)), exit::INCONCLUSIVE)
 }
 
-/// Keeps a report under a name that none has yet, and says which.
-fn keep(dir: &Path, base: &str, report: &[u8]) -> String {
-    let later = (2_u32..).map(|number| format!("{base}.{number}"));
-    let mut names = std::iter::once(base.to_owned()).chain(later);
-    // One that was kept before is the same evidence.
+/// Renames `report.json` to the first free name of `BASE`, `BASE.2` and so on. Returns a message
+/// with that name. An identical backup may be replaced.
+fn back_up(dir: &Path, base: &str, report: &[u8]) -> String {
+    let numbered = (2_u32..).map(|number| format!("{base}.{number}"));
+    let mut names = std::iter::once(base.to_owned()).chain(numbered);
     let is_free = |name: &String| {
         let path = dir.join(name);
         path.symlink_metadata().is_err()
             || SizeLimit::REPORT
                 .read_regular_file(&path)
-                .is_ok_and(|kept| kept.as_bytes() == report)
+                .is_ok_and(|existing| existing.as_bytes() == report)
     };
     let name = names.find(is_free).unwrap_or_else(|| base.to_owned());
-    match std::fs::rename(dir.join(reports::JSON_FILE), dir.join(&name)) {
+    match std::fs::rename(dir.join(JSON_FILE), dir.join(&name)) {
         Ok(()) => format!("the previous report is now {name}"),
         Err(error) => format!("cannot save the previous report as {name}: {error}"),
     }

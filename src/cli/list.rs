@@ -1,6 +1,5 @@
-//! `ackproof list`: the scenarios of suites, and which clause of the contract each one shows.
-//! Paths and a profile come in; tables for people or documents for programs come out.
-//! It must never plan: what is listed needs neither versions nor a worker.
+//! `ackproof list`: lists the scenarios of suites, or the contract clauses that they cover. Nothing
+//! is planned, so no pins or workers are needed.
 
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
@@ -11,6 +10,7 @@ use serde::Serialize;
 use super::arguments::{WORKERS_VARIABLE, path_or_built_in};
 use super::clients::clients;
 use super::output;
+use crate::checks::format_count;
 use crate::drivers::planning::defaults::Suites;
 use crate::drivers::planning::load;
 use crate::drivers::planning::worker_dirs::{self, WORKERS_DIR};
@@ -20,7 +20,7 @@ use crate::suite::problem::fail_on_errors;
 use crate::suite::vocabulary::CLAUSES;
 use crate::suite::{self, LoadedFiles, Problem, descriptions, scenario_id};
 
-/// What `ackproof list` is asked.
+/// Options of `ackproof list`.
 #[derive(Debug, Args)]
 pub struct Arguments {
     /// Load suites from these files or directories. Defaults to ./suites, then ./pins.yaml, then
@@ -45,31 +45,30 @@ pub struct Arguments {
     json: bool,
 }
 
-/// Does what the arguments say, and gives the exit code.
+/// Prints the list and returns the exit code.
 pub fn run(arguments: &Arguments) -> u8 {
-    let form = if arguments.json { Form::Json } else { Form::Table };
-    let text = if arguments.clients {
-        clients(&arguments.workers).map(|clients| clients.text(form))
-    } else {
-        let suites = Suites::load(&arguments.paths, None);
-        let profile = arguments.profile.as_deref();
-        suites.validate().and_then(|_| list_valid(&suites.loaded, profile)).map(|listing| {
-            if arguments.contract { listing.contract().text(form) } else { listing.text(form) }
-        })
-    };
-    match text {
+    match render_list(arguments) {
         Ok(text) => output::document("list", text),
         Err(problems) => output::report_problems(&problems),
     }
 }
 
-/// What is listed.
+fn render_list(arguments: &Arguments) -> Result<serde_json::Result<String>, Vec<Problem>> {
+    let format = if arguments.json { Form::Json } else { Form::Table };
+    if arguments.clients {
+        return Ok(clients(&arguments.workers)?.text(format));
+    }
+    let suites = Suites::load(&arguments.paths, None);
+    suites.validate()?;
+    let listing = list_validated(&suites.loaded, arguments.profile.as_deref())?;
+    Ok(if arguments.contract { listing.contract().text(format) } else { listing.text(format) })
+}
+
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Listing {
     pub scenarios: Vec<Entry>,
 }
 
-/// One scenario.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Entry {
     /// `property/scenario`.
@@ -82,148 +81,116 @@ pub struct Entry {
     pub controls: Vec<String>,
 }
 
-/// The contract: every clause with the scenarios that show it.
+/// Every clause of the delivery contract, with the scenarios that cover it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Contract {
     pub clauses: Vec<Clause>,
 }
 
-/// One clause; without a scenario, nothing shows it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Clause {
     pub clause: String,
-    /// What it says, in a sentence.
+    /// The clause's requirement, in one sentence.
     pub says: String,
     pub scenarios: Vec<String>,
 }
 
-/// How a list is written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Form {
     Table,
     Json,
 }
 
-/// Everything under the paths that a profile takes; all of it without one.
-///
-/// # Errors
-/// Every problem of the files, or of the profile.
+/// The scenarios under `paths`, or only those of a profile.
 pub fn list<P: AsRef<Path>>(paths: &[P], profile: Option<&str>) -> Result<Listing, Vec<Problem>> {
     let loaded = load(paths, &worker_dirs::all());
     fail_on_errors(suite::validate(&loaded))?;
-    list_valid(&loaded, profile)
+    list_validated(&loaded, profile)
 }
 
-fn list_valid(loaded: &LoadedFiles, profile: Option<&str>) -> Result<Listing, Vec<Problem>> {
-    let taken = plan::profile_scenario_ids(loaded, profile)?;
-    let entry = |(read, _, scenario): (&suite::ParsedFile<suite::model::SuiteFile>, _, _)| {
-        let scenario: &suite::model::Scenario = scenario;
-        Entry {
-            id: scenario_id(&read.file, scenario),
-            title: scenario.title.clone(),
-            brokers: scenario.brokers.clone(),
-            level: scenario.level,
-            clauses: scenario.clauses.iter().map(|clause| clause.value.clone()).collect(),
-            hazard: scenario.hazard,
-            controls: scenario.controls.iter().map(|c| c.value.id.clone()).collect(),
-        }
-    };
-    let scenarios = loaded.scenarios().map(entry).filter(|entry| taken.contains(&entry.id));
-    Ok(Listing { scenarios: scenarios.collect() })
+fn list_validated(loaded: &LoadedFiles, profile: Option<&str>) -> Result<Listing, Vec<Problem>> {
+    let selected = plan::profile_scenario_ids(loaded, profile)?;
+    let entries = loaded.scenarios().map(|(parsed, _, scenario)| Entry {
+        id: scenario_id(&parsed.file, scenario),
+        title: scenario.title.clone(),
+        brokers: scenario.brokers.clone(),
+        level: scenario.level,
+        clauses: scenario.clauses.iter().map(|clause| clause.value.clone()).collect(),
+        hazard: scenario.hazard,
+        controls: scenario.controls.iter().map(|control| control.value.id.clone()).collect(),
+    });
+    Ok(Listing { scenarios: entries.filter(|entry| selected.contains(&entry.id)).collect() })
 }
 
 impl Listing {
-    /// The same by clause of the contract, in the contract's order.
+    /// Groups the scenarios by clause, in the contract's order.
     pub fn contract(&self) -> Contract {
-        let clause = |clause: &&str| Clause {
+        let coverage = |clause: &&str| Clause {
             clause: (*clause).to_owned(),
-            says: meaning(clause).to_owned(),
+            says: requirement(clause).to_owned(),
             scenarios: self
                 .scenarios
                 .iter()
-                .filter(|entry| entry.clauses.iter().any(|own| own == clause))
+                .filter(|entry| entry.clauses.iter().any(|covered| covered == clause))
                 .map(|entry| entry.id.clone())
                 .collect(),
         };
-        Contract { clauses: CLAUSES.iter().map(clause).collect() }
+        Contract { clauses: CLAUSES.iter().map(coverage).collect() }
     }
 
-    /// Writes the scenarios.
-    ///
-    /// # Errors
-    /// When it cannot be written as JSON, which is a fault of this program.
-    pub fn text(&self, form: Form) -> serde_json::Result<String> {
-        if form == Form::Json {
+    pub fn text(&self, format: Form) -> serde_json::Result<String> {
+        if format == Form::Json {
             return serde_json::to_string_pretty(self);
         }
-        let brokers = |entry: &Entry| {
-            entry.brokers.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
-        };
-        let rows: Vec<[String; 5]> = self
-            .scenarios
-            .iter()
-            .map(|entry| {
-                let Entry { id, title, level, clauses, .. } = entry;
-                let clauses = clauses.join(", ");
-                [id.clone(), level.to_string(), brokers(entry), clauses, title.clone()]
-            })
-            .collect();
-        let mut text = columns(["scenario", "level", "brokers", "clauses", "title"], &rows);
-        let _ = writeln!(text, "\n{}", count(rows.len(), "scenario"));
+        let mut rows = Vec::new();
+        for Entry { id, title, brokers, level, clauses, .. } in &self.scenarios {
+            let brokers = brokers.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
+            rows.push([id.clone(), level.to_string(), brokers, clauses.join(", "), title.clone()]);
+        }
+        let mut text = format_table(["scenario", "level", "brokers", "clauses", "title"], &rows);
+        let _ = writeln!(text, "\n{}", format_count(rows.len() as u64, "scenario"));
         Ok(text)
     }
 }
 
 impl Contract {
-    /// Writes the clauses.
-    ///
-    /// # Errors
-    /// When it cannot be written as JSON, which is a fault of this program.
-    pub fn text(&self, form: Form) -> serde_json::Result<String> {
-        if form == Form::Json {
+    pub fn text(&self, format: Form) -> serde_json::Result<String> {
+        if format == Form::Json {
             return serde_json::to_string_pretty(self);
         }
-        let (shown, open): (Vec<&Clause>, Vec<&Clause>) =
-            self.clauses.iter().partition(|clause| !clause.scenarios.is_empty());
-        let rows: Vec<[String; 3]> = shown
-            .iter()
-            .map(|clause| [clause.clause.clone(), clause.says.clone(), clause.scenarios.join(", ")])
-            .collect();
-        let mut text = columns(["clause", "requirement", "scenarios"], &rows);
-        let all = self.clauses.len();
-        let _ = writeln!(
-            text,
-            "\n{} of {} are covered by a scenario",
-            shown.len(),
-            count(all, "clause")
-        );
-        if !open.is_empty() {
-            let rows: Vec<[String; 2]> =
-                open.iter().map(|clause| [clause.clause.clone(), clause.says.clone()]).collect();
-            let _ = write!(text, "\n{}", columns(["not covered", "requirement"], &rows));
+        let mut covered = Vec::new();
+        let mut uncovered = Vec::new();
+        for Clause { clause, says: requirement, scenarios } in &self.clauses {
+            if scenarios.is_empty() {
+                uncovered.push([clause.clone(), requirement.clone()]);
+            } else {
+                covered.push([clause.clone(), requirement.clone(), scenarios.join(", ")]);
+            }
+        }
+        let mut text = format_table(["clause", "requirement", "scenarios"], &covered);
+        let total = format_count(self.clauses.len() as u64, "clause");
+        let _ = writeln!(text, "\n{} of {total} are covered by a scenario", covered.len());
+        if !uncovered.is_empty() {
+            let _ = write!(text, "\n{}", format_table(["not covered", "requirement"], &uncovered));
         }
         Ok(text)
     }
 }
 
-fn meaning(clause: &str) -> &'static str {
-    let known = descriptions::CLAUSES.iter().find(|(id, _)| *id == clause);
-    known.map_or("", |(_, meaning)| meaning)
+fn requirement(clause: &str) -> &'static str {
+    let entry = descriptions::CLAUSES.iter().find(|(id, _)| *id == clause);
+    entry.map_or("", |(_, description)| description)
 }
 
-fn count(n: usize, what: &str) -> String {
-    format!("{n} {what}{}", if n == 1 { "" } else { "s" })
-}
-
-/// A table whose last column may be of any width.
-pub(super) fn columns<const N: usize>(head: [&str; N], rows: &[[String; N]]) -> String {
+/// Aligns the rows in columns, without trailing spaces.
+pub(super) fn format_table<const N: usize>(header: [&str; N], rows: &[[String; N]]) -> String {
     let width = |column: usize| {
-        let cells = rows.iter().map(|row| row[column].chars().count());
-        cells.chain([head[column].len()]).max().unwrap_or_default()
+        let lengths = rows.iter().map(|row| row[column].chars().count());
+        lengths.chain([header[column].len()]).max().unwrap_or_default()
     };
     let widths: Vec<usize> = (0..N).map(width).collect();
     let mut text = String::new();
-    for row in std::iter::once(head.map(str::to_owned)).chain(rows.iter().cloned()) {
+    for row in std::iter::once(header.map(str::to_owned)).chain(rows.iter().cloned()) {
         let cells = row.iter().zip(&widths).map(|(cell, width)| format!("{cell:width$}"));
         let line = cells.collect::<Vec<_>>().join("  ");
         let _ = writeln!(text, "{}", line.trim_end());

@@ -5,7 +5,6 @@ use std::error::Error;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-use super::verify::listed;
 use super::{exit, output};
 use crate::drivers::pipeline::{output_dir, output_files};
 use crate::names::Outcome;
@@ -17,40 +16,37 @@ use crate::saved::parts::{
 use crate::saved::{PLAN_FILE, combine};
 use crate::verdict::REVISION;
 
-/// Holds a file until its copy is complete.
+/// The name of a file until its copy is complete.
 const STAGING: &str = ".ackproof-copy";
 
 /// Merges the parts and writes their evidence and the reports into `out`.
 pub fn merge(dirs: &[PathBuf], out: &Path) -> u8 {
-    match merged(dirs, out) {
+    match write_merged_run(dirs, out) {
         Ok(run) => require_shards(out, &run, output::report(&run.report, out)),
-        Err(why) => {
-            output::message(&format!("cannot merge: {why}"));
-            exit::USAGE
-        }
+        Err(error) => output::fail(exit::USAGE, format!("cannot merge: {error}")),
     }
 }
 
-/// Names the shards that a merged run lacks, which make a success inconclusive.
+/// Prints the shards that a merged run lacks, which make a success inconclusive.
 pub(super) fn require_shards(dir: &Path, run: &SavedRun, code: u8) -> u8 {
     let missing = if is_merged(dir) { combine::missing_shards(&run.parts) } else { Vec::new() };
     if missing.is_empty() {
         return code;
     }
     output::message(&format!("incomplete run, missing: {}", missing.join(", ")));
-    if code == exit::OK { exit::INCONCLUSIVE } else { code }
+    exit::at_least_inconclusive(code)
 }
 
-/// For commands that do not print the run's summary: says if the run ended early or lacks a shard.
+/// For commands that do not print the run's summary: warns if the run ended early or lacks a shard.
 /// Both make a success inconclusive.
 pub(super) fn require_complete(dir: &Path, run: &SavedRun, code: u8) -> u8 {
     let code = require_shards(dir, run, code);
-    let Some(why) = reports::early_end_reason(&run.report) else { return code };
-    output::message(&format!("{} ended early: {why}", dir.display()));
-    if code == exit::OK { exit::INCONCLUSIVE } else { code }
+    let Some(reason) = reports::early_end_reason(&run.report) else { return code };
+    output::message(&format!("{} ended early: {reason}", dir.display()));
+    exit::at_least_inconclusive(code)
 }
 
-fn merged(dirs: &[PathBuf], out: &Path) -> Result<SavedRun, Box<dyn Error>> {
+fn write_merged_run(dirs: &[PathBuf], out: &Path) -> Result<SavedRun, Box<dyn Error>> {
     if out.join(PLAN_FILE).exists() {
         let out = out.display();
         return Err(format!("{out} already contains a run; use a different --out").into());
@@ -61,9 +57,9 @@ fn merged(dirs: &[PathBuf], out: &Path) -> Result<SavedRun, Box<dyn Error>> {
     }
     combine::require_same_run(&parts)?;
     combine::sort_by_start(&mut parts);
-    without_overlap(&parts)?;
+    reject_duplicate_cells(&parts)?;
     reports::file_names().try_for_each(|name| output_files::check_writable(out, name))?;
-    let earlier = match out.join(MERGED_FILE).symlink_metadata() {
+    let earlier_parts = match out.join(MERGED_FILE).symlink_metadata() {
         Ok(_) => MergeIndex::read(out).map_err(|e| format!("{e}; use a different --out"))?.parts,
         Err(_) => BTreeSet::new(),
     };
@@ -72,14 +68,14 @@ fn merged(dirs: &[PathBuf], out: &Path) -> Result<SavedRun, Box<dyn Error>> {
     let mut index =
         MergeIndex { version: MERGED_VERSION, revision: REVISION, parts: BTreeSet::new() };
     for part in parts {
-        copy(&part, out).map_err(|e| format!("cannot copy {}: {e}", part.dir.display()))?;
+        copy_part(&part, out).map_err(|e| format!("cannot copy {}: {e}", part.dir.display()))?;
         index.parts.insert(part.name);
     }
     output_files::remove(out, &output_files::documents(out))?;
     reports::write_atomically(out, MERGED_FILE, &json::to_pretty_string(&index)?)?;
     let run = SavedRun::load(out)?;
     output_dir::write_reports(out, &run.report)?;
-    for name in earlier.difference(&index.parts) {
+    for name in earlier_parts.difference(&index.parts) {
         let dir = out.join(PARTS_DIR).join(name);
         if !dir.is_symlink() {
             output_files::remove(&dir, &output_files::all(&dir))?;
@@ -90,8 +86,9 @@ fn merged(dirs: &[PathBuf], out: &Path) -> Result<SavedRun, Box<dyn Error>> {
 }
 
 /// Copies through a staging file, because the source can be the target of an earlier merge.
-fn copy(part: &RunPart, out: &Path) -> io::Result<()> {
-    let (staging, target) = (out.join(STAGING), out.join(part.folder()));
+fn copy_part(part: &RunPart, out: &Path) -> io::Result<()> {
+    let staging = out.join(STAGING);
+    let target = out.join(part.folder());
     for file in output_files::evidence(&part.dir) {
         let path = target.join(&file);
         fs::create_dir_all(path.parent().unwrap_or(&target))?;
@@ -102,23 +99,27 @@ fn copy(part: &RunPart, out: &Path) -> io::Result<()> {
 }
 
 /// A cell may appear again only as the rerun of a failed or inconclusive result.
-fn without_overlap(parts: &[RunPart]) -> Result<(), String> {
-    let mut seen: BTreeMap<&str, (&RunPart, &Cell, Outcome)> = BTreeMap::new();
-    let mut twice = Vec::new();
-    let mut names = BTreeSet::new();
+fn reject_duplicate_cells(parts: &[RunPart]) -> Result<(), String> {
+    let mut first_seen: BTreeMap<&str, (&RunPart, &Cell, Outcome)> = BTreeMap::new();
+    let mut duplicates = Vec::new();
+    let mut part_names = BTreeSet::new();
     for part in parts {
-        let is_repeated = !names.insert(&part.name);
+        let is_repeated_part = !part_names.insert(&part.name);
         for (cell, result) in part.evidence.plan.cells.iter().zip(&part.report.cells) {
-            let Some(&(first, planned, outcome)) = seen.get(cell.id.as_str()) else {
-                seen.insert(&cell.id, (part, cell, result.outcome));
+            let Some(&(first_part, first_cell, outcome)) = first_seen.get(cell.id.as_str()) else {
+                first_seen.insert(&cell.id, (part, cell, result.outcome));
                 continue;
             };
-            let is_open = matches!(outcome, Outcome::Fail | Outcome::Inconclusive);
-            if !is_open || planned != cell || is_repeated {
-                let (first, second) = (first.dir.display(), part.dir.display());
-                twice.push(format!("{} is in both {first} and {second}", cell.id));
+            let can_rerun = matches!(outcome, Outcome::Fail | Outcome::Inconclusive);
+            if !can_rerun || first_cell != cell || is_repeated_part {
+                let first = first_part.dir.display();
+                let second = part.dir.display();
+                duplicates.push(format!("{} is in both {first} and {second}", cell.id));
             }
         }
     }
-    if twice.is_empty() { Ok(()) } else { Err(listed("duplicate cells", &twice)) }
+    if duplicates.is_empty() {
+        return Ok(());
+    }
+    Err(output::format_list("duplicate cells", &duplicates))
 }

@@ -1,7 +1,7 @@
-//! What the program prints: results to stdout, everything else to stderr.
-//! Text and the exit code so far come in; the text is written and the code comes out again.
-//! A result that cannot be written is reported, and is never a success.
+//! Prints results to standard output and errors to standard error. Most functions return the exit
+//! code, because a command whose result cannot be written has not succeeded.
 
+use std::fmt::Display;
 use std::io::{self, ErrorKind, Write};
 use std::path::Path;
 
@@ -12,42 +12,54 @@ use crate::reports::console::{self, Style};
 use crate::suite::Problem;
 use crate::verdict::RunReport;
 
-/// Prints a result and gives the exit code: `code`, or 3 in the place of 0 when the result could
-/// not be written. A reader that has seen enough (`| head`) is nobody's failure.
+/// Prints a result. Returns `code`, made at least inconclusive if the write fails.
 pub fn result(text: &str, code: u8) -> u8 {
     let text = text.trim_end_matches('\n');
     let mut out = io::stdout().lock();
-    // Flushed here: an error that comes at the end of the process would go unnoticed.
+    // An error in the implicit flush at process exit would go unnoticed.
     let written = writeln!(out, "{text}").and_then(|()| out.flush());
     after(written, code)
 }
 
-/// Prints a document and gives the exit code, or says why there is none.
-pub fn document(what: &str, text: serde_json::Result<String>) -> u8 {
-    match text {
+/// Prints a JSON document, or its serialisation error. `name` identifies it in that error.
+pub fn document(name: &str, json: serde_json::Result<String>) -> u8 {
+    match json {
         Ok(text) => result(&text, exit::OK),
         Err(error) => {
-            message(&format!("the {what} cannot be written as JSON: {error}"));
-            exit::INCONCLUSIVE
+            fail(exit::INCONCLUSIVE, format!("the {name} cannot be written as JSON: {error}"))
         }
     }
 }
 
-/// Shows the end of a run whose reports are in `dir`, and gives the exit code of its verdicts.
+/// Prints the result of `diff` or `compare`, or its rendering error.
+pub(super) fn print_comparison(rendered: io::Result<String>, code: u8) -> u8 {
+    match rendered {
+        Ok(text) => result(&text, code),
+        Err(error) => fail(exit::INCONCLUSIVE, format!("cannot write the comparison: {error}")),
+    }
+}
+
+/// Prints the summary of a run whose reports are in `dir`, and returns the run's exit code.
 pub fn report(report: &RunReport, dir: &Path) -> u8 {
     let code = if report.run.cancelled { exit::INTERRUPTED } else { report.exit_code() };
     result(&console::render(report, dir, Style::for_stream(&io::stdout())), code)
 }
 
-/// The exit code after a result was written, or not.
+/// Reports a failed write to standard output. A closed pipe, as under `| head`, is not a failure.
 pub fn after(written: io::Result<()>, code: u8) -> u8 {
     match written {
         Err(error) if error.kind() != ErrorKind::BrokenPipe => {
-            message(&format!("the result cannot be written to standard output: {error}"));
-            if code == exit::OK { exit::INCONCLUSIVE } else { code }
+            let text = format!("the result cannot be written to standard output: {error}");
+            fail(exit::at_least_inconclusive(code), text)
         }
         _ => code,
     }
+}
+
+/// Prints an error message and returns `code`.
+pub(super) fn fail(code: u8, error: impl Display) -> u8 {
+    message(&error.to_string());
+    code
 }
 
 /// Prints a driver's error and returns its exit code.
@@ -68,6 +80,17 @@ pub fn report_problems(problems: &[Problem]) -> u8 {
 /// Prints the problems of environment variables, and returns their exit code.
 pub fn report_invalid_variables(problems: &[String]) -> u8 {
     report_error(Error::Environment(problems.to_vec()))
+}
+
+/// A heading with the number of entries, followed by the first of them.
+pub(super) fn format_list(heading: &str, entries: &[String]) -> String {
+    const MAX_LISTED: usize = 40;
+    let mut lines = vec![format!("{heading} ({} found)", entries.len())];
+    lines.extend(entries.iter().take(MAX_LISTED).map(|entry| format!("  {entry}")));
+    if entries.len() > MAX_LISTED {
+        lines.push(format!("  and {} more", entries.len() - MAX_LISTED));
+    }
+    lines.join("\n")
 }
 
 /// Replaces control characters other than newlines with spaces.

@@ -1,62 +1,59 @@
-//! `ackproof plan`: what a run would do, without doing it.
-//! Paths and a request come in; the plan comes out, as a table for people or as its document.
-//! It must never start anything, nor read more than suites, pins, profiles and manifests.
+//! `ackproof plan`: prints the cells and units of a run as a table or as JSON, and starts nothing.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::path::Path;
 
-use crate::drivers::planning::{load, worker_dirs};
+use super::{exit, output};
+use crate::drivers::Error;
+use crate::drivers::planning::selection::Selection;
+use crate::drivers::planning::{load, secrets, worker_dirs};
 use crate::plan::{self, Plan, Request, Unit, UnitKind};
 use crate::suite::{LoadedFiles, Problem, scenario_id};
 
-/// Plans everything under the paths that the request takes. Manifests among the files are added to
-/// those of the request.
-///
-/// # Errors
-/// Every problem of the files, or else of the request.
+pub(super) fn run(selection: &Selection, as_json: bool) -> Result<u8, Error> {
+    let suites = selection.load_suites();
+    let plan = selection.plan(&suites)?.plan;
+    let redacted = secrets::redact(&plan).map_err(|problem| Error::Environment(vec![problem]))?;
+    let plan = redacted.unwrap_or(plan);
+    if as_json {
+        return Ok(output::document("plan", json(&plan)));
+    }
+    Ok(output::result(&table_with_defaults(&plan, &suites.loaded), exit::OK))
+}
+
+/// Plans the suites under `paths`. Worker manifests among those files are added to the request.
 pub fn plan<P: AsRef<Path>>(paths: &[P], mut request: Request) -> Result<Plan, Vec<Problem>> {
     let loaded = load(paths, &worker_dirs::all());
-    for read in &loaded.manifests {
-        if !request.manifests.contains(&read.file) {
-            request.manifests.push(read.file.clone());
+    for manifest in &loaded.manifests {
+        if !request.manifests.contains(&manifest.file) {
+            request.manifests.push(manifest.file.clone());
         }
     }
     plan::build(&loaded, &request)
 }
 
-/// The plan as its document, the same bytes for the same input.
-///
-/// # Errors
-/// When it cannot be written as JSON, which is a fault of this program.
+/// The plan as JSON. The same plan gives the same bytes.
 pub fn json(plan: &Plan) -> serde_json::Result<String> {
-    let mut text = serde_json::to_string_pretty(plan)?;
-    text.push('\n');
-    Ok(text)
+    Ok(serde_json::to_string_pretty(plan)? + "\n")
 }
 
-/// Cells, units and the waits that timers force, for people.
+/// Lists the cells, the units and the waits that configured timers require.
 pub fn table(plan: &Plan) -> String {
-    let mut text = String::new();
-    let _ = writeln!(
-        text,
-        "profile {}, seed {}, suite {}",
-        plan.profile,
-        plan.seed,
-        plan.suite_hash.get(..12).unwrap_or(&plan.suite_hash)
-    );
-    cells(plan, &mut text);
-    units(plan, &mut text);
-    waits(plan, &mut text);
+    let short_hash = plan.suite_hash.get(..12).unwrap_or(&plan.suite_hash);
+    let mut text = format!("profile {}, seed {}, suite {short_hash}\n", plan.profile, plan.seed);
+    write_cells(plan, &mut text);
+    write_units(plan, &mut text);
+    write_waits(plan, &mut text);
     text
 }
 
 /// The table, followed by the default values that each planned scenario uses.
-pub(super) fn with_defaults(plan: &Plan, loaded: &LoadedFiles) -> String {
+fn table_with_defaults(plan: &Plan, loaded: &LoadedFiles) -> String {
     let mut text = table(plan);
-    for (read, index, scenario) in loaded.scenarios() {
-        let id = scenario_id(&read.file, scenario);
-        let mut defaults = read.source.applied_defaults(index);
+    for (parsed, index, scenario) in loaded.scenarios() {
+        let id = scenario_id(&parsed.file, scenario);
+        let mut defaults = parsed.source.applied_defaults(index);
         // These repeat the author's text, which is not redacted here.
         defaults.retain(|(key, _)| key != "title" && key != "about");
         if !defaults.is_empty() && plan.cells.iter().any(|cell| cell.scenario == id) {
@@ -69,33 +66,33 @@ pub(super) fn with_defaults(plan: &Plan, loaded: &LoadedFiles) -> String {
     text
 }
 
-fn cells(plan: &Plan, text: &mut String) {
+fn write_cells(plan: &Plan, text: &mut String) {
     let _ = writeln!(text, "\ncells ({})", plan.cells.len());
     let width = plan.cells.iter().map(|cell| cell.id.len()).max().unwrap_or_default();
     for cell in &plan.cells {
-        let note = match &cell.unsupported {
-            Some(lack) => format!("unsupported: {}", lack.reason),
-            None if cell.only_control => "expected to fail".to_owned(),
-            None => {
-                let ids: Vec<&str> = cell.controls.iter().map(|c| c.id.as_str()).collect();
-                let values = cell.values.iter().map(|(name, value)| format!("; {name}: {value}"));
-                let values: String = values.collect();
-                let pins = format!("{}, postgres {}", cell.pattern, cell.database_pin);
-                let pins = pins.trim_start_matches(", ");
-                format!("{pins}{values}; negative controls: {}", ids.join(", "))
-            }
-        };
-        let rate = cell.rate.as_ref().map(|rate| {
-            format!("; {} runs, at least {} must pass", rate.others.len() + 1, rate.at_least)
-        });
-        let known = cell.known.iter().map(|issue| format!("; known deviation: {}", issue.check));
-        let expected = cell.expectations.iter().map(|e| format!("; version-specific: {}", e.check));
-        let more: String = rate.into_iter().chain(known).chain(expected).collect();
-        let _ = writeln!(text, "  {:width$}  {note}{more}", cell.id);
+        let mut notes = Vec::new();
+        if let Some(unsupported) = &cell.unsupported {
+            notes.push(format!("unsupported: {}", unsupported.reason));
+        } else if cell.only_control {
+            notes.push("expected to fail".to_owned());
+        } else {
+            let setup = format!("{}, postgres {}", cell.pattern, cell.database_pin);
+            notes.push(setup.trim_start_matches(", ").to_owned());
+            notes.extend(cell.values.iter().map(|(name, value)| format!("{name}: {value}")));
+            let ids: Vec<&str> = cell.controls.iter().map(|control| control.id.as_str()).collect();
+            notes.push(format!("negative controls: {}", ids.join(", ")));
+        }
+        if let Some(rate) = &cell.rate {
+            let runs = rate.others.len() + 1;
+            notes.push(format!("{runs} runs, at least {} must pass", rate.at_least));
+        }
+        notes.extend(cell.known.iter().map(|issue| format!("known deviation: {}", issue.check)));
+        notes.extend(cell.expectations.iter().map(|e| format!("version-specific: {}", e.check)));
+        let _ = writeln!(text, "  {:width$}  {}", cell.id, notes.join("; "));
     }
 }
 
-fn units(plan: &Plan, text: &mut String) {
+fn write_units(plan: &Plan, text: &mut String) {
     let _ = writeln!(text, "\nunits ({})", plan.units.len());
     let width = plan.units.iter().map(|unit| unit.id.len()).max().unwrap_or_default();
     for unit in &plan.units {
@@ -104,8 +101,9 @@ fn units(plan: &Plan, text: &mut String) {
             UnitKind::Control(_) => "control",
             UnitKind::Baseline => "baseline",
         };
-        let (events, wait) = (unit.workload.events, seconds(total(unit)));
+        let events = unit.workload.events;
         let noun = if events == 1 { "event" } else { "events" };
+        let wait = seconds(total_wait_ms(unit));
         let limit = unit.limits.deadline_s;
         let _ = writeln!(
             text,
@@ -115,27 +113,27 @@ fn units(plan: &Plan, text: &mut String) {
     }
 }
 
-/// The chain of forced waits: each unit's in its order, and their sum by server.
-fn waits(plan: &Plan, text: &mut String) {
+/// Lists each unit's waits in order, then the longest total of a unit and the total per server.
+fn write_waits(plan: &Plan, text: &mut String) {
     let _ = writeln!(text, "\nwaits required by configured timers");
-    let mut by_server: BTreeMap<String, u64> = BTreeMap::new();
+    let mut ms_by_server: BTreeMap<String, u64> = BTreeMap::new();
     for unit in &plan.units {
         let server = format!("{} {}", unit.server.kind, unit.server.pin);
-        *by_server.entry(server).or_default() += total(unit);
+        *ms_by_server.entry(server).or_default() += total_wait_ms(unit);
         for wait in &unit.waits {
             let _ = writeln!(text, "  {:>7}  {}: {}", seconds(wait.ms), unit.id, wait.what);
         }
     }
-    if let Some(longest) = plan.units.iter().max_by_key(|unit| total(unit)) {
-        let ms = total(longest);
+    if let Some(longest) = plan.units.iter().max_by_key(|unit| total_wait_ms(unit)) {
+        let ms = total_wait_ms(longest);
         let _ = writeln!(text, "  {:>7}  longest chain: {}", seconds(ms), longest.id);
     }
-    for (server, ms) in by_server {
+    for (server, ms) in ms_by_server {
         let _ = writeln!(text, "  {:>7}  total on {server} if run sequentially", seconds(ms));
     }
 }
 
-fn total(unit: &Unit) -> u64 {
+fn total_wait_ms(unit: &Unit) -> u64 {
     unit.waits.iter().map(|wait| wait.ms).sum()
 }
 

@@ -1,6 +1,5 @@
-//! `ackproof report`: documents that are made of runs that are over.
-//! Output directories or documents come in; a document, a table or one report of several comes out.
-//! It must never use a verdict that was not recomputed from the evidence.
+//! `ackproof report`: writes or compares conformance documents, or merges runs. A new document
+//! contains only verdicts that were recomputed from the evidence.
 
 use std::path::{Path, PathBuf};
 
@@ -21,7 +20,6 @@ use crate::saved::parts::{SavedRun, fingerprints};
 use crate::suite::parse::parse_document;
 use crate::verdict::RunReport;
 
-/// What is to be made.
 #[derive(Debug, Subcommand)]
 pub enum Wanted {
     /// Write `conformance.yaml`, a verifiable statement of an implementation's results.
@@ -50,46 +48,46 @@ pub enum Wanted {
     },
 }
 
-/// Makes it.
-pub fn report(wanted: &Wanted) -> u8 {
-    let made = match wanted {
-        Wanted::Conformance { dir, implementation } => conformance(dir, implementation),
-        Wanted::Compare { documents } => compare(documents),
+/// Runs the subcommand and returns the exit code.
+pub fn report(command: &Wanted) -> u8 {
+    let result = match command {
+        Wanted::Conformance { dir, implementation } => write_conformance(dir, implementation),
+        Wanted::Compare { documents } => compare_documents(documents),
         Wanted::Merge { dirs, out } => return merge::merge(dirs, out),
     };
-    match made {
+    match result {
         Ok(text) => output::result(&text, exit::OK),
-        Err(why) => {
-            output::message(&why);
-            exit::USAGE
-        }
+        Err(error) => output::fail(exit::USAGE, error),
     }
 }
 
-fn conformance(dir: &Path, implementation: &Path) -> Result<String, String> {
-    let named = |why: String| format!("{}: {why}", implementation.display());
-    let text = SizeLimit::CONFORMANCE.read_text(implementation).map_err(|e| e.to_string())?;
-    let own: Implementation = parse_document(&text).map_err(named)?;
-    own.validate().map_err(named)?;
+/// Writes `conformance.yaml` into the run's directory, and returns a summary.
+fn write_conformance(dir: &Path, implementation_file: &Path) -> Result<String, String> {
+    let with_path = |reason: String| format!("{}: {reason}", implementation_file.display());
+    let text = SizeLimit::CONFORMANCE.read_text(implementation_file).map_err(|e| e.to_string())?;
+    let implementation: Implementation = parse_document(&text).map_err(with_path)?;
+    implementation.validate().map_err(with_path)?;
     let run = SavedRun::load(dir).map_err(|e| format!("cannot judge: {e}"))?;
-    let file = measured(&run, &run.report, own);
-    let (shown, text) = (&file.results, file.to_yaml()?);
+    let file = conformance_file(&run, &run.report, implementation);
+    let yaml = file.to_yaml()?;
     output_files::check_writable(dir, CONFORMANCE_FILE)
-        .and_then(|()| write_atomically(dir, CONFORMANCE_FILE, &text))
+        .and_then(|()| write_atomically(dir, CONFORMANCE_FILE, &yaml))
         .map_err(|e| format!("cannot write {CONFORMANCE_FILE}: {e}"))?;
-    let levels = shown.levels.iter().map(|(level, own)| {
-        let LevelCounts { passed, failed, skipped, unsupported } = own.counts;
+    let mut lines = Vec::new();
+    for (name, level) in &file.results.levels {
+        let LevelCounts { passed, failed, skipped, unsupported } = level.counts;
         let cells = format_count((passed + failed + skipped + unsupported) as u64, "cell");
-        format!("{level}: {}, {passed} of {cells} passed", serialized_name(&own.result))
-    });
-    let partial = shown.run.partial.iter().map(|why| format!("partial: {why}"));
-    let place = format!("wrote {}", dir.join(CONFORMANCE_FILE).display());
-    let gaps = file.coverage.iter().flat_map(gaps);
-    Ok(levels.chain(partial).chain(gaps).chain([place]).collect::<Vec<_>>().join("\n"))
+        let result = serialized_name(&level.result);
+        lines.push(format!("{name}: {result}, {passed} of {cells} passed"));
+    }
+    lines.extend(file.results.run.partial.iter().map(|reason| format!("partial: {reason}")));
+    lines.extend(file.coverage.iter().flat_map(coverage_gaps));
+    lines.push(format!("wrote {}", dir.join(CONFORMANCE_FILE).display()));
+    Ok(lines.join("\n"))
 }
 
 /// Lists the missing scenarios and the cells that do not count.
-fn gaps(coverage: &Coverage) -> Vec<String> {
+fn coverage_gaps(coverage: &Coverage) -> Vec<String> {
     const LISTED: usize = 10;
     let missing = coverage.missing.iter();
     let missing = missing.map(|(level, ids)| (format!("missing official {level} scenarios"), ids));
@@ -105,28 +103,33 @@ fn gaps(coverage: &Coverage) -> Vec<String> {
     lines
 }
 
-/// The document of a run that was judged from the evidence in this directory.
-///
-/// # Errors
-/// When the run's own record cannot be read.
-pub fn shown(dir: &Path, report: &RunReport, own: Implementation) -> Result<Conformance, String> {
+/// The conformance results of a report that was judged from the evidence in `dir`.
+pub fn shown(
+    dir: &Path,
+    report: &RunReport,
+    implementation: Implementation,
+) -> Result<Conformance, String> {
     let run = SavedRun::load(dir).map_err(|e| e.to_string())?;
-    Ok(measured(&run, report, own).results)
+    Ok(conformance_file(&run, report, implementation).results)
 }
 
-pub(super) fn measured(run: &SavedRun, report: &RunReport, own: Implementation) -> ConformanceFile {
-    let ran = fingerprints(run.parts.iter().map(|part| &part.evidence.plan));
+pub(super) fn conformance_file(
+    run: &SavedRun,
+    report: &RunReport,
+    implementation: Implementation,
+) -> ConformanceFile {
+    let scenarios = fingerprints(run.parts.iter().map(|part| &part.evidence.plan));
     // A rerun keeps the scenarios of the run that it repeats.
     let revision = run.parts.iter().map(|part| part.revision).min().unwrap_or(run.revision);
-    ConformanceFile::from_report(report, &ran, &run.plan_sha256(), revision, own)
+    ConformanceFile::from_report(report, &scenarios, &run.plan_sha256(), revision, implementation)
 }
 
-fn compare(paths: &[PathBuf]) -> Result<String, String> {
-    let read = |path: &PathBuf| {
-        let named = |why: String| format!("{}: {why}", path.display());
+fn compare_documents(paths: &[PathBuf]) -> Result<String, String> {
+    let mut documents = Vec::new();
+    for path in paths {
         let text = SizeLimit::CONFORMANCE.read_text(path).map_err(|e| e.to_string())?;
-        ConformanceFile::parse(&text).map(|file| file.results).map_err(named)
-    };
-    let documents: Vec<Conformance> = paths.iter().map(read).collect::<Result<_, _>>()?;
+        let file = ConformanceFile::parse(&text).map_err(|e| format!("{}: {e}", path.display()))?;
+        documents.push(file.results);
+    }
     Ok(comparison_table(&documents))
 }

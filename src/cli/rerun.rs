@@ -22,12 +22,12 @@ use crate::verdict::command::{shell_line, shell_quote, without_selection_options
 /// Reruns cells of the run in `dir`, prints the results and returns the exit code.
 pub async fn rerun(dir: &Path, workers: &Path, options: RunOptions) -> u8 {
     if real_path(dir) == real_path(&options.out) {
-        output::message("--out would overwrite the earlier run; use a different directory");
-        return exit::USAGE;
+        let message = "--out would overwrite the earlier run; use a different directory";
+        return output::fail(exit::USAGE, message);
     }
     let earlier = match SavedRun::load(dir) {
         Ok(earlier) => earlier,
-        Err(error) => return cannot_rerun(&error.to_string()),
+        Err(error) => return output::fail(exit::USAGE, format!("cannot rerun: {error}")),
     };
     let report = &earlier.report;
     let cells: BTreeSet<String> = report
@@ -44,7 +44,7 @@ pub async fn rerun(dir: &Path, workers: &Path, options: RunOptions) -> u8 {
     }
     let mut plan = match earlier.plan_for(&cells) {
         Ok(plan) => secrets::externalize(plan),
-        Err(reason) => return cannot_rerun(&reason),
+        Err(reason) => return output::fail(exit::USAGE, format!("cannot rerun: {reason}")),
     };
     let manifests = match manifests_for(&plan, workers, &report.run.command) {
         Ok(manifests) => manifests,
@@ -97,11 +97,6 @@ fn manifests_for(
         }
     }
     if problems.is_empty() { Ok(manifests) } else { Err(problems) }
-}
-
-fn cannot_rerun(reason: &str) -> u8 {
-    output::message(&format!("cannot rerun: {reason}"));
-    exit::USAGE
 }
 
 /// The command that plans exactly these cells. Reports show it, so that each cell can be repeated.

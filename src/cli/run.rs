@@ -40,8 +40,7 @@ pub(super) async fn run_if_comparable(
     if let Some(baseline) = &options.baseline
         && let Err(reason) = baseline.check_comparable(&runnable.plan)
     {
-        output::message(&reason);
-        return exit::INCONCLUSIVE;
+        return output::fail(exit::INCONCLUSIVE, reason);
     }
     run_plan(options, command, runnable, None).await
 }
@@ -63,8 +62,7 @@ pub async fn run_plan(
     match saved::read_plan(&finished.dir) {
         Ok(plan) => baseline.compare_planned(&finished.report, Some(&plan), code),
         Err(error) => {
-            output::message(&format!("cannot compare with the baseline: {error}"));
-            exit::INCONCLUSIVE
+            output::fail(exit::INCONCLUSIVE, format!("cannot compare with the baseline: {error}"))
         }
     }
 }

@@ -1,12 +1,10 @@
-//! `ackproof schema`: the JSON Schema of a kind of YAML file, for editors and other programs.
-//! A kind comes in; its schema as text comes out, the same bytes for the same program.
-//! It must never read a file: the schema is this program's, not that of a suite.
+//! `ackproof schema`: the JSON Schema of each kind of YAML file, for editors and other tools.
 
 use clap::ValueEnum;
 
 use crate::suite::schema::{self, FileKind};
 
-/// Kinds of files, as the command line spells them.
+/// The command-line values of [`FileKind`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum Kind {
     /// Scenarios that test one property.

@@ -72,7 +72,7 @@ impl PlanArguments {
 }
 
 impl SelectionArguments {
-    pub(super) fn with(self, planning: PlanArguments) -> Selection {
+    pub(super) fn into_selection(self, planning: PlanArguments) -> Selection {
         let request = Request {
             profile: self.profile,
             sets: self.sets,

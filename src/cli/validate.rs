@@ -1,6 +1,5 @@
-//! `ackproof validate`: every problem of every suite file, or what was read.
-//! Paths come in; problems and a summary, for people, programs or a code review, come out.
-//! It must never start anything: it is what an editor or a pre-commit hook runs.
+//! `ackproof validate`: reports every problem in suite files and worker manifests. It starts
+//! nothing, so that an editor or a pre-commit hook can run it.
 
 use std::path::{Path, PathBuf};
 
@@ -9,6 +8,7 @@ use clap::{Args, ValueEnum};
 use super::arguments::{WORKERS_VARIABLE, path_or_built_in};
 use super::conform::Candidate;
 use super::{exit, output};
+use crate::checks::format_count;
 use crate::drivers::planning::worker_dirs::{self, WORKERS_DIR, manifest_paths};
 use crate::drivers::planning::{defaults, load};
 use crate::names::ServerKind;
@@ -18,7 +18,7 @@ use crate::suite::rule::Rule;
 use crate::suite::source::YamlPath;
 use crate::suite::{self, LoadedFiles, Problem, manifest};
 
-/// What `ackproof validate` is asked.
+/// Options of `ackproof validate`.
 #[derive(Debug, Args)]
 pub struct Arguments {
     /// Load suites from these files or directories. Defaults to ./suites, then ./pins.yaml.
@@ -62,14 +62,14 @@ pub enum MessageFormat {
 }
 
 impl Arguments {
-    /// The worker that is to be put to the test, if one is.
+    /// The worker that `--worker` selects for the protocol check.
     pub fn candidate(&self) -> Option<Candidate> {
-        let (producer, out) = (self.producer.clone(), self.out.clone());
-        Some(Candidate { worker: self.worker.clone()?, producer, out })
+        let worker = self.worker.clone()?;
+        Some(Candidate { worker, producer: self.producer.clone(), out: self.out.clone() })
     }
 }
 
-/// What validation found.
+/// The problems found, and how much was read.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Validation {
     pub files: usize,
@@ -78,8 +78,8 @@ pub struct Validation {
     pub problems: Vec<Problem>,
 }
 
-/// Does what the arguments say, and gives the exit code.
-pub fn run(arguments: &Arguments, surroundings: Surroundings) -> u8 {
+/// Validates the files, prints the problems and returns the exit code.
+pub fn run(arguments: &Arguments, ci: Surroundings) -> u8 {
     if arguments.rules {
         return output::result(&rules(), exit::OK);
     }
@@ -87,21 +87,20 @@ pub fn run(arguments: &Arguments, surroundings: Surroundings) -> u8 {
     if paths.is_empty() {
         paths.push(defaults::local_path().unwrap_or_else(|| PathBuf::from(defaults::SUITES)));
     }
-    let validation = with_workers(&paths, arguments.workers.as_deref());
+    let validation = validate_with_manifests(&paths, arguments.workers.as_deref());
     if arguments.workers.is_none() && manifest_paths(&worker_dirs::all()).is_empty() {
         output::message(&format!(
             "no workers were validated: none found in {WORKERS_DIR}; pass a directory with \
              --workers"
         ));
     }
-    let formats = match (arguments.message_format, surroundings) {
+    let formats = match (arguments.message_format, ci) {
         (Some(format), _) => vec![format],
         (None, Surroundings::GithubActions) => vec![MessageFormat::Human, MessageFormat::Github],
         (None, Surroundings::Other) => vec![MessageFormat::Human],
     };
-    let denied = |problem: &Problem| problem.is_error() || arguments.deny_warnings;
-    let is_denied = validation.problems.iter().any(denied);
-    let mut code = if is_denied { exit::USAGE } else { exit::OK };
+    let is_fatal = |problem: &Problem| problem.is_error() || arguments.deny_warnings;
+    let mut code = if validation.problems.iter().any(is_fatal) { exit::USAGE } else { exit::OK };
     for format in formats {
         let text = validation.shown(format);
         if !text.is_empty() {
@@ -111,7 +110,7 @@ pub fn run(arguments: &Arguments, surroundings: Surroundings) -> u8 {
     code
 }
 
-/// Where the program runs.
+/// The CI system, which decides the default message formats.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Surroundings {
     GithubActions,
@@ -119,51 +118,48 @@ pub enum Surroundings {
 }
 
 impl Surroundings {
-    /// As the environment says.
     pub fn here() -> Self {
-        match std::env::var("GITHUB_ACTIONS").is_ok_and(|value| value == "true") {
-            true => Self::GithubActions,
-            false => Self::Other,
-        }
+        let is_github = std::env::var("GITHUB_ACTIONS").is_ok_and(|value| value == "true");
+        if is_github { Self::GithubActions } else { Self::Other }
     }
 }
 
-/// Reads and examines everything under the paths.
+/// Validates all files under `paths`.
 pub fn validate<P: AsRef<Path>>(paths: &[P]) -> Validation {
-    examine(paths, &worker_dirs::all())
+    validate_suites(paths, &worker_dirs::all())
 }
 
-/// The same with the problems of the workers' manifests: in the folder, or where workers are unless
-/// one is named. What was read already is not told twice.
-fn with_workers<P: AsRef<Path>>(paths: &[P], named: Option<&Path>) -> Validation {
-    let folder = named.map_or_else(worker_dirs::all, Path::to_path_buf);
-    let mut validation = examine(paths, &folder);
+/// Also validates the manifests in `workers`, or those of the default workers.
+fn validate_with_manifests(paths: &[PathBuf], workers: Option<&Path>) -> Validation {
+    let dir = workers.map_or_else(worker_dirs::all, Path::to_path_buf);
+    let mut validation = validate_suites(paths, &dir);
     let problems = &mut validation.problems;
-    let manifests = manifest_paths(&folder);
-    if named.is_some() && manifests.is_empty() {
-        let words = ProblemDetails::new("no worker.yaml in this directory or its subdirectories");
-        let shown = folder.display().to_string();
-        problems.push(Problem::in_file(Rule::NoWorker, &shown, words));
+    let manifests = manifest_paths(&dir);
+    if workers.is_some() && manifests.is_empty() {
+        let details = ProblemDetails::new("no worker.yaml in this directory or its subdirectories");
+        problems.push(Problem::in_file(Rule::NoWorker, &dir.display().to_string(), details));
     }
     for path in manifests {
         problems.extend(manifest::load(&path).err().unwrap_or_default());
     }
+    // A manifest under `paths` has now been read twice.
     problems.sort();
     problems.dedup();
     validation
 }
 
-fn examine<P: AsRef<Path>>(paths: &[P], workers: &Path) -> Validation {
+fn validate_suites<P: AsRef<Path>>(paths: &[P], workers: &Path) -> Validation {
     let loaded = load(paths, workers);
     let mut problems = suite::validate(&loaded);
     if !loaded.suites.is_empty() {
-        let names = loaded.profiles.iter().map(|read| read.file.name.value.as_str());
-        let wrong = names.filter_map(|name| plan::profile_scenario_ids(&loaded, Some(name)).err());
-        problems.extend(wrong.flatten());
+        for profile in &loaded.profiles {
+            let selected = plan::profile_scenario_ids(&loaded, Some(&profile.file.name.value));
+            problems.extend(selected.err().unwrap_or_default());
+        }
         problems.sort();
     }
     if !problems.iter().any(Problem::is_error) {
-        problems.extend(missing_paths(&loaded));
+        problems.extend(missing_upgrade_paths(&loaded));
         problems.sort();
         problems.dedup();
     }
@@ -176,26 +172,27 @@ fn examine<P: AsRef<Path>>(paths: &[P], workers: &Path) -> Validation {
 }
 
 /// The `swap` faults that `plan` would reject because no upgrade path is defined.
-fn missing_paths(loaded: &LoadedFiles) -> Vec<Problem> {
-    let paths = || loaded.pins.iter().flat_map(|read| &read.file.paths);
+fn missing_upgrade_paths(loaded: &LoadedFiles) -> Vec<Problem> {
+    let upgrade_paths = || loaded.pins.iter().flat_map(|pins| &pins.file.paths);
     let mut problems = Vec::new();
-    for (read, index, scenario) in loaded.scenarios() {
+    for (parsed, index, scenario) in loaded.scenarios() {
         let brokers = scenario.brokers.iter().copied().map(ServerKind::from);
         for server in brokers.chain([ServerKind::Postgres]) {
             if scenario.faults.iter().any(|fault| fault.value.changes_version(server))
-                && !paths().any(|path| path.value.server == server)
+                && !upgrade_paths().any(|path| path.value.server == server)
             {
-                let route = YamlPath::default().key("scenarios").item(index).key("faults");
-                let words = ProblemDetails::new(format!("no upgrade path is defined for {server}"))
-                    .help("add or pass a `kind: pins` file that defines `paths`".to_owned());
-                problems.push(read.source.problem_with_details(Rule::NoPins, &route, words));
+                let location = YamlPath::default().key("scenarios").item(index).key("faults");
+                let details =
+                    ProblemDetails::new(format!("no upgrade path is defined for {server}"))
+                        .help("add or pass a `kind: pins` file that defines `paths`".to_owned());
+                problems.push(parsed.source.problem_with_details(Rule::NoPins, &location, details));
             }
         }
     }
     problems
 }
 
-/// Every rule that a file can break: name, severity, one line.
+/// Lists the name, severity and description of each rule for files.
 pub fn rules() -> String {
     let rules = || Rule::ALL.iter().filter(|rule| !rule.is_command_line_rule());
     let width = rules().map(|rule| rule.name().len()).max().unwrap_or_default();
@@ -205,7 +202,7 @@ pub fn rules() -> String {
 }
 
 impl Validation {
-    /// In one of the formats; every problem, each line ended.
+    /// Renders all problems. Every line ends with a newline.
     pub fn shown(&self, format: MessageFormat) -> String {
         match format {
             MessageFormat::Human => self.text(),
@@ -213,38 +210,41 @@ impl Validation {
                 let lines = self.problems.iter().filter_map(|p| serde_json::to_string(p).ok());
                 lines.map(|line| line + "\n").collect()
             }
-            MessageFormat::Github => self.problems.iter().map(workflow_command).collect(),
+            MessageFormat::Github => self.problems.iter().map(github_annotation).collect(),
         }
     }
 
-    /// For people: the problems with their carets, then one line that counts.
+    /// The problems with their annotated source lines, then a summary line.
     pub fn text(&self) -> String {
         let mut text = String::new();
         for problem in &self.problems {
             text.push_str(&problem.rendered);
             text.push_str("\n\n");
         }
-        let count = |n: usize, what: &str| format!("{n} {what}{}", if n == 1 { "" } else { "s" });
-        // A file that could not be read as a suite is none, and pins hold no scenarios.
-        let read = [(self.files, "file"), (self.suites, "suite"), (self.scenarios, "scenario")];
-        let read = read.into_iter().filter(|(n, what)| *n > 0 || *what == "file");
-        let read = read.map(|(n, what)| count(n, what)).collect::<Vec<_>>().join(", ");
-        let errors = self.problems.iter().filter(|problem| problem.is_error()).count();
-        let warnings = self.problems.len() - errors;
+        text.push_str(&format_count(self.files as u64, "file"));
+        // Zero is left out: pins have no scenarios, and an unreadable file is not a suite.
+        for (count, noun) in [(self.suites, "suite"), (self.scenarios, "scenario")] {
+            if count > 0 {
+                text.push_str(&format!(", {}", format_count(count as u64, noun)));
+            }
+        }
+        let errors = self.problems.iter().filter(|problem| problem.is_error()).count() as u64;
+        let warnings = self.problems.len() as u64 - errors;
         let verdict = match (errors, warnings) {
             (0, 0) => "no problems".to_owned(),
-            (_, 0) => count(errors, "error"),
-            (0, _) => count(warnings, "warning"),
-            _ => format!("{}, {}", count(errors, "error"), count(warnings, "warning")),
+            (_, 0) => format_count(errors, "error"),
+            (0, _) => format_count(warnings, "warning"),
+            _ => {
+                format!("{}, {}", format_count(errors, "error"), format_count(warnings, "warning"))
+            }
         };
-        text.push_str(&format!("{read}: {verdict}\n"));
-        text
+        format!("{text}: {verdict}\n")
     }
 }
 
-/// `::error file=…,line=…,col=…::…`; of a whole file without line and column.
-fn workflow_command(problem: &Problem) -> String {
-    let mut properties = vec![format!("file={}", property(&problem.file))];
+/// A workflow command such as `::error file=…,line=…::…`. A problem of a whole file has no line.
+fn github_annotation(problem: &Problem) -> String {
+    let mut properties = vec![format!("file={}", escape_property(&problem.file))];
     if problem.line > 0 {
         properties.push(format!("line={}", problem.line));
         properties.push(format!("col={}", problem.column));
@@ -255,14 +255,14 @@ fn workflow_command(problem: &Problem) -> String {
     if let Some(note) = &problem.note {
         message.push_str(&format!("\nnote: {note}"));
     }
-    format!("::{} {}::{}\n", problem.severity, properties.join(","), data(&message))
+    format!("::{} {}::{}\n", problem.severity, properties.join(","), escape_data(&message))
 }
 
-/// What a workflow command would end at, as escapes.
-fn data(text: &str) -> String {
+/// Escapes the characters that would end a workflow command.
+fn escape_data(text: &str) -> String {
     text.replace('%', "%25").replace('\r', "%0D").replace('\n', "%0A")
 }
 
-fn property(text: &str) -> String {
-    data(text).replace(':', "%3A").replace(',', "%2C")
+fn escape_property(text: &str) -> String {
+    escape_data(text).replace(':', "%3A").replace(',', "%2C")
 }

@@ -6,8 +6,8 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 
-use super::fields::{self, Prose};
-use crate::cli::report::measured;
+use super::fields::{self, ProseFields};
+use crate::cli::report::conformance_file;
 use crate::evidence::source::HistorySource;
 use crate::names::{Outcome, serialized_name};
 use crate::reports::conformance::Conformance;
@@ -15,10 +15,11 @@ use crate::reports::conformance::file::ConformanceFile;
 use crate::reports::json::Document;
 use crate::saved::parts::SavedRun;
 use crate::saved::{EvidenceError, VerifiedEvidence, combine};
-use crate::verdict::{self, CellReport, REVISION, RunReport};
+use crate::verdict::corrections::applicable_rules;
+use crate::verdict::{CellReport, REVISION, RunReport};
 
 /// The fields of a cell that verdict rules decide. No correction explains a change in another one.
-const JUDGED: [&str; 10] = [
+const JUDGED_FIELDS: [&str; 10] = [
     "outcome",
     "cause",
     "hazard_shown",
@@ -32,7 +33,7 @@ const JUDGED: [&str; 10] = [
 ];
 
 /// A saved run, judged with the current rules.
-pub(crate) struct Audit {
+pub(crate) struct RejudgedRun {
     pub(crate) run: SavedRun,
     /// By cell id, the rules that apply to it and were corrected after the run.
     corrections: BTreeMap<String, Vec<&'static str>>,
@@ -45,16 +46,14 @@ pub(crate) struct Differences {
     pub(crate) corrected: Vec<String>,
 }
 
-impl Audit {
-    pub(crate) fn of(dir: &Path) -> Result<Self, EvidenceError> {
+impl RejudgedRun {
+    pub(crate) fn load(dir: &Path) -> Result<Self, EvidenceError> {
         let run = SavedRun::load(dir)?;
         let mut corrections = BTreeMap::new();
         for part in run.parts.iter().filter(|_| run.revision < REVISION) {
             let VerifiedEvidence { plan, files, .. } = &part.evidence;
             for cell in &plan.cells {
-                let source = HistorySource::Disk(files);
-                let rules =
-                    verdict::corrections::applicable_rules(plan, cell, source, run.revision);
+                let rules = applicable_rules(plan, cell, HistorySource::Disk(files), run.revision);
                 if !rules.is_empty() {
                     corrections.insert(cell.id.clone(), rules);
                 }
@@ -63,37 +62,40 @@ impl Audit {
         Ok(Self { run, corrections })
     }
 
-    pub(crate) fn is_old(&self) -> bool {
+    pub(crate) fn is_older_revision(&self) -> bool {
         self.run.revision < REVISION
     }
 
-    fn comparable(&self, document: Value, prose: &Prose) -> Value {
-        if self.is_old() { prose.strip(document) } else { document }
+    /// Blanks the generated text of an older revision, whose wording may differ.
+    fn comparable(&self, document: Value, prose: &ProseFields) -> Value {
+        if self.is_older_revision() { prose.strip(document) } else { document }
     }
 
     /// Takes the stored results of corrected cells as given, and compares everything else,
     /// including the totals that follow from them.
     pub(super) fn check_report(&self, stored: &Document) -> Differences {
-        let mut found = Differences::default();
-        let claimed = self.comparable(json!(stored), &fields::REPORT);
+        let mut differences = Differences::default();
+        let stored_json = self.comparable(json!(stored), &fields::REPORT);
         let current = crate::reports::json::document(&self.run.report);
         let mut expected = self.comparable(json!(current), &fields::REPORT);
         let mut assumed = self.run.report.clone();
         for (index, (cell, old)) in assumed.cells.iter_mut().zip(&stored.cells).enumerate() {
             let Some(rules) = self.corrections.get(&cell.id) else { continue };
-            let (before, now) = (&claimed["cells"][index], &mut expected["cells"][index]);
-            let changed: Vec<&str> = JUDGED.into_iter().filter(|f| before[*f] != now[*f]).collect();
+            let old_json = &stored_json["cells"][index];
+            let new_json = &mut expected["cells"][index];
+            let mut changed = JUDGED_FIELDS.to_vec();
+            changed.retain(|field| old_json[*field] != new_json[*field]);
             if changed.is_empty() {
                 continue;
             }
             for field in &changed {
-                now[*field] = before[*field].clone();
+                new_json[*field] = old_json[*field].clone();
             }
-            let line = correction(cell, rules, &serialized_name(&old.outcome));
-            found.corrected.push(format!("{line} (changed: {})", changed.join(", ")));
+            let line = describe_correction(cell, rules, &serialized_name(&old.outcome));
+            differences.corrected.push(format!("{line} (changed: {})", changed.join(", ")));
             cell.outcome = old.outcome;
-            for (control, old) in cell.controls.iter_mut().zip(&old.controls) {
-                control.caught = old.caught;
+            for (control, old_control) in cell.controls.iter_mut().zip(&old.controls) {
+                control.caught = old_control.caught;
             }
             if let (Some(map), Some(old_map)) = (&mut assumed.crash_map, &stored.crash_map) {
                 let rows = map.rows.iter_mut().zip(&old_map.rows);
@@ -106,64 +108,66 @@ impl Audit {
         }
         expected["summary"] = json!(combine::summary(&self.run.parts, &assumed.cells));
         expected["crash_map"] = json!(assumed.crash_map);
-        fields::compare("", &claimed, &expected, &mut found.unexplained);
-        found
+        fields::compare("", &stored_json, &expected, &mut differences.unexplained);
+        differences
     }
 
     /// Like [`Self::check_report`], for a conformance document.
     pub(super) fn check_conformance(&self, stored: &ConformanceFile) -> Differences {
-        let mut found = Differences::default();
-        // Revision 2 added the coverage section.
-        let is_original = self.run.revision == 1 && stored.coverage.is_none();
+        let mut differences = Differences::default();
         let mut report = self.run.report.clone();
-        if self.is_old() {
-            found.corrected = self.assume_results(&mut report, &stored.results);
+        if self.is_older_revision() {
+            differences.corrected = self.assume_results(&mut report, &stored.results);
         }
-        let (own, hash) = (&stored.results.implementation, &self.run.plan_sha256());
-        let mut expected = measured(&self.run, &report, own.clone());
-        if is_original {
-            let mut results = Conformance::without_coverage(&report, hash, own.clone());
+        let implementation = &stored.results.implementation;
+        let mut expected = conformance_file(&self.run, &report, implementation.clone());
+        // Revision 2 added the coverage section.
+        if self.run.revision == 1 && stored.coverage.is_none() {
+            let hash = self.run.plan_sha256();
+            let mut results = Conformance::without_coverage(&report, &hash, implementation.clone());
             // Revision 1 did not quote the command.
             results.run.reproduce = report.run.command.join(" ");
-            for ((level, old), now) in results.levels.iter().zip(expected.results.levels.values()) {
-                let (old, now) = (serialized_name(&old.result), serialized_name(&now.result));
-                if old != now {
-                    found.corrected.push(format!(
+            for ((level, old), new) in results.levels.iter().zip(expected.results.levels.values()) {
+                let old = serialized_name(&old.result);
+                let new = serialized_name(&new.result);
+                if old != new {
+                    differences.corrected.push(format!(
                         "levels.{level}: corrected rule (a level needs every official scenario): \
-                         was {old}, is now {now}"
+                         was {old}, is now {new}"
                     ));
                 }
             }
             expected = ConformanceFile { results, coverage: None };
         }
-        let [claimed, expected] =
-            [stored, &expected].map(|file| self.comparable(file.to_json(), &fields::CONFORMANCE));
-        fields::compare("", &claimed, &expected, &mut found.unexplained);
-        found
+        let stored_json = self.comparable(stored.to_json(), &fields::CONFORMANCE);
+        let expected_json = self.comparable(expected.to_json(), &fields::CONFORMANCE);
+        fields::compare("", &stored_json, &expected_json, &mut differences.unexplained);
+        differences
     }
 
     /// Gives corrected cells their stored results, and describes each cell that this changes.
     fn assume_results(&self, report: &mut RunReport, stored: &Conformance) -> Vec<String> {
         let mut corrected = Vec::new();
+        // The document has one list of known deviations, in the order of the cells.
         let mut known = stored.known.iter();
         for cell in &mut report.cells {
             let statuses: Vec<_> =
-                known.by_ref().take(cell.known.len()).map(|k| k.status).collect();
+                known.by_ref().take(cell.known.len()).map(|issue| issue.status).collect();
             let Some(rules) = self.corrections.get(&cell.id) else { continue };
             let Some((outcome, label)) = stored_outcome(stored, cell) else { continue };
-            let now = cell.clone();
+            let current = cell.clone();
             cell.outcome = outcome;
             cell.rate = stored.rates.get(&cell.id).cloned();
             let hazard = stored.hazards.get(&cell.id).cloned();
-            let count = |text: &Option<String>| text.as_deref().map(fields::count_in);
+            let count = |text: &Option<String>| text.as_deref().map(fields::digits);
             if count(&hazard) != count(&cell.hazard_shown) {
                 cell.hazard_shown = hazard;
             }
             for (issue, status) in cell.known.iter_mut().zip(statuses) {
                 issue.status = status;
             }
-            if *cell != now {
-                corrected.push(correction(&now, rules, label));
+            if *cell != current {
+                corrected.push(describe_correction(&current, rules, label));
             }
         }
         corrected
@@ -183,9 +187,10 @@ fn stored_outcome(stored: &Conformance, cell: &CellReport) -> Option<(Outcome, &
     level.skipped.contains_key(&cell.id).then_some((skipped, "skipped"))
 }
 
-fn correction(cell: &CellReport, rules: &[&str], old: &str) -> String {
-    let (id, rules, now) = (&cell.id, rules.join("; "), serialized_name(&cell.outcome));
-    format!("cells[{id}]: corrected rule ({rules}): was {old}, is now {now}")
+fn describe_correction(cell: &CellReport, rules: &[&str], old: &str) -> String {
+    let rules = rules.join("; ");
+    let new = serialized_name(&cell.outcome);
+    format!("cells[{}]: corrected rule ({rules}): was {old}, is now {new}", cell.id)
 }
 
 #[cfg(test)]
@@ -194,34 +199,35 @@ mod tests {
     use super::*;
 
     /// A saved run whose first cell a corrected rule made inconclusive, and one of its files.
-    fn corrected(run: &str, file: &str) -> (Audit, String) {
+    fn corrected_run(run: &str, file: &str) -> (RejudgedRun, String) {
         let runs = tempfile::tempdir().unwrap();
         let mut tar = std::process::Command::new("tar");
         tar.args(["-xzf", "fixtures/saved-runs-4119861.tar.gz", "-C"]).arg(runs.path());
         assert!(tar.status().unwrap().success());
         let dir = runs.path().join(run);
-        let mut audit = Audit::of(&dir).unwrap();
-        audit.run.report.cells[0].outcome = Outcome::Inconclusive;
-        if let Some(map) = &mut audit.run.report.crash_map {
+        let mut rejudged = RejudgedRun::load(&dir).unwrap();
+        rejudged.run.report.cells[0].outcome = Outcome::Inconclusive;
+        if let Some(map) = &mut rejudged.run.report.crash_map {
             map.rows[0].outcome = Outcome::Inconclusive;
         }
-        audit.corrections =
-            BTreeMap::from([(audit.run.report.cells[0].id.clone(), vec!["example"])]);
-        (audit, std::fs::read_to_string(dir.join(file)).unwrap())
+        rejudged.corrections =
+            BTreeMap::from([(rejudged.run.report.cells[0].id.clone(), vec!["example"])]);
+        (rejudged, std::fs::read_to_string(dir.join(file)).unwrap())
     }
 
-    fn assert_explained(found: &Differences) {
-        assert_eq!((found.unexplained.len(), found.corrected.len()), (0, 1), "{found:?}");
-        let says = "corrected rule (example): was pass, is now inconclusive";
-        assert!(found.corrected[0].contains(says), "{found:?}");
+    fn assert_explained(differences: &Differences) {
+        let Differences { unexplained, corrected } = differences;
+        assert_eq!((unexplained.len(), corrected.len()), (0, 1), "{differences:?}");
+        let expected = "corrected rule (example): was pass, is now inconclusive";
+        assert!(corrected[0].contains(expected), "{differences:?}");
     }
 
     #[test]
     fn a_correction_explains_only_its_own_cell_in_a_report() {
         for run in ["pass", "sweep"] {
-            let (audit, text) = corrected(run, "report.json");
+            let (rejudged, text) = corrected_run(run, "report.json");
             let stored: Document = serde_json::from_str(&text).unwrap();
-            assert_explained(&audit.check_report(&stored));
+            assert_explained(&rejudged.check_report(&stored));
             let edits: [fn(&mut Document); 3] = [
                 |report| report.summary.pass += 1,
                 |report| report.cells[0].client.pin.push('1'),
@@ -230,16 +236,16 @@ mod tests {
             for edit in edits {
                 let mut edited = stored.clone();
                 edit(&mut edited);
-                assert_eq!(audit.check_report(&edited).unexplained.len(), 1);
+                assert_eq!(rejudged.check_report(&edited).unexplained.len(), 1);
             }
         }
     }
 
     #[test]
     fn a_correction_explains_only_its_own_cell_in_a_conformance_document() {
-        let (audit, text) = corrected("pass", "conformance.yaml");
-        assert_explained(&audit.check_conformance(&ConformanceFile::parse(&text).unwrap()));
+        let (rejudged, text) = corrected_run("pass", "conformance.yaml");
+        assert_explained(&rejudged.check_conformance(&ConformanceFile::parse(&text).unwrap()));
         let edited = ConformanceFile::parse(&text.replace("passed: 11", "passed: 12")).unwrap();
-        assert_eq!(audit.check_conformance(&edited).unexplained.len(), 1);
+        assert_eq!(rejudged.check_conformance(&edited).unexplained.len(), 1);
     }
 }

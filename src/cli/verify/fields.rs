@@ -1,15 +1,17 @@
 //! Compares two documents field by field, with or without their generated text.
 
+use std::collections::BTreeSet;
+
 use serde_json::Value;
 
 /// Where a kind of document has generated text. `*` matches any key or index.
-pub(super) struct Prose {
+pub(super) struct ProseFields {
     sentences: &'static [&'static str],
     /// Sentences around a count that appears nowhere else.
     counts: &'static str,
 }
 
-pub(super) const REPORT: Prose = Prose {
+pub(super) const REPORT: ProseFields = ProseFields {
     sentences: &[
         "cells.*.reason|reproduce",
         "cells.*.findings.*.expected|observed",
@@ -21,37 +23,37 @@ pub(super) const REPORT: Prose = Prose {
     counts: "cells.*.hazard_shown",
 };
 
-pub(super) const CONFORMANCE: Prose = Prose {
+pub(super) const CONFORMANCE: ProseFields = ProseFields {
     sentences: &["run.partial.*", "levels.*.failed|skipped|unsupported.*", "known.*.of|versions"],
     counts: "hazards.*",
 };
 
-impl Prose {
+impl ProseFields {
     /// Blanks the generated text. Whether a text is present can still be compared.
     pub(super) fn strip(&self, mut document: Value) -> Value {
         for path in self.sentences {
-            edit(&mut document, path, String::clear);
+            edit_strings(&mut document, path, String::clear);
         }
-        edit(&mut document, self.counts, |text| *text = count_in(text));
+        edit_strings(&mut document, self.counts, |text| *text = digits(text));
         document
     }
 }
 
-pub(super) fn count_in(text: &str) -> String {
+pub(super) fn digits(text: &str) -> String {
     text.chars().filter(char::is_ascii_digit).collect()
 }
 
-fn edit(value: &mut Value, path: &str, change: fn(&mut String)) {
+fn edit_strings(value: &mut Value, path: &str, change: fn(&mut String)) {
     let (step, rest) = path.split_once('.').unwrap_or((path, ""));
     match value {
         Value::String(text) if path.is_empty() => change(text),
         Value::Array(items) if step == "*" => {
-            items.iter_mut().for_each(|item| edit(item, rest, change));
+            items.iter_mut().for_each(|item| edit_strings(item, rest, change));
         }
         Value::Object(fields) => {
             for (key, field) in fields {
                 if step == "*" || step.split('|').any(|name| name == key.as_str()) {
-                    edit(field, rest, change);
+                    edit_strings(field, rest, change);
                 }
             }
         }
@@ -60,43 +62,41 @@ fn edit(value: &mut Value, path: &str, change: fn(&mut String)) {
 }
 
 /// Adds a line for each field in which the documents differ.
-pub(super) fn compare(at: &str, claimed: &Value, shown: &Value, differences: &mut Vec<String>) {
-    match (claimed, shown) {
+pub(super) fn compare(path: &str, stored: &Value, expected: &Value, differences: &mut Vec<String>) {
+    match (stored, expected) {
         (Value::Object(left), Value::Object(right)) => {
-            let keys: std::collections::BTreeSet<&String> =
-                left.keys().chain(right.keys()).collect();
+            let keys: BTreeSet<&String> = left.keys().chain(right.keys()).collect();
             for key in keys {
-                let path = if at.is_empty() { key.clone() } else { format!("{at}.{key}") };
-                let absent = &Value::Null;
-                let (left, right) = (left.get(key), right.get(key));
-                compare(&path, left.unwrap_or(absent), right.unwrap_or(absent), differences);
+                let path = if path.is_empty() { key.clone() } else { format!("{path}.{key}") };
+                // Indexing a `Value` gives `null` for a missing key.
+                compare(&path, &stored[key], &expected[key], differences);
             }
         }
         (Value::Array(left), Value::Array(right)) if left.len() == right.len() => {
             for (index, (left, right)) in left.iter().zip(right).enumerate() {
-                compare(&format!("{at}[{}]", name(index, right)), left, right, differences);
+                compare(&format!("{path}[{}]", entry_name(index, right)), left, right, differences);
             }
         }
-        _ if claimed == shown => {}
+        _ if stored == expected => {}
         _ => differences.push(format!(
-            "{at}: the report says {}, the evidence says {}",
-            short(claimed),
-            short(shown)
+            "{path}: the report says {}, the evidence says {}",
+            abbreviate(stored),
+            abbreviate(expected)
         )),
     }
 }
 
 /// The id of a list entry, or its index.
-fn name(index: usize, entry: &Value) -> String {
+fn entry_name(index: usize, entry: &Value) -> String {
     let keys = ["id", "name", "unit", "check"];
-    let named = keys.iter().find_map(|key| entry.get(key)?.as_str());
-    named.map_or_else(|| index.to_string(), str::to_owned)
+    let name = keys.iter().find_map(|key| entry.get(key)?.as_str());
+    name.map_or_else(|| index.to_string(), str::to_owned)
 }
 
-fn short(value: &Value) -> String {
-    const MOST: usize = 160;
+fn abbreviate(value: &Value) -> String {
+    const MAX_CHARS: usize = 160;
     let text = value.to_string();
-    match text.char_indices().nth(MOST) {
+    match text.char_indices().nth(MAX_CHARS) {
         Some((end, _)) => format!("{}…", &text[..end]),
         None => text,
     }
@@ -104,15 +104,16 @@ fn short(value: &Value) -> String {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
 
     #[test]
-    fn every_difference_is_named_by_its_place() {
-        let claimed =
-            serde_json::json!({"a": 1, "cells": [{"id": "x", "outcome": "pass"}], "l": [1]});
-        let shown = serde_json::json!({"b": 1, "cells": [{"id": "x", "outcome": "fail"}], "l": []});
+    fn each_difference_names_its_path() {
+        let stored = json!({"a": 1, "cells": [{"id": "x", "outcome": "pass"}], "l": [1]});
+        let rejudged = json!({"b": 1, "cells": [{"id": "x", "outcome": "fail"}], "l": []});
         let mut differences = Vec::new();
-        compare("", &claimed, &shown, &mut differences);
+        compare("", &stored, &rejudged, &mut differences);
         let expected = [
             "a: the report says 1, the evidence says null",
             "b: the report says null, the evidence says 1",
