@@ -1,6 +1,5 @@
-//! The command line as its users meet it: help, lists, verification, completions, every option.
-//! Command lines go in; exit codes and what was said or written are compared.
-//! It must never need a server: what does is in `runs`.
+//! Tests of the subcommands and their options that need no container engine. Those that need one
+//! are in `runs.rs`.
 
 #![allow(clippy::unwrap_used)]
 

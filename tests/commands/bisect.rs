@@ -1,10 +1,12 @@
-//! What `bisect` decides before it starts a server.
+//! Tests the checks and the version list of `ackproof bisect`, which come before any server starts.
 
 use super::evidence::without_engine;
 use crate::program::Ended;
 
 fn bisect(line: &str) -> Ended {
-    without_engine(&["bisect"].into_iter().chain(line.split(' ')).collect::<Vec<_>>())
+    let mut arguments = vec!["bisect"];
+    arguments.extend(line.split(' '));
+    without_engine(&arguments)
 }
 
 #[test]
@@ -16,14 +18,14 @@ fn bisect_rejects_a_search_that_cannot_work() {
         ("kafka --good 4.1.2 --bad 4.3.1 --pin kafka=4.2.0", "pinned twice"),
         ("kafka --good 4.1.2 --bad 4.3.1 --without kafka", "no selected cell runs with kafka"),
     ] {
-        let ended = bisect(line);
-        assert!(ended.expect_code(2).stderr.contains(message), "{}", ended.stderr);
+        let output = bisect(line);
+        assert!(output.expect_code(2).stderr.contains(message), "{}", output.stderr);
     }
 }
 
 #[test]
 fn bisect_names_no_release_without_an_engine() {
-    let ended = bisect("kafka --good 4.1.2 --bad 4.3.1 --versions 4.4.0,4.3.0,4.2.0");
-    assert_eq!(ended.expect_code(3).stdout, "");
-    assert!(ended.stderr.contains("kafka: 4.1.2, 4.2.0, 4.3.0, 4.3.1\n"), "{}", ended.stderr);
+    let output = bisect("kafka --good 4.1.2 --bad 4.3.1 --versions 4.4.0,4.3.0,4.2.0");
+    assert_eq!(output.expect_code(3).stdout, "");
+    assert!(output.stderr.contains("kafka: 4.1.2, 4.2.0, 4.3.0, 4.3.1\n"), "{}", output.stderr);
 }

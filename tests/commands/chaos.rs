@@ -1,4 +1,4 @@
-//! The suites and plans that `chaos` generates, without a server.
+//! Tests the suites and plans that `ackproof chaos` generates before it needs a server.
 
 use std::fs;
 use std::path::Path;
@@ -9,8 +9,13 @@ use super::evidence::without_engine;
 use crate::program::{Ended, run};
 
 fn chaos(dir: &Path, line: &str) -> Ended {
-    let words = ["chaos", "--dir", dir.to_str().unwrap()].into_iter().chain(line.split(' '));
-    without_engine(&words.collect::<Vec<_>>())
+    let mut arguments = vec!["chaos", "--dir", dir.to_str().unwrap()];
+    arguments.extend(line.split(' '));
+    without_engine(&arguments)
+}
+
+fn read_plan(dir: &Path) -> Plan {
+    serde_json::from_slice(&fs::read(dir.join("out/plan.json")).unwrap()).unwrap()
 }
 
 #[test]
@@ -40,7 +45,9 @@ fn every_chaos_option_reaches_a_valid_suite() {
     ] {
         let printed = chaos(dir.path(), &format!("--print {line}"));
         let suite = &printed.expect_code(0).stdout;
-        expected.split('|').for_each(|part| assert!(suite.contains(part), "{part}\n{suite}"));
+        for part in expected.split('|') {
+            assert!(suite.contains(part), "{part}\n{suite}");
+        }
         let file = printed.path("printed.yaml");
         fs::write(&file, suite).unwrap();
         run(&["plan", file.to_str().unwrap()]).expect_code(0);
@@ -62,8 +69,7 @@ fn order_is_checked_only_where_pulsar_guarantees_it() {
 fn the_control_of_a_charging_consumer_gets_no_provider() {
     let dir = tempfile::tempdir().unwrap();
     chaos(dir.path(), "--broker kafka --pattern charge").expect_code(3);
-    let plan = fs::read(dir.path().join("out/plan.json")).unwrap();
-    let Plan { units, cells, .. } = serde_json::from_slice(&plan).unwrap();
+    let Plan { units, cells, .. } = read_plan(dir.path());
     let charging = units.iter().filter(|unit| unit.topology.provider.is_some());
     assert!(charging.map(|unit| &unit.id).eq([&cells[0].subject]));
 }
@@ -86,8 +92,8 @@ fn chaos_rejects_options_that_it_would_ignore() {
         ("--pattern lease", "--option lease_ms="),
         ("--workers java --batch 5", "--workers rust"),
     ] {
-        let ended = chaos(dir.path(), &format!("--broker kafka {line}"));
-        assert!(ended.expect_code(2).stderr.contains(message), "{}", ended.stderr);
+        let output = chaos(dir.path(), &format!("--broker kafka {line}"));
+        assert!(output.expect_code(2).stderr.contains(message), "{}", output.stderr);
     }
 }
 
@@ -97,15 +103,14 @@ fn shards_share_the_seeds_evenly_and_merge() {
     let [first, second, merged] =
         ["1/out", "2/out", "merged"].map(|name| format!("{}/{name}", dir.path().display()));
     for (shard, seeds) in [("1", [1, 3]), ("2", [2, 4])] {
-        let own = dir.path().join(shard);
-        chaos(&own, &format!("--broker kafka --seed 1..4 --shard {shard}/2")).expect_code(3);
-        let plan = fs::read(own.join("out/plan.json")).unwrap();
-        let plan: Plan = serde_json::from_slice(&plan).unwrap();
+        let shard_dir = dir.path().join(shard);
+        chaos(&shard_dir, &format!("--broker kafka --seed 1..4 --shard {shard}/2")).expect_code(3);
+        let plan = read_plan(&shard_dir);
         let scenarios: Vec<String> = plan.cells.into_iter().map(|cell| cell.scenario).collect();
         assert_eq!(scenarios, seeds.map(|seed| format!("chaos/seed-{seed}")));
     }
     let partial = run(&["report", "merge", &first, "--out", &merged]);
     assert!(partial.stderr.contains("missing: shard 2/2"), "{}", partial.stderr);
-    let whole = run(&["report", "merge", &first, &second, "--out", &merged]);
-    assert!(!whole.expect_code(3).stderr.contains("missing"), "{}", whole.stderr);
+    let complete = run(&["report", "merge", &first, &second, "--out", &merged]);
+    assert!(!complete.expect_code(3).stderr.contains("missing"), "{}", complete.stderr);
 }

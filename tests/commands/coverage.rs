@@ -1,4 +1,4 @@
-//! Conformance is measured against the official scenario set.
+//! Tests that a conformance document measures a run against the official set of scenarios.
 
 use std::fs;
 
@@ -10,10 +10,11 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use super::evidence::{edit_json, edit_plan, judged, read_json, unit_of, without_engine};
-use super::report::{OWN, conformance};
+use super::report::{OWN, conformance, core_fixture};
 use crate::program::run;
 use crate::world::World;
 
+/// Writes the conformance document and returns its `coverage` section.
 fn coverage(dir: &TempDir) -> Value {
     conformance(dir, OWN).expect_code(0);
     let text = fs::read_to_string(dir.path().join("conformance.yaml")).unwrap();
@@ -30,6 +31,12 @@ fn best_result(dir: &TempDir) -> LevelResult {
     document.levels[&Level::Core].result
 }
 
+/// Converts a fixture's conformance document to the form that the first release wrote.
+fn to_revision_1(text: &str) -> String {
+    let (without_coverage, _) = text.split_once("coverage:").unwrap();
+    without_coverage.replace("clauses: []", "clauses:\n- ACK-3")
+}
+
 #[test]
 fn core_succeeds_only_with_every_official_scenario_unchanged() {
     let dir = without_engine(&["run", "suites", "--profile", "core", "--quiet"]).out;
@@ -41,67 +48,66 @@ fn core_succeeds_only_with_every_official_scenario_unchanged() {
     assert_eq!(coverage(&dir)["missing"], json!({"core": []}));
     assert_eq!(best_result(&dir), LevelResult::Success);
 
-    let whole = read_json(&dir.path().join("plan.json"));
-    let cell = &whole["cells"][0];
-    let [scenario, broker, library] =
-        [&cell["scenario"], &cell["broker"], &cell["client"]["library"]]
-            .map(|value| value.as_str().unwrap());
+    let complete_plan = read_json(&dir.path().join("plan.json"));
+    let cell = &complete_plan["cells"][0];
+    let scenario = cell["scenario"].as_str().unwrap();
+    let broker = cell["broker"].as_str().unwrap();
+    let library = cell["client"]["library"].as_str().unwrap();
     let missing = json!([format!("{scenario}@{broker}+{library}")]);
-    let refused = |edit: &dyn Fn(&mut Value)| {
+    let assert_missing_after = |edit: &dyn Fn(&mut Value)| {
         edit_plan(dir.path(), |plan| {
-            plan.clone_from(&whole);
+            plan.clone_from(&complete_plan);
             edit(plan);
         });
         assert_eq!(coverage(&dir)["missing"]["core"], missing);
         assert_eq!(best_result(&dir), LevelResult::Partial);
     };
-    refused(&|plan| drop(plan["cells"].as_array_mut().unwrap().remove(0)));
-    refused(&|plan| plan["cells"][0]["level"] = json!("extended"));
-    refused(&|plan| plan["cells"][0]["controls"] = json!([]));
-    refused(&|plan| unit_of(plan, &cell["subject"])["checks"] = json!([]));
+    assert_missing_after(&|plan| drop(plan["cells"].as_array_mut().unwrap().remove(0)));
+    assert_missing_after(&|plan| plan["cells"][0]["level"] = json!("extended"));
+    assert_missing_after(&|plan| plan["cells"][0]["controls"] = json!([]));
+    assert_missing_after(&|plan| unit_of(plan, &cell["subject"])["checks"] = json!([]));
     assert_eq!(coverage(&dir)["unofficial"], json!([cell["id"]]));
 }
 
 #[test]
-fn controls_that_only_change_an_expectation_are_listed_apart() {
-    for (defect, kind, list, other) in [
+fn controls_that_only_change_an_expectation_are_listed_separately() {
+    for (defect, kind, expected_list, empty_list) in [
         (Defect::WrongWorker, "wrong_worker", "break_system", "change_expectation"),
         (Defect::WrongExpectation, "wrong_expectation", "change_expectation", "break_system"),
     ] {
-        let mut world = World::new();
-        world.cell().controls[0].defect = defect;
-        let id = world.cell().id.clone();
-        let dir = judged(world, 0);
-        assert_eq!(coverage(&dir)["controls"][&id], json!({list: ["no-inbox"], other: []}));
+        let mut fixture = World::new();
+        fixture.cell().controls[0].defect = defect;
+        let id = fixture.cell().id.clone();
+        let dir = judged(fixture, 0);
+        let expected = json!({expected_list: ["no-inbox"], empty_list: []});
+        assert_eq!(coverage(&dir)["controls"][&id], expected);
         let report = read_json(&dir.path().join("report.json"));
         assert_eq!(report["cells"][0]["controls"][0]["kind"], kind);
     }
 }
 
+/// Revision 1 could report a success without comparing the run with the official scenarios.
 #[test]
-fn an_unmeasured_success_is_a_corrected_rule_only_in_revision_1() {
-    for (revision, code, says) in [(1, 3, "was success, is now partial"), (2, 1, "core.result")] {
-        let mut world = World::new();
-        world.plan.profile = "core".to_owned();
-        world.run.command = ["ackproof", "run", "suites"].map(String::from).into();
-        let dir = judged(world, 0);
+fn success_without_coverage_is_inconclusive_in_revision_1_and_fails_in_revision_2() {
+    for (revision, code, message) in [(1, 3, "was success, is now partial"), (2, 1, "core.result")]
+    {
+        let dir = judged(core_fixture(|_| {}), 0);
         edit_json(&dir.path().join("run.json"), |record| record["revision"] = json!(revision));
         conformance(&dir, OWN).expect_code(0);
         let path = dir.path().join("conformance.yaml");
-        let text = fs::read_to_string(&path).unwrap();
-        let results = in_revision_1(&text);
-        fs::write(&path, results.replace("result: partial", "result: success")).unwrap();
-        let ended = run(&["verify", path.to_str().unwrap()]);
-        ended.expect_code(code);
-        assert!(ended.stdout.contains(says), "{}", ended.stdout);
+        let old_document = to_revision_1(&fs::read_to_string(&path).unwrap());
+        fs::write(&path, old_document.replace("result: partial", "result: success")).unwrap();
+        let output = run(&["verify", path.to_str().unwrap()]);
+        output.expect_code(code);
+        assert!(output.stdout.contains(message), "{}", output.stdout);
     }
 }
 
 #[test]
 fn the_command_is_shell_quoted_except_in_documents_of_revision_1() {
-    let mut world = World::new();
-    world.run.command = ["ackproof", "run", "my suites"].map(String::from).into();
-    let dir = judged(world, 0);
+    let mut fixture = World::new();
+    fixture.run.command = ["ackproof", "run", "my suites"].map(String::from).into();
+    let dir = judged(fixture, 0);
     edit_json(&dir.path().join("run.json"), |record| record["revision"] = json!(1));
     conformance(&dir, OWN).expect_code(0);
     let read = |name: &str| fs::read_to_string(dir.path().join(name)).unwrap();
@@ -111,19 +117,14 @@ fn the_command_is_shell_quoted_except_in_documents_of_revision_1() {
     assert_eq!(document["run"]["reproduce"], "ackproof run 'my suites'");
 
     let quoted = text.lines().find(|line| line.starts_with("  reproduce:")).unwrap();
-    let old = in_revision_1(&text).replace(quoted, "  reproduce: ackproof run my suites");
+    let old_document = to_revision_1(&text).replace(quoted, "  reproduce: ackproof run my suites");
     let path = dir.path().join("conformance.yaml");
-    fs::write(&path, old).unwrap();
+    fs::write(&path, old_document).unwrap();
     run(&["verify", path.to_str().unwrap()]).expect_code(0);
 }
 
-/// The document of a `World` as the first release wrote it.
-fn in_revision_1(text: &str) -> String {
-    text.split_once("coverage:").unwrap().0.replace("clauses: []", "clauses:\n- ACK-3")
-}
-
 #[test]
-fn one_violation_withdraws_a_clause() {
+fn clause_is_not_met_if_one_of_its_cells_violates_it() {
     let dir = without_engine(&["run", "suites", "--quiet"]).out;
     let mut report = ackproof::judge(dir.path()).unwrap();
     report.cells.retain(|cell| cell.clauses.iter().any(|clause| clause == "ACK-3"));

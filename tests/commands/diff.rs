@@ -1,78 +1,70 @@
-//! `ackproof diff` and `run --baseline`: what counts as a regression, and what as no comparison.
-//! Reports of worlds go in, whole or changed in one place; exit codes and words are compared.
-//! It must never take two runs of the same versions for different ones.
-
-use std::path::Path;
+//! Tests which differences `ackproof diff` and `run --baseline` report as regressions, and which
+//! runs they refuse to compare.
 
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use super::evidence::{judged, without_engine};
+use super::evidence::{edit_json, failing_fixture, judged, read_json, without_engine};
 use crate::program::{Ended, run};
-use crate::world::outcome::doubled;
-use crate::world::{SUBJECT, World};
+use crate::world::World;
 
-/// A run in which a consumer without an inbox stands for a client that became worse.
-fn broken() -> TempDir {
-    let mut broken = World::new();
-    broken.tell(SUBJECT, doubled);
-    judged(broken, 1)
+fn passing_run() -> TempDir {
+    judged(World::new(), 0)
 }
 
-fn diff(old: &TempDir, new: &TempDir, more: &[&str]) -> Ended {
-    let [old, new] = [old, new].map(|dir| dir.path().to_str().unwrap());
-    run(&[&["diff", old, new], more].concat())
+fn failing_run() -> TempDir {
+    judged(failing_fixture(), 1)
 }
 
-fn report(dir: &Path) -> Value {
-    serde_json::from_str(&std::fs::read_to_string(dir.join("report.json")).unwrap()).unwrap()
-}
-
-/// The report of a run that passed, changed.
-fn changed(change: impl FnOnce(&mut Value)) -> TempDir {
-    let dir = judged(World::new(), 0);
-    let mut document = report(dir.path());
-    change(&mut document);
-    std::fs::write(dir.path().join("report.json"), document.to_string()).unwrap();
+/// A passing run whose `report.json` was then edited.
+fn edited_run(edit: impl FnOnce(&mut Value)) -> TempDir {
+    let dir = passing_run();
+    edit_json(&dir.path().join("report.json"), edit);
     dir
 }
 
-/// Its only cell came to this.
-fn outcome(outcome: &str) -> TempDir {
-    changed(|report| report["cells"][0]["outcome"] = json!(outcome))
+fn run_with_outcome(outcome: &str) -> TempDir {
+    edited_run(|report| report["cells"][0]["outcome"] = json!(outcome))
+}
+
+fn diff(old: &TempDir, new: &TempDir, options: &[&str]) -> Ended {
+    let [old, new] = [old, new].map(|dir| dir.path().to_str().unwrap());
+    run(&[&["diff", old, new], options].concat())
 }
 
 #[test]
-fn two_runs_of_the_same_versions_give_no_transition() {
-    for (dir, way) in [(judged(World::new(), 0), "stable pass"), (broken(), "stable fail")] {
-        let ended = diff(&dir, &dir, &["--format", "text"]);
-        ended.expect_code(0);
-        let sum = format!("no regression; cells: 1, 1 {way}");
-        assert!(ended.stdout.contains(&sum), "{}", ended.stdout);
+fn run_compared_with_itself_is_stable() {
+    for (dir, transition) in [(passing_run(), "stable pass"), (failing_run(), "stable fail")] {
+        let output = diff(&dir, &dir, &["--format", "text"]);
+        output.expect_code(0);
+        let summary = format!("no regression; cells: 1, 1 {transition}");
+        assert!(output.stdout.contains(&summary), "{}", output.stdout);
     }
 }
 
 #[test]
-fn a_regression_names_scenario_events_and_both_numbers_in_every_form() {
-    let (old, new) = (judged(World::new(), 0), broken());
-    let scenario = report(old.path())["cells"][0]["scenario"].as_str().unwrap().to_owned();
+fn every_format_shows_the_scenario_events_and_counts_of_a_regression() {
+    let old = passing_run();
+    let new = failing_run();
+    let report = read_json(&old.path().join("report.json"));
+    let scenario = report["cells"][0]["scenario"].as_str().unwrap();
     for format in ["text", "markdown", "json", "junit"] {
-        let ended = diff(&old, &new, &["--format", format]);
-        ended.expect_code(1);
-        let text = ended.stdout.replace('\\', "");
-        let numbers =
+        let output = diff(&old, &new, &["--format", format]);
+        output.expect_code(1);
+        let text = output.stdout.replace('\\', "");
+        let counts =
             if format == "json" { "\"name\": \"duplicates\"" } else { "duplicates 0 → 1" };
-        for said in [scenario.as_str(), "regress", "effects", "e-0001", numbers] {
-            assert!(text.contains(said), "{format} does not say {said}: {text}");
+        for expected in [scenario, "regress", "effects", "e-0001", counts] {
+            assert!(text.contains(expected), "{format} lacks {expected}: {text}");
         }
     }
-    diff(&new, &old, &[]).expect_code(0);
-    assert!(diff(&new, &old, &[]).stdout.contains("1 fixed"));
+    let reversed = diff(&new, &old, &[]);
+    assert!(reversed.expect_code(0).stdout.contains("1 fixed"));
 }
 
 #[test]
-fn each_way_of_a_cell_has_its_word_and_its_exit_code() {
-    for (old, new, way, code) in [
+fn each_pair_of_outcomes_has_its_transition_and_exit_code() {
+    for (old_outcome, new_outcome, transition, code) in [
         ("pass", "known", "stable_pass", 0),
         ("known", "pass", "stable_pass", 0),
         ("fail", "known", "fixed", 0),
@@ -80,125 +72,129 @@ fn each_way_of_a_cell_has_its_word_and_its_exit_code() {
         ("known", "fail", "regressed", 1),
         ("pass", "inconclusive", "newly_inconclusive", 3),
         ("fail", "inconclusive", "newly_inconclusive", 3),
-        // Neither run shows anything: that nothing became worse would be an empty word.
+        // Without a conclusive old result, "no regression" would be an empty claim.
         ("inconclusive", "inconclusive", "undecided", 3),
         ("inconclusive", "pass", "fixed", 3),
         ("pass", "unsupported", "newly_unsupported", 3),
     ] {
-        let (old, new) = (outcome(old), outcome(new));
-        let ended = diff(&old, &new, &["--format", "json"]);
-        ended.expect_code(code);
-        let document: Value = serde_json::from_str(&ended.stdout).unwrap();
-        assert_eq!(document["cells"][0]["transition"], way, "{document}");
-        let xml = diff(&old, &new, &["--format", "junit"]).stdout;
-        let is_red = xml.contains("<failure") || xml.contains("<error");
-        assert_eq!(is_red, code != 0, "{way}: {xml}");
+        let old = run_with_outcome(old_outcome);
+        let new = run_with_outcome(new_outcome);
+        let output = diff(&old, &new, &["--format", "json"]);
+        output.expect_code(code);
+        let document: Value = serde_json::from_str(&output.stdout).unwrap();
+        assert_eq!(document["cells"][0]["transition"], transition, "{document}");
+        let junit = diff(&old, &new, &["--format", "junit"]).stdout;
+        let junit_fails = junit.contains("<failure") || junit.contains("<error");
+        assert_eq!(junit_fails, code != 0, "{transition}: {junit}");
     }
 }
 
 #[test]
-fn a_check_that_held_may_not_fail_in_a_cell_that_fails_anyway() {
-    let old = broken();
-    let new = broken();
-    let mut document = report(new.path());
-    let findings = document["cells"][0]["findings"].as_array_mut().unwrap();
-    let held = findings.iter_mut().find(|finding| finding["outcome"] == "holds").unwrap();
-    held["outcome"] = json!("violated");
-    std::fs::write(new.path().join("report.json"), document.to_string()).unwrap();
+fn newly_failing_check_is_a_regression_in_a_cell_that_already_failed() {
+    let old = failing_run();
+    let new = failing_run();
+    edit_json(&new.path().join("report.json"), |report| {
+        let findings = report["cells"][0]["findings"].as_array_mut().unwrap();
+        let passed = findings.iter_mut().find(|finding| finding["outcome"] == "holds").unwrap();
+        passed["outcome"] = json!("violated");
+    });
     diff(&old, &new, &[]).expect_code(1);
     diff(&new, &old, &[]).expect_code(0);
 }
 
 #[test]
-fn versions_may_change_and_are_named() {
-    let new = changed(|report| {
+fn changed_version_is_shown_and_is_not_a_regression() {
+    let new = edited_run(|report| {
         let cell = &mut report["cells"][0];
         let pin = cell["broker"]["pin"].as_str().unwrap().to_owned();
         cell["id"] = json!(cell["id"].as_str().unwrap().replace(&pin, "99.1"));
         cell["broker"]["pin"] = json!("99.1");
     });
-    let ended = diff(&judged(World::new(), 0), &new, &[]);
-    ended.expect_code(0);
-    assert!(ended.stdout.contains("→ 99.1"), "{}", ended.stdout);
-    assert!(ended.stdout.contains("1 stable pass"), "{}", ended.stdout);
+    let output = diff(&passing_run(), &new, &[]);
+    output.expect_code(0);
+    assert!(output.stdout.contains("→ 99.1"), "{}", output.stdout);
+    assert!(output.stdout.contains("1 stable pass"), "{}", output.stdout);
 }
 
 #[test]
-fn numbers_have_budgets() {
-    let old = judged(World::new(), 0);
-    let twice = changed(|r| r["cells"][0]["counts"]["duplicates"]["value"] = json!(2));
-    let ended = diff(&old, &twice, &["--format", "text"]);
-    ended.expect_code(1);
-    assert!(ended.stdout.contains("duplicates 0 → 2 (budget +0)"), "{}", ended.stdout);
-    diff(&old, &twice, &["--budget", "duplicates=+2"]).expect_code(0);
-    diff(&old, &twice, &["--budget", "duplicates=+2,deliveries=0"]).expect_code(1);
-    let unknown = diff(&old, &twice, &["--budget", "deliverys=+2"]);
-    unknown.expect_code(2);
-    assert!(unknown.stderr.contains("deliveries"), "{}", unknown.stderr);
-    diff(&old, &twice, &["--budget", "deliveries"]).expect_code(2);
+fn count_over_its_budget_is_a_regression() {
+    let old = passing_run();
+    let new = edited_run(|report| report["cells"][0]["counts"]["duplicates"]["value"] = json!(2));
+    let output = diff(&old, &new, &["--format", "text"]);
+    output.expect_code(1);
+    assert!(output.stdout.contains("duplicates 0 → 2 (budget +0)"), "{}", output.stdout);
+    diff(&old, &new, &["--budget", "duplicates=+2"]).expect_code(0);
+    diff(&old, &new, &["--budget", "duplicates=+2,deliveries=0"]).expect_code(1);
+    let misspelled = diff(&old, &new, &["--budget", "deliverys=+2"]);
+    misspelled.expect_code(2);
+    assert!(misspelled.stderr.contains("deliveries"), "{}", misspelled.stderr);
+    diff(&old, &new, &["--budget", "deliveries"]).expect_code(2);
 }
 
 #[test]
-fn runs_that_tell_other_stories_are_not_compared_unless_that_is_accepted() {
-    let old = judged(World::new(), 0);
+fn different_suites_profiles_or_seeds_need_accept() {
+    let old = passing_run();
     for (key, value, aspect) in [
         ("suite_hash", json!("another"), "suites"),
         ("profile", json!("another"), "profile"),
         ("seed", json!(4711), "seed"),
     ] {
-        let new = changed(|report| report["run"][key] = value.clone());
-        let ended = diff(&old, &new, &[]);
-        ended.expect_code(3);
-        let found = value.as_str().map_or(value.to_string(), str::to_owned);
-        assert!(ended.stdout.contains(&format!("different {aspect}: ")), "{}", ended.stdout);
-        assert!(ended.stdout.contains(&found), "{}", ended.stdout);
+        let new = edited_run(|report| report["run"][key] = value.clone());
+        let output = diff(&old, &new, &[]);
+        output.expect_code(3);
+        let unquoted = value.as_str().map_or(value.to_string(), str::to_owned);
+        assert!(output.stdout.contains(&format!("different {aspect}: ")), "{}", output.stdout);
+        assert!(output.stdout.contains(&unquoted), "{}", output.stdout);
         diff(&old, &new, &["--accept", aspect]).expect_code(0);
     }
 }
 
 #[test]
-fn what_is_missing_is_not_as_good_as_before() {
-    let both = changed(|report| {
-        let mut other = report["cells"][0].clone();
-        (other["id"], other["scenario"]) = (json!("a/b@kafka"), json!("a/b"));
-        report["cells"].as_array_mut().unwrap().push(other);
+fn missing_cell_needs_accept_but_a_new_cell_does_not() {
+    let two_cells = edited_run(|report| {
+        let mut second = report["cells"][0].clone();
+        second["id"] = json!("a/b@kafka");
+        second["scenario"] = json!("a/b");
+        report["cells"].as_array_mut().unwrap().push(second);
     });
-    let one = judged(World::new(), 0);
-    let ended = diff(&both, &one, &[]);
-    ended.expect_code(3);
-    assert!(ended.stdout.contains("1 vanished"), "{}", ended.stdout);
-    diff(&both, &one, &["--accept", "missing"]).expect_code(0);
-    let appeared = diff(&one, &both, &[]);
+    let one_cell = passing_run();
+    let vanished = diff(&two_cells, &one_cell, &[]);
+    vanished.expect_code(3);
+    assert!(vanished.stdout.contains("1 vanished"), "{}", vanished.stdout);
+    diff(&two_cells, &one_cell, &["--accept", "missing"]).expect_code(0);
+    let appeared = diff(&one_cell, &two_cells, &[]);
     appeared.expect_code(0);
     assert!(appeared.stdout.contains("1 appeared"), "{}", appeared.stdout);
 }
 
 #[test]
-fn what_is_no_report_is_refused() {
-    let dir = judged(World::new(), 0);
-    let path = dir.path().to_str().unwrap();
-    for other in ["run.json", "plan.json", "nothing.json"] {
-        let other = dir.path().join(other);
-        run(&["diff", path, other.to_str().unwrap()]).expect_code(2);
-        run(&["run", "suites", "--baseline", other.to_str().unwrap()]).expect_code(2);
+fn other_files_and_unknown_report_versions_are_rejected() {
+    let dir = passing_run();
+    for name in ["run.json", "plan.json", "nothing.json"] {
+        let path = dir.path().join(name);
+        let not_a_report = path.to_str().unwrap();
+        run(&["diff", dir.path().to_str().unwrap(), not_a_report]).expect_code(2);
+        run(&["run", "suites", "--baseline", not_a_report]).expect_code(2);
     }
     for version in [json!(1), json!(99), json!(null)] {
-        let new = changed(|report| report["version"] = version);
+        let new = edited_run(|report| report["version"] = version);
         diff(&dir, &new, &[]).expect_code(2);
     }
 }
 
 #[test]
-fn a_run_is_held_against_its_baseline() {
-    let story = ["run", "suites", "--quiet", "--filter", "id(redrive/interrupted@kafka*)"];
-    let first = without_engine(&story);
-    let baseline = first.out.path().to_str().unwrap();
-    let second = without_engine(&[&story[..], &["--baseline", baseline]].concat());
+fn run_is_compared_with_its_baseline() {
+    let command = ["run", "suites", "--quiet", "--filter", "id(redrive/interrupted@kafka*)"];
+    let first = without_engine(&command);
+    let with_baseline =
+        [&command[..], &["--baseline", first.out.path().to_str().unwrap()]].concat();
+    let second = without_engine(&with_baseline);
     second.expect_code(3);
-    let sum = "not comparable; cells: 1, 1 undecided";
-    assert!(second.stdout.contains(sum), "{}", second.stdout);
-    let other = without_engine(&[&story[..], &["--baseline", baseline, "--seed", "2"]].concat());
-    other.expect_code(3);
-    assert!(other.stderr.contains("different seed: was 1, now 2"), "{}", other.stderr);
-    assert!(!other.path("plan.json").exists(), "nothing was run");
+    let summary = "not comparable; cells: 1, 1 undecided";
+    assert!(second.stdout.contains(summary), "{}", second.stdout);
+
+    let reseeded = without_engine(&[&with_baseline[..], &["--seed", "2"]].concat());
+    reseeded.expect_code(3);
+    assert!(reseeded.stderr.contains("different seed: was 1, now 2"), "{}", reseeded.stderr);
+    assert!(!reseeded.path("plan.json").exists(), "nothing was run");
 }

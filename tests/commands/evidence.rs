@@ -1,8 +1,7 @@
-//! Output directories without a server: a world written down as a run would, or a run in vain.
-//! A world comes in; a directory with its evidence and its report comes out.
-//! It must never write a report by hand: `judge` does.
+//! Creates and edits the output directories of runs without starting a server.
 
-use std::path::Path;
+use std::fs;
+use std::path::{Path, PathBuf};
 
 use ackproof::evidence::event::Event;
 use ackproof::evidence::hashing::sha256_of;
@@ -10,48 +9,72 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 use crate::program::{Ended, run, run_with};
-use crate::world::World;
+use crate::world::outcome::doubled;
+use crate::world::{SUBJECT, World};
 
-/// Writes the evidence of a world, without any report.
-pub fn write(mut world: World, dir: &Path) {
-    std::fs::create_dir_all(dir.join("histories")).unwrap();
-    let stories = std::mem::take(&mut world.stories);
-    for (unit, story) in stories {
-        let text = story.and(Event::Sealed { records: 0 }).ndjson();
-        let run = world.run.units.get_mut(&unit).unwrap();
-        std::fs::write(dir.join(&run.history), &text).unwrap();
-        run.sha256 = sha256_of(text.as_bytes());
-    }
-    let json = |name: &str, value: String| std::fs::write(dir.join(name), value).unwrap();
-    let plan = serde_json::to_string(&world.plan).unwrap();
-    world.run.plan_sha256 = sha256_of(plan.as_bytes());
-    json("plan.json", plan);
-    let mut record = serde_json::to_value(&world.run).unwrap();
-    record["revision"] = 3.into();
-    json("run.json", record.to_string());
+/// The environment variable that makes the container engine unreachable.
+pub const NO_ENGINE: (&str, &str) = ("DOCKER_HOST", "unix:///nonexistent/ackproof-test.sock");
+
+/// A run whose only cell fails because of a duplicate effect.
+pub fn failing_fixture() -> World {
+    let mut fixture = World::new();
+    fixture.tell(SUBJECT, doubled);
+    fixture
 }
 
-/// The evidence of a world, and its reports; `judge` must have ended with this code.
-pub fn judged(world: World, code: i32) -> TempDir {
+/// Writes the histories, `plan.json` and `run.json` as a run would, but no report.
+pub fn write(mut fixture: World, dir: &Path) {
+    fs::create_dir_all(dir.join("histories")).unwrap();
+    for (unit_id, history) in std::mem::take(&mut fixture.stories) {
+        let text = history.and(Event::Sealed { records: 0 }).ndjson();
+        let unit_run = fixture.run.units.get_mut(&unit_id).unwrap();
+        fs::write(dir.join(&unit_run.history), &text).unwrap();
+        unit_run.sha256 = sha256_of(text.as_bytes());
+    }
+    let plan = serde_json::to_string(&fixture.plan).unwrap();
+    fixture.run.plan_sha256 = sha256_of(plan.as_bytes());
+    fs::write(dir.join("plan.json"), plan).unwrap();
+    let mut record = serde_json::to_value(&fixture.run).unwrap();
+    record["revision"] = 3.into();
+    fs::write(dir.join("run.json"), record.to_string()).unwrap();
+}
+
+/// An output directory with the fixture's evidence and the reports that `ackproof judge` writes.
+pub fn judged(fixture: World, expected_code: i32) -> TempDir {
     let dir = tempfile::tempdir().unwrap();
-    write(world, dir.path());
-    run(&["judge", dir.path().to_str().unwrap()]).expect_code(code);
+    write(fixture, dir.path());
+    run(&["judge", dir.path().to_str().unwrap()]).expect_code(expected_code);
     dir
 }
 
-/// Runs the program where no engine answers.
+/// Without an engine, a run still writes its plan and its reports. Every cell is inconclusive.
 pub fn without_engine(arguments: &[&str]) -> Ended {
-    run_with(arguments, &[("DOCKER_HOST", "unix:///nonexistent/ackproof-test.sock")])
+    run_with(arguments, &[NO_ENGINE])
+}
+
+/// The files in a directory and its subdirectories, sorted.
+pub fn files_below(dir: &Path) -> Vec<PathBuf> {
+    let mut files = Vec::new();
+    for entry in fs::read_dir(dir).unwrap() {
+        let path = entry.unwrap().path();
+        if path.is_dir() {
+            files.extend(files_below(&path));
+        } else {
+            files.push(path);
+        }
+    }
+    files.sort();
+    files
 }
 
 pub fn read_json(path: &Path) -> Value {
-    serde_json::from_str(&std::fs::read_to_string(path).unwrap()).unwrap()
+    serde_json::from_str(&fs::read_to_string(path).unwrap()).unwrap()
 }
 
 pub fn edit_json(path: &Path, edit: impl FnOnce(&mut Value)) {
     let mut value = read_json(path);
     edit(&mut value);
-    std::fs::write(path, value.to_string()).unwrap();
+    fs::write(path, value.to_string()).unwrap();
 }
 
 /// Makes a saved run look like a run of edited suites.
@@ -61,11 +84,10 @@ pub fn edit_plan(dir: &Path, edit: impl FnOnce(&mut Value)) {
         plan["suite_hash"] = "edited".into();
         edit(plan);
     });
-    let hash = sha256_of(&std::fs::read(path).unwrap());
+    let hash = sha256_of(&fs::read(path).unwrap());
     edit_json(&dir.join("run.json"), |record| record["plan_sha256"] = hash.into());
 }
 
-/// The unit of a plan that has this id.
 pub fn unit_of<'a>(plan: &'a mut Value, id: &Value) -> &'a mut Value {
     plan["units"].as_array_mut().unwrap().iter_mut().find(|unit| unit["id"] == *id).unwrap()
 }

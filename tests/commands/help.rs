@@ -1,40 +1,41 @@
-//! `--help` of the program and of every verb, as a reader meets it.
-//! Nothing goes in; the texts are compared with the goldens in `fixtures/help`.
-//! It must never leave out a verb: the list comes from the definition itself.
+//! Tests `--help`, the man page and the shell completions of every subcommand.
 //!
-//! `UPDATE_GOLDEN=1 cargo test --test commands help` writes the goldens anew.
+//! `UPDATE_GOLDEN=1 cargo test --test commands help` rewrites the texts in `fixtures/help`.
 
-use std::path::Path;
+use std::process::Command;
 
 use ackproof::cli::command::definition;
 
-use crate::program::run_with;
+use crate::golden_file::assert_golden;
+use crate::program::{run, run_with};
 
-fn verbs() -> Vec<String> {
-    let definition = definition();
-    let visible = definition.get_subcommands().filter(|verb| !verb.is_hide_set());
-    visible.map(|verb| verb.get_name().to_owned()).collect()
+fn visible_subcommands() -> Vec<String> {
+    let program = definition();
+    let visible = program.get_subcommands().filter(|subcommand| !subcommand.is_hide_set());
+    visible.map(|subcommand| subcommand.get_name().to_owned()).collect()
+}
+
+fn assert_help_matches(name: &str, arguments: &[&str]) {
+    let output = run_with(arguments, &[("COLUMNS", "100"), ("NO_COLOR", "1")]);
+    output.expect_code(0);
+    assert_golden(format!("fixtures/help/{name}.txt"), &output.stdout);
 }
 
 #[test]
-fn every_help_text_is_the_one_of_its_golden() {
-    for verb in std::iter::once(String::new()).chain(verbs()) {
-        let arguments: &[&str] = if verb.is_empty() { &["--help"] } else { &[&verb, "--help"] };
-        let ended = run_with(arguments, &[("COLUMNS", "100"), ("NO_COLOR", "1")]);
-        ended.expect_code(0);
-        let name = if verb.is_empty() { "ackproof" } else { &verb };
-        let path = Path::new("fixtures/help").join(format!("{name}.txt"));
-        crate::golden_file::assert_golden(path, &ended.stdout);
+fn help_texts_match_their_golden_files() {
+    assert_help_matches("ackproof", &["--help"]);
+    for subcommand in visible_subcommands() {
+        assert_help_matches(&subcommand, &[subcommand.as_str(), "--help"]);
     }
 }
 
 #[test]
-fn every_verb_and_option_says_what_it_does_in_a_line() {
-    for verb in definition().get_subcommands() {
-        let name = verb.get_name();
-        let about = verb.get_about().map(ToString::to_string).unwrap_or_default();
+fn every_subcommand_and_option_has_a_description() {
+    for subcommand in definition().get_subcommands() {
+        let name = subcommand.get_name();
+        let about = subcommand.get_about().map(ToString::to_string).unwrap_or_default();
         assert!(about.ends_with('.') || about.len() > 10, "{name}: {about}");
-        for argument in verb.get_arguments() {
+        for argument in subcommand.get_arguments() {
             let help = argument.get_help().map(ToString::to_string).unwrap_or_default();
             assert!(help.len() > 8, "{name} {}: {help:?}", argument.get_id());
         }
@@ -43,34 +44,34 @@ fn every_verb_and_option_says_what_it_does_in_a_line() {
 
 #[test]
 fn the_man_page_has_every_subcommand_with_its_options() {
-    let ended = run_with(&["man"], &[]);
-    ended.expect_code(0);
-    assert_eq!(ended.stdout.matches(".TH ackproof 1").count(), 1);
-    for verb in verbs() {
-        let heading = format!("\n.SH \"ACKPROOF {}\"\n", verb.to_uppercase());
-        assert!(ended.stdout.contains(&heading), "{verb}");
+    let output = run(&["man"]);
+    output.expect_code(0);
+    assert_eq!(output.stdout.matches(".TH ackproof 1").count(), 1);
+    for subcommand in visible_subcommands() {
+        let heading = format!("\n.SH \"ACKPROOF {}\"\n", subcommand.to_uppercase());
+        assert!(output.stdout.contains(&heading), "{subcommand}");
     }
-    assert!(ended.stdout.contains(r"\-\-only\-controls"));
-    assert!(!ended.stdout.contains("ACKPROOF MAN"));
+    assert!(output.stdout.contains(r"\-\-only\-controls"));
+    assert!(!output.stdout.contains("ACKPROOF MAN"));
 }
 
 #[test]
-fn completions_know_every_verb() {
+fn completions_include_every_subcommand() {
     for shell in ["bash", "zsh", "fish", "elvish", "powershell"] {
-        let ended = run_with(&["completions", shell], &[]);
-        ended.expect_code(0);
-        for verb in verbs() {
-            assert!(ended.stdout.contains(&verb), "{shell} does not know {verb}");
+        let output = run(&["completions", shell]);
+        output.expect_code(0);
+        for subcommand in visible_subcommands() {
+            assert!(output.stdout.contains(&subcommand), "{shell} lacks {subcommand}");
         }
     }
-    run_with(&["completions", "cmd"], &[]).expect_code(2);
+    run(&["completions", "cmd"]).expect_code(2);
 }
 
 #[test]
-fn completions_are_a_script_that_bash_reads() {
-    let ended = run_with(&["completions", "bash"], &[]);
-    let script = ended.out.path().join("completions.bash");
-    std::fs::write(&script, &ended.stdout).unwrap();
-    let read = std::process::Command::new("bash").arg("-n").arg(&script).output().unwrap();
-    assert!(read.status.success(), "{}", String::from_utf8_lossy(&read.stderr));
+fn bash_completions_have_valid_syntax() {
+    let output = run(&["completions", "bash"]);
+    let script = output.path("completions.bash");
+    std::fs::write(&script, &output.stdout).unwrap();
+    let syntax_check = Command::new("bash").arg("-n").arg(&script).output().unwrap();
+    assert!(syntax_check.status.success(), "{}", String::from_utf8_lossy(&syntax_check.stderr));
 }

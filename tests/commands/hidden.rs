@@ -1,89 +1,84 @@
-//! `ACKPROOF_HIDE`: what a user wants hidden is in no file that a run writes.
-//! Patterns and command lines go in; exit codes, messages and all that was written are searched.
-//! It must never need an engine: a run without one writes every file, too.
+//! Tests that secrets, and text that matches `ACKPROOF_HIDE`, appear in no file and no message.
+//! These tests need no engine, because a run without one also writes every kind of file.
 
-use std::path::{Path, PathBuf};
+use std::fs;
+use std::path::Path;
 
-use crate::program::{Ended, run_with};
+use super::evidence::{NO_ENGINE, files_below};
+use crate::program::{Ended, run, run_with};
 
-fn run_hiding(patterns: &str) -> Ended {
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("patterns");
-    std::fs::write(&file, patterns).unwrap();
-    let words = ["run", "suites", "--filter", "id(ack-timeout/inside-limit)"];
-    let engine = ("DOCKER_HOST", "unix:///nonexistent/ackproof-test.sock");
-    run_with(&words, &[engine, ("ACKPROOF_HIDE", file.to_str().unwrap())])
+const HIDE: (&str, &str) = ("ACKPROOF_HIDE", "fixtures/secrets/hide.txt");
+const PASSWORD: (&str, &str) = ("PGPASSWORD", "FAKEenv777");
+
+fn run_redacting(patterns: &str) -> Ended {
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("patterns");
+    fs::write(&file, patterns).unwrap();
+    let arguments = ["run", "suites", "--filter", "id(ack-timeout/inside-limit)"];
+    run_with(&arguments, &[NO_ENGINE, ("ACKPROOF_HIDE", file.to_str().unwrap())])
 }
 
-/// All files below a folder, as text.
-fn texts(folder: &Path) -> String {
-    let entries = std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
-    let text = |path: PathBuf| match path.is_dir() {
-        true => texts(&path),
-        false => std::fs::read_to_string(path).unwrap(),
-    };
-    entries.map(text).collect()
+fn text_of_all_files(dir: &Path) -> String {
+    files_below(dir).iter().map(|path| fs::read_to_string(path).unwrap()).collect()
+}
+
+fn assert_no_secrets(output: &Ended) {
+    let text = text_of_all_files(output.out.path()) + &output.stdout + &output.stderr;
+    assert_eq!(text.lines().find(|line| line.contains("FAKE") || line.contains("ACME-")), None);
 }
 
 #[test]
-fn what_fits_a_pattern_is_in_no_file_and_no_message() {
+fn matching_text_is_redacted_in_files_and_messages() {
     let title = "A handler that takes less";
-    for (patterns, is_there) in [("# none\n", true), ("(?i)a handler that [a-z]+ less\n", false)] {
-        let ended = run_hiding(patterns);
-        ended.expect_code(3);
-        let files = texts(ended.out.path());
-        assert_eq!(files.contains(title), is_there, "{patterns}");
-        assert_eq!(files.contains("*** than the ACK timeout"), !is_there, "{patterns}");
-        assert!(!ended.stdout.contains(title) || is_there, "{}", ended.stdout);
+    for (patterns, is_redacted) in [("# none\n", false), ("(?i)a handler that [a-z]+ less\n", true)]
+    {
+        let output = run_redacting(patterns);
+        output.expect_code(3);
+        let written = text_of_all_files(output.out.path());
+        assert_eq!(written.contains(title), !is_redacted, "{patterns}");
+        assert_eq!(written.contains("*** than the ACK timeout"), is_redacted, "{patterns}");
+        if is_redacted {
+            assert!(!output.stdout.contains(title), "{}", output.stdout);
+        }
     }
 }
 
 #[test]
-fn patterns_that_cannot_be_used_stop_everything() {
-    for (patterns, says) in
+fn invalid_patterns_are_rejected_before_anything_is_written() {
+    for (patterns, message) in
         [("a\n(", "line 2 is not a valid regular expression"), (".*", "line 1 matches")]
     {
-        let ended = run_hiding(patterns);
-        ended.expect_code(2);
-        assert!(ended.stderr.contains(says), "{}", ended.stderr);
-        assert!(!ended.path("plan.json").exists());
+        let output = run_redacting(patterns);
+        output.expect_code(2);
+        assert!(output.stderr.contains(message), "{}", output.stderr);
+        assert!(!output.path("plan.json").exists());
     }
-    let ended = run_with(&["list"], &[("ACKPROOF_HIDE", "/nonexistent/patterns")]);
-    ended.expect_code(2);
-    assert!(ended.stderr.contains("ACKPROOF_HIDE=/nonexistent/patterns"), "{}", ended.stderr);
-}
-
-const SECRETS: [(&str, &str); 3] = [
-    ("DOCKER_HOST", "unix:///nonexistent/ackproof-test.sock"),
-    ("ACKPROOF_HIDE", "fixtures/secrets/hide.txt"),
-    ("PGPASSWORD", "FAKEenv777"),
-];
-
-fn assert_no_secrets(ended: &Ended) {
-    let all = texts(ended.out.path()) + &ended.stdout + &ended.stderr;
-    assert_eq!(all.lines().find(|line| line.contains("FAKE") || line.contains("ACME-")), None);
+    let output = run_with(&["list"], &[("ACKPROOF_HIDE", "/nonexistent/patterns")]);
+    output.expect_code(2);
+    assert!(output.stderr.contains("ACKPROOF_HIDE=/nonexistent/patterns"), "{}", output.stderr);
 }
 
 #[test]
 fn a_plan_shows_references_and_needs_no_variables() {
-    assert_no_secrets(run_with(&["plan", "fixtures/secrets"], &SECRETS[..2]).expect_code(0));
-    let ended = run_with(&["plan", "fixtures/secrets", "--json"], &SECRETS[..2]);
-    assert_no_secrets(ended.expect_code(0));
+    assert_no_secrets(run_with(&["plan", "fixtures/secrets"], &[NO_ENGINE, HIDE]).expect_code(0));
+    let output = run_with(&["plan", "fixtures/secrets", "--json"], &[NO_ENGINE, HIDE]);
+    assert_no_secrets(output.expect_code(0));
     for kept in ["{env:API_TOKEN}", r#""TOKEN_TTL": "30""#, r#""ADMIN_PASSWORD": "postgres""#] {
-        assert!(ended.stdout.contains(kept), "{kept}: {}", ended.stdout);
+        assert!(output.stdout.contains(kept), "{kept}: {}", output.stdout);
     }
 }
 
 #[test]
 fn a_run_stores_no_secrets_and_rerun_asks_for_them() {
-    let first = run_with(&["run", "fixtures/secrets"], &SECRETS);
+    let variables = [NO_ENGINE, HIDE, PASSWORD];
+    let first = run_with(&["run", "fixtures/secrets"], &variables);
     assert_no_secrets(first.expect_code(3));
-    let earlier = first.out.path().to_str().unwrap();
-    run_with(&["verify", earlier], &[]).expect_code(0);
+    let first_dir = first.out.path().to_str().unwrap();
+    run(&["verify", first_dir]).expect_code(0);
 
-    let (mut rerun, out) = crate::program::command(&["rerun", earlier]);
-    rerun.arg("--out").arg(out.path()).envs(SECRETS);
-    let names = [
+    let (mut rerun, out) = crate::program::command(&["rerun", first_dir]);
+    rerun.arg("--out").arg(out.path()).envs(variables);
+    let secret_names = [
         "API_TOKEN",
         "AWS_SECRET_ACCESS_KEY",
         "CACHE_URL_PASSWORD",
@@ -91,15 +86,16 @@ fn a_run_stores_no_secrets_and_rerun_asks_for_them() {
         "SMTP_PASSWORD",
         "STRIPE_SECRET_KEY",
     ];
-    for name in names {
+    for name in secret_names {
         rerun.env_remove(name);
     }
     let refused = crate::program::ended(rerun.output().unwrap(), out);
     refused.expect_code(2);
-    for name in names {
+    for name in secret_names {
         assert!(refused.stderr.contains(&format!("`{name}` is not set")), "{}", refused.stderr);
         rerun.env(name, "FAKEnew888");
     }
     assert!(!refused.path("plan.json").exists());
-    assert_no_secrets(crate::program::ended(rerun.output().unwrap(), refused.out).expect_code(3));
+    let accepted = crate::program::ended(rerun.output().unwrap(), refused.out);
+    assert_no_secrets(accepted.expect_code(3));
 }

@@ -1,11 +1,11 @@
-//! Options without an effect cause a warning and do not reach a worker.
+//! Tests that a client option without an effect causes a warning and does not reach the worker.
 
 use std::fs;
 
 use super::evidence::{edit_plan, read_json, without_engine};
 use crate::program::{Ended, run};
 
-const CONSUMER_OPTIONS: [(&str, &str); 9] = [
+const IGNORED_BY_EVERY_WORKER: [(&str, &str); 9] = [
     ("auto.commit.enable", "true"),
     ("consume.callback.max.messages", "5"),
     ("enabled_events", "1"),
@@ -24,9 +24,9 @@ fn with_consumer(command: &str, keys: &str) -> Ended {
     let scenario = format!("id: s\n    brokers: [kafka]\n    workers:\n      consumer: {{{keys}}}");
     fs::write(&path, format!("kind: suite\nproperty: options\nscenarios:\n  - {scenario}\n"))
         .unwrap();
-    let mut words: Vec<&str> = command.split(' ').collect();
-    words.push(path.to_str().unwrap());
-    without_engine(&words)
+    let mut arguments: Vec<&str> = command.split(' ').collect();
+    arguments.push(path.to_str().unwrap());
+    without_engine(&arguments)
 }
 
 fn assert_ignored(worker: &str, keys: &str, names: &[&str]) {
@@ -43,8 +43,9 @@ fn assert_ignored(worker: &str, keys: &str, names: &[&str]) {
 
 #[test]
 fn no_worker_gets_an_option_that_never_has_an_effect() {
-    let options = CONSUMER_OPTIONS.map(|(name, value)| format!("{name}: {value}")).join(", ");
-    let names = CONSUMER_OPTIONS.map(|(name, _)| name);
+    let options =
+        IGNORED_BY_EVERY_WORKER.map(|(name, value)| format!("{name}: {value}")).join(", ");
+    let names = IGNORED_BY_EVERY_WORKER.map(|(name, _)| name);
     for worker in ["rust", "python", "java", "go", "node"] {
         assert_ignored(worker, &format!("options: {{kafka: {{{options}}}}}"), &names);
     }
@@ -89,8 +90,8 @@ fn a_rerun_leaves_out_the_ignored_options_of_a_saved_plan() {
     });
     let out = tempfile::tempdir().unwrap();
     let [from, to] = [&earlier.out, &out].map(|dir| dir.path().to_str().unwrap());
-    let ended = without_engine(&["rerun", from, "--out", to]);
-    assert!(ended.expect_code(3).stderr.contains("`log.queue` has no effect"), "{}", ended.stderr);
+    let rerun = without_engine(&["rerun", from, "--out", to]);
+    assert!(rerun.expect_code(3).stderr.contains("`log.queue` has no effect"), "{}", rerun.stderr);
     let plan = read_json(&out.path().join("plan.json")).to_string();
     assert!(plan.contains("client.id") && !plan.contains("log.queue"));
 }
@@ -101,7 +102,7 @@ fn on_failure_with_a_client_policy_is_a_warning() {
     let path = dir.path().join("suite.yaml");
     let suite = fs::read_to_string("fixtures/suites/valid/policy-needs-shared.yaml").unwrap();
     fs::write(&path, suite.replace("on_failure: retry", "on_failure: log-and-ack")).unwrap();
-    let ended = run(&["validate", path.to_str().unwrap()]);
+    let validated = run(&["validate", path.to_str().unwrap()]);
     let warning = "warning[wrong-for-role]: `on_failure` has no effect";
-    assert!(ended.expect_code(0).stdout.contains(warning), "{}", ended.stdout);
+    assert!(validated.expect_code(0).stdout.contains(warning), "{}", validated.stdout);
 }

@@ -1,4 +1,5 @@
-//! The installed runner in an empty directory, without a checkout, a toolchain or an engine.
+//! Tests the runner as a user installs it: in an empty directory, without a checkout, a toolchain
+//! or a container engine.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -6,15 +7,19 @@ use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use ackproof::drivers::pipeline::pins_lock::Lock;
+use ackproof::drivers::planning::worker_dirs;
 use serde_json::Value;
 use tempfile::TempDir;
 
+use super::evidence::read_json;
 use crate::program::{Ended, ended};
 
 const RUNNER: &str = env!("CARGO_BIN_EXE_ackproof");
-const OWN_PINS: &str =
+const CUSTOM_PINS: &str =
     "kind: pins\nsets:\n  current: {kafka: 4.2.0, pulsar: 4.1.0, postgres: 16}\n";
 
+/// A user whose home directory is empty, and is also the working directory.
 struct User {
     home: TempDir,
     runner: PathBuf,
@@ -29,8 +34,8 @@ impl User {
         self.home.path().join(relative)
     }
 
-    fn run_with(&self, line: &str, variables: &[(&str, &str)], code: i32) -> Ended {
-        let output = Command::new(&self.runner)
+    fn run_with(&self, line: &str, variables: &[(&str, &str)], expected_code: i32) -> Ended {
+        let raw_output = Command::new(&self.runner)
             .args(line.split(' '))
             .current_dir(self.home.path())
             .env_clear()
@@ -40,13 +45,13 @@ impl User {
             .envs(variables.iter().copied())
             .output()
             .unwrap();
-        let ended = ended(output, tempfile::tempdir().unwrap());
-        ended.expect_code(code);
-        ended
+        let output = ended(raw_output, tempfile::tempdir().unwrap());
+        output.expect_code(expected_code);
+        output
     }
 
-    fn run(&self, line: &str, code: i32) -> Ended {
-        self.run_with(line, &[], code)
+    fn run(&self, line: &str, expected_code: i32) -> Ended {
+        self.run_with(line, &[], expected_code)
     }
 
     /// Exports the Rust worker with a `run` command that only saves its `hello` to a file.
@@ -61,8 +66,8 @@ impl User {
     }
 
     fn plan(&self, arguments: &str) -> Value {
-        let ended = self.run(format!("plan --json {arguments}").trim_end(), 0);
-        serde_json::from_str(&ended.stdout).unwrap()
+        let output = self.run(format!("plan --json {arguments}").trim_end(), 0);
+        serde_json::from_str(&output.stdout).unwrap()
     }
 }
 
@@ -80,11 +85,10 @@ fn assert_has(text: &str, expected: &str) {
 #[test]
 fn run_defaults_to_the_official_quick_profile_and_the_rust_worker() {
     let user = User::new();
-    let ended = user.run("run", 3);
-    assert_has(&ended.stderr, "using the built-in suites");
-    assert_has(&ended.stderr, "using the built-in Rust worker (profile quick)");
-    let plan = fs::read_to_string(user.path("ackproof-out/plan.json")).unwrap();
-    let plan: Value = serde_json::from_str(&plan).unwrap();
+    let output = user.run("run", 3);
+    assert_has(&output.stderr, "using the built-in suites");
+    assert_has(&output.stderr, "using the built-in Rust worker (profile quick)");
+    let plan = read_json(&user.path("ackproof-out/plan.json"));
     assert_eq!(plan["suite_hash"], ackproof::suite::load(&["suites"]).hash());
     assert_eq!(workers(&plan), ["rust"]);
 }
@@ -126,11 +130,11 @@ fn workers_are_selected_by_name_or_by_their_path_in_a_checkout() {
 fn a_pins_file_alone_replaces_the_versions_of_the_built_in_suites() {
     let user = User::new();
     for (file, line) in [("production.yaml", "plan production.yaml"), ("pins.yaml", "plan")] {
-        fs::write(user.path(file), OWN_PINS).unwrap();
-        let ended = user.run(line, 0);
-        assert_has(&ended.stderr, &format!("built-in suites with the pins in {file}"));
-        assert!(!ended.stderr.contains("warning"), "{}", ended.stderr);
-        assert_has(&ended.stdout, "sigkill-before-ack@kafka-4.2.0");
+        fs::write(user.path(file), CUSTOM_PINS).unwrap();
+        let output = user.run(line, 0);
+        assert_has(&output.stderr, &format!("built-in suites with the pins in {file}"));
+        assert!(!output.stderr.contains("warning"), "{}", output.stderr);
+        assert_has(&output.stdout, "sigkill-before-ack@kafka-4.2.0");
     }
     assert_has(&user.run("plan --set previous", 2).stderr, "`previous`");
     assert_has(&user.run("plan --filter property(upgrade)", 0).stdout, "upgrade/");
@@ -163,13 +167,10 @@ fn exported_suites_are_valid_with_one_exported_worker() {
 fn the_shipped_lock_matches_every_built_in_worker() {
     let user = User::new();
     user.run("export suites", 0);
-    let lock =
-        ackproof::drivers::pipeline::pins_lock::Lock::read(&user.path("suites/pins.lock")).unwrap();
+    let lock = Lock::read(&user.path("suites/pins.lock")).unwrap();
     for name in ["go", "java", "node", "python", "rust"] {
         user.run(&format!("export {name} {name}"), 0);
-        let manifests =
-            ackproof::drivers::planning::worker_dirs::manifests(&user.path(name), "--workers")
-                .unwrap();
+        let manifests = worker_dirs::manifests(&user.path(name), "--workers").unwrap();
         let (manifest, folder) = &manifests[0];
         let hash = ackproof::workers::build::lock_files_hash(manifest, folder).unwrap();
         assert_eq!(hash, lock.workers[name].lock_files, "{name}");
@@ -181,8 +182,8 @@ fn export_never_overwrites() {
     let user = User::new();
     fs::create_dir(user.path("mine")).unwrap();
     fs::write(user.path("mine/pins.yaml"), "mine").unwrap();
-    for what in ["suites", "pins", "java"] {
-        assert_has(&user.run(&format!("export {what} mine"), 2).stderr, "never overwrites");
+    for item in ["suites", "pins", "java"] {
+        assert_has(&user.run(&format!("export {item} mine"), 2).stderr, "never overwrites");
     }
     assert_has(&user.run("export pins mine", 2).stderr, "the file already exists");
     assert_eq!(fs::read_dir(user.path("mine")).unwrap().count(), 1);
@@ -220,7 +221,7 @@ fn the_rust_worker_needs_cargo_only_after_its_sources_change() {
     user.export_rust_worker();
     // The probe fails because the output goes to the file.
     user.run("validate --worker workers/rust", 1);
-    let hello: Value = serde_json::from_slice(&fs::read(user.path("hello")).unwrap()).unwrap();
+    let hello = read_json(&user.path("hello"));
     assert_eq!(hello["clients"]["kafka"]["version"], env!("LOCKED_RDKAFKA"));
     fs::write(user.path("workers/rust/src/main.rs"), "fn main() {}\n").unwrap();
     assert_has(&user.run("validate --worker workers/rust", 3).stderr, "cannot run cargo");
@@ -245,9 +246,9 @@ fn the_worker_of_a_pinned_library_is_selected_by_default() {
     let user = User::new();
     let pins = "kind: pins\nclients:\n  old: {kafka-clients: 4.1.2}\n";
     fs::write(user.path("pins.yaml"), pins).unwrap();
-    let ended = user.run("plan --clients old", 0);
-    assert_has(&ended.stdout, "+kafka-clients-4.1.2");
-    assert_has(&ended.stderr, "using the built-in workers java, rust (");
+    let output = user.run("plan --clients old", 0);
+    assert_has(&output.stdout, "+kafka-clients-4.1.2");
+    assert_has(&output.stderr, "using the built-in workers java, rust (");
     assert_eq!(workers(&user.plan("")), ["rust"]);
     let refused = user.run("plan --clients old --workers rust", 2);
     assert_has(&refused.stderr, "no selected worker has kafka-clients");
@@ -257,7 +258,7 @@ fn the_worker_of_a_pinned_library_is_selected_by_default() {
 fn validate_defaults_to_a_local_pins_file() {
     let user = User::new();
     assert_has(&user.run("validate", 2).stdout, "unreadable-file");
-    fs::write(user.path("pins.yaml"), OWN_PINS).unwrap();
+    fs::write(user.path("pins.yaml"), CUSTOM_PINS).unwrap();
     assert_has(&user.run("validate", 0).stdout, "1 file: no problems");
 }
 

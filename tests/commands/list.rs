@@ -1,108 +1,109 @@
-//! `ackproof list`: scenarios and clauses, for people and for programs.
-//! Suites go in; tables and documents are compared with what the suites say.
-//! It must never pin how many scenarios the project has.
+//! Tests the tables and the JSON of `ackproof list`, and the pins that it offers. No test depends
+//! on the exact number of scenarios, so adding one breaks none.
 
 use serde_json::Value;
 
 use crate::program::run;
 
 const SUITES: &str = "fixtures/suites/valid";
+const ALL_WORKERS: &str = "fixtures/workers";
 
-fn json(arguments: &[&str]) -> Value {
-    let ended = run(arguments);
-    ended.expect_code(0);
-    serde_json::from_str(&ended.stdout).unwrap()
+fn json_output(arguments: &[&str]) -> Value {
+    let output = run(arguments);
+    output.expect_code(0);
+    serde_json::from_str(&output.stdout).unwrap()
+}
+
+fn is_uncovered(clause: &Value) -> bool {
+    clause["scenarios"].as_array().unwrap().is_empty()
 }
 
 #[test]
-fn scenarios_are_listed_with_what_they_are_about() {
-    let listing = json(&["list", SUITES, "--json"]);
+fn scenarios_are_listed_with_their_details() {
+    let listing = json_output(&["list", SUITES, "--json"]);
     let scenarios = listing["scenarios"].as_array().unwrap();
-    let one = scenarios.iter().find(|s| s["id"] == "example/every-word").unwrap();
+    let example = scenarios.iter().find(|scenario| scenario["id"] == "example/every-word").unwrap();
     for key in ["title", "level"] {
-        assert!(one[key].as_str().is_some_and(|text| !text.is_empty()), "{key}: {one:#}");
+        assert!(example[key].as_str().is_some_and(|text| !text.is_empty()), "{key}: {example:#}");
     }
     for key in ["brokers", "clauses", "controls"] {
-        assert!(one[key].as_array().is_some_and(|list| !list.is_empty()), "{key}: {one:#}");
+        assert!(example[key].as_array().is_some_and(|list| !list.is_empty()), "{key}: {example:#}");
     }
     let table = run(&["list", SUITES]);
     table.expect_code(0);
-    let line = table.stdout.lines().find(|line| line.starts_with("example/every-word")).unwrap();
-    assert!(line.contains(one["title"].as_str().unwrap()), "{line}");
+    let row = table.stdout.lines().find(|line| line.starts_with("example/every-word")).unwrap();
+    assert!(row.contains(example["title"].as_str().unwrap()), "{row}");
     assert!(table.stdout.lines().last().unwrap().contains("scenarios"), "{}", table.stdout);
 }
 
 #[test]
-fn the_suites_show_every_clause_of_the_contract() {
-    let contract = json(&["list", "suites", "--contract", "--json"]);
+fn shipped_suites_cover_every_clause_of_the_contract() {
+    let contract = json_output(&["list", "suites", "--contract", "--json"]);
     let clauses = contract["clauses"].as_array().unwrap();
-    let is_open = |clause: &&serde_json::Value| clause["scenarios"].as_array().unwrap().is_empty();
     assert!(clauses.len() >= 57, "{} clauses", clauses.len());
-    assert_eq!(clauses.iter().find(is_open), None);
+    assert_eq!(clauses.iter().find(|clause| is_uncovered(clause)), None);
 }
 
 #[test]
-fn the_contract_names_the_clauses_that_nothing_shows() {
-    let contract = json(&["list", "suites/at-least-once", "--contract", "--json"]);
+fn uncovered_clauses_are_listed_separately() {
+    let contract = json_output(&["list", "suites/at-least-once", "--contract", "--json"]);
     let clauses = contract["clauses"].as_array().unwrap();
-    let of =
-        |name: &str| clauses.iter().find(|c| c["clause"] == name).unwrap()["scenarios"].clone();
-    let ack: Vec<String> = serde_json::from_value(of("ACK-3")).unwrap();
-    assert!(ack.contains(&"at-least-once/sigkill-before-ack".to_owned()), "{ack:?}");
-    let open: Vec<&str> = clauses
-        .iter()
-        .filter(|clause| clause["scenarios"].as_array().unwrap().is_empty())
-        .map(|clause| clause["clause"].as_str().unwrap())
-        .collect();
+    let ack_3 = clauses.iter().find(|clause| clause["clause"] == "ACK-3").unwrap();
+    let scenarios: Vec<String> = serde_json::from_value(ack_3["scenarios"].clone()).unwrap();
+    assert!(scenarios.contains(&"at-least-once/sigkill-before-ack".to_owned()), "{scenarios:?}");
+
     let table = run(&["list", "suites/at-least-once", "--contract"]);
     table.expect_code(0);
-    let shown = clauses.len() - open.len();
-    let count = format!("{shown} of {} clauses are covered by a scenario", clauses.len());
-    assert!(table.stdout.contains(&count), "{}", table.stdout);
-    let (shown, lacking) = table.stdout.split_once("\nnot covered").unwrap();
+    let covered = clauses.iter().filter(|clause| !is_uncovered(clause)).count();
+    let summary = format!("{covered} of {} clauses are covered by a scenario", clauses.len());
+    assert!(table.stdout.contains(&summary), "{}", table.stdout);
+    let (covered_rows, uncovered_rows) = table.stdout.split_once("\nnot covered").unwrap();
     for clause in clauses {
-        let (id, says) = (clause["clause"].as_str().unwrap(), clause["says"].as_str().unwrap());
-        let table = if open.contains(&id) { lacking } else { shown };
-        let line = table.lines().find(|line| line.starts_with(&format!("{id} "))).unwrap();
-        assert!(line.contains(says) && !says.is_empty(), "{line}");
+        let id = clause["clause"].as_str().unwrap();
+        let statement = clause["says"].as_str().unwrap();
+        let rows = if is_uncovered(clause) { uncovered_rows } else { covered_rows };
+        let row = rows.lines().find(|line| line.starts_with(&format!("{id} "))).unwrap();
+        assert!(row.contains(statement) && !statement.is_empty(), "{row}");
     }
 }
 
 #[test]
-fn a_profile_narrows_the_list_and_an_unknown_one_is_a_problem() {
-    let count = |arguments: &[&str]| json(arguments)["scenarios"].as_array().unwrap().len();
+fn profile_narrows_the_list_and_must_exist() {
+    let count = |arguments: &[&str]| json_output(arguments)["scenarios"].as_array().unwrap().len();
     let quick = count(&["list", "suites", "--profile", "quick", "--json"]);
     assert!(quick > 0 && quick <= count(&["list", "suites", "--json"]));
-    let wrong = run(&["list", "suites", "--profile", "quik"]);
-    wrong.expect_code(2);
-    assert!(wrong.stderr.contains("did you mean `quick`?"), "{}", wrong.stderr);
+    let misspelled = run(&["list", "suites", "--profile", "quik"]);
+    misspelled.expect_code(2);
+    assert!(misspelled.stderr.contains("did you mean `quick`?"), "{}", misspelled.stderr);
 }
 
 #[test]
 fn clients_are_listed_with_every_version_that_can_be_pinned() {
-    let workers = ["--workers", "fixtures/workers"];
-    let all = json(&["list", "--clients", workers[0], workers[1], "--json"]);
-    let clients = all["clients"].as_array().unwrap();
-    let table = run(&["list", "--clients", workers[0], workers[1]]);
+    let listing = json_output(&["list", "--clients", "--workers", ALL_WORKERS, "--json"]);
+    let clients = listing["clients"].as_array().unwrap();
+    let table = run(&["list", "--clients", "--workers", ALL_WORKERS]);
     table.expect_code(0);
     assert_eq!(table.stdout.lines().count(), clients.len() + 1);
-    let with_others: Vec<&Value> =
-        clients.iter().filter(|one| one["others"] != Value::Array(Vec::new())).collect();
-    assert!(!with_others.is_empty());
-    for one in with_others {
-        let (name, broker) = (one["client"].as_str().unwrap(), one["broker"].as_str().unwrap());
-        let other = one["others"][0].as_str().unwrap();
-        assert!(table.stdout.lines().any(|l| l.starts_with(name) && l.contains(other)), "{name}");
-        let (filter, pin) =
-            (format!("client({name}) and broker({broker})"), format!("{name}={other}"));
-        let planned = run(&["plan", workers[0], workers[1], "--filter", &filter, "--pin", &pin]);
+    let with_other_versions: Vec<&Value> =
+        clients.iter().filter(|client| client["others"] != Value::Array(Vec::new())).collect();
+    assert!(!with_other_versions.is_empty());
+    for client in with_other_versions {
+        let name = client["client"].as_str().unwrap();
+        let broker = client["broker"].as_str().unwrap();
+        let version = client["others"][0].as_str().unwrap();
+        let is_listed =
+            table.stdout.lines().any(|row| row.starts_with(name) && row.contains(version));
+        assert!(is_listed, "{name}");
+        let filter = format!("client({name}) and broker({broker})");
+        let pin = format!("{name}={version}");
+        let planned = run(&["plan", "--workers", ALL_WORKERS, "--filter", &filter, "--pin", &pin]);
         planned.expect_code(0);
-        assert!(planned.stdout.contains(&format!("+{name}-{other}")), "{}", planned.stdout);
+        assert!(planned.stdout.contains(&format!("+{name}-{version}")), "{}", planned.stdout);
     }
 }
 
 #[test]
-fn a_pin_without_a_cell_is_told() {
+fn pin_that_no_cell_uses_is_a_warning() {
     let planned = run(&["plan", "--filter", "broker(pulsar)", "--pin", "kafka=4.4.0"]);
     planned.expect_code(0);
     assert!(planned.stderr.contains("--pin kafka=4.4.0 has no effect"), "{}", planned.stderr);
@@ -110,7 +111,7 @@ fn a_pin_without_a_cell_is_told() {
 
 #[test]
 fn a_pin_for_an_unselected_worker_lists_each_library_once() {
-    let ended = run(&["plan", "--workers", "python", "--pin", "kafka-clients=3.7.1"]);
+    let output = run(&["plan", "--workers", "python", "--pin", "kafka-clients=3.7.1"]);
     let help = "postgres, confluent-kafka, pulsar-client-python; select other libraries with";
-    assert!(ended.expect_code(2).stderr.contains(help), "{}", ended.stderr);
+    assert!(output.expect_code(2).stderr.contains(help), "{}", output.stderr);
 }

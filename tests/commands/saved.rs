@@ -1,4 +1,4 @@
-//! Runs saved by a release must keep working with every command that reads a run.
+//! Tests that the runs saved by earlier releases still work with every command that reads a run.
 
 use std::fs;
 use std::path::Path;
@@ -7,7 +7,7 @@ use std::process::Command;
 use serde_json::json;
 use tempfile::TempDir;
 
-use super::evidence::{edit_plan, read_json, unit_of, without_engine};
+use super::evidence::{edit_json, edit_plan, read_json, unit_of, without_engine};
 use crate::program::{Ended, run};
 
 /// The unpacked runs `pass`, `fail` and `sweep` of revision 1, and `programs`, `chaos`, `merged`,
@@ -38,9 +38,9 @@ impl Saved {
 }
 
 #[track_caller]
-fn expect(ended: &Ended, code: i32, says: &str) {
-    ended.expect_code(code);
-    assert!(ended.stdout.contains(says), "no `{says}` in:\n{}{}", ended.stdout, ended.stderr);
+fn expect(output: &Ended, code: i32, text: &str) {
+    output.expect_code(code);
+    assert!(output.stdout.contains(text), "no `{text}` in:\n{}{}", output.stdout, output.stderr);
 }
 
 #[test]
@@ -80,8 +80,9 @@ fn a_saved_chaos_run_verifies() {
 #[test]
 fn a_changed_outcome_or_count_does_not_verify() {
     let saved = Saved::unpack();
-    let (report, conformance) = ("pass/report.json", "pass/conformance.yaml");
-    for (name, from, to, says) in [
+    let report = "pass/report.json";
+    let conformance = "pass/conformance.yaml";
+    for (name, from, to, message) in [
         ("fail/report.json", r#""outcome": "fail""#, r#""outcome": "pass""#, ".outcome"),
         ("sweep/report.json", r#""outcome": "fail""#, r#""outcome": "pass""#, ".outcome"),
         (report, r#""value": 20"#, r#""value": 21"#, ".counts."),
@@ -96,7 +97,7 @@ fn a_changed_outcome_or_count_does_not_verify() {
         let path = saved.path(name);
         let original = fs::read_to_string(&path).unwrap();
         fs::write(&path, original.replace(from, to)).unwrap();
-        expect(&run(&["verify", &path]), 1, says);
+        expect(&run(&["verify", &path]), 1, message);
         fs::write(&path, original).unwrap();
     }
 }
@@ -140,9 +141,11 @@ fn rerun_plans_the_failed_cells_in_the_current_revision() {
 
 #[test]
 fn diff_ignores_rewording_and_excludes_only_changed_scenarios() {
-    let (saved, edited) = (Saved::unpack(), Saved::unpack());
-    let (baselines, new) = ([saved.path("pass"), saved.lone_report()], edited.path("pass"));
-    let judge = || {
+    let saved = Saved::unpack();
+    let baselines = [saved.path("pass"), saved.lone_report()];
+    let edited = Saved::unpack();
+    let new = edited.path("pass");
+    let regenerate_report = || {
         fs::remove_file(edited.path("pass/report.json")).unwrap();
         run(&["judge", &new]).expect_code(0);
     };
@@ -151,18 +154,18 @@ fn diff_ignores_rewording_and_excludes_only_changed_scenarios() {
         plan["cells"][0]["title"] = json!("Reworded");
         unit_of(plan, &subject)["waits"][0]["what"] = json!("reworded");
     });
-    judge();
+    regenerate_report();
     for old in &baselines {
         expect(&run(&["diff", old, &new]), 0, "11 stable pass");
     }
     edit_plan(Path::new(&new), |plan| {
         unit_of(plan, &subject)["checks"][2]["effects"]["count"] = json!({"at_least": 1});
     });
-    judge();
+    regenerate_report();
     for old in &baselines {
-        let ended = run(&["diff", old, &new, "--format", "text"]);
-        expect(&ended, 3, "ack-timeout/inside-limit@pulsar");
-        assert_eq!(ended.stdout.matches("scenario changed").count(), 1, "{}", ended.stdout);
+        let output = run(&["diff", old, &new, "--format", "text"]);
+        expect(&output, 3, "ack-timeout/inside-limit@pulsar");
+        assert_eq!(output.stdout.matches("scenario changed").count(), 1, "{}", output.stdout);
         run(&["diff", old, &new, "--accept", "suites"]).expect_code(0);
     }
 }
@@ -171,35 +174,35 @@ fn diff_ignores_rewording_and_excludes_only_changed_scenarios() {
 fn a_saved_report_is_a_baseline_for_the_shipped_suites() {
     let saved = Saved::unpack();
     for baseline in [saved.path("pass"), saved.lone_report()] {
-        let ended = without_engine(&["run", "suites", "--quiet", "--baseline", &baseline]);
-        expect(&ended, 3, "newly inconclusive");
-        assert!(!ended.stdout.contains("--accept suites"), "{}", ended.stdout);
+        let output = without_engine(&["run", "suites", "--quiet", "--baseline", &baseline]);
+        expect(&output, 3, "newly inconclusive");
+        assert!(!output.stdout.contains("--accept suites"), "{}", output.stdout);
     }
 }
 
 #[test]
 fn no_command_turns_an_interrupted_run_into_a_success() {
     let saved = Saved::unpack();
-    let [chaos, merged, again] = ["chaos", "merged", "again"].map(|name| saved.path(name));
-    for (from, to) in [(&chaos, &merged), (&merged, &again)] {
+    let [chaos, merged, merged_twice] = ["chaos", "merged", "again"].map(|name| saved.path(name));
+    for (from, to) in [(&chaos, &merged), (&merged, &merged_twice)] {
         expect(&run(&["report", "merge", from, "--out", to]), 130, "the run was interrupted");
         run(&["verify", to]).expect_code(0);
     }
     let implementation = saved.path("implementation.yaml");
     fs::write(&implementation, super::report::OWN).unwrap();
-    for dir in [chaos.as_str(), again.as_str()] {
+    for dir in [chaos.as_str(), merged_twice.as_str()] {
         expect(&run(&["judge", dir]), 130, "the run was interrupted");
         let junit = fs::read_to_string(Path::new(dir).join("junit.xml")).unwrap();
         assert!(junit.contains(r#"<error message="the run was interrupted""#), "{junit}");
         let conformance = run(&["report", "conformance", dir, "--implementation", &implementation]);
         expect(&conformance, 0, "partial: the run ended early");
         for format in ["text", "markdown", "json", "junit"] {
-            let words = ["diff", dir, dir, "--accept", "missing", "--format", format];
-            expect(&run(&words), 3, "ended early");
+            let arguments = ["diff", dir, dir, "--accept", "missing", "--format", format];
+            expect(&run(&arguments), 3, "ended early");
         }
-        for command in ["compare", "rerun"] {
-            let ended = without_engine(&[command, dir]);
-            assert!(ended.expect_code(3).stderr.contains("ended early"), "{}", ended.stderr);
+        for subcommand in ["compare", "rerun"] {
+            let output = without_engine(&[subcommand, dir]);
+            assert!(output.expect_code(3).stderr.contains("ended early"), "{}", output.stderr);
         }
     }
 }
@@ -210,17 +213,15 @@ fn an_older_merge_without_the_early_end_verifies_and_reports_it() {
     let [chaos, merged] = ["chaos", "merged"].map(|name| saved.path(name));
     expect(&run(&["verify", &chaos]), 0, "ended early: the run was interrupted");
     run(&["report", "merge", &chaos, "--out", &merged]).expect_code(130);
-    let drop_early_end = || {
-        let path = saved.path("merged/report.json");
-        let report = fs::read_to_string(&path).unwrap();
-        fs::write(path, report.replace(r#""cancelled": true"#, r#""cancelled": false"#)).unwrap();
-    };
-    super::evidence::edit_json(Path::new(&saved.path("merged/merged.json")), |index| {
+    edit_json(Path::new(&saved.path("merged/merged.json")), |index| {
         index["revision"] = 2.into();
     });
     run(&["judge", &merged]).expect_code(130);
     run(&["verify", &merged]).expect_code(0);
-    drop_early_end();
+    // A merge of revision 2 set `cancelled` only if it had left a cell inconclusive.
+    let path = saved.path("merged/report.json");
+    let report = fs::read_to_string(&path).unwrap();
+    fs::write(path, report.replace(r#""cancelled": true"#, r#""cancelled": false"#)).unwrap();
     expect(&run(&["verify", &merged]), 0, "ended early: the run was interrupted");
     run(&["judge", &merged]).expect_code(130);
 }

@@ -1,4 +1,5 @@
-//! Judging a compressed history in slices gives the same report as judging it whole.
+//! Tests that judging a large history in slices, split by message key, gives the same report as
+//! judging it whole.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -15,12 +16,14 @@ use super::evidence::{edit_json, write};
 use crate::story::*;
 use crate::world::{SUBJECT, World, runs};
 
+const ZSTD_SKIPPABLE_FRAME: u32 = 0x184D_2A50;
+
 /// Compresses the subject's history. The number of slices follows the file size, so it is padded
 /// with a frame that decoders skip.
 fn compress(dir: &Path, slices: u32) {
     let plain = fs::read(dir.join("histories/subject.ndjson")).unwrap();
     let padding = slices * 256 * 1024;
-    let mut bytes = [0x184D_2A50, padding].map(u32::to_le_bytes).concat();
+    let mut bytes = [ZSTD_SKIPPABLE_FRAME, padding].map(u32::to_le_bytes).concat();
     bytes.extend(vec![0; padding as usize]);
     bytes.extend(zstd::encode_all(plain.as_slice(), 1).unwrap());
     let name = "histories/subject.ndjson.zst";
@@ -31,49 +34,51 @@ fn compress(dir: &Path, slices: u32) {
     });
 }
 
-/// The cell as judged whole, and in slices.
-fn both(world: World, slices: u32) -> [CellReport; 2] {
+fn judge_whole_and_sliced(fixture: World, slices: u32) -> [CellReport; 2] {
     let dir = tempfile::tempdir().unwrap();
-    write(world, dir.path());
+    write(fixture, dir.path());
     compress(dir.path(), slices);
-    let all = saved::read_evidence(dir.path()).unwrap();
-    let whole = verdict::judge(&all.plan, &all.run, &all.histories, &all.root_hash);
-    [whole, saved::judge(dir.path()).unwrap()].map(|mut report| report.cells.remove(0))
+    let loaded = saved::read_evidence(dir.path()).unwrap();
+    let whole = verdict::judge(&loaded.plan, &loaded.run, &loaded.histories, &loaded.root_hash);
+    let sliced = saved::judge(dir.path()).unwrap();
+    [whole, sliced].map(|mut report| report.cells.remove(0))
 }
 
-/// A repeatable number below `limit`.
-fn draw(seed: &mut u64, limit: u32) -> u32 {
+/// A linear congruential generator, so that each case is repeatable.
+fn random_below(seed: &mut u64, limit: u32) -> u32 {
     *seed = seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
     (*seed >> 33) as u32 % limit
 }
 
-/// Adds the records of the further events after those of event 2, and spreads them over keys.
-fn widened(event: Event, events: u32, keys: u32) -> Vec<Event> {
-    let text = serde_json::to_string(&event).unwrap();
-    let is_copied = text.contains("e-0002") && !matches!(event, Event::Probe(_) | Event::Fault(_));
-    let copy = |n: u32| {
+/// Extends the fixture's workload: repeats a record of event 2 for each later event, spread over
+/// the keys, and moves the committed offset to the new end.
+fn extend_record(record: Event, events: u32, keys: u32) -> Vec<Event> {
+    let text = serde_json::to_string(&record).unwrap();
+    let is_copied = text.contains("e-0002") && !matches!(record, Event::Probe(_) | Event::Fault(_));
+    let copy_for = |ordinal: u32| {
         let text = text
-            .replace("e-0002", &id(n))
-            .replace("payload-2", &format!("payload-{n}"))
-            .replace("0@1", &format!("0@{}", n - 1))
-            .replace("\"k0\"", &format!("\"k{}\"", n % keys))
-            .replace("\"audit_seq\":2", &format!("\"audit_seq\":{n}"));
+            .replace("e-0002", &id(ordinal))
+            .replace("payload-2", &format!("payload-{ordinal}"))
+            .replace("0@1", &format!("0@{}", ordinal - 1))
+            .replace("\"k0\"", &format!("\"k{}\"", ordinal % keys))
+            .replace("\"audit_seq\":2", &format!("\"audit_seq\":{ordinal}"));
         serde_json::from_str::<Event>(&text).unwrap()
     };
-    match event {
+    match record {
         Event::Stands { topic, why, .. } => {
             vec![stands_at(topic, SHOP, why, committed(events.into()))]
         }
-        _ if is_copied => (2..=events).map(copy).collect(),
-        other => vec![other],
+        _ if is_copied => (2..=events).map(copy_for).collect(),
+        _ => vec![record],
     }
 }
 
-/// A passing world with more events, whose records then go through `change`.
-fn world(events: u32, keys: u32, change: impl FnMut(Event) -> Vec<Event>) -> World {
-    let mut world = World::new();
-    let unit = world.unit(SUBJECT);
-    (unit.workload.events, unit.scope.delivery_cap) = (events, u64::from(events) * 2);
+/// A passing fixture with more events. Each record is then replaced by what `edit` returns for it.
+fn large_fixture(events: u32, keys: u32, edit: impl FnMut(Event) -> Vec<Event>) -> World {
+    let mut fixture = World::new();
+    let unit = fixture.unit(SUBJECT);
+    unit.workload.events = events;
+    unit.scope.delivery_cap = u64::from(events) * 2;
     let checks = json!([
         {"effects": {"of": "all", "count": {"exactly": 1}}},
         {"effects": {"of": "struck", "count": {"exactly": 1}}},
@@ -84,47 +89,52 @@ fn world(events: u32, keys: u32, change: impl FnMut(Event) -> Vec<Event>) -> Wor
         {"conserved": {}}
     ]);
     unit.checks = serde_json::from_value(checks).unwrap();
-    world.tell(SUBJECT, |story| {
-        let history = story.history();
-        let all = history.events().flat_map(|event| widened(event.clone(), events, keys));
-        Story::new().all(all.flat_map(change))
+    fixture.tell(SUBJECT, |original| {
+        let history = original.history();
+        let records =
+            history.events().flat_map(|record| extend_record(record.clone(), events, keys));
+        Story::new().all(records.flat_map(edit))
     });
-    world
+    fixture
 }
 
-/// Loses, duplicates, reorders or falsifies a record, or adds an outage or a timeout.
-fn damaged(mut event: Event, how: u32) -> Vec<Event> {
-    match (&mut event, how) {
+/// Loses (variant 0), duplicates (1), reorders or falsifies a record, or adds a broker outage.
+fn damage_record(mut record: Event, variant: u32) -> Vec<Event> {
+    match (&mut record, variant) {
         (Event::AuditRow(_) | Event::LogEntry(_) | Event::ClaimAt(_), 0) => return Vec::new(),
-        (Event::AuditRow(_) | Event::LogEntry(_) | Event::ClaimAt(_), 1) => return vec![event; 3],
+        (Event::AuditRow(_) | Event::LogEntry(_) | Event::ClaimAt(_), 1) => return vec![record; 3],
         (Event::AuditRow(row), _) => row.audit_seq += 1000,
         (Event::LogEntry(entry), 2) => entry.aborted = true,
-        (Event::LogEntry(entry), _) => entry.event = (how == 3).then(|| "phantom".into()),
+        (Event::LogEntry(entry), _) => entry.event = (variant == 3).then(|| "phantom".into()),
         (Event::ClaimResult(result), _) => result.outcome = CallOutcome::Unknown,
         (Event::ClaimAt(_), _) => {
-            let (before, then) = (runs(ServerKind::Kafka), runs(ServerKind::Kafka));
+            let before = runs(ServerKind::Kafka);
+            let then = runs(ServerKind::Kafka);
             return vec![
                 fault("down", FaultStage::ServerDown { before, then }),
-                event,
+                record,
                 healed("down"),
             ];
         }
         _ => {}
     }
-    vec![event]
+    vec![record]
 }
 
-fn timed_out(event: Event) -> Event {
-    match event {
+/// Edits the records of a unit so that it times out with offset 9 committed.
+fn simulate_timeout(record: Event) -> Event {
+    match record {
         Event::Settle { step: step @ SettleStep::Expected, .. } => settle_as(step, false),
         Event::Stands { topic, why, .. } => stands_at(topic, SHOP, why, committed(9)),
-        other => other,
+        _ => record,
     }
 }
 
-/// A merged finding has its own sentence, which other reasons quote.
-fn comparable(mut cell: CellReport) -> Value {
-    cell.findings.iter_mut().for_each(|finding| finding.observed.clear());
+/// A finding that is merged from slices is worded differently, and so is a reason that quotes it.
+fn without_wording(mut cell: CellReport) -> Value {
+    for finding in &mut cell.findings {
+        finding.observed.clear();
+    }
     if cell.outcome != Outcome::Pass && cell.cause != Some(Cause::Deadline) {
         cell.reason.clear();
     }
@@ -136,63 +146,67 @@ fn sliced_and_whole_judging_agree() {
     let mut outcomes = BTreeSet::new();
     for case in 0..120_u32 {
         let seed = &mut u64::from(case);
-        let (events, keys, slices) = (20 + draw(seed, 20), 2 + draw(seed, 6), 2 + draw(seed, 4));
-        let world = world(events, keys, |event| {
-            let event = if case % 5 == 1 { timed_out(event) } else { event };
-            if draw(seed, 150) < case % 4 { damaged(event, draw(seed, 5)) } else { vec![event] }
+        let events = 20 + random_below(seed, 20);
+        let keys = 2 + random_below(seed, 6);
+        let slices = 2 + random_below(seed, 4);
+        let fixture = large_fixture(events, keys, |record| {
+            let record = if case % 5 == 1 { simulate_timeout(record) } else { record };
+            let is_damaged = random_below(seed, 150) < case % 4;
+            if is_damaged { damage_record(record, random_below(seed, 5)) } else { vec![record] }
         });
-        let [whole, sliced] = both(world, slices);
+        let [whole, sliced] = judge_whole_and_sliced(fixture, slices);
         assert!(sliced.findings[0].observed.contains("key slices"), "case {case}");
         outcomes.insert(format!("{} {:?}", whole.outcome, whole.cause));
-        assert_eq!(comparable(sliced), comparable(whole), "case {case}");
+        assert_eq!(without_wording(sliced), without_wording(whole), "case {case}");
     }
     assert!(outcomes.len() >= 3, "{outcomes:?}");
 }
 
 #[test]
-fn a_position_that_belongs_to_another_slice_is_contradicted() {
-    let world = world(9, 3, |mut event| {
-        match &mut event {
+fn reported_position_of_an_event_in_another_slice_is_contradicted() {
+    let fixture = large_fixture(9, 3, |mut record| {
+        match &mut record {
             // Without a confirmed position, the event's own records contradict nothing.
             Event::ClaimResult(result) => result.position = None,
-            Event::ClaimAt(at) if at.event == id(4) => at.position = "orders/0@4".parse().ok(),
+            Event::ClaimAt(hit) if hit.event == id(4) => hit.position = "orders/0@4".parse().ok(),
             _ => {}
         }
-        vec![event]
+        vec![record]
     });
-    assert_eq!(both(world, 3).map(|cell| cell.cause), [Some(Cause::RunnerError); 2]);
+    let causes = judge_whole_and_sliced(fixture, 3).map(|cell| cell.cause);
+    assert_eq!(causes, [Some(Cause::RunnerError); 2]);
 }
 
 #[test]
 fn a_check_across_keys_gets_the_whole_history() {
-    let mut world = world(9, 3, |event| vec![event]);
+    let mut fixture = large_fixture(9, 3, |record| vec![record]);
     let check = json!({"messages": {"of": "all", "topic": "source", "count": {"exactly": 1}}});
-    world.unit(SUBJECT).checks.push(serde_json::from_value(check).unwrap());
-    let [whole, sliced] = both(world, 3);
+    fixture.unit(SUBJECT).checks.push(serde_json::from_value(check).unwrap());
+    let [whole, sliced] = judge_whole_and_sliced(fixture, 3);
     assert_eq!((&sliced, sliced.outcome), (&whole, Outcome::Pass));
 }
 
 #[test]
-fn a_late_plan_or_a_dead_letter_with_a_new_id_gets_the_whole_history() {
+fn event_read_before_it_is_planned_or_never_planned_gets_the_whole_history() {
     for (topic, ordinal) in [(TopicRole::Source, 2), (TopicRole::DeadLetter, 99)] {
-        let early = keyed(read(topic, ReadKind::During, &[(ordinal, "0@1")]));
-        let world = world(9, 2, |event| match event {
-            Event::Unit { .. } => [vec![event], early.clone()].concat(),
-            other => vec![other],
+        let early_read = keyed(read(topic, ReadKind::During, &[(ordinal, "0@1")]));
+        let fixture = large_fixture(9, 2, |record| match record {
+            Event::Unit { .. } => [vec![record], early_read.clone()].concat(),
+            _ => vec![record],
         });
-        let [whole, sliced] = both(world, 2);
+        let [whole, sliced] = judge_whole_and_sliced(fixture, 2);
         assert_eq!(sliced, whole);
     }
 }
 
 #[test]
 fn long_event_lists_are_shortened_and_counts_stay_exact() {
-    let world = world(1200, 4, |event| match event {
+    let fixture = large_fixture(1200, 4, |record| match record {
         Event::AuditRow(_) => Vec::new(),
-        other => vec![other],
+        _ => vec![record],
     });
-    let [_, cell] = both(world, 4);
-    assert_eq!((cell.marks.lost.len(), cell.findings[0].events.len()), (1000, 1000));
-    assert_eq!(cell.counts.lost.map(|lost| lost.value), Some(1200));
-    assert!(cell.reason.ends_with("listing 1000 of 1200 lost events"), "{}", cell.reason);
+    let [_, sliced] = judge_whole_and_sliced(fixture, 4);
+    assert_eq!((sliced.marks.lost.len(), sliced.findings[0].events.len()), (1000, 1000));
+    assert_eq!(sliced.counts.lost.map(|lost| lost.value), Some(1200));
+    assert!(sliced.reason.ends_with("listing 1000 of 1200 lost events"), "{}", sliced.reason);
 }

@@ -1,4 +1,4 @@
-//! A requested client version that no selected cell uses is a warning or an error.
+//! Tests the warning or error for a requested client version that no selected cell uses.
 
 use std::fs;
 
@@ -19,15 +19,15 @@ fn with_pins(line: &str) -> Ended {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("pins.yaml");
     fs::write(&path, PINS).unwrap();
-    let mut words: Vec<&str> = line.split(' ').collect();
-    words.extend([path.to_str().unwrap(), "--workers", "rust"]);
-    without_engine(&words)
+    let mut arguments: Vec<&str> = line.split(' ').collect();
+    arguments.extend([path.to_str().unwrap(), "--workers", "rust"]);
+    without_engine(&arguments)
 }
 
 #[track_caller]
 fn expect(line: &str, code: i32, message: &str) {
-    let ended = with_pins(line);
-    assert!(ended.expect_code(code).stderr.contains(message), "{line}: {}", ended.stderr);
+    let output = with_pins(line);
+    assert!(output.expect_code(code).stderr.contains(message), "{line}: {}", output.stderr);
 }
 
 #[test]
@@ -60,13 +60,13 @@ fn an_unused_pin_beside_a_used_one_is_a_warning() {
 #[test]
 fn used_and_overridden_pins_cause_no_message() {
     for options in ["--clients rust,empty", "--clients rust --pin rdkafka=v0.39.0"] {
-        let ended = with_pins(&format!("plan {options}"));
-        assert!(!ended.expect_code(0).stderr.contains("no effect"), "{}", ended.stderr);
+        let output = with_pins(&format!("plan {options}"));
+        assert!(!output.expect_code(0).stderr.contains("no effect"), "{}", output.stderr);
     }
 }
 
 #[test]
-fn a_part_of_a_run_need_not_use_its_client_set() {
+fn a_single_cell_or_shard_need_not_use_its_client_set() {
     let planned = with_pins("plan --json --clients rust");
     let plan: serde_json::Value = serde_json::from_str(&planned.expect_code(0).stdout).unwrap();
     let cells = plan["cells"].as_array().unwrap();

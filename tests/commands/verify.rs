@@ -1,67 +1,64 @@
-//! `ackproof verify`: what is borne out, and each way in which it is not.
-//! Evidence and reports that were changed go in; exit codes and what differs are compared.
-//! It must never find a directory changed after it.
+//! Tests that `ackproof verify` accepts an intact run and detects each kind of tampering.
 
-use std::path::Path;
+use std::fs;
+use std::path::{Path, PathBuf};
 
 use ackproof::evidence::hashing::sha256_of;
 use tempfile::TempDir;
 
-use super::evidence::judged;
+use super::evidence::{failing_fixture, files_below, judged, read_json};
 use crate::program::{Ended, run};
-use crate::world::outcome::doubled;
-use crate::world::{SUBJECT, World};
+use crate::world::World;
 
-fn verify(dir: &TempDir, more: &[&str]) -> Ended {
+const SUBJECT_HISTORY: &str = "histories/subject.ndjson";
+
+fn verify(dir: &TempDir, options: &[&str]) -> Ended {
     let report = dir.path().join("report.json");
-    run(&[&["verify", report.to_str().unwrap()], more].concat())
+    run(&[&["verify", report.to_str().unwrap()], options].concat())
 }
 
-fn change(dir: &TempDir, name: &str, from: &str, to: &str) {
+fn judge(dir: &TempDir) -> Ended {
+    run(&["judge", dir.path().to_str().unwrap()])
+}
+
+fn replace_in_file(dir: &TempDir, name: &str, from: &str, to: &str) {
     let path = dir.path().join(name);
-    let text = std::fs::read_to_string(&path).unwrap();
+    let text = fs::read_to_string(&path).unwrap();
     assert!(text.contains(from), "{name} has no {from}");
-    std::fs::write(&path, text.replace(from, to)).unwrap();
+    fs::write(&path, text.replace(from, to)).unwrap();
 }
 
 fn root_hash(dir: &TempDir) -> String {
-    let text = std::fs::read_to_string(dir.path().join("report.json")).unwrap();
-    let report: serde_json::Value = serde_json::from_str(&text).unwrap();
+    let report = read_json(&dir.path().join("report.json"));
     report["run"]["root_hash"].as_str().unwrap().to_owned()
 }
 
-fn files(dir: &Path) -> Vec<(String, Vec<u8>)> {
-    let mut files = Vec::new();
-    for entry in std::fs::read_dir(dir).unwrap() {
-        let path = entry.unwrap().path();
-        match path.is_dir() {
-            true => files.extend(self::files(&path)),
-            false => files.push((path.display().to_string(), std::fs::read(&path).unwrap())),
-        }
-    }
-    files.sort();
-    files
+/// The path and the contents of every file.
+fn snapshot(dir: &Path) -> Vec<(PathBuf, Vec<u8>)> {
+    files_below(dir).iter().map(|path| (path.clone(), fs::read(path).unwrap())).collect()
+}
+
+fn move_and_symlink(from: &Path, to: &Path) {
+    fs::rename(from, to).unwrap();
+    std::os::unix::fs::symlink(to, from).unwrap();
 }
 
 #[test]
-fn a_report_that_follows_from_its_evidence_is_verified_whatever_it_says() {
-    let mut broken = World::new();
-    broken.tell(SUBJECT, doubled);
-    for (world, code) in [(World::new(), 0), (broken, 1)] {
-        let dir = judged(world, code);
-        let before = files(dir.path());
+fn intact_run_verifies_whether_it_passed_or_failed() {
+    for (fixture, code) in [(World::new(), 0), (failing_fixture(), 1)] {
+        let dir = judged(fixture, code);
+        let before = snapshot(dir.path());
         verify(&dir, &[]).expect_code(0);
         let hash = root_hash(&dir);
         verify(&dir, &["--expect", &hash]).expect_code(0);
         verify(&dir, &["--expect", &hash.to_uppercase()]).expect_code(0);
-        assert_eq!(files(dir.path()), before, "verify writes nothing");
+        assert_eq!(snapshot(dir.path()), before, "verify writes nothing");
     }
 }
 
 #[test]
-fn each_change_is_found_and_named() {
-    let history = "histories/subject.ndjson";
-    for (file, from, to, says) in [
+fn each_edit_is_detected_and_located() {
+    for (file, from, to, message) in [
         ("report.json", "\"outcome\": \"pass\"", "\"outcome\": \"fail\"", ".outcome"),
         ("report.json", "\"lost\": []", "\"lost\": [\"e-0001\"]", ".marks.lost"),
         ("report.json", "\"pass\": 1", "\"pass\": 2", "summary.pass"),
@@ -70,141 +67,136 @@ fn each_change_is_found_and_named() {
         ("run.json", "\"revision\":3,", "", "run.root_hash"),
         ("run.json", "\"revision\":3", "\"revision\":99", "unsupported revision 99"),
         ("run.json", "\"revision\":3", "\"revised\":2", "unknown field `revised`"),
-        (history, "payload-1", "payload-2", "changed after the run"),
+        (SUBJECT_HISTORY, "payload-1", "payload-2", "changed after the run"),
         ("plan.json", "\"seed\":7", "\"seed\":8", "plan.json: it was changed after the run"),
         ("run.json", "\"duration_ms\":9", "\"duration_ms\":8", "run.root_hash"),
     ] {
         let dir = judged(World::new(), 0);
-        change(&dir, file, from, to);
-        let ended = verify(&dir, &[]);
-        ended.expect_code(1);
-        assert!(ended.stdout.contains("NOT verified"), "{file}: {}", ended.stdout);
-        assert!(ended.stdout.contains(says), "{file}: {}", ended.stdout);
+        replace_in_file(&dir, file, from, to);
+        let output = verify(&dir, &[]);
+        output.expect_code(1);
+        assert!(output.stdout.contains("NOT verified"), "{file}: {}", output.stdout);
+        assert!(output.stdout.contains(message), "{file}: {}", output.stdout);
     }
 }
 
-/// One line of one history: its cell is named, and so is the file.
 #[test]
-fn a_changed_line_of_a_history_is_told_with_its_cell() {
+fn edited_history_is_reported_with_its_cell_and_file() {
     let dir = judged(World::new(), 0);
-    change(&dir, "histories/subject.ndjson", "payload-1", "payload-2");
-    let ended = verify(&dir, &[]);
-    ended.expect_code(1);
-    let cell = World::new().cell().id.clone();
-    let told = ended.stdout.lines().find(|line| line.contains(&format!("cells[{cell}]: ")));
-    assert!(told.is_some_and(|line| line.contains("histories/subject.ndjson")), "{}", ended.stdout);
+    replace_in_file(&dir, SUBJECT_HISTORY, "payload-1", "payload-2");
+    let output = verify(&dir, &[]);
+    output.expect_code(1);
+    let cell_id = World::new().cell().id.clone();
+    let line = output.stdout.lines().find(|line| line.contains(&format!("cells[{cell_id}]: ")));
+    assert!(line.is_some_and(|line| line.contains(SUBJECT_HISTORY)), "{}", output.stdout);
 }
 
-/// Whoever can change a history can change its hash and write the report anew, too.
+/// Anyone who can edit a history can also update its hash and regenerate the report.
 #[test]
-fn a_history_that_was_changed_with_its_hash_is_found_by_the_root_hash() {
+fn root_hash_detects_a_history_that_was_edited_with_its_hash() {
     let dir = judged(World::new(), 0);
-    let noted = root_hash(&dir);
-    let history = dir.path().join("histories/subject.ndjson");
-    let hash = || sha256_of(&std::fs::read(&history).unwrap());
-    let before = hash();
-    change(&dir, "histories/subject.ndjson", "payload-1", "payload-2");
-    change(&dir, "run.json", &before, &hash());
-    run(&["judge", dir.path().to_str().unwrap()]);
+    let original_root = root_hash(&dir);
+    let history_hash = || sha256_of(&fs::read(dir.path().join(SUBJECT_HISTORY)).unwrap());
+    let original_hash = history_hash();
+    replace_in_file(&dir, SUBJECT_HISTORY, "payload-1", "payload-2");
+    replace_in_file(&dir, "run.json", &original_hash, &history_hash());
+    judge(&dir);
     verify(&dir, &[]).expect_code(0);
-    let ended = verify(&dir, &["--expect", &noted]);
-    ended.expect_code(1);
-    assert!(ended.stdout.contains(&format!("{noted} was expected")), "{}", ended.stdout);
+    let output = verify(&dir, &["--expect", &original_root]);
+    output.expect_code(1);
+    assert!(output.stdout.contains(&format!("{original_root} was expected")), "{}", output.stdout);
 }
 
-/// `judge` writes a report that follows from damaged evidence; the damage stays.
+/// The new report matches the evidence, but the evidence is still damaged.
 #[test]
-fn a_report_about_a_changed_history_is_not_verified() {
+fn edited_history_does_not_verify_after_judge() {
     let dir = judged(World::new(), 0);
-    change(&dir, "histories/subject.ndjson", "payload-1", "payload-2");
-    run(&["judge", dir.path().to_str().unwrap()]).expect_code(3);
-    let ended = verify(&dir, &[]);
-    ended.expect_code(1);
-    assert!(ended.stdout.contains("changed after the run"), "{}", ended.stdout);
+    replace_in_file(&dir, SUBJECT_HISTORY, "payload-1", "payload-2");
+    judge(&dir).expect_code(3);
+    let output = verify(&dir, &[]);
+    output.expect_code(1);
+    assert!(output.stdout.contains("changed after the run"), "{}", output.stdout);
 }
 
-/// Nothing is wrong with the story of a baseline whose history cannot be used.
 #[test]
-fn a_changed_baseline_is_damaged_evidence_and_no_failed_baseline() {
+fn edited_baseline_is_damaged_evidence_rather_than_a_failed_baseline() {
     let dir = judged(World::new(), 0);
-    change(&dir, "histories/baseline.ndjson", "payload-1", "payload-2");
-    run(&["judge", dir.path().to_str().unwrap()]).expect_code(3);
-    let text = std::fs::read_to_string(dir.path().join("report.json")).unwrap();
-    let report: serde_json::Value = serde_json::from_str(&text).unwrap();
-    assert_eq!(report["cells"][0]["cause"], "damaged_evidence", "{text}");
+    replace_in_file(&dir, "histories/baseline.ndjson", "payload-1", "payload-2");
+    judge(&dir).expect_code(3);
+    let report = read_json(&dir.path().join("report.json"));
+    assert_eq!(report["cells"][0]["cause"], "damaged_evidence", "{report:#}");
 }
 
-/// Each report that the evidence does not bear out is evidence of its own.
+/// A report that does not match the evidence may be the only trace of tampering.
 #[test]
-fn every_report_that_judge_writes_over_is_kept() {
+fn judge_keeps_every_mismatching_report_that_it_replaces() {
     let dir = judged(World::new(), 0);
-    for (name, forged) in [("report.json.former", "one"), ("report.json.former.2", "two")] {
-        std::fs::write(dir.path().join("report.json"), forged).unwrap();
-        let ended = run(&["judge", dir.path().to_str().unwrap()]);
-        ended.expect_code(3);
-        assert!(ended.stderr.contains(&format!("now {name}")), "{}", ended.stderr);
-        assert_eq!(std::fs::read_to_string(dir.path().join(name)).unwrap(), forged);
+    for (backup, forged) in [("report.json.former", "one"), ("report.json.former.2", "two")] {
+        fs::write(dir.path().join("report.json"), forged).unwrap();
+        let output = judge(&dir);
+        output.expect_code(3);
+        assert!(output.stderr.contains(&format!("now {backup}")), "{}", output.stderr);
+        assert_eq!(fs::read_to_string(dir.path().join(backup)).unwrap(), forged);
     }
 }
 
-/// Whatever a link leads to can be something else tomorrow.
+/// A file outside the output directory can change while the directory stays the same.
 #[test]
-fn only_what_lies_in_the_directory_is_evidence() {
-    let says = "not a regular file in the output directory";
+fn evidence_outside_the_output_directory_is_rejected() {
+    let message = "not a regular file in the output directory";
     let dir = judged(World::new(), 0);
-    let elsewhere = tempfile::tempdir().unwrap();
-    let moved = |name: &str| {
-        let (here, there) = (dir.path().join(name), elsewhere.path().join("moved"));
-        std::fs::rename(&here, &there).unwrap();
-        std::os::unix::fs::symlink(&there, &here).unwrap();
-        (here, there)
-    };
-    let (here, there) = moved("histories/subject.ndjson");
-    let ended = verify(&dir, &[]);
-    ended.expect_code(1);
-    let why = format!("histories/subject.ndjson is {says}");
-    assert!(ended.stdout.contains(&why), "{}", ended.stdout);
-    std::fs::rename(there, here).unwrap();
+    let history = dir.path().join(SUBJECT_HISTORY);
+    let outside = tempfile::tempdir().unwrap();
+    let moved = outside.path().join("moved");
+
+    move_and_symlink(&history, &moved);
+    let output = verify(&dir, &[]);
+    output.expect_code(1);
+    assert!(
+        output.stdout.contains(&format!("{SUBJECT_HISTORY} is {message}")),
+        "{}",
+        output.stdout
+    );
+    fs::rename(&moved, &history).unwrap();
     verify(&dir, &[]).expect_code(0);
-    // Nor does a way out of the directory lead to any.
-    let copy = elsewhere.path().join("subject.ndjson");
-    std::fs::copy(dir.path().join("histories/subject.ndjson"), &copy).unwrap();
-    change(&dir, "run.json", "histories/subject.ndjson", copy.to_str().unwrap());
-    let ended = verify(&dir, &[]);
-    ended.expect_code(1);
-    assert!(ended.stdout.contains(says), "{}", ended.stdout);
-    moved("plan.json");
-    let ended = run(&["judge", dir.path().to_str().unwrap()]);
-    ended.expect_code(2);
-    assert!(ended.stderr.contains(says), "{}", ended.stderr);
+
+    let copy = outside.path().join("subject.ndjson");
+    fs::copy(&history, &copy).unwrap();
+    replace_in_file(&dir, "run.json", SUBJECT_HISTORY, copy.to_str().unwrap());
+    let output = verify(&dir, &[]);
+    output.expect_code(1);
+    assert!(output.stdout.contains(message), "{}", output.stdout);
+
+    move_and_symlink(&dir.path().join("plan.json"), &moved);
+    let output = judge(&dir);
+    output.expect_code(2);
+    assert!(output.stderr.contains(message), "{}", output.stderr);
 }
 
 #[test]
-fn a_whole_forgery_is_found_by_the_root_hash_from_elsewhere() {
-    let mut broken = World::new();
-    broken.tell(SUBJECT, doubled);
-    let noted = root_hash(&judged(broken, 1));
+fn root_hash_detects_a_completely_replaced_run() {
+    let original_root = root_hash(&judged(failing_fixture(), 1));
     let forged = judged(World::new(), 0);
     verify(&forged, &[]).expect_code(0);
-    let ended = verify(&forged, &["--expect", &noted]);
-    ended.expect_code(1);
-    assert!(ended.stdout.contains(&noted), "{}", ended.stdout);
+    let output = verify(&forged, &["--expect", &original_root]);
+    output.expect_code(1);
+    assert!(output.stdout.contains(&original_root), "{}", output.stdout);
 }
 
 #[test]
-fn missing_evidence_bears_nothing_out_and_what_is_no_report_is_refused() {
+fn missing_evidence_fails_and_an_invalid_report_is_a_usage_error() {
     let dir = judged(World::new(), 0);
     verify(&dir, &["--expect", "abc"]).expect_code(2);
-    std::fs::remove_file(dir.path().join("histories/control.ndjson")).unwrap();
-    let ended = verify(&dir, &[]);
-    ended.expect_code(1);
-    assert!(ended.stdout.contains("is missing or cannot be read"), "{}", ended.stdout);
-    std::fs::write(dir.path().join("plan.json"), "{").unwrap();
+    fs::remove_file(dir.path().join("histories/control.ndjson")).unwrap();
+    let output = verify(&dir, &[]);
+    output.expect_code(1);
+    assert!(output.stdout.contains("is missing or cannot be read"), "{}", output.stdout);
+    fs::write(dir.path().join("plan.json"), "{").unwrap();
     verify(&dir, &[]).expect_code(1);
-    change(&dir, "report.json", "\"version\": 2", "\"version\": 1");
+    replace_in_file(&dir, "report.json", "\"version\": 2", "\"version\": 1");
     verify(&dir, &[]).expect_code(2);
-    std::fs::write(dir.path().join("report.json"), "{}").unwrap();
+    fs::write(dir.path().join("report.json"), "{}").unwrap();
     verify(&dir, &[]).expect_code(2);
-    std::fs::remove_file(dir.path().join("report.json")).unwrap();
+    fs::remove_file(dir.path().join("report.json")).unwrap();
     verify(&dir, &[]).expect_code(2);
 }
