@@ -1,438 +1,454 @@
-//! No option without an effect: every argument of every verb is seen to change something.
-//! Pairs of command lines that differ in one argument go in; what they say or plan must differ.
-//! It must never know the arguments by heart: they come from the definition of the command line.
+//! Tests that every command-line argument has an effect. Each has a row with two command lines
+//! that differ in it, and they must print, write or plan something different.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
 use std::path::Path;
+use std::process::{Command, Stdio};
 
 use ackproof::cli::command::definition;
-use serde_json::Value;
 use tempfile::TempDir;
 
-use super::evidence::{judged, without_engine};
+use super::evidence::{NO_ENGINE, files_below, judged, read_json, without_engine};
 use crate::world::World;
 
-/// How an argument is shown to have an effect.
-enum Effect {
-    /// Two command lines after the verb, of which the second has the argument or another value.
-    Pair(&'static [&'static str], &'static [&'static str]),
-    /// A test that sees the effect, because it needs a server; its file names the option.
-    Seen(&'static str),
-    /// The option is shared with this subcommand, which has the test.
-    Like(&'static str),
+/// The id of an argument, and two command lines without their subcommand. `Inputs::expand` defines
+/// the placeholders, and `with_defaults` adds the arguments that every row needs.
+type Row = (&'static str, &'static str, &'static str);
+
+/// Each list of rows, with the subcommands that it applies to.
+const ROWS: &[(&str, &[Row])] = &[
+    ("run plan images", SELECTION),
+    ("run plan", PLANNING),
+    ("run", RUN),
+    ("rerun", RERUN),
+    ("try", TRY),
+    ("chaos", CHAOS),
+    ("sweep", SWEEP),
+    ("bisect", BISECT),
+    ("validate", VALIDATE),
+    ("list", LIST),
+    ("diff", DIFF),
+    ("images", IMAGES),
+    ("init", INIT),
+    ("verify", VERIFY),
+    ("explain", EXPLAIN),
+    ("compare", COMPARE),
+    ("export", EXPORT),
+    ("judge", &[("dir", "{inconclusive}", "{passed}")]),
+    ("plan", &[("json", "", "--json")]),
+    ("schema", &[("kind", "", "profile")]),
+    ("completions", &[("shell", "bash", "fish")]),
+    ("doctor", &[("workers", "", "--workers fixtures/suites/valid")]),
+];
+
+/// Subcommands that take these arguments from the same struct as another one, whose rows run.
+/// `chaos` rejects the few that only the scenarios of `try` can use.
+const SHARED: &[(&str, &[Row])] = &[("bisect", SELECTION), ("bisect", PLANNING), ("chaos", TRY)];
+
+/// Arguments whose effect needs real servers, with their subcommands. This file does not test
+/// them. The list exists only so that a new argument cannot be forgotten.
+const NEEDS_SERVERS: &[(&str, &str)] = &[
+    ("images", "run rerun sweep bisect try chaos"),
+    ("jobs", "run rerun sweep bisect try chaos"),
+    ("verbose", "run rerun sweep bisect try chaos"),
+    ("keep", "run rerun sweep bisect"),
+    ("fail_fast", "run rerun"),
+    ("only", "try chaos"),
+    ("cut", "sweep"),
+    ("filter", "sweep"),
+    ("out", "bisect"),
+    ("shrink_for", "chaos"),
+    ("no_shrink", "chaos"),
+    ("replays", "chaos"),
+    ("all", "clean"),
+];
+
+const SELECTION: &[Row] = &[
+    ("paths", "suites", "fixtures/suites/valid"),
+    ("workers", "", "--workers fixtures/hostile/wrong-version"),
+    (
+        "profile",
+        "suites fixtures/suites/kafka-only.yaml",
+        "suites fixtures/suites/kafka-only.yaml --profile kafka-only",
+    ),
+    ("sets", "", "--set previous"),
+    ("pins", "", "--pin kafka=4.4.0"),
+    ("clients", "", "--clients oldest"),
+    ("producer", "", "--producer rdkakfa"),
+    ("filters", "", "--filter broker(kafka)"),
+    ("shard", "--filter {one_cell} --shard 1/2", "--filter {one_cell} --shard 2/2"),
+    ("without", "", "--without pulsar"),
+    ("only_controls", "--set current,previous", "--set current,previous --only-controls"),
+];
+
+const PLANNING: &[Row] = &[
+    ("seed", "", "--seed 2"),
+    ("repeat", "", "--repeat 2"),
+    ("cluster", "", "--cluster missing.yaml"),
+];
+
+const RUN: &[Row] = &[
+    ("out", "--filter {one_cell}", "--filter {one_cell} --out src"),
+    ("baseline", "--filter {one_cell}", "--filter {one_cell} --baseline {passed}"),
+    ("locked", "--filter {one_cell}", "--filter {one_cell} --locked"),
+    ("strict", "--filter {one_cell}", "--filter {one_cell} --strict"),
+    ("quiet", "--filter {one_cell}", "--filter {one_cell} --quiet"),
+];
+
+const RERUN: &[Row] = &[
+    ("dir", "{inconclusive}", "{passed}"),
+    ("workers", "{inconclusive}", "{inconclusive} --workers fixtures/suites/valid"),
+    ("out", "{inconclusive}", "{inconclusive} --out {inconclusive}"),
+    ("strict", "{inconclusive}", "{inconclusive} --strict"),
+    ("quiet", "{inconclusive}", "{inconclusive} --quiet"),
+];
+
+const TRY: &[Row] = &[
+    ("command", "", "-- false"),
+    ("broker", "", "--broker pulsar"),
+    ("schema", "", "--schema {inputs}/schema.sql"),
+    ("effects", "", "--effects payments"),
+    ("message", "", "--message order-{event}"),
+    ("env", "", "--env REGION=north"),
+    ("dir", "", "--dir {new}/other"),
+    ("workers", "", "--workers python"),
+    ("quiet", "", "--quiet"),
+    ("migrate", "", "--migrate true"),
+    ("ignore", "", "--ignore payments.created_at"),
+    ("topic", "", "--topic orders"),
+    ("group", "", "--group billing"),
+    ("broker_port", "", "--broker-port 19092"),
+    ("database_port", "", "--database-port 15432"),
+    ("database_name", "", "--database-name shop"),
+    ("database_user", "", "--database-user app"),
+    ("key", "", "--key order-{event}"),
+    ("header", "", "--header id={event}"),
+    ("samples", "", "--samples {inputs}/samples.jsonl"),
+    ("image", "", "--image billing"),
+    ("dlq", "", "--dlq dead"),
+    ("retry_topic", "", "--retry-topic later"),
+    ("poison", "--dlq dead", "--dlq dead --poison bad"),
+    ("publish_timeout", "--dlq dead --poison bad", "--dlq dead --poison bad --publish-timeout 9"),
+    ("redrive", "--dlq dead --poison bad", "--dlq dead --poison bad --redrive true"),
+    ("output", "", "--output invoices"),
+    ("relay", "--output invoices", "--output invoices --relay true"),
+    ("producer", "", "--producer true"),
+    ("single_instance", "", "--single-instance"),
+    ("settle", "", "--settle 11"),
+    ("timeout", "", "--timeout 77"),
+    ("pins", "", "--pin postgres=15"),
+];
+
+const CHAOS: &[Row] = &[
+    ("seeds", "", "--seed 2"),
+    ("duration", "", "--duration 1m"),
+    ("events", "--events 100", "--events 200"),
+    ("faults", "", "--faults kill"),
+    ("fault_count", "", "--fault-count 7"),
+    ("nodes", "", "--nodes 3"),
+    ("partitions", "", "--partitions 6"),
+    ("consumers", "", "--consumers 3"),
+    ("keys", "", "--keys 11"),
+    ("poison_events", "", "--poison-events 2"),
+    ("recover_within", "", "--recover-within 20s"),
+    ("shard", "--seed 1..2 --shard 1/2", "--seed 1..2 --shard 2/2"),
+    ("print", "", "--print"),
+    ("pattern", "", "--pattern no-inbox"),
+    ("batch", "", "--batch 5"),
+    ("payload_bytes", "", "--payload-bytes 300"),
+    ("subscription", "--broker pulsar", "--broker pulsar --subscription shared"),
+    ("consumer_options", "", "--option fetch.min.bytes=2"),
+    ("producer_options", "", "--producer-option linger.ms=3"),
+    // These are shared with `try`, but also apply to the reference worker or replace it.
+    ("command", "", "-- true"),
+    ("broker", "", "--broker pulsar"),
+    ("workers", "", "--workers python"),
+    ("timeout", "", "--timeout 77"),
+    ("pins", "", "--pin kafka=4.4.0"),
+];
+
+const SWEEP: &[Row] = &[
+    ("broker", "", "--broker pulsar"),
+    ("worker", "", "--worker fixtures/workers/python"),
+    ("suite", "", "--suite suites/at-least-once/undisturbed.yaml"),
+    ("pattern", "", "--pattern no-inbox"),
+    ("set", "", "--set previous"),
+    ("pins", "", "--pin kafka=4.4.0"),
+    ("out", "", "--out src"),
+    ("quiet", "", "--quiet"),
+];
+
+const BISECT: &[Row] = &[
+    ("name", "a", "b"),
+    ("good", "kafka", "kafka --good 4.1.0"),
+    ("bad", "kafka", "kafka --bad 4.4.0"),
+    ("versions", "kafka", "kafka --versions 4.3.0"),
+    ("quiet", "kafka", "kafka --quiet"),
+];
+
+const VALIDATE: &[Row] = &[
+    ("paths", "suites", "fixtures/suites/valid"),
+    ("workers", "suites", "suites --workers fixtures/suites/invalid"),
+    (
+        "message_format",
+        "fixtures/suites/invalid/no-kind.yaml",
+        "fixtures/suites/invalid/no-kind.yaml --message-format json",
+    ),
+    (
+        "deny_warnings",
+        "fixtures/suites/invalid/check-untested.yaml",
+        "fixtures/suites/invalid/check-untested.yaml --deny-warnings",
+    ),
+    ("rules", "", "--rules"),
+    ("worker", "suites", TEST_STUB),
+    ("producer", TEST_STUB, "--worker {inputs} --out {new} --producer rust"),
+    ("out", TEST_STUB, "--worker {inputs} --out {new}/other"),
+];
+const TEST_STUB: &str = "--worker {inputs} --out {new}";
+
+const LIST: &[Row] = &[
+    ("paths", "suites", "fixtures/suites/valid"),
+    ("profile", "", "--profile quik"),
+    ("contract", "", "--contract"),
+    ("clients", "", "--clients"),
+    ("workers", "--clients", "--clients --workers fixtures/suites/valid"),
+    ("json", "", "--json"),
+];
+
+const DIFF: &[Row] = &[
+    ("old", "{passed} {passed}", "{inconclusive} {passed}"),
+    ("new", "{passed} {passed}", "{passed} {inconclusive}"),
+    ("format", "{passed} {passed}", "{passed} {passed} --format json"),
+    ("budgets", "{passed} {passed}", "{passed} {passed} --budget deliveries=0"),
+    ("accept", "{inconclusive} {passed}", "{inconclusive} {passed} --accept profile"),
+];
+
+const IMAGES: &[Row] = &[
+    ("images", "--images local", "--images upstream"),
+    ("boot", "", "--boot"),
+    ("lock", "", "--lock"),
+];
+
+const INIT: &[Row] = &[
+    ("dir", "{new}", "src"),
+    ("broker", "{new}", "{new} --broker pulsar"),
+    ("partitions", "{new}", "{new} --partitions 5"),
+];
+
+const VERIFY: &[Row] = &[
+    ("report", "{passed}/report.json", "{inconclusive}/report.json"),
+    ("expect", "{passed}/report.json", "{passed}/report.json --expect {wrong_hash}"),
+];
+
+const EXPLAIN: &[Row] = &[
+    ("word", "", "before_ack"),
+    ("suites", "before_ack --suites suites", "before_ack --suites fixtures/suites/valid"),
+];
+
+const COMPARE: &[Row] = &[
+    ("dirs", "{inconclusive}", "{inconclusive} {passed}"),
+    ("json", "{inconclusive}", "{inconclusive} --json"),
+];
+
+const EXPORT: &[Row] =
+    &[("what", "suites {new}", "java {new}"), ("dir", "suites {new}", "suites src")];
+
+const ONE_CELL: &str = "id(redrive/interrupted@kafka*)";
+
+const STUB_MANIFEST: &str = r#"kind: worker
+name: stub
+language: shell
+toolchain: {name: sh, probe: [sh, -c, echo]}
+inputs: [worker.sh]
+build: {command: [cp, worker.sh, "{target}"], artifact: "{target}/worker.sh"}
+run: [sh, "{artifact}"]
+clients:
+  kafka: {library: confluent-kafka, version: "2.16.1", capabilities: [manual_commit, auto_commit]}
+"#;
+
+/// A worker that only passes the protocol probes, after which `validate --worker` writes its plan.
+/// The invalid input of a probe has a workload or the name `xylophone`.
+const STUB_SCRIPT: &str = r#"echo '{"type": "hello", "protocol": 1, "language": "shell",' \
+  '"clients": {"kafka": {"library": "confluent-kafka", "version": "2.16.1"}},' \
+  '"capabilities": {"kafka": ["manual_commit", "auto_commit"]}}'
+while read -r line; do
+  case $line in *'"workload":[{'* | *xylophone*) echo "$line" >&2; exit 64 ;; esac
+done
+exit 74
+"#;
+
+/// The saved runs and the files that the rows refer to.
+struct Inputs {
+    inconclusive_run: TempDir,
+    passed_run: TempDir,
+    files: TempDir,
 }
-use Effect::{Like, Pair, Seen};
 
-const KAFKA: &str = "broker(kafka)";
-const STORY: &str = "id(redrive/interrupted@kafka*)";
-
-/// Arguments that choose cells, for the verbs that have all of them.
-const SELECTION: &[(&str, Effect)] = &[
-    ("paths", Pair(&["suites"], &["fixtures/suites/valid"])),
-    ("workers", Pair(&[], &["--workers", "fixtures/hostile/wrong-version"])),
-    ("profile", Pair(WITH_PROFILE, &["suites", PROFILE, "--profile", "kafka-only"])),
-    ("sets", Pair(&[], &["--set", "previous"])),
-    ("pins", Pair(&[], &["--pin", "kafka=4.4.0"])),
-    ("clients", Pair(&[], &["--clients", "oldest"])),
-    ("producer", Pair(&[], &["--producer", "rdkakfa"])),
-    ("filters", Pair(&[], &["--filter", KAFKA])),
-    ("shard", Pair(&["--filter", STORY, "--shard", "1/2"], OTHER_SHARD)),
-    ("without", Pair(&[], &["--without", "pulsar"])),
-    ("only_controls", Pair(&["--set", "current,previous"], ONLY_CONTROLS)),
-];
-const PROFILE: &str = "fixtures/suites/kafka-only.yaml";
-const WITH_PROFILE: &[&str] = &["suites", PROFILE];
-const OTHER_SHARD: &[&str] = &["--filter", STORY, "--shard", "2/2"];
-const ONLY_CONTROLS: &[&str] = &["--set", "current,previous", "--only-controls"];
-
-const CHANCE: &[(&str, Effect)] = &[
-    ("seed", Pair(&[], &["--seed", "2"])),
-    ("repeat", Pair(&[], &["--repeat", "2"])),
-    ("cluster", Pair(&[], &["--cluster", "missing.yaml"])),
-];
-
-/// Arguments that say how units are run.
-const MANNER: &[(&str, Effect)] = &[
-    ("fail_fast", Seen("the_first_failure_ends_the_start_of_units")),
-    ("strict", Pair(&["--filter", STORY], &["--filter", STORY, "--strict"])),
-];
-
-/// The same, whatever their outcomes.
-const CONDUCT: &[(&str, Effect)] = &[
-    ("images", Seen("an_image_that_nobody_has_is_named_with_every_way_that_was_tried")),
-    ("keep", Seen("only_clean_all_removes_a_kept_run")),
-    ("jobs", Seen("units_overlap_only_with_several_jobs")),
-    ("quiet", Seen("a_quiet_run_says_only_its_result")),
-];
-
-/// The test waits for a phase line, which only `--verbose` prints.
-const VERBOSITY: &[(&str, Effect)] =
-    &[("verbose", Seen("ctrl_c_ends_a_fault_that_holds_a_worker"))];
-
-const RERUN: &[(&str, Effect)] = &[
-    ("dir", Pair(&["{evidence}"], &["{passed}"])),
-    ("workers", Pair(&["{evidence}"], &["{evidence}", "--workers", "fixtures/suites/valid"])),
-    ("out", Pair(&["{evidence}"], &["{evidence}", "--out", "{evidence}"])),
-    ("strict", Pair(&["{evidence}"], &["{evidence}", "--strict"])),
-    ("quiet", Seen("a_quiet_run_says_only_its_result")),
-];
-
-const WRONG: &[&str] = &["fixtures/suites/invalid/no-kind.yaml"];
-const WARNED: &[&str] = &["fixtures/suites/invalid/check-untested.yaml"];
-
-const OTHERS: &[(&str, &[(&str, Effect)])] = &[
-    ("judge", &[("dir", Pair(&["{evidence}"], &["{passed}"]))]),
-    (
-        "verify",
-        &[
-            ("report", Pair(&["{passed}/report.json"], &["{evidence}/report.json"])),
-            (
-                "expect",
-                Pair(&["{passed}/report.json"], &["{passed}/report.json", "--expect", ZERO]),
-            ),
-        ],
-    ),
-    (
-        "list",
-        &[
-            ("paths", Pair(&["suites"], &["fixtures/suites/valid"])),
-            ("profile", Pair(&[], &["--profile", "quik"])),
-            ("contract", Pair(&[], &["--contract"])),
-            ("clients", Pair(&[], &["--clients"])),
-            ("workers", Pair(&["--clients"], &["--clients", "--workers", "fixtures/suites/valid"])),
-            ("json", Pair(&[], &["--json"])),
-        ],
-    ),
-    (
-        "validate",
-        &[
-            ("paths", Pair(&["suites"], &["fixtures/suites/valid"])),
-            ("workers", Pair(&["suites"], &["suites", "--workers", "fixtures/suites/invalid"])),
-            ("message_format", Pair(WRONG, &[WRONG[0], "--message-format", "json"])),
-            ("deny_warnings", Pair(WARNED, &[WARNED[0], "--deny-warnings"])),
-            ("rules", Pair(&["suites"], &["suites", "--rules"])),
-            ("worker", Seen("the_worked_example_keeps_the_protocol")),
-            ("producer", Seen("the_worked_example_keeps_the_protocol")),
-            ("out", Seen("the_worked_example_keeps_the_protocol")),
-        ],
-    ),
-    (
-        "init",
-        &[
-            ("dir", Pair(&["{new}"], &["src"])),
-            ("broker", Pair(&["{new}"], &["{new}", "--broker", "pulsar"])),
-            ("partitions", Pair(&["{new}"], &["{new}", "--partitions", "5"])),
-        ],
-    ),
-    (
-        "explain",
-        &[
-            ("word", Pair(&[], &["before_ack"])),
-            ("suites", Pair(EXPLAINED, &["before_ack", "--suites", "fixtures/suites/valid"])),
-        ],
-    ),
-    (
-        "compare",
-        &[
-            ("dirs", Pair(&["{evidence}"], &["{evidence}", "{passed}"])),
-            ("json", Pair(&["{evidence}"], &["{evidence}", "--json"])),
-        ],
-    ),
-    (
-        "diff",
-        &[
-            ("old", Pair(SAME, &["{evidence}", "{passed}"])),
-            ("new", Pair(SAME, &["{passed}", "{evidence}"])),
-            ("format", Pair(SAME, &["{passed}", "{passed}", "--format", "json"])),
-            ("budgets", Pair(SAME, &["{passed}", "{passed}", "--budget", "deliveries=0"])),
-            ("accept", Pair(OTHERS_RUN, &["{evidence}", "{passed}", "--accept", "profile"])),
-        ],
-    ),
-    (
-        "try",
-        &[
-            ("broker", Seen(TRIED)),
-            ("schema", Seen(TRIED)),
-            ("effects", Seen(TRIED)),
-            ("message", Seen(TRIED)),
-            ("env", Seen(TRIED)),
-            ("dir", Seen(TRIED)),
-            ("workers", Seen(TRIED)),
-            ("command", Seen(TRIED)),
-            ("images", Seen("an_image_that_nobody_has_is_named_with_every_way_that_was_tried")),
-            ("migrate", Seen(PLANNED)),
-            ("ignore", Seen(PLANNED)),
-            ("topic", Seen(PLANNED)),
-            ("group", Seen(PLANNED)),
-            ("broker_port", Seen(PLANNED)),
-            ("database_port", Seen(PLANNED)),
-            ("database_name", Seen(PLANNED)),
-            ("database_user", Seen(PLANNED)),
-            ("key", Seen(PLANNED)),
-            ("header", Seen(PLANNED)),
-            ("samples", Seen(PLANNED)),
-            ("image", Seen(PLANNED)),
-            ("dlq", Seen(PLANNED)),
-            ("retry_topic", Seen(PLANNED)),
-            ("poison", Seen(PLANNED)),
-            ("publish_timeout", Seen(PLANNED)),
-            ("redrive", Seen(PLANNED)),
-            ("output", Seen(PLANNED)),
-            ("relay", Seen(PLANNED)),
-            ("producer", Seen(PLANNED)),
-            ("single_instance", Seen(PLANNED)),
-            ("settle", Seen(PLANNED)),
-            ("timeout", Seen(PLANNED)),
-            ("pins", Seen(PLANNED)),
-            ("only", Seen("mistakes_are_refused_before_anything_is_written")),
-            ("jobs", Seen("units_overlap_only_with_several_jobs")),
-            ("quiet", Seen(TRIED)),
-        ],
-    ),
-    (
-        "export",
-        &[
-            ("what", Pair(&["suites", "{new}"], &["java", "{new}"])),
-            ("dir", Pair(&["suites", "{new}"], &["suites", "src"])),
-        ],
-    ),
-    (
-        "bisect",
-        &[
-            ("name", Pair(&["a", "--good=1", "--bad=2"], &["b", "--good=1", "--bad=2"])),
-            ("good", Seen(BISECTED)),
-            ("bad", Seen(BISECTED)),
-            ("versions", Seen(BISECTED)),
-            ("out", Like("run")),
-        ],
-    ),
-    (
-        "chaos",
-        &[
-            ("shard", Seen("shards_share_the_seeds_evenly_and_merge")),
-            ("shrink_for", Seen(SHRUNK)),
-            ("no_shrink", Seen(SHRUNK)),
-            ("replays", Seen(SHRUNK)),
-        ],
-    ),
-    ("schema", &[("kind", Pair(&[], &["profile"]))]),
-    ("plan", &[("json", Pair(&[], &["--json"]))]),
-    (
-        "run",
-        &[
-            ("out", Pair(&["--filter", STORY], &["--filter", STORY, "--out", "src"])),
-            ("baseline", Pair(&["--filter", STORY], AGAINST)),
-            ("locked", Seen("a_locked_run_wants_what_is_locked_and_nothing_else")),
-        ],
-    ),
-    (
-        "sweep",
-        &[
-            ("broker", Pair(&[], &["--broker", "pulsar"])),
-            ("worker", Pair(&[], &["--worker", "fixtures/workers/python"])),
-            ("suite", Pair(&[], &["--suite", "suites/at-least-once/undisturbed.yaml"])),
-            ("pattern", Pair(&[], &["--pattern", "no-inbox"])),
-            ("set", Pair(&[], &["--set", "previous"])),
-            ("pins", Pair(&[], &["--pin", "kafka=4.4.0"])),
-            ("cut", Seen("a_connection_can_end_at_the_same_moments")),
-            ("filter", Seen("a_connection_can_end_at_the_same_moments")),
-            ("out", Pair(&[], &["--out", "src"])),
-        ],
-    ),
-    (
-        "images",
-        &[
-            ("images", Pair(&["--images", "local"], &["--images", "upstream"])),
-            ("boot", Pair(&[], &["--boot"])),
-            ("lock", Seen("a_locked_run_wants_what_is_locked_and_nothing_else")),
-        ],
-    ),
-    ("clean", &[("all", Seen("only_clean_all_removes_a_kept_run"))]),
-    ("completions", &[("shell", Pair(&["bash"], &["fish"]))]),
-    ("doctor", &[("workers", Pair(&[], &["--workers", "fixtures/suites/valid"]))]),
-];
-const BISECTED: &str = "bisect_names_no_release_without_an_engine";
-const SHRUNK: &str = "a_duplicate_is_found_and_shrunk_to_one_fault";
-const TRIED: &str = "a_command_is_tried_without_a_suite";
-const PLANNED: &str = "every_service_option_reaches_the_plan";
-const EXPLAINED: &[&str] = &["before_ack", "--suites", "suites"];
-const SAME: &[&str] = &["{passed}", "{passed}"];
-const OTHERS_RUN: &[&str] = &["{evidence}", "{passed}"];
-const AGAINST: &[&str] = &["--filter", STORY, "--baseline", "{passed}"];
-const ZERO: &str = "0000000000000000000000000000000000000000000000000000000000000000";
-
-fn table() -> BTreeMap<(&'static str, &'static str), &'static Effect> {
-    let mut table = BTreeMap::new();
-    let mut add = |verb: &'static str, entries: &'static [(&'static str, Effect)]| {
-        for (argument, effect) in entries {
-            // What is said of one verb goes before what several share.
-            table.entry((verb, *argument)).or_insert(effect);
+impl Inputs {
+    fn new() -> Self {
+        let inconclusive = without_engine(&["run", "suites", "--filter", ONE_CELL]);
+        inconclusive.expect_code(3);
+        let files = tempfile::tempdir().unwrap();
+        for (name, text) in [
+            ("schema.sql", "CREATE TABLE payments (order_id text PRIMARY KEY)"),
+            ("samples.jsonl", r#"{"value": {"order_id": 1}}"#),
+            ("worker.yaml", STUB_MANIFEST),
+            ("worker.sh", STUB_SCRIPT),
+        ] {
+            fs::write(files.path().join(name), text).unwrap();
         }
-    };
-    OTHERS.iter().for_each(|(verb, entries)| add(verb, entries));
-    add("rerun", RERUN);
-    for verb in ["run", "plan", "images"] {
-        add(verb, SELECTION);
+        Self { inconclusive_run: inconclusive.out, passed_run: judged(World::new(), 0), files }
     }
-    for verb in ["run", "plan"] {
-        add(verb, CHANCE);
+
+    fn expand(&self, argument: &str, new_dir: &str) -> String {
+        argument
+            .replace("{inconclusive}", self.inconclusive_run.path().to_str().unwrap())
+            .replace("{passed}", self.passed_run.path().to_str().unwrap())
+            .replace("{inputs}", self.files.path().to_str().unwrap())
+            .replace("{new}", new_dir)
+            .replace("{one_cell}", ONE_CELL)
+            .replace("{wrong_hash}", &"0".repeat(64))
     }
-    for verb in ["run", "rerun"] {
-        add(verb, MANNER);
-        add(verb, CONDUCT);
+
+    /// Runs a command line, and returns what it planned, wrote or printed. Leaves out whatever
+    /// varies between runs or only repeats the command line, as reports do.
+    fn observe(&self, subcommand: &str, line: &str) -> String {
+        let new_dir = tempfile::tempdir().unwrap();
+        let new_path = new_dir.path().to_str().unwrap();
+        let arguments = with_defaults(subcommand, line);
+        // `without_engine` would add a second `--out`.
+        let output = Command::new(env!("CARGO_BIN_EXE_ackproof"))
+            .arg(subcommand)
+            .args(arguments.iter().map(|argument| self.expand(argument, new_path)))
+            .envs([NO_ENGINE, ("ACKPROOF_WORKERS", "fixtures/workers/rust")])
+            .env("XDG_STATE_HOME", self.files.path().join("state"))
+            .stdin(Stdio::null())
+            .output()
+            .unwrap();
+        let code = output.status.code();
+        let stdout = String::from_utf8_lossy(&output.stdout).replace(new_path, "{new}");
+        let stderr = String::from_utf8_lossy(&output.stderr).replace(new_path, "{new}");
+        if matches!(subcommand, "try" | "chaos") {
+            // Their options depend on each other, and a usage error would pass as an effect.
+            assert_ne!(code, Some(2), "{subcommand} {line}: {stderr}");
+        }
+
+        if let Some(plan) = describe_plan(new_dir.path()) {
+            return format!("{plan}\nshows progress: {}", stderr.contains("plan: "));
+        }
+        let starter_suite = new_dir.path().join("at-least-once/killed-before-ack.yaml");
+        fs::read_to_string(starter_suite)
+            .unwrap_or_else(|_| format!("{code:?}\n{stdout}\n{stderr}"))
     }
-    add("sweep", CONDUCT);
-    for verb in ["run", "rerun", "try", "sweep"] {
-        add(verb, VERBOSITY);
-    }
-    for (argument, _) in [SELECTION, CHANCE, CONDUCT, VERBOSITY].into_iter().flatten() {
-        table.insert(("bisect", *argument), &Like("run"));
-    }
-    for (_, argument) in table.clone().into_keys().filter(|(verb, _)| *verb == "try") {
-        table.insert(("chaos", argument), &Like("try"));
-    }
-    let in_suite = "seeds duration events faults fault_count nodes partitions consumers keys \
-        recover_within print pattern batch poison_events payload_bytes subscription \
-        consumer_options producer_options";
-    for argument in in_suite.split(' ') {
-        table.insert(("chaos", argument), &Seen("every_chaos_option_reaches_a_valid_suite"));
-    }
-    table
 }
 
-/// Every argument of every verb, by the name that the program itself gives it.
-fn arguments() -> BTreeSet<(String, String)> {
-    let definition = definition();
-    let mut arguments = BTreeSet::new();
-    for verb in definition.get_subcommands() {
-        for argument in verb.get_arguments() {
-            arguments.insert((verb.get_name().to_owned(), argument.get_id().to_string()));
+/// Splits a row's command line, and adds each default that it does not override.
+fn with_defaults<'a>(subcommand: &str, line: &'a str) -> Vec<&'a str> {
+    let mut arguments: Vec<&str> = line.split_whitespace().collect();
+    let has_paths = arguments.first().is_some_and(|first| !first.starts_with("--"));
+    if matches!(subcommand, "run" | "plan" | "images") && !has_paths {
+        // Loading every suite would take most of this test's time.
+        arguments.splice(..0, ["suites/redrive", "suites/pins.yaml"]);
+    }
+    let defaults: &[[&str; 2]] = match subcommand {
+        "run" | "rerun" | "sweep" => &[["--out", "{new}"]],
+        "try" => &[["--broker", "kafka"], ["--dir", "{new}"], ["--", "true"]],
+        "chaos" => &[["--broker", "kafka"], ["--dir", "{new}"]],
+        // Without `--versions`, it would look up the published releases.
+        "bisect" => &[["--good", "4.1.2"], ["--bad", "4.3.1"], ["--versions", "4.2.0"]],
+        _ => &[],
+    };
+    for &[option, value] in defaults {
+        if !arguments.contains(&option) {
+            let separator = arguments.iter().position(|argument| *argument == "--");
+            let end_of_options = separator.unwrap_or(arguments.len());
+            arguments.splice(end_of_options..end_of_options, [option, value]);
         }
     }
     arguments
 }
 
-#[test]
-fn every_argument_has_an_effect_in_the_table_and_the_table_has_no_other() {
-    let listed = table().keys().map(|(v, a)| ((*v).to_owned(), (*a).to_owned())).collect();
-    assert_eq!(arguments(), listed);
-    for ((_, argument), effect) in table() {
-        let Like(verb) = effect else { continue };
-        assert!(matches!(table()[&(*verb, argument)], Pair(..) | Seen(_)), "{argument}");
-    }
+/// The location and text of the plan below `dir`, and whether the run was strict. The plan of `try`
+/// has only its fault-free stage, but includes the hash of the whole generated suite.
+fn describe_plan(dir: &Path) -> Option<String> {
+    let path = files_below(dir).into_iter().find(|path| path.ends_with("plan.json"))?;
+    let location = path.strip_prefix(dir).unwrap().display();
+    let plan = fs::read_to_string(&path).unwrap();
+    let record = read_json(&path.with_file_name("run.json"));
+    Some(format!("{location}\n{plan}\nstrict: {}", record["strict"]))
 }
 
-/// Evidence of a run in vain, and of one in which a cell passed.
-struct Ground {
-    evidence: TempDir,
-    passed: TempDir,
-}
-
-impl Ground {
-    fn new() -> Self {
-        let evidence = without_engine(&["run", "suites", "--filter", STORY]);
-        evidence.expect_code(3);
-        Self { evidence: evidence.out, passed: judged(World::new(), 0) }
+/// Pairs each row with each of its subcommands.
+fn by_subcommand(lists: &[(&'static str, &[Row])]) -> Vec<(&'static str, Row)> {
+    let mut pairs = Vec::new();
+    for &(subcommands, rows) in lists {
+        for subcommand in subcommands.split(' ') {
+            pairs.extend(rows.iter().map(|row| (subcommand, *row)));
+        }
     }
-
-    /// Everything that a command line says and plans, without what differs by itself.
-    fn observe(&self, verb: &str, words: &[&str]) -> String {
-        let place = |dir: &TempDir| dir.path().display().to_string();
-        let out = tempfile::tempdir().unwrap();
-        let mut words: Vec<String> = words
-            .iter()
-            .map(|word| word.replace("{evidence}", &place(&self.evidence)))
-            .map(|word| word.replace("{passed}", &place(&self.passed)))
-            .map(|word| word.replace("{new}", &place(&out)))
-            .collect();
-        // Loading every suite would take most of this test's time.
-        let has_paths = words.first().is_some_and(|word| !word.starts_with("--"));
-        if matches!(verb, "run" | "plan" | "images") && !has_paths {
-            words.splice(..0, ["suites/redrive", "suites/pins.yaml"].map(str::to_owned));
-        }
-        if matches!(verb, "run" | "rerun" | "sweep") && !words.contains(&"--out".to_owned()) {
-            words.extend(["--out".to_owned(), place(&out)]);
-        }
-        let line: Vec<&str> =
-            std::iter::once(verb).chain(words.iter().map(String::as_str)).collect();
-        // Not through `without_engine`: that gives a run a folder of its own.
-        let output = std::process::Command::new(env!("CARGO_BIN_EXE_ackproof"))
-            .args(line)
-            .env("DOCKER_HOST", "unix:///nonexistent/ackproof-test.sock")
-            .env("ACKPROOF_WORKERS", "fixtures/workers/rust")
-            .stdin(std::process::Stdio::null())
-            .output()
-            .unwrap();
-        let planned = out.path().join("plan.json");
-        if planned.exists() {
-            return self::planned(out.path());
-        }
-        let suite = out.path().join("at-least-once/killed-before-ack.yaml");
-        if let Ok(written) = std::fs::read_to_string(suite) {
-            return written;
-        }
-        let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).replace(&place(&out), "OUT");
-        let (said, told) = (text(&output.stdout), text(&output.stderr));
-        format!("{:?}\n{said}\n{told}", output.status.code())
-    }
-}
-
-/// What a run was to do, and how its outcomes count.
-fn planned(out: &Path) -> String {
-    let text = |name: &str| std::fs::read_to_string(out.join(name)).unwrap();
-    let record: Value = serde_json::from_str(&text("run.json")).unwrap();
-    format!("{}\nstrict: {}", text("plan.json"), record["strict"])
+    pairs
 }
 
 #[test]
-fn every_pair_of_the_table_differs() {
-    let ground = Ground::new();
-    let mut seen: BTreeMap<(&str, &[&str]), String> = BTreeMap::new();
-    for ((verb, argument), effect) in table() {
-        let Pair(first, second) = effect else { continue };
-        assert_ne!(first, second);
-        for words in [first, second] {
-            let observe = || ground.observe(verb, words);
-            seen.entry((verb, words)).or_insert_with(observe);
+fn every_argument_has_a_row_or_needs_servers() {
+    let mut defined = BTreeSet::new();
+    for subcommand in definition().get_subcommands() {
+        for argument in subcommand.get_arguments() {
+            defined.insert(format!("{} {}", subcommand.get_name(), argument.get_id()));
         }
-        let (one, other) = (&seen[&(verb, *first)], &seen[&(verb, *second)]);
-        assert_ne!(one, other, "{verb} {first:?} and {second:?}: {argument} has no effect");
+    }
+    let mut listed = BTreeSet::new();
+    for (subcommand, (argument, ..)) in [ROWS, SHARED].into_iter().flat_map(by_subcommand) {
+        listed.insert(format!("{subcommand} {argument}"));
+    }
+    for (argument, subcommands) in NEEDS_SERVERS {
+        listed.extend(subcommands.split(' ').map(|subcommand| format!("{subcommand} {argument}")));
+    }
+    let mismatched: Vec<&String> = defined.symmetric_difference(&listed).collect();
+    assert!(mismatched.is_empty(), "only defined or only listed: {mismatched:?}");
+}
+
+#[test]
+fn the_command_lines_of_each_row_have_different_results() {
+    let inputs = Inputs::new();
+    // Many rows share a command line, which then runs only once.
+    let mut results = BTreeMap::new();
+    for (subcommand, (argument, first, second)) in by_subcommand(ROWS) {
+        for line in [first, second] {
+            results.entry((subcommand, line)).or_insert_with(|| inputs.observe(subcommand, line));
+        }
+        let has_effect = results[&(subcommand, first)] != results[&(subcommand, second)];
+        assert!(has_effect, "{subcommand} `{first}` and `{second}`: {argument} has no effect");
+    }
+}
+
+/// Otherwise a timestamp or a temporary path would make every row pass.
+#[test]
+fn the_same_command_line_has_the_same_result() {
+    let inputs = Inputs::new();
+    for (subcommand, line) in [
+        ("run", "--filter {one_cell}"),
+        ("try", ""),
+        ("chaos", ""),
+        ("bisect", "kafka"),
+        ("validate", TEST_STUB),
+    ] {
+        let first = inputs.observe(subcommand, line);
+        assert_eq!(inputs.observe(subcommand, line), first, "{subcommand}");
     }
 }
 
 #[test]
-fn every_test_that_the_table_relies_on_is_there_and_names_the_option() {
-    let mut files = Vec::new();
-    for folder in ["tests", "tests/runs", "tests/commands", "src/cli/try_command"] {
-        for entry in std::fs::read_dir(folder).unwrap() {
-            let path = entry.unwrap().path();
-            if path.is_file() {
-                files.push(std::fs::read_to_string(path).unwrap());
-            }
-        }
-    }
-    for ((verb, argument), effect) in table() {
-        let Seen(test) = effect else { continue };
-        let function = format!("fn {test}()");
-        let definition = definition();
-        let mut all = definition.find_subcommand(verb).unwrap().get_arguments();
-        let long = all.find(|own| own.get_id().as_str() == argument).unwrap().get_long();
-        let option = format!("--{}", long.unwrap_or(argument));
-        let found = files.iter().any(|text| text.contains(&function) && text.contains(&option));
-        assert!(found, "{verb} {option}: no test {test} that names it");
-    }
-}
-
-#[test]
-fn a_quiet_run_says_only_its_result() {
-    let run = ["run", "suites", "--filter", STORY];
-    let loud = without_engine(&run);
-    let quiet = without_engine(&[&run[..], &["--quiet"]].concat());
-    assert_eq!((loud.code, quiet.code), (3, 3));
-    assert!(loud.stderr.contains("plan: 1 cell,"), "{}", loud.stderr);
+fn quiet_run_prints_only_its_result() {
+    let command = ["run", "suites", "--filter", ONE_CELL];
+    let normal = without_engine(&command);
+    let quiet = without_engine(&[&command[..], &["--quiet"]].concat());
+    assert_eq!((normal.code, quiet.code), (3, 3));
+    assert!(normal.stderr.contains("plan: 1 cell,"), "{}", normal.stderr);
     assert_eq!(quiet.stderr, "");
     assert!(quiet.stdout.contains("INCONCLUSIVE"), "{}", quiet.stdout);
-    let evidence = quiet.out.path().to_str().unwrap();
-    let again = without_engine(&["rerun", evidence, "--quiet", "--out", evidence]);
-    assert!(!again.stderr.contains("plan: "), "{}", again.stderr);
+    let dir = quiet.out.path().to_str().unwrap();
+    let rerun = without_engine(&["rerun", dir, "--quiet", "--out", dir]);
+    assert!(!rerun.stderr.contains("plan: "), "{}", rerun.stderr);
 }
