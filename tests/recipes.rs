@@ -1,5 +1,5 @@
-//! Tests the scripts that build and start the server images. Stand-ins for their tools show what
-//! a script would run, so no engine is needed.
+//! Tests the scripts that build and start the server images. Stubs of their tools print the command
+//! that a script would run, so no container engine is needed.
 #![allow(clippy::unwrap_used)]
 
 use std::fs;
@@ -13,7 +13,7 @@ fn source(prelude: &str, script: &str, arguments: &[&str]) -> Output {
     bash.output().unwrap()
 }
 
-fn words(output: &Output) -> Vec<String> {
+fn printed_command(output: &Output) -> Vec<String> {
     assert!(output.status.success(), "{output:?}");
     String::from_utf8_lossy(&output.stdout).split_whitespace().map(str::to_owned).collect()
 }
@@ -28,11 +28,11 @@ fn pulsar_command(version: &str, prelude: &str) -> Vec<String> {
     let script = home.path().join("bin/pulsar");
     fs::copy("ci/images/pulsar/bin/pulsar", &script).unwrap();
     let prelude = format!("exec() {{ echo \"$@\"; }}; {prelude}");
-    words(&source(&prelude, script.to_str().unwrap(), &["standalone"]))
+    printed_command(&source(&prelude, script.to_str().unwrap(), &["standalone"]))
 }
 
-fn has(command: &[String], flag: &str) -> bool {
-    command.iter().any(|word| word == flag)
+fn has_flag(command: &[String], flag: &str) -> bool {
+    command.iter().any(|argument| argument == flag)
 }
 
 /// The expected flags are those of upstream's `bin/pulsar` and `conf/pulsar_env.sh`.
@@ -55,10 +55,10 @@ fn pulsar_has_the_jvm_flags_of_its_upstream_version() {
     ] {
         let command = pulsar_command(version, "");
         for flag in always {
-            assert!(has(&command, flag), "{version}: {flag}");
+            assert!(has_flag(&command, flag), "{version}: {flag}");
         }
         for flag in since_4_2 {
-            assert_eq!(has(&command, flag), is_since_4_2, "{version}: {flag}");
+            assert_eq!(has_flag(&command, flag), is_since_4_2, "{version}: {flag}");
         }
     }
 }
@@ -67,14 +67,14 @@ fn pulsar_has_the_jvm_flags_of_its_upstream_version() {
 fn extra_options_replace_the_allocator_flags_only_before_pulsar_4_2() {
     for (version, is_kept) in [("4.0.7", false), ("4.2.4", true)] {
         let command = pulsar_command(version, "PULSAR_EXTRA_OPTS=-Dextra");
-        assert!(has(&command, "-Dextra"), "{version}");
-        assert_eq!(has(&command, "-Dpulsar.allocator.exit_on_oom=true"), is_kept, "{version}");
+        assert!(has_flag(&command, "-Dextra"), "{version}");
+        assert_eq!(has_flag(&command, "-Dpulsar.allocator.exit_on_oom=true"), is_kept, "{version}");
     }
 }
 
 fn fetch_postgres(machine: &str) -> Output {
     let tools = tempfile::tempdir().unwrap();
-    // The shell writes them: a file that this process has open for writing cannot be executed.
+    // The shell writes the stubs: a file that this process has open for writing cannot be run.
     let prelude = format!(
         r#"tools='{}'; PATH=$tools:$PATH
         printf '#!/bin/sh\necho {machine}\n' >"$tools/uname"
@@ -89,8 +89,8 @@ fn fetch_postgres(machine: &str) -> Output {
 fn postgres_is_fetched_for_the_architecture_of_the_machine() {
     for (machine, architecture) in [("x86_64", "amd64"), ("aarch64", "arm64v8")] {
         let artifact = format!("embedded-postgres-binaries-linux-{architecture}:17.5.0");
-        let command = words(&fetch_postgres(machine));
-        assert!(command.iter().any(|word| word.ends_with(&artifact)), "{command:?}");
+        let command = printed_command(&fetch_postgres(machine));
+        assert!(command.iter().any(|argument| argument.ends_with(&artifact)), "{command:?}");
     }
     let unknown = fetch_postgres("riscv64");
     assert!(!unknown.status.success() && unknown.stdout.is_empty(), "{unknown:?}");

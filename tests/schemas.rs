@@ -1,8 +1,7 @@
-//! The published JSON Schemas of the YAML files: what editors say is what the program says.
-//! Schemas, suites and fixtures come in; every place where the two disagree comes out.
-//! It must never need a server: everything here is pure.
+//! Tests that the published JSON Schemas, which editors use, accept and reject the same YAML files
+//! as ackproof.
 //!
-//! `UPDATE_GOLDEN=1 cargo test --test schemas` writes the schemas anew.
+//! `UPDATE_GOLDEN=1 cargo test --test schemas` rewrites the schemas.
 
 #![allow(clippy::unwrap_used)]
 
@@ -20,36 +19,33 @@ use ackproof::suite::model::SuiteFile;
 use ackproof::suite::pins::{PinsFile, ProfileFile};
 use ackproof::suite::schema::{FileKind, schema, schema_of};
 use ackproof::suite::vocabulary::is_id;
-use jsonschema::Validator;
 use proptest::prelude::*;
 use serde_json::{Value, json};
 
-const FOLDER: &str = "fixtures/schemas";
+const SCHEMAS_DIR: &str = "fixtures/schemas";
+/// A suite that uses every keyword.
+const EXAMPLE_SUITE: &str = "fixtures/suites/valid/every-word.yaml";
 
-fn published(kind: FileKind) -> PathBuf {
-    Path::new(FOLDER).join(format!("{}.schema.json", kind.name()))
+fn schema_path(kind: FileKind) -> PathBuf {
+    Path::new(SCHEMAS_DIR).join(format!("{}.schema.json", kind.name()))
 }
 
-fn validator(kind: FileKind) -> Validator {
-    jsonschema::draft202012::new(&schema(kind)).unwrap()
-}
-
-/// Every YAML file below a folder, in order.
-fn yaml_files(folder: &Path) -> Vec<PathBuf> {
-    let mut found = Vec::new();
-    for entry in std::fs::read_dir(folder).unwrap() {
+/// The YAML files in a directory and its subdirectories, sorted.
+fn yaml_files(dir: &Path) -> Vec<PathBuf> {
+    let mut files = Vec::new();
+    for entry in std::fs::read_dir(dir).unwrap() {
         let path = entry.unwrap().path();
         if path.is_dir() {
-            found.extend(yaml_files(&path));
-        } else if path.extension().is_some_and(|e| e == "yaml") {
-            found.push(path);
+            files.extend(yaml_files(&path));
+        } else if path.extension().is_some_and(|extension| extension == "yaml") {
+            files.push(path);
         }
     }
-    found.sort();
-    found
+    files.sort();
+    files
 }
 
-fn parsed(path: &Path) -> Option<Value> {
+fn read_yaml(path: &Path) -> Option<Value> {
     serde_saphyr::from_str(&std::fs::read_to_string(path).unwrap()).ok()
 }
 
@@ -57,130 +53,139 @@ fn kind_of(file: &Value) -> Option<FileKind> {
     FileKind::ALL.into_iter().find(|kind| file["kind"] == kind.name())
 }
 
-fn complaints(file: &Value) -> Vec<String> {
+fn schema_errors(file: &Value) -> Vec<String> {
     let Some(kind) = kind_of(file) else { return vec!["no kind".to_owned()] };
-    let validator = validator(kind);
+    let validator = jsonschema::draft202012::new(&schema(kind)).unwrap();
     validator.iter_errors(file).map(|e| format!("{}: {e}", e.instance_path())).collect()
 }
 
+/// A copy of the file with another value at this JSON pointer.
+fn with_value(file: &Value, pointer: &str, value: Value) -> Value {
+    let mut edited = file.clone();
+    *edited.pointer_mut(pointer).unwrap() = value;
+    edited
+}
+
+/// Whether the text has the structure of its kind. `ackproof validate` checks more than that.
+fn deserializes(kind: FileKind, text: &str) -> bool {
+    match kind {
+        FileKind::Suite => serde_saphyr::from_str::<SuiteFile>(text).is_ok(),
+        FileKind::Pins => serde_saphyr::from_str::<PinsFile>(text).is_ok(),
+        FileKind::Profile => serde_saphyr::from_str::<ProfileFile>(text).is_ok(),
+        FileKind::Deviations => serde_saphyr::from_str::<DeviationsFile>(text).is_ok(),
+        // A fragment is parsed only where it is used.
+        FileKind::Fragments => true,
+        FileKind::Worker => serde_saphyr::from_str::<WorkerManifest>(text).is_ok(),
+    }
+}
+
 #[test]
-fn the_published_schemas_are_those_of_the_program() {
+fn published_schemas_are_up_to_date() {
     for kind in FileKind::ALL {
-        golden_file::assert_golden(published(kind), &format!("{:#}\n", schema(kind)));
+        golden_file::assert_golden(schema_path(kind), &format!("{:#}\n", schema(kind)));
         assert!(jsonschema::meta::is_valid(&schema(kind)), "{}", kind.name());
     }
 }
 
-/// What vendors hand in has a schema as well, and so have the documents that they have handed in.
 #[test]
-fn conformance_documents_have_a_schema() {
+fn conformance_documents_match_their_published_schema() {
     let schema = schema_of::<Conformance>();
-    let path = Path::new(FOLDER).join("conformance.schema.json");
+    let path = Path::new(SCHEMAS_DIR).join("conformance.schema.json");
     golden_file::assert_golden(path, &format!("{schema:#}\n"));
     let validator = jsonschema::draft202012::new(&schema).unwrap();
     let example = Path::new("fixtures/reports/conformance.yaml");
-    let folder = Path::new("fixtures/reports/conformance");
-    // It is there as soon as somebody has handed in a document.
-    let submitted = if folder.is_dir() { yaml_files(folder) } else { Vec::new() };
+    // This directory exists only after a vendor has submitted a document.
+    let submissions = Path::new("fixtures/reports/conformance");
+    let submitted = if submissions.is_dir() { yaml_files(submissions) } else { Vec::new() };
     for path in [example.to_owned()].iter().chain(&submitted) {
-        let document = parsed(path).unwrap();
-        let wrong: Vec<_> = validator.iter_errors(&document).map(|e| e.to_string()).collect();
-        assert!(wrong.is_empty(), "{}: {wrong:?}", path.display());
+        let document = read_yaml(path).unwrap();
+        let errors: Vec<_> = validator.iter_errors(&document).map(|e| e.to_string()).collect();
+        assert!(errors.is_empty(), "{}: {errors:?}", path.display());
     }
-    let mut document = parsed(example).unwrap();
+    let mut document = read_yaml(example).unwrap();
     document["levels"]["core"]["result"] = json!("gold");
     assert!(!validator.is_valid(&document));
 }
 
-/// As they are read: with their fragments and variables filled in.
 #[test]
-fn every_valid_file_fits_its_schema() {
-    let folders =
-        ["suites", "fixtures/init", "fixtures/suites/valid", "fixtures/suites/violations"];
-    let manifest = "fixtures/workers/rust/worker.yaml";
-    for path in folders.into_iter().chain([manifest, "fixtures/suites/short"]) {
+fn every_valid_file_matches_its_schema_after_expansion() {
+    for path in [
+        "suites",
+        "fixtures/init",
+        "fixtures/suites/valid",
+        "fixtures/suites/violations",
+        "fixtures/workers/rust/worker.yaml",
+        "fixtures/suites/short",
+    ] {
         let loaded = suite::load(&[path]);
         assert!(loaded.problems.is_empty(), "{:?}", loaded.problems);
-        let suites = loaded.suites.iter().map(|read| &read.source);
-        let pins = loaded.pins.iter().map(|read| &read.source);
-        let profiles = loaded.profiles.iter().map(|read| &read.source);
-        let deviations = loaded.deviations.iter().map(|read| &read.source);
-        let manifests = loaded.manifests.iter().map(|read| &read.source);
+        let suites = loaded.suites.iter().map(|file| &file.source);
+        let pins = loaded.pins.iter().map(|file| &file.source);
+        let profiles = loaded.profiles.iter().map(|file| &file.source);
+        let deviations = loaded.deviations.iter().map(|file| &file.source);
+        let manifests = loaded.manifests.iter().map(|file| &file.source);
         let sources = suites.chain(pins).chain(profiles).chain(deviations).chain(manifests);
         let files = sources.map(|source| (source.display.as_str(), source.expanded_text()));
-        let fragments = loaded.fragments.iter().map(|f| (f.relative.as_str(), f.text.as_str()));
-        // Pieces of pieces are no YAML by themselves.
+        let fragments =
+            loaded.fragments.iter().map(|file| (file.relative.as_str(), file.text.as_str()));
+        // A fragments file that includes another one is not valid YAML until it is expanded.
         let fragments = fragments.filter(|(_, text)| !text.contains("include:"));
         let mut checked = 0;
         for (name, text) in files.chain(fragments) {
             let mut value: Value = serde_saphyr::from_str(text).unwrap();
-            // The pieces stand here by now, where people write the names of their files.
-            let include = value.get_mut("include").and_then(Value::as_array_mut);
-            include.into_iter().flatten().for_each(|file| *file = json!("file.yaml"));
-            let found = complaints(&value);
-            assert!(found.is_empty(), "{name}:\n{}", found.join("\n"));
+            // Expansion has replaced each included file's name with its contents.
+            if let Some(included) = value.get_mut("include").and_then(Value::as_array_mut) {
+                included.fill(json!("file.yaml"));
+            }
+            let errors = schema_errors(&value);
+            assert!(errors.is_empty(), "{name}:\n{}", errors.join("\n"));
             checked += 1;
         }
         assert!(checked > 0, "{path}");
     }
 }
 
-/// What stands in files before variables are filled in.
+/// Editors validate a file before its variables are expanded.
 #[test]
-fn variables_may_stand_for_every_value() {
-    let example = parsed(Path::new("fixtures/suites/valid/every-word.yaml")).unwrap();
-    for place in ["topology/partitions", "workload/poison/0", "level", "workers/billing/role"] {
-        let mut file = example.clone();
-        *file.pointer_mut(&format!("/scenarios/0/{place}")).unwrap() = json!("${name}");
-        assert_eq!(complaints(&file), [""; 0], "{place}");
-        *file.pointer_mut(&format!("/scenarios/0/{place}")).unwrap() = json!("name");
-        assert!(!complaints(&file).is_empty(), "{place}");
+fn schema_accepts_a_variable_in_place_of_any_value() {
+    let example = read_yaml(Path::new(EXAMPLE_SUITE)).unwrap();
+    for key in ["topology/partitions", "workload/poison/0", "level", "workers/billing/role"] {
+        let pointer = format!("/scenarios/0/{key}");
+        let with_variable = with_value(&example, &pointer, json!("${name}"));
+        assert_eq!(schema_errors(&with_variable), [""; 0], "{key}");
+        let with_string = with_value(&example, &pointer, json!("name"));
+        assert!(!schema_errors(&with_string).is_empty(), "{key}");
     }
 }
 
-/// Whether the reader takes a file for what it says it is; the rest is for `ackproof validate`.
-fn is_readable(kind: FileKind, text: &str) -> bool {
-    match kind {
-        FileKind::Suite => serde_saphyr::from_str::<SuiteFile>(text).is_ok(),
-        FileKind::Pins => serde_saphyr::from_str::<PinsFile>(text).is_ok(),
-        FileKind::Profile => serde_saphyr::from_str::<ProfileFile>(text).is_ok(),
-        FileKind::Deviations => serde_saphyr::from_str::<DeviationsFile>(text).is_ok(),
-        // Pieces are read where they are used.
-        FileKind::Fragments => true,
-        FileKind::Worker => serde_saphyr::from_str::<WorkerManifest>(text).is_ok(),
-    }
-}
-
-/// Unknown keys and words, missing keys, wrong types.
+/// These files have unknown keys or values, missing keys or wrong types.
 #[test]
-fn what_cannot_be_read_is_refused_by_the_schema_too() {
-    let mut refused = 0;
+fn schema_rejects_every_file_that_does_not_deserialize() {
+    let mut rejected = 0;
     for path in yaml_files(Path::new("fixtures/suites/invalid")) {
-        // A file that is no text at all never comes to its schema.
+        // A schema applies only to YAML text that needs no expansion.
         let Ok(text) = std::fs::read_to_string(&path) else { continue };
-        // What is filled in can be judged only then.
-        if ["${", "include:", "vars:", "matrix:"].iter().any(|word| text.contains(word)) {
+        if ["${", "include:", "vars:", "matrix:"].iter().any(|syntax| text.contains(syntax)) {
             continue;
         }
-        // What is no YAML has no structure that could be wrong.
-        let Some(file) = parsed(&path) else { continue };
-        // A scenario that omits keys is readable only with the loader's defaults.
+        let Some(file) = read_yaml(&path) else { continue };
+        // A scenario that omits keys deserializes only with the loader's defaults.
         let is_suite = !suite::load(&[&path]).suites.is_empty();
-        if is_suite || kind_of(&file).is_some_and(|kind| is_readable(kind, &text)) {
+        if is_suite || kind_of(&file).is_some_and(|kind| deserializes(kind, &text)) {
             continue;
         }
-        assert!(!complaints(&file).is_empty(), "{}", path.display());
-        refused += 1;
+        assert!(!schema_errors(&file).is_empty(), "{}", path.display());
+        rejected += 1;
     }
-    assert!(refused >= 8, "{refused} files are too few");
+    assert!(rejected >= 8, "{rejected} files are too few");
 }
 
-/// Words that are no Rust enum are closed in the schema all the same.
+/// The schema also restricts values whose Rust type is a plain string.
 #[test]
-fn foreign_words_are_refused_by_the_schema() {
-    let example = parsed(Path::new("fixtures/suites/valid/every-word.yaml")).unwrap();
-    assert_eq!(complaints(&example), [""; 0], "with its variables");
-    let changes = [
+fn schema_rejects_unknown_and_invalid_values() {
+    let example = read_yaml(Path::new(EXAMPLE_SUITE)).unwrap();
+    assert_eq!(schema_errors(&example), [""; 0], "before expansion");
+    for (pointer, invalid) in [
         ("/scenarios/0/clauses/0", json!("ACK-99")),
         ("/scenarios/0/needs/0", json!("telepathy")),
         ("/scenarios/0/id", json!("Not A Name")),
@@ -191,27 +196,24 @@ fn foreign_words_are_refused_by_the_schema() {
         ("/scenarios/0/faults/0/stall/when/point", json!("before_lunch")),
         ("/scenarios/0/workload/events", json!(0)),
         ("/scenarios/0/checks/0", json!({"effects": {"of": "all"}})),
-    ];
-    for (place, wrong) in changes {
-        let mut file = example.clone();
-        *file.pointer_mut(place).unwrap() = wrong;
-        assert!(!complaints(&file).is_empty(), "{place}");
+    ] {
+        assert!(!schema_errors(&with_value(&example, pointer, invalid)).is_empty(), "{pointer}");
     }
 }
 
 #[test]
 fn every_suite_names_its_schema_for_editors() {
-    let folders = ["suites", "fixtures/init"];
-    for path in folders.into_iter().flat_map(|folder| yaml_files(Path::new(folder))) {
+    let dirs = ["suites", "fixtures/init"];
+    for path in dirs.into_iter().flat_map(|dir| yaml_files(Path::new(dir))) {
         let text = std::fs::read_to_string(&path).unwrap();
-        let line = text.lines().next().unwrap();
-        let named = line.strip_prefix("# yaml-language-server: $schema=").unwrap_or_default();
-        let named = path.parent().unwrap().join(named);
-        let kind = text.lines().find_map(|line| line.strip_prefix("kind: ")).unwrap();
-        let kind = FileKind::ALL.into_iter().find(|known| known.name() == kind).unwrap();
-        let wanted = published(kind).canonicalize().unwrap();
-        let todo = "begin it with `# yaml-language-server: $schema=` and the path to its schema";
-        assert_eq!(named.canonicalize().ok(), Some(wanted), "{}: {todo}", path.display());
+        let first_line = text.lines().next().unwrap();
+        let reference = first_line.strip_prefix("# yaml-language-server: $schema=");
+        let actual = path.parent().unwrap().join(reference.unwrap_or_default());
+        let kind_name = text.lines().find_map(|line| line.strip_prefix("kind: ")).unwrap();
+        let kind = FileKind::ALL.into_iter().find(|kind| kind.name() == kind_name).unwrap();
+        let expected = schema_path(kind).canonicalize().unwrap();
+        let fix = "begin it with `# yaml-language-server: $schema=` and the path to its schema";
+        assert_eq!(actual.canonicalize().ok(), Some(expected), "{}: {fix}", path.display());
     }
 }
 
@@ -219,9 +221,9 @@ proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..Default::default() })]
 
     #[test]
-    fn a_name_of_the_schema_is_a_name_of_the_program(text in "[a-zA-Z0-9_. é-]{0,64}") {
+    fn schema_and_validation_accept_the_same_ids(text in "[a-zA-Z0-9_. é-]{0,64}") {
         let pattern = json!({"pattern": ackproof::names::ID_PATTERN});
-        let fits = jsonschema::draft202012::is_valid(&pattern, &json!(text));
-        prop_assert_eq!(fits, is_id(&text));
+        let is_match = jsonschema::draft202012::is_valid(&pattern, &json!(text));
+        prop_assert_eq!(is_match, is_id(&text));
     }
 }

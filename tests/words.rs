@@ -1,6 +1,5 @@
-//! `ackproof explain`: every word of the language has its meaning, place and example.
-//! Words go in; explanations come out, through the library and through the program.
-//! It must never need a server: everything here is pure.
+//! Tests that `ackproof explain` has a description, a location and an example for every keyword,
+//! both through the library and through the executable.
 
 #![allow(clippy::unwrap_used)]
 
@@ -19,105 +18,108 @@ use ackproof::suite::schema::{FileKind, schema_of};
 use ackproof::suite::vocabulary::{CAPABILITIES, CLAUSES, patterns};
 use schemars::JsonSchema;
 
-fn explained(word: &str) -> String {
+/// The explanation of a keyword, with examples from the shipped suites.
+fn explanation(keyword: &str) -> String {
     static FROM_SUITES: LazyLock<Explanations> =
         LazyLock::new(|| Explanations::open(Path::new("suites")));
-    FROM_SUITES.of(word).unwrap_or_else(|problem| panic!("{problem}"))
+    FROM_SUITES.of(keyword).unwrap_or_else(|problem| panic!("{problem}"))
 }
 
-fn program(arguments: &[&str]) -> Output {
+fn run(arguments: &[&str]) -> Output {
     let mut command = Command::new(env!("CARGO_BIN_EXE_ackproof"));
     command.env("ACKPROOF_WORKERS", "fixtures/workers/rust");
     command.current_dir(env!("CARGO_MANIFEST_DIR")).args(arguments).output().unwrap()
 }
 
-#[test]
-fn every_word_of_every_schema_has_a_meaning_and_a_place() {
-    let words = vocabulary();
-    assert!(words.all().len() > 200, "{} words are too few", words.all().len());
-    for word in words.all() {
-        let shown = format!("{}: {:?}, {:?}", word.word, word.meaning, word.places);
-        // A sentence, which is also what ends a doc comment.
-        assert!(word.meaning.len() > 8 && word.meaning.ends_with(['.', '…', ')']), "{shown}");
-        assert!(!word.places.is_empty(), "{shown}");
-        assert!(explained(&word.word).contains(&word.meaning), "{shown}");
-    }
-}
-
-/// The words that serde takes for an enum, without what stands behind them.
-fn words_of<T: JsonSchema>() -> Vec<String> {
+/// The serialised names of an enum's variants.
+fn variant_names<T: JsonSchema>() -> Vec<String> {
     let schema = schema_of::<T>();
     let variants = schema["oneOf"].as_array().unwrap().iter();
-    let words: Vec<String> = variants
+    let names: Vec<String> = variants
         .filter_map(|variant| {
+            // A variant with data is an object with one key.
             let key = || variant["properties"].as_object()?.keys().next().map(String::as_str);
             variant["const"].as_str().or_else(key).map(str::to_owned)
         })
         .collect();
-    assert!(!words.is_empty());
-    words
+    assert!(!names.is_empty());
+    names
 }
 
 #[test]
-fn every_closed_vocabulary_is_explained() {
-    let mut words: BTreeSet<String> = BTreeSet::new();
-    words.extend(words_of::<names::BrokerKind>());
-    words.extend(words_of::<names::ServerKind>());
-    words.extend(words_of::<names::Failpoint>());
-    words.extend(words_of::<names::Role>());
-    words.extend(words_of::<names::Operation>());
-    words.extend(words_of::<names::CallOutcome>());
-    words.extend(words_of::<names::EventSet>());
-    words.extend(words_of::<names::EvidenceSource>());
-    words.extend(words_of::<names::TopicRole>());
-    words.extend(words_of::<names::Outcome>());
-    words.extend(words_of::<names::Cause>());
-    words.extend(words_of::<names::Level>());
-    words.extend(words_of::<CheckSpec>());
-    words.extend(words_of::<FaultSpec>().into_iter().filter(|word| word != "skew"));
-    words.extend(words_of::<AlwaysOn>());
-    words.extend(words_of::<FindingResult>());
-    let listed = CLAUSES.iter().chain(CHECKS).copied().chain(check_names());
-    let capabilities = CAPABILITIES.iter().map(|(word, _)| *word);
-    let patterns = patterns().map(|(word, _)| word);
-    let kinds = FileKind::ALL.into_iter().map(FileKind::name);
-    words.extend(listed.chain(capabilities).chain(patterns).chain(kinds).map(str::to_owned));
-    let all = list();
-    for word in words {
-        explained(&word);
-        let is_listed = all.split([' ', ',', '\n']).any(|listed| listed == word);
-        assert!(is_listed, "{word} is not in the list");
+fn every_schema_keyword_has_a_description_and_a_location() {
+    let keywords = vocabulary();
+    assert!(keywords.all().len() > 200, "{} keywords are too few", keywords.all().len());
+    for keyword in keywords.all() {
+        let description = &keyword.meaning;
+        let context = format!("{}: {description:?}, {:?}", keyword.word, keyword.places);
+        let is_sentence = description.len() > 8 && description.ends_with(['.', '…', ')']);
+        assert!(is_sentence, "{context}");
+        assert!(!keyword.places.is_empty(), "{context}");
+        assert!(explanation(&keyword.word).contains(description), "{context}");
     }
 }
 
-/// The fixtures use every key, but for faults that nothing can inject yet.
 #[test]
-fn every_key_of_yaml_has_an_example() {
-    let words = vocabulary();
+fn every_enumerated_value_is_explained_and_listed() {
+    let mut keywords: BTreeSet<String> = BTreeSet::new();
+    keywords.extend(variant_names::<names::BrokerKind>());
+    keywords.extend(variant_names::<names::ServerKind>());
+    keywords.extend(variant_names::<names::Failpoint>());
+    keywords.extend(variant_names::<names::Role>());
+    keywords.extend(variant_names::<names::Operation>());
+    keywords.extend(variant_names::<names::CallOutcome>());
+    keywords.extend(variant_names::<names::EventSet>());
+    keywords.extend(variant_names::<names::EvidenceSource>());
+    keywords.extend(variant_names::<names::TopicRole>());
+    keywords.extend(variant_names::<names::Outcome>());
+    keywords.extend(variant_names::<names::Cause>());
+    keywords.extend(variant_names::<names::Level>());
+    keywords.extend(variant_names::<CheckSpec>());
+    keywords.extend(variant_names::<FaultSpec>().into_iter().filter(|name| name != "skew"));
+    keywords.extend(variant_names::<AlwaysOn>());
+    keywords.extend(variant_names::<FindingResult>());
+    keywords.extend(CLAUSES.iter().chain(CHECKS).copied().chain(check_names()).map(str::to_owned));
+    keywords.extend(CAPABILITIES.iter().map(|(name, _)| (*name).to_owned()));
+    keywords.extend(patterns().map(|(name, _)| name.to_owned()));
+    keywords.extend(FileKind::ALL.into_iter().map(|kind| kind.name().to_owned()));
+    let listing = list();
+    for keyword in keywords {
+        explanation(&keyword);
+        let is_listed = listing.split([' ', ',', '\n']).any(|listed| listed == keyword);
+        assert!(is_listed, "{keyword} is not in the list");
+    }
+}
+
+/// The fixtures use every key, except those of faults that are not implemented.
+#[test]
+fn every_yaml_key_has_an_example() {
+    let keywords = vocabulary();
     let fixtures = Explanations::open(Path::new("fixtures/suites/valid"));
-    let mut without = Vec::new();
-    for word in words.all() {
-        let place = word.places[0].text();
-        let is_yaml = FileKind::ALL.iter().any(|kind| word.places[0].file == kind.name());
-        // A file of pieces that uses pieces of another one is no YAML by itself.
-        let is_elsewhere =
-            (word.places[0].file.as_str(), place.as_str()) == ("fragments", "include");
-        if word.holds.is_none() || !is_yaml || is_elsewhere {
+    let mut without_example = Vec::new();
+    for keyword in keywords.all() {
+        let location = &keyword.places[0];
+        let path = location.text();
+        let is_key = keyword.holds.is_some();
+        let is_yaml = FileKind::ALL.iter().any(|kind| location.file == kind.name());
+        // A fragments file that includes another one is not valid YAML until it is expanded.
+        let is_nested_include = location.file == "fragments" && path == "include";
+        if !is_key || !is_yaml || is_nested_include {
             continue;
         }
-        let shown = fixtures.of(&word.word).unwrap() + "\n" + &explained(&word.word);
-        let mut meanings = shown.split("\n\n").filter(|text| text.contains(&word.meaning));
-        if !meanings.any(|text| text.contains("example (")) {
-            without.push(place);
+        let text = fixtures.of(&keyword.word).unwrap() + "\n" + &explanation(&keyword.word);
+        let mut sections = text.split("\n\n").filter(|section| section.contains(&keyword.meaning));
+        if !sections.any(|section| section.contains("example (")) {
+            without_example.push(path);
         }
     }
-    let todo = "use them in fixtures/suites/valid/every-word.yaml";
-    assert!(without.is_empty(), "{todo}:\n{}", without.join("\n"));
+    let fix = "use these keys in fixtures/suites/valid/every-word.yaml";
+    assert!(without_example.is_empty(), "{fix}:\n{}", without_example.join("\n"));
 }
 
 #[test]
-fn a_word_with_several_meanings_shows_all_of_them() {
-    let text = explained("count");
+fn keyword_with_several_meanings_shows_all_of_them() {
+    let text = explanation("count");
     assert!(text.matches("count  (keys)").count() >= 2, "{text}");
     for part in [
         "Number of processes to run in parallel",
@@ -130,50 +132,50 @@ fn a_word_with_several_meanings_shows_all_of_them() {
     ] {
         assert!(text.contains(part), "{part}\n{text}");
     }
-    let text = explained("drained");
+    let text = explanation("drained");
     assert!(text.contains("drained  (checks)") && text.contains("drained  (phase end conditions)"));
     assert!(text.contains("scenarios[].controls[].caught_by: drained"), "{text}");
 }
 
 #[test]
-fn spelling_does_not_matter_where_only_one_word_can_be_meant() {
-    assert_eq!(explained("ack-3"), explained("ACK-3"));
-    assert_eq!(explained("Before-Ack"), explained("before_ack"));
+fn case_and_separators_do_not_matter_for_an_unambiguous_keyword() {
+    assert_eq!(explanation("ack-3"), explanation("ACK-3"));
+    assert_eq!(explanation("Before-Ack"), explanation("before_ack"));
 }
 
 #[test]
-fn examples_are_cut_from_the_suites_with_their_place() {
-    let text = explained("before_ack");
+fn examples_come_from_the_suites_or_else_from_a_sample() {
+    let text = explanation("before_ack");
     assert!(text.contains("example (suites/"), "{text}");
-    let elsewhere = Explanations::open(Path::new("/nonexistent")).of("before_ack").unwrap();
-    assert!(elsewhere.contains("example (sample):"), "{elsewhere}");
-    assert!(!elsewhere.contains("used by"), "{elsewhere}");
+    let without_suites = Explanations::open(Path::new("/nonexistent")).of("before_ack").unwrap();
+    assert!(without_suites.contains("example (sample):"), "{without_suites}");
+    assert!(!without_suites.contains("used by"), "{without_suites}");
 }
 
 #[test]
-fn an_unknown_word_names_the_nearest_ones() {
-    let wrong = program(&["explain", "delivereis"]);
-    assert_eq!(wrong.status.code(), Some(2));
-    let message = String::from_utf8(wrong.stderr).unwrap();
+fn unknown_keyword_gets_suggestions() {
+    let misspelled = run(&["explain", "delivereis"]);
+    assert_eq!(misspelled.status.code(), Some(2));
+    let message = String::from_utf8(misspelled.stderr).unwrap();
     assert!(message.contains("unknown keyword `delivereis`"), "{message}");
     assert!(message.contains("`deliveries`"), "{message}");
-    let far = program(&["explain", "xylophone"]);
-    assert_eq!(far.status.code(), Some(2));
-    assert!(String::from_utf8(far.stderr).unwrap().contains("to list all keywords"));
+    let unrelated = run(&["explain", "xylophone"]);
+    assert_eq!(unrelated.status.code(), Some(2));
+    assert!(String::from_utf8(unrelated.stderr).unwrap().contains("to list all keywords"));
 }
 
 #[test]
-fn the_program_explains_lists_and_prints_schemas() {
-    let listed = program(&["explain"]);
+fn executable_prints_the_keyword_list_explanations_and_schemas() {
+    let listed = run(&["explain"]);
     assert_eq!(listed.status.code(), Some(0));
     assert_eq!(String::from_utf8(listed.stdout).unwrap(), list());
-    let word = program(&["explain", "hot_loop"]);
-    assert_eq!(word.status.code(), Some(0));
-    let meaning = vocabulary().lookup("hot_loop")[0].meaning.clone();
-    let start = format!("hot_loop  (always-on checks)\n  {meaning}\n");
-    assert!(String::from_utf8(word.stdout).unwrap().contains(&start), "{start}");
+    let explained = run(&["explain", "hot_loop"]);
+    assert_eq!(explained.status.code(), Some(0));
+    let description = vocabulary().lookup("hot_loop")[0].meaning.clone();
+    let expected = format!("hot_loop  (always-on checks)\n  {description}\n");
+    assert!(String::from_utf8(explained.stdout).unwrap().contains(&expected), "{expected}");
     for kind in FileKind::ALL {
-        let schema = program(&["schema", kind.name()]);
+        let schema = run(&["schema", kind.name()]);
         assert_eq!(schema.status.code(), Some(0));
         let published = format!("fixtures/schemas/{}.schema.json", kind.name());
         let is_published = schema.stdout == std::fs::read(&published).unwrap();
@@ -183,22 +185,22 @@ fn the_program_explains_lists_and_prints_schemas() {
 
 #[test]
 fn skew_parses_but_is_not_listed_or_suggested() {
-    let near = String::from_utf8(program(&["explain", "skwe"]).stderr).unwrap();
-    for text in [list(), explained("faults"), explained("worker"), near] {
+    let suggestions = String::from_utf8(run(&["explain", "skwe"]).stderr).unwrap();
+    for text in [list(), explanation("faults"), explanation("worker"), suggestions] {
         assert!(!text.is_empty() && !text.contains("skew") && !text.contains("by_s"), "{text}");
     }
-    assert!(explained("skew").starts_with("skew  (not implemented)"));
+    assert!(explanation("skew").starts_with("skew  (not implemented)"));
 
     let suite = std::fs::read_to_string("fixtures/suites/valid/smallest.yaml").unwrap();
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("a.yaml");
-    let with_fault = |name: &str| {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("a.yaml");
+    let validate_with_fault = |name: &str| {
         let fault = format!("    faults:\n      - {name}: {{id: a, worker: consumer, by_s: 1}}\n");
         std::fs::write(&path, suite.replace("    faults:\n", &fault)).unwrap();
         validate(&[&path])
     };
-    assert_eq!(with_fault("skew").scenarios, 1);
-    let text = with_fault("skwe").text();
+    assert_eq!(validate_with_fault("skew").scenarios, 1);
+    let text = validate_with_fault("skwe").text();
     assert!(text.contains("unknown keyword `skwe`") && !text.contains("skew"), "{text}");
 }
 
@@ -211,14 +213,14 @@ fn common_terms_lead_to_keywords_that_exist() {
         ("rebalance", "assigned"),
         ("sigterm", "stop"),
     ] {
-        let text = explained(term);
+        let text = explanation(term);
         assert!(text.starts_with(&format!("{term}  (concepts)\n")), "{text}");
-        assert_eq!(explained(&term.to_uppercase()), text);
+        assert_eq!(explanation(&term.to_uppercase()), text);
         let concept = text.split("\n\n").next().unwrap();
         let (_, related) = concept.split_once("see also:").unwrap();
         assert!(related.contains(keyword), "{text}");
         for name in related.split(',').map(str::trim) {
-            assert!(explained(name).starts_with(&format!("{name}  (")), "{name}");
+            assert!(explanation(name).starts_with(&format!("{name}  (")), "{name}");
         }
     }
 }
@@ -231,10 +233,10 @@ fn client_options_show_their_libraries_and_values() {
         ("producer.acks", "rdkafka (kafka consumer): all,"),
         ("ack_timeout_ms", "(pulsar consumer): "),
     ] {
-        let text = explained(option);
+        let text = explanation(option);
         assert!(text.contains(line), "{text}");
     }
-    assert!(!explained("acks").contains("rdkafka (kafka consumer)"));
+    assert!(!explanation("acks").contains("rdkafka (kafka consumer)"));
     let without_suites = Explanations::open(Path::new("/nonexistent"));
     let problem = without_suites.of("sesion.timeout.ms").unwrap_err();
     assert!(problem.help.contains("`session.timeout.ms`"), "{problem}");
@@ -243,14 +245,14 @@ fn client_options_show_their_libraries_and_values() {
 #[test]
 fn every_worker_option_is_explained() {
     for (name, ..) in WORKER_OPTIONS {
-        assert!(explained(name).contains(&format!("{name}  (worker option)\n")), "{name}");
+        assert!(explanation(name).contains(&format!("{name}  (worker option)\n")), "{name}");
     }
-    let text = explained("outbox_batch");
+    let text = explanation("outbox_batch");
     assert!(text.contains("values: an integer of at least 1\n  roles: relay\n"), "{text}");
 }
 
 #[test]
 fn explanations_name_only_real_locations_and_commands() {
-    assert!(!explained("cell").contains("glossary: term"));
-    assert!(explained("occupied-folder").contains("error of `init` and `export`"));
+    assert!(!explanation("cell").contains("glossary: term"));
+    assert!(explanation("occupied-folder").contains("error of `init` and `export`"));
 }

@@ -1,13 +1,10 @@
-//! No key without an effect: whatever of a suite is taken away or changed, the plan is another one.
-//! Every key and every value of the example with all words come in, one change at a time; a change
-//! that the program takes and that changes nothing comes out.
-//! It must never count the hash of the files as an effect: that changes with every letter.
+//! Tests that no key of a suite is silently ignored. Removes or changes each value of the example
+//! suite in turn, and expects either an error or a different plan.
 
 use std::collections::BTreeSet;
 use std::num::NonZeroU32;
 use std::path::Path;
 
-use ackproof::names::BrokerKind;
 use ackproof::plan::{Request, SubjectMode, build};
 use ackproof::suite;
 use ackproof::suite::manifest::{self, WorkerManifest};
@@ -15,13 +12,16 @@ use ackproof::suite::schema::{FileKind, schema};
 use ackproof::suite::vocabulary::CAPABILITIES;
 use serde_json::{Value, json};
 
-const EXAMPLE: &str = "fixtures/suites/valid/every-word.yaml";
+use super::{EXAMPLE_SUITE, read_yaml, with_value};
+
 const PINS: &str = "fixtures/suites/valid/pins.yaml";
 
-/// Places that may be otherwise, each with the reason.
-const EXPLAINED: [(&str, &str); 2] = [
-    ("/scenarios/0/controls/0/brokers", "the scenario is for this broker alone"),
-    ("/scenarios/0/needs", "what this client can do it need not be asked for"),
+/// The values below these JSON pointers cannot affect this example's plan.
+const EXEMPT: [&str; 2] = [
+    // The scenario has only this broker.
+    "/scenarios/0/controls/0/brokers",
+    // The client has every capability.
+    "/scenarios/0/needs",
 ];
 
 /// Keys under `workers` whose value in the example is their default.
@@ -35,13 +35,11 @@ const AT_DEFAULT: [&str; 7] = [
     "search/role",
 ];
 
-/// A worker that can do all that clients of its brokers are ever asked for.
-fn able() -> WorkerManifest {
+fn worker_with_every_capability() -> WorkerManifest {
     let mut manifest = manifest::load(Path::new("fixtures/suites/valid/worker.yaml")).unwrap();
     for (broker, client) in &mut manifest.clients {
-        let concerns = |of: &[BrokerKind]| of.contains(broker);
-        let all = CAPABILITIES.iter().filter(|(_, of)| concerns(of));
-        client.capabilities = all.map(|(name, _)| (*name).to_owned()).collect();
+        let applicable = CAPABILITIES.iter().filter(|(_, brokers)| brokers.contains(broker));
+        client.capabilities = applicable.map(|(name, _)| (*name).to_owned()).collect();
         client.lacks = Vec::new();
     }
     manifest
@@ -61,14 +59,14 @@ fn request() -> Request {
         repeat: NonZeroU32::MIN,
         shard: None,
         without: Vec::new(),
-        manifests: able().variants(),
+        manifests: worker_with_every_capability().variants(),
     }
 }
 
-/// The plan of a suite file, or why there is none.
-fn planned(file: &Value) -> Result<String, String> {
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("suite.yaml");
+/// The plan of a suite file as JSON, or its validation errors.
+fn plan_json(file: &Value) -> Result<String, String> {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("suite.yaml");
     std::fs::write(&path, format!("{file:#}")).unwrap();
     let loaded = suite::load(&[path.as_path(), Path::new(PINS)]);
     let mut plan = build(&loaded, &request()).map_err(|problems| {
@@ -77,46 +75,51 @@ fn planned(file: &Value) -> Result<String, String> {
             .map(|problem| format!("{}: {}\n", problem.rule, problem.message))
             .collect::<String>()
     })?;
+    // The hash changes with any edit, so it would hide an ignored key.
     plan.suite_hash = String::new();
     Ok(serde_json::to_string(&plan).unwrap())
 }
 
-/// Every place below a value, as JSON pointers; parts of lists and mappings come after them.
-fn places(value: &Value, at: &str, all: &mut Vec<String>) {
-    let mut below = |name: &str, value: &Value| {
-        let escaped = name.replace('~', "~0").replace('/', "~1");
-        let place = format!("{at}/{escaped}");
-        all.push(place.clone());
-        places(value, &place, all);
-    };
-    match value {
-        Value::Object(keys) => keys.iter().for_each(|(key, value)| below(key, value)),
+/// The JSON pointers of all values nested in this one, parents first.
+fn nested_pointers(value: &Value, parent: &str) -> Vec<String> {
+    let children: Vec<(String, &Value)> = match value {
+        Value::Object(fields) => fields.iter().map(|(key, child)| (key.clone(), child)).collect(),
         Value::Array(items) => {
-            items.iter().enumerate().for_each(|(n, item)| below(&n.to_string(), item));
+            items.iter().enumerate().map(|(index, item)| (index.to_string(), item)).collect()
         }
-        _ => {}
-    }
-}
-
-/// The closed lists of words in a schema: an `enum`, or alternatives that are a word each.
-fn lists(value: &Value, found: &mut Vec<BTreeSet<String>>) {
-    let words = |of: &Value| -> Vec<String> {
-        let listed = of["enum"].as_array().into_iter().flatten();
-        listed.chain(of.get("const")).filter_map(Value::as_str).map(str::to_owned).collect()
+        _ => Vec::new(),
     };
-    found.push(words(value).into_iter().collect());
-    for alternatives in ["oneOf", "anyOf"].iter().filter_map(|key| value[*key].as_array()) {
-        found.push(alternatives.iter().flat_map(words).collect());
+    let mut pointers = Vec::new();
+    for (name, child) in children {
+        let escaped = name.replace('~', "~0").replace('/', "~1");
+        let pointer = format!("{parent}/{escaped}");
+        pointers.push(pointer.clone());
+        pointers.extend(nested_pointers(child, &pointer));
     }
-    match value {
-        Value::Object(keys) => keys.values().for_each(|value| lists(value, found)),
-        Value::Array(items) => items.iter().for_each(|item| lists(item, found)),
+    pointers
+}
+
+/// The strings that a schema allows with `enum` or `const`.
+fn allowed_strings(schema: &Value) -> Vec<String> {
+    let listed = schema["enum"].as_array().into_iter().flatten();
+    listed.chain(schema.get("const")).filter_map(Value::as_str).map(str::to_owned).collect()
+}
+
+/// Collects each set of allowed strings in a schema, including those spread over alternatives.
+fn collect_enums(schema: &Value, enums: &mut Vec<BTreeSet<String>>) {
+    enums.push(allowed_strings(schema).into_iter().collect());
+    for alternatives in ["oneOf", "anyOf"].iter().filter_map(|key| schema[*key].as_array()) {
+        enums.push(alternatives.iter().flat_map(allowed_strings).collect());
+    }
+    match schema {
+        Value::Object(fields) => fields.values().for_each(|child| collect_enums(child, enums)),
+        Value::Array(items) => items.iter().for_each(|item| collect_enums(item, enums)),
         _ => {}
     }
 }
 
-/// Other values that could stand in a place.
-fn others(value: &Value, known: &[BTreeSet<String>]) -> Vec<Value> {
+/// Values that might be valid in place of this one.
+fn replacements(value: &Value, enums: &[BTreeSet<String>]) -> Vec<Value> {
     match value {
         Value::Number(number) => {
             let number = number.as_i64().unwrap();
@@ -124,56 +127,59 @@ fn others(value: &Value, known: &[BTreeSet<String>]) -> Vec<Value> {
         }
         Value::Bool(flag) => vec![json!(!flag)],
         Value::String(text) => {
-            let words = known.iter().filter(|list| list.contains(text)).flatten();
-            let other = words.filter(|word| *word != text).map(|word| json!(word));
-            other.chain([json!(format!("{text}x")), json!(format!("{text}1"))]).collect()
+            let variants = enums.iter().filter(|variants| variants.contains(text)).flatten();
+            let siblings =
+                variants.filter(|variant| *variant != text).map(|variant| json!(variant));
+            siblings.chain([json!(format!("{text}x")), json!(format!("{text}1"))]).collect()
         }
         _ => Vec::new(),
     }
 }
 
-fn without(file: &Value, place: &str) -> Value {
-    let mut file = file.clone();
-    let (parent, name) = place.rsplit_once('/').unwrap();
-    match file.pointer_mut(parent).unwrap() {
-        Value::Object(keys) => drop(keys.remove(&name.replace("~1", "/").replace("~0", "~"))),
+fn without_value(file: &Value, pointer: &str) -> Value {
+    let mut edited = file.clone();
+    let (parent, name) = pointer.rsplit_once('/').unwrap();
+    match edited.pointer_mut(parent).unwrap() {
+        Value::Object(fields) => drop(fields.remove(&name.replace("~1", "/").replace("~0", "~"))),
         Value::Array(items) => drop(items.remove(name.parse().unwrap())),
-        _ => unreachable!("a place stands in a list or a mapping"),
+        _ => unreachable!("only a list or a mapping has nested values"),
     }
-    file
+    edited
 }
 
 #[test]
-fn no_key_and_no_value_of_a_suite_is_without_effect() {
-    let example = super::parsed(Path::new(EXAMPLE)).unwrap();
-    let plan = planned(&example).unwrap();
-    assert!(plan.contains("\"unsupported\":null"), "the example is planned as a story to be run");
-    let mut known = Vec::new();
-    lists(&schema(FileKind::Suite), &mut known);
-    let (mut all, mut idle, mut taken) = (Vec::new(), Vec::new(), 0);
-    places(&example, "", &mut all);
-    all.retain(|place| !EXPLAINED.iter().any(|(start, _)| place.starts_with(start)));
-    for place in &all {
-        let removed = planned(&without(&example, place));
-        taken += usize::from(removed.is_ok());
-        if removed.as_ref() == Ok(&plan) {
-            idle.push(format!("{place} can be left out"));
-        }
-        for other in others(example.pointer(place).unwrap(), &known) {
-            let mut file = example.clone();
-            *file.pointer_mut(place).unwrap() = other.clone();
-            let changed = planned(&file);
-            taken += usize::from(changed.is_ok());
-            if changed.as_ref() == Ok(&plan) {
-                idle.push(format!("{place} can be {other}"));
+fn every_key_and_value_of_a_suite_affects_the_plan() {
+    let example = read_yaml(Path::new(EXAMPLE_SUITE)).unwrap();
+    let original_plan = plan_json(&example).unwrap();
+    assert!(original_plan.contains("\"unsupported\":null"), "the example must be runnable");
+    let mut enums = Vec::new();
+    collect_enums(&schema(FileKind::Suite), &mut enums);
+    let mut pointers = nested_pointers(&example, "");
+    pointers.retain(|pointer| !EXEMPT.iter().any(|prefix| pointer.starts_with(prefix)));
+
+    let mut ignored_edits = Vec::new();
+    let mut valid_edits = 0;
+    for pointer in &pointers {
+        if let Ok(plan) = plan_json(&without_value(&example, pointer)) {
+            valid_edits += 1;
+            if plan == original_plan {
+                ignored_edits.push(format!("{pointer} can be left out"));
             }
-            // One that is taken and plans something else is enough.
-            if changed.is_ok() {
+        }
+        // One valid replacement is enough.
+        for replacement in replacements(example.pointer(pointer).unwrap(), &enums) {
+            if let Ok(plan) = plan_json(&with_value(&example, pointer, replacement.clone())) {
+                valid_edits += 1;
+                if plan == original_plan {
+                    ignored_edits.push(format!("{pointer} can be {replacement}"));
+                }
                 break;
             }
         }
     }
-    assert!(all.len() > 200 && taken > 100, "{} places, {taken} changes taken", all.len());
-    idle.sort();
-    assert_eq!(idle, AT_DEFAULT.map(|key| format!("/scenarios/0/workers/{key} can be left out")));
+    assert!(pointers.len() > 200, "{} values", pointers.len());
+    assert!(valid_edits > 100, "{valid_edits} valid edits");
+    ignored_edits.sort();
+    let expected = AT_DEFAULT.map(|key| format!("/scenarios/0/workers/{key} can be left out"));
+    assert_eq!(ignored_edits, expected);
 }
