@@ -229,6 +229,7 @@ pub enum EvidenceSource {
     /// Self-reported by a worker, with no independent evidence.
     Claimed,
     /// Read from audit tables in the effects database, which workers cannot write to.
+    /// Reports for people print it as `database`.
     Ledger,
     /// Read directly from the broker.
     Broker,

@@ -31,7 +31,7 @@ use crate::suite::Problem;
 #[command(version, propagate_version = true, max_term_width = 100)]
 struct Cli {
     #[command(subcommand)]
-    verb: Command,
+    command: Command,
 }
 
 #[derive(Debug, Subcommand)]
@@ -193,7 +193,7 @@ enum Command {
     /// Create or compare conformance reports, or merge the shards of a run.
     Report {
         #[command(subcommand)]
-        wanted: report::Wanted,
+        subcommand: report::Wanted,
     },
     /// Check the container engine, toolchains and settings that a run needs.
     Doctor {
@@ -211,7 +211,7 @@ enum Command {
         #[arg(long, value_enum, default_value = "auto")]
         images: ImageChoice,
         #[command(flatten)]
-        doing: images::ImageAction,
+        action: images::ImageAction,
     },
     /// Remove containers, volumes and networks left by runs that are no longer active.
     Clean {
@@ -259,7 +259,7 @@ fn parse_arguments() -> Result<Command, clap::Error> {
         _ => argument,
     };
     let parser = definition().mut_subcommands(|command| command.mut_args(ignore_empty_variable));
-    Ok(Cli::from_arg_matches(&parser.try_get_matches()?)?.verb)
+    Ok(Cli::from_arg_matches(&parser.try_get_matches()?)?.command)
 }
 
 /// Parses the arguments, runs the subcommand and returns the exit code.
@@ -355,11 +355,11 @@ async fn dispatch(command: Command) -> Result<u8, Error> {
             let format = if json { compare::Form::Json } else { compare::Form::here() };
             compare::compare(&dirs, format)
         }
-        Command::Report { wanted: subcommand } => report::report(&subcommand),
+        Command::Report { subcommand } => report::report(&subcommand),
         Command::Doctor { workers } => {
             doctor::doctor(&workers.unwrap_or_else(worker_dirs::default_dir)).await
         }
-        Command::Images { selection, images: choice, doing: action } => {
+        Command::Images { selection, images: choice, action } => {
             images::run(selection, choice, &action).await?
         }
         Command::Clean { all } => {
