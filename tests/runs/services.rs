@@ -13,6 +13,8 @@ const VERDICTS: &[(&str, &str, &str)] = &[
     ("killed-mode-inbox-then-effect", "fail", "payments has 0 rows"),
     ("slow-mode-double-entry", "pass", "0 differences"),
     ("slow-mode-check-then-insert", "fail", "payments has 2 rows"),
+    ("deadlock-mode-inbox", "pass", "0 differences"),
+    ("deadlock-mode-swallow", "fail", "payments has 0 rows"),
 ];
 
 #[test]
