@@ -1,7 +1,13 @@
-//! Short histories for tests: each function is one thing that a runner would record.
-//! Ordinals and names come in; records in order, as NDJSON or as a `History`, come out.
-//! It must never judge: what a story is an example of is said by the test that tells it.
+//! Builds short histories for tests: `HistoryBuilder`, and a function for each kind of record.
+//!
+//! The functions take these short forms:
+//!
+//! - `ordinal` is the number of a workload event: 7 stands for `e-0007`.
+//! - `worker` is a worker's name and incarnation, such as `consumer/1`.
+//! - `position` is `partition@offset` on Kafka, and `ledger:entry[:batch index]` on Pulsar.
+//!   `full_position` also has the topic, as in `orders/0@3`.
 
+// Several test crates include this module, and each uses only a part of it.
 #![allow(dead_code)]
 
 use std::collections::BTreeMap;
@@ -9,15 +15,15 @@ use std::collections::BTreeMap;
 use ackproof::evidence::History;
 use ackproof::evidence::cursor::{Cursor, EntryId};
 use ackproof::evidence::event::{
-    AuditRow, CallResult, Event, FailpointHit, FaultProbe, FaultStage, FaultStep, LogEntry,
+    AuditRow, CallResult, Event, Exit, FailpointHit, FaultProbe, FaultStage, FaultStep, LogEntry,
     PlannedEvent, ProbeTiming, Process, ReadKind, Record, SettleStep, TopicCounts,
 };
 use ackproof::names::{CallOutcome, Failpoint, Operation, Role, RowStatus, TopicRole};
 
-/// The destination of all stories that need one only.
+/// The consumer group or subscription of every history that needs only one.
 pub const SHOP: &str = "shop";
 
-/// A history as it grows, a millisecond a record unless it says otherwise.
+/// A history under construction. Each record advances its clock by one millisecond.
 #[derive(Debug, Clone, Default)]
 pub struct Story {
     records: Vec<Record>,
@@ -29,6 +35,7 @@ impl Story {
         Self::default()
     }
 
+    /// Appends a record. An `Event::Gap` is made to end at the time of its record.
     pub fn and(mut self, mut event: Event) -> Self {
         self.at_us += 1000;
         if let Event::Gap { ended_us, .. } = &mut event {
@@ -43,10 +50,10 @@ impl Story {
         events.into_iter().fold(self, Self::and)
     }
 
-    /// Followed by all of another story, at its own distances in time.
-    pub fn and_all(mut self, other: Story) -> Self {
+    /// Appends the records of another history, and keeps the intervals between them.
+    pub fn and_all(mut self, continuation: Story) -> Self {
         let start_us = self.at_us;
-        for record in other.records {
+        for record in continuation.records {
             self.at_us = start_us + record.at_us - 1000;
             self = self.and(record.event);
         }
@@ -58,21 +65,23 @@ impl Story {
         self
     }
 
-    /// Without the records that this picks.
-    pub fn without(self, pick: impl Fn(&Event) -> bool) -> Self {
-        let kept = self.records.into_iter().map(|record| record.event).filter(|e| !pick(e));
-        Self::new().all(kept.collect::<Vec<_>>())
+    /// Removes the matching records. The rest get new times, so earlier waits are lost.
+    pub fn without(self, should_remove: impl Fn(&Event) -> bool) -> Self {
+        let events = self.records.into_iter().map(|record| record.event);
+        Self::new().all(events.filter(|event| !should_remove(event)))
     }
 
-    /// With every record changed in place, if it is one that this is about.
-    pub fn with(mut self, change: impl Fn(&mut Event)) -> Self {
-        self.records.iter_mut().for_each(|record| change(&mut record.event));
+    /// Applies `edit` to every record.
+    pub fn with(mut self, edit: impl Fn(&mut Event)) -> Self {
+        for record in &mut self.records {
+            edit(&mut record.event);
+        }
         self
     }
 
     pub fn ndjson(&self) -> String {
-        let line = |record: &Record| serde_json::to_string(record).expect("JSON") + "\n";
-        self.records.iter().map(line).collect()
+        let to_line = |record: &Record| serde_json::to_string(record).expect("JSON") + "\n";
+        self.records.iter().map(to_line).collect()
     }
 
     pub fn history(&self) -> History {
@@ -80,73 +89,74 @@ impl Story {
     }
 }
 
-pub fn id(n: u32) -> String {
-    format!("e-{n:04}")
+pub fn id(ordinal: u32) -> String {
+    format!("e-{ordinal:04}")
 }
 
-/// `consumer/1`
-pub fn process(text: &str) -> Process {
-    let (worker, incarnation) = text.split_once('/').expect("worker/incarnation");
-    Process { worker: worker.to_owned(), incarnation: incarnation.parse().expect("a number") }
+pub fn process(worker: &str) -> Process {
+    let (name, incarnation) = worker.split_once('/').expect("worker/incarnation");
+    Process { worker: name.to_owned(), incarnation: incarnation.parse().expect("a number") }
 }
 
-fn hash(n: u32) -> String {
-    format!("payload-{n}")
+fn payload_hash(ordinal: u32) -> String {
+    format!("payload-{ordinal}")
 }
 
-fn properties(n: u32) -> BTreeMap<String, String> {
-    BTreeMap::from([("event-id".to_owned(), id(n))])
+fn properties(ordinal: u32) -> BTreeMap<String, String> {
+    BTreeMap::from([("event-id".to_owned(), id(ordinal))])
 }
 
-pub fn planned(n: u32) -> Event {
+/// Even ordinals have the key `k0`, and odd ones `k1`.
+pub fn planned(ordinal: u32) -> Event {
     Event::Planned(PlannedEvent {
-        event: id(n),
-        key: format!("k{}", n % 2),
-        payload_sha256: hash(n),
-        properties: properties(n),
+        event: id(ordinal),
+        key: format!("k{}", ordinal % 2),
+        payload_sha256: payload_hash(ordinal),
+        properties: properties(ordinal),
         poison: false,
         marked: false,
         amount: None,
     })
 }
 
-pub fn poison(n: u32) -> Event {
-    let Event::Planned(planned) = planned(n) else { unreachable!() };
-    Event::Planned(PlannedEvent { poison: true, ..planned })
+/// Plans an event as a poison message.
+pub fn poison(ordinal: u32) -> Event {
+    let Event::Planned(event) = planned(ordinal) else { unreachable!() };
+    Event::Planned(PlannedEvent { poison: true, ..event })
 }
 
-/// Confirmed at this place of the source topic: `0@3`, or `7:3`.
-pub fn confirmed(n: u32, place: &str) -> Event {
-    publish(n, CallOutcome::Ok, Some(&format!("orders/{place}")))
+/// The broker acknowledged a publish at this position of the source topic.
+pub fn confirmed(ordinal: u32, position: &str) -> Event {
+    publish(ordinal, CallOutcome::Ok, Some(&format!("orders/{position}")))
 }
 
-pub fn publish(n: u32, outcome: CallOutcome, position: Option<&str>) -> Event {
-    call("producer/1", Operation::Publish, n, outcome, position)
+pub fn publish(ordinal: u32, outcome: CallOutcome, full_position: Option<&str>) -> Event {
+    call("producer/1", Operation::Publish, ordinal, outcome, full_position)
 }
 
 pub fn call(
-    who: &str,
+    worker: &str,
     operation: Operation,
-    n: u32,
+    ordinal: u32,
     outcome: CallOutcome,
-    position: Option<&str>,
+    full_position: Option<&str>,
 ) -> Event {
     Event::ClaimResult(CallResult {
-        process: process(who),
+        process: process(worker),
         operation,
-        event: id(n),
+        event: id(ordinal),
         outcome,
         delivery: None,
-        position: position.map(|text| text.parse().expect("a position")),
+        position: full_position.map(|text| text.parse().expect("a position")),
         error: None,
     })
 }
 
-pub fn at(who: &str, point: Failpoint, n: u32) -> Event {
+pub fn at(worker: &str, point: Failpoint, ordinal: u32) -> Event {
     Event::ClaimAt(FailpointHit {
-        process: process(who),
+        process: process(worker),
         point,
-        event: id(n),
+        event: id(ordinal),
         delivery: 1,
         redelivery_count: None,
         position: None,
@@ -155,113 +165,121 @@ pub fn at(who: &str, point: Failpoint, n: u32) -> Event {
     })
 }
 
-pub fn received(who: &str, n: u32) -> Event {
-    at(who, Failpoint::Received, n)
+/// A worker reports a delivery.
+pub fn received(worker: &str, ordinal: u32) -> Event {
+    at(worker, Failpoint::Received, ordinal)
 }
 
-pub fn started(who: &str, role: Role) -> Event {
-    let pattern = String::from("inbox");
-    Event::WorkerStarted { process: process(who), pid: 1, role, pattern }
+pub fn started(worker: &str, role: Role) -> Event {
+    Event::WorkerStarted { process: process(worker), pid: 1, role, pattern: String::from("inbox") }
 }
 
-pub fn effect(seq: i64, who: &str, n: u32) -> Event {
-    change(seq, "INSERT", seq, who, n)
+/// The audit row of an `INSERT` in a transaction of its own, whose id is `seq`.
+pub fn effect(seq: i64, worker: &str, ordinal: u32) -> Event {
+    change(seq, "INSERT", seq, worker, ordinal)
 }
 
-pub fn change(seq: i64, operation: &str, transaction: i64, who: &str, n: u32) -> Event {
+/// A row of the audit table at the final read.
+pub fn change(seq: i64, operation: &str, transaction: i64, worker: &str, ordinal: u32) -> Event {
     Event::AuditRow(AuditRow {
         audit_seq: seq,
         operation: operation.to_owned(),
         transaction,
         backend_pid: 1,
-        application: who.to_owned(),
-        event: id(n),
+        application: worker.to_owned(),
+        event: id(ordinal),
         destination: SHOP.to_owned(),
         values: String::new(),
         why: ReadKind::Final,
     })
 }
 
-/// An application has committed the order of this event.
-pub fn ordered(n: u32, transaction: i64) -> Event {
-    Event::Ordered { event: id(n), transaction }
+/// An outbox application committed its business change (an order) for this event.
+pub fn ordered(ordinal: u32, transaction: i64) -> Event {
+    Event::Ordered { event: id(ordinal), transaction }
 }
 
-/// The outbox row of this event has come to a status.
-pub fn row(n: u32, status: RowStatus, transaction: i64) -> Event {
-    Event::OutboxRow { outbox: String::from("orders"), event: id(n), status, transaction }
+/// The event's outbox row reached this status.
+pub fn row(ordinal: u32, status: RowStatus, transaction: i64) -> Event {
+    Event::OutboxRow { outbox: String::from("orders"), event: id(ordinal), status, transaction }
 }
 
-/// A complete final read of a topic: events at places.
+/// The final read of a topic. Each message is an ordinal and a position.
 pub fn log(topic: TopicRole, messages: &[(u32, &str)]) -> Vec<Event> {
     read(topic, ReadKind::Final, messages)
 }
 
-pub fn read(topic: TopicRole, why: ReadKind, messages: &[(u32, &str)]) -> Vec<Event> {
-    let mut events: Vec<_> =
-        messages.iter().map(|(n, place)| entry(topic, why, *n, place)).collect();
-    events.push(Event::LogRead { topic, why, entries: messages.len() as u64 });
+/// A complete read of a topic: its messages, and the record that ends the read.
+pub fn read(topic: TopicRole, kind: ReadKind, messages: &[(u32, &str)]) -> Vec<Event> {
+    let mut events = Vec::new();
+    for &(ordinal, position) in messages {
+        events.push(entry(topic, kind, ordinal, position));
+    }
+    events.push(Event::LogRead { topic, why: kind, entries: messages.len() as u64 });
     events
 }
 
-/// Read with the keys under which they were planned.
-pub fn keyed(mut read: Vec<Event>) -> Vec<Event> {
-    for event in &mut read {
-        if let Event::LogEntry(entry) = event {
-            let ordinal = entry.event.as_deref().and_then(|id| id[2..].parse::<u32>().ok());
-            entry.key = ordinal.map(|n| format!("k{}", n % 2));
+/// Gives each message of a topic read the key that `planned` gives its event.
+pub fn keyed(mut events: Vec<Event>) -> Vec<Event> {
+    for event in &mut events {
+        if let Event::LogEntry(message) = event {
+            let ordinal = message.event.as_deref().and_then(|id| id[2..].parse::<u32>().ok());
+            message.key = ordinal.map(|n| format!("k{}", n % 2));
         }
     }
-    read
+    events
 }
 
-pub fn entry(topic: TopicRole, why: ReadKind, n: u32, place: &str) -> Event {
-    let name = match topic {
+pub fn entry(topic: TopicRole, kind: ReadKind, ordinal: u32, position: &str) -> Event {
+    let topic_name = match topic {
         TopicRole::Source => "orders",
         TopicRole::DeadLetter => "letters",
         TopicRole::Retry => "retries",
     };
     Event::LogEntry(LogEntry {
         topic,
-        why,
-        position: format!("{name}/{place}").parse().expect("a position"),
-        event: Some(id(n)),
+        why: kind,
+        position: format!("{topic_name}/{position}").parse().expect("a position"),
+        event: Some(id(ordinal)),
         key: None,
         event_time_ms: None,
-        payload_sha256: hash(n),
+        payload_sha256: payload_hash(ordinal),
         payload_bytes: 9,
-        properties: properties(n),
+        properties: properties(ordinal),
         aborted: false,
     })
 }
 
-/// The same message, written in a transaction that was aborted.
+/// Marks a log entry as written by an aborted transaction.
 pub fn aborted(event: Event) -> Event {
-    let Event::LogEntry(entry) = event else { unreachable!() };
-    Event::LogEntry(LogEntry { aborted: true, ..entry })
+    let Event::LogEntry(message) = event else { unreachable!() };
+    Event::LogEntry(LogEntry { aborted: true, ..message })
 }
 
-/// The next offset of partition 0.
-pub fn committed(next: i64) -> Cursor {
-    Cursor::Committed(vec![(0, next)])
+/// A Kafka group's committed offset in partition 0.
+pub fn committed(next_offset: i64) -> Cursor {
+    Cursor::Committed(vec![(0, next_offset)])
 }
 
-pub fn mark(mark_delete: EntryId) -> Cursor {
-    Cursor::MarkDelete { mark_delete, acked_ranges: Vec::new() }
+/// A Pulsar cursor that has acknowledged everything up to and including this entry.
+pub fn mark(last_acked: EntryId) -> Cursor {
+    Cursor::MarkDelete { mark_delete: last_acked, acked_ranges: Vec::new() }
 }
 
+/// The final read of the default destination's cursor in the source topic.
 pub fn stands(cursor: Cursor) -> Event {
     stands_at(TopicRole::Source, SHOP, ReadKind::Final, cursor)
 }
 
-pub fn stands_at(topic: TopicRole, destination: &str, why: ReadKind, cursor: Cursor) -> Event {
-    Event::Stands { topic, destination: destination.to_owned(), why, cursor }
+pub fn stands_at(topic: TopicRole, destination: &str, kind: ReadKind, cursor: Cursor) -> Event {
+    Event::Stands { topic, destination: destination.to_owned(), why: kind, cursor }
 }
 
-pub fn letter_counts(why: ReadKind, messages_in: u64, subscriptions: &[&str]) -> Event {
+/// The broker's statistics for the DLQ.
+pub fn letter_counts(kind: ReadKind, messages_in: u64, subscriptions: &[&str]) -> Event {
     Event::TopicCounts(TopicCounts {
         topic: TopicRole::DeadLetter,
-        why,
+        why: kind,
         exists: true,
         messages_in: Some(messages_in),
         retained: None,
@@ -270,6 +288,7 @@ pub fn letter_counts(why: ReadKind, messages_in: u64, subscriptions: &[&str]) ->
     })
 }
 
+/// The broker's final count of deliveries from the source topic.
 pub fn source_counts(messages_out: u64) -> Event {
     Event::TopicCounts(TopicCounts {
         topic: TopicRole::Source,
@@ -290,82 +309,107 @@ pub fn settle_as(step: SettleStep, done: bool) -> Event {
     Event::Settle { step, done, detail: String::new() }
 }
 
+/// The final reads succeeded. Most checks of the final state are inconclusive without this record.
 pub fn reads_done() -> Event {
     settle(SettleStep::FinalReads)
 }
 
-pub fn fault(fault: &str, stage: FaultStage) -> Event {
-    Event::Fault(FaultStep { fault: fault.to_owned(), stage })
+pub fn fault(fault_id: &str, stage: FaultStage) -> Event {
+    Event::Fault(FaultStep { fault: fault_id.to_owned(), stage })
 }
 
-pub fn triggered(name: &str, who: &str, point: Failpoint, n: u32) -> Event {
-    let (process, point, event) = (Some(process(who)), Some(point), Some(id(n)));
-    fault(name, FaultStage::Triggered { process, point, event })
+/// A failpoint triggered a fault. The event now belongs to the event set `struck`.
+pub fn triggered(fault_id: &str, worker: &str, point: Failpoint, ordinal: u32) -> Event {
+    let stage = FaultStage::Triggered {
+        process: Some(process(worker)),
+        point: Some(point),
+        event: Some(id(ordinal)),
+    };
+    fault(fault_id, stage)
 }
 
-pub fn killed(name: &str, who: &str) -> Event {
-    use ackproof::evidence::event::Exit;
-    fault(name, FaultStage::Killed { process: process(who), signal: 9, exit: Exit::Signal(9) })
+pub fn killed(fault_id: &str, worker: &str) -> Event {
+    let stage = FaultStage::Killed { process: process(worker), signal: 9, exit: Exit::Signal(9) };
+    fault(fault_id, stage)
 }
 
-pub fn held(name: &str, who: &str, held_ms: u64) -> Event {
-    let until = String::from("received elsewhere");
-    let held_us = held_ms * 1000;
-    fault(name, FaultStage::Held { process: process(who), held_us, until, reached: true })
+/// A worker was paused at a failpoint for `held_ms`, and has been released.
+pub fn held(fault_id: &str, worker: &str, held_ms: u64) -> Event {
+    let stage = FaultStage::Held {
+        process: process(worker),
+        held_us: held_ms * 1000,
+        until: String::from("received elsewhere"),
+        reached: true,
+    };
+    fault(fault_id, stage)
 }
 
-pub fn withheld(name: &str) -> Event {
-    let (piece, proof) = (String::from("dead_letter_topic"), String::from("unknown topic"));
-    fault(name, FaultStage::Withheld { piece, proof, absent: true })
+/// The runner confirmed that the DLQ topic does not exist.
+pub fn withheld(fault_id: &str) -> Event {
+    let piece = String::from("dead_letter_topic");
+    let proof = String::from("unknown topic");
+    fault(fault_id, FaultStage::Withheld { piece, proof, absent: true })
 }
 
-pub fn healed(name: &str) -> Event {
-    fault(name, FaultStage::Healed { proof: String::from("it is there"), verified: true })
+pub fn healed(fault_id: &str) -> Event {
+    fault(fault_id, FaultStage::Healed { proof: String::from("it is there"), verified: true })
 }
 
-pub fn administered(name: &str) -> Event {
-    let (action, answer) = (String::from("unload_and_trim"), String::from("204, 204"));
-    fault(name, FaultStage::Administered { action, answer, took_effect: true })
+/// The runner unloaded and trimmed a topic through Pulsar's admin API.
+pub fn administered(fault_id: &str) -> Event {
+    let action = String::from("unload_and_trim");
+    let answer = String::from("204, 204");
+    fault(fault_id, FaultStage::Administered { action, answer, took_effect: true })
 }
 
-pub fn probe(name: &str, when: ProbeTiming, n: u32, effects: u64, acked: bool) -> Event {
+/// An event's state just before or after a fault. Its message is at offset `ordinal - 1`.
+pub fn probe(fault_id: &str, when: ProbeTiming, ordinal: u32, effects: u64, acked: bool) -> Event {
     Event::Probe(FaultProbe {
-        fault: name.to_owned(),
+        fault: fault_id.to_owned(),
         when,
-        event: id(n),
+        event: id(ordinal),
         destination: SHOP.to_owned(),
         effects,
         acked: Some(acked),
-        position: Some(format!("orders/0@{}", n - 1).parse().expect("a position")),
+        position: Some(format!("orders/0@{}", ordinal - 1).parse().expect("a position")),
         redriven: None,
     })
 }
 
-pub fn probe_redriven(name: &str, when: ProbeTiming, n: u32, redriven: u64) -> Event {
-    let Event::Probe(probe) = probe(name, when, n, 0, false) else { unreachable!() };
-    Event::Probe(FaultProbe { redriven: Some(redriven), ..probe })
+/// A probe that also has the number of dead letters recorded as redriven.
+pub fn probe_redriven(fault_id: &str, when: ProbeTiming, ordinal: u32, redriven: u64) -> Event {
+    let Event::Probe(state) = probe(fault_id, when, ordinal, 0, false) else { unreachable!() };
+    Event::Probe(FaultProbe { redriven: Some(redriven), ..state })
 }
 
-pub fn rejected(n: u32) -> Event {
-    let (destination, reason) = (SHOP.to_owned(), String::from("out of stock"));
-    Event::RejectionRow { event: id(n), destination, reason }
+/// The consumer rejected the event for a business reason.
+pub fn rejected(ordinal: u32) -> Event {
+    let reason = String::from("out of stock");
+    Event::RejectionRow { event: id(ordinal), destination: SHOP.to_owned(), reason }
 }
 
-pub fn redriven(n: u32) -> Event {
-    Event::RedriveRow { redrive: String::from("r"), event: id(n), at_us: None }
+/// A row of the redrive progress table.
+pub fn redriven(ordinal: u32) -> Event {
+    Event::RedriveRow { redrive: String::from("r"), event: id(ordinal), at_us: None }
 }
 
-/// Recorded so many milliseconds after the first one.
-pub fn redriven_at(n: u32, ms: i64) -> Event {
+/// Like `redriven`, with a timestamp `ms` after the start of 2026.
+pub fn redriven_at(ordinal: u32, ms: i64) -> Event {
     let at_us = Some(1_767_225_600_000_000 + ms * 1000);
-    Event::RedriveRow { redrive: String::from("r"), event: id(n), at_us }
+    Event::RedriveRow { redrive: String::from("r"), event: id(ordinal), at_us }
 }
 
-pub fn sockets(who: &str, through_links: u32, direct: &[&str]) -> Event {
-    let direct = direct.iter().map(|address| (*address).to_owned()).collect();
-    Event::Sockets { why: String::from("hold"), process: process(who), through_links, direct }
+/// A sample of a worker's connections: how many use the proxy, and the addresses of the others.
+pub fn sockets(worker: &str, proxied: u32, direct: &[&str]) -> Event {
+    Event::Sockets {
+        why: String::from("hold"),
+        process: process(worker),
+        through_links: proxied,
+        direct: direct.iter().map(|address| (*address).to_owned()).collect(),
+    }
 }
 
+/// The runner's longest scheduling stall during the unit.
 pub fn health(largest_gap_ms: u64) -> Event {
     Event::Health { largest_gap_us: largest_gap_ms * 1000, load_1m: 1.0, steal_ticks: 0 }
 }
