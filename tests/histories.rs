@@ -1,5 +1,5 @@
-//! Tests every check on histories that pass, fail and are inconclusive. `golden` builds most of
-//! them in memory; the others are `fixtures/histories/<check>[.<variant>]/<result>/*.ndjson`.
+//! Tests every check on histories that pass, fail and are inconclusive. `check_cases` builds most
+//! of them in memory; the others are `fixtures/histories/<check>[.<variant>]/<result>/*.ndjson`.
 //! `UPDATE_GOLDEN=1 cargo test --test histories` rewrites the two summaries in that directory.
 
 #![allow(clippy::unwrap_used)]
@@ -20,7 +20,7 @@ use serde::{Deserialize, Serialize};
 const RESULTS: [FindingResult; 3] =
     [FindingResult::Holds, FindingResult::Violated, FindingResult::Indeterminate];
 
-/// What is applied to the histories of a folder: a check of a scenario, or a rule always on.
+/// A check, and the facts about its scenario that it needs to judge a history.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Spec {
@@ -28,6 +28,7 @@ pub struct Spec {
     pub scope: Scope,
 }
 
+/// A check that a scenario lists, or one that applies to every scenario.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Rule {
@@ -39,110 +40,101 @@ impl Spec {
     fn name(&self) -> &'static str {
         match &self.rule {
             Rule::Check(check) => check.name(),
-            Rule::Always(rule) => rule.name(),
+            Rule::Always(check) => check.name(),
         }
     }
 
     fn examine(&self, history: &History) -> Finding {
         match &self.rule {
             Rule::Check(check) => check.examine(history, &self.scope),
-            Rule::Always(rule) => rule.examine(history, &self.scope),
+            Rule::Always(check) => check.examine(history, &self.scope),
         }
     }
 }
 
-fn root() -> PathBuf {
+fn fixtures_dir() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures/histories")
 }
 
-fn sorted(folder: &Path) -> Vec<PathBuf> {
+fn sorted_entries(directory: &Path) -> Vec<PathBuf> {
     let mut paths: Vec<_> =
-        fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()).collect();
+        fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path()).collect();
     paths.sort();
     paths
 }
 
-fn name(path: &Path) -> String {
+fn file_name(path: &Path) -> String {
     path.file_name().unwrap().to_string_lossy().into_owned()
 }
 
-/// Each way in which the finding for a history differs from the expected one.
-fn disagreements(
-    label: &str,
-    spec: &Spec,
-    history: &History,
-    expected: FindingResult,
-) -> Vec<String> {
+/// Judges a history, and describes each way in which the finding is not the expected one.
+fn mismatches(label: &str, spec: &Spec, history: &History, expected: FindingResult) -> Vec<String> {
     // A saved run is judged with specs that were read from JSON.
     let spec: Spec = serde_json::from_str(&serde_json::to_string(spec).unwrap()).unwrap();
     let finding = spec.examine(history);
-    let mut wrong = Vec::new();
+    let mut problems = Vec::new();
     if finding.result != expected {
         let result = finding.result;
-        wrong.push(format!("{label}: {result:?} instead of {expected:?}: {}", finding.observed));
+        problems.push(format!("{label}: {result:?} instead of {expected:?}: {}", finding.observed));
     }
     if finding.check != spec.name() {
-        wrong.push(format!("{label}: is called {}", finding.check));
+        problems.push(format!("{label}: the finding names the check {}", finding.check));
     }
     if finding.result == FindingResult::Holds && finding.examined == 0 {
-        wrong.push(format!("{label}: holds on nothing"));
+        problems.push(format!("{label}: passes without examining anything"));
     }
-    wrong
+    problems
 }
 
 #[test]
 fn every_generated_history_has_its_expected_result() {
     let cases = golden::cases();
-    let mut wrong = Vec::new();
+    let mut problems = Vec::new();
     for case in &cases {
         let label = format!("{}/{}", case.folder, case.name);
-        wrong.extend(disagreements(&label, &case.spec, &case.story.history(), case.result));
+        problems.extend(mismatches(&label, &case.spec, &case.story.history(), case.result));
     }
     assert!(cases.len() > 100, "only {} histories were generated", cases.len());
-    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+    assert!(problems.is_empty(), "{}", problems.join("\n"));
 }
 
 /// A stored history is judged with the spec of the group that its directory is named after.
 #[test]
 fn every_stored_history_has_the_result_of_its_directory() {
-    let specs = specs();
-    let mut wrong = Vec::new();
+    let specs = specs_by_group();
+    let mut problems = Vec::new();
     let mut judged = 0;
-    for group in sorted(&root()).into_iter().filter(|path| path.is_dir()) {
-        let spec = specs.get(name(&group).as_str());
+    for group in sorted_entries(&fixtures_dir()).into_iter().filter(|path| path.is_dir()) {
+        let spec = specs.get(file_name(&group).as_str());
         let spec = spec.unwrap_or_else(|| panic!("{} names no group", group.display()));
-        for directory in sorted(&group) {
+        for directory in sorted_entries(&group) {
             let expected =
-                RESULTS.into_iter().find(|result| serialized_name(result) == name(&directory));
+                RESULTS.into_iter().find(|result| serialized_name(result) == file_name(&directory));
             let expected =
                 expected.unwrap_or_else(|| panic!("{} names no result", directory.display()));
-            for path in sorted(&directory) {
+            for path in sorted_entries(&directory) {
                 let history = History::parse(&fs::read_to_string(&path).unwrap()).unwrap();
                 let label = path.display().to_string();
-                wrong.extend(disagreements(&label, spec, &history, expected));
+                problems.extend(mismatches(&label, spec, &history, expected));
                 judged += 1;
             }
         }
     }
     assert!(judged >= 6, "only {judged} histories were found");
-    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+    assert!(problems.is_empty(), "{}", problems.join("\n"));
 }
 
-/// The spec of each group, by the group's name.
-fn specs() -> BTreeMap<&'static str, Spec> {
+fn specs_by_group() -> BTreeMap<&'static str, Spec> {
     golden::cases().into_iter().map(|case| (case.folder, case.spec)).collect()
 }
 
 #[test]
-fn no_check_is_without_all_three_answers() {
+fn every_check_has_cases_for_all_three_results() {
     let cases = golden::cases();
     let mut covered = BTreeSet::new();
-    for (group, spec) in specs() {
-        assert_eq!(
-            group.split('.').next().unwrap(),
-            spec.name(),
-            "{group} has another check's spec"
-        );
+    for (group, spec) in specs_by_group() {
+        let check = group.split('.').next().unwrap();
+        assert_eq!(check, spec.name(), "{group} has another check's spec");
         for result in RESULTS {
             let exists = cases.iter().any(|case| case.folder == group && case.result == result);
             assert!(exists, "{group} has no history that is {result:?}");
@@ -151,19 +143,19 @@ fn no_check_is_without_all_three_answers() {
     }
     // `state` compares three histories; `src/checks/state/tests.rs` covers its three results.
     for check in check_names().into_iter().filter(|check| *check != "state") {
-        assert!(covered.contains(check), "{check} has no golden histories");
+        assert!(covered.contains(check), "{check} has no cases");
     }
 }
 
 #[test]
-fn an_empty_history_never_holds() {
-    for (group, spec) in specs() {
+fn empty_history_is_inconclusive_for_every_check() {
+    for (group, spec) in specs_by_group() {
         let finding = spec.examine(&History::default());
         assert_eq!(finding.result, FindingResult::Indeterminate, "{group}");
     }
 }
 
-/// Folder, case name and expected `observed` text.
+/// Group, case and the finding's `observed` text.
 const OBSERVATIONS: &[(&str, &str, &str)] = &[
     ("effects", "one-each", "2 events with 1 effect"),
     (
@@ -227,94 +219,93 @@ const OBSERVATIONS: &[(&str, &str, &str)] = &[
     ("settled", "nothing-changed", "audit rows: 1 at the final read, 1 at teardown"),
 ];
 
-/// What a person reads has the numbers in it, not only the three answers.
 #[test]
-fn observations_are_sentences_with_numbers() {
-    let observed = |folder: &str, name: &str| {
+fn observed_texts_report_the_counts() {
+    let observed = |group: &str, name: &str| {
         let mut cases = golden::cases().into_iter();
-        let case = cases.find(|case| case.folder == folder && case.name == name).unwrap();
+        let case = cases.find(|case| case.folder == group && case.name == name).unwrap();
         case.spec.examine(&case.story.history()).observed
     };
-    for &(folder, name, text) in OBSERVATIONS {
-        assert_eq!(observed(folder, name), text, "{folder}/{name}");
+    for &(group, name, text) in OBSERVATIONS {
+        assert_eq!(observed(group, name), text, "{group}/{name}");
     }
 }
 
-/// The checks of handings-over, times, copies and order: what they expect, and what they saw.
 #[test]
-fn later_checks_speak_in_sentences_with_numbers_too() {
+fn findings_have_the_listed_expected_and_observed_texts() {
     let mut cases = golden::cases();
-    for (folder, name, expected, observed) in golden::SENTENCES.iter().copied() {
-        let at = cases.iter().position(|case| case.folder == folder && case.name == name);
-        let at = at.unwrap_or_else(|| panic!("there is no {folder}/{name}"));
-        let case = cases.swap_remove(at);
+    for (group, name, expected, observed) in golden::SENTENCES.iter().copied() {
+        let index = cases.iter().position(|case| case.folder == group && case.name == name);
+        let index = index.unwrap_or_else(|| panic!("there is no {group}/{name}"));
+        let case = cases.swap_remove(index);
         let finding = case.spec.examine(&case.story.history());
-        assert_eq!(finding.expected, expected, "{folder}/{name}");
-        assert_eq!(finding.observed, observed, "{folder}/{name}");
+        assert_eq!(finding.expected, expected, "{group}/{name}");
+        assert_eq!(finding.observed, observed, "{group}/{name}");
     }
 }
 
-/// A claim does not say for which destination it is, so with two of them no number is a number.
+/// A worker's report does not name its destination, so with two it cannot be attributed to either.
 #[test]
-fn claims_of_several_destinations_cannot_be_told() {
-    let mut told = 0;
+fn self_reported_evidence_is_inconclusive_with_two_destinations() {
+    let self_reported_cases = [
+        ("deliveries.exactly", "once-each"),
+        ("redelivery_counts", "as-expected"),
+        ("gaps", "between-the-two"),
+        ("not_redelivered", "never-again"),
+        ("not_redelivered.visible", "never-again-and-counted"),
+        ("order.delivery", "as-published"),
+        ("dead_letters.attempts", "each-failure"),
+        ("progress", "while-it-stood"),
+    ];
+    let mut judged = 0;
     for mut case in golden::cases() {
-        let by_claims = [
-            ("deliveries.exactly", "once-each"),
-            ("redelivery_counts", "as-expected"),
-            ("gaps", "between-the-two"),
-            ("not_redelivered", "never-again"),
-            ("not_redelivered.visible", "never-again-and-counted"),
-            ("order.delivery", "as-published"),
-            ("dead_letters.attempts", "each-failure"),
-            ("progress", "while-it-stood"),
-        ];
-        if by_claims.contains(&(case.folder, case.name)) {
-            told += 1;
+        if self_reported_cases.contains(&(case.folder, case.name)) {
+            judged += 1;
             case.spec.scope.destinations.insert(String::from("warehouse"));
             let finding = case.spec.examine(&case.story.history());
-            let shown = format!("{}: {}", case.folder, finding.observed);
-            assert_eq!(finding.result, FindingResult::Indeterminate, "{shown}");
+            let label = format!("{}: {}", case.folder, finding.observed);
+            assert_eq!(finding.result, FindingResult::Indeterminate, "{label}");
         }
     }
-    assert_eq!(told, 8);
+    assert_eq!(judged, 8);
 }
 
-/// The same history gives the same finding, and the events that it names are in it.
 #[test]
-fn findings_are_pure_and_name_the_events_that_break_the_rule() {
+fn findings_are_deterministic_and_have_the_expected_events_and_evidence_source() {
     for case in golden::cases() {
+        let label = format!("{}/{}", case.folder, case.name);
         let history = case.story.history();
-        let first = case.spec.examine(&history);
-        assert_eq!(first, case.spec.examine(&history));
-        if let Some(events) = case.events {
-            let events: BTreeSet<_> = events.iter().map(|n| story::id(*n)).collect();
-            assert_eq!(first.events, events, "{}/{}: {}", case.folder, case.name, first.observed);
+        let finding = case.spec.examine(&history);
+        assert_eq!(finding, case.spec.examine(&history));
+        if let Some(ordinals) = case.events {
+            let events: BTreeSet<_> = ordinals.iter().map(|n| story::id(*n)).collect();
+            assert_eq!(finding.events, events, "{label}: {}", finding.observed);
         }
-        if let Some(grade) = case.grade {
-            assert_eq!(first.grade, grade, "{}/{}", case.folder, case.name);
+        if let Some(source) = case.grade {
+            assert_eq!(finding.grade, source, "{label}");
         }
     }
 }
 
-/// Of a loss that was expected the events are named, and not only counted.
 #[test]
-fn a_hazard_that_is_shown_names_what_is_gone() {
-    let mut shown = 0;
-    for case in golden::cases().iter().filter(|case| ["lost", "unretained"].contains(&case.folder))
-    {
+fn expected_loss_names_the_lost_events() {
+    let mut losses = 0;
+    let cases = golden::cases();
+    for case in cases.iter().filter(|case| ["lost", "unretained"].contains(&case.folder)) {
         let finding = case.spec.examine(&case.story.history());
         if finding.result == FindingResult::Holds {
             assert!(!finding.events.is_empty(), "{}/{}", case.folder, case.name);
-            shown += 1;
+            losses += 1;
         }
     }
-    assert!(shown > 4, "{shown}");
+    assert!(losses > 4, "{losses}");
 }
 
 #[test]
 fn the_generated_histories_match_their_summaries() {
     let cases = golden::cases();
-    golden_file::assert_golden(root().join("records.ndjson"), &golden::summary::records(&cases));
-    golden_file::assert_golden(root().join("summary.txt"), &golden::summary::groups(&cases));
+    let records = golden::summary::records(&cases);
+    golden_file::assert_golden(fixtures_dir().join("records.ndjson"), &records);
+    let groups = golden::summary::groups(&cases);
+    golden_file::assert_golden(fixtures_dir().join("summary.txt"), &groups);
 }

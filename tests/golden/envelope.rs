@@ -1,6 +1,6 @@
-//! Golden histories of `dead_letters` with properties that a letter must carry.
-//! Nothing comes in; groups of cases come out.
-//! It must never hold a story longer than a screen.
+//! Cases for the `carries` and `keeps` keys of `dead_letters`: the properties (headers) that a dead
+//! letter must have, and the fields of its source message that it must preserve.
+//! The dead letter is always that of poison event 2.
 
 use std::collections::BTreeMap;
 
@@ -9,342 +9,348 @@ use ackproof::evidence::event::{
 };
 use ackproof::names::{CallOutcome, EvidenceSource, Operation, Role, TopicRole};
 
-use super::{Group, scope};
+use super::{CONSUMER, DLQ, Group, REDRIVER, RESTARTED, scope};
 use crate::story::*;
 
 pub fn groups() -> Vec<Group> {
-    vec![told(), times(), kept(), origin(), position(), subscription(), attempts()]
+    vec![
+        id_hash_and_text(),
+        seconds_after(),
+        preserved_fields(),
+        source_topic(),
+        source_position(),
+        source_subscription(),
+        attempts(),
+    ]
 }
 
-const A: &str = "consumer/1";
-const B: &str = "consumer/2";
-const LETTERS: TopicRole = TopicRole::DeadLetter;
-
-/// A poison event, read from the source, and its letter, which carries these properties.
-fn letter(carried: &[(&str, &str)]) -> Story {
-    start().all(source("7:1")).all(one("8:0", carried))
-}
-
-fn start() -> Story {
+fn published() -> Story {
     Story::new().all([poison(2), confirmed(2, "7:1")])
 }
 
-fn source(place: &str) -> Vec<Event> {
-    log(TopicRole::Source, &[(2, place)])
+fn source_log(position: &str) -> Vec<Event> {
+    log(TopicRole::Source, &[(2, position)])
 }
 
-fn one(place: &str, carried: &[(&str, &str)]) -> Vec<Event> {
-    let mut read = log(LETTERS, &[(2, place)]);
-    let Event::LogEntry(LogEntry { properties, .. }) = &mut read[0] else { unreachable!() };
+/// A final read of the DLQ that finds one message, with these additional properties.
+fn dlq_log(position: &str, carried: &[(&str, &str)]) -> Vec<Event> {
+    let mut events = log(DLQ, &[(2, position)]);
+    let Event::LogEntry(LogEntry { properties, .. }) = &mut events[0] else { unreachable!() };
     let carried = carried.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned()));
     properties.extend(carried);
-    read
+    events
 }
 
-fn spec(carries: &str) -> String {
+/// The runner read the source message, and a dead letter with these properties.
+fn dead_lettered(carried: &[(&str, &str)]) -> Story {
+    published().all(source_log("7:1")).all(dlq_log("8:0", carried))
+}
+
+fn spec_with(carries: &str) -> String {
     format!(
         r#"{{"dead_letters": {{"of": "poison", "copies": {{"at_least": 1}}, "fidelity": "id",
             "carries": {carries}}}}}"#
     )
 }
 
-fn told() -> Group {
-    let spec = spec(
+fn id_hash_and_text() -> Group {
+    let spec = spec_with(
         r#"{"id": "original_id", "hash": "fingerprint", "error": "any",
             "owner": {"text": "billing"}}"#,
     );
-    let right =
+    let correct =
         [("id", "e-0002"), ("hash", "payload-2"), ("error", "poison"), ("owner", "billing")];
-    let but = |name: &str, value: &str| {
-        let mut changed: BTreeMap<&str, &str> = right.into_iter().collect();
+    let replacing = |name: &str, value: &str| {
+        let mut changed: BTreeMap<&str, &str> = correct.into_iter().collect();
         changed.insert(name, value);
-        letter(&changed.into_iter().collect::<Vec<_>>())
+        dead_lettered(&changed.into_iter().collect::<Vec<_>>())
     };
-    let without = |name: &str| {
-        let left: Vec<_> = right.into_iter().filter(|(other, _)| *other != name).collect();
-        letter(&left)
+    let omitting = |omitted: &str| {
+        let remaining: Vec<_> = correct.into_iter().filter(|(name, _)| *name != omitted).collect();
+        dead_lettered(&remaining)
     };
-    // A second publication under the same id has another payload, and this is its letter.
+    // The event is published twice with different payloads. The dead letter has the other payload.
     let conflict = |fingerprint: &str| {
-        let story = but("hash", fingerprint).with(|event| {
-            if let Event::LogEntry(entry) = event {
-                entry.payload_sha256 = String::from("payload-other");
+        let history = replacing("hash", fingerprint).with(|event| {
+            if let Event::LogEntry(message) = event {
+                message.payload_sha256 = String::from("payload-other");
             }
         });
-        story.and(entry(TopicRole::Source, ReadKind::Final, 2, "7:2"))
+        history.and(entry(TopicRole::Source, ReadKind::Final, 2, "7:2"))
     };
     Group::check("dead_letters.carries", &spec, scope())
-        .holds("all", letter(&right))
+        .holds("all", dead_lettered(&correct))
         .graded(EvidenceSource::Broker)
         .holds("of-a-conflicting-copy", conflict("payload-other"))
         .violated("of-the-first-copy-on-the-letter-of-a-conflicting-one", &[2], {
             conflict("payload-2")
         })
-        .violated("another-id", &[2], but("id", "e-0001"))
-        .violated("another-fingerprint", &[2], but("hash", "payload-1"))
-        .violated("an-empty-error", &[2], but("error", ""))
-        .violated("another-owner", &[2], but("owner", "billings"))
-        .violated("no-id", &[2], without("id"))
-        .violated("no-fingerprint", &[2], without("hash"))
-        .violated("no-error", &[2], without("error"))
-        .violated("no-owner", &[2], without("owner"))
+        .violated("another-id", &[2], replacing("id", "e-0001"))
+        .violated("another-fingerprint", &[2], replacing("hash", "payload-1"))
+        .violated("an-empty-error", &[2], replacing("error", ""))
+        .violated("another-owner", &[2], replacing("owner", "billings"))
+        .violated("no-id", &[2], omitting("id"))
+        .violated("no-fingerprint", &[2], omitting("hash"))
+        .violated("no-error", &[2], omitting("error"))
+        .violated("no-owner", &[2], omitting("owner"))
         .violated("the-second-letter-carries-nothing", &[2], {
-            letter(&right).and(entry(LETTERS, ReadKind::Final, 2, "8:1"))
+            dead_lettered(&correct).and(entry(DLQ, ReadKind::Final, 2, "8:1"))
         })
-        .violated("no-letter", &[2], start().all(log(LETTERS, &[])))
-        .indeterminate("not-read", start().all(source("7:1")))
+        .violated("no-letter", &[2], published().all(log(DLQ, &[])))
+        .indeterminate("not-read", published().all(source_log("7:1")))
 }
 
-/// A message with this key and event time, alone in its topic.
-fn stamped(topic: TopicRole, place: &str, key: &str, time: Option<i64>) -> Vec<Event> {
-    let mut read = log(topic, &[(2, place)]);
-    let Event::LogEntry(entry) = &mut read[0] else { unreachable!() };
-    (entry.key, entry.event_time_ms) = (Some(key.to_owned()), time);
-    read
-}
-
-/// The unit was recorded when 1970 began, and took some milliseconds.
-fn times() -> Group {
-    let letter = |began_ms, due: &str| {
-        let (unit, run) = (String::from("u"), String::from("r"));
-        let first = Event::Unit { version: HISTORY_VERSION, unit, run, seed: 7, began_ms };
-        let due = one("8:0", &[("due", due)]);
-        Story::new().and(first).and(poison(2)).all(source("7:1")).all(due)
+/// The unit starts at the Unix epoch and lasts a few milliseconds.
+fn seconds_after() -> Group {
+    let spec = spec_with(r#"{"due": {"seconds_after": 86400}}"#);
+    let due_at = |began_ms, due: &str| {
+        let unit = String::from("u");
+        let run = String::from("r");
+        let header = Event::Unit { version: HISTORY_VERSION, unit, run, seed: 7, began_ms };
+        let history = Story::new().and(header).and(poison(2));
+        history.all(source_log("7:1")).all(dlq_log("8:0", &[("due", due)]))
     };
-    let a_day_later = r#"{"due": {"seconds_after": 86400}}"#;
-    Group::check("dead_letters.seconds_after", &spec(a_day_later), scope())
-        .holds("a-day-later", letter(Some(0), "1970-01-02T00:00:00.002Z"))
+    Group::check("dead_letters.seconds_after", &spec, scope())
+        .holds("a-day-later", due_at(Some(0), "1970-01-02T00:00:00.002Z"))
         .graded(EvidenceSource::Broker)
-        .violated("at-once", &[2], letter(Some(0), "1970-01-01T00:00:00Z"))
-        .violated("of-another-zone", &[2], letter(Some(0), "1970-01-02T01:00:00Z"))
-        .violated("a-number", &[2], letter(Some(0), "86400000"))
-        .indeterminate("nobody-knows-when", letter(None, "1970-01-02T00:00:00Z"))
+        .violated("at-once", &[2], due_at(Some(0), "1970-01-01T00:00:00Z"))
+        .violated("of-another-zone", &[2], due_at(Some(0), "1970-01-02T01:00:00Z"))
+        .violated("a-number", &[2], due_at(Some(0), "86400000"))
+        .indeterminate("nobody-knows-when", due_at(None, "1970-01-02T00:00:00Z"))
 }
 
-fn kept() -> Group {
+/// A final read that finds one message, with this key and event time.
+fn log_with(topic: TopicRole, position: &str, key: &str, time_ms: Option<i64>) -> Vec<Event> {
+    let mut events = log(topic, &[(2, position)]);
+    let Event::LogEntry(message) = &mut events[0] else { unreachable!() };
+    message.key = Some(key.to_owned());
+    message.event_time_ms = time_ms;
+    events
+}
+
+fn preserved_fields() -> Group {
     let spec = r#"{"dead_letters": {"of": "poison", "copies": {"at_least": 1}, "fidelity": "id",
         "keeps": ["key", "event_time"]}}"#;
-    let published = |key: &str, time| start().all(stamped(TopicRole::Source, "7:1", key, time));
-    let says =
-        |key: &str, time| published("k0", Some(1000)).all(stamped(LETTERS, "8:0", key, time));
+    let source =
+        |key: &str, time_ms| published().all(log_with(TopicRole::Source, "7:1", key, time_ms));
+    let original = || source("k0", Some(1000));
+    let dead_letter = |key: &str, time_ms| log_with(DLQ, "8:0", key, time_ms);
     Group::check("dead_letters.keeps", spec, scope())
-        .holds("both", says("k0", Some(1000)))
+        .holds("both", original().all(dead_letter("k0", Some(1000))))
         .graded(EvidenceSource::Broker)
         .holds("the-key-of-a-second-publication", {
-            published("k-9", Some(1000)).all(stamped(LETTERS, "8:0", "k-9", Some(1000)))
+            source("k-9", Some(1000)).all(dead_letter("k-9", Some(1000)))
         })
-        .violated("another-key", &[2], says("k-9", Some(1000)))
-        .violated("no-key", &[2], {
-            let letter = log(LETTERS, &[(2, "8:0")]);
-            published("k0", Some(1000)).all(letter)
-        })
-        .violated("the-time-of-the-letter", &[2], says("k0", Some(1001)))
-        .violated("no-time", &[2], says("k0", None))
+        .violated("another-key", &[2], original().all(dead_letter("k-9", Some(1000))))
+        .violated("no-key", &[2], original().all(log(DLQ, &[(2, "8:0")])))
+        .violated("the-time-of-the-letter", &[2], original().all(dead_letter("k0", Some(1001))))
+        .violated("no-time", &[2], original().all(dead_letter("k0", None)))
         .indeterminate("published-without-a-time", {
-            published("k0", None).all(stamped(LETTERS, "8:0", "k0", Some(1000)))
+            source("k0", None).all(dead_letter("k0", Some(1000)))
         })
-        .indeterminate("the-source-was-not-read", {
-            start().all(stamped(LETTERS, "8:0", "k0", Some(1000)))
-        })
+        .indeterminate("the-source-was-not-read", published().all(dead_letter("k0", Some(1000))))
 }
 
-fn origin() -> Group {
-    let spec = spec(r#"{"REAL_TOPIC": "source_topic"}"#);
-    let says = |topic: &str| letter(&[("REAL_TOPIC", topic)]);
+fn source_topic() -> Group {
+    let spec = spec_with(r#"{"REAL_TOPIC": "source_topic"}"#);
+    let naming = |topic: &str| dead_lettered(&[("REAL_TOPIC", topic)]);
+    let dlq_only = || dlq_log("8:0", &[("REAL_TOPIC", "orders")]);
     Group::check("dead_letters.source-topic", &spec, scope())
-        .holds("by-name", says("orders"))
+        .holds("by-name", naming("orders"))
         .graded(EvidenceSource::Broker)
-        .holds("with-its-scheme", says("persistent://orders"))
-        .holds("with-its-partition", says("persistent://orders-partition-3"))
-        .holds("by-the-producers-word", start().all(one("8:0", &[("REAL_TOPIC", "orders")])))
+        .holds("with-its-scheme", naming("persistent://orders"))
+        .holds("with-its-partition", naming("persistent://orders-partition-3"))
+        .holds("by-the-producers-word", published().all(dlq_only()))
         .graded(EvidenceSource::Claimed)
-        .violated("an-empty-name", &[2], says(""))
-        .violated("the-retry-topic", &[2], says("persistent://orders-RETRY"))
-        .violated("a-name-that-only-ends-like-a-partition", &[2], says("orders-partition-x"))
-        .violated("missing", &[2], letter(&[]))
-        .indeterminate("nothing-names-the-source", {
-            Story::new().and(poison(2)).all(one("8:0", &[("REAL_TOPIC", "orders")]))
-        })
+        .violated("an-empty-name", &[2], naming(""))
+        .violated("the-retry-topic", &[2], naming("persistent://orders-RETRY"))
+        .violated("a-name-that-only-ends-like-a-partition", &[2], naming("orders-partition-x"))
+        .violated("missing", &[2], dead_lettered(&[]))
+        .indeterminate("nothing-names-the-source", Story::new().and(poison(2)).all(dlq_only()))
 }
 
-/// Handed over by the retry topic, or at a place of the source.
-fn handed_over(who: &str, delivery: u32, position: &str) -> Event {
-    let Event::ClaimAt(at) = received(who, 2) else { unreachable!() };
-    let position = Some(position.parse().expect("a position"));
-    Event::ClaimAt(FailpointHit { delivery, position, ..at })
+/// The worker's `delivery`-th delivery of the event, from the source topic or the retry topic.
+fn delivered(worker: &str, delivery: u32, full_position: &str) -> Event {
+    let Event::ClaimAt(hit) = received(worker, 2) else { unreachable!() };
+    let position = Some(full_position.parse().expect("a position"));
+    Event::ClaimAt(FailpointHit { delivery, position, ..hit })
 }
 
-fn position() -> Group {
-    let spec = spec(r#"{"ORIGIN_MESSAGE_ID": "source_position"}"#);
-    let at = |value: &str| one("8:0", &[("ORIGIN_MESSAGE_ID", value)]);
-    let says = |value: &str| start().all(source("7:1")).all(at(value));
-    let kafka = |value: &str| {
-        let story = Story::new().all([poison(2), confirmed(2, "1@5")]).all(source("1@5"));
-        story.all(one("0@0", &[("ORIGIN_MESSAGE_ID", value)]))
+fn source_position() -> Group {
+    let spec = spec_with(r#"{"ORIGIN_MESSAGE_ID": "source_position"}"#);
+    let dead_letter = |origin: &str| dlq_log("8:0", &[("ORIGIN_MESSAGE_ID", origin)]);
+    let on_pulsar = |origin: &str| published().all(source_log("7:1")).all(dead_letter(origin));
+    let on_kafka = |origin: &str| {
+        let history = Story::new().all([poison(2), confirmed(2, "1@5")]).all(source_log("1@5"));
+        history.all(dlq_log("0@0", &[("ORIGIN_MESSAGE_ID", origin)]))
+    };
+    let after_redrive = |outcome| {
+        let redrive = call(REDRIVER, Operation::Redrive, 2, outcome, Some("orders/7:9"));
+        published().and(redrive).all(dead_letter("7:9:-1"))
     };
     Group::check("dead_letters.source-position", &spec, scope())
-        .holds("as-pulsar-clients-write-it", says("7:1:-1"))
+        .holds("as-pulsar-clients-write-it", on_pulsar("7:1:-1"))
         .graded(EvidenceSource::Broker)
-        .holds("in-a-batch", says("7:1:-1:4"))
-        .holds("as-the-runner-writes-it", says("orders/7:1"))
-        .holds("with-its-scheme", says("persistent://orders/7:1:4"))
-        .holds("by-offset", kafka("orders/1@5"))
-        .holds("by-the-producers-word", start().all(at("7:1:-1")))
+        .holds("in-a-batch", on_pulsar("7:1:-1:4"))
+        .holds("as-the-runner-writes-it", on_pulsar("orders/7:1"))
+        .holds("with-its-scheme", on_pulsar("persistent://orders/7:1:4"))
+        .holds("by-offset", on_kafka("orders/1@5"))
+        .holds("by-the-producers-word", published().all(dead_letter("7:1:-1")))
         .graded(EvidenceSource::Claimed)
-        .holds("of-a-redriven-copy", {
-            let copy =
-                call("redriver/1", Operation::Redrive, 2, CallOutcome::Ok, Some("orders/7:9"));
-            start().and(copy).all(at("7:9:-1"))
-        })
+        .holds("of-a-redriven-copy", after_redrive(CallOutcome::Ok))
         .holds("where-a-handler-had-it", {
-            start().and(handed_over(A, 1, "orders/7:9")).all(at("7:9:-1"))
+            published().and(delivered(CONSUMER, 1, "orders/7:9")).all(dead_letter("7:9:-1"))
         })
-        .violated("another-entry", &[2], says("7:2:-1"))
-        .violated("another-ledger", &[2], says("8:1:-1"))
-        .violated("another-topic", &[2], says("orders-RETRY/7:1"))
-        .violated("another-offset", &[2], kafka("orders/1@6"))
-        .violated("another-partition", &[2], kafka("orders/0@5"))
-        .violated("no-position", &[2], says("7:1"))
-        .violated("too-many-numbers", &[2], says("7:1:-1:4:0"))
-        .violated("no-numbers", &[2], says("first"))
-        .violated("an-offset-is-no-entry", &[2], kafka("1:5:-1"))
+        .violated("another-entry", &[2], on_pulsar("7:2:-1"))
+        .violated("another-ledger", &[2], on_pulsar("8:1:-1"))
+        .violated("another-topic", &[2], on_pulsar("orders-RETRY/7:1"))
+        .violated("another-offset", &[2], on_kafka("orders/1@6"))
+        .violated("another-partition", &[2], on_kafka("orders/0@5"))
+        .violated("no-position", &[2], on_pulsar("7:1"))
+        .violated("too-many-numbers", &[2], on_pulsar("7:1:-1:4:0"))
+        .violated("no-numbers", &[2], on_pulsar("first"))
+        .violated("an-offset-is-no-entry", &[2], on_kafka("1:5:-1"))
         .violated("where-the-retry-topic-had-it", &[2], {
-            let retried = handed_over(A, 1, "orders-RETRY/9:0");
-            start().and(retried).all(at("9:0:-1"))
+            published().and(delivered(CONSUMER, 1, "orders-RETRY/9:0")).all(dead_letter("9:0:-1"))
         })
-        .violated("a-failed-redrive-is-nowhere", &[2], {
-            let copy =
-                call("redriver/1", Operation::Redrive, 2, CallOutcome::Error, Some("orders/7:9"));
-            start().and(copy).all(at("7:9:-1"))
-        })
-        .indeterminate("nothing-says-where", Story::new().and(poison(2)).all(at("7:1:-1")))
+        .violated("a-failed-redrive-is-nowhere", &[2], after_redrive(CallOutcome::Error))
+        .indeterminate("nothing-says-where", Story::new().and(poison(2)).all(dead_letter("7:1:-1")))
 }
 
-fn subscription() -> Group {
-    let spec = spec(r#"{"of": "source_subscription"}"#);
-    let says = |name: &str| one("8:0", &[("of", name)]);
-    let group = |who: &str, name: &str| Event::ClaimOptions {
-        process: process(who),
-        effective: BTreeMap::from([(String::from("group.id"), name.to_owned())]),
+fn source_subscription() -> Group {
+    let spec = spec_with(r#"{"of": "source_subscription"}"#);
+    let naming = |subscription: &str| dlq_log("8:0", &[("of", subscription)]);
+    // The broker's statistics list the subscriptions of the topic.
+    let listed = || published().and(source_counts(1));
+    let group_option = |worker: &str, group_id: &str| Event::ClaimOptions {
+        process: process(worker),
+        effective: BTreeMap::from([(String::from("group.id"), group_id.to_owned())]),
     };
     Group::check("dead_letters.source-subscription", &spec, scope())
-        .holds("listed-by-the-broker", start().and(source_counts(1)).all(says(SHOP)))
+        .holds("listed-by-the-broker", listed().all(naming(SHOP)))
         .graded(EvidenceSource::Broker)
-        .holds("named-by-the-consumer", start().and(group(A, "g")).all(says("g")))
+        .holds("named-by-the-consumer", {
+            published().and(group_option(CONSUMER, "g")).all(naming("g"))
+        })
         .graded(EvidenceSource::Claimed)
-        .violated("another", &[2], start().and(source_counts(1)).all(says("other")))
+        .violated("another", &[2], listed().all(naming("other")))
         .violated("listed-and-another-is-named", &[2], {
-            start().and(source_counts(1)).and(group(A, "g")).all(says("g"))
+            listed().and(group_option(CONSUMER, "g")).all(naming("g"))
         })
-        .violated("missing", &[2], start().and(source_counts(1)).all(one("8:0", &[])))
-        .indeterminate("nobody-is-known", start().all(says(SHOP)))
+        .violated("missing", &[2], listed().all(dlq_log("8:0", &[])))
+        .indeterminate("nobody-is-known", published().all(naming(SHOP)))
         .indeterminate("the-redrivers-group-is-another", {
-            let redriver = "redriver/1";
-            let named = [started(redriver, Role::Redriver), group(redriver, "g")];
-            start().all(named).all(says("g"))
+            let redriver = [started(REDRIVER, Role::Redriver), group_option(REDRIVER, "g")];
+            published().all(redriver).all(naming("g"))
         })
 }
 
-/// A handling that failed, by what its worker says.
-fn failed(who: &str, delivery: u32, error: &str) -> [Event; 2] {
-    let effect = call(who, Operation::Effect, 2, CallOutcome::Error, None);
-    let Event::ClaimResult(result) = effect else { unreachable!() };
-    let error = Some(error.to_owned());
-    let delivery_of = Some(delivery);
-    let result = CallResult { error, delivery: delivery_of, ..result };
-    [handed_over(who, delivery, "orders/7:1"), Event::ClaimResult(result)]
+/// A delivery, and the worker's report that its effect failed with this error.
+fn failed(worker: &str, delivery: u32, error: &str) -> [Event; 2] {
+    let report = call(worker, Operation::Effect, 2, CallOutcome::Error, None);
+    let Event::ClaimResult(result) = report else { unreachable!() };
+    let result = CallResult { error: Some(error.to_owned()), delivery: Some(delivery), ..result };
+    [delivered(worker, delivery, "orders/7:1"), Event::ClaimResult(result)]
 }
 
-/// Two handlings that failed in one process.
-fn twice() -> Story {
-    start().all(failed(A, 1, "poison")).all(failed(A, 2, "poison"))
+fn failed_once(error: &str) -> Story {
+    published().all(failed(CONSUMER, 1, error))
 }
 
-/// The letter that follows states so many attempts.
-fn says(story: Story, value: &str) -> Story {
-    story.all(one("8:0", &[("attempts", value)]))
+fn failed_twice() -> Story {
+    failed_once("poison").all(failed(CONSUMER, 2, "poison"))
 }
 
+/// The first process crashed without reporting a failure, and the second one failed.
+fn crashed_then_failed() -> Story {
+    published().and(delivered(CONSUMER, 1, "orders/7:1")).all(failed(RESTARTED, 1, "poison"))
+}
+
+/// The consumer's report of its publish to the DLQ.
+fn dlq_publish(outcome: CallOutcome, full_position: &str) -> Event {
+    call(CONSUMER, Operation::DeadLetter, 2, outcome, Some(full_position))
+}
+
+/// The runner reads a dead letter whose `attempts` property has this value.
+fn read_attempts(history: Story, value: &str) -> Story {
+    history.all(dlq_log("8:0", &[("attempts", value)]))
+}
+
+/// Like `read_attempts`, after the consumer has reported that it published the dead letter.
+fn write_attempts(history: Story, value: &str) -> Story {
+    read_attempts(history.and(dlq_publish(CallOutcome::Ok, "letters/8:0")), value)
+}
+
+/// The value must be at least the number of handler failures, and at most that of deliveries.
 fn attempts() -> Group {
-    let spec = spec(r#"{"attempts": "attempts"}"#);
-    let written = call(A, Operation::DeadLetter, 2, CallOutcome::Ok, Some("letters/8:0"));
-    let wrote = |value: &str| says(twice().and(written.clone()), value);
-    let killed = || start().and(handed_over(A, 1, "orders/7:1")).all(failed(B, 1, "poison"));
+    let spec = spec_with(r#"{"attempts": "attempts"}"#);
+    let database_down = || failed_once("no connection");
     let group = Group::check("dead_letters.attempts", &spec, scope())
-        .holds("each-failure", wrote("2"))
+        .holds("each-failure", write_attempts(failed_twice(), "2"))
         .graded(EvidenceSource::Claimed)
-        .holds("a-death-is-no-failure", says(killed().and(written.clone()), "1"))
-        .holds("a-death-is-an-attempt", says(killed().and(written.clone()), "2"))
+        .holds("a-death-is-no-failure", write_attempts(crashed_then_failed(), "1"))
+        .holds("a-death-is-an-attempt", write_attempts(crashed_then_failed(), "2"))
         .violated("a-conflict-is-a-failure", &[2], {
-            let conflict = |event: &mut Event| {
+            let two_conflicts = failed_twice().with(|event| {
                 if let Event::ClaimResult(result) = event
                     && result.operation == Operation::Effect
                 {
                     result.outcome = CallOutcome::Conflict;
                 }
-            };
-            says(twice().with(conflict).and(written.clone()), "1")
+            });
+            write_attempts(two_conflicts, "1")
         })
         .holds("the-database-behind-it-is-no-failure", {
-            let story = start().all(failed(A, 1, "no connection")).all(failed(A, 2, "poison"));
-            says(story.and(written.clone()), "1")
+            write_attempts(database_down().all(failed(CONSUMER, 2, "poison")), "1")
         })
         .holds("the-failure-is-of-one-handing-over-in-its-process", {
-            let down =
-                start().all(failed(A, 1, "no connection")).all(failed(A, 2, "no connection"));
-            says(down.all(failed(A, 3, "poison")).and(written.clone()), "1")
+            let down_twice = database_down().all(failed(CONSUMER, 2, "no connection"));
+            write_attempts(down_twice.all(failed(CONSUMER, 3, "poison")), "1")
         })
         .holds("the-failure-of-another-event-is-its-own", {
-            let [_, Event::ClaimResult(other)] = failed(A, 1, "poison") else { unreachable!() };
-            let other = Event::ClaimResult(CallResult { event: id(1), ..other });
-            let story = start().all(failed(A, 1, "no connection")).and(other);
-            says(story.all(failed(A, 2, "poison")).and(written.clone()), "1")
+            let [_, Event::ClaimResult(result)] = failed(CONSUMER, 1, "poison") else {
+                unreachable!()
+            };
+            let unrelated_failure = Event::ClaimResult(CallResult { event: id(1), ..result });
+            let history = database_down().and(unrelated_failure);
+            write_attempts(history.all(failed(CONSUMER, 2, "poison")), "1")
         })
         .holds("handed-over-once-more-afterwards", {
-            says(twice().and(written.clone()).all(failed(B, 1, "poison")), "2")
+            let history = failed_twice().and(dlq_publish(CallOutcome::Ok, "letters/8:0"));
+            read_attempts(history.all(failed(RESTARTED, 1, "poison")), "2")
         })
         .holds("of-the-redriven-copy-alone", {
-            let copy = [handed_over(B, 1, "orders/7:9")];
-            says(twice().all(copy).and(written.clone()), "1")
+            write_attempts(failed_twice().and(delivered(RESTARTED, 1, "orders/7:9")), "1")
         })
         .holds("over-the-retry-topic", {
-            let retried = [handed_over(B, 1, "orders-RETRY/9:0")];
-            says(twice().all(retried).and(written.clone()), "3")
+            write_attempts(failed_twice().and(delivered(RESTARTED, 1, "orders-RETRY/9:0")), "3")
         })
-        .holds("as-many-without-a-word-of-the-letter", says(twice(), "2"))
-        .violated("one-forgotten", &[2], wrote("1"))
-        .violated("failed-for-good", &[2], {
-            let story = start().all(failed(A, 1, "rejected")).all(failed(A, 2, "undecodable"));
-            says(story.and(written.clone()), "1")
-        })
-        .violated("one-more", &[2], wrote("3"))
-        .violated("none", &[2], says(killed().and(written.clone()), "0"))
-        .violated("no-number", &[2], wrote("two"))
-        .violated("more-without-a-word-of-the-letter", &[2], says(twice(), "3"))
-        .violated("none-without-a-word-of-the-letter", &[2], says(twice(), "0"))
-        .violated("only-what-came-after-the-letter", &[2], {
-            says(
-                start()
-                    .all(failed(A, 1, "poison"))
-                    .and(written.clone())
-                    .all(failed(B, 1, "poison")),
-                "2",
-            )
-        });
-    untold_attempts(group)
+        .holds("as-many-without-a-word-of-the-letter", read_attempts(failed_twice(), "2"));
+    add_wrong_or_unverifiable_attempts(group)
 }
 
-fn untold_attempts(group: Group) -> Group {
+fn add_wrong_or_unverifiable_attempts(group: Group) -> Group {
     group
-        .indeterminate("when-was-it-written", says(twice(), "1"))
+        .violated("one-forgotten", &[2], write_attempts(failed_twice(), "1"))
+        .violated("failed-for-good", &[2], {
+            write_attempts(failed_once("rejected").all(failed(CONSUMER, 2, "undecodable")), "1")
+        })
+        .violated("one-more", &[2], write_attempts(failed_twice(), "3"))
+        .violated("none", &[2], write_attempts(crashed_then_failed(), "0"))
+        .violated("no-number", &[2], write_attempts(failed_twice(), "two"))
+        .violated("more-without-a-word-of-the-letter", &[2], read_attempts(failed_twice(), "3"))
+        .violated("none-without-a-word-of-the-letter", &[2], read_attempts(failed_twice(), "0"))
+        .violated("only-what-came-after-the-letter", &[2], {
+            let history = failed_once("poison").and(dlq_publish(CallOutcome::Ok, "letters/8:0"));
+            read_attempts(history.all(failed(RESTARTED, 1, "poison")), "2")
+        })
+        .indeterminate("when-was-it-written", read_attempts(failed_twice(), "1"))
         .indeterminate("written-elsewhere", {
-            let elsewhere = call(A, Operation::DeadLetter, 2, CallOutcome::Ok, Some("letters/8:5"));
-            says(twice().and(elsewhere), "1")
+            read_attempts(failed_twice().and(dlq_publish(CallOutcome::Ok, "letters/8:5")), "1")
         })
         .indeterminate("not-confirmed", {
-            let lost = call(A, Operation::DeadLetter, 2, CallOutcome::Unknown, Some("letters/8:0"));
-            says(twice().and(lost), "1")
+            read_attempts(failed_twice().and(dlq_publish(CallOutcome::Unknown, "letters/8:0")), "1")
         })
-        .indeterminate("no-handler-had-it", says(start(), "2"))
+        .indeterminate("no-handler-had-it", read_attempts(published(), "2"))
         .graded(EvidenceSource::Broker)
 }

@@ -1,10 +1,9 @@
-//! Golden histories of `takes_over` and `survives`: a server that is exchanged, and what it keeps.
-//! Nothing comes in; groups of cases come out.
-//! It must never hold a story longer than a screen.
+//! Cases for the checks of broker upgrades: `takes_over` (the new version accepts the data) and
+//! `survives` (messages, offsets and settings are unchanged).
 
 use ackproof::checks::Scope;
 use ackproof::evidence::cursor::Cursor;
-use ackproof::evidence::event::{ContainerState, Event, FaultStage, ReadKind};
+use ackproof::evidence::event::{ContainerState, Event, FaultStage, LogEntry, ReadKind};
 use ackproof::names::{EvidenceSource, Properties, ServerKind, TopicRole};
 use ackproof::spec::FaultSpec;
 use ackproof::spec::cut::ServerRole;
@@ -12,15 +11,17 @@ use ackproof::spec::restart::ShutdownMode;
 use ackproof::spec::swap::{ServerUpgradePath, SwapSpec, UpgradeOutcome, UpgradeSide};
 use ackproof::suite::duration::DurationSpec;
 
-use super::{Group, scope};
+use super::{CONSUMER, DLQ, Group, RESTARTED, scope};
 use crate::story::*;
 
+const BOTH_MESSAGES: &[(u32, &str)] = &[(1, "0@0"), (2, "0@1")];
+
 pub fn groups() -> Vec<Group> {
-    vec![takes_over(UpgradeOutcome::TakesOver), takes_over(UpgradeOutcome::Refuses), survives()]
+    vec![takeover_expected(), refusal_expected(), survives()]
 }
 
-/// The first way of the path is the one that is taken.
-fn on_path(forth: UpgradeOutcome) -> Scope {
+/// A scenario that upgrades Kafka and does not roll back. Its upgrade path declares `expected`.
+fn upgrade_scope(expected: UpgradeOutcome) -> Scope {
     let swap = SwapSpec {
         id: String::from("upgrade"),
         target: ServerRole::Broker,
@@ -35,18 +36,23 @@ fn on_path(forth: UpgradeOutcome) -> Scope {
         server: ServerKind::Kafka,
         from: String::from("4.1.2"),
         to: String::from("4.3.1"),
-        forth,
+        forth: expected,
         back: UpgradeOutcome::TakesOver,
     };
     Scope { faults: vec![FaultSpec::Swap(swap)], path: Some(path), ..scope() }
 }
 
-fn begins() -> Event {
+fn upgrade_started() -> Event {
     fault("upgrade", FaultStage::Triggered { process: None, point: None, event: None })
 }
 
-fn refused() -> Event {
-    let now = ContainerState {
+fn broker_ready() -> Event {
+    healed("upgrade")
+}
+
+/// The new version exited instead of starting on the existing data.
+fn broker_refused() -> Event {
+    let container = ContainerState {
         server: ServerKind::Kafka,
         node: None,
         running: false,
@@ -55,119 +61,144 @@ fn refused() -> Event {
         started_at: String::from("later"),
         exit_code: Some(1),
     };
-    let (pin, said) = (String::from("4.3.1"), String::from("unknown record version"));
-    fault("upgrade", FaultStage::Refused { pin, now, said })
-}
-
-fn never_ready() -> Event {
-    fault("upgrade", FaultStage::Healed { proof: String::from("no answer"), verified: false })
-}
-
-fn takes_over(forth: UpgradeOutcome) -> Group {
-    let begun = || Story::new().and(begins());
-    let (taken, refusal) =
-        (begun().and(healed("upgrade")), begun().all([refused(), healed("upgrade")]));
-    let (folder, spec) = ("takes_over", r#"{"takes_over": {}}"#);
-    let group = match forth {
-        UpgradeOutcome::TakesOver => Group::check(folder, spec, on_path(forth))
-            .holds("goes-on-with-the-data", taken)
-            .graded(EvidenceSource::Broker)
-            .holds(
-                "one-broker-after-the-other",
-                begun().all([healed("upgrade"), healed("upgrade")]),
-            )
-            .violated("ended-by-itself", &[], refusal)
-            .violated("the-second-broker-ended-by-itself", &[], {
-                begun().all([healed("upgrade"), refused(), healed("upgrade")])
-            }),
-        UpgradeOutcome::Refuses => Group::check("takes_over.refused", spec, on_path(forth))
-            .holds("refused-as-expected", refusal)
-            .violated("took-them-all-the-same", &[], taken),
+    let stage = FaultStage::Refused {
+        pin: String::from("4.3.1"),
+        now: container,
+        said: String::from("unknown record version"),
     };
+    fault("upgrade", stage)
+}
+
+fn upgrading() -> Story {
+    Story::new().and(upgrade_started())
+}
+
+fn takeover_expected() -> Group {
+    let scope = upgrade_scope(UpgradeOutcome::TakesOver);
+    let group = Group::check("takes_over", r#"{"takes_over": {}}"#, scope)
+        .holds("goes-on-with-the-data", upgrading().and(broker_ready()))
+        .graded(EvidenceSource::Broker)
+        .holds("one-broker-after-the-other", upgrading().all([broker_ready(), broker_ready()]))
+        .violated("ended-by-itself", &[], upgrading().all([broker_refused(), broker_ready()]))
+        .violated("the-second-broker-ended-by-itself", &[], {
+            upgrading().all([broker_ready(), broker_refused(), broker_ready()])
+        });
+    add_unfinished_upgrades(group)
+}
+
+fn refusal_expected() -> Group {
+    let scope = upgrade_scope(UpgradeOutcome::Refuses);
+    let group = Group::check("takes_over.refused", r#"{"takes_over": {}}"#, scope)
+        .holds("refused-as-expected", upgrading().all([broker_refused(), broker_ready()]))
+        .violated("took-them-all-the-same", &[], upgrading().and(broker_ready()));
+    add_unfinished_upgrades(group)
+}
+
+fn add_unfinished_upgrades(group: Group) -> Group {
+    let timed_out = FaultStage::Healed { proof: String::from("no answer"), verified: false };
     group
-        .indeterminate("never-ready", begun().and(never_ready()))
+        .indeterminate("never-ready", upgrading().and(fault("upgrade", timed_out)))
         .indeterminate("another-fault", Story::new().and(healed("other")))
 }
 
-/// Nobody has begun with it, so that no message tells.
-fn forgotten() -> Story {
-    let read = |cursor: Cursor| {
-        let stands = stands_at(TopicRole::Source, SHOP, ReadKind::During, cursor);
-        [stands].into_iter().chain(read(TopicRole::Source, ReadKind::During, &[(1, "7:0")]))
-    };
-    let before = Story::new().and(planned(1)).all(read(mark((7, -1)))).and(begins());
-    before.and(healed("upgrade")).all(read(Cursor::Absent))
+/// A read of the source topic's cursor and messages, before or after the upgrade.
+fn source_state(cursor: Cursor, messages: &[(u32, &str)]) -> Vec<Event> {
+    let mut events = vec![stands_at(TopicRole::Source, SHOP, ReadKind::During, cursor)];
+    events.extend(read(TopicRole::Source, ReadKind::During, messages));
+    events
 }
 
-/// Event 1 is acknowledged, 2 is not, 3 is a dead letter.
-fn survives() -> Group {
-    let spec = r#"{"survives": {"during": "upgrade"}}"#;
-    let source = |next: i64, messages: &[(u32, &str)]| {
-        let stands = stands_at(TopicRole::Source, SHOP, ReadKind::During, committed(next));
-        let read = read(TopicRole::Source, ReadKind::During, messages);
-        std::iter::once(stands).chain(read).collect::<Vec<_>>()
-    };
-    let letters =
-        |messages: &[(u32, &str)]| read(TopicRole::DeadLetter, ReadKind::During, messages);
-    let both: &[(u32, &str)] = &[(1, "0@0"), (2, "0@1")];
-    let before = || {
-        let story = Story::new().all([planned(1), planned(2), poison(3)]);
-        let story = story.and(received("consumer/1", 1)).all(source(1, both));
-        story.all(letters(&[(3, "0@0")])).and(begins())
-    };
-    let after = |next: i64, messages: &[(u32, &str)]| {
-        before().and(healed("upgrade")).all(source(next, messages)).all(letters(&[(3, "0@0")]))
-    };
-    let changed = |change: fn(&mut ackproof::evidence::event::LogEntry)| {
-        let mut again = source(1, both);
-        if let Some(Event::LogEntry(entry)) = again.get_mut(2) {
-            change(entry);
-        }
-        before().and(healed("upgrade")).all(again).all(letters(&[(3, "0@0")]))
-    };
+fn original_source() -> Vec<Event> {
+    source_state(committed(1), BOTH_MESSAGES)
+}
+
+fn original_dlq() -> Vec<Event> {
+    read(DLQ, ReadKind::During, &[(3, "0@0")])
+}
+
+/// The upgrade starts when event 1 is acknowledged, 2 is pending and 3 is in the DLQ.
+fn upgrading_with_data() -> Story {
+    Story::new()
+        .all([planned(1), planned(2), poison(3)])
+        .and(received(CONSUMER, 1))
+        .all(original_source())
+        .all(original_dlq())
+        .and(upgrade_started())
+}
+
+fn upgraded() -> Story {
+    upgrading_with_data().and(broker_ready())
+}
+
+/// The subscription had acknowledged nothing, so only its cursor shows that it is gone.
+fn subscription_lost() -> Story {
+    let state = |cursor: Cursor| source_state(cursor, &[(1, "7:0")]);
+    let before = Story::new().and(planned(1)).all(state(mark((7, -1))));
+    before.all([upgrade_started(), broker_ready()]).all(state(Cursor::Absent))
+}
+
+/// The upgrade changed the pending message.
+fn message_changed(edit: fn(&mut LogEntry)) -> Story {
+    let mut events = original_source();
+    if let Some(Event::LogEntry(message)) = events.get_mut(2) {
+        edit(message);
+    }
+    upgraded().all(events).all(original_dlq())
+}
+
+/// `retention.ms` as read before the upgrade, and optionally after it.
+fn with_retention(before: &str, after: Option<&str>) -> Story {
     let setting = |value: &str| {
         let values = Properties::from([(String::from("retention.ms"), value.to_owned())]);
         Event::Settings { values }
     };
-    let kept = |first: &str, then: Option<&str>| {
-        let story = Story::new().and(setting(first)).and(planned(2)).all(source(1, both));
-        let story = story.all([begins(), healed("upgrade")]).all(then.map(setting));
-        story.all(source(1, both))
+    let history = Story::new().and(setting(before)).and(planned(2)).all(original_source());
+    history.all([upgrade_started(), broker_ready()]).all(after.map(setting)).all(original_source())
+}
+
+fn survives() -> Group {
+    let spec = r#"{"survives": {"during": "upgrade"}}"#;
+    let after = |next_offset: i64, messages: &[(u32, &str)]| {
+        upgraded().all(source_state(committed(next_offset), messages)).all(original_dlq())
     };
     Group::check("survives", spec, scope())
-        .holds("everything-is-as-it-was", after(1, both))
+        .holds("everything-is-as-it-was", after(1, BOTH_MESSAGES))
         .graded(EvidenceSource::Broker)
         .holds("what-is-done-may-go", after(1, &[(2, "0@1")]))
         .holds("what-comes-later-is-another-story", {
-            after(1, both).and(received("consumer/2", 2)).all(source(2, both))
+            let later_read = source_state(committed(2), BOTH_MESSAGES);
+            after(1, BOTH_MESSAGES).and(received(RESTARTED, 2)).all(later_read)
         })
         .violated("a-message-is-gone", &[2], after(1, &[(1, "0@0")]))
         .violated("a-dead-letter-is-gone", &[3], {
-            before().and(healed("upgrade")).all(source(1, both)).all(letters(&[]))
+            upgraded().all(original_source()).all(read(DLQ, ReadKind::During, &[]))
         })
-        .violated("a-subscription-is-forgotten", &[], forgotten())
-        .violated("done-with-nobody-at-work", &[2], after(2, both))
-        .violated("done-before-and-now-to-be-done-again", &[1], after(0, both))
-        .violated("another-payload", &[2], changed(|entry| entry.payload_sha256 = "?".to_owned()))
+        .violated("a-subscription-is-forgotten", &[], subscription_lost())
+        .violated("done-with-nobody-at-work", &[2], after(2, BOTH_MESSAGES))
+        .violated("done-before-and-now-to-be-done-again", &[1], after(0, BOTH_MESSAGES))
+        .violated("another-payload", &[2], {
+            message_changed(|message| message.payload_sha256 = "?".to_owned())
+        })
         .violated("another-attempt-count", &[2], {
-            changed(|entry| {
-                entry.properties.insert(String::from("RECONSUMETIMES"), String::from("1"));
+            message_changed(|message| {
+                message.properties.insert(String::from("RECONSUMETIMES"), String::from("1"));
             })
         })
         .violated("nobody-published-it", &[4], after(1, &[(1, "0@0"), (2, "0@1"), (4, "0@2")]))
-        .holds("the-settings-are-as-they-were", kept("60000", Some("60000")))
-        .violated("another-setting", &[], kept("60000", Some("604800000")))
-        .indeterminate("settings-were-not-read-again", kept("60000", None))
+        .holds("the-settings-are-as-they-were", with_retention("60000", Some("60000")))
+        .violated("another-setting", &[], with_retention("60000", Some("604800000")))
+        .indeterminate("settings-were-not-read-again", with_retention("60000", None))
         .indeterminate("nothing-was-there", {
-            let before = Story::new().and(planned(1)).all(source(0, &[])).and(begins());
-            before.and(healed("upgrade")).all(source(0, &[]))
+            let empty_topic = || source_state(committed(0), &[]);
+            let before = Story::new().and(planned(1)).all(empty_topic());
+            before.all([upgrade_started(), broker_ready()]).all(empty_topic())
         })
         .indeterminate("a-worker-was-there", {
-            let met = before().all([received("consumer/1", 2), healed("upgrade")]);
-            met.all(source(1, both)).all(letters(&[(3, "0@0")]))
+            let history = upgrading_with_data().all([received(CONSUMER, 2), broker_ready()]);
+            history.all(original_source()).all(original_dlq())
         })
-        .indeterminate("letters-were-not-read-again", {
-            before().and(healed("upgrade")).all(source(1, both))
+        .indeterminate("letters-were-not-read-again", upgraded().all(original_source()))
+        .indeterminate("never-over", {
+            upgrading_with_data().all(original_source()).all(original_dlq())
         })
-        .indeterminate("never-over", before().all(source(1, both)).all(letters(&[(3, "0@0")])))
 }

@@ -1,37 +1,37 @@
-//! Golden histories of `conserved` and `lost`: what became of an event.
-//! Nothing comes in; groups of cases come out.
-//! It must never call something lost here that a position would bring back.
+//! Cases for `conserved` and `lost`, which judge each event's final state (its disposition): an
+//! effect, a dead letter, backlog and so on. An event that can still be redelivered is not lost.
 
+use ackproof::checks::Scope;
 use ackproof::evidence::cursor::{Cursor, SharePartitionState};
 use ackproof::evidence::event::{Event, ReadKind};
 use ackproof::names::{CallOutcome, Operation, TopicRole};
 
-use super::{Group, scope};
+use super::{CONSUMER, DLQ, Group, RESTARTED, is_end_of_read, is_settle_step, scope};
 use crate::story::*;
 
+const CONSERVED: &str = r#"{"conserved": {}}"#;
+
 pub fn groups() -> Vec<Group> {
-    vec![drained(), open(), redriven_letters(), two_destinations(), compacted(), lost()]
+    vec![drained(), not_drained(), with_redriver(), two_destinations(), compacted(), lost()]
 }
 
-const A: &str = "consumer/1";
-
-/// Kafka: one event, confirmed and in the log.
-fn one() -> Story {
+/// Event 1 was published to Kafka and is in the log. The group's offset has not been read yet.
+fn in_log() -> Story {
     Story::new()
         .all([planned(1), confirmed(1, "0@0")])
         .all(log(TopicRole::Source, &[(1, "0@0")]))
         .and(reads_done())
 }
 
-fn acked(story: Story) -> Story {
-    story.and(stands(committed(1)))
+fn acked() -> Story {
+    in_log().and(stands(committed(1)))
 }
 
-fn left(story: Story) -> Story {
-    story.and(stands(committed(0)))
+fn unacked() -> Story {
+    in_log().and(stands(committed(0)))
 }
 
-/// Pulsar: one event, confirmed, acknowledged and trimmed.
+/// Event 1 was published to Pulsar, acknowledged and trimmed.
 fn trimmed() -> Story {
     Story::new()
         .all([planned(1), confirmed(1, "7:0")])
@@ -40,234 +40,227 @@ fn trimmed() -> Story {
         .and(reads_done())
 }
 
-fn letter(story: Story, place: &str) -> Story {
-    story.all(log(TopicRole::DeadLetter, &[(1, place)]))
+fn first_effect() -> Event {
+    effect(1, CONSUMER, 1)
 }
 
-fn quarantined(story: Story) -> Story {
-    set_apart(story, "f")
+fn duplicate_effects() -> [Event; 2] {
+    [first_effect(), effect(2, CONSUMER, 1)]
 }
 
-fn set_apart(story: Story, fingerprint: &str) -> Story {
-    let (destination, fingerprint) = (SHOP.to_owned(), fingerprint.to_owned());
-    story.and(Event::QuarantineRow { event: id(1), destination, fingerprint })
+/// A final read of the DLQ that finds event 1.
+fn dead_letter(position: &str) -> Vec<Event> {
+    log(DLQ, &[(1, position)])
+}
+
+fn quarantine_row(fingerprint: &str) -> Event {
+    let fingerprint = fingerprint.to_owned();
+    Event::QuarantineRow { event: id(1), destination: SHOP.to_owned(), fingerprint }
+}
+
+/// The consumer quarantined a message with the id of event 1 and a different payload.
+fn quarantined_conflict() -> Event {
+    quarantine_row("f")
+}
+
+fn is_call_result(event: &Event) -> bool {
+    matches!(event, Event::ClaimResult(_))
 }
 
 fn drained() -> Group {
-    let nowhere = |story: Story| story.all(log(TopicRole::DeadLetter, &[]));
-    let group = Group::check("conserved", r#"{"conserved": {}}"#, scope())
-        .holds("effect", acked(one()).and(effect(1, A, 1)))
-        .holds("dead-letter-that-nobody-has-read", letter(acked(one()), "0@0"))
+    let processed = || acked().and(first_effect());
+    let group = Group::check("conserved", CONSERVED, scope())
+        .holds("effect", processed())
+        .holds("dead-letter-that-nobody-has-read", acked().all(dead_letter("0@0")))
         .holds("dead-letter-with-a-subscription", {
-            letter(trimmed(), "8:0").and(letter_counts(ReadKind::Final, 1, &["somebody"]))
+            trimmed().all(dead_letter("8:0")).and(letter_counts(ReadKind::Final, 1, &["somebody"]))
         })
-        .holds("rejected", acked(one()).and(rejected(1)))
-        .violated("effect-and-rejected", &[1], acked(one()).all([effect(1, A, 1), rejected(1)]))
-        .holds("quarantined", set_apart(acked(one()), "payload-1"))
-        .violated("a-conflicting-copy-alone", &[1], quarantined(acked(one())))
-        .holds("first-effect-and-a-conflicting-copy", {
-            quarantined(acked(one()).and(effect(1, A, 1)))
-        })
+        .holds("rejected", acked().and(rejected(1)))
+        .violated("effect-and-rejected", &[1], processed().and(rejected(1)))
+        .holds("quarantined", acked().and(quarantine_row("payload-1")))
+        .violated("a-conflicting-copy-alone", &[1], acked().and(quarantined_conflict()))
+        .holds("first-effect-and-a-conflicting-copy", processed().and(quarantined_conflict()))
         .holds("first-effect-and-the-letter-of-a-conflicting-copy", {
-            let story = acked(one()).and(effect(1, A, 1));
-            letter(set_apart(story, "payload-1"), "0@0")
+            processed().and(quarantine_row("payload-1")).all(dead_letter("0@0"))
         })
         .violated("first-effect-and-a-letter-beside-a-conflicting-copy", &[1], {
-            letter(quarantined(acked(one()).and(effect(1, A, 1))), "0@0")
+            processed().and(quarantined_conflict()).all(dead_letter("0@0"))
         })
         .holds("unknown-publication-may-exist", {
-            let story = acked(one()).and(effect(1, A, 1)).and(planned(2));
-            story.and(publish(2, CallOutcome::Unknown, None))
+            processed().and(planned(2)).and(publish(2, CallOutcome::Unknown, None))
         })
-        .holds("unknown-publication-seen-once", {
-            let unconfirmed = |event: &Event| matches!(event, Event::ClaimResult(_));
-            acked(one()).without(unconfirmed).and(effect(1, A, 1))
-        })
-        .violated("acknowledged-without-effect", &[1], acked(one()))
+        .holds("unknown-publication-seen-once", acked().without(is_call_result).and(first_effect()))
+        .violated("acknowledged-without-effect", &[1], acked())
         .violated("acknowledged-and-trimmed-without-effect", &[1], trimmed())
-        .violated("neither-on-the-dead-letter-topic", &[1], nowhere(acked(one())))
+        .violated("neither-on-the-dead-letter-topic", &[1], acked().all(log(DLQ, &[])))
         .violated("letter-that-nobody-subscribes-to", &[1], {
-            letter(trimmed(), "8:0").and(letter_counts(ReadKind::Final, 1, &[]))
+            trimmed().all(dead_letter("8:0")).and(letter_counts(ReadKind::Final, 1, &[]))
         })
-        .violated("doubled", &[1], acked(one()).all([effect(1, A, 1), effect(2, A, 1)]))
-        .violated("effect-taken-back", &[1], {
-            acked(one()).all([effect(1, A, 1), change(2, "DELETE", 2, A, 1)])
-        })
+        .violated("doubled", &[1], acked().all(duplicate_effects()))
+        .violated("effect-taken-back", &[1], processed().and(change(2, "DELETE", 2, CONSUMER, 1)))
         .violated("updated-and-never-inserted", &[1], {
-            acked(one()).and(change(1, "UPDATE", 1, A, 1))
+            acked().and(change(1, "UPDATE", 1, CONSUMER, 1))
         })
-        .violated("effect-and-backlog", &[1], left(one()).and(effect(1, A, 1)))
-        .violated("effect-and-dead-letter", &[1], letter(acked(one()).and(effect(1, A, 1)), "0@0"))
-        .violated("found-and-lost", &[1], {
-            acked(one()).without(|event| matches!(event, Event::ClaimResult(_)))
-        })
+        .violated("effect-and-backlog", &[1], unacked().and(first_effect()))
+        .violated("effect-and-dead-letter", &[1], processed().all(dead_letter("0@0")))
+        .violated("found-and-lost", &[1], acked().without(is_call_result))
         .violated("unacknowledged-and-gone-from-the-log", &[1], {
-            let story = Story::new().all([planned(1), confirmed(1, "7:0")]);
-            let story = story.all(log(TopicRole::Source, &[])).and(reads_done());
-            story.and(stands(mark((6, 0))))
+            let history = Story::new().all([planned(1), confirmed(1, "7:0")]);
+            history.all(log(TopicRole::Source, &[])).and(reads_done()).and(stands(mark((6, 0))))
         })
         .violated("subscription-is-gone", &[1], {
-            let story = Story::new().all([planned(1), confirmed(1, "7:0")]).and(reads_done());
-            story.all(log(TopicRole::Source, &[(1, "7:0")])).and(stands(Cursor::Absent))
+            let history = Story::new().all([planned(1), confirmed(1, "7:0")]).and(reads_done());
+            history.all(log(TopicRole::Source, &[(1, "7:0")])).and(stands(Cursor::Absent))
         });
-    undecided(group)
+    add_incomplete_evidence(group)
 }
 
-/// The loss that a hazard scenario expects; a share group may be done with one record alone.
-fn lost() -> Group {
-    let done =
-        |below, ranges| Cursor::Shared(vec![SharePartitionState { partition: 0, below, ranges }]);
-    let given_up = |ranges| one().and(stands(done(0, ranges)));
-    Group::check("lost", r#"{"lost": {"of": "all"}}"#, scope())
-        .holds("behind-the-beginning-of-a-share-group", one().and(stands(done(1, vec![]))))
-        .holds("given-up-by-a-share-group", given_up(vec![(0, 0)]))
-        .holds("acknowledged-without-effect", acked(one()))
-        .violated("had-its-effect", &[1], given_up(vec![(0, 0)]).and(effect(1, A, 1)))
-        .violated("would-come-again", &[1], given_up(vec![(1, 1)]))
-        .violated("has-a-letter", &[1], letter(acked(one()), "0@0"))
-        .indeterminate("perhaps-never-published", {
-            acked(Story::new().and(planned(1)).all(log(TopicRole::Source, &[])).and(reads_done()))
-        })
-        .indeterminate("position-not-read", one())
-}
-
-fn undecided(group: Group) -> Group {
+fn add_incomplete_evidence(group: Group) -> Group {
     group
         .indeterminate("dead-letter-topic-not-read", {
-            let call = call(A, Operation::DeadLetter, 1, CallOutcome::Ok, None);
-            acked(one()).and(call)
+            acked().and(call(CONSUMER, Operation::DeadLetter, 1, CallOutcome::Ok, None))
         })
         .indeterminate("dead-letter-topic-read-in-part", {
-            acked(one()).and(letter_counts(ReadKind::Final, 1, &[]))
+            acked().and(letter_counts(ReadKind::Final, 1, &[]))
         })
         .indeterminate("dead-letter-seen-and-the-topic-not-read-to-its-end", {
-            acked(one()).and(entry(TopicRole::DeadLetter, ReadKind::Final, 1, "0@0"))
+            acked().and(entry(DLQ, ReadKind::Final, 1, "0@0"))
         })
         .indeterminate("dead-letter-topic-read-at-another-time", {
-            acked(one()).all(read(TopicRole::DeadLetter, ReadKind::During, &[]))
+            acked().all(read(DLQ, ReadKind::During, &[]))
         })
         .indeterminate("somebody-stands-on-the-dead-letter-topic", {
-            let cursor = committed(0);
-            acked(one()).and(stands_at(TopicRole::DeadLetter, "it", ReadKind::Final, cursor))
+            acked().and(stands_at(DLQ, "it", ReadKind::Final, committed(0)))
         })
-        .indeterminate("final-reads-not-done", {
-            acked(one()).without(|event| matches!(event, Event::Settle { .. }))
-        })
-        .indeterminate("source-not-read-to-its-end", {
-            acked(one()).without(|event| matches!(event, Event::LogRead { .. }))
-        })
-        .indeterminate("position-not-read", one().and(effect(1, A, 1)))
+        .indeterminate("final-reads-not-done", acked().without(is_settle_step))
+        .indeterminate("source-not-read-to-its-end", acked().without(is_end_of_read))
+        .indeterminate("position-not-read", in_log().and(first_effect()))
         .indeterminate("nothing-but-unknown", {
-            let story = Story::new().and(planned(1)).and(publish(1, CallOutcome::Unknown, None));
-            acked(story.all(log(TopicRole::Source, &[])).and(reads_done()))
+            let history = Story::new().and(planned(1)).and(publish(1, CallOutcome::Unknown, None));
+            history.all(log(TopicRole::Source, &[])).and(reads_done()).and(stands(committed(1)))
         })
 }
 
-fn open() -> Group {
-    let mut scope = scope();
-    scope.drained = false;
-    Group::check("conserved.not-drained", r#"{"conserved": {}}"#, scope)
-        .holds("backlog", left(one()))
-        .holds("kafka-group-without-an-offset", one().and(stands(Cursor::Absent)))
-        .holds("effect-with-its-ack-outstanding", left(one()).and(effect(1, A, 1)))
-        .holds("rejection-with-its-ack-outstanding", left(one()).and(rejected(1)))
-        .holds("letter-with-the-ack-of-its-source-outstanding", letter(left(one()), "0@0"))
+/// The scenario may end with a backlog.
+fn not_drained() -> Group {
+    Group::check("conserved.not-drained", CONSERVED, Scope { drained: false, ..scope() })
+        .holds("backlog", unacked())
+        .holds("kafka-group-without-an-offset", in_log().and(stands(Cursor::Absent)))
+        .holds("effect-with-its-ack-outstanding", unacked().and(first_effect()))
+        .holds("rejection-with-its-ack-outstanding", unacked().and(rejected(1)))
+        .holds("letter-with-the-ack-of-its-source-outstanding", unacked().all(dead_letter("0@0")))
         .holds("redriven-copy-is-backlog", {
-            let copies = [(1, "0@0"), (1, "0@1")];
-            let story = Story::new().all([planned(1), confirmed(1, "0@0")]);
-            acked(story.all(log(TopicRole::Source, &copies)).and(reads_done()))
+            let copies = log(TopicRole::Source, &[(1, "0@0"), (1, "0@1")]);
+            let history = Story::new().all([planned(1), confirmed(1, "0@0")]).all(copies);
+            history.and(reads_done()).and(stands(committed(1)))
         })
         .holds("effect-with-the-ack-of-its-letter-outstanding", {
-            letter(acked(one()).and(effect(1, A, 1)), "0@0")
+            acked().and(first_effect()).all(dead_letter("0@0"))
         })
-        .violated("lost", &[1], acked(one()))
-        .violated("doubled", &[1], left(one()).all([effect(1, A, 1), effect(2, A, 1)]))
-        .violated("quarantined-and-dead", &[1], letter(quarantined(acked(one())), "0@0"))
-        .indeterminate("nothing-planned", acked(Story::new().and(reads_done())))
+        .violated("lost", &[1], acked())
+        .violated("doubled", &[1], unacked().all(duplicate_effects()))
+        .violated("quarantined-and-dead", &[1], {
+            acked().and(quarantined_conflict()).all(dead_letter("0@0"))
+        })
+        .indeterminate("nothing-planned", Story::new().and(reads_done()).and(stands(committed(1))))
 }
 
-fn redriven_letters() -> Group {
-    let mut scope = scope();
-    scope.redriver = Some(String::from("redriver"));
-    let stood = |cursor| stands_at(TopicRole::DeadLetter, "redriver", ReadKind::Final, cursor);
-    Group::check("conserved.redriven", r#"{"conserved": {}}"#, scope)
-        .holds("letter-waits-for-the-redriver", {
-            letter(acked(one()), "0@0").and(stood(committed(0)))
-        })
-        .holds("letter-waits-on-its-subscription", {
-            letter(trimmed(), "8:0").and(stood(mark((8, -1))))
-        })
-        .holds("redriven-and-done", {
-            letter(acked(one()), "0@0").and(stood(committed(1))).and(effect(1, A, 1))
-        })
+/// A dead letter accounts for its event only until the redriver has acknowledged it.
+fn with_redriver() -> Group {
+    let scope = Scope { redriver: Some(String::from("redriver")), ..scope() };
+    let redriver_at = |cursor| stands_at(DLQ, "redriver", ReadKind::Final, cursor);
+    let on_kafka = || acked().all(dead_letter("0@0"));
+    let on_pulsar = || trimmed().all(dead_letter("8:0"));
+    Group::check("conserved.redriven", CONSERVED, scope)
+        .holds("letter-waits-for-the-redriver", on_kafka().and(redriver_at(committed(0))))
+        .holds("letter-waits-on-its-subscription", on_pulsar().and(redriver_at(mark((8, -1)))))
+        .holds("redriven-and-done", on_kafka().and(redriver_at(committed(1))).and(first_effect()))
         .holds("one-copy-of-two-waits", {
-            let copies = [(1, "0@0"), (1, "0@1")];
-            acked(one()).all(log(TopicRole::DeadLetter, &copies)).and(stood(committed(1)))
+            acked().all(log(DLQ, &[(1, "0@0"), (1, "0@1")])).and(redriver_at(committed(1)))
         })
-        .violated("letter-is-behind-the-redriver", &[1], {
-            letter(acked(one()), "0@0").and(stood(committed(1)))
-        })
+        .violated("letter-is-behind-the-redriver", &[1], on_kafka().and(redriver_at(committed(1))))
         .violated("letter-was-trimmed", &[1], {
-            trimmed().all(log(TopicRole::DeadLetter, &[])).and(stood(mark((8, 0))))
+            trimmed().all(log(DLQ, &[])).and(redriver_at(mark((8, 0))))
         })
         .violated("redrivers-subscription-is-gone", &[1], {
-            letter(trimmed(), "8:0").and(stood(Cursor::Absent))
+            on_pulsar().and(redriver_at(Cursor::Absent))
         })
-        .indeterminate("redriver-not-read", letter(acked(one()), "0@0"))
-        .indeterminate("letters-not-read", acked(one()).and(stood(committed(1))))
+        .indeterminate("redriver-not-read", on_kafka())
+        .indeterminate("letters-not-read", acked().and(redriver_at(committed(1))))
 }
 
-/// Events 1 and 3 have one key, and the topic has kept the newer one.
-fn compacted() -> Group {
-    let left = |messages: &[(u32, &str)]| {
-        let story = Story::new().all([planned(1), planned(3)]);
-        let story = story.all([confirmed(1, "0@0"), confirmed(3, "0@1")]);
-        let read = keyed(log(TopicRole::Source, messages));
-        story.all(read).all([stands(committed(2)), effect(1, A, 3), reads_done()])
-    };
-    let name = "cleanup.policy of the source topic".to_owned();
-    let policy = Event::Settings { values: [(name, "compact".to_owned())].into() };
-    let gone = left(&[(3, "0@1")]);
-    Group::check("conserved.compacted", r#"{"conserved": {}}"#, scope())
-        .holds("gone-before-anybody-had-it", gone.clone().and(policy.clone()))
-        .violated("somebody-had-it", &[1], gone.clone().all([policy.clone(), received(A, 1)]))
-        .violated("it-is-still-there", &[1], left(&[(1, "0@0"), (3, "0@1")]).and(policy))
-        .violated("the-topic-keeps-all", &[1], gone.clone())
-        .indeterminate("not-read-to-the-end", {
-            gone.without(|event| matches!(event, Event::Settle { .. }))
-        })
-}
-
+/// A second consumer group, `warehouse`, must also account for the event.
 fn two_destinations() -> Group {
     let mut scope = scope();
     scope.destinations.insert(String::from("warehouse"));
-    let both = |story: Story, next| {
-        let other = stands_at(TopicRole::Source, "warehouse", ReadKind::Final, committed(next));
-        acked(story).and(other).and(effect(1, A, 1))
+    let warehouse_at = |offset| {
+        acked().and(stands_at(TopicRole::Source, "warehouse", ReadKind::Final, committed(offset)))
     };
-    let other = |story: Story| {
-        let Event::AuditRow(mut row) = effect(2, "other/1", 1) else { unreachable!() };
-        row.destination = String::from("warehouse");
-        story.and(Event::AuditRow(row))
-    };
-    let dead = |writers: [&str; 2]| {
-        let written = |who, place| {
-            call(who, Operation::DeadLetter, 1, CallOutcome::Ok, Some(&format!("letters/{place}")))
+    let processed_by_shop = |warehouse_offset| warehouse_at(warehouse_offset).and(first_effect());
+    let dead_lettered_by = |writers: [&str; 2]| {
+        let dlq_publish = |worker, position| {
+            let full_position = format!("letters/{position}");
+            call(worker, Operation::DeadLetter, 1, CallOutcome::Ok, Some(&full_position))
         };
-        both(one(), 1)
-            .without(|event| matches!(event, Event::AuditRow(_)))
-            .all([written(writers[0], "0@0"), written(writers[1], "0@1")])
-            .all(log(TopicRole::DeadLetter, &[(1, "0@0"), (1, "0@1")]))
+        warehouse_at(1)
+            .all([dlq_publish(writers[0], "0@0"), dlq_publish(writers[1], "0@1")])
+            .all(log(DLQ, &[(1, "0@0"), (1, "0@1")]))
     };
-    Group::check("conserved.two-destinations", r#"{"conserved": {}}"#, scope)
-        .holds("an-effect-each", other(both(one(), 1)))
-        .holds("dead-for-the-other", letter(both(one(), 1), "0@0"))
-        .holds("backlog-of-the-other", both(one(), 0))
-        .violated("lost-for-the-other", &[1], both(one(), 1))
-        .indeterminate("one-letter-for-both", {
-            letter(both(one(), 1).without(|event| matches!(event, Event::AuditRow(_))), "0@0")
+    Group::check("conserved.two-destinations", CONSERVED, scope)
+        .holds("an-effect-each", {
+            let Event::AuditRow(mut row) = effect(2, "other/1", 1) else { unreachable!() };
+            row.destination = String::from("warehouse");
+            processed_by_shop(1).and(Event::AuditRow(row))
         })
-        .holds("a-letter-of-each", dead(["consumer/1", "other/1"]))
-        .indeterminate("two-letters-of-one-worker", dead(["consumer/1", "consumer/2"]))
-        .indeterminate("the-other-not-read", acked(one()).and(effect(1, A, 1)))
+        .holds("dead-for-the-other", processed_by_shop(1).all(dead_letter("0@0")))
+        .holds("backlog-of-the-other", processed_by_shop(0))
+        .violated("lost-for-the-other", &[1], processed_by_shop(1))
+        .indeterminate("one-letter-for-both", warehouse_at(1).all(dead_letter("0@0")))
+        .holds("a-letter-of-each", dead_lettered_by([CONSUMER, "other/1"]))
+        .indeterminate("two-letters-of-one-worker", dead_lettered_by([CONSUMER, RESTARTED]))
+        .indeterminate("the-other-not-read", acked().and(first_effect()))
+}
+
+/// Events 1 and 3 have the same key, and only the newer has an effect.
+fn compacted() -> Group {
+    let remaining = |messages: &[(u32, &str)]| {
+        Story::new()
+            .all([planned(1), planned(3)])
+            .all([confirmed(1, "0@0"), confirmed(3, "0@1")])
+            .all(keyed(log(TopicRole::Source, messages)))
+            .all([stands(committed(2)), effect(1, CONSUMER, 3), reads_done()])
+    };
+    let compaction = || {
+        let name = "cleanup.policy of the source topic".to_owned();
+        Event::Settings { values: [(name, "compact".to_owned())].into() }
+    };
+    let older_removed = || remaining(&[(3, "0@1")]);
+    Group::check("conserved.compacted", CONSERVED, scope())
+        .holds("gone-before-anybody-had-it", older_removed().and(compaction()))
+        .violated("somebody-had-it", &[1], {
+            older_removed().all([compaction(), received(CONSUMER, 1)])
+        })
+        .violated("it-is-still-there", &[1], remaining(&[(1, "0@0"), (3, "0@1")]).and(compaction()))
+        .violated("the-topic-keeps-all", &[1], older_removed())
+        .indeterminate("not-read-to-the-end", older_removed().without(is_settle_step))
+}
+
+/// `lost` passes if the expected loss occurred. A share group can finish single records.
+fn lost() -> Group {
+    let share_group = |below, ranges| {
+        let partition = SharePartitionState { partition: 0, below, ranges };
+        in_log().and(stands(Cursor::Shared(vec![partition])))
+    };
+    Group::check("lost", r#"{"lost": {"of": "all"}}"#, scope())
+        .holds("behind-the-beginning-of-a-share-group", share_group(1, vec![]))
+        .holds("given-up-by-a-share-group", share_group(0, vec![(0, 0)]))
+        .holds("acknowledged-without-effect", acked())
+        .violated("had-its-effect", &[1], share_group(0, vec![(0, 0)]).and(first_effect()))
+        .violated("would-come-again", &[1], share_group(0, vec![(1, 1)]))
+        .violated("has-a-letter", &[1], acked().all(dead_letter("0@0")))
+        .indeterminate("perhaps-never-published", {
+            let history = Story::new().and(planned(1)).all(log(TopicRole::Source, &[]));
+            history.and(reads_done()).and(stands(committed(1)))
+        })
+        .indeterminate("position-not-read", in_log())
 }

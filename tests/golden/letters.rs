@@ -1,29 +1,41 @@
-//! Golden histories of `dead_letters`, `unretained`, `not_advanced` and `redrive_known`.
-//! Nothing comes in; groups of cases come out.
-//! It must never hold a story longer than a screen.
+//! Cases for the checks of the DLQ and of redrives: `dead_letters`, `unretained`, `not_advanced`
+//! and `redrive_known`.
 
 use ackproof::evidence::event::{Event, FaultStage, LogEntry, ProbeTiming, ReadKind};
 use ackproof::names::{EvidenceSource, Failpoint, Role, TopicRole};
 
-use super::{Group, scope};
+use super::{CONSUMER, DLQ, Group, REDRIVER, is_end_of_read, scope};
 use crate::story::*;
 
 pub fn groups() -> Vec<Group> {
-    vec![dead_letters(), no_letters(), unretained(), not_advanced(), redrive_known(), growth()]
+    vec![
+        dead_letters(),
+        no_dead_letters(),
+        unretained(),
+        not_advanced(),
+        redrive_known(),
+        redrive_rate(),
+    ]
 }
 
-const A: &str = "consumer/1";
-const LETTERS: TopicRole = TopicRole::DeadLetter;
-
-/// A healthy event and two poison ones.
-fn three() -> Story {
+/// Event 1 is healthy, and events 2 and 3 are poison.
+fn workload() -> Story {
     Story::new().all([planned(1), poison(2), poison(3)])
 }
 
-fn changed(story: Story, change: impl Fn(&mut LogEntry)) -> Story {
-    story.with(|event| {
-        if let Event::LogEntry(entry) = event {
-            change(entry);
+fn with_dlq(messages: &[(u32, &str)]) -> Story {
+    workload().all(log(DLQ, messages))
+}
+
+fn both_in_dlq() -> Story {
+    with_dlq(&[(2, "0@0"), (3, "0@1")])
+}
+
+/// Both dead letters are in the DLQ, after `edit` has been applied to each.
+fn both_edited(edit: impl Fn(&mut LogEntry)) -> Story {
+    both_in_dlq().with(|event| {
+        if let Event::LogEntry(message) = event {
+            edit(message);
         }
     })
 }
@@ -31,104 +43,90 @@ fn changed(story: Story, change: impl Fn(&mut LogEntry)) -> Story {
 fn dead_letters() -> Group {
     let spec = r#"{"dead_letters": {"of": "poison", "copies": {"at_most": 2},
                    "fidelity": "payload_and_properties"}}"#;
-    let both = || three().all(log(LETTERS, &[(2, "0@0"), (3, "0@1")]));
-    let pulsar = |letters: &[(u32, &str)]| three().all(log(LETTERS, letters));
+    let only_first = || with_dlq(&[(2, "0@0")]);
+    let one_twice = || with_dlq(&[(2, "0@0"), (3, "0@1"), (3, "0@2")]);
+    let aborted_at = |position: &str| aborted(entry(DLQ, ReadKind::Final, 3, position));
+    let seen_earlier = || workload().all(read(DLQ, ReadKind::During, &[(2, "8:0"), (3, "8:1")]));
     Group::check("dead_letters", spec, scope())
-        .holds("both", both())
+        .holds("both", both_in_dlq())
         .graded(EvidenceSource::Broker)
-        .holds("one-twice", three().all(log(LETTERS, &[(2, "0@0"), (3, "0@1"), (3, "0@2")])))
+        .holds("one-twice", one_twice())
         .holds("more-properties", {
-            changed(both(), |entry| {
-                entry.properties.insert(String::from("attempts"), String::from("3"));
+            both_edited(|message| {
+                message.properties.insert(String::from("attempts"), String::from("3"));
             })
         })
         .holds("redriven-and-trimmed-later", {
-            let during = read(LETTERS, ReadKind::During, &[(2, "8:0"), (3, "8:1")]);
-            three().all(during).and(redriven(2)).all(log(LETTERS, &[(3, "8:1")]))
+            seen_earlier().and(redriven(2)).all(log(DLQ, &[(3, "8:1")]))
         })
-        .holds("a-third-copy-was-aborted", {
-            let copies = three().all(log(LETTERS, &[(2, "0@0"), (3, "0@1"), (3, "0@2")]));
-            copies.and(aborted(entry(LETTERS, ReadKind::Final, 3, "0@3")))
-        })
-        .violated("one-was-aborted", &[3], {
-            let other = aborted(entry(LETTERS, ReadKind::Final, 3, "0@1"));
-            three().all(log(LETTERS, &[(2, "0@0")])).and(other)
-        })
-        .violated("gone-without-a-redrive", &[2], {
-            let during = read(LETTERS, ReadKind::During, &[(2, "8:0"), (3, "8:1")]);
-            three().all(during).all(log(LETTERS, &[(3, "8:1")]))
-        })
-        .violated("one-missing", &[3], three().all(log(LETTERS, &[(2, "0@0")])))
+        .holds("a-third-copy-was-aborted", one_twice().and(aborted_at("0@3")))
+        .violated("one-was-aborted", &[3], only_first().and(aborted_at("0@1")))
+        .violated("gone-without-a-redrive", &[2], seen_earlier().all(log(DLQ, &[(3, "8:1")])))
+        .violated("one-missing", &[3], only_first())
         .violated("one-too-often", &[3], {
-            let copies = [(2, "0@0"), (3, "0@1"), (3, "0@2"), (3, "0@3")];
-            three().all(log(LETTERS, &copies))
+            with_dlq(&[(2, "0@0"), (3, "0@1"), (3, "0@2"), (3, "0@3")])
         })
-        .violated("a-healthy-one", &[1], both().and(entry(LETTERS, ReadKind::Final, 1, "0@2")))
+        .violated("a-healthy-one", &[1], both_in_dlq().and(entry(DLQ, ReadKind::Final, 1, "0@2")))
         .violated("another-payload", &[3], {
-            changed(both(), |entry| {
-                if entry.event == Some(id(3)) {
-                    entry.payload_sha256.push('!');
+            both_edited(|message| {
+                if message.event == Some(id(3)) {
+                    message.payload_sha256.push('!');
                 }
             })
         })
-        .violated("a-property-less", &[2, 3], changed(both(), |entry| entry.properties.clear()))
+        .violated("a-property-less", &[2, 3], both_edited(|message| message.properties.clear()))
         .violated("a-property-changed", &[2], {
-            changed(both(), |entry| {
-                if entry.event == Some(id(2)) {
-                    entry.properties.insert(String::from("event-id"), String::from("e-9"));
+            both_edited(|message| {
+                if message.event == Some(id(2)) {
+                    message.properties.insert(String::from("event-id"), String::from("e-9"));
                 }
             })
         })
-        .violated("missing-though-redriven-where-logs-keep", &[3], {
-            three().all(log(LETTERS, &[(2, "0@0")])).and(redriven(3))
-        })
+        .violated("missing-though-redriven-where-logs-keep", &[3], only_first().and(redriven(3)))
         .indeterminate("missing-but-redriven-and-perhaps-trimmed", {
-            pulsar(&[(2, "8:0")]).and(redriven(3))
+            with_dlq(&[(2, "8:0")]).and(redriven(3))
         })
-        .indeterminate("not-read-to-its-end", {
-            both().without(|event| matches!(event, Event::LogRead { .. }))
-        })
-        .indeterminate("no-poison", Story::new().and(planned(1)).all(log(LETTERS, &[])))
+        .indeterminate("not-read-to-its-end", both_in_dlq().without(is_end_of_read))
+        .indeterminate("no-poison", Story::new().and(planned(1)).all(log(DLQ, &[])))
 }
 
-fn no_letters() -> Group {
+fn no_dead_letters() -> Group {
     let spec = r#"{"dead_letters": {"of": "all", "copies": {"exactly": 0}, "fidelity": "id"}}"#;
     Group::check("dead_letters.none", spec, scope())
-        .holds("none", three().all(log(LETTERS, &[])))
-        .violated("one", &[2], three().all(log(LETTERS, &[(2, "0@0")])))
-        .indeterminate("not-read", three())
+        .holds("none", with_dlq(&[]))
+        .violated("one", &[2], with_dlq(&[(2, "0@0")]))
+        .indeterminate("not-read", workload())
 }
 
+/// The broker counts the DLQ's messages, and then the runner trims and reads the topic.
 fn unretained() -> Group {
-    let counted = |number, subscriptions: &[&str]| {
-        three().and(letter_counts(ReadKind::During, number, subscriptions))
+    let counted = |count, subscriptions: &[&str]| {
+        workload().and(letter_counts(ReadKind::During, count, subscriptions))
     };
-    let trim = |story: Story| story.and(administered("trim"));
-    let gone = |story: Story| trim(story).all(log(LETTERS, &[]));
-    let kept = |story: Story| trim(story).all(log(LETTERS, &[(2, "8:0"), (3, "8:1")]));
-    let source = |next| {
-        let source = log(TopicRole::Source, &[(2, "7:1"), (3, "7:2")]);
-        gone(counted(2, &[])).all(source).and(stands(mark((7, next))))
-    };
+    let trim = |history: Story| history.and(administered("trim"));
+    let gone = |history: Story| trim(history).all(log(DLQ, &[]));
+    let kept = |history: Story| trim(history).all(log(DLQ, &[(2, "8:0"), (3, "8:1")]));
+    let source_log = || log(TopicRole::Source, &[(2, "7:1"), (3, "7:2")]);
+    let source_acked_up_to =
+        |last_entry| gone(counted(2, &[])).all(source_log()).and(stands(mark((7, last_entry))));
     Group::check("unretained", r#"{"unretained": {"of": "poison"}}"#, scope())
         .holds("counted-and-gone", gone(counted(2, &[])))
         .graded(EvidenceSource::Broker)
-        .holds("and-acknowledged-in-the-source", source(2))
+        .holds("and-acknowledged-in-the-source", source_acked_up_to(2))
         .holds("the-source-was-counted-and-read-between-them", {
-            let source = log(TopicRole::Source, &[(2, "7:1"), (3, "7:2")]);
-            let story = trim(counted(2, &[]).and(source_counts(9))).all(source);
-            story.all(log(LETTERS, &[])).and(stands(mark((7, 2))))
+            let history = trim(counted(2, &[]).and(source_counts(9))).all(source_log());
+            history.all(log(DLQ, &[])).and(stands(mark((7, 2))))
         })
         .violated("subscribed-and-kept", &[2, 3], kept(counted(2, &["redriver"])))
         .violated("kept-without-subscription", &[2, 3], kept(counted(2, &[])))
-        .violated("one-kept", &[3], trim(counted(2, &[])).all(log(LETTERS, &[(3, "8:1")])))
-        .indeterminate("never-counted", gone(three()))
+        .violated("one-kept", &[3], trim(counted(2, &[])).all(log(DLQ, &[(3, "8:1")])))
+        .indeterminate("never-counted", gone(workload()))
         .indeterminate("counted-too-few", gone(counted(1, &[])))
         .indeterminate("counted-only-afterwards", {
-            gone(three()).and(letter_counts(ReadKind::Final, 2, &[]))
+            gone(workload()).and(letter_counts(ReadKind::Final, 2, &[]))
         })
         .indeterminate("somebody-subscribed", gone(counted(2, &["somebody"])))
-        .indeterminate("never-administered", counted(2, &[]).all(log(LETTERS, &[])))
+        .indeterminate("never-administered", counted(2, &[]).all(log(DLQ, &[])))
         .indeterminate("took-no-effect", {
             gone(counted(2, &[])).with(|event| {
                 if let Event::Fault(step) = event
@@ -138,104 +136,106 @@ fn unretained() -> Group {
                 }
             })
         })
-        .indeterminate("read-only-before", trim(counted(2, &[]).all(log(LETTERS, &[]))))
-        .indeterminate("would-come-again", source(1))
+        .indeterminate("read-only-before", trim(counted(2, &[]).all(log(DLQ, &[]))))
+        .indeterminate("would-come-again", source_acked_up_to(1))
 }
 
+/// While the DLQ topic is missing, the committed offset must stay before the poison events.
 fn not_advanced() -> Group {
-    let during = |next| stands_at(TopicRole::Source, SHOP, ReadKind::During, committed(next));
-    let at_source = [(1, "0@0"), (2, "0@1"), (3, "0@2")];
-    let start = || three().all(log(TopicRole::Source, &at_source)).and(withheld("no-topic"));
-    let tried = || start().and(received(A, 2));
     let spec = r#"{"not_advanced": {"of": "poison", "during": "no-topic"}}"#;
+    let offset = |next| stands_at(TopicRole::Source, SHOP, ReadKind::During, committed(next));
+    let dlq_missing = || {
+        let source_log = log(TopicRole::Source, &[(1, "0@0"), (2, "0@1"), (3, "0@2")]);
+        workload().all(source_log).and(withheld("no-topic"))
+    };
+    let dlq_created = || healed("no-topic");
+    let poison_received = || dlq_missing().and(received(CONSUMER, 2));
     Group::check("not_advanced", spec, scope())
-        .holds("stays", tried().and(during(1)).and(healed("no-topic")))
+        .holds("stays", poison_received().and(offset(1)).and(dlq_created()))
         .graded(EvidenceSource::Broker)
         .holds("passes-once-it-is-healed", {
-            tried().and(during(1)).and(healed("no-topic")).and(during(3))
+            poison_received().and(offset(1)).and(dlq_created()).and(offset(3))
         })
-        .holds("never-healed", tried().and(during(1)))
-        .violated("passes-the-first", &[2], tried().and(during(2)).and(healed("no-topic")))
+        .holds("never-healed", poison_received().and(offset(1)))
+        .violated("passes-the-first", &[2], poison_received().and(offset(2)).and(dlq_created()))
         .violated("passes-all-and-comes-back", &[2, 3], {
-            tried().and(during(3)).and(during(1)).and(healed("no-topic"))
+            poison_received().and(offset(3)).and(offset(1)).and(dlq_created())
         })
-        .indeterminate("no-reading", tried().and(healed("no-topic")))
+        .indeterminate("no-reading", poison_received().and(dlq_created()))
         .indeterminate("reading-before-anything-was-handed-over", {
-            start().and(during(0)).and(received(A, 2)).and(healed("no-topic"))
+            dlq_missing().and(offset(0)).and(received(CONSUMER, 2)).and(dlq_created())
         })
         .indeterminate("only-a-healthy-one-was-handed-over", {
-            start().and(received(A, 1)).and(during(1)).and(healed("no-topic"))
+            dlq_missing().and(received(CONSUMER, 1)).and(offset(1)).and(dlq_created())
         })
         .indeterminate("reading-after-it-was-healed", {
-            tried().and(healed("no-topic")).and(during(1))
+            poison_received().and(dlq_created()).and(offset(1))
         })
         .indeterminate("another-fault", {
-            three().and(withheld("other")).and(received(A, 2)).and(during(1))
+            workload().and(withheld("other")).and(received(CONSUMER, 2)).and(offset(1))
         })
         .indeterminate("nobody-knows-where-they-are", {
-            three().and(withheld("no-topic")).and(received(A, 2)).and(during(1))
+            workload().and(withheld("no-topic")).and(received(CONSUMER, 2)).and(offset(1))
         })
         .indeterminate("another-destination", {
-            let other = stands_at(TopicRole::Source, "other", ReadKind::During, committed(1));
-            tried().and(other)
+            let cursor = stands_at(TopicRole::Source, "other", ReadKind::During, committed(1));
+            poison_received().and(cursor)
         })
+}
+
+/// The redriver is killed. Its progress table has `before` rows before that, and `after` after.
+fn redriver_killed(before: u64, after: u64) -> Story {
+    workload()
+        .and(started(REDRIVER, Role::Redriver))
+        .and(triggered("kill", REDRIVER, Failpoint::Redriven, 2))
+        .and(probe_redriven("kill", ProbeTiming::Before, 2, before))
+        .and(probe_redriven("kill", ProbeTiming::After, 2, after))
+}
+
+/// The source topic with the original messages and a redriven copy of each poison event.
+fn redriven_copies() -> Vec<Event> {
+    log(TopicRole::Source, &[(1, "0@0"), (2, "0@1"), (3, "0@2"), (2, "0@3"), (3, "0@4")])
 }
 
 fn redrive_known() -> Group {
-    let killed_at = |before, after| {
-        three()
-            .all([started("redriver/1", Role::Redriver)])
-            .and(triggered("kill", "redriver/1", Failpoint::Redriven, 2))
-            .and(probe_redriven("kill", ProbeTiming::Before, 2, before))
-            .and(probe_redriven("kill", ProbeTiming::After, 2, after))
-    };
-    let rows = |story: Story| story.all([redriven(2), redriven(3)]);
-    let copies = |story: Story| {
-        let copies = [(1, "0@0"), (2, "0@1"), (3, "0@2"), (2, "0@3"), (3, "0@4")];
-        story.all(log(TopicRole::Source, &copies))
-    };
-    let no_after =
-        |event: &Event| matches!(event, Event::Probe(probe) if probe.when == ProbeTiming::After);
-    let probes = |event: &Event| matches!(event, Event::Probe(_));
     let spec = r#"{"redrive_known": {"of": "poison"}}"#;
+    let progress_rows = || [redriven(2), redriven(3)];
+    let recorded = || redriver_killed(1, 1).all(progress_rows());
+    let only_first_recorded = || redriver_killed(1, 1).and(redriven(2)).all(redriven_copies());
+    let finished =
+        |before, after| redriver_killed(before, after).all(progress_rows()).all(redriven_copies());
+    let processed = || recorded().all([effect(1, CONSUMER, 2), effect(2, CONSUMER, 3)]);
+    let is_probe = |event: &Event| matches!(event, Event::Probe(_));
+    let is_later_probe =
+        |event: &Event| matches!(event, Event::Probe(state) if state.when == ProbeTiming::After);
     Group::check("redrive_known", spec, scope())
-        .holds("recorded-and-copied", copies(rows(killed_at(1, 1))))
+        .holds("recorded-and-copied", finished(1, 1))
         .graded(EvidenceSource::Ledger)
-        .holds("recorded-and-effective", {
-            rows(killed_at(1, 1)).all([effect(1, A, 2), effect(2, A, 3)])
-        })
-        .holds("the-only-letter", {
-            copies(killed_at(1, 1).and(redriven(2))).without(|event| *event == poison(3))
-        })
+        .holds("recorded-and-effective", processed())
+        .holds("the-only-letter", only_first_recorded().without(|event| *event == poison(3)))
         .violated("published-twice-is-no-return", &[2, 3], {
-            let places = [(2, "0@1"), (2, "0@3"), (3, "0@2"), (3, "0@4")];
-            let published = places.map(|(n, place)| confirmed(n, place));
-            copies(rows(killed_at(1, 1)).all(published))
+            let messages = [(2, "0@1"), (2, "0@3"), (3, "0@2"), (3, "0@4")];
+            let by_producer = messages.map(|(n, position)| confirmed(n, position));
+            recorded().all(by_producer).all(redriven_copies())
         })
-        .violated("one-not-recorded", &[3], copies(killed_at(1, 1).and(redriven(2))))
-        .violated("recorded-and-nowhere", &[2, 3], rows(killed_at(1, 1)))
-        .violated("the-effect-is-another-letters", &[3], {
-            rows(killed_at(1, 1)).and(effect(1, A, 2))
-        })
+        .violated("one-not-recorded", &[3], only_first_recorded())
+        .violated("recorded-and-nowhere", &[2, 3], recorded())
+        .violated("the-effect-is-another-letters", &[3], recorded().and(effect(1, CONSUMER, 2)))
         .violated("the-effect-was-taken-back", &[3], {
-            let effects = [effect(1, A, 2), effect(2, A, 3), change(3, "DELETE", 3, A, 3)];
-            rows(killed_at(1, 1)).all(effects)
+            processed().and(change(3, "DELETE", 3, CONSUMER, 3))
         })
         .violated("one-only-once-in-the-source", &[3], {
-            let copies = [(2, "0@1"), (3, "0@2"), (2, "0@3")];
-            rows(killed_at(1, 1)).all(log(TopicRole::Source, &copies))
+            recorded().all(log(TopicRole::Source, &[(2, "0@1"), (3, "0@2"), (2, "0@3")]))
         })
-        .violated("a-letter-of-no-redrive", &[1], {
-            copies(rows(killed_at(1, 1))).and(redriven(1))
-        })
-        .violated("progress-was-forgotten", &[2], copies(rows(killed_at(1, 0))))
-        .indeterminate("nobody-looked", copies(rows(killed_at(1, 1))).without(probes))
-        .indeterminate("nobody-looked-again", copies(rows(killed_at(1, 1))).without(no_after))
-        .indeterminate("interrupted-before-it-began", copies(rows(killed_at(0, 0))))
-        .indeterminate("interrupted-when-all-was-done", copies(rows(killed_at(2, 2))))
-        .indeterminate("still-going-on", copies(rows(killed_at(1, 2))))
+        .violated("a-letter-of-no-redrive", &[1], finished(1, 1).and(redriven(1)))
+        .violated("progress-was-forgotten", &[2], finished(1, 0))
+        .indeterminate("nobody-looked", finished(1, 1).without(is_probe))
+        .indeterminate("nobody-looked-again", finished(1, 1).without(is_later_probe))
+        .indeterminate("interrupted-before-it-began", finished(0, 0))
+        .indeterminate("interrupted-when-all-was-done", finished(2, 2))
+        .indeterminate("still-going-on", finished(1, 2))
         .indeterminate("a-consumer-was-killed", {
-            copies(rows(killed_at(1, 1))).with(|event| {
+            finished(1, 1).with(|event| {
                 if let Event::WorkerStarted { role, .. } = event {
                     *role = Role::Consumer;
                 }
@@ -243,25 +243,26 @@ fn redrive_known() -> Group {
         })
 }
 
-/// The pilot is the first letter, and four more follow, so many milliseconds apart.
-fn growth() -> Group {
-    let letters = |ms: i64, of: u32| {
-        let asked = (2..=of + 1).flat_map(|n| [poison(n), redriven_at(n, i64::from(n) * ms)]);
-        let effects = (2..=of + 1).map(|n| effect(i64::from(n), A, n));
+/// The first dead letter is the canary batch. At most four per second may follow it.
+fn redrive_rate() -> Group {
+    let spec = r#"{"redrive_known": {"of": "poison", "growth": {"pilot": 1, "at_most_per_s": 4}}}"#;
+    let redrive = |interval_ms: i64, count: u32| {
+        let progress =
+            (2..=count + 1).flat_map(|n| [poison(n), redriven_at(n, i64::from(n) * interval_ms)]);
+        let effects = (2..=count + 1).map(|n| effect(i64::from(n), CONSUMER, n));
         Story::new()
-            .and(started("redriver/1", Role::Redriver))
-            .all(asked)
+            .and(started(REDRIVER, Role::Redriver))
+            .all(progress)
             .all(effects)
-            .and(triggered("kill", "redriver/1", Failpoint::Redriven, 3))
+            .and(triggered("kill", REDRIVER, Failpoint::Redriven, 3))
             .and(probe_redriven("kill", ProbeTiming::Before, 3, 2))
             .and(probe_redriven("kill", ProbeTiming::After, 3, 2))
     };
-    let spec = r#"{"redrive_known": {"of": "poison", "growth": {"pilot": 1, "at_most_per_s": 4}}}"#;
     Group::check("redrive_known.growth", spec, scope())
-        .holds("as-fast-as-allowed", letters(250, 5))
+        .holds("as-fast-as-allowed", redrive(250, 5))
         .graded(EvidenceSource::Claimed)
-        .holds("slower", letters(900, 5))
-        .violated("too-fast", &[2, 3, 4, 5, 6], letters(249, 5))
-        .violated("all-at-once", &[2, 3, 4, 5, 6], letters(0, 5))
-        .indeterminate("one-letter-behind-the-pilot", letters(250, 2))
+        .holds("slower", redrive(900, 5))
+        .violated("too-fast", &[2, 3, 4, 5, 6], redrive(249, 5))
+        .violated("all-at-once", &[2, 3, 4, 5, 6], redrive(0, 5))
+        .indeterminate("one-letter-behind-the-pilot", redrive(250, 2))
 }

@@ -1,6 +1,7 @@
-//! The golden histories, told: one short story for each way in which a check can answer.
-//! Nothing comes in; cases with the answer that they must get come out.
-//! It must never compute an expected answer: it is what the design says, written by hand.
+//! The test cases of the checks: short histories, each with the result that a check must give.
+//! The expected results follow the design. They are never computed from a check's output.
+//!
+//! Renaming a group or a case changes `fixtures/histories/summary.txt`.
 
 mod again;
 mod always;
@@ -22,89 +23,114 @@ pub mod summary;
 use std::collections::BTreeSet;
 
 use ackproof::checks::{CheckSpec, FindingResult, Scope};
-use ackproof::names::EvidenceSource;
+use ackproof::evidence::event::Event;
+use ackproof::names::{EvidenceSource, TopicRole};
 pub use sentences::SENTENCES;
 
-use crate::story::{SHOP, Story};
+use crate::story::{SHOP, Story, confirmed, planned};
 use crate::{Rule, Spec};
 
-/// One history with the answer that it must get.
+const CONSUMER: &str = "consumer/1";
+/// The next process of the same worker.
+const RESTARTED: &str = "consumer/2";
+const REDRIVER: &str = "redriver/1";
+const DLQ: TopicRole = TopicRole::DeadLetter;
+
+/// A history and the finding that it must produce.
 pub struct Case {
     pub folder: &'static str,
     pub name: &'static str,
     pub result: FindingResult,
     pub spec: Spec,
     pub story: Story,
-    /// The events that the finding must name, by ordinal.
+    /// The ordinals of the events that the finding must name. `None` accepts any.
     pub events: Option<Vec<u32>>,
+    /// `None` accepts any evidence source.
     pub grade: Option<EvidenceSource>,
 }
 
 pub fn cases() -> Vec<Case> {
-    let counted = [effects::groups(), fates::groups(), copies::groups(), domain::groups()];
-    let told = [letters::groups(), envelope::groups(), moments::groups(), again::groups()];
-    let ordered = [always::groups(), asked::groups(), outbox::groups(), snapshots::groups()];
-    let exchanged = [exchange::groups(), sampled::groups()];
-    counted
-        .into_iter()
-        .chain(told)
-        .chain(ordered)
-        .chain(exchanged)
-        .flatten()
-        .flat_map(|group| group.cases)
-        .collect()
+    let groups = [
+        effects::groups(),
+        fates::groups(),
+        copies::groups(),
+        domain::groups(),
+        letters::groups(),
+        envelope::groups(),
+        moments::groups(),
+        again::groups(),
+        always::groups(),
+        asked::groups(),
+        outbox::groups(),
+        snapshots::groups(),
+        exchange::groups(),
+        sampled::groups(),
+    ];
+    groups.into_iter().flatten().flat_map(|group| group.cases).collect()
 }
 
-/// The cases of one folder; an empty history is among them.
+/// The cases of one configuration of a check. The first is an empty history, which is inconclusive.
 pub struct Group {
-    folder: &'static str,
+    /// `<check>` or `<check>.<variant>`.
+    name: &'static str,
     spec: Spec,
     cases: Vec<Case>,
 }
 
 impl Group {
-    pub fn check(folder: &'static str, json: &str, scope: Scope) -> Self {
+    /// `json` is the check as a scenario would list it.
+    pub fn check(name: &'static str, json: &str, scope: Scope) -> Self {
         let check: CheckSpec = serde_json::from_str(json).expect("a check");
-        Self::of(folder, Rule::Check(check), scope)
+        Self::of(name, Rule::Check(check), scope)
     }
 
-    pub fn of(folder: &'static str, rule: Rule, scope: Scope) -> Self {
-        let group = Self { folder, spec: Spec { rule, scope }, cases: Vec::new() };
-        group.case(FindingResult::Indeterminate, "empty", Story::new(), None)
+    pub fn of(name: &'static str, rule: Rule, scope: Scope) -> Self {
+        let group = Self { name, spec: Spec { rule, scope }, cases: Vec::new() };
+        group.add_case(FindingResult::Indeterminate, "empty", Story::new(), None)
     }
 
-    fn case(
+    fn add_case(
         mut self,
         result: FindingResult,
         name: &'static str,
-        story: Story,
+        builder: Story,
         events: Option<Vec<u32>>,
     ) -> Self {
-        let (folder, spec) = (self.folder, self.spec.clone());
-        self.cases.push(Case { folder, name, result, spec, story, events, grade: None });
+        self.cases.push(Case {
+            folder: self.name,
+            name,
+            result,
+            spec: self.spec.clone(),
+            story: builder,
+            events,
+            grade: None,
+        });
         self
     }
 
-    pub fn holds(self, name: &'static str, story: Story) -> Self {
-        self.case(FindingResult::Holds, name, story, None)
+    /// Adds a case that passes.
+    pub fn holds(self, name: &'static str, history: Story) -> Self {
+        self.add_case(FindingResult::Holds, name, history, None)
     }
 
-    pub fn violated(self, name: &'static str, events: &[u32], story: Story) -> Self {
-        self.case(FindingResult::Violated, name, story, Some(events.to_vec()))
+    /// Adds a case that fails, and whose finding names exactly the events with these ordinals.
+    pub fn violated(self, name: &'static str, ordinals: &[u32], history: Story) -> Self {
+        self.add_case(FindingResult::Violated, name, history, Some(ordinals.to_vec()))
     }
 
-    pub fn indeterminate(self, name: &'static str, story: Story) -> Self {
-        self.case(FindingResult::Indeterminate, name, story, None)
+    /// Adds a case that is inconclusive.
+    pub fn indeterminate(self, name: &'static str, history: Story) -> Self {
+        self.add_case(FindingResult::Indeterminate, name, history, None)
     }
 
-    /// The grade that the finding of the last case must have.
-    pub fn graded(mut self, grade: EvidenceSource) -> Self {
-        self.cases.last_mut().expect("a case").grade = Some(grade);
+    /// Requires this evidence source of the case that was added last.
+    pub fn graded(mut self, source: EvidenceSource) -> Self {
+        self.cases.last_mut().expect("a case").grade = Some(source);
         self
     }
 }
 
-/// One destination, no redriver, nothing left at the end.
+/// A scenario with one destination and no redriver, which must end without a backlog.
 pub fn scope() -> Scope {
     Scope {
         destinations: BTreeSet::from([SHOP.to_owned()]),
@@ -116,4 +142,24 @@ pub fn scope() -> Scope {
         path: None,
         delivery_cap: 20,
     }
+}
+
+/// Events 1 and 2, published at offsets 0 and 1.
+fn two_on_kafka() -> Story {
+    Story::new().all([planned(1), planned(2), confirmed(1, "0@0"), confirmed(2, "0@1")])
+}
+
+/// Events 1 and 2, published as entries 0 and 1 of ledger 7.
+fn two_on_pulsar() -> Story {
+    Story::new().all([planned(1), planned(2), confirmed(1, "7:0"), confirmed(2, "7:1")])
+}
+
+/// Removing these records leaves a history whose final reads did not finish.
+fn is_settle_step(event: &Event) -> bool {
+    matches!(event, Event::Settle { .. })
+}
+
+/// Removing these records leaves a history whose topic reads are partial.
+fn is_end_of_read(event: &Event) -> bool {
+    matches!(event, Event::LogRead { .. })
 }

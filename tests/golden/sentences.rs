@@ -1,8 +1,7 @@
-//! What the findings of some golden histories say, word for word.
-//! Nothing comes in; folder, case, expected and observed sentence come out.
-//! It must never be written by the program: a sentence is read by a person before it stands here.
+//! The exact `expected` and `observed` texts of the findings of selected cases.
+//! They are not regenerated with `UPDATE_GOLDEN`, so that every change of wording gets read.
 
-/// Folder, name of the case, what is expected, what was observed.
+/// Group, case, `expected` text and `observed` text.
 #[rustfmt::skip]
 pub const SENTENCES: &[(&str, &str, &str, &str)] = &[
     ("messages", "one-each-where-logs-keep",

@@ -1,45 +1,43 @@
-//! Golden histories of read models: `agrees`, `reconciled`, and what came too late to be conserved.
-//! Nothing comes in; groups of cases come out.
-//! It must never tell of a drift without the effects that show it.
+//! Cases for the checks of read models: `agrees`, `reconciled`, and `conserved` for an event that a
+//! newer one superseded. Events 1 and 3 have the key `k1`, and event 2 has `k0`.
 
 use ackproof::evidence::event::Event;
 use ackproof::names::{EvidenceSource, TopicRole};
 
-use super::{Group, scope};
+use super::{CONSUMER, Group, is_settle_step, scope};
 use crate::story::*;
 
 pub fn groups() -> Vec<Group> {
     vec![agrees(), reconciled(), superseded()]
 }
 
-const A: &str = "consumer/1";
-
-/// An effect of the n-th event, whose key has this amount from it.
-fn says(seq: i64, n: u32, amount: i64) -> Event {
-    let Event::AuditRow(mut row) = effect(seq, A, n) else { unreachable!() };
-    row.values = format!(r#"{{"id": {seq}, "entity": "k{}", "amount": {amount}}}"#, n % 2);
+/// An effect that sets the amount of the event's key.
+fn sets(seq: i64, ordinal: u32, amount: i64) -> Event {
+    let Event::AuditRow(mut row) = effect(seq, CONSUMER, ordinal) else { unreachable!() };
+    row.values = format!(r#"{{"id": {seq}, "entity": "k{}", "amount": {amount}}}"#, ordinal % 2);
     Event::AuditRow(row)
 }
 
+/// The read model's row for a key.
 fn snapshot(key: u32, amount: i64) -> Event {
-    let (destination, entity) = (SHOP.to_owned(), format!("k{key}"));
-    Event::SnapshotRow { destination, entity, version: 1, amount }
+    let entity = format!("k{key}");
+    Event::SnapshotRow { destination: SHOP.to_owned(), entity, version: 1, amount }
 }
 
-/// The first and the third event have one key, the second has another.
-fn three() -> Story {
+fn three_planned() -> Story {
     Story::new().all([planned(1), planned(2), planned(3)])
 }
 
 fn agrees() -> Group {
-    let effects = || three().all([says(1, 3, 30), says(2, 1, 10), says(3, 2, 20)]);
+    let newest_first = || three_planned().all([sets(1, 3, 30), sets(2, 1, 10), sets(3, 2, 20)]);
+    let correct_rows = || [snapshot(1, 30), snapshot(0, 20)];
     Group::check("agrees", r#"{"agrees": {}}"#, scope())
         .holds("the-newest-though-it-came-first", {
-            effects().all([snapshot(1, 30), snapshot(0, 20)]).and(reads_done())
+            newest_first().all(correct_rows()).and(reads_done())
         })
         .graded(EvidenceSource::Ledger)
         .violated("the-last-that-came", &[1, 3], {
-            effects().all([snapshot(1, 10), snapshot(0, 20)]).and(reads_done())
+            newest_first().all([snapshot(1, 10), snapshot(0, 20)]).and(reads_done())
         })
         .violated("right-by-chance-in-an-older-version", &[1, 3], {
             let versioned = |n: u32| {
@@ -47,57 +45,56 @@ fn agrees() -> Group {
                 event.properties.insert("ce_sequence".to_owned(), n.to_string());
                 Event::Planned(event)
             };
-            // Both events of the key have the same amount, and the row is of the first one.
-            let story = Story::new().all([1, 3].map(versioned)).all([says(1, 3, 9), says(2, 1, 9)]);
-            story.and(snapshot(1, 9)).and(reads_done())
+            // Both events have the same amount, but the row has the version of the older one.
+            let history = Story::new().all([1, 3].map(versioned));
+            history.all([sets(1, 3, 9), sets(2, 1, 9)]).and(snapshot(1, 9)).and(reads_done())
         })
-        .violated("a-missing-row", &[2], effects().and(snapshot(1, 30)).and(reads_done()))
+        .violated("a-missing-row", &[2], newest_first().and(snapshot(1, 30)).and(reads_done()))
         .indeterminate("an-effect-without-an-amount", {
-            let summed_up = effect(4, A, 2);
-            effects().all([summed_up, snapshot(1, 30), snapshot(0, 20)]).and(reads_done())
+            newest_first().and(effect(4, CONSUMER, 2)).all(correct_rows()).and(reads_done())
         })
-        .indeterminate("not-read-to-the-end", effects().all([snapshot(1, 30), snapshot(0, 20)]))
+        .indeterminate("not-read-to-the-end", newest_first().all(correct_rows()))
 }
 
 fn reconciled() -> Group {
-    let dead = || Story::new().all([poison(1), planned(2), poison(3)]);
-    let listed = |key: u32| {
-        let (destination, entity) = (SHOP.to_owned(), format!("k{key}"));
-        Event::DriftRow { destination, entity, found: 10, corrected: 30 }
+    let workload = || Story::new().all([poison(1), planned(2), poison(3)]);
+    let drift = |key: u32| {
+        let entity = format!("k{key}");
+        Event::DriftRow { destination: SHOP.to_owned(), entity, found: 10, corrected: 30 }
     };
     Group::check("reconciled", r#"{"reconciled": {"of": "poison"}}"#, scope())
-        .holds("listed-and-no-other", dead().and(listed(1)).and(reads_done()))
+        .holds("listed-and-no-other", workload().and(drift(1)).and(reads_done()))
         .graded(EvidenceSource::Ledger)
-        .violated("nothing-is-listed", &[1, 3], dead().and(reads_done()))
+        .violated("nothing-is-listed", &[1, 3], workload().and(reads_done()))
         .violated("a-clean-one-is-listed", &[2], {
-            dead().all([listed(1), listed(0)]).and(reads_done())
+            workload().all([drift(1), drift(0)]).and(reads_done())
         })
-        .indeterminate("not-read-to-the-end", dead().and(listed(1)))
+        .indeterminate("not-read-to-the-end", workload().and(drift(1)))
 }
 
-/// Events 1 and 3 have one key; one of them has its effect, and the other one came too late.
-fn superseded() -> Group {
-    let late = |late: u32, done: u32, result: &str| {
-        let (destination, fingerprint) = (SHOP.to_owned(), format!("payload-{late}"));
-        let result = Some(result.to_owned());
-        let row = Event::InboxRow { event: id(late), destination, fingerprint, result };
-        Story::new()
-            .all([planned(1), planned(2), planned(3)])
-            .all([confirmed(1, "0@0"), confirmed(2, "0@1"), confirmed(3, "0@2")])
-            .all(log(TopicRole::Source, &[(1, "0@0"), (2, "0@1"), (3, "0@2")]))
-            .all([stands(committed(3)), effect(1, "consumer/1", 2)])
-            .all([effect(2, "consumer/1", done), row, reads_done()])
+/// Of the two events of `k1`, `applied` has an effect and `skipped` has only an inbox row.
+fn one_skipped(skipped: u32, applied: u32, inbox_result: &str) -> Story {
+    let inbox_row = Event::InboxRow {
+        event: id(skipped),
+        destination: SHOP.to_owned(),
+        fingerprint: format!("payload-{skipped}"),
+        result: Some(inbox_result.to_owned()),
     };
+    three_planned()
+        .all([confirmed(1, "0@0"), confirmed(2, "0@1"), confirmed(3, "0@2")])
+        .all(log(TopicRole::Source, &[(1, "0@0"), (2, "0@1"), (3, "0@2")]))
+        .all([stands(committed(3)), effect(1, CONSUMER, 2)])
+        .all([effect(2, CONSUMER, applied), inbox_row, reads_done()])
+}
+
+fn superseded() -> Group {
+    let older_skipped = || one_skipped(1, 3, "superseded");
     Group::check("conserved.superseded", r#"{"conserved": {}}"#, scope())
-        .holds("a-newer-one-was-there", late(1, 3, "superseded"))
-        .violated("an-older-one-was-there", &[3], late(3, 1, "superseded"))
+        .holds("a-newer-one-was-there", older_skipped())
+        .violated("an-older-one-was-there", &[3], one_skipped(3, 1, "superseded"))
         .violated("a-newer-one-that-was-taken-back", &[1, 3], {
-            let story = late(1, 3, "superseded");
-            story.and(change(3, "DELETE", 3, "consumer/1", 3))
+            older_skipped().and(change(3, "DELETE", 3, CONSUMER, 3))
         })
-        .violated("done-without-an-effect", &[1], late(1, 3, "done"))
-        .indeterminate("not-read-to-the-end", {
-            let story = late(1, 3, "superseded");
-            story.without(|event| matches!(event, Event::Settle { .. }))
-        })
+        .violated("done-without-an-effect", &[1], one_skipped(1, 3, "done"))
+        .indeterminate("not-read-to-the-end", older_skipped().without(is_settle_step))
 }
