@@ -1,6 +1,6 @@
-//! Public reports on paper: a suite each, and two hand-made histories that its checks tell apart.
-//! `suites/reports/<id>.yaml` and stories come in; a list of all disagreements comes out.
-//! It must never judge by anything but the checks that stand in the suite itself.
+//! Tests the scenarios in `suites/reports`, which model upstream bug reports, without a broker.
+//! Each bug has two synthetic histories. The scenario's checks must pass on the fixed one and
+//! fail on the buggy one.
 
 #![allow(clippy::unwrap_used)]
 
@@ -12,7 +12,7 @@ mod pulsar;
 mod story;
 
 use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use ackproof::checks::{CheckSpec, FindingResult, Scope};
 use ackproof::evidence::History;
@@ -21,11 +21,11 @@ use ackproof::suite::model::{PhaseEndCondition, ResourcePresence, Scenario};
 use ackproof::suite::{LoadedFiles, load};
 use story::Story;
 
-/// One report: what was seen where it holds, and where it does not.
+/// The histories of one upstream bug, with and without its fix.
 pub struct Replay {
-    /// For example `b01`.
+    /// The id of the bug report, such as `b01`.
     pub report: &'static str,
-    /// Wire name of the check that tells the buggy history.
+    /// The check that must fail on the buggy history.
     pub broken: &'static str,
     pub fixed: Story,
     pub buggy: Story,
@@ -35,33 +35,32 @@ fn replays() -> Vec<Replay> {
     pulsar::replays().into_iter().chain(kafka::replays()).collect()
 }
 
-fn suites() -> LoadedFiles {
+fn load_suites() -> LoadedFiles {
     load(&["suites"])
 }
 
-/// The scenarios of a report, by its id.
-fn scenarios<'a>(loaded: &'a LoadedFiles, report: &str) -> Vec<&'a Scenario> {
-    let of_report = |id: &str| id == report || id.starts_with(&format!("{report}-"));
-    loaded
+fn scenarios_of_report<'a>(suites: &'a LoadedFiles, report: &str) -> Vec<&'a Scenario> {
+    let belongs_to_report = |id: &str| id == report || id.starts_with(&format!("{report}-"));
+    suites
         .scenarios()
-        .filter(|(read, _, _)| read.file.property.value == "reports")
+        .filter(|(suite, _, _)| suite.file.property.value == "reports")
         .map(|(_, _, scenario)| scenario)
-        .filter(|scenario| of_report(&scenario.id.value))
+        .filter(|scenario| belongs_to_report(&scenario.id.value))
         .collect()
 }
 
-/// What the plan would say about the scenario, where the client can do what it needs.
+/// The scope that the planner would give the scenario, for a client that supports all its needs.
 fn scope(scenario: &Scenario) -> Scope {
     let topology = &scenario.topology;
-    let redrives = scenario.workers.values().any(|spec| spec.value.role == Role::Redriver);
-    let subscribed =
-        topology.dead_letter.as_ref().is_some_and(|l| l.subscription == ResourcePresence::Created);
-    let last = scenario.phases.last().map(|phase| &phase.value.until);
+    let has_redriver = scenario.workers.values().any(|spec| spec.value.role == Role::Redriver);
+    let dlq = topology.dead_letter.as_ref();
+    let has_dlq_subscription = dlq.is_some_and(|dlq| dlq.subscription == ResourcePresence::Created);
+    let end = scenario.phases.last().map(|phase| &phase.value.until);
     Scope {
         destinations: topology.destinations.keys().cloned().collect(),
-        redriver: (redrives || subscribed).then(|| String::from("redriver")),
+        redriver: (has_redriver || has_dlq_subscription).then(|| String::from("redriver")),
         ack_timeout_ms: Some(1000),
-        drained: matches!(last, Some(PhaseEndCondition::Drained | PhaseEndCondition::Redriven)),
+        drained: matches!(end, Some(PhaseEndCondition::Drained | PhaseEndCondition::Redriven)),
         faults: scenario.faults.iter().map(|fault| fault.value.clone()).collect(),
         pins: Vec::new(),
         path: None,
@@ -69,7 +68,8 @@ fn scope(scenario: &Scenario) -> Scope {
     }
 }
 
-fn answers(scenario: &Scenario, history: &History) -> Vec<(&'static str, FindingResult, String)> {
+/// The name, result and `observed` text of each check that the scenario itself lists.
+fn judge(scenario: &Scenario, history: &History) -> Vec<(&'static str, FindingResult, String)> {
     let scope = scope(scenario);
     let examine = |check: &CheckSpec| {
         let finding = check.examine(history, &scope);
@@ -79,57 +79,55 @@ fn answers(scenario: &Scenario, history: &History) -> Vec<(&'static str, Finding
 }
 
 #[test]
-fn the_checks_of_a_report_tell_its_two_histories_apart() {
-    let loaded = suites();
-    let mut wrong = Vec::new();
+fn checks_pass_on_the_fixed_history_and_fail_on_the_buggy_one() {
+    let suites = load_suites();
+    let mut problems = Vec::new();
     for replay in replays() {
         let report = replay.report;
-        let found = scenarios(&loaded, report);
-        if found.is_empty() {
-            wrong.push(format!("{report}: no scenario in suites/reports"));
+        let scenarios = scenarios_of_report(&suites, report);
+        if scenarios.is_empty() {
+            problems.push(format!("{report}: no scenario in suites/reports"));
         }
-        for scenario in found {
-            for (check, result, observed) in answers(scenario, &replay.fixed.history()) {
+        for scenario in scenarios {
+            for (check, result, observed) in judge(scenario, &replay.fixed.history()) {
                 if result != FindingResult::Holds {
-                    wrong.push(format!("{report} fixed: {check} is {result:?}: {observed}"));
+                    problems.push(format!("{report} fixed: {check} is {result:?}: {observed}"));
                 }
             }
-            let buggy = answers(scenario, &replay.buggy.history());
-            let tells = |(check, result, _): &(&str, FindingResult, String)| {
-                *check == replay.broken && *result == FindingResult::Violated
-            };
-            if !buggy.iter().any(tells) {
-                wrong.push(format!("{report} buggy: {} is not violated: {buggy:?}", replay.broken));
+            let findings = judge(scenario, &replay.buggy.history());
+            let expected = replay.broken;
+            let is_caught = findings
+                .iter()
+                .any(|(check, result, _)| *check == expected && *result == FindingResult::Violated);
+            if !is_caught {
+                problems.push(format!("{report} buggy: {expected} does not fail: {findings:?}"));
             }
         }
     }
-    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+    assert!(problems.is_empty(), "{}", problems.join("\n"));
 }
 
 #[test]
-fn every_suite_of_a_report_has_its_histories() {
-    let loaded = suites();
-    let told: BTreeSet<&str> = replays().iter().map(|replay| replay.report).collect();
-    for (read, _, scenario) in loaded.scenarios() {
-        if read.file.property.value == "reports" {
+fn every_bug_report_scenario_has_histories() {
+    let suites = load_suites();
+    let covered: BTreeSet<&str> = replays().iter().map(|replay| replay.report).collect();
+    for (suite, _, scenario) in suites.scenarios() {
+        if suite.file.property.value == "reports" {
             let id = &scenario.id.value;
             let report = id.split('-').next().unwrap_or_default();
-            assert!(told.contains(report), "{id} has no histories");
+            assert!(covered.contains(report), "{id} has no histories");
         }
     }
 }
 
-fn root() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures/replays")
-}
-
-/// The files are what a stranger can read and judge; `UPDATE_GOLDEN=1` writes them anew.
+/// The stored files can be read and judged without this code. `UPDATE_GOLDEN=1` rewrites them.
 #[test]
-fn the_histories_on_disk_are_the_stories() {
+fn stored_histories_match_the_generated_ones() {
+    let fixtures_dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures/replays");
     for replay in replays() {
-        for (name, story) in [("fixed", &replay.fixed), ("buggy", &replay.buggy)] {
-            let path = root().join(replay.report).join(format!("{name}.ndjson"));
-            golden_file::assert_golden(path, &story.ndjson());
+        for (name, history) in [("fixed", &replay.fixed), ("buggy", &replay.buggy)] {
+            let path = fixtures_dir.join(replay.report).join(format!("{name}.ndjson"));
+            golden_file::assert_golden(path, &history.ndjson());
         }
     }
 }

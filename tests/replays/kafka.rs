@@ -1,6 +1,4 @@
-//! What the reports about Kafka, outboxes, inboxes and redrives tell, as histories: B48 to B95.
-//! Nothing comes in; for each report the story where it holds and the story where it does not.
-//! It must never hold a story longer than a screen.
+//! Collects the histories of the Kafka bug reports, B48 to B95, and has their shared helpers.
 
 #[path = "kafka_groups.rs"]
 mod groups;
@@ -13,81 +11,81 @@ use ackproof::names::{CallOutcome, Operation, TopicRole};
 use crate::Replay;
 use crate::story::*;
 
+const CONSUMER: &str = "consumer/1";
+/// The next process of the same worker.
+const RESTARTED: &str = "consumer/2";
+// Two consumers that run concurrently.
+const FIRST: &str = "consumer-1/1";
+const SECOND: &str = "consumer-2/1";
+
 pub fn replays() -> Vec<Replay> {
     groups::replays().into_iter().chain(outbox::replays()).collect()
 }
 
-const A: &str = "consumer/1";
-/// The same worker, started again.
-const AGAIN: &str = "consumer/2";
-/// Workers side by side.
-const ONE: &str = "consumer-1/1";
-const TWO: &str = "consumer-2/1";
-
-/// One partition, an event an offset.
-fn place(n: u32) -> String {
-    format!("0@{}", n - 1)
+/// By default, the events are consecutive records of partition 0.
+fn default_position(ordinal: u32) -> String {
+    format!("0@{}", ordinal - 1)
 }
 
-fn plan(events: u32, poisoned: &[u32]) -> Story {
-    let planned = |n| if poisoned.contains(&n) { poison(n) } else { planned(n) };
-    Story::new().all((1..=events).map(planned))
+/// Plans events 1 to `count`. Those in `poisoned` are poison messages.
+fn workload(count: u32, poisoned: &[u32]) -> Story {
+    let plan = |n| if poisoned.contains(&n) { poison(n) } else { planned(n) };
+    Story::new().all((1..=count).map(plan))
 }
 
-/// So many events, the ones that are named poison, each confirmed at its place.
-fn published_at(events: u32, poisoned: &[u32], place: fn(u32) -> String) -> Story {
-    plan(events, poisoned).all((1..=events).map(|n| confirmed(n, &place(n))))
+fn published_at(count: u32, poisoned: &[u32], position_of: fn(u32) -> String) -> Story {
+    workload(count, poisoned).all((1..=count).map(|n| confirmed(n, &position_of(n))))
 }
 
-fn published(events: u32, poisoned: &[u32]) -> Story {
-    published_at(events, poisoned, place)
+fn published(count: u32, poisoned: &[u32]) -> Story {
+    published_at(count, poisoned, default_position)
 }
 
-/// Handed over from this place of the source topic.
-fn got_at(who: &str, n: u32, place: &str) -> Event {
-    let Event::ClaimAt(at) = received(who, n) else { unreachable!() };
-    let position = Some(format!("orders/{place}").parse().expect("a position"));
-    Event::ClaimAt(FailpointHit { position, ..at })
+fn delivered_at(worker: &str, ordinal: u32, position: &str) -> Event {
+    let Event::ClaimAt(hit) = received(worker, ordinal) else { unreachable!() };
+    let position = Some(format!("orders/{position}").parse().expect("a position"));
+    Event::ClaimAt(FailpointHit { position, ..hit })
 }
 
-fn got(who: &str, n: u32) -> Event {
-    got_at(who, n, &place(n))
+fn delivered(worker: &str, ordinal: u32) -> Event {
+    delivered_at(worker, ordinal, &default_position(ordinal))
 }
 
-fn acked(who: &str, n: u32) -> Event {
-    call(who, Operation::Ack, n, CallOutcome::Ok, None)
+fn acked(worker: &str, ordinal: u32) -> Event {
+    call(worker, Operation::Ack, ordinal, CallOutcome::Ok, None)
 }
 
-/// Handed over from this place, and acknowledged.
-fn done_at(who: &str, n: u32, place: &str) -> [Event; 2] {
-    [got_at(who, n, place), acked(who, n)]
+/// A delivery and its ACK.
+fn handled_at(worker: &str, ordinal: u32, position: &str) -> [Event; 2] {
+    [delivered_at(worker, ordinal, position), acked(worker, ordinal)]
 }
 
-fn done(who: &str, n: u32) -> [Event; 2] {
-    done_at(who, n, &place(n))
+fn handled(worker: &str, ordinal: u32) -> [Event; 2] {
+    handled_at(worker, ordinal, &default_position(ordinal))
 }
 
-/// All of these events, one after the other.
-fn all_done(who: &str, events: impl IntoIterator<Item = u32>) -> Vec<Event> {
-    events.into_iter().flat_map(|n| done(who, n)).collect()
+fn handled_each(worker: &str, ordinals: impl IntoIterator<Item = u32>) -> Vec<Event> {
+    ordinals.into_iter().flat_map(|n| handled(worker, n)).collect()
 }
 
-/// The audit trail of the end.
-fn effects(of: &[(&str, u32)]) -> Vec<Event> {
-    let row = |(seq, (who, n)): (i64, &(&str, u32))| effect(seq, who, *n);
-    (1..).zip(of).map(row).collect()
+/// The final audit table: the worker and the event of each effect, in commit order.
+fn effects(rows: &[(&str, u32)]) -> Vec<Event> {
+    (1..).zip(rows).map(|(seq, (worker, n))| effect(seq, worker, *n)).collect()
 }
 
-/// The source topic at the end, and the offset that the group has committed.
-fn source_of(messages: &[(u32, &str)], next: i64) -> Vec<Event> {
-    let mut read = log(TopicRole::Source, messages);
-    read.push(stands(committed(next)));
-    read
+/// The final read of the source topic, and of the group's committed offset.
+fn source_with(messages: &[(u32, &str)], next_offset: i64) -> Vec<Event> {
+    let mut events = log(TopicRole::Source, messages);
+    events.push(stands(committed(next_offset)));
+    events
 }
 
-/// The same, with so many events at their places.
-fn source(events: u32, next: i64) -> Vec<Event> {
-    let places: Vec<(u32, String)> = (1..=events).map(|n| (n, place(n))).collect();
-    let messages: Vec<(u32, &str)> = places.iter().map(|(n, at)| (*n, at.as_str())).collect();
-    source_of(&messages, next)
+/// Like `source_with`, for events 1 to `count` at their default positions.
+fn source(count: u32, next_offset: i64) -> Vec<Event> {
+    let messages: Vec<(u32, String)> = (1..=count).map(|n| (n, default_position(n))).collect();
+    source_with(&borrowed(&messages), next_offset)
+}
+
+fn borrowed(messages: &[(u32, String)]) -> Vec<(u32, &str)> {
+    messages.iter().map(|(n, position)| (*n, position.as_str())).collect()
 }

@@ -1,11 +1,10 @@
-//! What the reports about Pulsar and its clients tell, as histories: B01 to B46.
-//! Nothing comes in; for each report the story where it holds and the story where it does not.
-//! It must never hold a story longer than a screen.
+//! Collects the histories of the Pulsar bug reports, B01 to B46, and has the helpers that they
+//! share. The source topic is ledger 7, and the DLQ is ledger 8.
 
 #[path = "pulsar_acks.rs"]
 mod acks;
 #[path = "pulsar_letters.rs"]
-mod letters;
+mod pulsar_letters;
 
 use ackproof::evidence::event::{Event, FailpointHit, ReadKind};
 use ackproof::names::{CallOutcome, Operation, TopicRole};
@@ -13,103 +12,105 @@ use ackproof::names::{CallOutcome, Operation, TopicRole};
 use crate::Replay;
 use crate::story::*;
 
+const CONSUMER: &str = "consumer/1";
+/// The next process of the same worker.
+const RESTARTED: &str = "consumer/2";
+// Two consumers that run concurrently.
+const FIRST: &str = "consumer-1/1";
+const SECOND: &str = "consumer-2/1";
+
 pub fn replays() -> Vec<Replay> {
-    letters::replays().into_iter().chain(acks::replays()).collect()
+    pulsar_letters::replays().into_iter().chain(acks::replays()).collect()
 }
 
-const A: &str = "consumer/1";
-/// The same worker, started again.
-const AGAIN: &str = "consumer/2";
-/// Workers side by side.
-const ONE: &str = "consumer-1/1";
-const TWO: &str = "consumer-2/1";
-
-/// The source topic is ledger 7, an event an entry.
-fn place(n: u32) -> String {
-    format!("7:{}", n - 1)
+/// By default, each event is one entry.
+fn default_position(ordinal: u32) -> String {
+    format!("7:{}", ordinal - 1)
 }
 
-/// The source topic is one entry, an event a message of its batch.
-fn place_in_batch(n: u32) -> String {
-    format!("7:0:{}", n - 1)
+/// All events are messages of one batched entry.
+fn batch_position(ordinal: u32) -> String {
+    format!("7:0:{}", ordinal - 1)
 }
 
-/// So many events, the ones that are named poison, each confirmed at its place.
-fn published_at(events: u32, poisoned: &[u32], place: fn(u32) -> String) -> Story {
-    let planned = |n| if poisoned.contains(&n) { poison(n) } else { planned(n) };
-    let story = Story::new().all((1..=events).map(planned));
-    story.all((1..=events).map(|n| confirmed(n, &place(n))))
+/// Plans and publishes events 1 to `count`. Those in `poisoned` are poison messages.
+fn published_at(count: u32, poisoned: &[u32], position_of: fn(u32) -> String) -> Story {
+    let plan = |n| if poisoned.contains(&n) { poison(n) } else { planned(n) };
+    let history = Story::new().all((1..=count).map(plan));
+    history.all((1..=count).map(|n| confirmed(n, &position_of(n))))
 }
 
-fn published(events: u32, poisoned: &[u32]) -> Story {
-    published_at(events, poisoned, place)
+fn published(count: u32, poisoned: &[u32]) -> Story {
+    published_at(count, poisoned, default_position)
 }
 
-/// Handed over at this place of a topic.
-fn received_at(who: &str, n: u32, position: &str) -> Event {
-    let Event::ClaimAt(at) = received(who, n) else { unreachable!() };
-    let position = Some(position.parse().expect("a position"));
-    Event::ClaimAt(FailpointHit { position, ..at })
+fn delivered_at(worker: &str, ordinal: u32, full_position: &str) -> Event {
+    let Event::ClaimAt(hit) = received(worker, ordinal) else { unreachable!() };
+    let position = Some(full_position.parse().expect("a position"));
+    Event::ClaimAt(FailpointHit { position, ..hit })
 }
 
-fn got(who: &str, n: u32) -> Event {
-    received_at(who, n, &format!("orders/{}", place(n)))
+fn delivered(worker: &str, ordinal: u32) -> Event {
+    delivered_at(worker, ordinal, &format!("orders/{}", default_position(ordinal)))
 }
 
-fn got_of_batch(who: &str, n: u32) -> Event {
-    received_at(who, n, &format!("orders/{}", place_in_batch(n)))
+fn delivered_in_batch(worker: &str, ordinal: u32) -> Event {
+    delivered_at(worker, ordinal, &format!("orders/{}", batch_position(ordinal)))
 }
 
-fn acked(who: &str, n: u32) -> Event {
-    call(who, Operation::Ack, n, CallOutcome::Ok, None)
+fn acked(worker: &str, ordinal: u32) -> Event {
+    call(worker, Operation::Ack, ordinal, CallOutcome::Ok, None)
 }
 
-fn nacked(who: &str, n: u32) -> Event {
-    call(who, Operation::Nack, n, CallOutcome::Ok, None)
+fn nacked(worker: &str, ordinal: u32) -> Event {
+    call(worker, Operation::Nack, ordinal, CallOutcome::Ok, None)
 }
 
-/// Handed over and acknowledged.
-fn done(who: &str, n: u32) -> [Event; 2] {
-    [got(who, n), acked(who, n)]
+/// A delivery and its ACK.
+fn handled(worker: &str, ordinal: u32) -> [Event; 2] {
+    [delivered(worker, ordinal), acked(worker, ordinal)]
 }
 
-/// The audit trail of the end.
-fn effects(of: &[(&str, u32)]) -> Vec<Event> {
-    let row = |(seq, (who, n)): (i64, &(&str, u32))| effect(seq, who, *n);
-    (1..).zip(of).map(row).collect()
+/// A delivery and its nack.
+fn failed(worker: &str, ordinal: u32) -> [Event; 2] {
+    [delivered(worker, ordinal), nacked(worker, ordinal)]
 }
 
-/// All events in the source topic at the end.
-fn kept(events: u32) -> Vec<Event> {
-    let places: Vec<(u32, String)> = (1..=events).map(|n| (n, place(n))).collect();
-    log(TopicRole::Source, &borrowed(&places))
+/// The final audit table: the worker and the event of each effect, in commit order.
+fn effects(rows: &[(&str, u32)]) -> Vec<Event> {
+    (1..).zip(rows).map(|(seq, (worker, n))| effect(seq, worker, *n)).collect()
 }
 
-/// The source topic at the end: so many events, of which the first ones are acknowledged.
-fn source(events: u32, acknowledged: u32) -> Vec<Event> {
-    let mut read = kept(events);
-    read.push(stands(mark((7, i64::from(acknowledged) - 1))));
-    read
+/// The final read of the source topic, which finds events 1 to `count`.
+fn source_log(count: u32, position_of: fn(u32) -> String) -> Vec<Event> {
+    let messages: Vec<(u32, String)> = (1..=count).map(|n| (n, position_of(n))).collect();
+    log(TopicRole::Source, &borrowed(&messages))
 }
 
-/// The one entry of a batch at the end, acknowledged as a whole.
-fn batch(events: u32) -> Vec<Event> {
-    let places: Vec<(u32, String)> = (1..=events).map(|n| (n, place_in_batch(n))).collect();
-    let mut read = log(TopicRole::Source, &borrowed(&places));
-    read.push(stands(mark((7, 0))));
-    read
+/// The final messages and cursor of the source topic: the first `acknowledged` are acknowledged.
+fn source(count: u32, acknowledged: u32) -> Vec<Event> {
+    let mut events = source_log(count, default_position);
+    events.push(stands(mark((7, i64::from(acknowledged) - 1))));
+    events
 }
 
-/// The dead letter topic at the end, with a subscription that was not read.
-fn letters(of: &[u32]) -> Vec<Event> {
-    let place = |(at, n): (usize, &u32)| (*n, format!("8:{at}"));
-    let places: Vec<(u32, String)> = of.iter().enumerate().map(place).collect();
-    let mut read = log(TopicRole::DeadLetter, &borrowed(&places));
-    read.push(stands_at(TopicRole::DeadLetter, "redriver", ReadKind::Final, mark((8, -1))));
-    read.push(letter_counts(ReadKind::Final, of.len() as u64, &["redriver"]));
-    read
+/// The final messages and cursor of a source topic with one batch, which is fully acknowledged.
+fn batched_source(count: u32) -> Vec<Event> {
+    let mut events = source_log(count, batch_position);
+    events.push(stands(mark((7, 0))));
+    events
 }
 
-fn borrowed(places: &[(u32, String)]) -> Vec<(u32, &str)> {
-    places.iter().map(|(n, place)| (*n, place.as_str())).collect()
+/// The final state of a DLQ with these events. Its subscription has acknowledged none of them.
+fn dlq(ordinals: &[u32]) -> Vec<Event> {
+    let messages: Vec<(u32, String)> =
+        ordinals.iter().enumerate().map(|(index, n)| (*n, format!("8:{index}"))).collect();
+    let mut events = log(TopicRole::DeadLetter, &borrowed(&messages));
+    events.push(stands_at(TopicRole::DeadLetter, "redriver", ReadKind::Final, mark((8, -1))));
+    events.push(letter_counts(ReadKind::Final, ordinals.len() as u64, &["redriver"]));
+    events
+}
+
+fn borrowed(messages: &[(u32, String)]) -> Vec<(u32, &str)> {
+    messages.iter().map(|(n, position)| (*n, position.as_str())).collect()
 }
