@@ -11,7 +11,7 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 #[expect(unsafe_code, reason = "sqlx and testcontainers take these settings from the environment")]
 fn main() -> ExitCode {
-    ackproof::cli::hidden::capture_environment();
+    ackproof::cli::redaction::capture_environment();
     // Inherited settings describe the user's own database. Removing them here covers the runner's
     // connections and every child process. Variables from a suite are set per process, later.
     for (name, _) in std::env::vars_os().filter(|(name, _)| configures_postgres(name)) {

@@ -3,31 +3,31 @@
 
 #![allow(clippy::unwrap_used)]
 
-mod golden_file;
-#[path = "runs/program.rs"]
+#[path = "runs/binary.rs"]
 #[allow(dead_code)]
-mod program;
-mod story;
-mod world;
+mod binary;
+mod golden_file;
+mod history_builder;
+mod run_fixture;
 
 mod commands {
-    pub mod evidence;
+    pub mod output_dirs;
 
     mod bisect;
     mod chaos;
     mod cluster;
     mod coverage;
     mod diff;
-    mod first_failure;
+    mod fail_fast;
     mod help;
-    mod hidden;
     mod ignored_options;
     mod installed;
     mod list;
     mod options;
+    mod redaction;
     mod report;
     mod rerun;
-    mod saved;
+    mod saved_runs;
     mod slices;
     mod unused_pins;
     mod verify;

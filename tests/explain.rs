@@ -9,7 +9,7 @@ use std::process::{Command, Output};
 use std::sync::LazyLock;
 
 use ackproof::checks::{AlwaysOn, CHECKS, CheckSpec, FindingResult, check_names};
-use ackproof::cli::explain::{Explanations, list, vocabulary};
+use ackproof::cli::explain::{Explanations, keyword_index, list};
 use ackproof::cli::validate::validate;
 use ackproof::names;
 use ackproof::spec::FaultSpec;
@@ -22,7 +22,7 @@ use schemars::JsonSchema;
 fn explanation(keyword: &str) -> String {
     static FROM_SUITES: LazyLock<Explanations> =
         LazyLock::new(|| Explanations::open(Path::new("suites")));
-    FROM_SUITES.of(keyword).unwrap_or_else(|problem| panic!("{problem}"))
+    FROM_SUITES.explain(keyword).unwrap_or_else(|problem| panic!("{problem}"))
 }
 
 fn run(arguments: &[&str]) -> Output {
@@ -48,7 +48,7 @@ fn variant_names<T: JsonSchema>() -> Vec<String> {
 
 #[test]
 fn every_schema_keyword_has_a_description_and_a_location() {
-    let keywords = vocabulary();
+    let keywords = keyword_index();
     assert!(keywords.all().len() > 200, "{} keywords are too few", keywords.all().len());
     for keyword in keywords.all() {
         let description = &keyword.meaning;
@@ -94,7 +94,7 @@ fn every_enumerated_value_is_explained_and_listed() {
 /// The fixtures use every key, except those of faults that are not implemented.
 #[test]
 fn every_yaml_key_has_an_example() {
-    let keywords = vocabulary();
+    let keywords = keyword_index();
     let fixtures = Explanations::open(Path::new("fixtures/suites/valid"));
     let mut without_example = Vec::new();
     for keyword in keywords.all() {
@@ -107,7 +107,7 @@ fn every_yaml_key_has_an_example() {
         if !is_key || !is_yaml || is_nested_include {
             continue;
         }
-        let text = fixtures.of(&keyword.word).unwrap() + "\n" + &explanation(&keyword.word);
+        let text = fixtures.explain(&keyword.word).unwrap() + "\n" + &explanation(&keyword.word);
         let mut sections = text.split("\n\n").filter(|section| section.contains(&keyword.meaning));
         if !sections.any(|section| section.contains("example (")) {
             without_example.push(path);
@@ -147,7 +147,8 @@ fn case_and_separators_do_not_matter_for_an_unambiguous_keyword() {
 fn examples_come_from_the_suites_or_else_from_a_sample() {
     let text = explanation("before_ack");
     assert!(text.contains("example (suites/"), "{text}");
-    let without_suites = Explanations::open(Path::new("/nonexistent")).of("before_ack").unwrap();
+    let without_suites =
+        Explanations::open(Path::new("/nonexistent")).explain("before_ack").unwrap();
     assert!(without_suites.contains("example (sample):"), "{without_suites}");
     assert!(!without_suites.contains("used by"), "{without_suites}");
 }
@@ -171,7 +172,7 @@ fn executable_prints_the_keyword_list_explanations_and_schemas() {
     assert_eq!(String::from_utf8(listed.stdout).unwrap(), list());
     let explained = run(&["explain", "hot_loop"]);
     assert_eq!(explained.status.code(), Some(0));
-    let description = vocabulary().lookup("hot_loop")[0].meaning.clone();
+    let description = keyword_index().lookup("hot_loop")[0].meaning.clone();
     let expected = format!("hot_loop  (always-on checks)\n  {description}\n");
     assert!(String::from_utf8(explained.stdout).unwrap().contains(&expected), "{expected}");
     for kind in FileKind::ALL {
@@ -238,7 +239,7 @@ fn client_options_show_their_libraries_and_values() {
     }
     assert!(!explanation("acks").contains("rdkafka (kafka consumer)"));
     let without_suites = Explanations::open(Path::new("/nonexistent"));
-    let problem = without_suites.of("sesion.timeout.ms").unwrap_err();
+    let problem = without_suites.explain("sesion.timeout.ms").unwrap_err();
     assert!(problem.help.contains("`session.timeout.ms`"), "{problem}");
 }
 

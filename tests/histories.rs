@@ -4,9 +4,9 @@
 
 #![allow(clippy::unwrap_used)]
 
-mod golden;
+mod check_cases;
 mod golden_file;
-mod story;
+mod history_builder;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -23,31 +23,31 @@ const RESULTS: [FindingResult; 3] =
 /// A check, and the facts about its scenario that it needs to judge a history.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Spec {
-    pub rule: Rule,
+pub struct ScopedCheck {
+    pub rule: AnyCheck,
     pub scope: Scope,
 }
 
 /// A check that a scenario lists, or one that applies to every scenario.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Rule {
+pub enum AnyCheck {
     Check(CheckSpec),
     Always(AlwaysOn),
 }
 
-impl Spec {
+impl ScopedCheck {
     fn name(&self) -> &'static str {
         match &self.rule {
-            Rule::Check(check) => check.name(),
-            Rule::Always(check) => check.name(),
+            AnyCheck::Check(check) => check.name(),
+            AnyCheck::Always(check) => check.name(),
         }
     }
 
     fn examine(&self, history: &History) -> Finding {
         match &self.rule {
-            Rule::Check(check) => check.examine(history, &self.scope),
-            Rule::Always(check) => check.examine(history, &self.scope),
+            AnyCheck::Check(check) => check.examine(history, &self.scope),
+            AnyCheck::Always(check) => check.examine(history, &self.scope),
         }
     }
 }
@@ -68,9 +68,14 @@ fn file_name(path: &Path) -> String {
 }
 
 /// Judges a history, and describes each way in which the finding is not the expected one.
-fn mismatches(label: &str, spec: &Spec, history: &History, expected: FindingResult) -> Vec<String> {
+fn mismatches(
+    label: &str,
+    spec: &ScopedCheck,
+    history: &History,
+    expected: FindingResult,
+) -> Vec<String> {
     // A saved run is judged with specs that were read from JSON.
-    let spec: Spec = serde_json::from_str(&serde_json::to_string(spec).unwrap()).unwrap();
+    let spec: ScopedCheck = serde_json::from_str(&serde_json::to_string(spec).unwrap()).unwrap();
     let finding = spec.examine(history);
     let mut problems = Vec::new();
     if finding.result != expected {
@@ -88,11 +93,11 @@ fn mismatches(label: &str, spec: &Spec, history: &History, expected: FindingResu
 
 #[test]
 fn every_generated_history_has_its_expected_result() {
-    let cases = golden::cases();
+    let cases = check_cases::cases();
     let mut problems = Vec::new();
     for case in &cases {
-        let label = format!("{}/{}", case.folder, case.name);
-        problems.extend(mismatches(&label, &case.spec, &case.story.history(), case.result));
+        let label = format!("{}/{}", case.group, case.name);
+        problems.extend(mismatches(&label, &case.spec, &case.history.build(), case.result));
     }
     assert!(cases.len() > 100, "only {} histories were generated", cases.len());
     assert!(problems.is_empty(), "{}", problems.join("\n"));
@@ -124,19 +129,19 @@ fn every_stored_history_has_the_result_of_its_directory() {
     assert!(problems.is_empty(), "{}", problems.join("\n"));
 }
 
-fn specs_by_group() -> BTreeMap<&'static str, Spec> {
-    golden::cases().into_iter().map(|case| (case.folder, case.spec)).collect()
+fn specs_by_group() -> BTreeMap<&'static str, ScopedCheck> {
+    check_cases::cases().into_iter().map(|case| (case.group, case.spec)).collect()
 }
 
 #[test]
 fn every_check_has_cases_for_all_three_results() {
-    let cases = golden::cases();
+    let cases = check_cases::cases();
     let mut covered = BTreeSet::new();
     for (group, spec) in specs_by_group() {
         let check = group.split('.').next().unwrap();
         assert_eq!(check, spec.name(), "{group} has another check's spec");
         for result in RESULTS {
-            let exists = cases.iter().any(|case| case.folder == group && case.result == result);
+            let exists = cases.iter().any(|case| case.group == group && case.result == result);
             assert!(exists, "{group} has no history that is {result:?}");
         }
         covered.insert(spec.name());
@@ -222,9 +227,9 @@ const OBSERVATIONS: &[(&str, &str, &str)] = &[
 #[test]
 fn observed_texts_report_the_counts() {
     let observed = |group: &str, name: &str| {
-        let mut cases = golden::cases().into_iter();
-        let case = cases.find(|case| case.folder == group && case.name == name).unwrap();
-        case.spec.examine(&case.story.history()).observed
+        let mut cases = check_cases::cases().into_iter();
+        let case = cases.find(|case| case.group == group && case.name == name).unwrap();
+        case.spec.examine(&case.history.build()).observed
     };
     for &(group, name, text) in OBSERVATIONS {
         assert_eq!(observed(group, name), text, "{group}/{name}");
@@ -233,12 +238,12 @@ fn observed_texts_report_the_counts() {
 
 #[test]
 fn findings_have_the_listed_expected_and_observed_texts() {
-    let mut cases = golden::cases();
-    for (group, name, expected, observed) in golden::SENTENCES.iter().copied() {
-        let index = cases.iter().position(|case| case.folder == group && case.name == name);
+    let mut cases = check_cases::cases();
+    for (group, name, expected, observed) in check_cases::FINDING_TEXTS.iter().copied() {
+        let index = cases.iter().position(|case| case.group == group && case.name == name);
         let index = index.unwrap_or_else(|| panic!("there is no {group}/{name}"));
         let case = cases.swap_remove(index);
-        let finding = case.spec.examine(&case.story.history());
+        let finding = case.spec.examine(&case.history.build());
         assert_eq!(finding.expected, expected, "{group}/{name}");
         assert_eq!(finding.observed, observed, "{group}/{name}");
     }
@@ -258,12 +263,12 @@ fn self_reported_evidence_is_inconclusive_with_two_destinations() {
         ("progress", "while-it-stood"),
     ];
     let mut judged = 0;
-    for mut case in golden::cases() {
-        if self_reported_cases.contains(&(case.folder, case.name)) {
+    for mut case in check_cases::cases() {
+        if self_reported_cases.contains(&(case.group, case.name)) {
             judged += 1;
             case.spec.scope.destinations.insert(String::from("warehouse"));
-            let finding = case.spec.examine(&case.story.history());
-            let label = format!("{}: {}", case.folder, finding.observed);
+            let finding = case.spec.examine(&case.history.build());
+            let label = format!("{}: {}", case.group, finding.observed);
             assert_eq!(finding.result, FindingResult::Indeterminate, "{label}");
         }
     }
@@ -272,16 +277,17 @@ fn self_reported_evidence_is_inconclusive_with_two_destinations() {
 
 #[test]
 fn findings_are_deterministic_and_have_the_expected_events_and_evidence_source() {
-    for case in golden::cases() {
-        let label = format!("{}/{}", case.folder, case.name);
-        let history = case.story.history();
+    for case in check_cases::cases() {
+        let label = format!("{}/{}", case.group, case.name);
+        let history = case.history.build();
         let finding = case.spec.examine(&history);
         assert_eq!(finding, case.spec.examine(&history));
         if let Some(ordinals) = case.events {
-            let events: BTreeSet<_> = ordinals.iter().map(|n| story::id(*n)).collect();
+            let events: BTreeSet<_> =
+                ordinals.iter().map(|n| history_builder::event_id(*n)).collect();
             assert_eq!(finding.events, events, "{label}: {}", finding.observed);
         }
-        if let Some(source) = case.grade {
+        if let Some(source) = case.evidence_source {
             assert_eq!(finding.grade, source, "{label}");
         }
     }
@@ -290,11 +296,11 @@ fn findings_are_deterministic_and_have_the_expected_events_and_evidence_source()
 #[test]
 fn expected_loss_names_the_lost_events() {
     let mut losses = 0;
-    let cases = golden::cases();
-    for case in cases.iter().filter(|case| ["lost", "unretained"].contains(&case.folder)) {
-        let finding = case.spec.examine(&case.story.history());
+    let cases = check_cases::cases();
+    for case in cases.iter().filter(|case| ["lost", "unretained"].contains(&case.group)) {
+        let finding = case.spec.examine(&case.history.build());
         if finding.result == FindingResult::Holds {
-            assert!(!finding.events.is_empty(), "{}/{}", case.folder, case.name);
+            assert!(!finding.events.is_empty(), "{}/{}", case.group, case.name);
             losses += 1;
         }
     }
@@ -303,9 +309,9 @@ fn expected_loss_names_the_lost_events() {
 
 #[test]
 fn the_generated_histories_match_their_summaries() {
-    let cases = golden::cases();
-    let records = golden::summary::records(&cases);
+    let cases = check_cases::cases();
+    let records = check_cases::summary::records(&cases);
     golden_file::assert_golden(fixtures_dir().join("records.ndjson"), &records);
-    let groups = golden::summary::groups(&cases);
+    let groups = check_cases::summary::groups(&cases);
     golden_file::assert_golden(fixtures_dir().join("summary.txt"), &groups);
 }

@@ -7,7 +7,7 @@ use std::fs;
 use std::path::Path;
 use std::process::{Command, Output};
 
-use ackproof::cli::init::{Choice, files};
+use ackproof::cli::init::{InitOptions, files};
 use ackproof::names::BrokerKind;
 use ackproof::suite;
 use ackproof::suite::pins::PinsFile;
@@ -62,7 +62,7 @@ fn starter_suite_validates_and_plans_for_every_client() {
 #[test]
 fn starter_files_match_the_schemas_that_come_with_them() {
     for broker in [BrokerKind::Kafka, BrokerKind::Pulsar] {
-        let written = files(Choice { broker, partitions: 2 });
+        let written = files(InitOptions { broker, partitions: 2 });
         let mut checked = 0;
         for (name, text) in written.iter().filter(|(name, _)| name.ends_with(".yaml")) {
             let value: Value = serde_saphyr::from_str(text).unwrap();
@@ -85,7 +85,7 @@ fn starter_files_match_the_schemas_that_come_with_them() {
 
 #[test]
 fn starter_pins_have_the_shipped_version_sets() {
-    let written = files(Choice { broker: BrokerKind::Kafka, partitions: 3 });
+    let written = files(InitOptions { broker: BrokerKind::Kafka, partitions: 3 });
     let (_, starter_text) = written.iter().find(|(name, _)| *name == "pins.yaml").unwrap();
     let starter: PinsFile = serde_saphyr::from_str(starter_text).unwrap();
     let shipped_text = fs::read_to_string("suites/pins.yaml").unwrap();

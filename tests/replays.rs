@@ -5,11 +5,11 @@
 #![allow(clippy::unwrap_used)]
 
 mod golden_file;
+mod history_builder;
 #[path = "replays/kafka.rs"]
 mod kafka;
 #[path = "replays/pulsar.rs"]
 mod pulsar;
-mod story;
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -19,19 +19,19 @@ use ackproof::evidence::History;
 use ackproof::names::Role;
 use ackproof::suite::model::{PhaseEndCondition, ResourcePresence, Scenario};
 use ackproof::suite::{LoadedFiles, load};
-use story::Story;
+use history_builder::HistoryBuilder;
 
 /// The histories of one upstream bug, with and without its fix.
-pub struct Replay {
+pub struct BugReplay {
     /// The id of the bug report, such as `b01`.
     pub report: &'static str,
     /// The check that must fail on the buggy history.
-    pub broken: &'static str,
-    pub fixed: Story,
-    pub buggy: Story,
+    pub failing_check: &'static str,
+    pub fixed: HistoryBuilder,
+    pub buggy: HistoryBuilder,
 }
 
-fn replays() -> Vec<Replay> {
+fn replays() -> Vec<BugReplay> {
     pulsar::replays().into_iter().chain(kafka::replays()).collect()
 }
 
@@ -89,13 +89,13 @@ fn checks_pass_on_the_fixed_history_and_fail_on_the_buggy_one() {
             problems.push(format!("{report}: no scenario in suites/reports"));
         }
         for scenario in scenarios {
-            for (check, result, observed) in judge(scenario, &replay.fixed.history()) {
+            for (check, result, observed) in judge(scenario, &replay.fixed.build()) {
                 if result != FindingResult::Holds {
                     problems.push(format!("{report} fixed: {check} is {result:?}: {observed}"));
                 }
             }
-            let findings = judge(scenario, &replay.buggy.history());
-            let expected = replay.broken;
+            let findings = judge(scenario, &replay.buggy.build());
+            let expected = replay.failing_check;
             let is_caught = findings
                 .iter()
                 .any(|(check, result, _)| *check == expected && *result == FindingResult::Violated);

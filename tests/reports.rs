@@ -6,12 +6,12 @@
 #[path = "reports/diff.rs"]
 mod diff;
 mod golden_file;
-#[path = "reports/hostile.rs"]
-mod hostile;
-#[path = "reports/page.rs"]
-mod page;
-#[path = "reports/people.rs"]
-mod people;
+#[path = "reports/html.rs"]
+mod html;
+#[path = "reports/text_escaping.rs"]
+mod text_escaping;
+#[path = "reports/wording.rs"]
+mod wording;
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -34,17 +34,17 @@ const SAMPLES: [&str; 7] = [
     "hostile-strings",
 ];
 
-fn fixtures() -> PathBuf {
+fn fixtures_dir() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures/reports")
 }
 
 fn sample(name: &str) -> RunReport {
-    let text = fs::read_to_string(fixtures().join(format!("{name}.json"))).unwrap();
+    let text = fs::read_to_string(fixtures_dir().join(format!("{name}.json"))).unwrap();
     serde_json::from_str(&text).unwrap()
 }
 
-fn golden(name: &str, text: &str) {
-    golden_file::assert_golden(fixtures().join("golden").join(format!("{name}.txt")), text);
+fn assert_golden_report(name: &str, text: &str) {
+    golden_file::assert_golden(fixtures_dir().join("golden").join(format!("{name}.txt")), text);
 }
 
 fn console_text(report: &RunReport) -> String {
@@ -55,17 +55,17 @@ fn console_text(report: &RunReport) -> String {
 fn every_sample_matches_its_golden_files() {
     for name in SAMPLES {
         let report = sample(name);
-        golden(&format!("{name}.junit"), &junit::render(&report).unwrap());
-        golden(&format!("{name}.report"), &json::render(&report).unwrap());
-        golden(&format!("{name}.summary"), &markdown::render(&report));
-        golden(&format!("{name}.console"), &console_text(&report));
+        assert_golden_report(&format!("{name}.junit"), &junit::render(&report).unwrap());
+        assert_golden_report(&format!("{name}.report"), &json::render(&report).unwrap());
+        assert_golden_report(&format!("{name}.summary"), &markdown::render(&report));
+        assert_golden_report(&format!("{name}.console"), &console_text(&report));
     }
 }
 
 // --- JUnit ---------------------------------------------------------------------------------------
 
 /// The `failure`, `error` and `skipped` elements of each test case. Panics on malformed XML.
-fn endings(xml: &str) -> Vec<Vec<String>> {
+fn junit_statuses(xml: &str) -> Vec<Vec<String>> {
     let mut reader = quick_xml::Reader::from_str(xml);
     reader.config_mut().check_end_names = true;
     let mut cases: Vec<Vec<String>> = Vec::new();
@@ -93,7 +93,7 @@ fn endings(xml: &str) -> Vec<Vec<String>> {
 
 #[test]
 fn each_outcome_maps_to_a_junit_status() {
-    let statuses = |name: &str| endings(&junit::render(&sample(name)).unwrap());
+    let statuses = |name: &str| junit_statuses(&junit::render(&sample(name)).unwrap());
     assert_eq!(statuses("pass-with-hazard"), [[""; 0]; 2]);
     assert_eq!(statuses("known"), [["skipped"]]);
     assert_eq!(statuses("strict-and-partial"), [["failure"]]);
@@ -108,7 +108,7 @@ fn empty_run_does_not_pass() {
     let mut report = sample("known");
     report.cells.clear();
     report.summary = Summary::default();
-    assert_eq!(endings(&junit::render(&report).unwrap()), [["error"]]);
+    assert_eq!(junit_statuses(&junit::render(&report).unwrap()), [["error"]]);
     assert!(markdown::render(&report).starts_with("# ackproof: no conclusive results\n"));
     let text = console_text(&report);
     assert!(text.contains("no conclusive results; cells: 0\n"), "{text}");
@@ -160,7 +160,7 @@ fn every_junit_report_is_strict_xml() {
     for name in SAMPLES {
         let xml = junit::render(&sample(name)).unwrap();
         assert!(xml.chars().all(is_xml_char), "{name}");
-        assert!(!endings(&xml).is_empty(), "{name}");
+        assert!(!junit_statuses(&xml).is_empty(), "{name}");
         xmllint(&xml).unwrap_or_else(|error| panic!("{name}: {error}"));
     }
 }
@@ -352,7 +352,7 @@ fn object_errors(schema: &Value, root: &Value, value: &Value, path: &str) -> Vec
 }
 
 fn report_schema() -> Value {
-    let text = fs::read_to_string(fixtures().join("report.schema.json")).unwrap();
+    let text = fs::read_to_string(fixtures_dir().join("report.schema.json")).unwrap();
     serde_json::from_str(&text).unwrap()
 }
 

@@ -5,29 +5,29 @@
 //! and function name, so update those scripts when you rename one.
 
 mod runs {
+    pub mod binary;
     pub mod engine;
-    pub mod program;
 
     mod bisect;
-    mod boxed;
-    mod broken;
     mod chaos;
     mod clients;
     mod conformance;
     mod consumers;
+    mod container_worker;
     mod coverage;
+    mod error_handling;
+    mod example_programs;
+    mod extended;
     mod full_disk;
-    mod generated;
-    mod hostile;
-    mod interrupted;
-    mod locked;
-    mod long;
+    mod hostile_workers;
+    mod lock_file;
     mod options;
-    mod programs;
+    mod scenarios;
     mod secrets;
     mod service_verdicts;
     mod services;
     mod shrinking;
-    mod stories;
+    mod signals;
     mod sweep;
+    mod try_and_chaos;
 }

@@ -5,9 +5,9 @@
 
 #![allow(clippy::unwrap_used)]
 
-#[path = "schemas/effects.rs"]
-mod effects;
 mod golden_file;
+#[path = "schemas/ignored_keys.rs"]
+mod ignored_keys;
 
 use std::path::{Path, PathBuf};
 

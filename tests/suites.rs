@@ -10,9 +10,9 @@
 mod chaos;
 #[path = "suites/defaults.rs"]
 mod defaults;
-#[path = "suites/forms.rs"]
-mod forms;
 mod golden_file;
+#[path = "suites/input_variations.rs"]
+mod input_variations;
 #[path = "suites/project.rs"]
 mod project;
 #[path = "suites/rules.rs"]

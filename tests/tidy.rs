@@ -3,6 +3,8 @@
 
 #![allow(clippy::unwrap_used)]
 
+#[path = "tidy/config.rs"]
+mod config;
 #[path = "tidy/layers.rs"]
 mod layers;
 #[path = "tidy/rules.rs"]
@@ -11,29 +13,27 @@ mod rules;
 mod source;
 #[path = "tidy/syntax.rs"]
 mod syntax;
-#[path = "tidy/table.rs"]
-mod table;
 
-use rules::Complaints;
-use source::{Source, project};
+use rules::Violations;
+use source::{SourceFile, project_files};
 
-type Rule = fn(&Source) -> Complaints;
+type Rule = fn(&SourceFile) -> Violations;
 
 /// Fails with one line for each violation in the project.
 fn enforce(rule: Rule) {
-    let violations: Vec<_> = project().iter().flat_map(rule).collect();
+    let violations: Vec<_> = project_files().iter().flat_map(rule).collect();
     assert!(violations.is_empty(), "\n{}\n", violations.join("\n"));
 }
 
 /// Applies a rule to an example file.
-fn apply(rule: Rule, path: &str, text: &str) -> Complaints {
-    rule(&Source::new(path, text))
+fn apply(rule: Rule, path: &str, text: &str) -> Violations {
+    rule(&SourceFile::new(path, text))
 }
 
 #[test]
 fn project_files_are_read_but_build_output_is_not() {
-    let paths: Vec<_> = project().iter().map(|source| source.path.as_str()).collect();
-    for known in ["Cargo.toml", "src/names.rs", "src/checks/mod.rs", "tests/tidy/table.rs"] {
+    let paths: Vec<_> = project_files().iter().map(|source| source.path.as_str()).collect();
+    for known in ["Cargo.toml", "src/names.rs", "src/checks/mod.rs", "tests/tidy/config.rs"] {
         assert!(paths.contains(&known), "{known} was not read");
     }
     assert!(!paths.iter().any(|path| path.contains("target/")));
@@ -41,15 +41,15 @@ fn project_files_are_read_but_build_output_is_not() {
 
 #[test]
 fn no_chain_of_imports_leads_to_a_higher_layer() {
-    let violations = layers::violations(project());
+    let violations = layers::violations(project_files());
     assert!(violations.is_empty(), "\n{}\n", violations.join("\n"));
 }
 
 /// With the test above, this keeps every judging module away from servers.
 #[test]
 fn every_pure_layer_is_below_every_live_layer() {
-    for pure in table::PURE {
-        for live in table::LIVE {
+    for pure in config::PURE {
+        for live in config::LIVE {
             assert!(layers::rank(pure).unwrap() < layers::rank(live).unwrap(), "{pure}, {live}");
         }
     }
@@ -58,8 +58,8 @@ fn every_pure_layer_is_below_every_live_layer() {
 #[test]
 fn a_two_hop_violation_is_reported_with_its_chain() {
     let sources = [
-        Source::new("src/checks/x.rs", "//! x\nuse crate::faults::FaultSpec;"),
-        Source::new("src/faults/mod.rs", "use crate::brokers::Broker;"),
+        SourceFile::new("src/checks/x.rs", "//! x\nuse crate::faults::FaultSpec;"),
+        SourceFile::new("src/faults/mod.rs", "use crate::brokers::Broker;"),
     ];
     let expected = [
         "src/checks/x.rs:2: upward import: checks -> faults",
@@ -82,7 +82,7 @@ fn upward_imports_and_unknown_modules_are_reported() {
         ("src/checks/x.rs", "#[cfg(test)]\nmod tests { use crate::brokers; }", 0),
         ("tests/live.rs", "use crate::anything;", 0),
     ] {
-        let violations = layers::violations(&[Source::new(path, text)]);
+        let violations = layers::violations(&[SourceFile::new(path, text)]);
         assert_eq!(violations.len(), expected_count, "{path}: {text}: {violations:?}");
     }
 }
@@ -118,12 +118,12 @@ fn impure_imports_are_reported_only_in_pure_modules() {
 
 #[test]
 fn replaceable_libraries_are_confined_to_their_modules() {
-    enforce(rules::one_library_one_module);
+    enforce(rules::confined_libraries);
 }
 
 #[test]
 fn a_library_outside_its_module_is_reported() {
-    let check = |path, text| apply(rules::one_library_one_module, path, text);
+    let check = |path, text| apply(rules::confined_libraries, path, text);
     let junit_import = "use quick_junit::Report;";
     let expected = ["src/run/x.rs:1: `quick_junit` belongs into src/reports/junit.rs only"];
     assert_eq!(check("src/run/x.rs", junit_import), expected);
@@ -135,33 +135,33 @@ fn a_library_outside_its_module_is_reported() {
 
 #[test]
 fn every_source_file_starts_with_a_module_comment() {
-    enforce(rules::head);
+    enforce(rules::module_comment);
 }
 
 #[test]
 fn a_missing_module_comment_is_reported() {
     let expected = ["src/x.rs: does not begin with a `//!` head"];
-    assert_eq!(apply(rules::head, "src/x.rs", "mod m {\n//! late\n}\n"), expected);
-    assert_eq!(apply(rules::head, "src/x.rs", "//! Head.\n"), [""; 0]);
+    assert_eq!(apply(rules::module_comment, "src/x.rs", "mod m {\n//! late\n}\n"), expected);
+    assert_eq!(apply(rules::module_comment, "src/x.rs", "//! Head.\n"), [""; 0]);
 }
 
 #[test]
 fn files_functions_and_lines_are_short() {
-    enforce(rules::limits);
+    enforce(rules::size_limits);
 }
 
 #[test]
 fn long_files_lines_and_functions_are_reported() {
     let file = "//! x\n".repeat(501);
     let expected = ["src/x.rs: 501 lines, at most 500: split it"];
-    assert_eq!(apply(rules::limits, "src/x.rs", &file), expected);
+    assert_eq!(apply(rules::size_limits, "src/x.rs", &file), expected);
     let line = format!("// {}", "ä".repeat(98));
-    assert_eq!(apply(rules::limits, "src/x.rs", &line), ["src/x.rs:1: 101 columns"]);
+    assert_eq!(apply(rules::size_limits, "src/x.rs", &line), ["src/x.rs:1: 101 columns"]);
     let function = format!("\nfn long() {{\n{}}}\n", "    step();\n".repeat(69));
     let expected = ["src/x.rs:2: 71 lines in one function: long"];
-    assert_eq!(apply(rules::limits, "src/x.rs", &function), expected);
+    assert_eq!(apply(rules::size_limits, "src/x.rs", &function), expected);
     let function = format!("\nfn long() {{\n{}}}\n", "    step();\n".repeat(68));
-    assert_eq!(apply(rules::limits, "src/x.rs", &function), [""; 0]);
+    assert_eq!(apply(rules::size_limits, "src/x.rs", &function), [""; 0]);
 }
 
 #[test]
@@ -192,12 +192,12 @@ fn a_vague_file_name_is_reported() {
 
 #[test]
 fn no_file_names_a_registry_or_a_machine_specific_path() {
-    enforce(rules::no_foreign_places);
+    enforce(rules::portability);
 }
 
 #[test]
 fn a_registry_or_a_machine_specific_path_is_reported() {
-    let check = |path, text| apply(rules::no_foreign_places, path, text);
+    let check = |path, text| apply(rules::portability, path, text);
     // `concat!` keeps this file from violating the rule.
     let image = concat!("image: docker", ".io/apache/kafka:4.3.1");
     assert_eq!(check("suites/pins.yaml", image).len(), 1);

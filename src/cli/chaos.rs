@@ -16,17 +16,17 @@ pub(super) async fn run(arguments: &ChaosArguments) -> Result<u8, Error> {
         output::message(&format!("to run the suite yourself, set {}", service.secrets.join(", ")));
     }
     if arguments.print {
-        return Ok(output::result(&test.preview()?, exit::OK));
+        return Ok(output::print_result(&test.preview()?, exit::OK));
     }
     let (plan, finished) = test.run().await?;
-    let code = output::report(&finished.report, &finished.dir);
+    let code = output::print_run_summary(&finished.report, &finished.dir);
     for seed in test.failed_seeds(&plan, &finished.report.cells) {
         if arguments.no_shrink || is_interrupted() {
             break;
         }
         match seed.shrink().await {
             Ok(summary) => {
-                output::result(&format!("\n{}", redact(&summary)), exit::BROKEN);
+                output::print_result(&format!("\n{}", redact(&summary)), exit::FAILED);
             }
             Err(reason) => output::message(&format!("cannot shrink {}: {reason}", seed.cell.id)),
         }

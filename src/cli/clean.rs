@@ -25,7 +25,7 @@ pub async fn clean(scope: CleanupScope) -> u8 {
         if runs.is_empty() { "" } else { ": " },
         runs.join(", ")
     );
-    let code = output::result(&removed, exit::OK);
+    let code = output::print_result(&removed, exit::OK);
     if summary.kept.is_empty() {
         return code;
     }
@@ -33,5 +33,5 @@ pub async fn clean(scope: CleanupScope) -> u8 {
     let skipped = format!(
         "skipped runs started with --keep ({kept}); remove them with `ackproof clean --all`"
     );
-    output::result(&skipped, code)
+    output::print_result(&skipped, code)
 }

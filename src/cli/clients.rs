@@ -5,20 +5,20 @@ use std::path::Path;
 
 use serde::Serialize;
 
-use super::list::{Form, format_table};
+use super::list::{Format, format_table};
 use crate::drivers::planning::worker_dirs;
 use crate::names::BrokerKind;
 use crate::suite::Problem;
 use crate::suite::manifest::WorkerManifest;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct Clients {
-    pub clients: Vec<Client>,
+pub struct ClientList {
+    pub clients: Vec<ClientEntry>,
 }
 
 /// A client library on one broker.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct Client {
+pub struct ClientEntry {
     /// The library's name in filters, client sets and `--pin`.
     pub client: String,
     pub broker: BrokerKind,
@@ -32,16 +32,17 @@ pub struct Client {
 }
 
 /// The clients of all workers in a directory, sorted by broker and name.
-pub fn clients(workers: &Path) -> Result<Clients, Vec<Problem>> {
+pub fn clients(workers: &Path) -> Result<ClientList, Vec<Problem>> {
     let manifests = worker_dirs::manifests(workers, "--workers")?;
     let defaults = manifests.iter().filter(|(manifest, _)| manifest.is_usual);
-    let mut clients: Vec<Client> = defaults.flat_map(|(manifest, _)| entries(manifest)).collect();
+    let mut clients: Vec<ClientEntry> =
+        defaults.flat_map(|(manifest, _)| entries(manifest)).collect();
     clients.sort_by_key(|entry| (entry.broker, entry.client.clone()));
-    Ok(Clients { clients })
+    Ok(ClientList { clients })
 }
 
-fn entries(manifest: &WorkerManifest) -> impl Iterator<Item = Client> {
-    manifest.clients.iter().map(|(broker, client)| Client {
+fn entries(manifest: &WorkerManifest) -> impl Iterator<Item = ClientEntry> {
+    manifest.clients.iter().map(|(broker, client)| ClientEntry {
         client: client.library.clone(),
         broker: *broker,
         version: client.version.clone(),
@@ -52,16 +53,19 @@ fn entries(manifest: &WorkerManifest) -> impl Iterator<Item = Client> {
     })
 }
 
-impl Clients {
-    pub fn text(&self, format: Form) -> serde_json::Result<String> {
-        if format == Form::Json {
+impl ClientList {
+    pub fn render(&self, format: Format) -> serde_json::Result<String> {
+        if format == Format::Json {
             return serde_json::to_string_pretty(self);
         }
-        let to_row = |entry: &Client| {
-            let Client { client, broker, worker, version, others, .. } = entry;
+        let to_row = |entry: &ClientEntry| {
+            let ClientEntry { client, broker, worker, version, others, .. } = entry;
             [client.clone(), broker.to_string(), worker.clone(), version.clone(), others.join(", ")]
         };
         let rows: Vec<_> = self.clients.iter().map(to_row).collect();
         Ok(format_table(["client", "broker", "worker", "version", "other locked versions"], &rows))
     }
 }
+
+#[cfg(not(test))]
+pub use crate::compat::cli::clients::*;

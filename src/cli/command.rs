@@ -8,12 +8,12 @@ use tracing_subscriber::EnvFilter;
 
 use super::arguments::{WORKERS_VARIABLE, command_line, path_or_built_in};
 use super::explain::Explanations;
-use super::hidden::{RedactedStderr, hide_what_is_asked_for};
+use super::redaction::{RedactedStderr, load_redaction_patterns};
 use super::run_options::{RunArguments, Verbosity};
 use super::selection::{PlanArguments, SelectionArguments};
 use super::{
-    bisect, chaos, clean, compare, completions, conform, diff, doctor, exit, explain, export,
-    images, init, judge, list, man, output, plan, report, rerun, run, schema, sweep, try_command,
+    bisect, chaos, clean, compare, completions, diff, doctor, exit, explain, export, images, init,
+    judge, list, man, output, plan, protocol_check, report, rerun, run, schema, sweep, try_command,
     validate, verify,
 };
 use crate::containers::cleanup::CleanupScope;
@@ -193,7 +193,7 @@ enum Command {
     /// Create or compare conformance reports, or merge the shards of a run.
     Report {
         #[command(subcommand)]
-        subcommand: report::Wanted,
+        subcommand: report::ReportCommand,
     },
     /// Check the container engine, toolchains and settings that a run needs.
     Doctor {
@@ -272,7 +272,11 @@ pub fn main() -> u8 {
         Err(error) => {
             // clap also returns `--help` and `--version` as errors, which go to standard output.
             let printed = error.print();
-            return if error.use_stderr() { exit::USAGE } else { output::after(printed, exit::OK) };
+            return if error.use_stderr() {
+                exit::USAGE
+            } else {
+                output::check_write(printed, exit::OK)
+            };
         }
     };
     init_logging();
@@ -286,7 +290,7 @@ pub fn main() -> u8 {
         progress::set_verbose(verbosity.verbose);
     }
     // `doctor` lists these problems with its other checks.
-    if let Err(problems) = hide_what_is_asked_for()
+    if let Err(problems) = load_redaction_patterns()
         && !matches!(command, Command::Doctor { .. })
     {
         return output::report_invalid_variables(&problems);
@@ -330,15 +334,15 @@ async fn dispatch(command: Command) -> Result<u8, Error> {
         Command::Verify { report, expect } => verify::verify(&report, expect.as_ref()),
         Command::List(arguments) => list::run(&arguments),
         Command::Completions { shell } => {
-            output::result(&completions::completions(shell), exit::OK)
+            output::print_result(&completions::completions(shell), exit::OK)
         }
-        Command::Man => output::after(man::write(&mut std::io::stdout()), exit::OK),
-        Command::Validate(arguments) => match arguments.candidate() {
-            Some(worker) => conform::conform(&worker).await,
-            None => validate::run(&arguments, validate::Surroundings::here()),
+        Command::Man => output::check_write(man::write(&mut std::io::stdout()), exit::OK),
+        Command::Validate(arguments) => match arguments.worker_under_test() {
+            Some(worker) => protocol_check::check_worker(&worker).await,
+            None => validate::run(&arguments, validate::CiSystem::detect()),
         },
         Command::Init { dir, broker, partitions } => {
-            let options = init::Choice { broker: broker.into(), partitions };
+            let options = init::InitOptions { broker: broker.into(), partitions };
             print_text_or_problem(init::init(&dir, options))
         }
         Command::Export(arguments) => print_text_or_problem(export::export(&arguments)),
@@ -346,13 +350,13 @@ async fn dispatch(command: Command) -> Result<u8, Error> {
             plan::run(&selection.into_selection(planning), json)?
         }
         Command::Explain { word, suites } => print_text_or_problem(match word {
-            Some(keyword) => Explanations::open(&suites).of(&keyword),
+            Some(keyword) => Explanations::open(&suites).explain(&keyword),
             None => Ok(explain::list()),
         }),
-        Command::Schema { kind } => output::result(&schema::text(kind.into()), exit::OK),
+        Command::Schema { kind } => output::print_result(&schema::text(kind.into()), exit::OK),
         Command::Diff(arguments) => diff::diff(&arguments),
         Command::Compare { dirs, json } => {
-            let format = if json { compare::Form::Json } else { compare::Form::here() };
+            let format = if json { compare::Format::Json } else { compare::Format::for_stdout() };
             compare::compare(&dirs, format)
         }
         Command::Report { subcommand } => report::report(&subcommand),
@@ -372,7 +376,7 @@ async fn dispatch(command: Command) -> Result<u8, Error> {
 
 fn print_text_or_problem(result: Result<String, Problem>) -> u8 {
     match result {
-        Ok(text) => output::result(&text, exit::OK),
+        Ok(text) => output::print_result(&text, exit::OK),
         Err(problem) => output::fail(exit::USAGE, problem.rendered),
     }
 }

@@ -15,21 +15,21 @@ use crate::verdict::CellReport;
 use crate::verdict::client_behaviour::ClientBehaviour;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Form {
+pub enum Format {
     Text,
     Markdown,
     Json,
 }
 
-impl Form {
+impl Format {
     /// Plain text on a terminal, and Markdown otherwise.
-    pub fn here() -> Self {
+    pub fn for_stdout() -> Self {
         if std::io::stdout().is_terminal() { Self::Text } else { Self::Markdown }
     }
 }
 
 /// Prints the comparison of the runs in `dirs`, and returns the exit code.
-pub fn compare(dirs: &[PathBuf], format: Form) -> u8 {
+pub fn compare(dirs: &[PathBuf], format: Format) -> u8 {
     let mut rows = Vec::new();
     let mut code = exit::OK;
     let mut seen = BTreeSet::new();
@@ -57,9 +57,9 @@ pub fn compare(dirs: &[PathBuf], format: Form) -> u8 {
     }
     let comparison = ClientComparison::from_rows(rows);
     let text = match format {
-        Form::Text => Ok(comparison.text()),
-        Form::Markdown => Ok(comparison.markdown()),
-        Form::Json => json::to_pretty_string(&comparison),
+        Format::Text => Ok(comparison.text()),
+        Format::Markdown => Ok(comparison.markdown()),
+        Format::Json => json::to_pretty_string(&comparison),
     };
     output::print_comparison(text, code)
 }
@@ -84,3 +84,6 @@ fn comparison_rows(run: &SavedRun, dir: &str) -> Vec<(String, String, Comparison
     };
     run.report.cells.iter().filter_map(to_row).collect()
 }
+
+#[cfg(not(test))]
+pub use crate::compat::cli::compare::*;

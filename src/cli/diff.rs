@@ -81,7 +81,7 @@ pub fn diff(arguments: &Arguments) -> u8 {
 fn exit_code(verdict: Verdict) -> u8 {
     match verdict {
         Verdict::NoRegression => exit::OK,
-        Verdict::Regression => exit::BROKEN,
+        Verdict::Regression => exit::FAILED,
         Verdict::NotComparable => exit::INCONCLUSIVE,
     }
 }
@@ -122,12 +122,12 @@ impl BaselineReport {
         let options = DiffOptions { budgets: Budgets::with_defaults(&[]), accepted };
         let diff = self.0.diff(&ComparedRun::new(new, plans), &options);
         let text = format!("\n{}", diff.text(Style::for_stream(&io::stdout())));
-        output::result(&text, worse_code(code, exit_code(diff.verdict)))
+        output::print_result(&text, worse_code(code, exit_code(diff.verdict)))
     }
 }
 
 fn worse_code(first: u8, second: u8) -> u8 {
-    let worst_first = [exit::INTERRUPTED, exit::USAGE, exit::BROKEN, exit::INCONCLUSIVE];
+    let worst_first = [exit::INTERRUPTED, exit::USAGE, exit::FAILED, exit::INCONCLUSIVE];
     worst_first.into_iter().find(|code| [first, second].contains(code)).unwrap_or(exit::OK)
 }
 

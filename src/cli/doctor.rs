@@ -5,7 +5,7 @@ use std::path::Path;
 
 use nix::unistd::{AccessFlags, access};
 
-use super::hidden::hide_what_is_asked_for;
+use super::redaction::load_redaction_patterns;
 use super::{exit, output};
 use crate::checks::format_count;
 use crate::containers::cleanup::container_counts_by_run;
@@ -33,7 +33,7 @@ pub async fn doctor(workers: &Path) -> u8 {
         "linux" => record("system", Ok("linux".into())),
         os => record("system", Err(format!("{os} is not supported; use Linux"))),
     }
-    let mut problems = hide_what_is_asked_for().err().unwrap_or_default();
+    let mut problems = load_redaction_patterns().err().unwrap_or_default();
     problems.extend(ServerSettings::from_environment().err().unwrap_or_default());
     if problems.is_empty() {
         record("environment variables", Ok("valid".into()));
@@ -74,7 +74,7 @@ pub async fn doctor(workers: &Path) -> u8 {
     }
     record("worker cache", check_writable(&cache::root()));
     record("run locks", check_writable(&state_folder()));
-    output::result(&lines.join("\n"), code)
+    output::print_result(&lines.join("\n"), code)
 }
 
 async fn check_ports(engine: &DockerEngine) -> Result<String, String> {

@@ -3,7 +3,7 @@
 /// Nothing failed.
 pub const OK: u8 = 0;
 /// A guarantee was violated.
-pub const BROKEN: u8 = 1;
+pub const FAILED: u8 = 1;
 /// The command line or a suite is invalid.
 pub const USAGE: u8 = 2;
 /// Nothing failed, but a result is inconclusive.
@@ -15,3 +15,6 @@ pub const INTERRUPTED: u8 = 130;
 pub(super) fn at_least_inconclusive(code: u8) -> u8 {
     if code == OK { INCONCLUSIVE } else { code }
 }
+
+#[cfg(not(test))]
+pub use crate::compat::cli::exit::*;

@@ -10,7 +10,7 @@ use std::ops::Range;
 use std::path::Path;
 
 use super::command;
-use super::report_words::{ProtocolWords, ReportWords, Texts};
+use super::keyword_schemas::{Glossary, ProtocolKeywords, ReportKeywords};
 use crate::drivers::planning::{self, worker_dirs};
 use crate::env::checkout::embedded;
 use crate::suite::keywords::{
@@ -39,18 +39,18 @@ const MAX_EXAMPLE_LINES: usize = 8;
 const MAX_LIST_WIDTH: usize = 96;
 
 /// The keywords of YAML files, reports, the worker protocol and the glossary.
-pub fn vocabulary() -> KeywordIndex {
+pub fn keyword_index() -> KeywordIndex {
     let mut keywords = file_keywords().clone();
-    keywords.add("report.json", &schema_of::<ReportWords>());
-    keywords.add("worker protocol", &schema_of::<ProtocolWords>());
-    keywords.add(GLOSSARY, &schema_of::<Texts>());
+    keywords.add("report.json", &schema_of::<ReportKeywords>());
+    keywords.add("worker protocol", &schema_of::<ProtocolKeywords>());
+    keywords.add(GLOSSARY, &schema_of::<Glossary>());
     keywords
 }
 
 /// Lists all keywords by group.
 pub fn list() -> String {
     let mut text = String::from("Run `ackproof explain NAME` to look up any of these.\n");
-    for (group, keywords) in vocabulary().groups() {
+    for (group, keywords) in keyword_index().groups() {
         let names: Vec<&str> = keywords.iter().map(|keyword| keyword.word.as_str()).collect();
         let _ = writeln!(text, "\n{group} ({})", names.len());
         text.push_str(&wrap_list(&names));
@@ -74,7 +74,7 @@ pub struct Explanations {
 impl Explanations {
     /// Loads the suites, if the path exists. Invalid files are skipped: `validate` reports them.
     pub fn open(suites: &Path) -> Self {
-        let keywords = vocabulary();
+        let keywords = keyword_index();
         let path = suites.exists().then_some(suites);
         let loaded = planning::load(path.as_slice(), &worker_dirs::all());
         let parse = |(kind, text): (&'static str, &str)| {
@@ -88,7 +88,7 @@ impl Explanations {
     }
 
     /// Explains every meaning of a name. If it has none, the problem suggests similar names.
-    pub fn of(&self, name: &str) -> Result<String, Problem> {
+    pub fn explain(&self, name: &str) -> Result<String, Problem> {
         if UNIMPLEMENTED.contains(&name) {
             let note = "A scenario with this fault is reported as unsupported.";
             return Ok(format!("{name}  (not implemented)\n  {note}\n"));
@@ -291,3 +291,6 @@ fn format_example(source: &SourceFile, range: Range<usize>) -> String {
     }
     example
 }
+
+#[cfg(not(test))]
+pub use crate::compat::cli::explain::*;

@@ -19,7 +19,7 @@ use crate::env::ports::PortAllocator;
 use crate::env::run_lock::{Keep, RunLock};
 use crate::env::settings::ServerSettings;
 use crate::plan::{LeaseKind, Plan, ServerKey, Unit};
-use crate::run::servers::{BootSetup, Lease, NO_ADDRESSES, Servers, server_spec};
+use crate::run::servers::{BootSetup, Lease, NO_ADDRESSES, ServerPool, server_spec};
 
 /// What to do with the images once they are available.
 #[derive(Debug, Args)]
@@ -45,17 +45,17 @@ pub(super) async fn run(
             let hint = pins_lock::relock_hint(&lock_file);
             return Err(Error::Usage(format!("the built-in pins.lock is read-only; {hint}")));
         }
-        interrupt::unless_interrupted(lock(&runnable, choice, &lock_file)).await
+        interrupt::unless_interrupted(write_lock(&runnable, choice, &lock_file)).await
     } else if action.boot {
         Some(boot(&runnable.plan, choice).await)
     } else {
-        interrupt::unless_interrupted(images(&runnable.plan, choice)).await
+        interrupt::unless_interrupted(resolve_all(&runnable.plan, choice)).await
     };
     code.ok_or(Error::Interrupted)
 }
 
 /// Finds, pulls or builds each image that the plan needs. Without Docker, it only lists them.
-pub async fn images(plan: &Plan, choice: ImageChoice) -> u8 {
+pub async fn resolve_all(plan: &Plan, choice: ImageChoice) -> u8 {
     let engine = match DockerEngine::connect().await {
         Ok(engine) => engine,
         Err(error) => {
@@ -63,7 +63,7 @@ pub async fn images(plan: &Plan, choice: ImageChoice) -> u8 {
                 if let Ok(spec) = server_spec(&key, NO_ADDRESSES) {
                     let names = image::candidate_names(&spec, choice).join(" or ");
                     let line = format!("{} {}: needs {names}", key.kind, key.pin);
-                    output::result(&line, exit::INCONCLUSIVE);
+                    output::print_result(&line, exit::INCONCLUSIVE);
                 }
             }
             return output::fail(exit::INCONCLUSIVE, error);
@@ -82,7 +82,7 @@ pub async fn images(plan: &Plan, choice: ImageChoice) -> u8 {
         code = match resolved {
             Ok(ResolvedImage { name, source, digest }) => {
                 let line = format!("{} {}: {name} ({source}, {digest})", key.kind, key.pin);
-                output::result(&line, code)
+                output::print_result(&line, code)
             }
             Err(error) => output::fail(exit::INCONCLUSIVE, error),
         };
@@ -91,9 +91,9 @@ pub async fn images(plan: &Plan, choice: ImageChoice) -> u8 {
 }
 
 /// Writes the hashes of the plan's images and workers to the `pins.lock` at `path`.
-pub async fn lock(runnable: &RunnablePlan, choice: ImageChoice, path: &Path) -> u8 {
+pub async fn write_lock(runnable: &RunnablePlan, choice: ImageChoice, path: &Path) -> u8 {
     match update_lock_file(runnable, choice, path).await {
-        Ok(summary) => output::result(&summary, exit::OK),
+        Ok(summary) => output::print_result(&summary, exit::OK),
         Err(error) => output::fail(exit::INCONCLUSIVE, error),
     }
 }
@@ -142,8 +142,8 @@ pub async fn boot(plan: &Plan, choice: ImageChoice) -> u8 {
     let total = leases.len();
     let started = Instant::now();
     let (sender, mut events) = mpsc::unbounded_channel();
-    let servers = Servers::boot(leases, &setup, &sender);
-    let ready = servers.all().await;
+    let servers = ServerPool::boot(leases, &setup, &sender);
+    let ready = servers.booted_servers().await;
     let elapsed_ms = started.elapsed().as_millis();
     // Closes the channel. `servers` holds a sender too, for servers that start later for one unit.
     drop((servers, sender));
@@ -152,14 +152,14 @@ pub async fn boot(plan: &Plan, choice: ImageChoice) -> u8 {
         code = exit::INTERRUPTED;
     }
     while let Some(event) = events.recv().await {
-        code = output::result(&event.line(), code);
+        code = output::print_result(&event.line(), code);
     }
     let summary = if ready.len() == total {
         format!("all ready after {elapsed_ms} ms")
     } else {
         format!("{} of {total} ready after {elapsed_ms} ms", ready.len())
     };
-    code = output::result(&summary, code);
+    code = output::print_result(&summary, code);
     for server in &ready {
         server.remove().await;
     }
@@ -170,3 +170,6 @@ fn server_keys(plan: &Plan) -> BTreeSet<ServerKey> {
     let servers = plan.units.iter().flat_map(|unit| [&unit.server, &unit.database]);
     servers.flat_map(ServerKey::versions).collect()
 }
+
+#[cfg(not(test))]
+pub use crate::compat::cli::images::*;

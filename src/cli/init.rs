@@ -22,14 +22,14 @@ const PARTITIONS: &str = "      partitions: 3\n";
 const KAFKA_OPTIONS: &str = "options: {kafka:";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Choice {
+pub struct InitOptions {
     pub broker: BrokerKind,
     /// The topic's partition count, from 1 to 64.
     pub partitions: u16,
 }
 
 /// The relative path and content of each file.
-pub fn files(options: Choice) -> Vec<(&'static str, String)> {
+pub fn files(options: InitOptions) -> Vec<(&'static str, String)> {
     let pins = embedded::text("suites/pins.yaml")
         .replace("$schema=../fixtures/schemas/", "$schema=schemas/");
     vec![
@@ -42,7 +42,7 @@ pub fn files(options: Choice) -> Vec<(&'static str, String)> {
     ]
 }
 
-fn suite(options: Choice) -> String {
+fn suite(options: InitOptions) -> String {
     let text = SUITE
         .replace(BROKERS, &format!("    brokers: [{}]\n", options.broker))
         .replace(PARTITIONS, &format!("      partitions: {}\n", options.partitions));
@@ -68,7 +68,7 @@ fn without_kafka_options(suite: &str) -> String {
 }
 
 /// Writes the files and returns a summary with the commands that run them.
-pub fn init(dir: &Path, options: Choice) -> Result<String, Problem> {
+pub fn init(dir: &Path, options: InitOptions) -> Result<String, Problem> {
     let help = "choose a new or empty directory: `ackproof init DIR` never overwrites files";
     require_vacant(dir, help)?;
     let mut text = String::new();
@@ -117,6 +117,9 @@ fn create_file(path: &Path, text: &str) -> io::Result<()> {
     io::Write::write_all(&mut file, text.as_bytes())
 }
 
+#[cfg(not(test))]
+pub use crate::compat::cli::init::*;
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -131,7 +134,7 @@ mod tests {
 
     #[test]
     fn only_the_kafka_suite_has_kafka_options() {
-        let suite_for = |broker| suite(Choice { broker, partitions: 3 }).to_lowercase();
+        let suite_for = |broker| suite(InitOptions { broker, partitions: 3 }).to_lowercase();
         assert!(suite_for(BrokerKind::Kafka).contains("session.timeout.ms"));
         assert!(!suite_for(BrokerKind::Pulsar).contains("kafka"));
     }

@@ -4,7 +4,7 @@
 use std::path::Path;
 
 use super::verify::StoredDocument;
-use super::verify::audit::RejudgedRun;
+use super::verify::rejudge::RejudgedRun;
 use super::{exit, merge, output};
 use crate::drivers::pipeline::output_dir;
 use crate::reports::{self, JSON_FILE};
@@ -21,7 +21,7 @@ pub fn judge(dir: &Path) -> u8 {
         Err(error) => return output::fail(exit::USAGE, format!("cannot judge: {error}")),
     };
     let report = &rejudged.run.report;
-    let code = merge::require_shards(dir, &rejudged.run, output::report(report, dir));
+    let code = merge::require_shards(dir, &rejudged.run, output::print_run_summary(report, dir));
     let current = match reports::json::render(report) {
         Ok(text) => text.into_bytes(),
         Err(error) => {

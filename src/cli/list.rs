@@ -48,29 +48,29 @@ pub struct Arguments {
 /// Prints the list and returns the exit code.
 pub fn run(arguments: &Arguments) -> u8 {
     match render_list(arguments) {
-        Ok(text) => output::document("list", text),
+        Ok(text) => output::print_json("list", text),
         Err(problems) => output::report_problems(&problems),
     }
 }
 
 fn render_list(arguments: &Arguments) -> Result<serde_json::Result<String>, Vec<Problem>> {
-    let format = if arguments.json { Form::Json } else { Form::Table };
+    let format = if arguments.json { Format::Json } else { Format::Table };
     if arguments.clients {
-        return Ok(clients(&arguments.workers)?.text(format));
+        return Ok(clients(&arguments.workers)?.render(format));
     }
     let suites = Suites::load(&arguments.paths, None);
     suites.validate()?;
     let listing = list_validated(&suites.loaded, arguments.profile.as_deref())?;
-    Ok(if arguments.contract { listing.contract().text(format) } else { listing.text(format) })
+    Ok(if arguments.contract { listing.contract().render(format) } else { listing.render(format) })
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct Listing {
-    pub scenarios: Vec<Entry>,
+pub struct ScenarioList {
+    pub scenarios: Vec<ScenarioEntry>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct Entry {
+pub struct ScenarioEntry {
     /// `property/scenario`.
     pub id: String,
     pub title: String,
@@ -83,12 +83,12 @@ pub struct Entry {
 
 /// Every clause of the delivery contract, with the scenarios that cover it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct Contract {
-    pub clauses: Vec<Clause>,
+pub struct ContractCoverage {
+    pub clauses: Vec<ClauseCoverage>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct Clause {
+pub struct ClauseCoverage {
     pub clause: String,
     /// The clause's requirement, in one sentence.
     pub says: String,
@@ -96,21 +96,27 @@ pub struct Clause {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Form {
+pub enum Format {
     Table,
     Json,
 }
 
 /// The scenarios under `paths`, or only those of a profile.
-pub fn list<P: AsRef<Path>>(paths: &[P], profile: Option<&str>) -> Result<Listing, Vec<Problem>> {
+pub fn list<P: AsRef<Path>>(
+    paths: &[P],
+    profile: Option<&str>,
+) -> Result<ScenarioList, Vec<Problem>> {
     let loaded = load(paths, &worker_dirs::all());
     fail_on_errors(suite::validate(&loaded))?;
     list_validated(&loaded, profile)
 }
 
-fn list_validated(loaded: &LoadedFiles, profile: Option<&str>) -> Result<Listing, Vec<Problem>> {
+fn list_validated(
+    loaded: &LoadedFiles,
+    profile: Option<&str>,
+) -> Result<ScenarioList, Vec<Problem>> {
     let selected = plan::profile_scenario_ids(loaded, profile)?;
-    let entries = loaded.scenarios().map(|(parsed, _, scenario)| Entry {
+    let entries = loaded.scenarios().map(|(parsed, _, scenario)| ScenarioEntry {
         id: scenario_id(&parsed.file, scenario),
         title: scenario.title.clone(),
         brokers: scenario.brokers.clone(),
@@ -119,13 +125,13 @@ fn list_validated(loaded: &LoadedFiles, profile: Option<&str>) -> Result<Listing
         hazard: scenario.hazard,
         controls: scenario.controls.iter().map(|control| control.value.id.clone()).collect(),
     });
-    Ok(Listing { scenarios: entries.filter(|entry| selected.contains(&entry.id)).collect() })
+    Ok(ScenarioList { scenarios: entries.filter(|entry| selected.contains(&entry.id)).collect() })
 }
 
-impl Listing {
+impl ScenarioList {
     /// Groups the scenarios by clause, in the contract's order.
-    pub fn contract(&self) -> Contract {
-        let coverage = |clause: &&str| Clause {
+    pub fn contract(&self) -> ContractCoverage {
+        let coverage = |clause: &&str| ClauseCoverage {
             clause: (*clause).to_owned(),
             says: requirement(clause).to_owned(),
             scenarios: self
@@ -135,15 +141,15 @@ impl Listing {
                 .map(|entry| entry.id.clone())
                 .collect(),
         };
-        Contract { clauses: CLAUSES.iter().map(coverage).collect() }
+        ContractCoverage { clauses: CLAUSES.iter().map(coverage).collect() }
     }
 
-    pub fn text(&self, format: Form) -> serde_json::Result<String> {
-        if format == Form::Json {
+    pub fn render(&self, format: Format) -> serde_json::Result<String> {
+        if format == Format::Json {
             return serde_json::to_string_pretty(self);
         }
         let mut rows = Vec::new();
-        for Entry { id, title, brokers, level, clauses, .. } in &self.scenarios {
+        for ScenarioEntry { id, title, brokers, level, clauses, .. } in &self.scenarios {
             let brokers = brokers.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
             rows.push([id.clone(), level.to_string(), brokers, clauses.join(", "), title.clone()]);
         }
@@ -153,14 +159,14 @@ impl Listing {
     }
 }
 
-impl Contract {
-    pub fn text(&self, format: Form) -> serde_json::Result<String> {
-        if format == Form::Json {
+impl ContractCoverage {
+    pub fn render(&self, format: Format) -> serde_json::Result<String> {
+        if format == Format::Json {
             return serde_json::to_string_pretty(self);
         }
         let mut covered = Vec::new();
         let mut uncovered = Vec::new();
-        for Clause { clause, says: requirement, scenarios } in &self.clauses {
+        for ClauseCoverage { clause, says: requirement, scenarios } in &self.clauses {
             if scenarios.is_empty() {
                 uncovered.push([clause.clone(), requirement.clone()]);
             } else {
@@ -197,3 +203,6 @@ pub(super) fn format_table<const N: usize>(header: [&str; N], rows: &[[String; N
     }
     text
 }
+
+#[cfg(not(test))]
+pub use crate::compat::cli::list::*;

@@ -22,7 +22,7 @@ const STAGING: &str = ".ackproof-copy";
 /// Merges the parts and writes their evidence and the reports into `out`.
 pub fn merge(dirs: &[PathBuf], out: &Path) -> u8 {
     match write_merged_run(dirs, out) {
-        Ok(run) => require_shards(out, &run, output::report(&run.report, out)),
+        Ok(run) => require_shards(out, &run, output::print_run_summary(&run.report, out)),
         Err(error) => output::fail(exit::USAGE, format!("cannot merge: {error}")),
     }
 }

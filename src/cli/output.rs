@@ -13,18 +13,18 @@ use crate::suite::Problem;
 use crate::verdict::RunReport;
 
 /// Prints a result. Returns `code`, made at least inconclusive if the write fails.
-pub fn result(text: &str, code: u8) -> u8 {
+pub fn print_result(text: &str, code: u8) -> u8 {
     let text = text.trim_end_matches('\n');
     let mut out = io::stdout().lock();
     // An error in the implicit flush at process exit would go unnoticed.
     let written = writeln!(out, "{text}").and_then(|()| out.flush());
-    after(written, code)
+    check_write(written, code)
 }
 
 /// Prints a JSON document, or its serialisation error. `name` identifies it in that error.
-pub fn document(name: &str, json: serde_json::Result<String>) -> u8 {
+pub fn print_json(name: &str, json: serde_json::Result<String>) -> u8 {
     match json {
-        Ok(text) => result(&text, exit::OK),
+        Ok(text) => print_result(&text, exit::OK),
         Err(error) => {
             fail(exit::INCONCLUSIVE, format!("the {name} cannot be written as JSON: {error}"))
         }
@@ -34,19 +34,19 @@ pub fn document(name: &str, json: serde_json::Result<String>) -> u8 {
 /// Prints the result of `diff` or `compare`, or its rendering error.
 pub(super) fn print_comparison(rendered: io::Result<String>, code: u8) -> u8 {
     match rendered {
-        Ok(text) => result(&text, code),
+        Ok(text) => print_result(&text, code),
         Err(error) => fail(exit::INCONCLUSIVE, format!("cannot write the comparison: {error}")),
     }
 }
 
 /// Prints the summary of a run whose reports are in `dir`, and returns the run's exit code.
-pub fn report(report: &RunReport, dir: &Path) -> u8 {
+pub fn print_run_summary(report: &RunReport, dir: &Path) -> u8 {
     let code = if report.run.cancelled { exit::INTERRUPTED } else { report.exit_code() };
-    result(&console::render(report, dir, Style::for_stream(&io::stdout())), code)
+    print_result(&console::render(report, dir, Style::for_stream(&io::stdout())), code)
 }
 
 /// Reports a failed write to standard output. A closed pipe, as under `| head`, is not a failure.
-pub fn after(written: io::Result<()>, code: u8) -> u8 {
+pub fn check_write(written: io::Result<()>, code: u8) -> u8 {
     match written {
         Err(error) if error.kind() != ErrorKind::BrokenPipe => {
             let text = format!("the result cannot be written to standard output: {error}");
@@ -97,3 +97,6 @@ pub(super) fn format_list(heading: &str, entries: &[String]) -> String {
 pub(super) fn printable(text: &str) -> String {
     text.replace(|c: char| c.is_control() && c != '\n', " ")
 }
+
+#[cfg(not(test))]
+pub use crate::compat::cli::output::*;

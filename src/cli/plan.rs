@@ -17,9 +17,9 @@ pub(super) fn run(selection: &Selection, as_json: bool) -> Result<u8, Error> {
     let redacted = secrets::redact(&plan).map_err(|problem| Error::Environment(vec![problem]))?;
     let plan = redacted.unwrap_or(plan);
     if as_json {
-        return Ok(output::document("plan", json(&plan)));
+        return Ok(output::print_json("plan", json(&plan)));
     }
-    Ok(output::result(&table_with_defaults(&plan, &suites.loaded), exit::OK))
+    Ok(output::print_result(&table_with_defaults(&plan, &suites.loaded), exit::OK))
 }
 
 /// Plans the suites under `paths`. Worker manifests among those files are added to the request.

@@ -21,7 +21,7 @@ use crate::suite::parse::parse_document;
 use crate::verdict::RunReport;
 
 #[derive(Debug, Subcommand)]
-pub enum Wanted {
+pub enum ReportCommand {
     /// Write `conformance.yaml`, a verifiable statement of an implementation's results.
     Conformance {
         /// Output directory of the run.
@@ -49,14 +49,16 @@ pub enum Wanted {
 }
 
 /// Runs the subcommand and returns the exit code.
-pub fn report(command: &Wanted) -> u8 {
+pub fn report(command: &ReportCommand) -> u8 {
     let result = match command {
-        Wanted::Conformance { dir, implementation } => write_conformance(dir, implementation),
-        Wanted::Compare { documents } => compare_documents(documents),
-        Wanted::Merge { dirs, out } => return merge::merge(dirs, out),
+        ReportCommand::Conformance { dir, implementation } => {
+            write_conformance(dir, implementation)
+        }
+        ReportCommand::Compare { documents } => compare_documents(documents),
+        ReportCommand::Merge { dirs, out } => return merge::merge(dirs, out),
     };
     match result {
-        Ok(text) => output::result(&text, exit::OK),
+        Ok(text) => output::print_result(&text, exit::OK),
         Err(error) => output::fail(exit::USAGE, error),
     }
 }
@@ -104,7 +106,7 @@ fn coverage_gaps(coverage: &Coverage) -> Vec<String> {
 }
 
 /// The conformance results of a report that was judged from the evidence in `dir`.
-pub fn shown(
+pub fn conformance_results(
     dir: &Path,
     report: &RunReport,
     implementation: Implementation,
@@ -133,3 +135,6 @@ fn compare_documents(paths: &[PathBuf]) -> Result<String, String> {
     }
     Ok(comparison_table(&documents))
 }
+
+#[cfg(not(test))]
+pub use crate::compat::cli::report::*;

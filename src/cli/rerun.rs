@@ -62,7 +62,7 @@ pub async fn rerun(dir: &Path, workers: &Path, options: RunOptions) -> u8 {
     ));
     drop(earlier);
     let code = run_plan(&options, command, &RunnablePlan { plan, manifests }, None).await;
-    if matches!(code, exit::OK | exit::BROKEN) {
+    if matches!(code, exit::OK | exit::FAILED) {
         let dirs =
             [dir, options.out.as_path()].map(|dir| shell_quote(&dir.to_string_lossy())).join(" ");
         output::message(&format!("for one result of all cells: ackproof report merge {dirs}"));

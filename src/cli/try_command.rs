@@ -115,10 +115,10 @@ pub(super) async fn run_with(
     worker_dirs::manifests(&arguments.workers, "--workers")?;
     let test = arguments.to_test(service_options).map_err(Error::Usage)?;
     let ServiceResults { run: finished, untested } = test.run().await?;
-    let code = output::report(&finished.report, &finished.dir);
+    let code = output::print_run_summary(&finished.report, &finished.dir);
     // Without a second stage, the report explains why the fault-free runs failed.
     let Some(untested) = untested else { return Ok(code) };
-    Ok(output::result(&summary(&test, &finished.report.cells, untested), code))
+    Ok(output::print_result(&summary(&test, &finished.report.cells, untested), code))
 }
 
 /// Asks on the terminal. `None` if there is no terminal or the answer is empty.

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use clap::{Args, ValueEnum};
 
 use super::arguments::{WORKERS_VARIABLE, path_or_built_in};
-use super::conform::Candidate;
+use super::protocol_check::WorkerUnderTest;
 use super::{exit, output};
 use crate::checks::format_count;
 use crate::drivers::planning::worker_dirs::{self, WORKERS_DIR, manifest_paths};
@@ -63,9 +63,9 @@ pub enum MessageFormat {
 
 impl Arguments {
     /// The worker that `--worker` selects for the protocol check.
-    pub fn candidate(&self) -> Option<Candidate> {
+    pub fn worker_under_test(&self) -> Option<WorkerUnderTest> {
         let worker = self.worker.clone()?;
-        Some(Candidate { worker, producer: self.producer.clone(), out: self.out.clone() })
+        Some(WorkerUnderTest { worker, producer: self.producer.clone(), out: self.out.clone() })
     }
 }
 
@@ -79,9 +79,9 @@ pub struct Validation {
 }
 
 /// Validates the files, prints the problems and returns the exit code.
-pub fn run(arguments: &Arguments, ci: Surroundings) -> u8 {
+pub fn run(arguments: &Arguments, ci: CiSystem) -> u8 {
     if arguments.rules {
-        return output::result(&rules(), exit::OK);
+        return output::print_result(&rules(), exit::OK);
     }
     let mut paths = arguments.paths.clone();
     if paths.is_empty() {
@@ -96,15 +96,15 @@ pub fn run(arguments: &Arguments, ci: Surroundings) -> u8 {
     }
     let formats = match (arguments.message_format, ci) {
         (Some(format), _) => vec![format],
-        (None, Surroundings::GithubActions) => vec![MessageFormat::Human, MessageFormat::Github],
-        (None, Surroundings::Other) => vec![MessageFormat::Human],
+        (None, CiSystem::GithubActions) => vec![MessageFormat::Human, MessageFormat::Github],
+        (None, CiSystem::Other) => vec![MessageFormat::Human],
     };
     let is_fatal = |problem: &Problem| problem.is_error() || arguments.deny_warnings;
     let mut code = if validation.problems.iter().any(is_fatal) { exit::USAGE } else { exit::OK };
     for format in formats {
-        let text = validation.shown(format);
+        let text = validation.render(format);
         if !text.is_empty() {
-            code = output::result(&text, code);
+            code = output::print_result(&text, code);
         }
     }
     code
@@ -112,13 +112,13 @@ pub fn run(arguments: &Arguments, ci: Surroundings) -> u8 {
 
 /// The CI system, which decides the default message formats.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Surroundings {
+pub enum CiSystem {
     GithubActions,
     Other,
 }
 
-impl Surroundings {
-    pub fn here() -> Self {
+impl CiSystem {
+    pub fn detect() -> Self {
         let is_github = std::env::var("GITHUB_ACTIONS").is_ok_and(|value| value == "true");
         if is_github { Self::GithubActions } else { Self::Other }
     }
@@ -203,7 +203,7 @@ pub fn rules() -> String {
 
 impl Validation {
     /// Renders all problems. Every line ends with a newline.
-    pub fn shown(&self, format: MessageFormat) -> String {
+    pub fn render(&self, format: MessageFormat) -> String {
         match format {
             MessageFormat::Human => self.text(),
             MessageFormat::Json => {
@@ -266,3 +266,6 @@ fn escape_data(text: &str) -> String {
 fn escape_property(text: &str) -> String {
     escape_data(text).replace(':', "%3A").replace(',', "%2C")
 }
+
+#[cfg(not(test))]
+pub use crate::compat::cli::validate::*;

@@ -1,12 +1,12 @@
 //! `ackproof verify`: checks a `report.json` or `conformance.yaml` against the evidence in its
 //! directory, and lists the differences. It changes no file.
 
-pub(super) mod audit;
 mod fields;
+pub(super) mod rejudge;
 
 use std::path::Path;
 
-use self::audit::{Differences, RejudgedRun};
+use self::rejudge::{Differences, RejudgedRun};
 use super::exit;
 use super::output::{self, format_list};
 use crate::drivers::pipeline::output_dir;
@@ -36,7 +36,7 @@ pub fn verify(path: &Path, expected_hash: Option<&RootHash>) -> u8 {
         Ok(rejudged) => rejudged,
         Err(error) => {
             let text = format!("NOT verified: cannot load the evidence: {error}");
-            return output::result(&text, exit::BROKEN);
+            return output::print_result(&text, exit::FAILED);
         }
     };
     let ended_early = early_end_reason(&rejudged.run.report);
@@ -62,7 +62,7 @@ pub fn verify(path: &Path, expected_hash: Option<&RootHash>) -> u8 {
     }
     let (mut text, code) = if !differences.is_empty() {
         let heading = "NOT verified: the report and the evidence differ";
-        (format_list(heading, &differences), exit::BROKEN)
+        (format_list(heading, &differences), exit::FAILED)
     } else if !corrected.is_empty() {
         let heading = "inconclusive: rules corrected since this run change results";
         let list = format_list(heading, &corrected);
@@ -83,7 +83,7 @@ pub fn verify(path: &Path, expected_hash: Option<&RootHash>) -> u8 {
             rejudged.run.revision
         ));
     }
-    output::result(&text, code)
+    output::print_result(&text, code)
 }
 
 /// A document to verify.

@@ -6,6 +6,13 @@ pub mod board {
     pub use crate::run::progress::{BarrierArrival as Place, UnitProgress as Board};
 }
 
+pub(crate) mod execute {
+    pub use crate::run::execute::{
+        ExecutedRun as Executed, NextAction as Onward, NextStageHook as Next, RunSetup as Setup,
+        UnitEndedHook as AfterUnit,
+    };
+}
+
 pub mod links {
     pub use crate::run::proxies::UnitProxies as Lanes;
 }
@@ -15,12 +22,20 @@ pub mod nemesis {
     pub use crate::run::subjects::worker::messages::dispatch as hear;
 }
 
+pub(crate) mod node {
+    pub use crate::run::node::{ImagesByPin as Images, ObserverClient as Port};
+}
+
 pub mod scenario {
     pub use crate::run::runtime::run_unit as play;
 }
 
+pub(crate) mod servers {
+    pub use crate::run::servers::{ServerPool as Servers, ServerReservation as Turn};
+}
+
 pub mod settle {
-    pub use crate::run::reads::{full_disk, read_topic};
+    pub use crate::run::reads::{read_topic, record_full_disk as full_disk};
     pub use crate::run::runtime::settle;
     pub use crate::run::shutdown::stop_workers;
 }
@@ -31,4 +46,10 @@ pub mod staff {
 
 pub mod stage {
     pub use crate::run::context::{UnitContext as Stage, WorkerBuild as Hired};
+}
+
+pub(crate) mod workload {
+    pub use crate::run::workload::{
+        possible_ids as ids, repeat_publishes as again, work_items as items,
+    };
 }

@@ -99,7 +99,7 @@ impl FakeUnit {
         self.calls.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    pub(crate) fn note(&self, call: impl Into<String>) {
+    pub(crate) fn log_call(&self, call: impl Into<String>) {
         self.calls.lock().unwrap_or_else(PoisonError::into_inner).push(call.into());
     }
 }
@@ -121,42 +121,42 @@ impl Target for FakeUnit {
 #[async_trait]
 impl Processes for FakeUnit {
     async fn kill(&self, _process: &Process) -> Result<Exit, EnvError> {
-        self.note("kill");
+        self.log_call("kill");
         Ok(Exit::Signal(9))
     }
 
     fn terminate(&self, _process: &Process) -> Result<(), EnvError> {
-        self.note("terminate");
+        self.log_call("terminate");
         Ok(())
     }
 
     async fn exit_within(&self, _process: &Process, grace: Duration) -> Option<Exit> {
-        self.note(format!("wait {} s", grace.as_secs()));
+        self.log_call(format!("wait {} s", grace.as_secs()));
         None
     }
 
     async fn freeze(&self, _process: &Process) -> Result<String, EnvError> {
-        self.note("freeze");
+        self.log_call("freeze");
         Ok(String::new())
     }
 
     async fn thaw(&self, _process: &Process) -> Result<String, EnvError> {
-        self.note("thaw");
+        self.log_call("thaw");
         Ok(String::new())
     }
 
     async fn restart(&self, _process: &Process) -> Result<(), EnvError> {
-        self.note("restart");
+        self.log_call("restart");
         Ok(())
     }
 
     async fn hand_over(&self, _slow: &Process, event: &str) -> Result<Outcome, EnvError> {
-        self.note(format!("hand over {event}"));
+        self.log_call(format!("hand over {event}"));
         Ok(Ok(String::new()))
     }
 
     fn resume(&self, _paused: &FailpointHit) {
-        self.note("resume");
+        self.log_call("resume");
     }
 
     fn paused_at_barrier(&self, _fault: &str) -> Vec<FailpointHit> {
@@ -170,11 +170,11 @@ impl Processes for FakeUnit {
 
 impl Proxy for FakeUnit {
     fn cut(&self, _server: ServerRole, _process: Option<&Process>, _how: NetworkFault) {
-        self.note("cut");
+        self.log_call("cut");
     }
 
     fn heal(&self, _server: ServerRole, _process: Option<&Process>) {
-        self.note("heal");
+        self.log_call("heal");
     }
 
     /// The byte count rises with each call, so traffic always resumes after `heal`.
@@ -187,7 +187,7 @@ impl Proxy for FakeUnit {
     }
 
     fn release_frame(&self, _fault: &str) {
-        self.note("release");
+        self.log_call("release");
     }
 }
 
@@ -231,7 +231,7 @@ impl Probes for FakeUnit {
         if results.len() > 1 {
             results.pop_front();
         }
-        self.note(format!("probe {}: {effects}, {acked}", handling.event));
+        self.log_call(format!("probe {}: {effects}, {acked}", handling.event));
         Ok(FaultProbe {
             fault: fault.to_owned(),
             when,
@@ -246,7 +246,7 @@ impl Probes for FakeUnit {
 
     /// The count rises with each call.
     async fn count_effects(&self) -> Result<u64, EnvError> {
-        self.note("count effects");
+        self.log_call("count effects");
         Ok(self.calls().len() as u64)
     }
 
@@ -298,7 +298,7 @@ impl Progress for FakeUnit {
         let is_late =
             self.reported_late.lock().unwrap_or_else(PoisonError::into_inner).remove(event);
         if is_late {
-            self.note(format!("{event} not reported"));
+            self.log_call(format!("{event} not reported"));
         }
         !is_late
     }
@@ -328,22 +328,22 @@ fn any_state() -> ContainerState {
 #[async_trait]
 impl ServerControl for FakeUnit {
     async fn state(&self) -> Result<ContainerState, EnvError> {
-        self.note("state");
+        self.log_call("state");
         Ok(any_state())
     }
 
     async fn take_down(&self, how: ShutdownMode) -> Result<ContainerState, EnvError> {
-        self.note(format!("down {how:?}"));
+        self.log_call(format!("down {how:?}"));
         Ok(any_state())
     }
 
     async fn bring_back(&self, how: ShutdownMode) -> Result<ContainerState, EnvError> {
-        self.note(format!("back {how:?}"));
+        self.log_call(format!("back {how:?}"));
         Ok(any_state())
     }
 
     async fn come_back_as(&self, pin: &str) -> Result<ContainerState, EnvError> {
-        self.note(format!("back as {pin}"));
+        self.log_call(format!("back as {pin}"));
         Ok(any_state())
     }
 
@@ -352,23 +352,23 @@ impl ServerControl for FakeUnit {
     }
 
     async fn take_in(&self, data: &str) -> Result<(), EnvError> {
-        self.note(format!("restore {data}"));
+        self.log_call(format!("restore {data}"));
         Ok(())
     }
 
     async fn attested(&self) -> Result<Attestation, EnvError> {
-        self.note("attest");
+        self.log_call("attest");
         let grade = EvidenceSource::Broker;
         Ok(Attestation { version: String::from("1"), grade, artifact: None, plausibility: None })
     }
 
     async fn ask(&self) -> Result<String, String> {
-        self.note("ask");
+        self.log_call("ask");
         Err(String::from("refused"))
     }
 
     async fn ready(&self, _timeout: Duration) -> Result<(), EnvError> {
-        self.note("probe");
+        self.log_call("probe");
         Ok(())
     }
 }

@@ -120,13 +120,13 @@ async fn drained(context: &UnitContext) -> PollOutcome<()> {
 /// on it, so its outbox counts instead of the workload.
 async fn published(context: &UnitContext) -> PollOutcome<()> {
     if applications(&context.unit.workers).next().is_some() {
-        return outbox::published(context).await;
+        return outbox::all_published(context).await;
     }
     subjects::of_role(context, Role::Producer).has_published()
 }
 
 async fn relayed(context: &UnitContext, application: &str) -> PollOutcome<()> {
-    match outbox::published_of(context, application).await {
+    match outbox::is_published(context, application).await {
         PollOutcome::Done(()) => acknowledged(context, TopicRole::Source).await,
         not_yet => not_yet,
     }
@@ -177,7 +177,7 @@ async fn forgotten(context: &UnitContext, destination: &str) -> PollOutcome<()> 
 
 /// Whether the DLQ has as many messages as there are poison events, and the source is drained.
 async fn dead_lettered(context: &UnitContext) -> PollOutcome<()> {
-    let last_ordinal = context.progress().feed.last(&context.unit);
+    let last_ordinal = context.progress().feed.last_ordinal(&context.unit);
     let poison = context.unit.workload.poison.iter();
     let expected = poison.filter(|ordinal| **ordinal <= last_ordinal).count() as u64;
     match context.broker.counts(&context.names, TopicRole::DeadLetter).await {

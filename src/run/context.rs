@@ -34,7 +34,7 @@ use crate::wire::Frame;
 use crate::workers::live::{LiveWorker, WorkerMessage};
 
 /// The interval for conditions that can be checked without a request to a server.
-pub(super) const LOOK_EVERY: Duration = Duration::from_millis(5);
+pub(super) const LOCAL_POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// The standard ports of PostgreSQL, Pulsar and Kafka.
 const SERVER_PORTS: [u16; 3] = [5432, 6650, 9092];
@@ -124,7 +124,7 @@ impl UnitContext {
 
     /// The address of the broker's proxy.
     pub(super) fn broker_url(&self) -> String {
-        let port = self.server.first().link.port();
+        let port = self.server.first_node().link.port();
         match self.unit.broker {
             BrokerKind::Kafka => format!("127.0.0.1:{port}"),
             BrokerKind::Pulsar => format!("pulsar://127.0.0.1:{port}"),
@@ -132,7 +132,7 @@ impl UnitContext {
     }
 
     /// The file with the redacted stderr of a process.
-    pub(super) fn log_of(&self, process: &Process) -> PathBuf {
+    pub(super) fn stderr_path(&self, process: &Process) -> PathBuf {
         self.logs.join(format!("{}-{}.stderr", process.worker, process.incarnation))
     }
 
@@ -280,7 +280,7 @@ impl UnitContext {
     pub(super) async fn wait_until_registered(&self, process: &Process) {
         let condition = "the start of a program";
         // After a timeout, the fault reports that it cannot signal the process.
-        let _ = wait::until(condition, self.deadline.clone(), LOOK_EVERY, || async {
+        let _ = wait::until(condition, self.deadline.clone(), LOCAL_POLL_INTERVAL, || async {
             PollOutcome::when(self.started_process(process).is_some(), String::new)
         })
         .await;
@@ -293,7 +293,7 @@ impl UnitContext {
         deadline: Instant,
     ) -> Result<Exit, EnvError> {
         let condition = format!("{process} to exit");
-        wait::until(&condition, deadline, LOOK_EVERY, || async {
+        wait::until(&condition, deadline, LOCAL_POLL_INTERVAL, || async {
             match self.progress().exit_status(process) {
                 Some(exit) => PollOutcome::Done(exit),
                 None => PollOutcome::NotYet(String::from("the process is still running")),

@@ -16,7 +16,7 @@ use tokio::task::JoinSet;
 use self::checkpoint::{Checkpoint, server_run};
 use super::ProgressSender;
 use super::admission::Admission;
-use super::servers::{BootSetup, Lease, Servers};
+use super::servers::{BootSetup, Lease, ServerPool};
 use crate::containers::server_logs::ServerLogs;
 use crate::env::EnvError;
 use crate::env::health::HealthMonitor;
@@ -27,21 +27,21 @@ use crate::verdict::{ServerRun, UnitRun, WorkerRun};
 
 /// The caller's decision after a unit has ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Onward {
+pub enum NextAction {
     Continue,
     /// Running units finish, but no other unit starts.
     StartNoMore,
 }
 
 /// Called with the id of a unit whose history is sealed, before another unit takes its job slot.
-pub type AfterUnit = Box<dyn Fn(&str) -> Onward + Send + Sync>;
+pub type UnitEndedHook = Box<dyn Fn(&str) -> NextAction + Send + Sync>;
 
 /// Called once when every unit has ended. Returns more units, which are derived from the recorded
 /// histories and run on the same servers.
-pub type Next = Box<dyn FnOnce() -> Result<Vec<Unit>, EnvError> + Send + Sync>;
+pub type NextStageHook = Box<dyn FnOnce() -> Result<Vec<Unit>, EnvError> + Send + Sync>;
 
 /// The inputs of a run, apart from its plan.
-pub struct Setup {
+pub struct RunSetup {
     pub boot: BootSetup,
     /// The output directory.
     pub out: PathBuf,
@@ -51,8 +51,8 @@ pub struct Setup {
     pub workers: BTreeMap<String, Result<ReadyWorker, EnvError>>,
     /// Becomes true when the run must end early.
     pub cancel: watch::Receiver<bool>,
-    pub after_unit: AfterUnit,
-    pub next: Option<Next>,
+    pub after_unit: UnitEndedHook,
+    pub next: Option<NextStageHook>,
     /// The start of the run, from which the times in all histories are measured.
     pub epoch: Instant,
 }
@@ -68,7 +68,7 @@ pub struct ReadyWorker {
 
 /// The servers, workers and units that took part in a finished or interrupted run.
 #[derive(Debug)]
-pub struct Executed {
+pub struct ExecutedRun {
     pub servers: Vec<ServerRun>,
     pub workers: Vec<WorkerRun>,
     pub units: BTreeMap<String, UnitRun>,
@@ -77,12 +77,12 @@ pub struct Executed {
 
 /// The state that the tasks of all units share.
 struct SharedState {
-    servers: Servers,
+    servers: ServerPool,
     admission: Admission,
     spawner: Spawner,
     health: HealthMonitor,
     job_slots: Semaphore,
-    setup: Setup,
+    setup: RunSetup,
     progress: ProgressSender,
     checkpoint: Mutex<Checkpoint>,
     /// The peak memory of any one process of a worker, by manifest name.
@@ -103,24 +103,24 @@ impl SharedState {
 /// Runs all units of a plan. The error of a unit is recorded in its history, and is not returned.
 pub async fn execute(
     plan: &Plan,
-    setup: Setup,
+    setup: RunSetup,
     progress: ProgressSender,
-) -> Result<Executed, EnvError> {
-    execute_saving(plan, setup, progress, &|_| {}).await
+) -> Result<ExecutedRun, EnvError> {
+    execute_with_checkpoints(plan, setup, progress, &|_| {}).await
 }
 
 /// Like [`execute`], and calls `save` whenever units have ended or the plan has grown.
-pub(crate) async fn execute_saving(
+pub(crate) async fn execute_with_checkpoints(
     plan: &Plan,
-    mut setup: Setup,
+    mut setup: RunSetup,
     progress: ProgressSender,
     save: &impl Fn(Checkpoint),
-) -> Result<Executed, EnvError> {
+) -> Result<ExecutedRun, EnvError> {
     create_folder(&setup.out.join("histories"))?;
     create_folder(&setup.out.join("logs"))?;
     let leases: BTreeSet<Lease> = plan.units.iter().flat_map(Unit::leases).collect();
     let logs = ServerLogs::in_folder(setup.out.join("logs"));
-    let servers = Servers::boot_with_logs(leases, &setup.boot, &progress, logs.clone());
+    let servers = ServerPool::boot_with_logs(leases, &setup.boot, &progress, logs.clone());
     let next_stage = setup.next.take();
     let shared = Arc::new(SharedState {
         servers: servers.clone(),
@@ -151,7 +151,7 @@ pub(crate) async fn execute_saving(
     // This error is returned only now, after the servers were removed.
     added_units?;
     let cancelled = shared.is_cancelled();
-    Ok(Executed { servers: server_runs, workers, units: unit_runs, cancelled })
+    Ok(ExecutedRun { servers: server_runs, workers, units: unit_runs, cancelled })
 }
 
 fn create_folder(path: &Path) -> Result<(), EnvError> {
@@ -190,10 +190,10 @@ async fn run_in_parallel(
 }
 
 /// Saves the logs of the servers, removes them, and returns their entries for the run record.
-async fn shut_down(servers: &Servers, logs: &ServerLogs) -> Vec<ServerRun> {
+async fn shut_down(servers: &ServerPool, logs: &ServerLogs) -> Vec<ServerRun> {
     let mut runs = Vec::new();
     let mut removals = JoinSet::new();
-    for server in servers.all().await {
+    for server in servers.booted_servers().await {
         runs.push(server_run(&server));
         for node in &server.nodes {
             logs.save(&node.containers()).await;
@@ -225,3 +225,6 @@ fn worker_runs(
     }
     runs
 }
+
+#[cfg(not(test))]
+pub use crate::compat::run::execute::*;

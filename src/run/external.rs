@@ -16,7 +16,7 @@ use crate::plan::{Plan, ServerKey};
 use crate::wait::millis;
 
 /// Tests access to the plan's cluster, if it has one, so that errors do not wait for any build.
-pub(crate) async fn check(plan: &Plan, setup: &BootSetup) -> Result<(), String> {
+pub(crate) async fn check_access(plan: &Plan, setup: &BootSetup) -> Result<(), String> {
     reject_reserved_setting(plan)?;
     let cluster =
         plan.units.iter().find_map(|unit| Some((&unit.server, cluster_file_of(&unit.server)?)));
@@ -66,7 +66,7 @@ async fn open(key: &ServerKey, path: &Path, setup: &BootSetup) -> io::Result<Ser
 impl Server {
     /// The prefix of a unit's topics and groups, if this is an existing cluster.
     pub(super) fn external_prefix(&self, short_id: &str) -> Option<String> {
-        self.first().session().map(|session| format!("{}{short_id}", session.prefix))
+        self.first_node().session().map(|session| format!("{}{short_id}", session.prefix))
     }
 
     /// Stops a scenario if the gateway fails, which must not count against the client under test.
@@ -75,7 +75,7 @@ impl Server {
         scenario: impl Future<Output = ()>,
     ) -> Result<(), EnvError> {
         let failure = async {
-            match self.first().session() {
+            match self.first_node().session() {
                 Some(session) => session.gateway.next_failure().await,
                 None => std::future::pending().await,
             }

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
 
-use super::context::{LOOK_EVERY, UnitContext};
+use super::context::{LOCAL_POLL_INTERVAL, UnitContext};
 use super::subjects::service::handover;
 use super::{outbox, subjects};
 use crate::brokers::{Broker, UnitNames};
@@ -106,7 +106,7 @@ impl Processes for UnitContext {
     async fn exit_within(&self, process: &Process, grace: Duration) -> Option<Exit> {
         let worker = self.started_process(process)?;
         let condition = format!("{process} to exit");
-        let exit = wait::until(&condition, Instant::now() + grace, LOOK_EVERY, || async {
+        let exit = wait::until(&condition, Instant::now() + grace, LOCAL_POLL_INTERVAL, || async {
             // Using the grace period is not a stall.
             self.deadline.note_progress();
             match self.progress().exit_status(process) {
@@ -132,7 +132,7 @@ impl Processes for UnitContext {
     async fn restart(&self, process: &Process) -> Result<(), EnvError> {
         let next = Process { worker: process.worker.clone(), incarnation: process.incarnation + 1 };
         // The lock excludes a restart by the supervisor, and a phase that stops the worker.
-        let supervised = self.progress().programs.supervised.lock().await;
+        let supervised = self.progress().supervisor.supervised.lock().await;
         if !supervised.contains(self.worker_name(process)) {
             return Ok(());
         }
@@ -148,7 +148,7 @@ impl Processes for UnitContext {
                 && self.progress().is_ready(&worker.process)
         };
         let condition = format!("{next} to be ready");
-        let _ = wait::until(&condition, self.deadline(), LOOK_EVERY, || async {
+        let _ = wait::until(&condition, self.deadline(), LOCAL_POLL_INTERVAL, || async {
             let is_over = self.started_processes().iter().any(is_ready_successor)
                 || self.progress().halt_reason().is_some();
             PollOutcome::when(is_over, || "the worker has not subscribed")
@@ -221,8 +221,8 @@ impl Servers for UnitContext {
 
     fn container(&self, server: ServerRole) -> &dyn ServerControl {
         match server {
-            ServerRole::Broker => self.server.first(),
-            ServerRole::Database => self.database.first(),
+            ServerRole::Broker => self.server.first_node(),
+            ServerRole::Database => self.database.first_node(),
         }
     }
 
@@ -246,7 +246,7 @@ impl Probes for UnitContext {
         let FailpointHit { process, event, .. } = handling;
         let destination = self.destination_or_default(self.worker_spec(process));
         let role = self.role(process);
-        let effects = match (role, outbox::of(self, self.worker_name(process))) {
+        let effects = match (role, outbox::owner(self, self.worker_name(process))) {
             (Some(Role::Relay), Some(outbox)) => {
                 self.postgres().count_published_rows(outbox, event).await?
             }
@@ -364,12 +364,14 @@ async fn wait_for_kernel_state(
     is_expected: impl Fn(char) -> bool,
 ) -> Result<String, EnvError> {
     let condition = format!("{} to be {state_name}", worker.process);
-    let proof = wait::until(&condition, Instant::now() + SIGNAL_TIMEOUT, LOOK_EVERY, || async {
-        let states = worker.process_states();
-        let entries: Vec<_> = states.iter().map(|(pid, state)| format!("{pid} {state}")).collect();
-        let observation = format!("process states: {}", entries.join(", "));
-        let is_met = !states.is_empty() && states.iter().all(|(_, state)| is_expected(*state));
-        if is_met { PollOutcome::Done(observation) } else { PollOutcome::NotYet(observation) }
-    });
+    let proof =
+        wait::until(&condition, Instant::now() + SIGNAL_TIMEOUT, LOCAL_POLL_INTERVAL, || async {
+            let states = worker.process_states();
+            let entries: Vec<_> =
+                states.iter().map(|(pid, state)| format!("{pid} {state}")).collect();
+            let observation = format!("process states: {}", entries.join(", "));
+            let is_met = !states.is_empty() && states.iter().all(|(_, state)| is_expected(*state));
+            if is_met { PollOutcome::Done(observation) } else { PollOutcome::NotYet(observation) }
+        });
     proof.await.map_err(|timeout| EnvError::new("process state", timeout))
 }

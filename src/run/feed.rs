@@ -25,7 +25,7 @@ const CHUNKS_PER_WINDOW: u64 = 20;
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 #[derive(Debug, Default)]
-pub(super) struct Feed {
+pub(super) struct WorkloadFeed {
     state: Mutex<State>,
     producer_added: Notify,
 }
@@ -42,38 +42,38 @@ struct State {
     new_producers: Vec<Arc<LiveWorker>>,
 }
 
-impl Feed {
+impl WorkloadFeed {
     fn lock(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Holds back the events after this ordinal.
-    pub(super) fn allow(&self, ordinal: u32) {
+    pub(super) fn allow_up_to(&self, ordinal: u32) {
         self.lock().allowed = Some(ordinal);
     }
 
     /// Ends the workload after the events that are already recorded as planned.
-    pub(super) fn end(&self) {
+    pub(super) fn end_early(&self) {
         self.lock().ended_early = true;
     }
 
     /// Whether a producer has been sent its last event.
-    pub(super) fn is_over(&self) -> bool {
+    pub(super) fn is_fully_sent(&self) -> bool {
         self.lock().is_fully_sent
     }
 
-    pub(super) fn planned(&self) -> u32 {
+    pub(super) fn planned_count(&self) -> u32 {
         self.lock().planned
     }
 
     /// The ordinal of the last event, which is lower after an early end.
-    pub(super) fn last(&self, unit: &Unit) -> u32 {
+    pub(super) fn last_ordinal(&self, unit: &Unit) -> u32 {
         let state = self.lock();
         if state.ended_early { state.planned } else { unit.workload.events }
     }
 
     /// Starts streaming to a producer process, from its first event.
-    pub(super) fn join(&self, producer: Arc<LiveWorker>) {
+    pub(super) fn add_producer(&self, producer: Arc<LiveWorker>) {
         self.lock().new_producers.push(producer);
         self.producer_added.notify_one();
     }
@@ -125,13 +125,13 @@ pub(super) fn record_workload(unit: &Unit, recorder: &Recorder) {
     for ordinal in 1..=unit.workload.events {
         recorder.record(Event::Planned(workload::generate(unit, ordinal).0));
     }
-    for (planned, _) in workload::again(unit) {
+    for (planned, _) in workload::repeat_publishes(unit) {
         recorder.record(Event::PlannedAgain(planned));
     }
 }
 
 /// Streams to each producer that is added, until the unit ends.
-pub(super) fn open(context: &Arc<UnitContext>) {
+pub(super) fn start(context: &Arc<UnitContext>) {
     if !plans_lazily(&context.unit) {
         context.progress().feed.lock().planned = context.unit.workload.events;
     }
@@ -173,7 +173,7 @@ async fn send_chunks(context: Arc<UnitContext>, producer: Arc<LiveWorker>) {
             items.push(publish.item);
             next = publishes.next();
         }
-        is_last = next.as_ref().is_none_or(|next| next.ordinal > progress.feed.last(unit));
+        is_last = next.as_ref().is_none_or(|next| next.ordinal > progress.feed.last_ordinal(unit));
         if items.is_empty() && !is_last {
             wait::sleep_until(Instant::now() + POLL_INTERVAL).await;
             continue;
@@ -209,7 +209,7 @@ fn record_planned(context: &UnitContext, last: u32, mut last_event: Option<Plann
 fn plan_remaining(context: &UnitContext) -> u32 {
     record_planned(context, context.unit.workload.events, None);
     context.progress().feed.lock().is_fully_sent = true;
-    context.progress().feed.planned()
+    context.progress().feed.planned_count()
 }
 
 /// The workload of a producer that gets it all at once.
@@ -220,7 +220,7 @@ pub(super) fn all_items(context: &UnitContext, spec: &WorkerSpec) -> Vec<WorkIte
 }
 
 /// Completes the history's list of planned events.
-pub(super) fn close(context: &UnitContext) {
+pub(super) fn finish(context: &UnitContext) {
     let events = plan_remaining(context);
     if events == context.unit.workload.events {
         return;
@@ -234,17 +234,17 @@ pub(super) fn close(context: &UnitContext) {
 
 #[cfg(test)]
 mod tests {
-    use super::Feed;
+    use super::WorkloadFeed;
 
     #[test]
     fn each_event_is_planned_once_and_none_after_the_end() {
-        let feed = Feed::default();
+        let feed = WorkloadFeed::default();
         let mut recorded = Vec::new();
         let mut plan = |last: u32| feed.plan_up_to(last, |ordinal| recorded.push(ordinal));
         for last in [1, 3, 1] {
             assert!(plan(last));
         }
-        feed.end();
+        feed.end_early();
         assert!(plan(3), "a restarted producer repeats it");
         assert!(!plan(4));
         assert_eq!(recorded, [1, 2, 3]);

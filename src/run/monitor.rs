@@ -35,7 +35,7 @@ async fn report_status(context: &UnitContext) {
     let mut recent_counts = VecDeque::from([0]);
     for elapsed_s in 1.. {
         wait::sleep_until(started + Duration::from_secs(elapsed_s)).await;
-        let delivered = context.progress().counters().received;
+        let delivered = context.progress().event_counts().received;
         let window_s = recent_counts.len();
         let per_s = delivered.saturating_sub(recent_counts[window_s - 1]) / window_s as u64;
         recent_counts.push_front(delivered);
@@ -77,7 +77,7 @@ pub(super) async fn sample_offsets(context: &UnitContext, interval: Duration) {
             if let Ok(backlog) = context.broker.backlog(names, TopicRole::Source, group).await
                 && let Ok(cursor) = context.broker.cursor(names, TopicRole::Source, group).await
             {
-                let counts = context.progress().counters();
+                let counts = context.progress().event_counts();
                 context.recorder.record(Event::Sampled {
                     destination: destination.clone(),
                     cursor,
@@ -125,7 +125,7 @@ async fn watch_progress(context: &UnitContext) {
         let current_acks = count_acknowledged(context).await;
         let acknowledged = current_acks.max(recorded_acks);
         progress.note_sampled(effects, acknowledged);
-        let supervised = progress.programs.supervised.lock().await;
+        let supervised = progress.supervisor.supervised.lock().await;
         if supervised.is_empty() {
             continue;
         }
@@ -135,8 +135,8 @@ async fn watch_progress(context: &UnitContext) {
             stalled_since = Instant::now();
             context.recorder.record(Event::Progressed { effects, acknowledged });
             context.deadline.note_progress();
-            progress.programs.forgive_exits();
-            progress.programs.note_progress();
+            progress.supervisor.reset_exit_counts();
+            progress.supervisor.note_progress();
         }
         let destinations = context.names.destinations.len() as u64;
         if current_acks >= u64::from(progress.events_received()) * destinations {

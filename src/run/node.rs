@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use super::servers::layout::probe_version;
+use super::servers::custom_image::probe_version;
 use super::servers::{BootSetup, NO_ADDRESSES, broker_kind, interrupted, server_spec};
 use crate::brokers::external::ClusterSession;
 use crate::brokers::{self, Attestation, Broker};
@@ -23,7 +23,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 const PORT_ATTEMPTS: u32 = 5;
 
 /// The image of each version that a server will run.
-pub type Images = Arc<BTreeMap<String, ResolvedImage>>;
+pub type ImagesByPin = Arc<BTreeMap<String, ResolvedImage>>;
 
 /// A single server, or one broker of a cluster.
 pub struct Node {
@@ -32,7 +32,7 @@ pub struct Node {
     /// The proxy through which workers connect.
     pub link: TcpProxy,
     /// The runner's own client, which bypasses the proxy.
-    pub port: Port,
+    pub port: ObserverClient,
     config: NodeConfig,
     session: Option<ClusterSession>,
 }
@@ -42,18 +42,18 @@ struct NodeConfig {
     key: ServerKey,
     name: String,
     addresses: ServerAddresses,
-    images: Images,
+    images: ImagesByPin,
     setup: BootSetup,
 }
 
 /// The client with which the runner reads and administers a server.
-pub enum Port {
+pub enum ObserverClient {
     Broker(Arc<dyn Broker>),
     /// The client for PostgreSQL.
     Ledger(EffectsDatabase),
 }
 
-impl Port {
+impl ObserverClient {
     fn connect(key: &ServerKey, addresses: &ServerAddresses) -> Result<Self, EnvError> {
         let Some(kind) = broker_kind(key.kind) else {
             return Ok(Self::Ledger(EffectsDatabase::connect_lazy(addresses.behind_link)));
@@ -77,7 +77,7 @@ impl Node {
         key: &ServerKey,
         name: &str,
         member: Option<ClusterMember>,
-        images: &Images,
+        images: &ImagesByPin,
         setup: &BootSetup,
     ) -> Result<Self, EnvError> {
         let engine = setup.engine.as_ref().map_err(Clone::clone)?;
@@ -105,7 +105,7 @@ impl Node {
                 observer: observer_port,
                 seat: member.clone(),
             };
-            let client = Port::connect(key, &addresses)?;
+            let client = ObserverClient::connect(key, &addresses)?;
             let spec = server_spec(key, addresses.clone())?;
             let image = image_name(images, &key.pin)?;
             // An interrupt does not cancel this: without its handle, the container would leak.
@@ -147,11 +147,11 @@ impl Node {
             key: key.clone(),
             name: session.prefix.clone(),
             addresses: NO_ADDRESSES,
-            images: Images::default(),
+            images: ImagesByPin::default(),
             setup: setup.clone(),
         };
         let link = session.open_proxy()?;
-        let port = Port::Broker(broker);
+        let port = ObserverClient::Broker(broker);
         Ok(Self { containers: Mutex::default(), link, port, config, session: Some(session) })
     }
 
@@ -181,7 +181,7 @@ impl Node {
     }
 
     /// Starts another version on the data of the current container, which must have stopped.
-    pub async fn become_another(&self, pin: &str) -> Result<(), EnvError> {
+    pub async fn replace_with_version(&self, pin: &str) -> Result<(), EnvError> {
         let NodeConfig { key, name, addresses, images, setup } = &self.config;
         let key = ServerKey { pin: pin.to_owned(), ..key.clone() };
         let spec = server_spec(&key, addresses.clone())?;
@@ -193,7 +193,7 @@ impl Node {
     }
 
     /// Adds the digest of the current image to the description of the server's software.
-    pub fn with_image(&self, artifact: Option<String>) -> Option<String> {
+    pub fn append_image_digest(&self, artifact: Option<String>) -> Option<String> {
         let image = self.config.images.get(&self.containers().last()?.spec().pin)?;
         Some(match artifact {
             Some(artifact) => format!("{artifact}; image {}", image.digest),
@@ -213,7 +213,7 @@ impl Node {
 
     /// Waits until the readiness probe succeeds. If the container exits or the time runs out, the
     /// error includes the end of its log.
-    pub async fn probed(&self, timeout: Duration) -> Result<(), EnvError> {
+    pub async fn wait_until_ready(&self, timeout: Duration) -> Result<(), EnvError> {
         let container = self.container();
         let name = format!("{} {}", container.spec().kind, container.spec().pin);
         let condition = format!("{name} to be ready");
@@ -244,7 +244,7 @@ impl Node {
     /// Reads the version of the running server.
     pub async fn attest(&self) -> Result<Attestation, EnvError> {
         match &self.port {
-            Port::Broker(broker) => {
+            ObserverClient::Broker(broker) => {
                 let container = self.container();
                 let timeout = self.config.setup.settings.boot_deadline;
                 if let Some(probed) = probe_version(&self.config.key, &container, timeout).await? {
@@ -257,7 +257,7 @@ impl Node {
                 let attested = broker.attest(artifact.as_deref()).await;
                 attested.map_err(|error| EnvError::new("version check", error))
             }
-            Port::Ledger(database) => Ok(Attestation {
+            ObserverClient::Ledger(database) => Ok(Attestation {
                 version: database.version().await?,
                 grade: EvidenceSource::Ledger,
                 artifact: None,
@@ -267,7 +267,7 @@ impl Node {
     }
 }
 
-fn image_name<'a>(images: &'a Images, pin: &str) -> Result<&'a str, EnvError> {
+fn image_name<'a>(images: &'a ImagesByPin, pin: &str) -> Result<&'a str, EnvError> {
     let unknown =
         || EnvError::new(format!("no image for {pin}"), "this version is not in the plan");
     images.get(pin).map(|image| image.name.as_str()).ok_or_else(unknown)
@@ -283,3 +283,6 @@ async fn describe_exit(container: &ServerContainer) -> Option<String> {
     let code = state.exit_code.map_or_else(|| String::from("unknown"), |code| code.to_string());
     Some(format!("the container exited with code {code}{oom}"))
 }
+
+#[cfg(not(test))]
+pub use crate::compat::run::node::*;

@@ -11,7 +11,7 @@ use crate::workers::protocol::WorkItem;
 /// The items for one process of an application, assigned round-robin. A restarted process continues
 /// after the item that its predecessor was handling, so a request that a crash cut short is never
 /// repeated.
-pub(super) fn requests(
+pub(super) fn assigned_items(
     context: &UnitContext,
     application: &str,
     process: &Process,
@@ -31,16 +31,16 @@ pub(super) fn requests(
 }
 
 /// The application whose outbox a worker uses.
-pub(super) fn of<'a>(context: &'a UnitContext, worker: &'a str) -> Option<&'a str> {
+pub(super) fn owner<'a>(context: &'a UnitContext, worker: &'a str) -> Option<&'a str> {
     let workers = &context.unit.workers;
     outbox_owner(worker, workers.get(worker)?, applications(workers))
 }
 
 /// Whether every application that was started has exited, and has no pending outbox rows.
-pub(super) async fn published(context: &UnitContext) -> PollOutcome<()> {
+pub(super) async fn all_published(context: &UnitContext) -> PollOutcome<()> {
     for application in applications(&context.unit.workers) {
         if context.was_started(application)
-            && let PollOutcome::NotYet(observation) = published_of(context, application).await
+            && let PollOutcome::NotYet(observation) = is_published(context, application).await
         {
             return PollOutcome::NotYet(observation);
         }
@@ -48,11 +48,11 @@ pub(super) async fn published(context: &UnitContext) -> PollOutcome<()> {
     PollOutcome::Done(())
 }
 
-pub(super) async fn published_of(context: &UnitContext, application: &str) -> PollOutcome<()> {
+pub(super) async fn is_published(context: &UnitContext, application: &str) -> PollOutcome<()> {
     if let PollOutcome::NotYet(observation) = has_exited(context, application) {
         return PollOutcome::NotYet(observation);
     }
-    let outbox = of(context, application).unwrap_or(application);
+    let outbox = owner(context, application).unwrap_or(application);
     match context.postgres().count_pending_rows(outbox).await {
         Ok(0) => PollOutcome::Done(()),
         Ok(count) => {

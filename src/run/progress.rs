@@ -25,7 +25,7 @@ pub enum BarrierArrival {
 
 /// How many events have reached each stage.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Counters {
+pub(crate) struct EventCounts {
     pub(crate) confirmed: u64,
     pub(crate) received: u64,
     /// This and `acknowledged` are sampled, and summed over the destinations.
@@ -36,10 +36,10 @@ pub(crate) struct Counters {
 /// Shared by the tasks of one unit. Most of its methods are in the submodules.
 #[derive(Debug, Default)]
 pub struct UnitProgress {
-    pub(super) feed: super::feed::Feed,
+    pub(super) feed: super::feed::WorkloadFeed,
     state: Mutex<State>,
-    pub(super) programs: super::programs::Programs,
-    pub(super) chaos: super::triggers::chaos::Chaos,
+    pub(super) supervisor: super::supervisor_state::SupervisorState,
+    pub(super) chaos: super::triggers::chaos::ChaosState,
 }
 
 #[derive(Debug, Default)]
@@ -58,9 +58,9 @@ impl UnitProgress {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(crate) fn counters(&self) -> Counters {
+    pub(crate) fn event_counts(&self) -> EventCounts {
         let state = self.lock();
-        Counters {
+        EventCounts {
             confirmed: state.events.confirmed.into(),
             received: state.events.received.into(),
             effects: state.sampled_effects,

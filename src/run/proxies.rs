@@ -7,7 +7,7 @@ use std::sync::{Arc, Weak};
 use async_trait::async_trait;
 
 use super::context::UnitContext;
-use super::frame_buffer::Frames;
+use super::frame_buffer::FrameBuffer;
 use super::subjects::{self, service};
 use super::triggers::{chaos, frame};
 use super::workload;
@@ -30,7 +30,7 @@ use crate::wire::{self, Direction, Frame, FrameSummary, Resource};
 pub struct UnitProxies {
     broker: Arc<UnitConnections>,
     database: Arc<UnitConnections>,
-    frames: Frames,
+    frames: FrameBuffer,
 }
 
 impl UnitProxies {
@@ -41,15 +41,16 @@ impl UnitProxies {
             || unit.records.is_some()
             || unit.needs_evidence(ExtraEvidence::Statements);
         if is_observed || !unit.faults.is_empty() {
-            let broker = context.server.lane(Box::new(UnitHooks(Arc::downgrade(context))));
-            let database = context.database.lane(Box::new(UnitHooks(Arc::downgrade(context))));
-            let _ = context.lanes.set(Self { broker, database, frames: Frames::default() });
+            let broker = context.server.register_unit(Box::new(UnitHooks(Arc::downgrade(context))));
+            let database =
+                context.database.register_unit(Box::new(UnitHooks(Arc::downgrade(context))));
+            let _ = context.lanes.set(Self { broker, database, frames: FrameBuffer::default() });
         }
     }
 
     /// Records the frames that the proxy saw shortly before and after each fault.
     pub fn record_frames(&self, recorder: &Recorder) {
-        for frame in self.frames.around(&recorder.triggers()) {
+        for frame in self.frames.around_triggers(&recorder.triggers()) {
             recorder.record(Event::FrameSeen(frame));
         }
     }
@@ -157,7 +158,7 @@ impl ProxyHooks for UnitHooks {
     fn asked_for(&self, process: &Process, resource: Resource) {
         let Some(context) = self.0.upgrade() else { return };
         if !context.reports_progress(process) {
-            context.progress().programs.note_asked(context.worker_name(process), resource);
+            context.progress().supervisor.note_requested(context.worker_name(process), resource);
         }
     }
 
@@ -192,7 +193,7 @@ impl ProxyHooks for UnitHooks {
                 events,
                 bytes: bytes as u64,
             };
-            proxies.frames.keep(|| context.recorder.now_us(), frame);
+            proxies.frames.push(|| context.recorder.now_us(), frame);
         }
     }
 

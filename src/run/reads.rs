@@ -179,7 +179,7 @@ fn read_error(error: BrokerError) -> EnvError {
 }
 
 /// Records the line of a server's log that reports a full disk, if there is one.
-pub async fn full_disk(recorder: &Recorder, node: &Node) -> Result<(), EnvError> {
+pub async fn record_full_disk(recorder: &Recorder, node: &Node) -> Result<(), EnvError> {
     let container = node.container();
     if let Some(line) = container.disk_full_line().await? {
         recorder.record(Event::DiskFull { server: container.spec().kind, line });
@@ -191,7 +191,7 @@ pub async fn full_disk(recorder: &Recorder, node: &Node) -> Result<(), EnvError>
 pub(super) async fn inspect_servers(context: &UnitContext) {
     let nodes = context.server.nodes.iter().chain(&context.database.nodes);
     for node in nodes.filter(|node| node.session().is_none()) {
-        if let Err(error) = full_disk(&context.recorder, node).await {
+        if let Err(error) = record_full_disk(&context.recorder, node).await {
             abort(context, Cause::Environment, "server log", error.to_string());
         }
         match node.container().state().await {

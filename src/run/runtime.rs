@@ -20,7 +20,7 @@ use crate::suite::model::{Phase, WorkerSpec};
 /// Runs a unit from provisioning to release. Errors of the runner are recorded in its history.
 pub async fn run_unit(context: &Arc<UnitContext>, progress: &ProgressSender) {
     record_server_versions(context);
-    feed::open(context);
+    feed::start(context);
     LiveRuntime { context, progress }.life_cycle().run().await;
 }
 
@@ -93,7 +93,7 @@ impl Runtime for LiveRuntime<'_> {
     }
 
     async fn begin_outage(&self) -> MutexGuard<'_, ()> {
-        self.context.progress().programs.outage.lock().await
+        self.context.progress().supervisor.outage.lock().await
     }
 
     async fn wait_for_phase_end(&self, phase: &Phase) {
@@ -123,7 +123,7 @@ impl Runtime for LiveRuntime<'_> {
     }
 
     fn close_records(&self) {
-        feed::close(self.context);
+        feed::finish(self.context);
         if let Some(proxies) = self.context.proxies() {
             proxies.record_frames(&self.context.recorder);
         }
@@ -157,7 +157,7 @@ fn record_server_versions(context: &UnitContext) {
             pin: server.key.pin.clone(),
             version: server.attested.version.clone(),
             grade: server.attested.grade,
-            artifact: server.first().with_image(server.attested.artifact.clone()),
+            artifact: server.first_node().append_image_digest(server.attested.artifact.clone()),
             plausibility: server.attested.plausibility.clone(),
         }));
     }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 
-use super::node::{Node, Port};
+use super::node::{Node, ObserverClient};
 use crate::brokers::Attestation;
 use crate::effects::postgres::dump;
 use crate::env::EnvError;
@@ -35,36 +35,36 @@ impl ServerControl for Node {
     }
 
     async fn come_back_as(&self, pin: &str) -> Result<ContainerState, EnvError> {
-        self.become_another(pin).await?;
+        self.replace_with_version(pin).await?;
         self.container().state().await
     }
 
     async fn write_down(&self) -> Result<Option<String>, EnvError> {
-        let Port::Ledger(database) = &self.port else { return Ok(None) };
+        let ObserverClient::Ledger(database) = &self.port else { return Ok(None) };
         database.disconnect_workers().await?;
         self.container().exec(&dump::dump_command()).await.map(Some)
     }
 
     async fn take_in(&self, data: &str) -> Result<(), EnvError> {
         match &self.port {
-            Port::Ledger(database) => database.restore_dump(data).await,
-            Port::Broker(_) => Ok(()),
+            ObserverClient::Ledger(database) => database.restore_dump(data).await,
+            ObserverClient::Broker(_) => Ok(()),
         }
     }
 
     async fn attested(&self) -> Result<Attestation, EnvError> {
         let attested = self.attest().await?;
-        Ok(Attestation { artifact: self.with_image(attested.artifact), ..attested })
+        Ok(Attestation { artifact: self.append_image_digest(attested.artifact), ..attested })
     }
 
     async fn ask(&self) -> Result<String, String> {
         match &self.port {
-            Port::Broker(broker) => broker.ask().await.map_err(|e| e.to_string()),
-            Port::Ledger(database) => database.version().await.map_err(|e| e.to_string()),
+            ObserverClient::Broker(broker) => broker.ask().await.map_err(|e| e.to_string()),
+            ObserverClient::Ledger(database) => database.version().await.map_err(|e| e.to_string()),
         }
     }
 
     async fn ready(&self, timeout: Duration) -> Result<(), EnvError> {
-        self.probed(timeout).await
+        self.wait_until_ready(timeout).await
     }
 }

@@ -1,7 +1,7 @@
 //! Boots the brokers and databases of a run in parallel, waits until they are ready, reads their
 //! versions and leases them to units.
 
-pub(super) mod layout;
+pub(super) mod custom_image;
 
 use std::collections::BTreeMap;
 use std::num::NonZeroUsize;
@@ -14,7 +14,7 @@ use futures_util::future::{join_all, try_join_all};
 use tokio::sync::{Mutex, OwnedMutexGuard, OwnedSemaphorePermit, Semaphore, watch};
 
 use super::ProgressSender;
-use super::node::{Images, Node, Port};
+use super::node::{ImagesByPin, Node, ObserverClient};
 use crate::brokers::{self, Attestation, Broker};
 use crate::containers::engine::DockerEngine;
 use crate::containers::image::{self, ImageChoice, ResolvedImage};
@@ -74,7 +74,7 @@ pub type Lease = (ServerKey, LeaseKind);
 
 /// All servers of a run. Each boots once, and the units that need it wait for it.
 #[derive(Clone)]
-pub struct Servers {
+pub struct ServerPool {
     boots: Arc<BTreeMap<Lease, BootTask>>,
     /// Servers for a single unit, which boot when that unit needs them.
     dedicated: Arc<std::sync::Mutex<Vec<BootTask>>>,
@@ -114,12 +114,12 @@ struct BootTask {
 }
 
 /// A unit's right to its exclusive and dedicated servers, until this is dropped.
-pub struct Turn {
+pub struct ServerReservation {
     _exclusive_locks: Vec<OwnedMutexGuard<()>>,
     _dedicated_slot: Option<OwnedSemaphorePermit>,
 }
 
-impl Servers {
+impl ServerPool {
     /// Starts to boot all servers in parallel, except the dedicated ones.
     pub fn boot(
         leases: impl IntoIterator<Item = Lease>,
@@ -148,7 +148,7 @@ impl Servers {
     }
 
     /// Waits until the unit's exclusive servers are free, and its dedicated servers may boot.
-    pub async fn turn(&self, unit: &Unit) -> Turn {
+    pub async fn reserve(&self, unit: &Unit) -> ServerReservation {
         let mut locks = Vec::new();
         // Every unit locks the broker first, which prevents deadlocks.
         for lease in unit.leases() {
@@ -163,11 +163,11 @@ impl Servers {
             // The semaphore is never closed.
             slot = Arc::clone(&self.dedicated_slots).acquire_owned().await.ok();
         }
-        Turn { _exclusive_locks: locks, _dedicated_slot: slot }
+        ServerReservation { _exclusive_locks: locks, _dedicated_slot: slot }
     }
 
     /// Waits until a server has booted. A dedicated server starts to boot only now.
-    pub async fn server(&self, lease: &Lease) -> Result<Arc<Server>, EnvError> {
+    pub async fn wait_for_server(&self, lease: &Lease) -> Result<Arc<Server>, EnvError> {
         self.acquire(lease).await.map_err(|failure| failure.error)
     }
 
@@ -189,7 +189,7 @@ impl Servers {
     }
 
     /// Waits until all boots have ended, and returns the servers that became ready.
-    pub async fn all(&self) -> Vec<Arc<Server>> {
+    pub async fn booted_servers(&self) -> Vec<Arc<Server>> {
         let mut servers = Vec::new();
         let dedicated = self.dedicated.lock().unwrap_or_else(PoisonError::into_inner).clone();
         for task in self.boots.values().chain(&dedicated) {
@@ -216,22 +216,22 @@ impl Server {
     }
 
     /// In a cluster, this node leads every partition, unless it has been down.
-    pub fn first(&self) -> &Node {
+    pub fn first_node(&self) -> &Node {
         &self.nodes[0]
     }
 
     /// Lets a unit observe and disrupt its connections to all nodes.
-    pub fn lane(&self, hooks: Box<dyn ProxyHooks>) -> Arc<UnitConnections> {
-        let connections = self.first().link.register_unit(hooks);
+    pub fn register_unit(&self, hooks: Box<dyn ProxyHooks>) -> Arc<UnitConnections> {
+        let connections = self.first_node().link.register_unit(hooks);
         self.nodes.iter().skip(1).for_each(|node| node.link.attach_unit(&connections));
-        if let Some(session) = self.first().session() {
+        if let Some(session) = self.first_node().session() {
             session.gateway.register_unit(&connections);
         }
         connections
     }
 
     /// Kills the server and frees its data and network. Its containers stay, for their logs.
-    pub async fn end(&self) {
+    pub async fn shut_down(&self) {
         for node in &self.nodes {
             if let Err(error) = node.container().kill().await {
                 tracing::warn!(%error, "cannot kill a server; it may have exited already");
@@ -250,17 +250,21 @@ impl Server {
 
     /// The runner's own client, if this is a broker.
     pub fn broker(&self) -> Result<&Arc<dyn Broker>, EnvError> {
-        match &self.first().port {
-            Port::Broker(broker) => Ok(broker),
-            Port::Ledger(_) => Err(EnvError::new(self.name(), "this server is not a broker")),
+        match &self.first_node().port {
+            ObserverClient::Broker(broker) => Ok(broker),
+            ObserverClient::Ledger(_) => {
+                Err(EnvError::new(self.name(), "this server is not a broker"))
+            }
         }
     }
 
     /// The runner's own client, if this is a database.
-    pub fn ledger(&self) -> Result<&EffectsDatabase, EnvError> {
-        match &self.first().port {
-            Port::Ledger(database) => Ok(database),
-            Port::Broker(_) => Err(EnvError::new(self.name(), "this server is not a database")),
+    pub fn effects_database(&self) -> Result<&EffectsDatabase, EnvError> {
+        match &self.first_node().port {
+            ObserverClient::Ledger(database) => Ok(database),
+            ObserverClient::Broker(_) => {
+                Err(EnvError::new(self.name(), "this server is not a database"))
+            }
         }
     }
 }
@@ -290,7 +294,9 @@ impl Launcher {
         let server = display_name(&key);
         let _ = self.progress.send(ProgressEvent::ServerStarting { server: server.clone() });
         let outcome = self.boot(key, suffix).await;
-        if let Some(session) = outcome.as_ref().ok().and_then(|booted| booted.first().session()) {
+        if let Some(session) =
+            outcome.as_ref().ok().and_then(|booted| booted.first_node().session())
+        {
             let text = format!("using an existing cluster with the name prefix {}", session.prefix);
             let _ = self.progress.send(ProgressEvent::Note { text });
         }
@@ -360,8 +366,8 @@ async fn finish_boot(
     started: Instant,
     timeout: Duration,
 ) -> Result<(Attestation, u64), EnvError> {
-    try_join_all(nodes.iter().map(|node| node.probed(timeout))).await?;
-    if let Port::Ledger(database) = &nodes[0].port {
+    try_join_all(nodes.iter().map(|node| node.wait_until_ready(timeout))).await?;
+    if let ObserverClient::Ledger(database) = &nodes[0].port {
         database.create_worker_role().await?;
     }
     let boot_ms = millis(started.elapsed());
@@ -391,7 +397,7 @@ async fn resolve_images(
     key: &ServerKey,
     engine: &DockerEngine,
     setup: &BootSetup,
-) -> Result<Images, EnvError> {
+) -> Result<ImagesByPin, EnvError> {
     let mut images = BTreeMap::new();
     for version in key.versions() {
         // Ports are chosen later, because another process could take them during a long pull.
@@ -417,13 +423,15 @@ pub fn server_spec(key: &ServerKey, addresses: ServerAddresses) -> Result<Server
     };
     let context = format!("image of {} {}", key.kind, key.pin);
     match image_of(key).map_err(|error| EnvError::new(&context, error))? {
-        Some(image) => layout::adapt(spec, &image).map_err(|error| EnvError::new(&context, error)),
+        Some(image) => {
+            custom_image::adapt(spec, &image).map_err(|error| EnvError::new(&context, error))
+        }
         None => Ok(spec),
     }
 }
 
 /// Finds, pulls or builds the default image of a version. An error means that it is unobtainable.
-pub(crate) async fn obtain(
+pub(crate) async fn obtain_image(
     kind: ServerKind,
     pin: &str,
     engine: &DockerEngine,
@@ -442,3 +450,6 @@ pub(super) fn broker_kind(kind: ServerKind) -> Option<BrokerKind> {
         ServerKind::Postgres => None,
     }
 }
+
+#[cfg(not(test))]
+pub use crate::compat::run::servers::*;

@@ -27,7 +27,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// A worker that never exits is recorded as `StopIgnored` instead.
 pub async fn stop_workers(context: &UnitContext, only: Option<&str>) -> Result<String, EnvError> {
     let is_selected = |name: &str| only.is_none_or(|selected| selected == name);
-    context.progress().programs.supervised.lock().await.retain(|name| !is_selected(name));
+    context.progress().supervisor.supervised.lock().await.retain(|name| !is_selected(name));
     let mut workers = context.running_processes();
     workers.retain(|worker| is_selected(context.worker_name(&worker.process)));
     context.record_sockets("stop");

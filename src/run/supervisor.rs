@@ -35,16 +35,16 @@ pub(super) fn on_exit(context: &Arc<UnitContext>, process: Process, exit: Exit) 
     let output = error_output(context, &worker);
     let exited = Event::ProgramExited { process: process.clone(), exit, output: output.clone() };
     context.recorder.record(exited);
-    if progress.programs.is_retired(&process) {
+    if progress.supervisor.is_retired(&process) {
         return;
     }
     // Exiting is a valid reaction to an outage, or to having nothing to do.
     let has_subscribed = progress.is_ready(&process);
     let was_idle = has_subscribed && !progress.has_deliveries(&process);
     if is_outage(context) || was_idle && exit == Exit::Code(0) {
-        progress.programs.forgive_exits();
+        progress.supervisor.reset_exit_counts();
     }
-    let exits = progress.programs.note_exit(&process);
+    let exits = progress.supervisor.note_exit(&process);
     if !has_subscribed && exits >= FAILED_STARTS_MAX {
         let detail = format!(
             "`{name}` exited {exits} times in a row, last with {exit} before it had subscribed; \
@@ -57,7 +57,7 @@ pub(super) fn on_exit(context: &Arc<UnitContext>, process: Process, exit: Exit) 
     }
     context.spawn(|context| async move {
         wait::sleep_until(Instant::now() + BACKOFF * exits).await;
-        let supervised = context.progress().programs.supervised.lock().await;
+        let supervised = context.progress().supervisor.supervised.lock().await;
         let next = Process { incarnation: process.incarnation + 1, ..process.clone() };
         if supervised.contains(&name) && context.started_process(&next).is_none() {
             context.deadline.note_progress();
@@ -65,13 +65,13 @@ pub(super) fn on_exit(context: &Arc<UnitContext>, process: Process, exit: Exit) 
                 abort(&context, Cause::Environment, &error.what, error.detail);
             }
         }
-        context.progress().programs.note_restarted(&process);
+        context.progress().supervisor.note_restarted(&process);
     });
 }
 
 /// The last lines of a process's stderr, without the indented lines of a stack trace.
 pub(super) fn error_output(context: &UnitContext, worker: &LiveWorker) -> String {
-    let log = std::fs::read(context.log_of(&worker.process)).unwrap_or_default();
+    let log = std::fs::read(context.stderr_path(&worker.process)).unwrap_or_default();
     String::from_utf8_lossy(&log)
         .lines()
         .rev()
@@ -95,5 +95,5 @@ fn is_outage(context: &UnitContext) -> bool {
         FaultSpec::Chaos(_) => progress.chaos.is_active(),
         _ => false,
     };
-    progress.programs.outage.try_lock().is_err() || context.unit.faults.iter().any(is_active)
+    progress.supervisor.outage.try_lock().is_err() || context.unit.faults.iter().any(is_active)
 }

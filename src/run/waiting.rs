@@ -71,7 +71,7 @@ pub(super) fn all_processes_have(
     resource: &str,
     has_resource: impl Fn(&Process) -> bool,
 ) -> PollOutcome<()> {
-    if context.progress().programs.is_restarting(worker) {
+    if context.progress().supervisor.is_restarting(worker) {
         return PollOutcome::NotYet(format!("{worker} is being restarted"));
     }
     let mut lacking = context.running_instances(worker);

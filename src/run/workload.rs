@@ -42,14 +42,15 @@ pub fn is_planned(id: &str, events: u32) -> bool {
 /// Whether an id is one of the [`possible_ids`] of an event.
 pub(super) fn is_known(unit: &Unit, id: &str) -> bool {
     let events = unit.workload.events;
-    let has_id =
-        |ordinal: u32| ordinal <= events && ids(unit, ordinal).iter().any(|known| known == id);
+    let has_id = |ordinal: u32| {
+        ordinal <= events && possible_ids(unit, ordinal).iter().any(|known| known == id)
+    };
     is_planned(id, events) || id.rsplitn(3, '-').last().and_then(ordinal_of).is_some_and(has_id)
 }
 
 /// The original id of the n-th event and, if the unit has a `fresh-id` redriver, the new id that it
 /// assigns (`docs/worker-patterns.md`).
-pub fn ids(unit: &Unit, ordinal: u32) -> Vec<String> {
+pub fn possible_ids(unit: &Unit, ordinal: u32) -> Vec<String> {
     let original = event_id(ordinal);
     let renames = unit.workers.values().any(|spec| spec.pattern.as_deref() == Some(FRESH_ID));
     let new_id = renames.then(|| format!("{original}-{REDRIVE_ID}-1"));
@@ -61,7 +62,7 @@ pub fn events(unit: &Unit) -> Vec<(PlannedEvent, WorkItem)> {
 }
 
 /// A producer's messages in order: first its events, and then the repeated publishes.
-pub fn items(unit: &Unit, subset: Option<&WorkloadSubset>) -> Vec<WorkItem> {
+pub fn work_items(unit: &Unit, subset: Option<&WorkloadSubset>) -> Vec<WorkItem> {
     publishes(unit, subset).map(|publish| publish.item).collect()
 }
 
@@ -75,13 +76,13 @@ pub(super) fn publishes<'a>(
         .filter(move |ordinal| includes_first_publish(subset, *ordinal, &unit.workload))
         .filter(move |ordinal| withheld != Some(*ordinal))
         .map(move |ordinal| (ordinal, generate(unit, ordinal)));
-    let repeats = unit.workload.again.iter().map(|repeat| repeat.event).zip(again(unit));
+    let repeats = unit.workload.again.iter().map(|repeat| repeat.event).zip(repeat_publishes(unit));
     let messages = originals.chain(repeats.take_while(move |_| includes_repeat_publishes(subset)));
     Box::new(messages.map(|(ordinal, (planned, item))| Publish { ordinal, planned, item }))
 }
 
 /// The events that the workload publishes a second time.
-pub fn again(unit: &Unit) -> impl Iterator<Item = (PlannedEvent, WorkItem)> {
+pub fn repeat_publishes(unit: &Unit) -> impl Iterator<Item = (PlannedEvent, WorkItem)> {
     unit.workload.again.iter().map(|repeat| {
         let (planned, item) = match repeat.payload {
             RepeatPayload::Same => generate(unit, repeat.event),
@@ -214,3 +215,6 @@ fn fill_template(unit: &Unit, template: &str, ordinal: u32, key: &str, amount: i
     let values = [id.as_str(), &integer, &uuid, key, &amount.to_string()];
     fill_placeholders(template, &MESSAGE_PLACEHOLDERS.into_iter().zip(values).collect::<Vec<_>>())
 }
+
+#[cfg(not(test))]
+pub use crate::compat::run::workload::*;

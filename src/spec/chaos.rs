@@ -199,7 +199,7 @@ impl ChaosSpec {
     }
 
     /// The fault id of the restart that makes a consumer repeat a failed last offset commit.
-    pub(crate) fn final_restart(&self) -> String {
+    pub(crate) fn final_restart_id(&self) -> String {
         format!("{}/final-restart", self.id)
     }
 }
@@ -302,7 +302,7 @@ impl StepKind {
     ];
 
     /// The server that the fault makes unavailable to every unit.
-    pub(crate) fn server(self) -> Option<ServerRole> {
+    pub(crate) fn unavailable_server(self) -> Option<ServerRole> {
         match self {
             Self::BrokerRestart | Self::LeaderLoss | Self::Partition => Some(ServerRole::Broker),
             Self::DatabaseRestart => Some(ServerRole::Database),

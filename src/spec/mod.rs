@@ -90,7 +90,9 @@ impl FaultSpec {
         let is_target =
             |server: Option<cut::ServerRole>| server.is_some_and(|server| server.matches(kind));
         match self {
-            Self::Chaos(spec) => spec.steps.iter().any(|step| is_target(step.fault.server())),
+            Self::Chaos(spec) => {
+                spec.steps.iter().any(|step| is_target(step.fault.unavailable_server()))
+            }
             _ => is_target(self.describe().stops_server),
         }
     }

@@ -52,7 +52,7 @@ pub(super) fn verdict_notes(unit: &Unit, faults: &[FaultReport], history: &Histo
         let ids = format_ids(unconfirmed);
         notes += &format!("; {count} of {} scheduled faults not confirmed: {ids}", faults.len());
     }
-    let final_restart = spec.final_restart();
+    let final_restart = spec.final_restart_id();
     let mut exited = Vec::new();
     let mut interventions = BTreeSet::new();
     for event in history.events() {

@@ -1,9 +1,9 @@
 //! Tests the checks and the version list of `ackproof bisect`, which come before any server starts.
 
-use super::evidence::without_engine;
-use crate::program::Ended;
+use super::output_dirs::without_engine;
+use crate::binary::CliOutput;
 
-fn bisect(line: &str) -> Ended {
+fn bisect(line: &str) -> CliOutput {
     let mut arguments = vec!["bisect"];
     arguments.extend(line.split(' '));
     without_engine(&arguments)
@@ -19,13 +19,13 @@ fn bisect_rejects_a_search_that_cannot_work() {
         ("kafka --good 4.1.2 --bad 4.3.1 --without kafka", "no selected cell runs with kafka"),
     ] {
         let output = bisect(line);
-        assert!(output.expect_code(2).stderr.contains(message), "{}", output.stderr);
+        assert!(output.expect_exit_code(2).stderr.contains(message), "{}", output.stderr);
     }
 }
 
 #[test]
 fn bisect_names_no_release_without_an_engine() {
     let output = bisect("kafka --good 4.1.2 --bad 4.3.1 --versions 4.4.0,4.3.0,4.2.0");
-    assert_eq!(output.expect_code(3).stdout, "");
+    assert_eq!(output.expect_exit_code(3).stdout, "");
     assert!(output.stderr.contains("kafka: 4.1.2, 4.2.0, 4.3.0, 4.3.1\n"), "{}", output.stderr);
 }

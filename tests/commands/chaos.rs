@@ -5,10 +5,10 @@ use std::path::Path;
 
 use ackproof::plan::Plan;
 
-use super::evidence::without_engine;
-use crate::program::{Ended, run};
+use super::output_dirs::without_engine;
+use crate::binary::{CliOutput, run};
 
-fn chaos(dir: &Path, line: &str) -> Ended {
+fn chaos(dir: &Path, line: &str) -> CliOutput {
     let mut arguments = vec!["chaos", "--dir", dir.to_str().unwrap()];
     arguments.extend(line.split(' '));
     without_engine(&arguments)
@@ -44,13 +44,13 @@ fn every_chaos_option_reaches_a_valid_suite() {
         ("--broker pulsar --poison bad --dlq dead --single-instance -- true", "state|[301]"),
     ] {
         let printed = chaos(dir.path(), &format!("--print {line}"));
-        let suite = &printed.expect_code(0).stdout;
+        let suite = &printed.expect_exit_code(0).stdout;
         for part in expected.split('|') {
             assert!(suite.contains(part), "{part}\n{suite}");
         }
         let file = printed.path("printed.yaml");
         fs::write(&file, suite).unwrap();
-        run(&["plan", file.to_str().unwrap()]).expect_code(0);
+        run(&["plan", file.to_str().unwrap()]).expect_exit_code(0);
     }
     assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 0);
 }
@@ -61,14 +61,17 @@ fn order_is_checked_only_where_pulsar_guarantees_it() {
     for (subscription, is_checked) in [("failover", false), ("shared", false), ("key_shared", true)]
     {
         let line = format!("--print --broker pulsar --subscription {subscription}");
-        assert_eq!(chaos(dir.path(), &line).expect_code(0).stdout.contains("order"), is_checked);
+        assert_eq!(
+            chaos(dir.path(), &line).expect_exit_code(0).stdout.contains("order"),
+            is_checked
+        );
     }
 }
 
 #[test]
 fn the_control_of_a_charging_consumer_gets_no_provider() {
     let dir = tempfile::tempdir().unwrap();
-    chaos(dir.path(), "--broker kafka --pattern charge").expect_code(3);
+    chaos(dir.path(), "--broker kafka --pattern charge").expect_exit_code(3);
     let Plan { units, cells, .. } = read_plan(dir.path());
     let charging = units.iter().filter(|unit| unit.topology.provider.is_some());
     assert!(charging.map(|unit| &unit.id).eq([&cells[0].subject]));
@@ -96,7 +99,7 @@ fn chaos_rejects_options_that_it_would_ignore() {
         ("--workers java --batch 5", "--workers rust"),
     ] {
         let output = chaos(dir.path(), &format!("--broker kafka {line}"));
-        assert!(output.expect_code(2).stderr.contains(message), "{}", output.stderr);
+        assert!(output.expect_exit_code(2).stderr.contains(message), "{}", output.stderr);
     }
 }
 
@@ -107,7 +110,8 @@ fn shards_share_the_seeds_evenly_and_merge() {
         ["1/out", "2/out", "merged"].map(|name| format!("{}/{name}", dir.path().display()));
     for (shard, seeds) in [("1", [1, 3]), ("2", [2, 4])] {
         let shard_dir = dir.path().join(shard);
-        chaos(&shard_dir, &format!("--broker kafka --seed 1..4 --shard {shard}/2")).expect_code(3);
+        chaos(&shard_dir, &format!("--broker kafka --seed 1..4 --shard {shard}/2"))
+            .expect_exit_code(3);
         let plan = read_plan(&shard_dir);
         let scenarios: Vec<String> = plan.cells.into_iter().map(|cell| cell.scenario).collect();
         assert_eq!(scenarios, seeds.map(|seed| format!("chaos/seed-{seed}")));
@@ -115,5 +119,5 @@ fn shards_share_the_seeds_evenly_and_merge() {
     let partial = run(&["report", "merge", &first, "--out", &merged]);
     assert!(partial.stderr.contains("missing: shard 2/2"), "{}", partial.stderr);
     let complete = run(&["report", "merge", &first, &second, "--out", &merged]);
-    assert!(!complete.expect_code(3).stderr.contains("missing"), "{}", complete.stderr);
+    assert!(!complete.expect_exit_code(3).stderr.contains("missing"), "{}", complete.stderr);
 }

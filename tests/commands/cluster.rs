@@ -3,14 +3,14 @@
 use ackproof::names::BrokerKind;
 use ackproof::plan::{LeaseKind, Plan};
 
-use crate::program::run;
+use crate::binary::run;
 
 const KAFKA_CLUSTER: &str = "fixtures/clusters/kafka.yaml";
 
 fn plan_for_cluster(file: &str) -> Plan {
     let output =
         run(&["plan", "--workers", "rust", "--profile", "all", "--json", "--cluster", file]);
-    output.expect_code(0);
+    output.expect_exit_code(0);
     serde_json::from_str(&output.stdout).unwrap()
 }
 
@@ -55,7 +55,7 @@ fn a_selection_that_contradicts_the_cluster_is_rejected() {
         ("--filter", "broker(pulsar)", "no selected cell uses kafka"),
     ] {
         let output = run(&["plan", "--cluster", KAFKA_CLUSTER, option, value]);
-        output.expect_code(2);
+        output.expect_exit_code(2);
         assert!(output.stderr.contains(message), "{}", output.stderr);
     }
 }

@@ -2,21 +2,23 @@
 
 use std::fs;
 
-use ackproof::cli::report::shown;
+use ackproof::cli::report::conformance_results;
 use ackproof::names::{Level, Outcome};
 use ackproof::reports::conformance::LevelResult;
 use ackproof::suite::control_spec::Defect;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use super::evidence::{edit_json, edit_plan, judged, read_json, unit_of, without_engine};
-use super::report::{OWN, conformance, core_fixture};
-use crate::program::run;
-use crate::world::World;
+use super::output_dirs::{
+    edit_json, edit_plan, judged_run, planned_unit_mut, read_json, without_engine,
+};
+use super::report::{IMPLEMENTATION, core_fixture, report_conformance};
+use crate::binary::run;
+use crate::run_fixture::RunFixture;
 
 /// Writes the conformance document and returns its `coverage` section.
 fn coverage(dir: &TempDir) -> Value {
-    conformance(dir, OWN).expect_code(0);
+    report_conformance(dir, IMPLEMENTATION).expect_exit_code(0);
     let text = fs::read_to_string(dir.path().join("conformance.yaml")).unwrap();
     serde_saphyr::from_str::<Value>(&text).unwrap()["coverage"].clone()
 }
@@ -27,7 +29,9 @@ fn best_result(dir: &TempDir) -> LevelResult {
     for cell in &mut report.cells {
         cell.outcome = Outcome::Pass;
     }
-    let document = shown(dir.path(), &report, serde_saphyr::from_str(OWN).unwrap()).unwrap();
+    let document =
+        conformance_results(dir.path(), &report, serde_saphyr::from_str(IMPLEMENTATION).unwrap())
+            .unwrap();
     document.levels[&Level::Core].result
 }
 
@@ -39,7 +43,7 @@ fn to_revision_1(text: &str) -> String {
 
 #[test]
 fn core_succeeds_only_with_every_official_scenario_unchanged() {
-    let dir = without_engine(&["run", "suites", "--profile", "core", "--quiet"]).out;
+    let dir = without_engine(&["run", "suites", "--profile", "core", "--quiet"]).out_dir;
     edit_plan(dir.path(), |plan| {
         // The Rust Pulsar client does not support every core scenario.
         plan["cells"].as_array_mut().unwrap().retain(|cell| cell["broker"] == "kafka");
@@ -65,7 +69,7 @@ fn core_succeeds_only_with_every_official_scenario_unchanged() {
     assert_missing_after(&|plan| drop(plan["cells"].as_array_mut().unwrap().remove(0)));
     assert_missing_after(&|plan| plan["cells"][0]["level"] = json!("extended"));
     assert_missing_after(&|plan| plan["cells"][0]["controls"] = json!([]));
-    assert_missing_after(&|plan| unit_of(plan, &cell["subject"])["checks"] = json!([]));
+    assert_missing_after(&|plan| planned_unit_mut(plan, &cell["subject"])["checks"] = json!([]));
     assert_eq!(coverage(&dir)["unofficial"], json!([cell["id"]]));
 }
 
@@ -75,10 +79,10 @@ fn controls_that_only_change_an_expectation_are_listed_separately() {
         (Defect::WrongWorker, "wrong_worker", "break_system", "change_expectation"),
         (Defect::WrongExpectation, "wrong_expectation", "change_expectation", "break_system"),
     ] {
-        let mut fixture = World::new();
-        fixture.cell().controls[0].defect = defect;
-        let id = fixture.cell().id.clone();
-        let dir = judged(fixture, 0);
+        let mut fixture = RunFixture::new();
+        fixture.cell_mut().controls[0].defect = defect;
+        let id = fixture.cell_mut().id.clone();
+        let dir = judged_run(fixture, 0);
         let expected = json!({expected_list: ["no-inbox"], empty_list: []});
         assert_eq!(coverage(&dir)["controls"][&id], expected);
         let report = read_json(&dir.path().join("report.json"));
@@ -91,25 +95,25 @@ fn controls_that_only_change_an_expectation_are_listed_separately() {
 fn success_without_coverage_is_inconclusive_in_revision_1_and_fails_in_revision_2() {
     for (revision, code, message) in [(1, 3, "was success, is now partial"), (2, 1, "core.result")]
     {
-        let dir = judged(core_fixture(|_| {}), 0);
+        let dir = judged_run(core_fixture(|_| {}), 0);
         edit_json(&dir.path().join("run.json"), |record| record["revision"] = json!(revision));
-        conformance(&dir, OWN).expect_code(0);
+        report_conformance(&dir, IMPLEMENTATION).expect_exit_code(0);
         let path = dir.path().join("conformance.yaml");
         let old_document = to_revision_1(&fs::read_to_string(&path).unwrap());
         fs::write(&path, old_document.replace("result: partial", "result: success")).unwrap();
         let output = run(&["verify", path.to_str().unwrap()]);
-        output.expect_code(code);
+        output.expect_exit_code(code);
         assert!(output.stdout.contains(message), "{}", output.stdout);
     }
 }
 
 #[test]
 fn the_command_is_shell_quoted_except_in_documents_of_revision_1() {
-    let mut fixture = World::new();
+    let mut fixture = RunFixture::new();
     fixture.run.command = ["ackproof", "run", "my suites"].map(String::from).into();
-    let dir = judged(fixture, 0);
+    let dir = judged_run(fixture, 0);
     edit_json(&dir.path().join("run.json"), |record| record["revision"] = json!(1));
-    conformance(&dir, OWN).expect_code(0);
+    report_conformance(&dir, IMPLEMENTATION).expect_exit_code(0);
     let read = |name: &str| fs::read_to_string(dir.path().join(name)).unwrap();
     assert!(read("summary.md").contains("ackproof run 'my suites'"));
     let text = read("conformance.yaml");
@@ -120,18 +124,23 @@ fn the_command_is_shell_quoted_except_in_documents_of_revision_1() {
     let old_document = to_revision_1(&text).replace(quoted, "  reproduce: ackproof run my suites");
     let path = dir.path().join("conformance.yaml");
     fs::write(&path, old_document).unwrap();
-    run(&["verify", path.to_str().unwrap()]).expect_code(0);
+    run(&["verify", path.to_str().unwrap()]).expect_exit_code(0);
 }
 
 #[test]
 fn clause_is_not_met_if_one_of_its_cells_violates_it() {
-    let dir = without_engine(&["run", "suites", "--quiet"]).out;
+    let dir = without_engine(&["run", "suites", "--quiet"]).out_dir;
     let mut report = ackproof::judge(dir.path()).unwrap();
     report.cells.retain(|cell| cell.clauses.iter().any(|clause| clause == "ACK-3"));
     report.cells[0].outcome = Outcome::Pass;
     for outcome in [Outcome::Pass, Outcome::Fail, Outcome::Known] {
         report.cells[1].outcome = outcome;
-        let document = shown(dir.path(), &report, serde_saphyr::from_str(OWN).unwrap()).unwrap();
+        let document = conformance_results(
+            dir.path(),
+            &report,
+            serde_saphyr::from_str(IMPLEMENTATION).unwrap(),
+        )
+        .unwrap();
         assert_eq!(document.clauses.contains("ACK-3"), outcome == Outcome::Pass, "{outcome:?}");
     }
 }

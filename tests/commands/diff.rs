@@ -4,16 +4,16 @@
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use super::evidence::{edit_json, failing_fixture, judged, read_json, without_engine};
-use crate::program::{Ended, run};
-use crate::world::World;
+use super::output_dirs::{edit_json, failing_fixture, judged_run, read_json, without_engine};
+use crate::binary::{CliOutput, run};
+use crate::run_fixture::RunFixture;
 
 fn passing_run() -> TempDir {
-    judged(World::new(), 0)
+    judged_run(RunFixture::new(), 0)
 }
 
 fn failing_run() -> TempDir {
-    judged(failing_fixture(), 1)
+    judged_run(failing_fixture(), 1)
 }
 
 /// A passing run whose `report.json` was then edited.
@@ -27,7 +27,7 @@ fn run_with_outcome(outcome: &str) -> TempDir {
     edited_run(|report| report["cells"][0]["outcome"] = json!(outcome))
 }
 
-fn diff(old: &TempDir, new: &TempDir, options: &[&str]) -> Ended {
+fn diff(old: &TempDir, new: &TempDir, options: &[&str]) -> CliOutput {
     let [old, new] = [old, new].map(|dir| dir.path().to_str().unwrap());
     run(&[&["diff", old, new], options].concat())
 }
@@ -36,7 +36,7 @@ fn diff(old: &TempDir, new: &TempDir, options: &[&str]) -> Ended {
 fn run_compared_with_itself_is_stable() {
     for (dir, transition) in [(passing_run(), "stable pass"), (failing_run(), "stable fail")] {
         let output = diff(&dir, &dir, &["--format", "text"]);
-        output.expect_code(0);
+        output.expect_exit_code(0);
         let summary = format!("no regression; cells: 1, 1 {transition}");
         assert!(output.stdout.contains(&summary), "{}", output.stdout);
     }
@@ -50,7 +50,7 @@ fn every_format_shows_the_scenario_events_and_counts_of_a_regression() {
     let scenario = report["cells"][0]["scenario"].as_str().unwrap();
     for format in ["text", "markdown", "json", "junit"] {
         let output = diff(&old, &new, &["--format", format]);
-        output.expect_code(1);
+        output.expect_exit_code(1);
         let text = output.stdout.replace('\\', "");
         let counts =
             if format == "json" { "\"name\": \"duplicates\"" } else { "duplicates 0 → 1" };
@@ -59,7 +59,7 @@ fn every_format_shows_the_scenario_events_and_counts_of_a_regression() {
         }
     }
     let reversed = diff(&new, &old, &[]);
-    assert!(reversed.expect_code(0).stdout.contains("1 fixed"));
+    assert!(reversed.expect_exit_code(0).stdout.contains("1 fixed"));
 }
 
 #[test]
@@ -80,7 +80,7 @@ fn each_pair_of_outcomes_has_its_transition_and_exit_code() {
         let old = run_with_outcome(old_outcome);
         let new = run_with_outcome(new_outcome);
         let output = diff(&old, &new, &["--format", "json"]);
-        output.expect_code(code);
+        output.expect_exit_code(code);
         let document: Value = serde_json::from_str(&output.stdout).unwrap();
         assert_eq!(document["cells"][0]["transition"], transition, "{document}");
         let junit = diff(&old, &new, &["--format", "junit"]).stdout;
@@ -98,8 +98,8 @@ fn newly_failing_check_is_a_regression_in_a_cell_that_already_failed() {
         let passed = findings.iter_mut().find(|finding| finding["outcome"] == "holds").unwrap();
         passed["outcome"] = json!("violated");
     });
-    diff(&old, &new, &[]).expect_code(1);
-    diff(&new, &old, &[]).expect_code(0);
+    diff(&old, &new, &[]).expect_exit_code(1);
+    diff(&new, &old, &[]).expect_exit_code(0);
 }
 
 #[test]
@@ -111,7 +111,7 @@ fn changed_version_is_shown_and_is_not_a_regression() {
         cell["broker"]["pin"] = json!("99.1");
     });
     let output = diff(&passing_run(), &new, &[]);
-    output.expect_code(0);
+    output.expect_exit_code(0);
     assert!(output.stdout.contains("→ 99.1"), "{}", output.stdout);
     assert!(output.stdout.contains("1 stable pass"), "{}", output.stdout);
 }
@@ -121,14 +121,14 @@ fn count_over_its_budget_is_a_regression() {
     let old = passing_run();
     let new = edited_run(|report| report["cells"][0]["counts"]["duplicates"]["value"] = json!(2));
     let output = diff(&old, &new, &["--format", "text"]);
-    output.expect_code(1);
+    output.expect_exit_code(1);
     assert!(output.stdout.contains("duplicates 0 → 2 (budget +0)"), "{}", output.stdout);
-    diff(&old, &new, &["--budget", "duplicates=+2"]).expect_code(0);
-    diff(&old, &new, &["--budget", "duplicates=+2,deliveries=0"]).expect_code(1);
+    diff(&old, &new, &["--budget", "duplicates=+2"]).expect_exit_code(0);
+    diff(&old, &new, &["--budget", "duplicates=+2,deliveries=0"]).expect_exit_code(1);
     let misspelled = diff(&old, &new, &["--budget", "deliverys=+2"]);
-    misspelled.expect_code(2);
+    misspelled.expect_exit_code(2);
     assert!(misspelled.stderr.contains("deliveries"), "{}", misspelled.stderr);
-    diff(&old, &new, &["--budget", "deliveries"]).expect_code(2);
+    diff(&old, &new, &["--budget", "deliveries"]).expect_exit_code(2);
 }
 
 #[test]
@@ -141,11 +141,11 @@ fn different_suites_profiles_or_seeds_need_accept() {
     ] {
         let new = edited_run(|report| report["run"][key] = value.clone());
         let output = diff(&old, &new, &[]);
-        output.expect_code(3);
+        output.expect_exit_code(3);
         let unquoted = value.as_str().map_or(value.to_string(), str::to_owned);
         assert!(output.stdout.contains(&format!("different {aspect}: ")), "{}", output.stdout);
         assert!(output.stdout.contains(&unquoted), "{}", output.stdout);
-        diff(&old, &new, &["--accept", aspect]).expect_code(0);
+        diff(&old, &new, &["--accept", aspect]).expect_exit_code(0);
     }
 }
 
@@ -159,11 +159,11 @@ fn missing_cell_needs_accept_but_a_new_cell_does_not() {
     });
     let one_cell = passing_run();
     let vanished = diff(&two_cells, &one_cell, &[]);
-    vanished.expect_code(3);
+    vanished.expect_exit_code(3);
     assert!(vanished.stdout.contains("1 vanished"), "{}", vanished.stdout);
-    diff(&two_cells, &one_cell, &["--accept", "missing"]).expect_code(0);
+    diff(&two_cells, &one_cell, &["--accept", "missing"]).expect_exit_code(0);
     let appeared = diff(&one_cell, &two_cells, &[]);
-    appeared.expect_code(0);
+    appeared.expect_exit_code(0);
     assert!(appeared.stdout.contains("1 appeared"), "{}", appeared.stdout);
 }
 
@@ -173,12 +173,12 @@ fn other_files_and_unknown_report_versions_are_rejected() {
     for name in ["run.json", "plan.json", "nothing.json"] {
         let path = dir.path().join(name);
         let not_a_report = path.to_str().unwrap();
-        run(&["diff", dir.path().to_str().unwrap(), not_a_report]).expect_code(2);
-        run(&["run", "suites", "--baseline", not_a_report]).expect_code(2);
+        run(&["diff", dir.path().to_str().unwrap(), not_a_report]).expect_exit_code(2);
+        run(&["run", "suites", "--baseline", not_a_report]).expect_exit_code(2);
     }
     for version in [json!(1), json!(99), json!(null)] {
         let new = edited_run(|report| report["version"] = version);
-        diff(&dir, &new, &[]).expect_code(2);
+        diff(&dir, &new, &[]).expect_exit_code(2);
     }
 }
 
@@ -187,14 +187,14 @@ fn run_is_compared_with_its_baseline() {
     let command = ["run", "suites", "--quiet", "--filter", "id(redrive/interrupted@kafka*)"];
     let first = without_engine(&command);
     let with_baseline =
-        [&command[..], &["--baseline", first.out.path().to_str().unwrap()]].concat();
+        [&command[..], &["--baseline", first.out_dir.path().to_str().unwrap()]].concat();
     let second = without_engine(&with_baseline);
-    second.expect_code(3);
+    second.expect_exit_code(3);
     let summary = "not comparable; cells: 1, 1 undecided";
     assert!(second.stdout.contains(summary), "{}", second.stdout);
 
     let reseeded = without_engine(&[&with_baseline[..], &["--seed", "2"]].concat());
-    reseeded.expect_code(3);
+    reseeded.expect_exit_code(3);
     assert!(reseeded.stderr.contains("different seed: was 1, now 2"), "{}", reseeded.stderr);
     assert!(!reseeded.path("plan.json").exists(), "nothing was run");
 }

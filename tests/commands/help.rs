@@ -6,8 +6,8 @@ use std::process::Command;
 
 use ackproof::cli::command::definition;
 
+use crate::binary::{run, run_with_env};
 use crate::golden_file::assert_golden;
-use crate::program::{run, run_with};
 
 fn visible_subcommands() -> Vec<String> {
     let program = definition();
@@ -16,8 +16,8 @@ fn visible_subcommands() -> Vec<String> {
 }
 
 fn assert_help_matches(name: &str, arguments: &[&str]) {
-    let output = run_with(arguments, &[("COLUMNS", "100"), ("NO_COLOR", "1")]);
-    output.expect_code(0);
+    let output = run_with_env(arguments, &[("COLUMNS", "100"), ("NO_COLOR", "1")]);
+    output.expect_exit_code(0);
     assert_golden(format!("fixtures/help/{name}.txt"), &output.stdout);
 }
 
@@ -45,7 +45,7 @@ fn every_subcommand_and_option_has_a_description() {
 #[test]
 fn the_man_page_has_every_subcommand_with_its_options() {
     let output = run(&["man"]);
-    output.expect_code(0);
+    output.expect_exit_code(0);
     assert_eq!(output.stdout.matches(".TH ackproof 1").count(), 1);
     for subcommand in visible_subcommands() {
         let heading = format!("\n.SH \"ACKPROOF {}\"\n", subcommand.to_uppercase());
@@ -59,12 +59,12 @@ fn the_man_page_has_every_subcommand_with_its_options() {
 fn completions_include_every_subcommand() {
     for shell in ["bash", "zsh", "fish", "elvish", "powershell"] {
         let output = run(&["completions", shell]);
-        output.expect_code(0);
+        output.expect_exit_code(0);
         for subcommand in visible_subcommands() {
             assert!(output.stdout.contains(&subcommand), "{shell} lacks {subcommand}");
         }
     }
-    run(&["completions", "cmd"]).expect_code(2);
+    run(&["completions", "cmd"]).expect_exit_code(2);
 }
 
 #[test]

@@ -12,8 +12,8 @@ use ackproof::drivers::planning::worker_dirs;
 use serde_json::Value;
 use tempfile::TempDir;
 
-use super::evidence::read_json;
-use crate::program::{Ended, ended};
+use super::output_dirs::read_json;
+use crate::binary::{CliOutput, collect_output};
 
 const RUNNER: &str = env!("CARGO_BIN_EXE_ackproof");
 const CUSTOM_PINS: &str =
@@ -34,7 +34,7 @@ impl User {
         self.home.path().join(relative)
     }
 
-    fn run_with(&self, line: &str, variables: &[(&str, &str)], expected_code: i32) -> Ended {
+    fn run_with(&self, line: &str, variables: &[(&str, &str)], expected_code: i32) -> CliOutput {
         let raw_output = Command::new(&self.runner)
             .args(line.split(' '))
             .current_dir(self.home.path())
@@ -45,12 +45,12 @@ impl User {
             .envs(variables.iter().copied())
             .output()
             .unwrap();
-        let output = ended(raw_output, tempfile::tempdir().unwrap());
-        output.expect_code(expected_code);
+        let output = collect_output(raw_output, tempfile::tempdir().unwrap());
+        output.expect_exit_code(expected_code);
         output
     }
 
-    fn run(&self, line: &str, expected_code: i32) -> Ended {
+    fn run(&self, line: &str, expected_code: i32) -> CliOutput {
         self.run_with(line, &[], expected_code)
     }
 
@@ -71,14 +71,14 @@ impl User {
     }
 }
 
-fn workers(plan: &Value) -> Vec<&str> {
+fn planned_workers(plan: &Value) -> Vec<&str> {
     let units = plan["units"].as_array().unwrap().iter();
     let names: BTreeSet<_> = units.map(|unit| unit["worker_manifest"].as_str().unwrap()).collect();
     names.into_iter().collect()
 }
 
 #[track_caller]
-fn assert_has(text: &str, expected: &str) {
+fn assert_contains(text: &str, expected: &str) {
     assert!(text.contains(expected), "`{expected}` is missing from:\n{text}");
 }
 
@@ -86,29 +86,29 @@ fn assert_has(text: &str, expected: &str) {
 fn run_defaults_to_the_official_quick_profile_and_the_rust_worker() {
     let user = User::new();
     let output = user.run("run", 3);
-    assert_has(&output.stderr, "using the built-in suites");
-    assert_has(&output.stderr, "using the built-in Rust worker (profile quick)");
+    assert_contains(&output.stderr, "using the built-in suites");
+    assert_contains(&output.stderr, "using the built-in Rust worker (profile quick)");
     let plan = read_json(&user.path("ackproof-out/plan.json"));
     assert_eq!(plan["suite_hash"], ackproof::suite::load(&["suites"]).hash());
-    assert_eq!(workers(&plan), ["rust"]);
+    assert_eq!(planned_workers(&plan), ["rust"]);
 }
 
 #[test]
 fn list_shows_the_built_in_scenarios_and_clients() {
     let user = User::new();
-    assert_eq!(user.run("list", 0).stdout, crate::program::run(&["list", "suites"]).stdout);
-    assert_has(&user.run("list --clients", 0).stdout, "kafkajs");
+    assert_eq!(user.run("list", 0).stdout, crate::binary::run(&["list", "suites"]).stdout);
+    assert_contains(&user.run("list --clients", 0).stdout, "kafkajs");
 }
 
 #[test]
 fn missing_or_invalid_suites_are_not_replaced_by_the_built_in_ones() {
     let user = User::new();
-    assert_has(&user.run("plan suites", 2).stderr, "unreadable-file");
+    assert_contains(&user.run("plan suites", 2).stderr, "unreadable-file");
     symlink("shared", user.path("suites")).unwrap();
-    assert_has(&user.run("plan", 2).stderr, "unreadable-file");
+    assert_contains(&user.run("plan", 2).stderr, "unreadable-file");
     user.run("export pins shared", 0);
     fs::write(user.path("shared/mine.yaml"), "kind: suit\n").unwrap();
-    assert_has(&user.run("plan", 2).stderr, "unknown-kind");
+    assert_contains(&user.run("plan", 2).stderr, "unknown-kind");
 }
 
 #[test]
@@ -116,14 +116,17 @@ fn workers_are_selected_by_name_or_by_their_path_in_a_checkout() {
     let user = User::new();
     user.run("init", 0);
     fs::create_dir(user.path("java")).unwrap();
-    assert_eq!(workers(&user.plan("")), ["rust"]);
-    assert_eq!(workers(&user.plan("--workers java")), ["java"]);
-    assert_eq!(workers(&user.plan("--workers fixtures/workers/go")), ["go"]);
-    assert_eq!(workers(&user.plan("--filter client(kafkajs)")), ["node"]);
-    assert_eq!(workers(&user.plan("--workers all")), ["go", "java", "node", "python", "rust"]);
-    assert_has(&user.run("plan --workers jvaa", 2).stderr, "go, java, node, python, rust");
+    assert_eq!(planned_workers(&user.plan("")), ["rust"]);
+    assert_eq!(planned_workers(&user.plan("--workers java")), ["java"]);
+    assert_eq!(planned_workers(&user.plan("--workers fixtures/workers/go")), ["go"]);
+    assert_eq!(planned_workers(&user.plan("--filter client(kafkajs)")), ["node"]);
+    assert_eq!(
+        planned_workers(&user.plan("--workers all")),
+        ["go", "java", "node", "python", "rust"]
+    );
+    assert_contains(&user.run("plan --workers jvaa", 2).stderr, "go, java, node, python, rust");
     user.run("export python java", 0);
-    assert_eq!(workers(&user.plan("--workers java")), ["python"], "a local worker wins");
+    assert_eq!(planned_workers(&user.plan("--workers java")), ["python"], "a local worker wins");
 }
 
 #[test]
@@ -132,12 +135,12 @@ fn a_pins_file_alone_replaces_the_versions_of_the_built_in_suites() {
     for (file, line) in [("production.yaml", "plan production.yaml"), ("pins.yaml", "plan")] {
         fs::write(user.path(file), CUSTOM_PINS).unwrap();
         let output = user.run(line, 0);
-        assert_has(&output.stderr, &format!("built-in suites with the pins in {file}"));
+        assert_contains(&output.stderr, &format!("built-in suites with the pins in {file}"));
         assert!(!output.stderr.contains("warning"), "{}", output.stderr);
-        assert_has(&output.stdout, "sigkill-before-ack@kafka-4.2.0");
+        assert_contains(&output.stdout, "sigkill-before-ack@kafka-4.2.0");
     }
-    assert_has(&user.run("plan --set previous", 2).stderr, "`previous`");
-    assert_has(&user.run("plan --filter property(upgrade)", 0).stdout, "upgrade/");
+    assert_contains(&user.run("plan --set previous", 2).stderr, "`previous`");
+    assert_contains(&user.run("plan --filter property(upgrade)", 0).stdout, "upgrade/");
 }
 
 #[test]
@@ -145,10 +148,10 @@ fn only_editable_suites_must_have_a_pin_for_each_version_range() {
     let user = User::new();
     let old = "kind: pins\nsets:\n  current: {kafka: 3.9.1, pulsar: 3.0.9, postgres: 14}\n";
     fs::write(user.path("pins.yaml"), old).unwrap();
-    assert_has(&user.run("plan", 0).stdout, "@kafka-3.9.1");
+    assert_contains(&user.run("plan", 0).stdout, "@kafka-3.9.1");
     user.run("export suites", 0);
     fs::write(user.path("suites/pins.yaml"), old).unwrap();
-    assert_has(&user.run("plan", 2).stderr, "range-not-pinned");
+    assert_contains(&user.run("plan", 2).stderr, "range-not-pinned");
 }
 
 #[test]
@@ -156,7 +159,7 @@ fn exported_suites_are_valid_with_one_exported_worker() {
     let user = User::new();
     user.run("export suites", 0);
     user.run("export rust", 0);
-    assert_has(&user.run("validate --workers workers/rust", 0).stdout, "no problems");
+    assert_contains(&user.run("validate --workers workers/rust", 0).stdout, "no problems");
     let hash = ackproof::suite::load(&["suites"]).hash();
     assert_eq!(user.plan("--workers workers/rust")["suite_hash"], hash);
     let script = fs::metadata(user.path("workers/rust/build.sh")).unwrap();
@@ -183,23 +186,23 @@ fn export_never_overwrites() {
     fs::create_dir(user.path("mine")).unwrap();
     fs::write(user.path("mine/pins.yaml"), "mine").unwrap();
     for item in ["suites", "pins", "java"] {
-        assert_has(&user.run(&format!("export {item} mine"), 2).stderr, "never overwrites");
+        assert_contains(&user.run(&format!("export {item} mine"), 2).stderr, "never overwrites");
     }
-    assert_has(&user.run("export pins mine", 2).stderr, "the file already exists");
+    assert_contains(&user.run("export pins mine", 2).stderr, "the file already exists");
     assert_eq!(fs::read_dir(user.path("mine")).unwrap().count(), 1);
     assert_eq!(fs::read_to_string(user.path("mine/pins.yaml")).unwrap(), "mine");
 }
 
 #[test]
 fn the_built_in_lock_is_not_rewritten() {
-    assert_has(&User::new().run("images --lock", 2).stderr, "ackproof export pins");
+    assert_contains(&User::new().run("images --lock", 2).stderr, "ackproof export pins");
 }
 
 #[test]
 fn ackproof_root_replaces_the_built_in_files() {
     let user = User::new();
     let root = [("ACKPROOF_ROOT", "checkout")];
-    assert_has(&user.run_with("list", &root, 2).stderr, "ACKPROOF_ROOT");
+    assert_contains(&user.run_with("list", &root, 2).stderr, "ACKPROOF_ROOT");
     user.run("init checkout/suites", 0);
     fs::create_dir_all(user.path("checkout/ci/images")).unwrap();
     let listed = user.run_with("list", &root, 0).stdout;
@@ -210,7 +213,7 @@ fn ackproof_root_replaces_the_built_in_files() {
 fn an_unusable_cache_is_reported_with_its_fix() {
     let user = User::new();
     fs::write(user.path(".cache"), "not a directory").unwrap();
-    assert_has(&user.run("list", 2).stderr, "set ACKPROOF_CACHE to a writable directory");
+    assert_contains(&user.run("list", 2).stderr, "set ACKPROOF_CACHE to a writable directory");
 }
 
 #[test]
@@ -224,7 +227,7 @@ fn the_rust_worker_needs_cargo_only_after_its_sources_change() {
     let hello = read_json(&user.path("hello"));
     assert_eq!(hello["clients"]["kafka"]["version"], env!("LOCKED_RDKAFKA"));
     fs::write(user.path("workers/rust/src/main.rs"), "fn main() {}\n").unwrap();
-    assert_has(&user.run("validate --worker workers/rust", 3).stderr, "cannot run cargo");
+    assert_contains(&user.run("validate --worker workers/rust", 3).stderr, "cannot run cargo");
 }
 
 #[test]
@@ -234,11 +237,11 @@ fn a_missing_or_stale_worker_executable_is_not_used() {
     fs::hard_link(RUNNER, &user.runner).unwrap();
     user.export_rust_worker();
     let missing = user.run("validate --worker workers/rust", 3);
-    assert_has(&missing.stderr, "install ackproof and ackproof-worker together");
+    assert_contains(&missing.stderr, "install ackproof and ackproof-worker together");
     symlink("/bin/true", bin.path().join("ackproof-worker")).unwrap();
     let stale = user.run("validate --worker workers/rust", 3);
-    assert_has(&stale.stderr, "a different build of ackproof");
-    assert_has(&stale.stderr, "cannot run cargo");
+    assert_contains(&stale.stderr, "a different build of ackproof");
+    assert_contains(&stale.stderr, "cannot run cargo");
 }
 
 #[test]
@@ -247,19 +250,19 @@ fn the_worker_of_a_pinned_library_is_selected_by_default() {
     let pins = "kind: pins\nclients:\n  old: {kafka-clients: 4.1.2}\n";
     fs::write(user.path("pins.yaml"), pins).unwrap();
     let output = user.run("plan --clients old", 0);
-    assert_has(&output.stdout, "+kafka-clients-4.1.2");
-    assert_has(&output.stderr, "using the built-in workers java, rust (");
-    assert_eq!(workers(&user.plan("")), ["rust"]);
+    assert_contains(&output.stdout, "+kafka-clients-4.1.2");
+    assert_contains(&output.stderr, "using the built-in workers java, rust (");
+    assert_eq!(planned_workers(&user.plan("")), ["rust"]);
     let refused = user.run("plan --clients old --workers rust", 2);
-    assert_has(&refused.stderr, "no selected worker has kafka-clients");
+    assert_contains(&refused.stderr, "no selected worker has kafka-clients");
 }
 
 #[test]
 fn validate_defaults_to_a_local_pins_file() {
     let user = User::new();
-    assert_has(&user.run("validate", 2).stdout, "unreadable-file");
+    assert_contains(&user.run("validate", 2).stdout, "unreadable-file");
     fs::write(user.path("pins.yaml"), CUSTOM_PINS).unwrap();
-    assert_has(&user.run("validate", 0).stdout, "1 file: no problems");
+    assert_contains(&user.run("validate", 0).stdout, "1 file: no problems");
 }
 
 #[test]

@@ -3,14 +3,14 @@
 
 use serde_json::Value;
 
-use crate::program::run;
+use crate::binary::run;
 
 const SUITES: &str = "fixtures/suites/valid";
 const ALL_WORKERS: &str = "fixtures/workers";
 
 fn json_output(arguments: &[&str]) -> Value {
     let output = run(arguments);
-    output.expect_code(0);
+    output.expect_exit_code(0);
     serde_json::from_str(&output.stdout).unwrap()
 }
 
@@ -30,7 +30,7 @@ fn scenarios_are_listed_with_their_details() {
         assert!(example[key].as_array().is_some_and(|list| !list.is_empty()), "{key}: {example:#}");
     }
     let table = run(&["list", SUITES]);
-    table.expect_code(0);
+    table.expect_exit_code(0);
     let row = table.stdout.lines().find(|line| line.starts_with("example/every-word")).unwrap();
     assert!(row.contains(example["title"].as_str().unwrap()), "{row}");
     assert!(table.stdout.lines().last().unwrap().contains("scenarios"), "{}", table.stdout);
@@ -53,7 +53,7 @@ fn uncovered_clauses_are_listed_separately() {
     assert!(scenarios.contains(&"at-least-once/sigkill-before-ack".to_owned()), "{scenarios:?}");
 
     let table = run(&["list", "suites/at-least-once", "--contract"]);
-    table.expect_code(0);
+    table.expect_exit_code(0);
     let covered = clauses.iter().filter(|clause| !is_uncovered(clause)).count();
     let summary = format!("{covered} of {} clauses are covered by a scenario", clauses.len());
     assert!(table.stdout.contains(&summary), "{}", table.stdout);
@@ -73,7 +73,7 @@ fn profile_narrows_the_list_and_must_exist() {
     let quick = count(&["list", "suites", "--profile", "quick", "--json"]);
     assert!(quick > 0 && quick <= count(&["list", "suites", "--json"]));
     let misspelled = run(&["list", "suites", "--profile", "quik"]);
-    misspelled.expect_code(2);
+    misspelled.expect_exit_code(2);
     assert!(misspelled.stderr.contains("did you mean `quick`?"), "{}", misspelled.stderr);
 }
 
@@ -82,7 +82,7 @@ fn clients_are_listed_with_every_version_that_can_be_pinned() {
     let listing = json_output(&["list", "--clients", "--workers", ALL_WORKERS, "--json"]);
     let clients = listing["clients"].as_array().unwrap();
     let table = run(&["list", "--clients", "--workers", ALL_WORKERS]);
-    table.expect_code(0);
+    table.expect_exit_code(0);
     assert_eq!(table.stdout.lines().count(), clients.len() + 1);
     let with_other_versions: Vec<&Value> =
         clients.iter().filter(|client| client["others"] != Value::Array(Vec::new())).collect();
@@ -97,7 +97,7 @@ fn clients_are_listed_with_every_version_that_can_be_pinned() {
         let filter = format!("client({name}) and broker({broker})");
         let pin = format!("{name}={version}");
         let planned = run(&["plan", "--workers", ALL_WORKERS, "--filter", &filter, "--pin", &pin]);
-        planned.expect_code(0);
+        planned.expect_exit_code(0);
         assert!(planned.stdout.contains(&format!("+{name}-{version}")), "{}", planned.stdout);
     }
 }
@@ -105,7 +105,7 @@ fn clients_are_listed_with_every_version_that_can_be_pinned() {
 #[test]
 fn pin_that_no_cell_uses_is_a_warning() {
     let planned = run(&["plan", "--filter", "broker(pulsar)", "--pin", "kafka=4.4.0"]);
-    planned.expect_code(0);
+    planned.expect_exit_code(0);
     assert!(planned.stderr.contains("--pin kafka=4.4.0 has no effect"), "{}", planned.stderr);
 }
 
@@ -113,5 +113,5 @@ fn pin_that_no_cell_uses_is_a_warning() {
 fn a_pin_for_an_unselected_worker_lists_each_library_once() {
     let output = run(&["plan", "--workers", "python", "--pin", "kafka-clients=3.7.1"]);
     let help = "postgres, confluent-kafka, pulsar-client-python; select other libraries with";
-    assert!(output.expect_code(2).stderr.contains(help), "{}", output.stderr);
+    assert!(output.expect_exit_code(2).stderr.contains(help), "{}", output.stderr);
 }

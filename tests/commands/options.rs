@@ -9,8 +9,8 @@ use std::process::{Command, Stdio};
 use ackproof::cli::command::definition;
 use tempfile::TempDir;
 
-use super::evidence::{NO_ENGINE, files_below, judged, read_json, without_engine};
-use crate::world::World;
+use super::output_dirs::{NO_ENGINE, files_below, judged_run, read_json, without_engine};
+use crate::run_fixture::RunFixture;
 
 /// The id of an argument, and two command lines without their subcommand. `Inputs::expand` defines
 /// the placeholders, and `with_defaults` adds the arguments that every row needs.
@@ -288,7 +288,7 @@ struct Inputs {
 impl Inputs {
     fn new() -> Self {
         let inconclusive = without_engine(&["run", "suites", "--filter", ONE_CELL]);
-        inconclusive.expect_code(3);
+        inconclusive.expect_exit_code(3);
         let files = tempfile::tempdir().unwrap();
         for (name, text) in [
             ("schema.sql", "CREATE TABLE payments (order_id text PRIMARY KEY)"),
@@ -298,7 +298,11 @@ impl Inputs {
         ] {
             fs::write(files.path().join(name), text).unwrap();
         }
-        Self { inconclusive_run: inconclusive.out, passed_run: judged(World::new(), 0), files }
+        Self {
+            inconclusive_run: inconclusive.out_dir,
+            passed_run: judged_run(RunFixture::new(), 0),
+            files,
+        }
     }
 
     fn expand(&self, argument: &str, new_dir: &str) -> String {
@@ -444,11 +448,11 @@ fn quiet_run_prints_only_its_result() {
     let command = ["run", "suites", "--filter", ONE_CELL];
     let normal = without_engine(&command);
     let quiet = without_engine(&[&command[..], &["--quiet"]].concat());
-    assert_eq!((normal.code, quiet.code), (3, 3));
+    assert_eq!((normal.exit_code, quiet.exit_code), (3, 3));
     assert!(normal.stderr.contains("plan: 1 cell,"), "{}", normal.stderr);
     assert_eq!(quiet.stderr, "");
     assert!(quiet.stdout.contains("INCONCLUSIVE"), "{}", quiet.stdout);
-    let dir = quiet.out.path().to_str().unwrap();
+    let dir = quiet.out_dir.path().to_str().unwrap();
     let rerun = without_engine(&["rerun", dir, "--quiet", "--out", dir]);
     assert!(!rerun.stderr.contains("plan: "), "{}", rerun.stderr);
 }

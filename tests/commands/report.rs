@@ -7,28 +7,28 @@ use std::path::Path;
 use ackproof::evidence::event::Event;
 use tempfile::TempDir;
 
-use super::evidence::{edit_json, judged, read_json, without_engine, write};
-use crate::program::{Ended, run};
-use crate::world::outcome::doubled;
-use crate::world::{CONTROL, SUBJECT, World};
+use super::output_dirs::{edit_json, judged_run, read_json, without_engine, write_evidence};
+use crate::binary::{CliOutput, run};
+use crate::run_fixture::assertions::add_duplicate_effect;
+use crate::run_fixture::{CONTROL, RunFixture, SUBJECT};
 
 /// The contents of a file for `--implementation`.
-pub const OWN: &str = "organization: Example\nproject: client\nurl: https://example.org\n\
+pub const IMPLEMENTATION: &str = "organization: Example\nproject: client\nurl: https://example.org\n\
                    version: 1.2.0\ncontact: team@example.org\n";
 
 fn arg(path: &Path) -> &str {
     path.to_str().unwrap()
 }
 
-pub fn conformance(dir: &TempDir, implementation: &str) -> Ended {
+pub fn report_conformance(dir: &TempDir, implementation: &str) -> CliOutput {
     let file = dir.path().join("implementation.yaml");
     fs::write(&file, implementation).unwrap();
     run(&["report", "conformance", arg(dir.path()), "--implementation", arg(&file)])
 }
 
 /// A passing run of the `core` profile, with an edit.
-pub(super) fn core_fixture(edit: impl FnOnce(&mut World)) -> World {
-    let mut fixture = World::new();
+pub(super) fn core_fixture(edit: impl FnOnce(&mut RunFixture)) -> RunFixture {
+    let mut fixture = RunFixture::new();
     fixture.plan.profile = "core".to_owned();
     fixture.run.command = ["ackproof", "run", "suites"].map(String::from).into();
     edit(&mut fixture);
@@ -36,26 +36,26 @@ pub(super) fn core_fixture(edit: impl FnOnce(&mut World)) -> World {
 }
 
 fn passing_run() -> TempDir {
-    judged(core_fixture(|_| {}), 0)
+    judged_run(core_fixture(|_| {}), 0)
 }
 
 fn failing_run() -> TempDir {
-    judged(core_fixture(|fixture| fixture.tell(SUBJECT, doubled)), 1)
+    judged_run(core_fixture(|fixture| fixture.edit_history(SUBJECT, add_duplicate_effect)), 1)
 }
 
-fn shard_fixture(index: u32, scenario: &str) -> World {
+fn shard_fixture(index: u32, scenario: &str) -> RunFixture {
     core_fixture(|fixture| {
         fixture.run.command.push(format!("--shard={index}/3"));
-        fixture.cell().id = format!("at-least-once/{scenario}@kafka-4.3.1+rdkafka-2.1.0");
+        fixture.cell_mut().id = format!("at-least-once/{scenario}@kafka-4.3.1+rdkafka-2.1.0");
     })
 }
 
 fn three_shards() -> [TempDir; 3] {
     let shards = [(1, "one"), (2, "two"), (3, "three")];
-    shards.map(|(index, scenario)| judged(shard_fixture(index, scenario), 0))
+    shards.map(|(index, scenario)| judged_run(shard_fixture(index, scenario), 0))
 }
 
-fn merge_into(out: &Path, parts: &[&TempDir]) -> Ended {
+fn merge_into(out: &Path, parts: &[&TempDir]) -> CliOutput {
     let mut arguments = vec!["report", "merge", "--out", arg(out)];
     arguments.extend(parts.iter().map(|part| arg(part.path())));
     run(&arguments)
@@ -64,21 +64,21 @@ fn merge_into(out: &Path, parts: &[&TempDir]) -> Ended {
 /// Merges into a new directory.
 fn merge(parts: &[&TempDir], expected_code: i32) -> TempDir {
     let out = tempfile::tempdir().unwrap();
-    merge_into(out.path(), parts).expect_code(expected_code);
+    merge_into(out.path(), parts).expect_exit_code(expected_code);
     out
 }
 
 /// Starts a run without an engine in an existing output directory.
-fn run_into(out: &TempDir) -> Ended {
-    let source = without_engine(&["run", "suites"]).out;
+fn run_into(out: &TempDir) -> CliOutput {
+    let source = without_engine(&["run", "suites"]).out_dir;
     without_engine(&["rerun", arg(source.path()), "--out", arg(out.path())])
 }
 
 #[test]
 fn level_is_partial_if_scenarios_are_missing_and_fails_if_one_fails() {
     let dir = passing_run();
-    let output = conformance(&dir, OWN);
-    output.expect_code(0);
+    let output = report_conformance(&dir, IMPLEMENTATION);
+    output.expect_exit_code(0);
     assert!(output.stdout.contains("core: partial, 1 of 1 cell passed"), "{}", output.stdout);
     assert!(output.stdout.contains("missing official core scenarios: "), "{}", output.stdout);
     let document = fs::read_to_string(dir.path().join("conformance.yaml")).unwrap();
@@ -88,19 +88,21 @@ fn level_is_partial_if_scenarios_are_missing_and_fails_if_one_fails() {
         assert!(document.contains(expected), "{expected} is missing in {document}");
     }
     let filtered = core_fixture(|fixture| fixture.run.command.push("--filter=all()".into()));
-    let output = conformance(&judged(filtered, 0), OWN);
+    let output = report_conformance(&judged_run(filtered, 0), IMPLEMENTATION);
     assert!(output.stdout.contains("core: partial"), "{}", output.stdout);
     assert!(output.stdout.contains("partial: --filter selected a subset"), "{}", output.stdout);
-    assert!(conformance(&failing_run(), OWN).stdout.contains("core: failure, 0 of 1"));
+    assert!(
+        report_conformance(&failing_run(), IMPLEMENTATION).stdout.contains("core: failure, 0 of 1")
+    );
 }
 
 #[test]
 fn verify_detects_edits_to_a_conformance_document_or_its_evidence() {
     let dir = passing_run();
-    conformance(&dir, OWN).expect_code(0);
+    report_conformance(&dir, IMPLEMENTATION).expect_exit_code(0);
     let document = dir.path().join("conformance.yaml");
     let verify = || run(&["verify", arg(&document)]);
-    verify().expect_code(0);
+    verify().expect_exit_code(0);
     let original = fs::read_to_string(&document).unwrap();
     for (from, to, field) in [
         ("profile: core", "profile: all", "run.profile"),
@@ -111,7 +113,7 @@ fn verify_detects_edits_to_a_conformance_document_or_its_evidence() {
         assert!(original.contains(from), "{from} is not in {original}");
         fs::write(&document, original.replace(from, to)).unwrap();
         let output = verify();
-        output.expect_code(1);
+        output.expect_exit_code(1);
         assert!(output.stdout.contains(field), "{field}: {}", output.stdout);
     }
     fs::write(&document, &original).unwrap();
@@ -119,7 +121,7 @@ fn verify_detects_edits_to_a_conformance_document_or_its_evidence() {
     let edited = fs::read_to_string(&history).unwrap().replace("payload-1", "payload-2");
     fs::write(&history, edited).unwrap();
     let output = verify();
-    output.expect_code(1);
+    output.expect_exit_code(1);
     assert!(output.stdout.contains("cells[at-least-once/kill@"), "{}", output.stdout);
 }
 
@@ -127,7 +129,7 @@ fn verify_detects_edits_to_a_conformance_document_or_its_evidence() {
 #[test]
 fn conformance_document_matches_its_golden_file() {
     let dir = passing_run();
-    conformance(&dir, OWN).expect_code(0);
+    report_conformance(&dir, IMPLEMENTATION).expect_exit_code(0);
     let written = fs::read_to_string(dir.path().join("conformance.yaml")).unwrap();
     crate::golden_file::assert_golden("fixtures/reports/conformance.yaml", &written);
 }
@@ -141,8 +143,8 @@ fn invalid_implementation_file_is_rejected() {
         ("Example", "''", "must not be empty"),
         ("contact", "phone", "contact"),
     ] {
-        let output = conformance(&dir, &OWN.replace(from, to));
-        output.expect_code(2);
+        let output = report_conformance(&dir, &IMPLEMENTATION.replace(from, to));
+        output.expect_exit_code(2);
         assert!(output.stderr.contains(message), "{}", output.stderr);
     }
     assert!(!dir.path().join("conformance.yaml").exists());
@@ -152,11 +154,11 @@ fn invalid_implementation_file_is_rejected() {
 fn compare_shows_one_column_per_document() {
     let passed = passing_run();
     let failed = failing_run();
-    conformance(&passed, OWN).expect_code(0);
-    conformance(&failed, &OWN.replace("client", "other")).expect_code(0);
+    report_conformance(&passed, IMPLEMENTATION).expect_exit_code(0);
+    report_conformance(&failed, &IMPLEMENTATION.replace("client", "other")).expect_exit_code(0);
     let documents = [&passed, &failed].map(|dir| dir.path().join("conformance.yaml"));
     let output = run(&["report", "compare", arg(&documents[0]), arg(&documents[1])]);
-    output.expect_code(0);
+    output.expect_exit_code(0);
     for row in [
         "|  | Example client 1.2.0 | Example other 1.2.0 |",
         "| **core** | **partial** | **failure** |",
@@ -172,7 +174,7 @@ fn shards_merge_into_one_report_and_a_missing_shard_is_named() {
     let out_dir = tempfile::tempdir().unwrap();
     let out = out_dir.path();
     let output = merge_into(out, &[&first, &second, &third]);
-    output.expect_code(0);
+    output.expect_exit_code(0);
     assert!(output.stdout.contains("no failures; cells: 3, 3 pass"), "{}", output.stdout);
     let page = fs::read_to_string(out.join("index.html")).unwrap();
     let link = page.split("href=\"./parts").nth(1).unwrap().split('"').next().unwrap();
@@ -184,21 +186,21 @@ fn shards_merge_into_one_report_and_a_missing_shard_is_named() {
     }
 
     let output = merge_into(out, &[&first, &third]);
-    output.expect_code(3);
+    output.expect_exit_code(3);
     assert!(output.stderr.contains("incomplete run, missing: shard 2/3"), "{}", output.stderr);
     assert!(output.stdout.contains("is partial: without shard 2/3"), "{}", output.stdout);
 
     let output = merge_into(out, &[&first, &first]);
-    output.expect_code(2);
+    output.expect_exit_code(2);
     assert!(output.stderr.contains("at-least-once/one@kafka"), "{}", output.stderr);
 
-    let reseeded = judged(core_fixture(|fixture| fixture.plan.seed = 8), 0);
+    let reseeded = judged_run(core_fixture(|fixture| fixture.plan.seed = 8), 0);
     let output = merge_into(out, &[&first, &reseeded]);
-    output.expect_code(2);
+    output.expect_exit_code(2);
     assert!(output.stderr.contains("differ in seed: 7, 8"), "{}", output.stderr);
 
     // The output directory already has a run that is not a merged one.
-    run(&["report", "merge", arg(first.path()), "--out", arg(second.path())]).expect_code(2);
+    run(&["report", "merge", arg(first.path()), "--out", arg(second.path())]).expect_exit_code(2);
 }
 
 #[test]
@@ -207,10 +209,12 @@ fn merged_run_is_self_contained_and_independent_of_the_merge_order() {
     let complete = merge(&[&first, &second, &third], 0);
     let stepwise = merge(&[&third, &second], 3);
     for subcommand in ["judge", "rerun"] {
-        without_engine(&[subcommand, arg(stepwise.path())]).expect_code(3);
+        without_engine(&[subcommand, arg(stepwise.path())]).expect_exit_code(3);
     }
-    assert!(conformance(&stepwise, OWN).stdout.contains("--shard selected a subset"));
-    merge_into(stepwise.path(), &[&stepwise, &first]).expect_code(0);
+    assert!(
+        report_conformance(&stepwise, IMPLEMENTATION).stdout.contains("--shard selected a subset")
+    );
+    merge_into(stepwise.path(), &[&stepwise, &first]).expect_exit_code(0);
     assert!(!stepwise.path().join("conformance.yaml").exists());
     let report = read_json(&complete.path().join("report.json"));
     assert_eq!(read_json(&stepwise.path().join("report.json")), report);
@@ -219,12 +223,17 @@ fn merged_run_is_self_contained_and_independent_of_the_merge_order() {
     let moved = tempfile::tempdir().unwrap();
     fs::rename(complete.path(), moved.path()).unwrap();
     for subcommand in ["verify", "judge", "rerun", "compare"] {
-        without_engine(&[subcommand, arg(moved.path())]).expect_code(0);
+        without_engine(&[subcommand, arg(moved.path())]).expect_exit_code(0);
     }
-    assert!(!conformance(&moved, OWN).expect_code(0).stdout.contains("selected a subset"));
+    assert!(
+        !report_conformance(&moved, IMPLEMENTATION)
+            .expect_exit_code(0)
+            .stdout
+            .contains("selected a subset")
+    );
     let document = moved.path().join("conformance.yaml");
     let hash = report["run"]["root_hash"].as_str().unwrap();
-    run(&["verify", arg(&document), "--expect", hash]).expect_code(0);
+    run(&["verify", arg(&document), "--expect", hash]).expect_exit_code(0);
 }
 
 #[test]
@@ -234,11 +243,11 @@ fn damage_to_one_shard_affects_only_its_cells() {
     let history_path = &report.cells[0].histories[0].path;
     let shard_dir = merged.path().join(history_path.split("histories").next().unwrap());
     fs::write(shard_dir.join("histories/baseline.ndjson"), "").unwrap();
-    run(&["verify", arg(merged.path())]).expect_code(1);
+    run(&["verify", arg(merged.path())]).expect_exit_code(1);
     let summary = ackproof::judge(merged.path()).unwrap().summary;
     assert_eq!((summary.pass, summary.inconclusive), (2, 1));
     edit_json(&shard_dir.join("run.json"), |record| record["duration_ms"] = 1.into());
-    run(&["judge", arg(merged.path())]).expect_code(2);
+    run(&["judge", arg(merged.path())]).expect_exit_code(2);
 }
 
 #[test]
@@ -247,18 +256,21 @@ fn shards_of_different_selections_stay_partial() {
     for option in ["--filter=all()", "--set=previous"] {
         let mut third = shard_fixture(3, "three");
         third.run.command.push(option.into());
-        let merged = merge(&[&first, &second, &judged(third, 0)], 0);
-        assert!(conformance(&merged, OWN).stdout.contains("selected a subset"), "{option}");
+        let merged = merge(&[&first, &second, &judged_run(third, 0)], 0);
+        assert!(
+            report_conformance(&merged, IMPLEMENTATION).stdout.contains("selected a subset"),
+            "{option}"
+        );
     }
 }
 
 #[test]
 fn rerun_of_merged_shards_has_the_plan_of_an_unsharded_run() {
-    let run_shard = |shard: &str| without_engine(&["run", "suites", "--shard", shard]).out;
+    let run_shard = |shard: &str| without_engine(&["run", "suites", "--shard", shard]).out_dir;
     let merged = merge(&[&run_shard("1/2"), &run_shard("2/2")], 3);
     let unsharded = run_shard("1/1");
     let rerun = tempfile::tempdir().unwrap();
-    without_engine(&["rerun", arg(merged.path()), "--out", arg(rerun.path())]).expect_code(3);
+    without_engine(&["rerun", arg(merged.path()), "--out", arg(rerun.path())]).expect_exit_code(3);
     let [actual, expected] = [&rerun, &unsharded].map(|dir| {
         let mut plan = ackproof::saved::read_plan(dir.path()).unwrap();
         plan.cells.sort_by_key(|cell| cell.id.clone());
@@ -267,13 +279,13 @@ fn rerun_of_merged_shards_has_the_plan_of_an_unsharded_run() {
     });
     assert_eq!(actual, expected);
     let with_rerun = merge(&[&merged, &rerun], 3);
-    run(&["verify", arg(with_rerun.path())]).expect_code(0);
+    run(&["verify", arg(with_rerun.path())]).expect_exit_code(0);
 }
 
 #[test]
 fn a_rerun_completes_a_killed_run_but_does_not_hide_a_failure() {
     let killed_run = tempfile::tempdir().unwrap();
-    write(core_fixture(|fixture| fixture.run.cancelled = true), killed_run.path());
+    write_evidence(core_fixture(|fixture| fixture.run.cancelled = true), killed_run.path());
     edit_json(&killed_run.path().join("run.json"), |record| {
         record["unfinished"] = true.into();
         record["units"].as_object_mut().unwrap().remove(CONTROL);
@@ -290,9 +302,14 @@ fn a_rerun_completes_a_killed_run_but_does_not_hide_a_failure() {
         fixture.run.started = "2031-01-01T00:00:00Z".into();
         fixture.run.command.push("--filter=all()".into());
     });
-    let rerun = judged(later, 0);
+    let rerun = judged_run(later, 0);
     let merged = merge(&[&rerun, &killed_run], 0);
-    assert!(!conformance(&merged, OWN).expect_code(0).stdout.contains("partial: "));
+    assert!(
+        !report_conformance(&merged, IMPLEMENTATION)
+            .expect_exit_code(0)
+            .stdout
+            .contains("partial: ")
+    );
     merge(&[&failing_run(), &rerun], 1);
     merge(&[&passing_run(), &rerun], 2);
 }
@@ -302,11 +319,11 @@ fn an_interrupted_or_missing_shard_shows_in_the_merged_run() {
     let [first, second, third] = three_shards();
     let mut interrupted = shard_fixture(3, "three");
     interrupted.run.cancelled = true;
-    let partial = merge(&[&first, &second, &judged(interrupted, 130)], 130);
+    let partial = merge(&[&first, &second, &judged_run(interrupted, 130)], 130);
     let complete = merge(&[&first, &second, &third], 0);
-    run(&["diff", arg(complete.path()), arg(partial.path())]).expect_code(3);
+    run(&["diff", arg(complete.path()), arg(partial.path())]).expect_exit_code(3);
     let from_partial = run(&["diff", arg(partial.path()), arg(complete.path())]);
-    assert!(from_partial.expect_code(0).stdout.contains("the old run ended early"));
+    assert!(from_partial.expect_exit_code(0).stdout.contains("the old run ended early"));
     let junit = |dir: &TempDir| fs::read_to_string(dir.path().join("junit.xml")).unwrap();
     assert!(!junit(&complete).contains("<error"));
     assert!(junit(&partial).contains("<error"));
@@ -316,11 +333,11 @@ fn an_interrupted_or_missing_shard_shows_in_the_merged_run() {
 #[test]
 fn a_rerun_does_not_complete_a_cell_that_ran_part_of_its_schedule() {
     let later = core_fixture(|fixture| fixture.run.started = "2031-01-01T00:00:00Z".into());
-    let rerun = judged(later, 0);
+    let rerun = judged_run(later, 0);
     for (is_cut_short, code) in [(false, 1), (true, 130)] {
         let interrupted = core_fixture(|fixture| {
             fixture.run.cancelled = true;
-            fixture.stories.remove(SUBJECT);
+            fixture.unit_histories.remove(SUBJECT);
             fixture.run.units.remove(SUBJECT);
             let mut failed = fixture.plan.cells[0].clone();
             failed.id = "failed".to_owned();
@@ -328,10 +345,10 @@ fn a_rerun_does_not_complete_a_cell_that_ran_part_of_its_schedule() {
             failed.controls.clear();
             fixture.plan.cells.push(failed);
             if is_cut_short {
-                fixture.tell(CONTROL, |history| history.and(Event::Interrupted {}));
+                fixture.edit_history(CONTROL, |history| history.and(Event::Interrupted {}));
             }
         });
-        merge(&[&judged(interrupted, 130), &rerun], code);
+        merge(&[&judged_run(interrupted, 130), &rerun], code);
     }
 }
 
@@ -341,7 +358,7 @@ fn no_command_overwrites_a_file_that_ackproof_did_not_write() {
     for name in ["index.html", "summary.md", "junit.xml", "report.json", "merged.json"] {
         let out = tempfile::tempdir().unwrap();
         fs::write(out.path().join(name), "mine").unwrap();
-        assert!(merge_into(out.path(), &[&dir]).expect_code(2).stderr.contains(name));
+        assert!(merge_into(out.path(), &[&dir]).expect_exit_code(2).stderr.contains(name));
         assert_eq!(fs::read_to_string(out.path().join(name)).unwrap(), "mine");
         assert_eq!(fs::read_dir(out.path()).unwrap().count(), 1);
     }
@@ -349,22 +366,22 @@ fn no_command_overwrites_a_file_that_ackproof_did_not_write() {
     for file in &files {
         fs::write(file, "mine").unwrap();
     }
-    run(&["judge", arg(dir.path())]).expect_code(3);
-    conformance(&dir, OWN).expect_code(2);
-    assert!(run_into(&dir).expect_code(2).stderr.contains("index.html"));
+    run(&["judge", arg(dir.path())]).expect_exit_code(3);
+    report_conformance(&dir, IMPLEMENTATION).expect_exit_code(2);
+    assert!(run_into(&dir).expect_exit_code(2).stderr.contains("index.html"));
     assert_eq!(files.map(|file| fs::read_to_string(file).unwrap()), ["mine", "mine"]);
 }
 
 #[test]
 fn a_run_without_a_result_keeps_the_previous_one() {
     let out = passing_run();
-    conformance(&out, OWN).expect_code(0);
+    report_conformance(&out, IMPLEMENTATION).expect_exit_code(0);
     let before = ackproof::judge(out.path()).unwrap();
     for _ in 0..2 {
-        assert!(run_into(&out).expect_code(3).stderr.contains("keeps the previous run"));
+        assert!(run_into(&out).expect_exit_code(3).stderr.contains("keeps the previous run"));
         assert_eq!(ackproof::judge(out.path()).unwrap(), before);
         for name in ["report.json", "conformance.yaml", "failed-attempt"] {
-            run(&["verify", arg(&out.path().join(name))]).expect_code(0);
+            run(&["verify", arg(&out.path().join(name))]).expect_exit_code(0);
         }
     }
 }
@@ -385,6 +402,6 @@ fn oversized_documents_are_refused() {
         &["report", "compare", arg(&document)],
     ] {
         let output = run(arguments);
-        assert!(output.expect_code(2).stderr.contains("exceeds the limit"), "{arguments:?}");
+        assert!(output.expect_exit_code(2).stderr.contains("exceeds the limit"), "{arguments:?}");
     }
 }

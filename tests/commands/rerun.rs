@@ -6,9 +6,9 @@ use ackproof::evidence::hashing::sha256_of;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use super::evidence::{edit_json, judged, read_json, without_engine};
-use crate::program::{Ended, run};
-use crate::world::World;
+use super::output_dirs::{edit_json, judged_run, read_json, without_engine};
+use crate::binary::{CliOutput, run};
+use crate::run_fixture::RunFixture;
 
 /// Selects two cells, one for each broker.
 const FILTER: &str = "id(redrive/interrupted)";
@@ -18,7 +18,7 @@ fn read_plan(dir: &TempDir) -> Value {
 }
 
 /// Also returns the output directory of the rerun.
-fn rerun(earlier: &TempDir) -> (Ended, TempDir) {
+fn rerun(earlier: &TempDir) -> (CliOutput, TempDir) {
     let out = tempfile::tempdir().unwrap();
     let [from, to] = [earlier, &out].map(|dir| dir.path().to_str().unwrap());
     (without_engine(&["rerun", from, "--out", to]), out)
@@ -27,10 +27,10 @@ fn rerun(earlier: &TempDir) -> (Ended, TempDir) {
 #[test]
 fn inconclusive_cells_are_rerun_with_the_same_units_and_seeds() {
     let earlier = without_engine(&["run", "suites", "--filter", FILTER, "--seed", "77"]);
-    earlier.expect_code(3);
-    let (output, out) = rerun(&earlier.out);
-    output.expect_code(3);
-    let earlier_plan = read_plan(&earlier.out);
+    earlier.expect_exit_code(3);
+    let (output, out) = rerun(&earlier.out_dir);
+    output.expect_exit_code(3);
+    let earlier_plan = read_plan(&earlier.out_dir);
     let rerun_plan = read_plan(&out);
     assert_eq!(earlier_plan["seed"], 77);
     assert_eq!(earlier_plan, rerun_plan, "every cell was inconclusive");
@@ -43,7 +43,7 @@ fn inconclusive_cells_are_rerun_with_the_same_units_and_seeds() {
     let mut arguments = vec!["plan", "--json"];
     arguments.extend(options.iter().map(String::as_str));
     let planned = run(&arguments);
-    planned.expect_code(0);
+    planned.expect_exit_code(0);
     let command_plan: Value = serde_json::from_str(&planned.stdout).unwrap();
     assert_eq!(command_plan["cells"], rerun_plan["cells"]);
     assert_eq!(command_plan["units"], rerun_plan["units"]);
@@ -52,8 +52,8 @@ fn inconclusive_cells_are_rerun_with_the_same_units_and_seeds() {
 #[test]
 fn unsupported_cell_is_not_rerun() {
     let earlier = without_engine(&["run", "suites", "--filter", FILTER]);
-    earlier.expect_code(3);
-    let mut earlier_plan = read_plan(&earlier.out);
+    earlier.expect_exit_code(3);
+    let mut earlier_plan = read_plan(&earlier.out_dir);
     earlier_plan["cells"][0]["unsupported"] = json!({"capability": "x", "reason": "y", "url": "z"});
     let plan_text = earlier_plan.to_string();
     fs::write(earlier.path("plan.json"), &plan_text).unwrap();
@@ -61,8 +61,8 @@ fn unsupported_cell_is_not_rerun() {
         record["plan_sha256"] = sha256_of(plan_text.as_bytes()).into();
     });
 
-    let (output, out) = rerun(&earlier.out);
-    output.expect_code(3);
+    let (output, out) = rerun(&earlier.out_dir);
+    output.expect_exit_code(3);
     let rerun_plan = read_plan(&out);
     let earlier_cells = earlier_plan["cells"].as_array().unwrap();
     assert_eq!(rerun_plan["cells"].as_array().unwrap()[..], earlier_cells[1..]);
@@ -74,9 +74,9 @@ fn unsupported_cell_is_not_rerun() {
 
 #[test]
 fn nothing_is_rerun_if_every_cell_passed() {
-    let earlier = judged(World::new(), 0);
+    let earlier = judged_run(RunFixture::new(), 0);
     let (output, out) = rerun(&earlier);
-    output.expect_code(0);
+    output.expect_exit_code(0);
     assert!(output.stderr.contains("(1 cell)"), "{}", output.stderr);
     assert!(fs::read_dir(out.path()).unwrap().next().is_none());
 }
@@ -84,15 +84,15 @@ fn nothing_is_rerun_if_every_cell_passed() {
 #[test]
 fn the_evidence_of_the_earlier_run_is_not_overwritten() {
     let earlier = without_engine(&["run", "suites", "--filter", FILTER]);
-    let dir = earlier.out.path().to_str().unwrap();
-    let dir_name = earlier.out.path().file_name().unwrap().to_str().unwrap();
-    let record = earlier.text("run.json");
-    without_engine(&["rerun", dir, "--out", &format!("{dir}/../{dir_name}")]).expect_code(2);
-    assert_eq!(earlier.text("run.json"), record);
-    without_engine(&["rerun", "fixtures"]).expect_code(2);
+    let dir = earlier.out_dir.path().to_str().unwrap();
+    let dir_name = earlier.out_dir.path().file_name().unwrap().to_str().unwrap();
+    let record = earlier.read_file("run.json");
+    without_engine(&["rerun", dir, "--out", &format!("{dir}/../{dir_name}")]).expect_exit_code(2);
+    assert_eq!(earlier.read_file("run.json"), record);
+    without_engine(&["rerun", "fixtures"]).expect_exit_code(2);
     let wrong_workers =
         ["rerun", dir, "--workers", "fixtures/suites/valid", "--out", "target/never"];
     let output = without_engine(&wrong_workers);
-    output.expect_code(2);
+    output.expect_exit_code(2);
     assert!(output.stderr.contains("from the earlier run was not found"), "{}", output.stderr);
 }

@@ -12,9 +12,9 @@ use ackproof::saved;
 use ackproof::verdict::{self, CellReport};
 use serde_json::{Value, json};
 
-use super::evidence::{edit_json, write};
-use crate::story::*;
-use crate::world::{SUBJECT, World, runs};
+use super::output_dirs::{edit_json, write_evidence};
+use crate::history_builder::*;
+use crate::run_fixture::{RunFixture, SUBJECT, running_container};
 
 const ZSTD_SKIPPABLE_FRAME: u32 = 0x184D_2A50;
 
@@ -34,9 +34,9 @@ fn compress(dir: &Path, slices: u32) {
     });
 }
 
-fn judge_whole_and_sliced(fixture: World, slices: u32) -> [CellReport; 2] {
+fn judge_whole_and_sliced(fixture: RunFixture, slices: u32) -> [CellReport; 2] {
     let dir = tempfile::tempdir().unwrap();
-    write(fixture, dir.path());
+    write_evidence(fixture, dir.path());
     compress(dir.path(), slices);
     let loaded = saved::read_evidence(dir.path()).unwrap();
     let whole = verdict::judge(&loaded.plan, &loaded.run, &loaded.histories, &loaded.root_hash);
@@ -57,7 +57,7 @@ fn extend_record(record: Event, events: u32, keys: u32) -> Vec<Event> {
     let is_copied = text.contains("e-0002") && !matches!(record, Event::Probe(_) | Event::Fault(_));
     let copy_for = |ordinal: u32| {
         let text = text
-            .replace("e-0002", &id(ordinal))
+            .replace("e-0002", &event_id(ordinal))
             .replace("payload-2", &format!("payload-{ordinal}"))
             .replace("0@1", &format!("0@{}", ordinal - 1))
             .replace("\"k0\"", &format!("\"k{}\"", ordinal % keys))
@@ -66,7 +66,7 @@ fn extend_record(record: Event, events: u32, keys: u32) -> Vec<Event> {
     };
     match record {
         Event::Stands { topic, why, .. } => {
-            vec![stands_at(topic, SHOP, why, committed(events.into()))]
+            vec![cursor_read(topic, DESTINATION, why, committed(events.into()))]
         }
         _ if is_copied => (2..=events).map(copy_for).collect(),
         _ => vec![record],
@@ -74,9 +74,9 @@ fn extend_record(record: Event, events: u32, keys: u32) -> Vec<Event> {
 }
 
 /// A passing fixture with more events. Each record is then replaced by what `edit` returns for it.
-fn large_fixture(events: u32, keys: u32, edit: impl FnMut(Event) -> Vec<Event>) -> World {
-    let mut fixture = World::new();
-    let unit = fixture.unit(SUBJECT);
+fn large_fixture(events: u32, keys: u32, edit: impl FnMut(Event) -> Vec<Event>) -> RunFixture {
+    let mut fixture = RunFixture::new();
+    let unit = fixture.unit_mut(SUBJECT);
     unit.workload.events = events;
     unit.scope.delivery_cap = u64::from(events) * 2;
     let checks = json!([
@@ -89,11 +89,11 @@ fn large_fixture(events: u32, keys: u32, edit: impl FnMut(Event) -> Vec<Event>) 
         {"conserved": {}}
     ]);
     unit.checks = serde_json::from_value(checks).unwrap();
-    fixture.tell(SUBJECT, |original| {
-        let history = original.history();
+    fixture.edit_history(SUBJECT, |original| {
+        let history = original.build();
         let records =
             history.events().flat_map(|record| extend_record(record.clone(), events, keys));
-        Story::new().all(records.flat_map(edit))
+        HistoryBuilder::new().extend(records.flat_map(edit))
     });
     fixture
 }
@@ -108,10 +108,10 @@ fn damage_record(mut record: Event, variant: u32) -> Vec<Event> {
         (Event::LogEntry(entry), _) => entry.event = (variant == 3).then(|| "phantom".into()),
         (Event::ClaimResult(result), _) => result.outcome = CallOutcome::Unknown,
         (Event::ClaimAt(_), _) => {
-            let before = runs(ServerKind::Kafka);
-            let then = runs(ServerKind::Kafka);
+            let before = running_container(ServerKind::Kafka);
+            let then = running_container(ServerKind::Kafka);
             return vec![
-                fault("down", FaultStage::ServerDown { before, then }),
+                fault_step("down", FaultStage::ServerDown { before, then }),
                 record,
                 healed("down"),
             ];
@@ -124,8 +124,8 @@ fn damage_record(mut record: Event, variant: u32) -> Vec<Event> {
 /// Edits the records of a unit so that it times out with offset 9 committed.
 fn simulate_timeout(record: Event) -> Event {
     match record {
-        Event::Settle { step: step @ SettleStep::Expected, .. } => settle_as(step, false),
-        Event::Stands { topic, why, .. } => stands_at(topic, SHOP, why, committed(9)),
+        Event::Settle { step: step @ SettleStep::Expected, .. } => settle_result(step, false),
+        Event::Stands { topic, why, .. } => cursor_read(topic, DESTINATION, why, committed(9)),
         _ => record,
     }
 }
@@ -168,7 +168,9 @@ fn reported_position_of_an_event_in_another_slice_is_contradicted() {
         match &mut record {
             // Without a confirmed position, the event's own records contradict nothing.
             Event::ClaimResult(result) => result.position = None,
-            Event::ClaimAt(hit) if hit.event == id(4) => hit.position = "orders/0@4".parse().ok(),
+            Event::ClaimAt(hit) if hit.event == event_id(4) => {
+                hit.position = "orders/0@4".parse().ok()
+            }
             _ => {}
         }
         vec![record]
@@ -181,7 +183,7 @@ fn reported_position_of_an_event_in_another_slice_is_contradicted() {
 fn a_check_across_keys_gets_the_whole_history() {
     let mut fixture = large_fixture(9, 3, |record| vec![record]);
     let check = json!({"messages": {"of": "all", "topic": "source", "count": {"exactly": 1}}});
-    fixture.unit(SUBJECT).checks.push(serde_json::from_value(check).unwrap());
+    fixture.unit_mut(SUBJECT).checks.push(serde_json::from_value(check).unwrap());
     let [whole, sliced] = judge_whole_and_sliced(fixture, 3);
     assert_eq!((&sliced, sliced.outcome), (&whole, Outcome::Pass));
 }
@@ -189,7 +191,7 @@ fn a_check_across_keys_gets_the_whole_history() {
 #[test]
 fn event_read_before_it_is_planned_or_never_planned_gets_the_whole_history() {
     for (topic, ordinal) in [(TopicRole::Source, 2), (TopicRole::DeadLetter, 99)] {
-        let early_read = keyed(read(topic, ReadKind::During, &[(ordinal, "0@1")]));
+        let early_read = with_keys(topic_read(topic, ReadKind::During, &[(ordinal, "0@1")]));
         let fixture = large_fixture(9, 2, |record| match record {
             Event::Unit { .. } => [vec![record], early_read.clone()].concat(),
             _ => vec![record],

@@ -6,18 +6,18 @@ use std::path::{Path, PathBuf};
 use ackproof::evidence::hashing::sha256_of;
 use tempfile::TempDir;
 
-use super::evidence::{failing_fixture, files_below, judged, read_json};
-use crate::program::{Ended, run};
-use crate::world::World;
+use super::output_dirs::{failing_fixture, files_below, judged_run, read_json};
+use crate::binary::{CliOutput, run};
+use crate::run_fixture::RunFixture;
 
 const SUBJECT_HISTORY: &str = "histories/subject.ndjson";
 
-fn verify(dir: &TempDir, options: &[&str]) -> Ended {
+fn verify(dir: &TempDir, options: &[&str]) -> CliOutput {
     let report = dir.path().join("report.json");
     run(&[&["verify", report.to_str().unwrap()], options].concat())
 }
 
-fn judge(dir: &TempDir) -> Ended {
+fn judge(dir: &TempDir) -> CliOutput {
     run(&["judge", dir.path().to_str().unwrap()])
 }
 
@@ -45,13 +45,13 @@ fn move_and_symlink(from: &Path, to: &Path) {
 
 #[test]
 fn intact_run_verifies_whether_it_passed_or_failed() {
-    for (fixture, code) in [(World::new(), 0), (failing_fixture(), 1)] {
-        let dir = judged(fixture, code);
+    for (fixture, code) in [(RunFixture::new(), 0), (failing_fixture(), 1)] {
+        let dir = judged_run(fixture, code);
         let before = snapshot(dir.path());
-        verify(&dir, &[]).expect_code(0);
+        verify(&dir, &[]).expect_exit_code(0);
         let hash = root_hash(&dir);
-        verify(&dir, &["--expect", &hash]).expect_code(0);
-        verify(&dir, &["--expect", &hash.to_uppercase()]).expect_code(0);
+        verify(&dir, &["--expect", &hash]).expect_exit_code(0);
+        verify(&dir, &["--expect", &hash.to_uppercase()]).expect_exit_code(0);
         assert_eq!(snapshot(dir.path()), before, "verify writes nothing");
     }
 }
@@ -71,10 +71,10 @@ fn each_edit_is_detected_and_located() {
         ("plan.json", "\"seed\":7", "\"seed\":8", "plan.json: it was changed after the run"),
         ("run.json", "\"duration_ms\":9", "\"duration_ms\":8", "run.root_hash"),
     ] {
-        let dir = judged(World::new(), 0);
+        let dir = judged_run(RunFixture::new(), 0);
         replace_in_file(&dir, file, from, to);
         let output = verify(&dir, &[]);
-        output.expect_code(1);
+        output.expect_exit_code(1);
         assert!(output.stdout.contains("NOT verified"), "{file}: {}", output.stdout);
         assert!(output.stdout.contains(message), "{file}: {}", output.stdout);
     }
@@ -82,11 +82,11 @@ fn each_edit_is_detected_and_located() {
 
 #[test]
 fn edited_history_is_reported_with_its_cell_and_file() {
-    let dir = judged(World::new(), 0);
+    let dir = judged_run(RunFixture::new(), 0);
     replace_in_file(&dir, SUBJECT_HISTORY, "payload-1", "payload-2");
     let output = verify(&dir, &[]);
-    output.expect_code(1);
-    let cell_id = World::new().cell().id.clone();
+    output.expect_exit_code(1);
+    let cell_id = RunFixture::new().cell_mut().id.clone();
     let line = output.stdout.lines().find(|line| line.contains(&format!("cells[{cell_id}]: ")));
     assert!(line.is_some_and(|line| line.contains(SUBJECT_HISTORY)), "{}", output.stdout);
 }
@@ -94,35 +94,35 @@ fn edited_history_is_reported_with_its_cell_and_file() {
 /// Anyone who can edit a history can also update its hash and regenerate the report.
 #[test]
 fn root_hash_detects_a_history_that_was_edited_with_its_hash() {
-    let dir = judged(World::new(), 0);
+    let dir = judged_run(RunFixture::new(), 0);
     let original_root = root_hash(&dir);
     let history_hash = || sha256_of(&fs::read(dir.path().join(SUBJECT_HISTORY)).unwrap());
     let original_hash = history_hash();
     replace_in_file(&dir, SUBJECT_HISTORY, "payload-1", "payload-2");
     replace_in_file(&dir, "run.json", &original_hash, &history_hash());
     judge(&dir);
-    verify(&dir, &[]).expect_code(0);
+    verify(&dir, &[]).expect_exit_code(0);
     let output = verify(&dir, &["--expect", &original_root]);
-    output.expect_code(1);
+    output.expect_exit_code(1);
     assert!(output.stdout.contains(&format!("{original_root} was expected")), "{}", output.stdout);
 }
 
 /// The new report matches the evidence, but the evidence is still damaged.
 #[test]
 fn edited_history_does_not_verify_after_judge() {
-    let dir = judged(World::new(), 0);
+    let dir = judged_run(RunFixture::new(), 0);
     replace_in_file(&dir, SUBJECT_HISTORY, "payload-1", "payload-2");
-    judge(&dir).expect_code(3);
+    judge(&dir).expect_exit_code(3);
     let output = verify(&dir, &[]);
-    output.expect_code(1);
+    output.expect_exit_code(1);
     assert!(output.stdout.contains("changed after the run"), "{}", output.stdout);
 }
 
 #[test]
 fn edited_baseline_is_damaged_evidence_rather_than_a_failed_baseline() {
-    let dir = judged(World::new(), 0);
+    let dir = judged_run(RunFixture::new(), 0);
     replace_in_file(&dir, "histories/baseline.ndjson", "payload-1", "payload-2");
-    judge(&dir).expect_code(3);
+    judge(&dir).expect_exit_code(3);
     let report = read_json(&dir.path().join("report.json"));
     assert_eq!(report["cells"][0]["cause"], "damaged_evidence", "{report:#}");
 }
@@ -130,11 +130,11 @@ fn edited_baseline_is_damaged_evidence_rather_than_a_failed_baseline() {
 /// A report that does not match the evidence may be the only trace of tampering.
 #[test]
 fn judge_keeps_every_mismatching_report_that_it_replaces() {
-    let dir = judged(World::new(), 0);
+    let dir = judged_run(RunFixture::new(), 0);
     for (backup, forged) in [("report.json.former", "one"), ("report.json.former.2", "two")] {
         fs::write(dir.path().join("report.json"), forged).unwrap();
         let output = judge(&dir);
-        output.expect_code(3);
+        output.expect_exit_code(3);
         assert!(output.stderr.contains(&format!("now {backup}")), "{}", output.stderr);
         assert_eq!(fs::read_to_string(dir.path().join(backup)).unwrap(), forged);
     }
@@ -144,59 +144,59 @@ fn judge_keeps_every_mismatching_report_that_it_replaces() {
 #[test]
 fn evidence_outside_the_output_directory_is_rejected() {
     let message = "not a regular file in the output directory";
-    let dir = judged(World::new(), 0);
+    let dir = judged_run(RunFixture::new(), 0);
     let history = dir.path().join(SUBJECT_HISTORY);
     let outside = tempfile::tempdir().unwrap();
     let moved = outside.path().join("moved");
 
     move_and_symlink(&history, &moved);
     let output = verify(&dir, &[]);
-    output.expect_code(1);
+    output.expect_exit_code(1);
     assert!(
         output.stdout.contains(&format!("{SUBJECT_HISTORY} is {message}")),
         "{}",
         output.stdout
     );
     fs::rename(&moved, &history).unwrap();
-    verify(&dir, &[]).expect_code(0);
+    verify(&dir, &[]).expect_exit_code(0);
 
     let copy = outside.path().join("subject.ndjson");
     fs::copy(&history, &copy).unwrap();
     replace_in_file(&dir, "run.json", SUBJECT_HISTORY, copy.to_str().unwrap());
     let output = verify(&dir, &[]);
-    output.expect_code(1);
+    output.expect_exit_code(1);
     assert!(output.stdout.contains(message), "{}", output.stdout);
 
     move_and_symlink(&dir.path().join("plan.json"), &moved);
     let output = judge(&dir);
-    output.expect_code(2);
+    output.expect_exit_code(2);
     assert!(output.stderr.contains(message), "{}", output.stderr);
 }
 
 #[test]
 fn root_hash_detects_a_completely_replaced_run() {
-    let original_root = root_hash(&judged(failing_fixture(), 1));
-    let forged = judged(World::new(), 0);
-    verify(&forged, &[]).expect_code(0);
+    let original_root = root_hash(&judged_run(failing_fixture(), 1));
+    let forged = judged_run(RunFixture::new(), 0);
+    verify(&forged, &[]).expect_exit_code(0);
     let output = verify(&forged, &["--expect", &original_root]);
-    output.expect_code(1);
+    output.expect_exit_code(1);
     assert!(output.stdout.contains(&original_root), "{}", output.stdout);
 }
 
 #[test]
 fn missing_evidence_fails_and_an_invalid_report_is_a_usage_error() {
-    let dir = judged(World::new(), 0);
-    verify(&dir, &["--expect", "abc"]).expect_code(2);
+    let dir = judged_run(RunFixture::new(), 0);
+    verify(&dir, &["--expect", "abc"]).expect_exit_code(2);
     fs::remove_file(dir.path().join("histories/control.ndjson")).unwrap();
     let output = verify(&dir, &[]);
-    output.expect_code(1);
+    output.expect_exit_code(1);
     assert!(output.stdout.contains("is missing or cannot be read"), "{}", output.stdout);
     fs::write(dir.path().join("plan.json"), "{").unwrap();
-    verify(&dir, &[]).expect_code(1);
+    verify(&dir, &[]).expect_exit_code(1);
     replace_in_file(&dir, "report.json", "\"version\": 2", "\"version\": 1");
-    verify(&dir, &[]).expect_code(2);
+    verify(&dir, &[]).expect_exit_code(2);
     fs::write(dir.path().join("report.json"), "{}").unwrap();
-    verify(&dir, &[]).expect_code(2);
+    verify(&dir, &[]).expect_exit_code(2);
     fs::remove_file(dir.path().join("report.json")).unwrap();
-    verify(&dir, &[]).expect_code(2);
+    verify(&dir, &[]).expect_exit_code(2);
 }

@@ -10,8 +10,8 @@ use serde::Deserialize;
 use sqlx::postgres::PgConnectOptions;
 use sqlx::{AssertSqlSafe, ConnectOptions, Executor, PgConnection};
 
-use super::database::Database;
-use super::pins;
+use super::database::DatabaseServer;
+use super::pins_from_env;
 
 const DESTINATION: &str = "billing";
 
@@ -39,16 +39,16 @@ struct Case {
 #[ignore = "starts containers; ci/test runs it"]
 async fn auditing_keeps_the_results_of_sql_and_misses_no_change() {
     let cases: Vec<Case> = serde_saphyr::from_str(include_str!("auditing.yaml")).unwrap();
-    for pin in pins("ACKPROOF_LIVE_POSTGRES", "17") {
-        let database = Database::start(&pin).await;
-        database.ledger.create_worker_role().await.unwrap();
-        let version = database.ledger.version().await.unwrap();
+    for pin in pins_from_env("ACKPROOF_LIVE_POSTGRES", "17") {
+        let database = DatabaseServer::start(&pin).await;
+        database.effects_db.create_worker_role().await.unwrap();
+        let version = database.effects_db.version().await.unwrap();
         let major: u32 = version.split('.').next().unwrap().parse().unwrap();
-        let options: PgConnectOptions = database.url.parse().unwrap();
+        let options: PgConnectOptions = database.worker_url.parse().unwrap();
         for (index, case) in cases.iter().enumerate().filter(|(_, case)| case.since <= major) {
             let schema = format!("u{index}");
             let unit = database
-                .ledger
+                .effects_db
                 .create_unit_schema(&schema, &format!("{schema}."), &[])
                 .await
                 .unwrap();

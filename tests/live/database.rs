@@ -6,14 +6,14 @@ use ackproof::effects::postgres::{EffectsDatabase, server_spec, worker_url};
 
 use super::{Container, free_addresses, wait_until_ready};
 
-pub struct Database {
+pub struct DatabaseServer {
     _container: Container,
     /// The runner's access to the server.
-    pub ledger: EffectsDatabase,
-    pub url: String,
+    pub effects_db: EffectsDatabase,
+    pub worker_url: String,
 }
 
-impl Database {
+impl DatabaseServer {
     /// Starts the server and waits until it is ready.
     pub async fn start(pin: &str) -> Self {
         let addresses = free_addresses();
@@ -21,6 +21,6 @@ impl Database {
         let container = Container::start(&server_spec(pin, &BTreeMap::new(), addresses), port);
         let database = EffectsDatabase::connect_lazy(port);
         wait_until_ready("the database", async || database.probe_ready().await).await;
-        Self { _container: container, ledger: database, url: worker_url(port) }
+        Self { _container: container, effects_db: database, worker_url: worker_url(port) }
     }
 }

@@ -16,16 +16,16 @@ use rdkafka::producer::{FutureProducer, FutureRecord, Producer};
 use rdkafka::topic_partition_list::{Offset, TopicPartitionList};
 
 use super::topics::{DLQ, SOURCE, assert_backlog, event_ids, sorted_event_ids};
-use super::{Server, pins, topology};
+use super::{BrokerServer, pins_from_env, topology};
 
 /// One test runs every case, so that each version boots only once.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "starts containers; ci/test runs it"]
 async fn the_adapter_reads_and_administers_a_kafka_broker() {
-    for pin in pins("ACKPROOF_LIVE_KAFKA", "4.3.1") {
-        let server = Server::start(BrokerKind::Kafka, &pin).await;
+    for pin in pins_from_env("ACKPROOF_LIVE_KAFKA", "4.3.1") {
+        let server = BrokerServer::start(BrokerKind::Kafka, &pin).await;
         let broker = server.broker.as_ref();
-        let attestation = broker.attest(server.attest_output().as_deref()).await.unwrap();
+        let attestation = broker.attest(server.run_attest_command().as_deref()).await.unwrap();
         eprintln!("{attestation:?}");
         assert_eq!(attestation.version, pin);
         assert!(broker.attest(None).await.is_err());
@@ -57,13 +57,13 @@ async fn reading_a_missing_topic_does_not_create_it(broker: &dyn Broker) {
     assert!(broker.absent(&names, DeadLetterTopic).await.unwrap().holds);
 }
 
-fn client_config(server: &Server) -> ClientConfig {
+fn client_config(server: &BrokerServer) -> ClientConfig {
     let mut config = ClientConfig::new();
     config.set("bootstrap.servers", format!("127.0.0.1:{}", server.addresses.link));
     config
 }
 
-async fn the_log_and_offsets_match_what_clients_did(server: &Server) {
+async fn the_log_and_offsets_match_what_clients_did(server: &BrokerServer) {
     let broker = server.broker.as_ref();
     let topology = topology(2, Created, Absent);
     let names = broker.names("u-1", &topology, None);
@@ -118,14 +118,14 @@ async fn the_log_and_offsets_match_what_clients_did(server: &Server) {
     assert_member_count(server, group, 1).await;
     assert_member_count(server, "ackproof-observer", 0).await;
 
-    server.crash().await;
+    server.kill_and_restart().await;
     assert_backlog(broker, &names, SOURCE, group, 13).await;
     drop(consumer);
     broker.remove(&names).await.unwrap();
     assert!(!broker.counts(&names, SOURCE).await.unwrap().exists);
 }
 
-async fn assert_member_count(server: &Server, group: &str, expected: usize) {
+async fn assert_member_count(server: &BrokerServer, group: &str, expected: usize) {
     let config = client_config(server);
     let group_id = group.to_owned();
     let member_count = tokio::task::spawn_blocking(move || {
@@ -136,7 +136,7 @@ async fn assert_member_count(server: &Server, group: &str, expected: usize) {
     assert_eq!(member_count.await.unwrap(), expected);
 }
 
-async fn an_open_transaction_does_not_block_reads(server: &Server) {
+async fn an_open_transaction_does_not_block_reads(server: &BrokerServer) {
     let broker = server.broker.as_ref();
     let topology = topology(1, Created, Absent);
     let names = broker.names("u-2", &topology, None);

@@ -23,20 +23,20 @@ use ackproof::suite::model::{
 use ackproof::wait::{self, PollOutcome};
 
 /// The versions to test, from a variable like `ACKPROOF_LIVE_KAFKA=4.3.1,4.4.0`.
-pub fn pins(variable: &str, default: &str) -> Vec<String> {
+pub fn pins_from_env(variable: &str, default: &str) -> Vec<String> {
     let list = std::env::var(variable).unwrap_or_else(|_| default.to_owned());
     list.split(',').map(str::to_owned).collect()
 }
 
 /// A broker in a container, and the adapter under test.
-pub struct Server {
+pub struct BrokerServer {
     container: Container,
     spec: ServerSpec,
     pub addresses: ServerAddresses,
     pub broker: Arc<dyn Broker>,
 }
 
-impl Server {
+impl BrokerServer {
     /// Starts the broker and waits until the adapter's readiness probe succeeds.
     pub async fn start(kind: BrokerKind, pin: &str) -> Self {
         let addresses = free_addresses();
@@ -55,7 +55,7 @@ impl Server {
     }
 
     /// Sends SIGKILL, starts the same container again and waits until it is ready.
-    pub async fn crash(&self) {
+    pub async fn kill_and_restart(&self) {
         docker(&["kill".to_owned(), "-s".to_owned(), "KILL".to_owned(), self.container.id.clone()]);
         docker(&["start".to_owned(), self.container.id.clone()]);
         let started = Instant::now();
@@ -64,7 +64,7 @@ impl Server {
     }
 
     /// Runs the command that prints the server's version, if its spec has one.
-    pub fn attest_output(&self) -> Option<String> {
+    pub fn run_attest_command(&self) -> Option<String> {
         let command = self.spec.attest_command.clone()?;
         Some(docker(&[vec!["exec".to_owned(), self.container.id.clone()], command].concat()))
     }

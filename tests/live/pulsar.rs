@@ -11,14 +11,14 @@ use ackproof::spec::withhold::WithheldResource::{DeadLetterSubscription, DeadLet
 use ackproof::suite::model::ResourcePresence::{Absent, Created};
 
 use super::topics::{DLQ, SOURCE, assert_backlog, event_ids, sorted_event_ids};
-use super::{Server, pins, topology};
+use super::{BrokerServer, pins_from_env, topology};
 
 /// One test runs every case, so that each version boots only once.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "starts containers; ci/test runs it"]
 async fn the_adapter_reads_and_administers_a_pulsar_broker() {
-    for pin in pins("ACKPROOF_LIVE_PULSAR", "4.2.4") {
-        let server = Server::start(BrokerKind::Pulsar, &pin).await;
+    for pin in pins_from_env("ACKPROOF_LIVE_PULSAR", "4.2.4") {
+        let server = BrokerServer::start(BrokerKind::Pulsar, &pin).await;
         let attestation = server.broker.attest(None).await.unwrap();
         assert_eq!(attestation.version, pin);
         reading_a_missing_topic_does_not_create_it(server.broker.as_ref()).await;
@@ -55,7 +55,7 @@ async fn reading_a_missing_topic_does_not_create_it(broker: &dyn Broker) {
 }
 
 /// Publishes the events `first` to `last`, with keys and properties, through the REST producer.
-async fn publish(server: &Server, topic: &str, first: u32, last: u32) {
+async fn publish(server: &BrokerServer, topic: &str, first: u32, last: u32) {
     let messages: Vec<_> = event_ids(first, last)
         .iter()
         .map(|event| {
@@ -79,7 +79,7 @@ async fn publish(server: &Server, topic: &str, first: u32, last: u32) {
 }
 
 /// Acknowledges the next `count` messages of a subscription, by skipping them.
-async fn acknowledge(server: &Server, topic: &str, subscription: &str, count: u32) {
+async fn acknowledge(server: &BrokerServer, topic: &str, subscription: &str, count: u32) {
     let url = format!(
         "http://127.0.0.1:{}/admin/v2/persistent/{topic}/subscription/{subscription}/skip/{count}",
         server.addresses.observer
@@ -88,7 +88,7 @@ async fn acknowledge(server: &Server, topic: &str, subscription: &str, count: u3
     assert!(http.post(url).send().await.unwrap().status().is_success());
 }
 
-async fn the_log_and_cursors_match_what_clients_did(server: &Server) {
+async fn the_log_and_cursors_match_what_clients_did(server: &BrokerServer) {
     let broker = server.broker.as_ref();
     let topology = topology(1, Created, Created);
     let names = broker.names("u-1", &topology, None);
@@ -123,13 +123,13 @@ async fn the_log_and_cursors_match_what_clients_did(server: &Server) {
     assert!(broker.backlog(&names, SOURCE, "nobody").await.is_err());
     assert_eq!(broker.cursor(&names, SOURCE, "nobody").await.unwrap(), Cursor::Absent);
 
-    server.crash().await;
+    server.kill_and_restart().await;
     assert_eq!(broker.read_log(&names, SOURCE).await.unwrap(), log);
     broker.remove(&names).await.unwrap();
     assert!(!broker.counts(&names, SOURCE).await.unwrap().exists);
 }
 
-async fn trimming_keeps_only_messages_that_a_subscription_needs(server: &Server) {
+async fn trimming_keeps_only_messages_that_a_subscription_needs(server: &BrokerServer) {
     let broker = server.broker.as_ref();
     let topology = topology(1, Created, Absent);
     let names = broker.names("u-2", &topology, None);
@@ -165,7 +165,7 @@ async fn trimming_keeps_only_messages_that_a_subscription_needs(server: &Server)
     broker.remove(&names).await.unwrap();
 }
 
-async fn a_partitioned_topic_is_read_as_one(server: &Server) {
+async fn a_partitioned_topic_is_read_as_one(server: &BrokerServer) {
     let broker = server.broker.as_ref();
     let topology = topology(3, Created, Created);
     let names = broker.names("u-3", &topology, None);

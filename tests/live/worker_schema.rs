@@ -5,19 +5,19 @@ use ackproof::evidence::event::ReadKind;
 use sqlx::postgres::PgConnectOptions;
 use sqlx::{AssertSqlSafe, ConnectOptions, Executor};
 
-use super::database::Database;
-use super::pins;
+use super::database::DatabaseServer;
+use super::pins_from_env;
 
 /// Checks rely on these tables, so a worker must not forge a timestamp or an audit row. Nor may it
 /// look up earlier deliveries in the handling log.
 #[tokio::test]
 #[ignore = "starts containers; ci/test runs it"]
 async fn a_worker_cannot_read_the_handling_log_set_timestamps_or_access_the_audit() {
-    for pin in pins("ACKPROOF_LIVE_POSTGRES", "17") {
-        let database = Database::start(&pin).await;
-        database.ledger.create_worker_role().await.unwrap();
-        database.ledger.create_unit_schema("u1", "u1.", &[]).await.unwrap();
-        let options = database.url.parse::<PgConnectOptions>().unwrap();
+    for pin in pins_from_env("ACKPROOF_LIVE_POSTGRES", "17") {
+        let database = DatabaseServer::start(&pin).await;
+        database.effects_db.create_worker_role().await.unwrap();
+        database.effects_db.create_unit_schema("u1", "u1.", &[]).await.unwrap();
+        let options = database.worker_url.parse::<PgConnectOptions>().unwrap();
         let mut worker = options.options([("search_path", "u1")]).connect().await.unwrap();
         for allowed in [
             "INSERT INTO handling_log (event_id, destination, payload, outcome) \
@@ -47,11 +47,11 @@ async fn a_worker_cannot_read_the_handling_log_set_timestamps_or_access_the_audi
 async fn batches_are_audited_row_by_row_in_commit_order() {
     let insert = "INSERT INTO effects (event_id, destination, entity, amount) \
                   SELECT 'e-000' || n, 'billing', 'k-1', n FROM generate_series";
-    for pin in pins("ACKPROOF_LIVE_POSTGRES", "17") {
-        let database = Database::start(&pin).await;
-        database.ledger.create_worker_role().await.unwrap();
-        let unit = database.ledger.create_unit_schema("u1", "u1.", &[]).await.unwrap();
-        let options = database.url.parse::<PgConnectOptions>().unwrap();
+    for pin in pins_from_env("ACKPROOF_LIVE_POSTGRES", "17") {
+        let database = DatabaseServer::start(&pin).await;
+        database.effects_db.create_worker_role().await.unwrap();
+        let unit = database.effects_db.create_unit_schema("u1", "u1.", &[]).await.unwrap();
+        let options = database.worker_url.parse::<PgConnectOptions>().unwrap();
         let options = options.options([("search_path", "u1")]);
         let mut workers = [options.connect().await.unwrap(), options.connect().await.unwrap()];
         for (worker, sql) in [

@@ -8,8 +8,8 @@ mod outbox;
 use ackproof::evidence::event::{Event, FailpointHit};
 use ackproof::names::{CallOutcome, Operation, TopicRole};
 
-use crate::Replay;
-use crate::story::*;
+use crate::BugReplay;
+use crate::history_builder::*;
 
 const CONSUMER: &str = "consumer/1";
 /// The next process of the same worker.
@@ -18,7 +18,7 @@ const RESTARTED: &str = "consumer/2";
 const FIRST: &str = "consumer-1/1";
 const SECOND: &str = "consumer-2/1";
 
-pub fn replays() -> Vec<Replay> {
+pub fn replays() -> Vec<BugReplay> {
     groups::replays().into_iter().chain(outbox::replays()).collect()
 }
 
@@ -28,16 +28,16 @@ fn default_position(ordinal: u32) -> String {
 }
 
 /// Plans events 1 to `count`. Those in `poisoned` are poison messages.
-fn workload(count: u32, poisoned: &[u32]) -> Story {
+fn workload(count: u32, poisoned: &[u32]) -> HistoryBuilder {
     let plan = |n| if poisoned.contains(&n) { poison(n) } else { planned(n) };
-    Story::new().all((1..=count).map(plan))
+    HistoryBuilder::new().extend((1..=count).map(plan))
 }
 
-fn published_at(count: u32, poisoned: &[u32], position_of: fn(u32) -> String) -> Story {
-    workload(count, poisoned).all((1..=count).map(|n| confirmed(n, &position_of(n))))
+fn published_at(count: u32, poisoned: &[u32], position_of: fn(u32) -> String) -> HistoryBuilder {
+    workload(count, poisoned).extend((1..=count).map(|n| confirmed(n, &position_of(n))))
 }
 
-fn published(count: u32, poisoned: &[u32]) -> Story {
+fn published(count: u32, poisoned: &[u32]) -> HistoryBuilder {
     published_at(count, poisoned, default_position)
 }
 
@@ -52,7 +52,7 @@ fn delivered(worker: &str, ordinal: u32) -> Event {
 }
 
 fn acked(worker: &str, ordinal: u32) -> Event {
-    call(worker, Operation::Ack, ordinal, CallOutcome::Ok, None)
+    call_result(worker, Operation::Ack, ordinal, CallOutcome::Ok, None)
 }
 
 /// A delivery and its ACK.
@@ -75,8 +75,8 @@ fn effects(rows: &[(&str, u32)]) -> Vec<Event> {
 
 /// The final read of the source topic, and of the group's committed offset.
 fn source_with(messages: &[(u32, &str)], next_offset: i64) -> Vec<Event> {
-    let mut events = log(TopicRole::Source, messages);
-    events.push(stands(committed(next_offset)));
+    let mut events = final_read(TopicRole::Source, messages);
+    events.push(final_cursor(committed(next_offset)));
     events
 }
 

@@ -3,14 +3,14 @@
 
 #[path = "pulsar_acks.rs"]
 mod acks;
-#[path = "pulsar_letters.rs"]
-mod pulsar_letters;
+#[path = "pulsar_dlq.rs"]
+mod pulsar_dlq;
 
 use ackproof::evidence::event::{Event, FailpointHit, ReadKind};
 use ackproof::names::{CallOutcome, Operation, TopicRole};
 
-use crate::Replay;
-use crate::story::*;
+use crate::BugReplay;
+use crate::history_builder::*;
 
 const CONSUMER: &str = "consumer/1";
 /// The next process of the same worker.
@@ -19,8 +19,8 @@ const RESTARTED: &str = "consumer/2";
 const FIRST: &str = "consumer-1/1";
 const SECOND: &str = "consumer-2/1";
 
-pub fn replays() -> Vec<Replay> {
-    pulsar_letters::replays().into_iter().chain(acks::replays()).collect()
+pub fn replays() -> Vec<BugReplay> {
+    pulsar_dlq::replays().into_iter().chain(acks::replays()).collect()
 }
 
 /// By default, each event is one entry.
@@ -34,13 +34,13 @@ fn batch_position(ordinal: u32) -> String {
 }
 
 /// Plans and publishes events 1 to `count`. Those in `poisoned` are poison messages.
-fn published_at(count: u32, poisoned: &[u32], position_of: fn(u32) -> String) -> Story {
+fn published_at(count: u32, poisoned: &[u32], position_of: fn(u32) -> String) -> HistoryBuilder {
     let plan = |n| if poisoned.contains(&n) { poison(n) } else { planned(n) };
-    let history = Story::new().all((1..=count).map(plan));
-    history.all((1..=count).map(|n| confirmed(n, &position_of(n))))
+    let history = HistoryBuilder::new().extend((1..=count).map(plan));
+    history.extend((1..=count).map(|n| confirmed(n, &position_of(n))))
 }
 
-fn published(count: u32, poisoned: &[u32]) -> Story {
+fn published(count: u32, poisoned: &[u32]) -> HistoryBuilder {
     published_at(count, poisoned, default_position)
 }
 
@@ -59,11 +59,11 @@ fn delivered_in_batch(worker: &str, ordinal: u32) -> Event {
 }
 
 fn acked(worker: &str, ordinal: u32) -> Event {
-    call(worker, Operation::Ack, ordinal, CallOutcome::Ok, None)
+    call_result(worker, Operation::Ack, ordinal, CallOutcome::Ok, None)
 }
 
 fn nacked(worker: &str, ordinal: u32) -> Event {
-    call(worker, Operation::Nack, ordinal, CallOutcome::Ok, None)
+    call_result(worker, Operation::Nack, ordinal, CallOutcome::Ok, None)
 }
 
 /// A delivery and its ACK.
@@ -84,20 +84,20 @@ fn effects(rows: &[(&str, u32)]) -> Vec<Event> {
 /// The final read of the source topic, which finds events 1 to `count`.
 fn source_log(count: u32, position_of: fn(u32) -> String) -> Vec<Event> {
     let messages: Vec<(u32, String)> = (1..=count).map(|n| (n, position_of(n))).collect();
-    log(TopicRole::Source, &borrowed(&messages))
+    final_read(TopicRole::Source, &borrowed(&messages))
 }
 
 /// The final messages and cursor of the source topic: the first `acknowledged` are acknowledged.
 fn source(count: u32, acknowledged: u32) -> Vec<Event> {
     let mut events = source_log(count, default_position);
-    events.push(stands(mark((7, i64::from(acknowledged) - 1))));
+    events.push(final_cursor(mark_delete_at((7, i64::from(acknowledged) - 1))));
     events
 }
 
 /// The final messages and cursor of a source topic with one batch, which is fully acknowledged.
 fn batched_source(count: u32) -> Vec<Event> {
     let mut events = source_log(count, batch_position);
-    events.push(stands(mark((7, 0))));
+    events.push(final_cursor(mark_delete_at((7, 0))));
     events
 }
 
@@ -105,9 +105,14 @@ fn batched_source(count: u32) -> Vec<Event> {
 fn dlq(ordinals: &[u32]) -> Vec<Event> {
     let messages: Vec<(u32, String)> =
         ordinals.iter().enumerate().map(|(index, n)| (*n, format!("8:{index}"))).collect();
-    let mut events = log(TopicRole::DeadLetter, &borrowed(&messages));
-    events.push(stands_at(TopicRole::DeadLetter, "redriver", ReadKind::Final, mark((8, -1))));
-    events.push(letter_counts(ReadKind::Final, ordinals.len() as u64, &["redriver"]));
+    let mut events = final_read(TopicRole::DeadLetter, &borrowed(&messages));
+    events.push(cursor_read(
+        TopicRole::DeadLetter,
+        "redriver",
+        ReadKind::Final,
+        mark_delete_at((8, -1)),
+    ));
+    events.push(dlq_counts(ReadKind::Final, ordinals.len() as u64, &["redriver"]));
     events
 }
 

@@ -8,12 +8,12 @@ use ackproof::reports::console::Style;
 use ackproof::reports::diff::{Budgets, Diff, DiffOptions, Report, Verdict};
 use ackproof::reports::json;
 
-use crate::{endings, fixtures, golden, sample};
+use crate::{assert_golden_report, fixtures_dir, junit_statuses, sample};
 
 /// The report of a real run, reduced to the fields that a comparison reads. Do not regenerate these
 /// files: they prove that older reports can still be compared.
 fn saved_report(name: &str) -> Report {
-    let path = fixtures().join("runs").join(format!("{name}.json"));
+    let path = fixtures_dir().join("runs").join(format!("{name}.json"));
     fs::read_to_string(path).unwrap().parse().unwrap()
 }
 
@@ -27,10 +27,10 @@ fn regression_matches_its_golden_files() {
     // In the second run, a negative control stands in for a client with a regression.
     let diff = compare(&saved_report("sigkill"), &saved_report("sigkill-ack-then-effect"));
     assert_eq!(diff.verdict, Verdict::Regression);
-    golden("worse-client.diff", &diff.text(Style::Plain));
-    golden("worse-client.diff-summary", &diff.markdown());
-    golden("worse-client.diff-junit", &diff.junit().unwrap());
-    golden("worse-client.diff-json", &serde_json::to_string_pretty(&diff).unwrap());
+    assert_golden_report("worse-client.diff", &diff.text(Style::Plain));
+    assert_golden_report("worse-client.diff-summary", &diff.markdown());
+    assert_golden_report("worse-client.diff-junit", &diff.junit().unwrap());
+    assert_golden_report("worse-client.diff-json", &serde_json::to_string_pretty(&diff).unwrap());
 }
 
 #[test]
@@ -46,5 +46,5 @@ fn external_text_is_escaped_in_a_comparison() {
     let markdown = diff.markdown();
     assert!(!markdown.contains("<script") && !markdown.contains("<failure"), "{markdown}");
     assert!(!markdown.lines().any(|line| line.starts_with("## ")), "{markdown}");
-    assert_eq!(endings(&diff.junit().unwrap()), [["failure"]]);
+    assert_eq!(junit_statuses(&diff.junit().unwrap()), [["failure"]]);
 }

@@ -2,8 +2,8 @@
 
 use serde_json::json;
 
+use super::binary::CliOutput;
 use super::consumers::run_with_python;
-use super::program::Ended;
 
 #[test]
 #[ignore = "starts containers; ci/test runs it"]
@@ -13,8 +13,8 @@ fn bisect_finds_the_first_bad_release() {
     arguments.extend(["suites/pins.yaml", "--good", "15", "--bad", "17", "--versions", "16"]);
     arguments.extend(["--images", "local", "--out", directory.path().to_str().expect("UTF-8")]);
     let output = run_with_python(&arguments, &[]);
-    let output = Ended { out: directory, ..output };
-    output.expect_code(0);
+    let output = CliOutput { out_dir: directory, ..output };
+    output.expect_exit_code(0);
     for (version, outcome, lost_event) in
         [("15", "pass", None), ("16", "fail", Some("e-0003")), ("17", "fail", Some("e-0003"))]
     {

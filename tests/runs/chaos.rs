@@ -1,12 +1,12 @@
 //! Runs one short chaos seed on each broker, and a targeted kill that exposes a faulty consumer.
 
-use super::program::run;
+use super::binary::run;
 
 #[test]
 #[ignore = "needs a container engine"]
 fn a_correct_consumer_passes_a_seed_and_a_faulty_one_fails_a_step() {
     let output = run(&["run", "fixtures/suites/chaos.yaml", "suites/pins.yaml"]);
-    output.expect_code(1);
+    output.expect_exit_code(1);
     for broker in ["kafka", "pulsar"] {
         let cell = output.cell(&format!("chaos/seed@{broker}"));
         assert_eq!(cell["outcome"], "pass", "{broker}: {}", cell["reason"]);

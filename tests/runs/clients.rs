@@ -4,8 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::process::Command;
 
+use super::binary::run;
 use super::engine::expect_cleaned_up;
-use super::program::run;
 
 /// Go is the only optional toolchain, because Debian's is too old for the worker's modules.
 fn has_go() -> bool {
@@ -25,7 +25,7 @@ fn the_quick_profile_passes_with_every_client() {
         arguments.extend(["--without", "go"]);
     }
     let output = run(&arguments);
-    output.expect_code(0).expect_strict_xml();
+    output.expect_exit_code(0).expect_well_formed_junit();
     let report = output.report();
     let summary = &report["summary"];
     assert_eq!(summary["controls"], summary["controls_caught"]);
@@ -72,7 +72,7 @@ fn one_run_tests_two_versions_of_a_client() {
     let mut arguments = vec!["run", "suites", "--filter", filter];
     arguments.extend(["--clients", "current,previous", "--workers", "fixtures/workers/java"]);
     let output = run(&arguments);
-    let cells = output.expect_code(0).cells();
+    let cells = output.expect_exit_code(0).cells();
     let versions: BTreeSet<&str> =
         cells.iter().filter_map(|cell| cell["client"]["attested"].as_str()).collect();
     assert_eq!(versions.len(), 2, "{}", output.stdout);

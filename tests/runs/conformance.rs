@@ -3,10 +3,10 @@
 
 use std::path::Path;
 
-use super::program::{Ended, run};
+use super::binary::{CliOutput, run};
 
 /// Runs `validate --worker`. Any worker but a reference worker gets the Rust worker as producer.
-pub fn conform(worker_dir: &Path) -> Ended {
+pub fn validate_worker(worker_dir: &Path) -> CliOutput {
     let temp_dir = tempfile::tempdir().expect("a temporary directory");
     let worker_path = worker_dir.to_str().expect("UTF-8");
     let out_path = temp_dir.path().to_str().expect("UTF-8");
@@ -15,7 +15,7 @@ pub fn conform(worker_dir: &Path) -> Ended {
         arguments.extend(["--producer", "fixtures/workers/rust"]);
     }
     let output = run(&arguments);
-    Ended { out: temp_dir, ..output }
+    CliOutput { out_dir: temp_dir, ..output }
 }
 
 /// Readers of `docs/worker-protocol.md` copy this worker.
@@ -25,8 +25,8 @@ fn the_example_worker_is_short_and_follows_the_protocol() {
     let worker_dir = Path::new("fixtures/example-worker");
     let source = std::fs::read_to_string(worker_dir.join("worker.py")).expect("the example");
     assert!(source.lines().count() < 80, "{} lines", source.lines().count());
-    let output = conform(worker_dir);
-    output.expect_code(0);
+    let output = validate_worker(worker_dir);
+    output.expect_exit_code(0);
     assert!(output.cells().iter().all(|cell| cell["client"]["family"] == "confluent-kafka"));
 }
 
@@ -42,8 +42,8 @@ fn a_worker_that_reports_a_failpoint_but_does_not_pause_is_caught() {
         let text = text.replace("\nname: example\n", "\nname: liar\n");
         std::fs::write(worker_dir.path().join(name), text).expect("written");
     }
-    let output = conform(worker_dir.path());
-    assert_ne!(output.code, 0, "{}", output.stdout);
+    let output = validate_worker(worker_dir.path());
+    assert_ne!(output.exit_code, 0, "{}", output.stdout);
     assert!(!output.stdout.contains("FAIL"), "the probes must pass: {}", output.stdout);
     // A kill is immediate and can arrive before the worker's next step, so check the stall.
     let cell = output.cell("conformance/held-longer-than-keep-alive@");

@@ -1,7 +1,7 @@
 //! Checks the verdicts on the black-box consumers in `fixtures/consumers`, including slow, refused
 //! and aborted work.
 
-use super::program::{Ended, run_with};
+use super::binary::{CliOutput, run_with_env};
 
 /// Scenario, outcome or inconclusive cause, and a part of the reason.
 const VERDICTS: &[(&str, &str, &str)] = &[
@@ -41,17 +41,17 @@ const VERDICTS: &[(&str, &str, &str)] = &[
 ];
 
 /// Runs `ackproof` with the Python environment for consumers first on `PATH`.
-pub(super) fn run_with_python(arguments: &[&str], variables: &[(&str, &str)]) -> Ended {
+pub(super) fn run_with_python(arguments: &[&str], variables: &[(&str, &str)]) -> CliOutput {
     let python_bin = std::env::var("ACKPROOF_TEST_PYTHON_BIN").expect("set by ci/test");
     let path = format!("{python_bin}:{}", std::env::var("PATH").expect("PATH"));
-    run_with(arguments, &[&[("PATH", path.as_str())], variables].concat())
+    run_with_env(arguments, &[&[("PATH", path.as_str())], variables].concat())
 }
 
 #[test]
 #[ignore = "needs a container engine"]
 fn consumers_get_their_known_verdicts() {
     let output = run_with_python(&["run", "fixtures/consumers"], &[]);
-    let cells = output.expect_code(1).cells();
+    let cells = output.expect_exit_code(1).cells();
     for &(scenario, expected_verdict, reason_part) in VERDICTS {
         let id = format!("consumers/{scenario}");
         let matching: Vec<_> = cells.iter().filter(|cell| cell["scenario"] == id).collect();
@@ -70,7 +70,7 @@ fn consumers_get_their_known_verdicts() {
 #[ignore = "needs a container engine"]
 fn a_sweep_follows_one_event_of_a_fetch_to_its_ack() {
     let output = run_with_python(&["sweep", "--suite", "fixtures/consumers/sweep.yaml"], &[]);
-    let rows = super::sweep::table(output.expect_code(1));
+    let rows = super::sweep::crash_map_rows(output.expect_exit_code(1));
     let expected = [
         "before FetchResponse 1: pass []",
         "before Execute 1: pass [duplicate_delivery]",
@@ -94,6 +94,6 @@ fn the_runner_causes_no_failure_itself() {
         ("PGOPTIONS", "-c default_transaction_read_only=on"),
     ];
     let output = run_with_python(&["run", "fixtures/suites/runner"], &variables);
-    let cells = output.expect_code(0).cells();
+    let cells = output.expect_exit_code(0).cells();
     assert!(cells.iter().all(|cell| cell["outcome"] == "pass"), "{}", output.stdout);
 }

@@ -5,9 +5,9 @@ use std::sync::LazyLock;
 
 use serde_json::Value;
 
+use super::binary::run;
 use super::engine::expect_cleaned_up;
-use super::program::run;
-use super::stories::expect_quick_evidence;
+use super::scenarios::expect_quick_evidence;
 
 /// Fault kinds that parse, but are planned as unsupported.
 const NOT_IMPLEMENTED: [&str; 1] = ["skew"];
@@ -30,7 +30,7 @@ fn list(value: &Value) -> &[Value] {
 /// Runs a selection of the shipped suites, which must succeed, and returns its cells.
 fn run_cells(selection: &[&str]) -> Vec<Value> {
     let output = run(&[&["run"], selection].concat());
-    output.expect_code(0).expect_strict_xml();
+    output.expect_exit_code(0).expect_well_formed_junit();
     let report = output.report();
     assert!(report["summary"]["controls"].as_u64() > Some(0));
     assert_eq!(report["summary"]["controls"], report["summary"]["controls_caught"]);
@@ -41,7 +41,7 @@ fn run_cells(selection: &[&str]) -> Vec<Value> {
 
 fn planned_cells(profile: &str) -> Vec<Value> {
     let output = run(&["plan", "suites", "--profile", profile, "--json"]);
-    let plan: Value = serde_json::from_str(&output.expect_code(0).stdout).expect("JSON");
+    let plan: Value = serde_json::from_str(&output.expect_exit_code(0).stdout).expect("JSON");
     list(&plan["cells"]).to_vec()
 }
 
@@ -69,7 +69,7 @@ fn confirmed_kinds(cells: &[Value]) -> BTreeSet<String> {
 
 fn implemented_fault_kinds() -> BTreeSet<String> {
     let output = run(&["schema", "suite"]);
-    let schema: Value = serde_json::from_str(&output.expect_code(0).stdout).expect("JSON");
+    let schema: Value = serde_json::from_str(&output.expect_exit_code(0).stdout).expect("JSON");
     let variants = list(&schema["$defs"]["FaultSpec"]["oneOf"]).iter();
     let kinds = variants.map(|variant| variant["required"][0].as_str().expect("a fault kind"));
     kinds.filter(|kind| !NOT_IMPLEMENTED.contains(kind)).map(str::to_owned).collect()

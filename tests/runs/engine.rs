@@ -3,7 +3,7 @@
 
 use std::process::Command;
 
-use super::program::Ended;
+use super::binary::CliOutput;
 
 /// Runs a `docker` command that must succeed, and returns its trimmed standard output.
 pub fn docker(arguments: &[&str]) -> String {
@@ -18,7 +18,7 @@ pub fn docker(arguments: &[&str]) -> String {
 }
 
 /// The containers, volumes and networks that have the run's label.
-pub fn left_of(run_id: &str) -> Vec<String> {
+pub fn resources_of_run(run_id: &str) -> Vec<String> {
     let filter = format!("label=dev.ackproof.run={run_id}");
     let mut resources = Vec::new();
     for (kind, flags) in [("container", "-aq"), ("volume", "-q"), ("network", "-q")] {
@@ -29,14 +29,14 @@ pub fn left_of(run_id: &str) -> Vec<String> {
 }
 
 /// Asserts that a finished run left no container, volume or network behind.
-pub(super) fn expect_cleaned_up(output: &Ended) {
+pub(super) fn expect_cleaned_up(output: &CliOutput) {
     let report = output.report();
     let run_id = report["run"]["id"].as_str().expect("a run id");
-    assert_eq!(left_of(run_id), Vec::<String>::new());
+    assert_eq!(resources_of_run(run_id), Vec::<String>::new());
 }
 
 /// The sorted ids of the runs that have a container, running or stopped.
-pub fn runs() -> Vec<String> {
+pub fn list_run_ids() -> Vec<String> {
     let format = "{{.Label \"dev.ackproof.run\"}}";
     let filter = "label=dev.ackproof.run";
     let labels = docker(&["container", "ls", "-a", "--filter", filter, "--format", format]);

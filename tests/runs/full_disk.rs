@@ -3,22 +3,28 @@
 
 use std::process::Stdio;
 
-use super::engine::{docker, runs};
-use super::interrupted::{stderr, wait_for_exit, wait_for_line};
-use super::program::command;
+use super::binary::ackproof_command;
+use super::engine::{docker, list_run_ids};
+use super::signals::{take_stderr, wait_for_exit, wait_for_line};
 
 /// The text of `ENOSPC`, which most servers log.
 pub const NO_SPACE: &str = "No space left on device";
 
 /// Runs a scenario on `broker`, and fills the volume of `server` at `data_dir` while events flow.
 /// The cell's reason must name that server and contain one of `expected_errors`.
-pub fn fill(broker: &str, server: &str, data_dir: &str, expected_errors: &[&str]) {
+pub fn expect_full_disk_is_reported(
+    broker: &str,
+    server: &str,
+    data_dir: &str,
+    expected_errors: &[&str],
+) {
     let filter = format!("id(full-disk/story@{broker}*)");
-    let (mut runner, out_dir) = command(&["run", "fixtures/suites/full-disk", "--filter", &filter]);
+    let (mut runner, out_dir) =
+        ackproof_command(&["run", "fixtures/suites/full-disk", "--filter", &filter]);
     runner.arg("--verbose");
     runner.env("ACKPROOF_DATA_SIZE_MB", "160").stdout(Stdio::piped()).stderr(Stdio::piped());
     let mut child = runner.spawn().expect("ackproof starts");
-    let mut progress = stderr(&mut child);
+    let mut progress = take_stderr(&mut child);
     let unit_prefix = format!("full-disk.story@{broker}-");
     wait_for_line(&mut progress, &[&unit_prefix, "flow"]);
 
@@ -29,7 +35,7 @@ pub fn fill(broker: &str, server: &str, data_dir: &str, expected_errors: &[&str]
     docker(&["exec", &container, "sh", "-c", &fill_script]);
 
     let output = wait_for_exit(child, progress, out_dir);
-    output.expect_code(3).expect_strict_xml();
+    output.expect_exit_code(3).expect_well_formed_junit();
     let cell = output.cell(&format!("full-disk/story@{broker}"));
     assert_eq!(cell["outcome"], "inconclusive", "{cell:#}");
     assert_eq!(cell["cause"], "environment", "{cell:#}");
@@ -41,11 +47,14 @@ pub fn fill(broker: &str, server: &str, data_dir: &str, expected_errors: &[&str]
 /// A run id contains the runner's process id in hexadecimal.
 fn run_id_of_process(pid: u32) -> String {
     let pid_part = format!("-{pid:x}-");
-    runs().into_iter().find(|run_id| run_id.contains(&pid_part)).expect("the run has containers")
+    list_run_ids()
+        .into_iter()
+        .find(|run_id| run_id.contains(&pid_part))
+        .expect("the run has containers")
 }
 
 #[test]
 #[ignore = "starts containers; ci/test runs it"]
 fn a_full_database_disk_is_reported() {
-    fill("kafka", "postgres", "/var/lib/postgresql/tooldata", &[NO_SPACE]);
+    expect_full_disk_is_reported("kafka", "postgres", "/var/lib/postgresql/tooldata", &[NO_SPACE]);
 }

@@ -5,9 +5,9 @@ use std::sync::LazyLock;
 
 use serde_json::Value;
 
-use super::broken::KAFKA_STORY;
-use super::engine::{docker, left_of};
-use super::program::{Ended, command, ended, run, run_with};
+use super::binary::{CliOutput, ackproof_command, collect_output, run, run_with_env};
+use super::engine::{docker, resources_of_run};
+use super::error_handling::KAFKA_SCENARIO;
 
 // Statics are never dropped, so these hold observations and no files or containers.
 static KEPT_RUN: LazyLock<KeptRun> = LazyLock::new(run_and_keep_containers);
@@ -26,7 +26,7 @@ struct KeptRun {
 /// The Rust worker as the child of a shell: it must still work, and be killed with the shell.
 fn worker_behind_a_launcher() -> tempfile::TempDir {
     let worker_dir = tempfile::tempdir().expect("a temporary directory");
-    run(&["export", "rust", worker_dir.path().to_str().expect("UTF-8")]).expect_code(0);
+    run(&["export", "rust", worker_dir.path().to_str().expect("UTF-8")]).expect_exit_code(0);
     let path = worker_dir.path().join("worker.yaml");
     let manifest = std::fs::read_to_string(&path).expect("a manifest");
     let (before, after) = manifest.split_once(r#"run: ["{artifact}"]"#).expect("a run command");
@@ -38,24 +38,24 @@ fn worker_behind_a_launcher() -> tempfile::TempDir {
 fn run_and_keep_containers() -> KeptRun {
     let worker_dir = worker_behind_a_launcher();
     let worker_path = worker_dir.path().to_str().expect("UTF-8");
-    let mut arguments = vec!["run", "suites", "--filter", KAFKA_STORY];
+    let mut arguments = vec!["run", "suites", "--filter", KAFKA_SCENARIO];
     arguments.extend(["--keep", "--jobs", "4", "--workers", worker_path]);
-    let output = run_with(&arguments, &[("ACKPROOF_PORTS", "19200-19209")]);
+    let output = run_with_env(&arguments, &[("ACKPROOF_PORTS", "19200-19209")]);
     let report = output.report();
     let run_id = report["run"]["id"].as_str().expect("a run id");
     let ports = ports_of_run(run_id);
-    let resources_after_run = left_of(run_id);
-    run(&["clean"]).expect_code(0);
-    let resources_after_clean = left_of(run_id);
-    run(&["clean", "--all"]).expect_code(0);
-    output.expect_code(0);
+    let resources_after_run = resources_of_run(run_id);
+    run(&["clean"]).expect_exit_code(0);
+    let resources_after_clean = resources_of_run(run_id);
+    run(&["clean", "--all"]).expect_exit_code(0);
+    output.expect_exit_code(0);
     KeptRun {
         cell: output.cell("at-least-once/sigkill-before-ack@kafka"),
         unit_spans: read_unit_spans(&output),
         ports,
         resources_after_run,
         resources_after_clean,
-        resources_after_clean_all: left_of(run_id),
+        resources_after_clean_all: resources_of_run(run_id),
     }
 }
 
@@ -86,14 +86,15 @@ struct PulledRun {
 }
 
 fn run_with_pulled_images() -> PulledRun {
-    let (mut runner, out_dir) = command(&["run", "suites", "--filter", KAFKA_STORY, "--jobs", "1"]);
+    let (mut runner, out_dir) =
+        ackproof_command(&["run", "suites", "--filter", KAFKA_SCENARIO, "--jobs", "1"]);
     // Only the arguments reach the wrapper, so the worker cannot be set by a variable.
     runner.args(["--images", "upstream", "--workers", "fixtures/workers/rust"]);
     let mut wrapper = Command::new("ci/images/registry-check");
     wrapper.current_dir(env!("CARGO_MANIFEST_DIR")).arg("--");
     wrapper.arg(runner.get_program()).args(runner.get_args());
-    let output = ended(wrapper.output().expect("the wrapper runs"), out_dir);
-    output.expect_code(0);
+    let output = collect_output(wrapper.output().expect("the wrapper runs"), out_dir);
+    output.expect_exit_code(0);
     PulledRun { report: output.report(), unit_spans: read_unit_spans(&output) }
 }
 
@@ -104,8 +105,8 @@ struct UnitSpan {
 }
 
 /// When each unit ran, sorted by start.
-fn read_unit_spans(output: &Ended) -> Vec<UnitSpan> {
-    let run_record: Value = serde_json::from_str(&output.text("run.json")).expect("JSON");
+fn read_unit_spans(output: &CliOutput) -> Vec<UnitSpan> {
+    let run_record: Value = serde_json::from_str(&output.read_file("run.json")).expect("JSON");
     let mut spans = Vec::new();
     for unit in run_record["units"].as_object().expect("units").values() {
         let start_ms = unit["started_ms"].as_u64().expect("a number");

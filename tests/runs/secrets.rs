@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use super::program::run_with;
+use super::binary::run_with_env;
 
 /// The text of a file, or of all files below a directory.
 fn read_recursively(path: &Path) -> String {
@@ -20,9 +20,9 @@ fn read_recursively(path: &Path) -> String {
 #[ignore = "needs a container engine"]
 fn secrets_that_a_consumer_prints_are_redacted_everywhere() {
     let variables = [("ACKPROOF_HIDE", "fixtures/secrets/hide.txt"), ("PGPASSWORD", "FAKEenv777")];
-    let output = run_with(&["run", "fixtures/secrets"], &variables);
-    output.expect_code(3);
-    let all_text = read_recursively(output.out.path()) + &output.stdout + &output.stderr;
+    let output = run_with_env(&["run", "fixtures/secrets"], &variables);
+    output.expect_exit_code(3);
+    let all_text = read_recursively(output.out_dir.path()) + &output.stdout + &output.stderr;
     for secret in ["FAKE", "ACME-", "BETA-"] {
         assert_eq!(all_text.lines().find(|line| line.contains(secret)), None);
     }

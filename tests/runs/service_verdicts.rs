@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::consumers::run_with_python;
-use super::generated::{expect_cell, run_and_verify};
+use super::try_and_chaos::{expect_cell, run_and_verify};
 
 const DIRECTORY: &str = "fixtures/services/designs";
 
@@ -26,7 +26,7 @@ const VERDICTS: &[(&str, &str, &str)] = &[
 #[ignore = "starts containers; ci/test runs it"]
 fn each_design_gets_its_known_verdict() {
     let output = run_with_python(&["run", DIRECTORY, "suites/pins.yaml"], &[]);
-    let cells = output.expect_code(1).cells();
+    let cells = output.expect_exit_code(1).cells();
     for &(scenario, expected_verdict, reason_part) in VERDICTS {
         let id = format!("designs/{scenario}");
         let matching: Vec<_> = cells.iter().filter(|cell| cell["scenario"] == id).collect();

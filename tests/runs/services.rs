@@ -21,7 +21,7 @@ const VERDICTS: &[(&str, &str, &str)] = &[
 #[ignore = "needs a container engine"]
 fn services_are_judged_by_their_final_state() {
     let output = run_with_python(&["run", "fixtures/services/python", "suites/pins.yaml"], &[]);
-    assert_eq!(output.expect_code(1).cells().len(), VERDICTS.len());
+    assert_eq!(output.expect_exit_code(1).cells().len(), VERDICTS.len());
     let cell_of = |scenario: &str| output.cell(&format!("services/{scenario}@"));
     for &(scenario, outcome, finding_part) in VERDICTS {
         let cell = cell_of(scenario);

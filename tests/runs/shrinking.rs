@@ -1,6 +1,6 @@
 //! Checks on real servers that `chaos` shrinks a failure to a suite that reproduces it.
 
-use super::program::run;
+use super::binary::run;
 
 #[test]
 #[ignore = "takes minutes; ci/extended runs it"]
@@ -11,7 +11,7 @@ fn a_duplicate_is_found_and_shrunk_to_one_fault() {
         let line = "chaos --broker kafka --pattern no-inbox --events 100 --fault-count 3";
         let mut arguments: Vec<&str> = line.split(' ').chain(options.split(' ')).collect();
         arguments.extend(["--faults", "kill", "--dir", directory.path().to_str().expect("UTF-8")]);
-        run(&arguments).expect_code(1).stdout.clone()
+        run(&arguments).expect_exit_code(1).stdout.clone()
     };
     run_chaos("--no-shrink");
     assert!(!shrunk_suite.exists());
@@ -22,8 +22,8 @@ fn a_duplicate_is_found_and_shrunk_to_one_fault() {
         assert!(stdout.contains(expected), "{stdout}");
     }
     let replay = || run(&["run", shrunk_suite.to_str().expect("UTF-8")]);
-    replay().expect_code(1);
+    replay().expect_exit_code(1);
     let faulty = std::fs::read_to_string(&shrunk_suite).expect("a suite");
     std::fs::write(&shrunk_suite, faulty.replace("no-inbox", "inbox")).expect("written");
-    replay().expect_code(0);
+    replay().expect_exit_code(0);
 }

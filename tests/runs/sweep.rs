@@ -3,12 +3,12 @@
 
 use serde_json::Value;
 
-use super::program::{Ended, run};
+use super::binary::{CliOutput, run};
 
 /// Each broker, and the frame with which its consumers acknowledge a message.
 const BROKERS: [(&str, &str); 2] = [("kafka", "OffsetCommitRequest"), ("pulsar", "Ack")];
 
-fn sweep(broker: &str, options: &[&str]) -> Ended {
+fn sweep(broker: &str, options: &[&str]) -> CliOutput {
     run(&[&["sweep", "--broker", broker], options].concat())
 }
 
@@ -18,7 +18,7 @@ fn format_crash_point(point: &Value) -> String {
 }
 
 /// Each crash point with its outcome and harms, in protocol order: `after Ack 1: fail [lost]`.
-pub fn table(output: &Ended) -> Vec<String> {
+pub fn crash_map_rows(output: &CliOutput) -> Vec<String> {
     let report = output.report();
     let rows = report["crash_map"]["rows"].as_array().expect("a crash map");
     let format_row = |row: &Value| {
@@ -29,7 +29,7 @@ pub fn table(output: &Ended) -> Vec<String> {
 }
 
 /// Each range of crash points that causes harm: `lost: after Ack 1 to before Commit 1`.
-fn harmful_windows(output: &Ended) -> Vec<String> {
+fn harmful_windows(output: &CliOutput) -> Vec<String> {
     let report = output.report();
     let windows = report["crash_map"]["windows"].as_array().expect("a crash map");
     let format_window = |window: &Value| {
@@ -46,8 +46,8 @@ fn harmful_windows(output: &Ended) -> Vec<String> {
 fn a_correct_consumer_survives_every_crash_point() {
     for (broker, ack) in BROKERS {
         let output = sweep(broker, &[]);
-        output.expect_code(0).expect_strict_xml();
-        let rows = table(&output);
+        output.expect_exit_code(0).expect_well_formed_junit();
+        let rows = crash_map_rows(&output);
         assert!(rows.len() >= 9, "{rows:#?}");
         assert!(rows.iter().all(|row| row.contains(": pass ")), "{rows:#?}");
         for point in [format!("before {ack} 1"), "after Commit 1".to_owned()] {
@@ -56,8 +56,12 @@ fn a_correct_consumer_survives_every_crash_point() {
         assert_eq!(harmful_windows(&output), Vec::<String>::new());
         let stdout = &output.stdout;
         assert!(stdout.contains("No event was lost or processed twice"), "{stdout}");
-        assert_eq!(table(&sweep(broker, &[])), rows, "a second sweep must give the same map");
-        let judged = run(&["judge", output.out.path().to_str().expect("UTF-8")]);
+        assert_eq!(
+            crash_map_rows(&sweep(broker, &[])),
+            rows,
+            "a second sweep must give the same map"
+        );
+        let judged = run(&["judge", output.out_dir.path().to_str().expect("UTF-8")]);
         assert!(judged.stderr.contains("the same, byte for byte"), "{}", judged.stderr);
     }
 }
@@ -75,7 +79,7 @@ fn each_faulty_pattern_fails_in_its_known_window() {
             ("inbox-after", "duplicate_effect: after Commit 1 to before Execute 3".to_owned()),
         ] {
             let output = sweep(broker, &["--pattern", pattern]);
-            output.expect_code(1);
+            output.expect_exit_code(1);
             let windows = harmful_windows(&output);
             assert_eq!(windows, [expected], "{broker}, {pattern}:\n{}", output.stdout);
         }
@@ -89,8 +93,8 @@ fn a_correct_consumer_survives_a_disconnect_at_the_filtered_crash_points() {
     let filters = ["id(*commit*)", "id(*commit*) or id(*-ack)"];
     for ((broker, ack), filter) in BROKERS.into_iter().zip(filters) {
         let output = sweep(broker, &["--cut", "--filter", filter]);
-        output.expect_code(0);
-        let rows = table(&output);
+        output.expect_exit_code(0);
+        let rows = crash_map_rows(&output);
         let matches_filter = |row: &String| row.contains("Commit 1") || row.contains(ack);
         assert!(rows.len() >= 4 && rows.iter().all(matches_filter), "{rows:#?}");
         assert_eq!(harmful_windows(&output), Vec::<String>::new());

@@ -3,14 +3,14 @@
 use ackproof::cli::validate::validate;
 use ackproof::suite;
 
-use super::project::{FULL, Project, SHORT, edited};
+use super::project::{FULL_SUITE, Project, SHORT_SUITE, edited};
 
 const SHORT_SUITES_DIR: &str = "fixtures/suites/short";
 
 #[test]
 fn plan_shows_the_defaults_of_a_short_scenario() {
-    assert!(SHORT.lines().count() <= 12);
-    let (table, _) = Project::new(SHORT).run("plan .");
+    assert!(SHORT_SUITE.lines().count() <= 12);
+    let (table, _) = Project::new(SHORT_SUITE).run("plan .");
     for line in [
         "negative controls: no-inbox, ack-then-effect\n",
         "\ndefaults of orders/sigkill-before-ack\n",
@@ -21,7 +21,7 @@ fn plan_shows_the_defaults_of_a_short_scenario() {
     ] {
         assert!(table.contains(line), "{line}{table}");
     }
-    assert!(!Project::new(FULL).run("plan .").0.contains("defaults of"));
+    assert!(!Project::new(FULL_SUITE).run("plan .").0.contains("defaults of"));
 }
 
 #[test]
@@ -56,7 +56,7 @@ fn a_program_is_judged_by_its_final_state() {
     let keys = "frame: {frame: {kafka: Ack}, action: drop, then: restart}
     workload: {events: 9}
     workers: {consumer: {program: {command: [./consume]}}}";
-    let project = Project::new(edited(SHORT, "kill: {when: {point: before_ack}}", keys));
+    let project = Project::new(edited(SHORT_SUITE, "kill: {when: {point: before_ack}}", keys));
     let loaded = suite::load(&[project.path("")]);
     assert_eq!(suite::validate(&loaded), []);
     let (.., scenario) = loaded.scenarios().next().unwrap();
@@ -70,7 +70,7 @@ fn a_program_is_judged_by_its_final_state() {
 
 #[test]
 fn each_use_of_an_anchor_gets_its_own_defaults() {
-    let first = edited(SHORT, "- id:", "- &first\n    id:");
+    let first = edited(SHORT_SUITE, "- id:", "- &first\n    id:");
     let second = "  - {<<: *first, id: small, workload: {events: 3}}\n";
     let (table, _) = Project::new(first + second).run("plan .");
     let (first, second) = table.split_once("defaults of orders/small").unwrap();
@@ -83,7 +83,7 @@ fn a_timed_last_phase_gets_no_drained_check() {
       - {name: handle, start: [consumer, producer], until: drained}
       - {name: observe, until: {after_ms: 2000}}
     faults:";
-    let project = Project::new(edited(SHORT, "faults:", keys));
+    let project = Project::new(edited(SHORT_SUITE, "faults:", keys));
     let loaded = suite::load(&[project.path("")]);
     assert_eq!(suite::validate(&loaded), []);
     let (.., scenario) = loaded.scenarios().next().unwrap();

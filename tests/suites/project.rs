@@ -10,9 +10,9 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 /// One scenario that is written out in full, so that no default is filled in.
-pub const FULL: &str = include_str!("../../fixtures/suites/valid/smallest.yaml");
+pub const FULL_SUITE: &str = include_str!("../../fixtures/suites/valid/smallest.yaml");
 /// One scenario that relies on the defaults.
-pub const SHORT: &str = include_str!("../../fixtures/suites/short/sigkill.yaml");
+pub const SHORT_SUITE: &str = include_str!("../../fixtures/suites/short/sigkill.yaml");
 /// These differ from the built-in pins, so a test notices which ones are used.
 pub const PINS: &str =
     "kind: pins\nsets:\n  current: {kafka: 4.2.0, pulsar: 4.1.0, postgres: 16}\n";
@@ -21,20 +21,22 @@ pub struct Project(TempDir);
 
 impl Project {
     pub fn new(suite: impl AsRef<[u8]>) -> Self {
-        Self(tempfile::tempdir().unwrap()).with("pins.yaml", PINS).with("suite.yaml", suite)
+        Self(tempfile::tempdir().unwrap())
+            .with_file("pins.yaml", PINS)
+            .with_file("suite.yaml", suite)
     }
 
     pub fn path(&self, name: &str) -> PathBuf {
         self.0.path().join(name)
     }
 
-    pub fn with(self, name: &str, content: impl AsRef<[u8]>) -> Self {
+    pub fn with_file(self, name: &str, content: impl AsRef<[u8]>) -> Self {
         fs::create_dir_all(self.path(name).parent().unwrap()).unwrap();
         fs::write(self.path(name), content).unwrap();
         self
     }
 
-    pub fn without(self, name: &str) -> Self {
+    pub fn without_file(self, name: &str) -> Self {
         fs::remove_file(self.path(name)).unwrap();
         self
     }
@@ -58,7 +60,7 @@ impl Project {
         plan
     }
 
-    pub fn cells(&self) -> usize {
+    pub fn cell_count(&self) -> usize {
         self.plan(".")["cells"].as_array().unwrap().len()
     }
 

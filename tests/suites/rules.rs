@@ -142,7 +142,7 @@ fn invalid_requests_produce_their_golden_diagnostics() {
             }
         }),
     ];
-    let choice = init::Choice { broker: BrokerKind::Kafka, partitions: 3 };
+    let choice = init::InitOptions { broker: BrokerKind::Kafka, partitions: 3 };
     let init_error = init::init(Path::new("suites"), choice).unwrap_err();
     let no_paths_error = validate(&["fixtures/suites/no-paths.yaml"]).problems.remove(0);
     let diagnostics = format!("{}{init_error}\n\n{no_paths_error}\n\n", errors.concat());
@@ -155,7 +155,7 @@ fn the_json_and_github_formats_print_one_line_per_problem() {
         .map(|name| format!("{INVALID}/{name}.yaml"));
     let validation = validate(&paths);
     for (format, extension) in [(MessageFormat::Json, "jsonl"), (MessageFormat::Github, "github")] {
-        let text = validation.shown(format);
+        let text = validation.render(format);
         assert_eq!(text.lines().count(), validation.problems.len());
         let golden_path = format!("fixtures/suites/problems.{extension}");
         crate::golden_file::assert_golden(Path::new(&golden_path), &text);
@@ -168,7 +168,7 @@ fn file_names_are_escaped_in_github_annotations() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("a,b:c%\n::error::x.yaml");
     std::fs::write(&path, "kind: sweet\n").unwrap();
-    let text = validate(&[&path]).shown(MessageFormat::Github);
+    let text = validate(&[&path]).render(MessageFormat::Github);
     assert_eq!(text.lines().count(), 1, "{text}");
     assert!(text.contains("a%2Cb%3Ac%25%0A%3A%3Aerror%3A%3Ax.yaml,line=1,"), "{text}");
 }

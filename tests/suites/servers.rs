@@ -3,7 +3,7 @@
 use ackproof::plan::{Plan, Unit};
 use ackproof::run::servers::{NO_ADDRESSES, server_spec};
 
-use super::project::{FULL, PINS, Project, edited};
+use super::project::{FULL_SUITE, PINS, Project, edited};
 
 const VENDOR: &str = include_str!("../../fixtures/vendor-image/pins.yaml");
 const SUITES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/suites");
@@ -24,9 +24,10 @@ fn a_pin_gives_the_version_and_the_image() {
         (with_digest.as_str(), "17.5", with_digest.as_str()),
         ("17=acme/db:stable", "17", "acme/db:stable"),
     ] {
-        let in_file = Project::new(FULL).with("pins.yaml", edited(PINS, "16", &format!("'{pin}'")));
+        let in_file = Project::new(FULL_SUITE)
+            .with_file("pins.yaml", edited(PINS, "16", &format!("'{pin}'")));
         let option = format!(". --pin postgres={pin}");
-        for unit in [first_unit(&in_file, "."), first_unit(&Project::new(FULL), &option)] {
+        for unit in [first_unit(&in_file, "."), first_unit(&Project::new(FULL_SUITE), &option)] {
             let spec = server_spec(&unit.database, NO_ADDRESSES).unwrap();
             assert_eq!((spec.pin.as_str(), spec.upstream_image.as_str()), (version, image));
             assert!(!spec.command.concat().contains("ackproof:"));
@@ -36,7 +37,7 @@ fn a_pin_gives_the_version_and_the_image() {
 
 #[test]
 fn a_described_image_changes_the_container_of_its_version_only() {
-    let project = Project::new(FULL).with("vendor.yaml", VENDOR);
+    let project = Project::new(FULL_SUITE).with_file("vendor.yaml", VENDOR);
     assert!(first_unit(&project, ". --pin kafka=4.3.1").server.settings.is_empty());
     let key = first_unit(&project, ". --pin kafka=4.3.1-vendor").server;
     let spec = server_spec(&key, NO_ADDRESSES).unwrap();
@@ -51,7 +52,7 @@ fn a_described_image_changes_the_container_of_its_version_only() {
 #[test]
 fn a_secret_of_an_image_is_not_stored_in_the_plan() {
     let vendor = edited(VENDOR, "    env:\n", "    env:\n      LICENSE_TOKEN: FAKE-9f8e7d6c5b\n");
-    let project = Project::new(FULL).with("vendor.yaml", vendor);
+    let project = Project::new(FULL_SUITE).with_file("vendor.yaml", vendor);
     let plan = project.plan(". --pin kafka=4.3.1-vendor").to_string();
     assert!(plan.contains("{env:LICENSE_TOKEN}") && !plan.contains("FAKE"), "{plan}");
 }
@@ -66,7 +67,7 @@ fn an_invalid_description_is_one_problem_with_its_fix() {
         ("server: kafka", "server: pulsar", "remove `version_probe`"),
         ("ackproof/vendor", "Not valid", "docker pull"),
     ] {
-        let project = Project::new(FULL).with("vendor.yaml", edited(VENDOR, from, to));
+        let project = Project::new(FULL_SUITE).with_file("vendor.yaml", edited(VENDOR, from, to));
         let problem = project.only_problem();
         assert!(problem.rendered.contains(fix), "{problem}");
     }
@@ -75,7 +76,7 @@ fn an_invalid_description_is_one_problem_with_its_fix() {
 #[test]
 fn two_images_cannot_share_a_version() {
     let pins = format!("{PINS}  acme: {{kafka: 'acme/kafka:4.2.0', postgres: 16}}\n");
-    let project = Project::new(FULL).with("pins.yaml", pins);
+    let project = Project::new(FULL_SUITE).with_file("pins.yaml", pins);
     let sets = vec!["current".to_owned(), "acme".to_owned()];
     let request = ackproof::plan::Request { sets, ..Default::default() };
     let loaded = ackproof::suite::load(&[project.path("")]);
@@ -85,7 +86,7 @@ fn two_images_cannot_share_a_version() {
 
 #[test]
 fn a_feature_is_unsupported_before_its_first_release() {
-    let project = Project::new(FULL);
+    let project = Project::new(FULL_SUITE);
     std::os::unix::fs::symlink(SUITES, project.path("shipped")).unwrap();
     for (file, feature, before, since) in [
         ("reports/b66", "consumer_protocol", "3.9.2", "4.0"),
@@ -106,7 +107,7 @@ fn a_feature_is_unsupported_before_its_first_release() {
 #[test]
 fn an_upgrade_suite_uses_the_paths_beside_it_unless_others_are_given() {
     let upgrade_paths = "kind: pins\npaths: [{server: postgres, from: 15, to: 18}]\n";
-    let project = Project::new(FULL).with("own.yaml", upgrade_paths);
+    let project = Project::new(FULL_SUITE).with_file("own.yaml", upgrade_paths);
     std::os::unix::fs::symlink(SUITES, project.path("shipped")).unwrap();
     for (extra_file, id_part) in [("", "-to-17"), (" pins.yaml", "-to-17"), (" own.yaml", "-to-18")]
     {

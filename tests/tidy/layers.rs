@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use super::rules::Complaints;
-use super::source::Source;
-use super::table::LAYERS;
+use super::config::LAYERS;
+use super::rules::Violations;
+use super::source::SourceFile;
 
 /// For each module, the modules that it imports and the location of the first such import.
 type Graph<'a> = BTreeMap<&'a str, BTreeMap<&'a str, String>>;
@@ -15,7 +15,7 @@ pub fn rank(module: &str) -> Option<usize> {
 }
 
 /// Reports modules that have no layer, then upward chains with the shortest first.
-pub fn violations(sources: &[Source]) -> Complaints {
+pub fn violations(sources: &[SourceFile]) -> Violations {
     let mut graph = Graph::new();
     let mut messages = Vec::new();
     for source in sources {
@@ -27,7 +27,7 @@ pub fn violations(sources: &[Source]) -> Complaints {
         for (line, path) in &source.syntax.paths {
             let Some(path) = path.strip_prefix("crate::") else { continue };
             let target = path.split_once("::").map_or(path, |(first, _)| first);
-            let location = source.at(*line);
+            let location = source.location(*line);
             if target == "compat" {
                 // Only a re-export can name it, because unit tests build the library without it.
                 continue;

@@ -1,11 +1,11 @@
 //! The conventions that can be checked on a single file, one function each. `layers.rs` checks
 //! imports across files.
 
-use super::source::Source;
-use super::table;
+use super::config;
+use super::source::SourceFile;
 
 /// One message for each violation, with its location.
-pub type Complaints = Vec<String>;
+pub type Violations = Vec<String>;
 
 /// Whether `path` is `prefix` or an item below it.
 fn is_within(path: &str, prefix: &str) -> bool {
@@ -13,21 +13,21 @@ fn is_within(path: &str, prefix: &str) -> bool {
 }
 
 /// Pure modules use no network, process, clock or async runtime.
-pub fn purity(source: &Source) -> Complaints {
-    let is_pure = source.module().is_some_and(|module| table::PURE.contains(&module));
-    if !is_pure || source.path == table::RECORDER {
+pub fn purity(source: &SourceFile) -> Violations {
+    let is_pure = source.module().is_some_and(|module| config::PURE.contains(&module));
+    if !is_pure || source.path == config::RECORDER {
         return Vec::new();
     }
     let mut violations = Vec::new();
-    for name in table::IMPURE {
-        for line in source.mentions(name) {
-            let location = source.at(line);
+    for name in config::IMPURE_NAMES {
+        for line in source.lines_mentioning(name) {
+            let location = source.location(line);
             violations.push(format!("{location}: a pure module must not name `{name}`"));
         }
     }
     for (line, path) in &source.syntax.paths {
-        if table::IMPURE_PATHS.iter().any(|prefix| is_within(path, prefix)) {
-            let location = source.at(*line);
+        if config::IMPURE_PATHS.iter().any(|prefix| is_within(path, prefix)) {
+            let location = source.location(*line);
             violations.push(format!("{location}: a pure module must not name `{path}`"));
         }
     }
@@ -35,17 +35,17 @@ pub fn purity(source: &Source) -> Complaints {
 }
 
 /// Each listed library is confined to its modules, so that it can be replaced.
-pub fn one_library_one_module(source: &Source) -> Complaints {
+pub fn confined_libraries(source: &SourceFile) -> Violations {
     if source.module().is_none() {
         return Vec::new();
     }
     let mut violations = Vec::new();
-    for (library, allowed_paths) in table::HOMES {
+    for (library, allowed_paths) in config::CONFINED_LIBRARIES {
         if allowed_paths.iter().any(|prefix| source.path.starts_with(prefix)) {
             continue;
         }
-        for line in source.mentions(library) {
-            let location = source.at(line);
+        for line in source.lines_mentioning(library) {
+            let location = source.location(line);
             let allowed = allowed_paths.join(" and ");
             violations.push(format!("{location}: `{library}` belongs into {allowed} only"));
         }
@@ -54,7 +54,7 @@ pub fn one_library_one_module(source: &Source) -> Complaints {
 }
 
 /// Every Rust file starts with a module comment.
-pub fn head(source: &Source) -> Complaints {
+pub fn module_comment(source: &SourceFile) -> Violations {
     if !source.is_rust() || source.text.starts_with("//! ") {
         return Vec::new();
     }
@@ -62,26 +62,26 @@ pub fn head(source: &Source) -> Complaints {
 }
 
 /// Limits the length of Rust files, lines and functions.
-pub fn limits(source: &Source) -> Complaints {
+pub fn size_limits(source: &SourceFile) -> Violations {
     if !source.is_rust() {
         return Vec::new();
     }
     let mut violations = Vec::new();
     let lines = source.text.lines().count();
-    if lines > table::FILE_LINES {
-        let limit = table::FILE_LINES;
+    if lines > config::MAX_FILE_LINES {
+        let limit = config::MAX_FILE_LINES;
         violations.push(format!("{}: {lines} lines, at most {limit}: split it", source.path));
     }
     for (index, line) in source.text.lines().enumerate() {
         let columns = line.chars().count();
-        if columns > table::COLUMNS {
-            violations.push(format!("{}: {columns} columns", source.at(index + 1)));
+        if columns > config::MAX_COLUMNS {
+            violations.push(format!("{}: {columns} columns", source.location(index + 1)));
         }
     }
     for function in &source.syntax.functions {
-        let lines = function.lines;
-        if lines > table::FUNCTION_LINES {
-            let location = source.at(function.line);
+        let lines = function.line_count;
+        if lines > config::MAX_FUNCTION_LINES {
+            let location = source.location(function.first_line);
             let name = &function.name;
             violations.push(format!("{location}: {lines} lines in one function: {name}"));
         }
@@ -90,14 +90,14 @@ pub fn limits(source: &Source) -> Complaints {
 }
 
 /// `flatten` and `untagged` buffer their input, so errors lose their location.
-pub fn serde_options(source: &Source) -> Complaints {
+pub fn serde_options(source: &SourceFile) -> Violations {
     if !source.is_rust() || !source.path.starts_with("src/") {
         return Vec::new();
     }
     let mut violations = Vec::new();
     for (line, option) in &source.syntax.serde_options {
         if matches!(option.as_str(), "flatten" | "untagged") {
-            let location = source.at(*line);
+            let location = source.location(*line);
             violations.push(format!("{location}: serde `{option}` loses error locations"));
         }
     }
@@ -105,27 +105,28 @@ pub fn serde_options(source: &Source) -> Complaints {
 }
 
 /// No file or directory has a name such as `utils`.
-pub fn file_names(source: &Source) -> Complaints {
+pub fn file_names(source: &SourceFile) -> Violations {
     let stems = source.path.split('/').map(|name| name.split('.').next().unwrap_or(name));
     stems
-        .filter(|stem| table::VAGUE.contains(stem))
+        .filter(|stem| config::VAGUE_NAMES.contains(stem))
         .map(|stem| format!("{}: `{stem}` says nothing; name what it holds", source.path))
         .collect()
 }
 
 /// No file depends on a registry's address, or on the machine where it was written.
-pub fn no_foreign_places(source: &Source) -> Complaints {
+pub fn portability(source: &SourceFile) -> Violations {
     let file_name = source.path.rsplit('/').next().unwrap_or("");
-    if table::LOCK_FILES.contains(&file_name) {
+    if config::LOCK_FILES.contains(&file_name) {
         return Vec::new();
     }
     let mut violations = Vec::new();
     for (index, line) in source.text.lines().enumerate() {
-        for host in table::REGISTRY_HOSTS.iter().filter(|host| line.contains(**host)) {
-            violations.push(format!("{}: names the registry {host}", source.at(index + 1)));
+        for host in config::REGISTRY_HOSTS.iter().filter(|host| line.contains(**host)) {
+            violations.push(format!("{}: names the registry {host}", source.location(index + 1)));
         }
-        for prefix in table::PLACES.iter().filter(|prefix| has_absolute_path(line, prefix)) {
-            let location = source.at(index + 1);
+        for prefix in config::MACHINE_PATHS.iter().filter(|prefix| has_absolute_path(line, prefix))
+        {
+            let location = source.location(index + 1);
             violations.push(format!("{location}: names a path of one machine, {prefix}"));
         }
     }

@@ -19,7 +19,7 @@ const GENERATED_DIRS: [&str; 9] = [
 ];
 
 /// One text file of the project.
-pub struct Source {
+pub struct SourceFile {
     /// Relative to the project root.
     pub path: String,
     pub text: String,
@@ -27,7 +27,7 @@ pub struct Source {
     pub syntax: Syntax,
 }
 
-impl Source {
+impl SourceFile {
     pub fn new(path: &str, text: &str) -> Self {
         let mut source =
             Self { path: path.to_owned(), text: text.to_owned(), syntax: Syntax::default() };
@@ -53,12 +53,12 @@ impl Source {
     }
 
     /// `path:line`, for messages. Lines count from 1.
-    pub fn at(&self, line: usize) -> String {
+    pub fn location(&self, line: usize) -> String {
         format!("{}:{line}", self.path)
     }
 
     /// The line of each non-test path that has `name` as a segment.
-    pub fn mentions(&self, name: &str) -> Vec<usize> {
+    pub fn lines_mentioning(&self, name: &str) -> Vec<usize> {
         let paths = self.syntax.paths.iter();
         let matching = paths.filter(|(_, path)| path.split("::").any(|segment| segment == name));
         matching.map(|(line, _)| *line).collect()
@@ -66,19 +66,19 @@ impl Source {
 }
 
 /// Every text file of the project, in the order of their paths.
-pub fn project() -> &'static [Source] {
-    static PROJECT: OnceLock<Vec<Source>> = OnceLock::new();
+pub fn project_files() -> &'static [SourceFile] {
+    static PROJECT: OnceLock<Vec<SourceFile>> = OnceLock::new();
     PROJECT.get_or_init(read_project).as_slice()
 }
 
-fn read_project() -> Vec<Source> {
+fn read_project() -> Vec<SourceFile> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let mut paths = Vec::new();
     collect_files(root, &mut paths);
     paths.sort();
     let read = |path: PathBuf| {
         let relative = path.strip_prefix(root).ok()?.to_str()?.to_owned();
-        Some(Source::new(&relative, &fs::read_to_string(&path).ok()?))
+        Some(SourceFile::new(&relative, &fs::read_to_string(&path).ok()?))
     };
     paths.into_iter().filter_map(read).collect()
 }

@@ -17,8 +17,8 @@ pub struct Syntax {
 
 pub struct Function {
     pub name: String,
-    pub line: usize,
-    pub lines: usize,
+    pub first_line: usize,
+    pub line_count: usize,
 }
 
 impl Syntax {
@@ -110,7 +110,11 @@ impl Collector {
     fn record_function(&mut self, signature: &syn::Signature, body: &syn::Block) {
         let line = line_of(&signature.ident);
         let lines = body.brace_token.span.close().end().line - line + 1;
-        self.syntax.functions.push(Function { name: signature.ident.to_string(), line, lines });
+        self.syntax.functions.push(Function {
+            name: signature.ident.to_string(),
+            first_line: line,
+            line_count: lines,
+        });
     }
 }
 
@@ -244,7 +248,7 @@ mod tests {
             type F = fn(u32);\nimpl S { fn c() {\n} }";
         let functions = Syntax::parse("src/x.rs", text).functions;
         let spans: Vec<_> =
-            functions.iter().map(|function| (function.line, function.lines)).collect();
+            functions.iter().map(|function| (function.first_line, function.line_count)).collect();
         assert_eq!(spans, [(2, 5), (8, 2)]);
     }
 }

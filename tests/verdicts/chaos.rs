@@ -6,10 +6,10 @@ use ackproof::names::{CallOutcome, Cause, Outcome, ServerKind};
 use ackproof::spec::FaultSpec;
 use serde_json::json;
 
-use crate::receipts::instead;
-use crate::story::*;
-use crate::world::outcome::*;
-use crate::world::{SUBJECT, ends, runs, set_fault};
+use crate::history_builder::*;
+use crate::receipts::judge_fault;
+use crate::run_fixture::assertions::*;
+use crate::run_fixture::{SUBJECT, running_container, set_fault, worker_exit};
 
 fn schedule(seed: Option<u64>, kinds: &[&str]) -> FaultSpec {
     let steps: Vec<_> = kinds.iter().map(|kind| json!({"fault": kind, "event": 1})).collect();
@@ -22,8 +22,8 @@ fn schedule(seed: Option<u64>, kinds: &[&str]) -> FaultSpec {
 fn step_events(kind: &str, stages: Vec<FaultStage>) -> Vec<Event> {
     let step_id = format!("c/{kind}-1");
     let trigger = FaultStage::Triggered { process: None, point: None, event: None };
-    let mut events = vec![fault(&step_id, trigger)];
-    events.extend(stages.into_iter().map(|stage| fault(&step_id, stage)));
+    let mut events = vec![fault_step(&step_id, trigger)];
+    events.extend(stages.into_iter().map(|stage| fault_step(&step_id, stage)));
     events.push(healed(&step_id));
     events
 }
@@ -39,27 +39,27 @@ fn confirmed_kill() -> Vec<Event> {
 #[test]
 fn seeded_schedule_tolerates_an_unconfirmed_step_but_an_explicit_one_does_not() {
     let seeded = || schedule(Some(1), &["kill", "cut"]);
-    let report = instead(seeded(), confirmed_kill(), None);
+    let report = judge_fault(seeded(), confirmed_kill(), None);
     assert_outcome(&report, Outcome::Pass, None, "1 fault confirmed");
     assert!(report.reason.contains("1 of 2 scheduled faults not confirmed: c/cut-2"));
-    let report = instead(seeded(), Vec::new(), None);
+    let report = judge_fault(seeded(), Vec::new(), None);
     assert_unconfirmed(&report, "c/kill-1 was not confirmed");
-    let report = instead(schedule(None, &["kill", "cut"]), confirmed_kill(), None);
+    let report = judge_fault(schedule(None, &["kill", "cut"]), confirmed_kill(), None);
     assert_unconfirmed(&report, "c/cut-2 was not confirmed");
 }
 
 #[test]
 fn duplicate_effect_fails_even_without_a_confirmed_step() {
-    let report = cell(|fixture| {
-        set_fault(fixture.unit(SUBJECT), schedule(Some(1), &["cut"]));
-        fixture.tell(SUBJECT, doubled);
+    let report = judge_cell(|fixture| {
+        set_fault(fixture.unit_mut(SUBJECT), schedule(Some(1), &["cut"]));
+        fixture.edit_history(SUBJECT, add_duplicate_effect);
     });
     assert_outcome(&report, Outcome::Fail, None, "effects");
 }
 
 #[test]
 fn step_that_never_healed_is_inconclusive() {
-    let report = instead(schedule(Some(1), &["kill"]), confirmed_kill()[..2].to_vec(), None);
+    let report = judge_fault(schedule(Some(1), &["kill"]), confirmed_kill()[..2].to_vec(), None);
     assert_outcome(&report, Outcome::Inconclusive, Some(Cause::HealNotVerified), "c/kill-1");
 }
 
@@ -70,7 +70,8 @@ fn step_is_confirmed_only_if_it_took_effect() {
         vec![FaultStage::Administered { action: "unload".into(), answer: "?".into(), took_effect }]
     };
     let outage = |answered, started_at: &str| {
-        let before = ContainerState { started_at: "first".into(), ..runs(ServerKind::Kafka) };
+        let before =
+            ContainerState { started_at: "first".into(), ..running_container(ServerKind::Kafka) };
         let then = ContainerState { running: false, exit_code: Some(137), ..before.clone() };
         let now = ContainerState { started_at: started_at.into(), ..before.clone() };
         let back = FaultStage::ServerBack { now, down_ms: 5, told: String::new(), answered };
@@ -88,7 +89,7 @@ fn step_is_confirmed_only_if_it_took_effect() {
         ("broker_restart", outage(false, "first"), false),
         ("leader_loss", outage(false, "later"), false),
     ] {
-        let report = instead(schedule(None, &[kind]), step_events(kind, stages), None);
+        let report = judge_fault(schedule(None, &[kind]), step_events(kind, stages), None);
         assert_eq!(report.faults[0].landed, is_confirmed, "{kind}: {}", report.faults[0].receipt);
     }
 }
@@ -97,10 +98,10 @@ fn step_is_confirmed_only_if_it_took_effect() {
 fn worker_may_exit_after_a_fault_but_not_before() {
     let exit = Exit::Code(1);
     let exits = vec![
-        ends("consumer/3", exit, None),
+        worker_exit("consumer/3", exit, None),
         Event::ProgramExited { process: process("consumer/3"), exit, output: String::new() },
     ];
-    let judge = |events| instead(schedule(None, &["kill"]), events, None);
+    let judge = |events| judge_fault(schedule(None, &["kill"]), events, None);
     let report = judge([confirmed_kill(), exits.clone()].concat());
     assert_outcome(&report, Outcome::Pass, None, "without a signal from the runner: consumer/3");
     let report = judge([exits, confirmed_kill()].concat());
@@ -109,7 +110,7 @@ fn worker_may_exit_after_a_fault_but_not_before() {
 
 #[test]
 fn seeded_schedule_needs_half_of_its_steps_unless_it_was_interrupted() {
-    let judge = |events| instead(schedule(Some(1), &["kill", "cut", "freeze"]), events, None);
+    let judge = |events| judge_fault(schedule(Some(1), &["kill", "cut", "freeze"]), events, None);
     assert_unconfirmed(&judge(confirmed_kill()), "(1; a pass needs 2)");
     let interruption = vec![Event::Interrupted {}];
     let report = judge([confirmed_kill(), interruption.clone()].concat());
@@ -120,31 +121,31 @@ fn seeded_schedule_needs_half_of_its_steps_unless_it_was_interrupted() {
 #[test]
 fn too_few_published_events_prevent_a_pass_but_not_a_failure() {
     // Only the fixture's two events are published.
-    let judge = |planned_count: u32, edit: fn(Story) -> Story| {
-        cell(|fixture| {
-            set_fault(fixture.unit(SUBJECT), schedule(Some(1), &["kill"]));
-            fixture.unit(SUBJECT).workload.events = planned_count;
-            fixture.tell(SUBJECT, |history| {
+    let judge = |planned_count: u32, edit: fn(HistoryBuilder) -> HistoryBuilder| {
+        judge_cell(|fixture| {
+            set_fault(fixture.unit_mut(SUBJECT), schedule(Some(1), &["kill"]));
+            fixture.unit_mut(SUBJECT).workload.events = planned_count;
+            fixture.edit_history(SUBJECT, |history| {
                 let history = history.without(|event| matches!(event, Event::Fault(_)));
-                edit(history.all(confirmed_kill()).all((3..=planned_count).map(planned)))
+                edit(history.extend(confirmed_kill()).extend((3..=planned_count).map(planned)))
             });
         })
     };
     assert_outcome(&judge(4, |history| history), Outcome::Pass, None, "1 fault confirmed");
     let cause = Some(Cause::NothingExamined);
     assert_outcome(&judge(5, |history| history), Outcome::Inconclusive, cause, "2 of 5 events");
-    assert_outcome(&judge(5, doubled), Outcome::Fail, None, "effects");
+    assert_outcome(&judge(5, add_duplicate_effect), Outcome::Fail, None, "effects");
 }
 
 #[test]
 fn refused_publish_violates_a_check_unless_chaos_can_explain_it() {
-    let events = [planned(1), publish(1, CallOutcome::Error, None), reads_done()];
-    let history = Story::new().all(events).history();
+    let events = [planned(1), publish_result(1, CallOutcome::Error, None), reads_done()];
+    let history = HistoryBuilder::new().extend(events).build();
     for name in ["effects", "charges"] {
         let check = json!({name: {"of": "all", "count": {"exactly": 1}}});
         let check: CheckSpec = serde_json::from_value(check).unwrap();
         let mut scope = Scope {
-            destinations: [SHOP.to_owned()].into(),
+            destinations: [DESTINATION.to_owned()].into(),
             redriver: None,
             ack_timeout_ms: None,
             drained: true,

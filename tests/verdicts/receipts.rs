@@ -10,37 +10,37 @@ use ackproof::spec::withhold::{WithheldResource, WithholdSpec};
 use ackproof::spec::{EventRef, FaultSpec};
 use ackproof::verdict::CellReport;
 
-use crate::story::*;
-use crate::world::outcome::*;
-use crate::world::*;
+use crate::history_builder::*;
+use crate::run_fixture::assertions::*;
+use crate::run_fixture::*;
 
 /// Judges the subject with this fault in place of its kill. The kill's stages are removed from its
 /// history, and `events` are appended.
-pub fn instead(spec: FaultSpec, events: Vec<Event>, ack_timeout_ms: Option<u64>) -> CellReport {
-    cell(|fixture| {
-        set_fault(fixture.unit(SUBJECT), spec);
-        fixture.unit(SUBJECT).scope.ack_timeout_ms = ack_timeout_ms;
-        fixture.tell(SUBJECT, |history| {
-            history.without(|event| matches!(event, Event::Fault(_))).all(events)
+pub fn judge_fault(spec: FaultSpec, events: Vec<Event>, ack_timeout_ms: Option<u64>) -> CellReport {
+    judge_cell(|fixture| {
+        set_fault(fixture.unit_mut(SUBJECT), spec);
+        fixture.unit_mut(SUBJECT).scope.ack_timeout_ms = ack_timeout_ms;
+        fixture.edit_history(SUBJECT, |history| {
+            history.without(|event| matches!(event, Event::Fault(_))).extend(events)
         });
     })
 }
 
 /// The trigger of fault `f`, which names no worker, failpoint or event.
 pub(crate) fn phase_trigger() -> Event {
-    fault("f", FaultStage::Triggered { process: None, point: None, event: None })
+    fault_step("f", FaultStage::Triggered { process: None, point: None, event: None })
 }
 
 #[test]
 fn trigger_can_name_an_arrival_instead_of_an_event() {
-    let report = cell(|fixture| {
+    let report = judge_cell(|fixture| {
         let mut spec = kill_spec();
         spec.when.event = EventRef::Arrival(1);
-        set_fault(fixture.unit(SUBJECT), FaultSpec::Kill(spec));
+        set_fault(fixture.unit_mut(SUBJECT), FaultSpec::Kill(spec));
     });
     assert_passes(&report);
     assert_eq!(report.faults[0].trigger, "before_ack, arrival 1");
-    assert_eq!(cell(|_| {}).faults[0].trigger, "before_ack of event 2");
+    assert_eq!(judge_cell(|_| {}).faults[0].trigger, "before_ack of event 2");
 }
 
 fn stall_until(until: StallEnd) -> FaultSpec {
@@ -61,14 +61,14 @@ fn hold_for(held_ms: u64, during: Vec<Event>) -> Vec<Event> {
 
 #[test]
 fn stall_ends_when_another_process_has_the_event() {
-    let judge = |events| instead(stall_until(StallEnd::ReceivedElsewhere), events, None);
+    let judge = |events| judge_fault(stall_until(StallEnd::ReceivedElsewhere), events, None);
     let redelivery = || vec![received("consumer/2", 2)];
     let report = judge(hold_for(9, redelivery()));
     assert_passes(&report);
     assert!(report.faults[0].receipt.ends_with("for 9 ms, until consumer/2 received it"));
     // A process that received the event before the hold began shows as a lock wait instead.
     let lock_wait = |waiter: &str, blocker: &str, ordinal: u32| {
-        let event = id(ordinal);
+        let event = event_id(ordinal);
         vec![Event::Blocked { event, waiter: process(waiter), blocker: process(blocker) }]
     };
     let report = judge(hold_for(9, lock_wait("consumer/2", "consumer/1", 2)));
@@ -87,7 +87,7 @@ fn stall_ends_when_another_process_has_the_event() {
         (vec![held("stall", "consumer/1", 9)], "never triggered"),
         (hold_events(redelivery(), held("stall", "consumer/2", 9)), "was not held"),
         (
-            hold_events(redelivery(), fault("stall", timed_out)),
+            hold_events(redelivery(), fault_step("stall", timed_out)),
             "for 9 ms, but `until` was never met",
         ),
         (hold_for(9, vec![received("consumer/1", 2)]), not_received),
@@ -103,7 +103,7 @@ fn stall_ends_when_another_process_has_the_event() {
 /// The receipt quotes what the runner saw of the other process, whichever event that had.
 #[test]
 fn stall_ends_when_another_process_is_at_work() {
-    let report = instead(stall_until(StallEnd::AnotherAtWork), hold_for(9, Vec::new()), None);
+    let report = judge_fault(stall_until(StallEnd::AnotherAtWork), hold_for(9, Vec::new()), None);
     assert_passes(&report);
     assert!(report.faults[0].receipt.contains("for 9 ms; then: "), "{}", report.faults[0].receipt);
 }
@@ -112,7 +112,7 @@ fn stall_ends_when_another_process_is_at_work() {
 fn stall_must_last_its_percentage_of_the_ack_timeout() {
     let judge = |held_ms, ack_timeout_ms| {
         let spec = stall_until(StallEnd::PercentOfAckTimeout(60));
-        instead(spec, hold_for(held_ms, Vec::new()), ack_timeout_ms)
+        judge_fault(spec, hold_for(held_ms, Vec::new()), ack_timeout_ms)
     };
     let report = judge(600, Some(1000));
     assert_passes(&report);
@@ -123,10 +123,10 @@ fn stall_must_last_its_percentage_of_the_ack_timeout() {
 
 #[test]
 fn timed_stall_must_last_and_its_handler_must_not_continue() {
-    let judge = |events| instead(stall_until(StallEnd::AfterMs(600)), events, None);
+    let judge = |events| judge_fault(stall_until(StallEnd::AfterMs(600)), events, None);
     assert_passes(&judge(hold_for(600, vec![received("consumer/2", 1)])));
     assert_unconfirmed(&judge(hold_for(599, Vec::new())), "less than 600 ms");
-    let report = judge(hold_for(600, vec![at("consumer/1", Failpoint::AckReturned, 2)]));
+    let report = judge(hold_for(600, vec![failpoint_hit("consumer/1", Failpoint::AckReturned, 2)]));
     assert_unconfirmed(&report, "but continued to ack_returned of e-0002");
 }
 
@@ -135,14 +135,17 @@ fn frozen_process_must_be_seen_to_stop_and_to_resume() {
     let judge = |events| {
         let until = StallEnd::ReceivedElsewhere;
         let spec = FreezeSpec { id: String::from("stall"), when: kill_spec().when, until };
-        instead(FaultSpec::Freeze(spec), events, None)
+        judge_fault(FaultSpec::Freeze(spec), events, None)
     };
     let frozen = |process_name: &str, stopped: bool| {
         let proof = String::from("process states: 7 T");
-        fault("stall", FaultStage::Frozen { process: process(process_name), proof, stopped })
+        fault_step("stall", FaultStage::Frozen { process: process(process_name), proof, stopped })
     };
     let resumed = |verified: bool| {
-        fault("stall", FaultStage::Healed { proof: String::from("process states: 7 S"), verified })
+        fault_step(
+            "stall",
+            FaultStage::Healed { proof: String::from("process states: 7 S"), verified },
+        )
     };
     let freeze_events = |freeze: Option<Event>, resume: Option<Event>| {
         let mut during = Vec::from_iter(freeze);
@@ -180,26 +183,26 @@ fn withheld_topic_must_be_absent_until_it_is_healed() {
             piece: WithheldResource::DeadLetterTopic,
             heal_in: heal_in.map(str::to_owned),
         };
-        instead(FaultSpec::Withhold(spec), events, None)
+        judge_fault(FaultSpec::Withhold(spec), events, None)
     };
     let topic_exists = || {
         let proof = String::from("it has a leader");
-        fault("f", FaultStage::Withheld { piece: String::new(), proof, absent: false })
+        fault_step("f", FaultStage::Withheld { piece: String::new(), proof, absent: false })
     };
-    let report = judge(None, vec![withheld("f")]);
+    let report = judge(None, vec![dlq_withheld("f")]);
     assert_passes(&report);
     assert_eq!(report.faults[0].healed, None);
-    let report = judge(Some("later"), vec![withheld("f"), healed("f")]);
+    let report = judge(Some("later"), vec![dlq_withheld("f"), healed("f")]);
     assert_passes(&report);
     assert_eq!(report.faults[0].healed, Some(true));
-    let report = judge(Some("later"), vec![withheld("f")]);
+    let report = judge(Some("later"), vec![dlq_withheld("f")]);
     let cause = Some(Cause::HealNotVerified);
     assert_outcome(&report, Outcome::Inconclusive, cause, "fault f was not confirmed healed");
     for (events, reason) in [
         (vec![], "the absence of the dead_letter_topic was not checked"),
         (vec![topic_exists()], "exists: it has a leader"),
-        (vec![withheld("f"), topic_exists()], "exists: it has a leader"),
-        (vec![withheld("other")], "was not checked"),
+        (vec![dlq_withheld("f"), topic_exists()], "exists: it has a leader"),
+        (vec![dlq_withheld("other")], "was not checked"),
     ] {
         assert_unconfirmed(&judge(None, events), reason);
     }
@@ -214,9 +217,9 @@ fn administrative_action_must_take_effect() {
             topic: TopicRole::DeadLetter,
             after: String::from("dead"),
         };
-        instead(FaultSpec::Admin(spec), events, None)
+        judge_fault(FaultSpec::Admin(spec), events, None)
     };
-    let report = judge(vec![administered("trim")]);
+    let report = judge(vec![admin_action("trim")]);
     assert_passes(&report);
     assert_eq!(report.faults[0].trigger, "after phase dead");
     assert_unconfirmed(&judge(vec![]), "was never run");
@@ -225,5 +228,5 @@ fn administrative_action_must_take_effect() {
         answer: String::from("409"),
         took_effect: false,
     };
-    assert_unconfirmed(&judge(vec![fault("trim", refusal)]), "had no effect: 409");
+    assert_unconfirmed(&judge(vec![fault_step("trim", refusal)]), "had no effect: 409");
 }

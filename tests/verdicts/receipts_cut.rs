@@ -8,10 +8,10 @@ use ackproof::spec::cut::{Bandwidth, CutSpec, CutTrigger, NetworkFault, ServerRo
 use ackproof::suite::duration::DurationSpec;
 use ackproof::verdict::CellReport;
 
-use crate::receipts::{instead, phase_trigger};
-use crate::story::*;
-use crate::world::kill_spec;
-use crate::world::outcome::*;
+use crate::history_builder::*;
+use crate::receipts::{judge_fault, phase_trigger};
+use crate::run_fixture::assertions::*;
+use crate::run_fixture::kill_spec;
 
 fn refusal_spec() -> CutSpec {
     CutSpec {
@@ -24,11 +24,11 @@ fn refusal_spec() -> CutSpec {
 }
 
 fn judge_refusal(events: Vec<Event>) -> CellReport {
-    instead(FaultSpec::Cut(refusal_spec()), events, None)
+    judge_fault(FaultSpec::Cut(refusal_spec()), events, None)
 }
 
 fn disrupted(connections: u64) -> Event {
-    fault("f", FaultStage::Cut { connections, lasted_ms: 50 })
+    fault_step("f", FaultStage::Cut { connections, lasted_ms: 50 })
 }
 
 #[test]
@@ -74,9 +74,10 @@ fn throttling_is_confirmed_only_by_a_throttling_record() {
     let judge = |disruption: Event| {
         let mut spec = refusal_spec();
         spec.how = NetworkFault::Slow(Bandwidth { bytes_per_s: 1000, piece_bytes: 10 });
-        instead(FaultSpec::Cut(spec), vec![phase_trigger(), disruption, healed("f")], None)
+        judge_fault(FaultSpec::Cut(spec), vec![phase_trigger(), disruption, healed("f")], None)
     };
-    let report = judge(fault("f", FaultStage::Slowed { connections: 1, bytes: 40, lasted_ms: 50 }));
+    let report =
+        judge(fault_step("f", FaultStage::Slowed { connections: 1, bytes: 40, lasted_ms: 50 }));
     assert_passes(&report);
     let receipt = "1 connection to the broker throttled (40 bytes forwarded, at most 10 per write \
                    and 1000 per second) for 50 ms, while phase flow was in progress";
@@ -89,7 +90,7 @@ fn network_fault_can_start_at_a_failpoint() {
     let mut spec = refusal_spec();
     spec.begins = CutTrigger::At(kill_spec().when);
     let trigger = triggered("f", "consumer/1", Failpoint::BeforeAck, 2);
-    let report = instead(FaultSpec::Cut(spec), vec![trigger, disrupted(1), healed("f")], None);
+    let report = judge_fault(FaultSpec::Cut(spec), vec![trigger, disrupted(1), healed("f")], None);
     assert_passes(&report);
     assert!(report.faults[0].receipt.ends_with("while consumer/1 was handling e-0002"));
     assert_eq!(report.faults[0].trigger, "before_ack of event 2");

@@ -3,29 +3,34 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use crate::effects::postgres::EffectsDatabase;
 use crate::env::EnvError;
 use crate::evidence::event::{Exit, FailpointHit, Process};
+use crate::plan::Unit;
+use crate::proxy::{ProxyHooks, UnitConnections};
 use crate::run::context::{UnitContext, WorkerBuild};
+use crate::run::node::Node;
 use crate::run::progress::{BarrierArrival, UnitProgress};
 use crate::run::proxies::UnitProxies;
+use crate::run::servers::{Lease, Server, ServerPool, ServerReservation};
 use crate::spec::cut::ServerRole;
 use crate::suite::model::WorkerSpec;
 use crate::workers::live::LiveWorker;
 
 impl UnitContext {
-    pub fn beside<F>(self: &Arc<Self>, strike: impl FnOnce(Arc<Self>) -> F)
+    pub fn beside<F>(self: &Arc<Self>, task: impl FnOnce(Arc<Self>) -> F)
     where
         F: Future<Output = ()> + Send + 'static,
     {
-        self.spawn(strike);
+        self.spawn(task);
     }
 
     pub fn end_strikes(&self) {
         self.abort_tasks();
     }
 
-    pub fn sample_sockets_of(&self, workers: &[Arc<LiveWorker>], why: &str) {
-        self.record_sockets_of(workers, why);
+    pub fn sample_sockets_of(&self, workers: &[Arc<LiveWorker>], reason: &str) {
+        self.record_sockets_of(workers, reason);
     }
 
     pub fn worker(&self, process: &Process) -> Option<Arc<LiveWorker>> {
@@ -58,6 +63,20 @@ impl UnitContext {
 
     pub async fn reaped(&self, process: &Process, deadline: Instant) -> Result<Exit, EnvError> {
         self.wait_for_exit(process, deadline).await
+    }
+}
+
+impl Node {
+    pub async fn become_another(&self, pin: &str) -> Result<(), EnvError> {
+        self.replace_with_version(pin).await
+    }
+
+    pub fn with_image(&self, artifact: Option<String>) -> Option<String> {
+        self.append_image_digest(artifact)
+    }
+
+    pub async fn probed(&self, timeout: Duration) -> Result<(), EnvError> {
+        self.wait_until_ready(timeout).await
     }
 }
 
@@ -98,12 +117,12 @@ impl UnitProgress {
         self.fatal_error(process)
     }
 
-    pub fn silent_for(&self, patience: Duration) -> Option<Process> {
-        self.overdue_hello(patience)
+    pub fn silent_for(&self, timeout: Duration) -> Option<Process> {
+        self.overdue_hello(timeout)
     }
 
-    pub fn note_at(&self, at: &FailpointHit) -> bool {
-        self.note_failpoint(at)
+    pub fn note_at(&self, hit: &FailpointHit) -> bool {
+        self.note_failpoint(hit)
     }
 
     pub fn last_at(&self, process: &Process) -> Option<FailpointHit> {
@@ -114,8 +133,8 @@ impl UnitProgress {
         self.later_receivers(event, process)
     }
 
-    pub fn note_acknowledged(&self, at: &FailpointHit) {
-        self.note_ack_returned(at);
+    pub fn note_acknowledged(&self, hit: &FailpointHit) {
+        self.note_ack_returned(hit);
     }
 
     pub fn is_first_of(&self, process: &Process) -> bool {
@@ -126,8 +145,8 @@ impl UnitProgress {
         self.note_ack_succeeded(process, event);
     }
 
-    pub fn come_to_barrier(&self, fault: &str, at: &FailpointHit) -> BarrierArrival {
-        self.arrive_at_barrier(fault, at)
+    pub fn come_to_barrier(&self, fault: &str, hit: &FailpointHit) -> BarrierArrival {
+        self.arrive_at_barrier(fault, hit)
     }
 
     pub fn at_barrier(&self, fault: &str) -> Vec<FailpointHit> {
@@ -188,7 +207,39 @@ impl UnitProgress {
 }
 
 impl UnitProxies {
-    pub fn mend(&self, link: ServerRole, process: Option<&Process>) {
-        self.heal(link, process);
+    pub fn mend(&self, server: ServerRole, process: Option<&Process>) {
+        self.heal(server, process);
+    }
+}
+
+impl Server {
+    pub fn first(&self) -> &Node {
+        self.first_node()
+    }
+
+    pub fn lane(&self, hooks: Box<dyn ProxyHooks>) -> Arc<UnitConnections> {
+        self.register_unit(hooks)
+    }
+
+    pub async fn end(&self) {
+        self.shut_down().await;
+    }
+
+    pub fn ledger(&self) -> Result<&EffectsDatabase, EnvError> {
+        self.effects_database()
+    }
+}
+
+impl ServerPool {
+    pub async fn turn(&self, unit: &Unit) -> ServerReservation {
+        self.reserve(unit).await
+    }
+
+    pub async fn server(&self, lease: &Lease) -> Result<Arc<Server>, EnvError> {
+        self.wait_for_server(lease).await
+    }
+
+    pub async fn all(&self) -> Vec<Arc<Server>> {
+        self.booted_servers().await
     }
 }

@@ -68,7 +68,7 @@ impl Target {
     ) -> Result<(), WorkerBuildError> {
         let engine = DockerEngine::connect().await.map_err(WorkerBuildError::Other)?;
         match self {
-            Self::Server(server) => servers::obtain(*server, version, &engine, images)
+            Self::Server(server) => servers::obtain_image(*server, version, &engine, images)
                 .await
                 .map_err(WorkerBuildError::Fetch),
             Self::Library { library, manifest, dir } => {

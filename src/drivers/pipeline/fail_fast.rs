@@ -9,7 +9,7 @@ use super::options::OnFailure;
 use crate::evidence::source::{HistoryFiles, HistorySource};
 use crate::evidence::store::history_path;
 use crate::plan::Plan;
-use crate::run::execute::{AfterUnit, Onward};
+use crate::run::execute::{NextAction, UnitEndedHook};
 use crate::verdict::{self, RunRecord};
 
 /// Watches for the first failed cell of a run.
@@ -29,10 +29,10 @@ struct State {
 }
 
 /// The callback that decides, after each unit, whether to start more units.
-pub fn after_unit(first_failure: &Arc<FirstFailure>, on_failure: OnFailure) -> AfterUnit {
+pub fn after_unit(first_failure: &Arc<FirstFailure>, on_failure: OnFailure) -> UnitEndedHook {
     let first_failure = Arc::clone(first_failure);
     match on_failure {
-        OnFailure::GoOn => Box::new(|_| Onward::Continue),
+        OnFailure::GoOn => Box::new(|_| NextAction::Continue),
         OnFailure::StartNoMore => Box::new(move |unit| first_failure.unit_ended(unit)),
     }
 }
@@ -56,7 +56,7 @@ impl FirstFailure {
     }
 
     /// Judges the cells that were waiting only for this unit.
-    pub fn unit_ended(&self, unit: &str) -> Onward {
+    pub fn unit_ended(&self, unit: &str) -> NextAction {
         let mut state = self.state();
         state.ended_units.insert(unit.to_owned());
         if state.failed_cell.is_none() {
@@ -70,6 +70,6 @@ impl FirstFailure {
                 .find(|cell| verdict::cell_has_failed_from(&self.plan, cell, &self.run, source));
             state.failed_cell = failed.map(|cell| cell.id.clone());
         }
-        if state.failed_cell.is_some() { Onward::StartNoMore } else { Onward::Continue }
+        if state.failed_cell.is_some() { NextAction::StartNoMore } else { NextAction::Continue }
     }
 }

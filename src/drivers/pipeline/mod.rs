@@ -40,7 +40,7 @@ use crate::env::run_lock::RunLock;
 use crate::env::settings::ServerSettings;
 use crate::run::ProgressSender;
 use crate::run::execute::checkpoint::Checkpoint;
-use crate::run::execute::{Setup, execute_saving};
+use crate::run::execute::{RunSetup, execute_with_checkpoints};
 use crate::run::servers::BootSetup;
 use crate::saved::{self, PLAN_FILE};
 use crate::verdict::RunReport;
@@ -117,7 +117,7 @@ impl<'a> Pipeline<'a> {
             cancel: cancel.clone(),
         };
         let cluster_access = boot_setup();
-        crate::run::external::check(plan, &cluster_access).await?;
+        crate::run::external::check_access(plan, &cluster_access).await?;
 
         previous_run::set_aside(out)
             .map_err(|e| format!("cannot set the previous run aside: {e}"))?;
@@ -130,7 +130,7 @@ impl<'a> Pipeline<'a> {
         let save = |checkpoint| record_writer.save_checkpoint(checkpoint);
         save(Checkpoint::default());
 
-        let setup = Setup {
+        let setup = RunSetup {
             boot: boot_setup(),
             out: out.to_owned(),
             jobs: options.jobs.unwrap_or_else(|| record::cpu_count() * 4),
@@ -144,8 +144,9 @@ impl<'a> Pipeline<'a> {
             next,
             epoch,
         };
-        let executed =
-            execute_saving(plan, setup, notices, &save).await.map_err(|e| e.to_string())?;
+        let executed = execute_with_checkpoints(plan, setup, notices, &save)
+            .await
+            .map_err(|e| e.to_string())?;
         progress_task.await.map_err(|e| e.to_string())?;
         record_writer.save_final(executed, first_failure.failed_cell())?;
         drop(run_lock);

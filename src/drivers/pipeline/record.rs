@@ -10,7 +10,7 @@ use super::{output_dir, previous_run};
 use crate::containers::engine::DockerEngine;
 use crate::env::run_lock::RunLock;
 use crate::evidence::secrets::redact;
-use crate::run::execute::Executed;
+use crate::run::execute::ExecutedRun;
 use crate::run::execute::checkpoint::Checkpoint;
 use crate::saved::RUN_VERSION;
 use crate::verdict::{Host, RunRecord};
@@ -90,7 +90,7 @@ impl RecordWriter<'_> {
     /// `stopped_after` is the cell at which `--fail-fast` stopped the run.
     pub(super) fn save_final(
         &self,
-        Executed { servers, workers, units, cancelled }: Executed,
+        ExecutedRun { servers, workers, units, cancelled }: ExecutedRun,
         stopped_after: Option<String>,
     ) -> Result<(), String> {
         let record =

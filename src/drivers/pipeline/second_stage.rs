@@ -9,13 +9,13 @@ use crate::env::EnvError;
 use crate::evidence::History;
 use crate::evidence::store::history_path;
 use crate::plan::{Plan, Unit};
-use crate::run::execute::Next;
+use crate::run::execute::NextStageHook;
 use crate::saved::PLAN_FILE;
 
 /// Extends a run when all units of its initial plan have ended.
 pub struct SecondStage {
     /// Replaces `plan.json` with the extended plan, and returns the new units.
-    pub next: Next,
+    pub next: NextStageHook,
     /// The hash of the extended plan, once `next` has written it.
     pub plan_sha256: Arc<OnceLock<String>>,
 }

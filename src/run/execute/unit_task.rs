@@ -10,7 +10,7 @@ use tokio::sync::mpsc::{self, UnboundedSender};
 use tokio::task::JoinSet;
 
 use super::checkpoint::longest_waits;
-use super::{Onward, Setup, SharedState, create_folder};
+use super::{NextAction, RunSetup, SharedState, create_folder};
 use crate::effects::payment_provider::{FirstChargeFaults, PaymentProvider};
 use crate::effects::postgres::source;
 use crate::env::{EnvError, health};
@@ -36,10 +36,10 @@ use crate::workers::live::WorkerMessage;
 
 /// Runs the unit that is at `index` among the `total` units planned so far.
 pub(super) async fn run(shared: Arc<SharedState>, mut unit: Unit, index: usize, total: usize) {
-    provision::scope_ids(&mut unit, &shared.setup.boot.run, index);
+    provision::assign_id_scope(&mut unit, &shared.setup.boot.run, index);
     let _admission = shared.admission.admit(&unit, &shared.setup.out).await;
     // This comes before the job slot, so that a unit that waits for a server blocks no other unit.
-    let _reservation = shared.servers.turn(&unit).await;
+    let _reservation = shared.servers.reserve(&unit).await;
     let Ok(_job_slot) = shared.job_slots.acquire().await else { return };
     if shared.is_cancelled() || shared.start_no_more.load(Ordering::SeqCst) {
         return;
@@ -87,7 +87,7 @@ pub(super) async fn run(shared: Arc<SharedState>, mut unit: Unit, index: usize, 
     };
     shared.checkpoint().units.insert(id.clone(), unit_run);
     shared.checkpoint().has_result |= matches!(ending, UnitEnding::Recorded);
-    if (shared.setup.after_unit)(&id) == Onward::StartNoMore {
+    if (shared.setup.after_unit)(&id) == NextAction::StartNoMore {
         shared.start_no_more.store(true, Ordering::SeqCst);
     }
     // A unit that lacks a server or a worker never started. That error was already reported once.
@@ -139,7 +139,7 @@ impl UnitTask<'_> {
         };
         // They are stopped after an error too, because later units need the memory and networks.
         for server in dedicated {
-            server.end().await;
+            server.shut_down().await;
         }
         outcome
     }
@@ -197,12 +197,12 @@ impl UnitTask<'_> {
         let broker = Arc::clone(server.broker()?);
         let short_id = format!("u{:03}", self.index);
         let schema = format!("{short_id}_{}", setup.boot.run.replace('-', "_"));
-        let postgres = database.ledger()?;
+        let postgres = database.effects_database()?;
         let created =
             source::create_for_unit(postgres, &unit, &schema, &format!("{short_id}.")).await;
         if created.is_err() {
             // A full disk would explain the error.
-            let _ = reads::full_disk(&self.recorder, database.first()).await;
+            let _ = reads::record_full_disk(&self.recorder, database.first_node()).await;
         }
         let unit_database = created?;
         let logs = setup.out.join("logs").join(&unit.id);
@@ -211,10 +211,10 @@ impl UnitTask<'_> {
         let prefix = server.external_prefix(&short_id).unwrap_or_else(|| tag.clone());
         let names = broker.names(&prefix, &unit.topology, unit.retry_topic_destination());
         Ok(UnitContext {
-            names: provision::names(&unit, names),
+            names: provision::apply_service_names(&unit, names),
             deadline: Deadline::within(Duration::from_secs(unit.limits.deadline_s.into())),
             provider: start_provider(&unit, &self.recorder).await?,
-            unit: chaos::paced(unit, &builds),
+            unit: chaos::pace_producers(unit, &builds),
             mark: tag,
             short: short_id,
             recorder: self.recorder.clone(),
@@ -253,7 +253,7 @@ impl UnitTask<'_> {
 }
 
 /// The built workers that a unit needs, by manifest name.
-fn worker_builds(setup: &Setup, unit: &Unit) -> Result<BTreeMap<String, WorkerBuild>, EnvError> {
+fn worker_builds(setup: &RunSetup, unit: &Unit) -> Result<BTreeMap<String, WorkerBuild>, EnvError> {
     let mut builds = BTreeMap::new();
     for name in unit.manifest_names() {
         let unknown = || EnvError::new(name, "this worker is not in the plan");

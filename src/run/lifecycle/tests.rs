@@ -36,7 +36,7 @@ impl Fake {
     }
 
     fn log(&self, call: &str) {
-        self.unit.note(call);
+        self.unit.log_call(call);
         self.is_halted.fetch_or(call == self.halting, Ordering::Relaxed);
     }
 

@@ -110,7 +110,7 @@ pub(super) fn of_role(context: &UnitContext, role: Role) -> Box<dyn Subject + '_
 /// Starts all processes of a worker of the scenario.
 pub async fn start_worker(context: &UnitContext, name: &str) -> Result<Vec<Process>, EnvError> {
     let spec = find_spec(context, name)?;
-    context.progress().programs.supervised.lock().await.insert(name.to_owned());
+    context.progress().supervisor.supervised.lock().await.insert(name.to_owned());
     let mut started = Vec::new();
     for ordinal in 1..=spec.count {
         let worker = if spec.count == 1 { name.to_owned() } else { format!("{name}-{ordinal}") };
@@ -144,8 +144,8 @@ async fn spawn(
     program: ProcessSpec,
     message_limit: Option<u64>,
 ) -> Result<LiveWorker, EnvError> {
-    context.progress().programs.note_progress();
-    let log = context.log_of(process);
+    context.progress().supervisor.note_progress();
+    let log = context.stderr_path(process);
     let output = OutputConfig { said: context.said.clone(), claims_max: message_limit, log: &log };
     let on_spawn = |pid| {
         context.recorder.record(Event::WorkerStarted {

@@ -49,7 +49,7 @@ fn describe_trigger(step: &Step) -> String {
 }
 
 fn target(spec: &ChaosSpec, step: &Step) -> String {
-    if let Some(server) = step.fault.server() {
+    if let Some(server) = step.fault.unavailable_server() {
         serialized_name(&server)
     } else if step.fault == StepKind::Cut || step.fault.fails_request() {
         cut::target(step.link())

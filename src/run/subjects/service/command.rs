@@ -47,7 +47,7 @@ pub(super) async fn build(
         let password = program.env.get("PGPASSWORD").map_or(login.password, String::as_str);
         context.postgres().allow_login(user, &resolve(password)?).await?;
     }
-    let database_port = context.database.first().link.port();
+    let database_port = context.database.first_node().link.port();
     let database = context.postgres().database_name();
     let address =
         format!("127.0.0.1:{database_port}/{}", utf8_percent_encode(database, ESCAPED_IN_URL));
@@ -63,7 +63,7 @@ pub(super) async fn build(
     let values: [String; COMMAND_PLACEHOLDERS.len()] = [
         context.broker_url(),
         String::from("127.0.0.1"),
-        context.server.first().link.port().to_string(),
+        context.server.first_node().link.port().to_string(),
         context.names.source.clone(),
         group.or(context.names.destinations.values().next()).cloned().unwrap_or_default(),
         context.names.dead_letter.clone(),

@@ -73,7 +73,7 @@ pub(super) fn observes(kind: &str) -> bool {
 }
 
 pub(super) fn observe(context: &UnitContext, process: &Process, frame: &Frame) {
-    let consumption = &context.progress().programs.consumption;
+    let consumption = &context.progress().supervisor.consumption;
     let activity = match frame.kind.as_str() {
         kind if JOIN_RESPONSES.contains(&kind) => {
             if consumption.lock().group_members.insert(process.clone()) {
@@ -118,7 +118,8 @@ pub(crate) fn has_group(references: &[History], broker: BrokerKind) -> bool {
 }
 
 fn note_self_managed(context: &UnitContext, destination: &str) {
-    if context.progress().programs.consumption.lock().self_managed.insert(destination.to_owned()) {
+    if context.progress().supervisor.consumption.lock().self_managed.insert(destination.to_owned())
+    {
         context.recorder.record(Event::SelfManaged { destination: destination.to_owned() });
     }
 }
@@ -127,18 +128,18 @@ fn note_self_managed(context: &UnitContext, destination: &str) {
 pub(super) fn detect_self_managed(context: &UnitContext, destination: &str) {
     let is_first_reference =
         context.unit.state_check().is_some_and(|spec| spec.references.is_empty());
-    let counters = context.progress().counters();
+    let counters = context.progress().event_counts();
     let has_worked = counters.received > 0 && counters.received >= counters.confirmed;
     let Some(worker) = consumers_of(context, destination).next() else { return };
     if !is_first_reference || !has_worked {
         return;
     }
-    let programs = &context.progress().programs;
+    let programs = &context.progress().supervisor;
     let has_seen = |activity| programs.consumption.has_seen(worker, activity);
     let required_idle_time = match context.unit.broker {
         // A reader acknowledges on a non-durable subscription. On a durable one, a consumer that
         // never acknowledges makes the backlog grow for ever.
-        BrokerKind::Pulsar if programs.groups(worker).is_empty() => Duration::ZERO,
+        BrokerKind::Pulsar if programs.requested_groups(worker).is_empty() => Duration::ZERO,
         BrokerKind::Pulsar => return,
         BrokerKind::Kafka if has_seen(Activity::Acknowledges) => return,
         BrokerKind::Kafka if has_seen(Activity::FetchesOffsets) => FIRST_ACK_WITHIN,
@@ -155,10 +156,10 @@ pub(super) fn has_caught_up(context: &UnitContext, settle_time: Duration) -> Pol
     if let Some(worker) = find_starting(context) {
         return PollOutcome::NotYet(format!("{worker} has not subscribed"));
     }
-    let counters = context.progress().counters();
+    let counters = context.progress().event_counts();
     let undelivered = counters.confirmed.saturating_sub(counters.received);
     let required = if undelivered > 0 { settle_time.max(DELIVERY_WITHIN) } else { settle_time };
-    PollOutcome::when(context.progress().programs.idle_for() >= required, || {
+    PollOutcome::when(context.progress().supervisor.idle_for() >= required, || {
         format!("the service is active, with {undelivered} events to fetch")
     })
 }

@@ -25,7 +25,7 @@ pub(super) fn report_unsubscribed(context: &UnitContext, waited: Duration) {
         if !is_consumer || has_subscribed(name) || progress.halt_reason().is_some() {
             continue;
         }
-        let hint = if progress.programs.asked(name, Duration::ZERO).is_empty() {
+        let hint = if progress.supervisor.requested_resources(name, Duration::ZERO).is_empty() {
             "it sent no request for a topic or group; check that it connects to $BROKER"
         } else {
             "it reached the broker but fetched nothing, so it may hang or lack a topic"
@@ -61,7 +61,7 @@ fn describe_wrong_names(context: &UnitContext, name: &str, spec: &WorkerSpec) ->
     let unchanged_for = Duration::from_secs(context.unit.limits.deadline_s.into()) / 4;
     let mut topics = Vec::new();
     let mut groups = Vec::new();
-    for resource in context.progress().programs.asked(name, unchanged_for) {
+    for resource in context.progress().supervisor.requested_resources(name, unchanged_for) {
         match resource {
             Resource::Topic(topic) => topics.push(topic),
             Resource::Group(group) => groups.push(group),
@@ -72,7 +72,7 @@ fn describe_wrong_names(context: &UnitContext, name: &str, spec: &WorkerSpec) ->
     let group = context.names.destinations.get(destination)?;
     // The group of a service that commits nothing is not read, so its name does not matter.
     let has_group = groups.contains(group)
-        || context.progress().programs.consumption.is_self_managed(destination);
+        || context.progress().supervisor.consumption.is_self_managed(destination);
     // Pulsar clients add a scheme and a partition suffix; a pattern subscription names no topic.
     let source = context.names.source.rsplit("://").next()?;
     let is_source = |topic: &String| {

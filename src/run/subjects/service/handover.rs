@@ -21,7 +21,7 @@ const IDLE_LIMIT: Duration = Duration::from_secs(10);
 
 /// Empties the Kafka groups that a service has joined.
 pub(in crate::run) async fn evict(context: &UnitContext, worker: &str) {
-    for group in context.progress().programs.groups(worker) {
+    for group in context.progress().supervisor.requested_groups(worker) {
         let belongs_to_unit = context.unit.has_fixed_names() || group.contains(&context.mark);
         if belongs_to_unit {
             evict_group(context, group).await;
@@ -61,7 +61,7 @@ pub(super) fn target_worker(fault: &FaultSpec) -> Option<&str> {
 /// that DDL would wait for the held transaction.
 pub(super) async fn start_standby(context: &UnitContext) -> Result<(), EnvError> {
     let progress = context.progress();
-    let consumption = &progress.programs.consumption;
+    let consumption = &progress.supervisor.consumption;
     for worker in context.unit.faults.iter().filter_map(target_worker) {
         let [first] = &context.running_instances(worker)[..] else { continue };
         if !consumption.has_seen(worker, Activity::MigratesAtStart) {
@@ -104,7 +104,7 @@ pub(in crate::run) async fn hand_over(
     event: &str,
 ) -> Result<Outcome, EnvError> {
     let worker = context.worker_name(slow);
-    context.progress().programs.retire(slow);
+    context.progress().supervisor.retire(slow);
     disconnect(context, slow);
     evict(context, worker).await;
     let mut standbys = context.running_instances(worker);
@@ -115,7 +115,7 @@ pub(in crate::run) async fn hand_over(
     if standbys.is_empty() {
         start_instance(context, worker).await?;
     }
-    context.progress().programs.note_progress();
+    context.progress().supervisor.note_progress();
     Ok(wait_for_takeover(context, slow, event, &standbys).await)
 }
 
@@ -132,7 +132,7 @@ async fn wait_for_takeover(
     let group = destination.and_then(|name| context.names.destinations.get(name));
     let group = group.cloned().unwrap_or_default();
     let position = super::position_of_event(context, event).await;
-    let consumption = &progress.programs.consumption;
+    let consumption = &progress.supervisor.consumption;
     let runs_ddl = consumption.has_seen(context.worker_name(slow), Activity::MigratesAtStart);
     let not_redelivered = || format!("{event} was not redelivered to a second instance");
     let outcome = wait::until("a handover", context.deadline(), POLL_INTERVAL, || async {
@@ -143,7 +143,7 @@ async fn wait_for_takeover(
         };
         let receivers = progress.later_receivers(event, slow);
         let is_blocked = context.postgres().has_lock_wait().await.unwrap_or(false);
-        let is_idle = progress.programs.idle_for() > IDLE_LIMIT;
+        let is_idle = progress.supervisor.idle_for() > IDLE_LIMIT;
         // A new instance can prefetch the event while its start-up waits for the lock.
         let is_starting = receivers.is_empty()
             || runs_ddl && receivers.iter().all(|receiver| !standbys.contains(receiver));

@@ -23,7 +23,7 @@ use crate::evidence::event::{Event, Exit, FailpointHit, Process};
 use crate::names::event_id::event_id;
 use crate::names::{Position, Role, TopicRole};
 use crate::proxy::TcpProxy;
-use crate::run::context::{LOOK_EVERY, UnitContext, count_delivery};
+use crate::run::context::{LOCAL_POLL_INTERVAL, UnitContext, count_delivery};
 use crate::run::feed;
 use crate::run::waiting::{self, all_processes_have, backlog_is_empty};
 use crate::suite::model::{PhaseEndCondition, WorkerSpec};
@@ -57,7 +57,7 @@ impl Subject for Service<'_> {
         let has_handover =
             context.unit.faults.iter().any(|fault| handover::target_worker(fault).is_some());
         let is_needed = (records_late || has_handover) && self.work_begins(workers);
-        if !is_needed || !context.progress().programs.begin_audit() {
+        if !is_needed || !context.progress().supervisor.begin_audit() {
             return Ok(());
         }
         // With a backlog there is no pause between start-up and the first event.
@@ -151,7 +151,7 @@ impl Subject for Service<'_> {
         }
         for event in context.planned_events(frame) {
             if !context.progress().has_received(process, &event) {
-                context.progress().programs.note_progress();
+                context.progress().supervisor.note_progress();
             }
             let delivery = Event::Delivered { process: process.clone(), event: event.clone() };
             context.recorder.record(delivery);
@@ -180,7 +180,9 @@ impl Subject for Service<'_> {
         let context = self.context;
         consumption::detect_self_managed(context, destination);
         match context.unit.state_check() {
-            Some(check) if context.progress().programs.consumption.is_self_managed(destination) => {
+            Some(check)
+                if context.progress().supervisor.consumption.is_self_managed(destination) =>
+            {
                 consumption::has_caught_up(context, quiescence::settle_time(check))
             }
             // The user of `try` knows the group, but not the suite's name for it.
@@ -195,7 +197,8 @@ impl Subject for Service<'_> {
         if redriver.is_some_and(|name| has_finished(context, name)) {
             return PollOutcome::Done(());
         }
-        let joined = redriver.and_then(|name| context.progress().programs.groups(name).pop());
+        let joined =
+            redriver.and_then(|name| context.progress().supervisor.requested_groups(name).pop());
         let group = joined.as_ref().unwrap_or(&context.names.redriver);
         backlog_is_empty(context, TopicRole::DeadLetter, "redriver", group).await
     }
@@ -211,13 +214,13 @@ impl Subject for Service<'_> {
         });
         let timeout_s = context.unit.programs().find_map(|program| program.publish_timeout_s);
         let timeout = Duration::from_secs(timeout_s.unwrap_or(DEFAULT_PUBLISH_TIMEOUT_S).into());
-        let is_late = progress.programs.idle_for() > timeout;
+        let is_late = progress.supervisor.idle_for() > timeout;
         receivers.iter().any(|worker| is_late || progress.exit_status(&worker.process).is_some())
     }
 
     fn is_idle(&self) -> bool {
         let context = self.context;
-        let idle_for = context.progress().programs.idle_for();
+        let idle_for = context.progress().supervisor.idle_for();
         context.unit.state_check().is_some_and(|check| idle_for > quiescence::settle_time(check))
             && find_starting(context).is_none()
     }
@@ -310,7 +313,7 @@ pub(in crate::run) fn find_starting(context: &UnitContext) -> Option<&String> {
         let processes = running.iter().map(|worker| &worker.process);
         let mut instances = processes.filter(|process| process.belongs_to(name)).peekable();
         // One ready instance is enough, because a standby never fetches.
-        progress.programs.is_restarting(name)
+        progress.supervisor.is_restarting(name)
             || instances.peek().is_some() && !instances.any(|process| progress.is_ready(process))
     })
 }
@@ -332,7 +335,7 @@ async fn position_of_event(context: &UnitContext, event: &str) -> Option<Positio
         return Some(entry.position);
     }
     let deadline = Instant::now() + Duration::from_secs(10);
-    let position = wait::until("the producer's result", deadline, LOOK_EVERY, || async {
+    let position = wait::until("the producer's result", deadline, LOCAL_POLL_INTERVAL, || async {
         match context.progress().confirmations(event) {
             0 => PollOutcome::NotYet(format!("the publish of {event} is not acknowledged")),
             _ => PollOutcome::Done(context.progress().published_position(event)),

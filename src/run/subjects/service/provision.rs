@@ -25,14 +25,14 @@ use crate::suite::program::ProgramSpec;
 use crate::workers::live::{LiveWorker, OutputConfig, WorkerMessage};
 
 /// Gives a unit event ids of its own.
-pub(in crate::run) fn scope_ids(unit: &mut Unit, run: &str, index: usize) {
+pub(in crate::run) fn assign_id_scope(unit: &mut Unit, run: &str, index: usize) {
     let hash = sha256_of(run.as_bytes());
     let first = u32::from_str_radix(&hash[..7], 16).unwrap_or(0);
     unit.update_state_check(|spec| spec.ids = Some(IdScope(first.wrapping_add(index as u32))));
 }
 
 /// Replaces generated topic and group names by those that the unit's services use.
-pub(in crate::run) fn names(unit: &Unit, mut names: UnitNames) -> UnitNames {
+pub(in crate::run) fn apply_service_names(unit: &Unit, mut names: UnitNames) -> UnitNames {
     let is_pulsar = unit.broker == BrokerKind::Pulsar;
     if is_pulsar && unit.state_check().is_some() {
         // The service may create a subscription of its own on the DLQ.
@@ -76,7 +76,7 @@ pub(super) async fn open_ports(
         {
             let Some(port) = port else { continue };
             if listeners.iter().all(|listener| listener.port() != port) {
-                listeners.push(server.first().link.listen_also_on(port).await?);
+                listeners.push(server.first_node().link.listen_also_on(port).await?);
             }
         }
     }
@@ -92,7 +92,7 @@ pub(super) async fn commit_initial_offsets(context: &UnitContext) -> Result<(), 
     for (destination, group) in &context.names.destinations {
         let is_service = consumers_of(context, destination).next().is_some();
         // In production, the group of a service that never commits has no offsets either.
-        let never_commits = context.progress().programs.consumption.is_self_managed(destination);
+        let never_commits = context.progress().supervisor.consumption.is_self_managed(destination);
         if !is_service || never_commits || context.names.share_groups.contains(group) {
             continue;
         }
@@ -117,7 +117,7 @@ impl Migrator for UnitContext {
         let migration = ProgramSpec { command: program.migrate.clone(), ..program.clone() };
         let command = command::build(self, spec, &migration, &process).await?;
         let (sender, mut messages) = unbounded_channel();
-        let log = self.log_of(&process);
+        let log = self.stderr_path(&process);
         let output = OutputConfig { said: sender, claims_max: None, log: &log };
         let _guard = KillTreeOnDrop(format!("{}/{process}", self.mark));
         let mut worker =

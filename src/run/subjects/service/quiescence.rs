@@ -141,7 +141,7 @@ async fn may_have_pending_work(
     let tables = effects::snapshot(&context.effect_sources(), &every_table).await?;
     let Some(missing) = spec.missing_work(&tables, [first, second]) else { return Ok(false) };
     // Without ACKs, nothing shows that the service has finished with a message.
-    let consumption = &context.progress().programs.consumption;
+    let consumption = &context.progress().supervisor.consumption;
     let mut destinations = context.names.destinations.keys();
     Ok(destinations.any(|destination| consumption.is_self_managed(destination))
         || missing.leasing_table.is_some()

@@ -46,7 +46,7 @@ impl Subject for ProtocolWorker<'_> {
         let started = register(context, spawned);
         if feed::streams_to(context, spec) {
             started.send(&ToWorker::StartStreamed(start));
-            context.progress().feed.join(started);
+            context.progress().feed.add_producer(started);
         } else {
             started.send(&ToWorker::Start(start));
         }
@@ -89,7 +89,7 @@ impl Subject for ProtocolWorker<'_> {
         if state_check.is_none() && chaos::has_published(context) {
             return PollOutcome::Done(());
         }
-        let last_ordinal = context.progress().feed.last(&context.unit);
+        let last_ordinal = context.progress().feed.last_ordinal(&context.unit);
         let withheld = state_check.and_then(|check| check.withheld);
         let skips_event = withheld.is_some_and(|ordinal| ordinal <= last_ordinal);
         let planned = last_ordinal as usize - usize::from(skips_event);

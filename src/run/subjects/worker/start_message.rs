@@ -34,7 +34,7 @@ pub(super) fn build(
         pattern: spec.pattern.clone(),
         broker: BrokerAddress { kind: context.unit.broker, url: context.broker_url() },
         database: needs_database(spec).then(|| DatabaseAddress {
-            url: context.postgres().worker_url(context.database.first().link.port()),
+            url: context.postgres().worker_url(context.database.first_node().link.port()),
             schema: context.postgres().schema().to_owned(),
         }),
         provider: provider(context, spec),
@@ -55,7 +55,7 @@ pub(super) fn build(
             pilot: redrive.pilot,
             rate_per_s: redrive.rate_per_s,
         }),
-        outbox: outbox::of(context, name)
+        outbox: outbox::owner(context, name)
             .map(|owner| OutboxConfig { table: outbox_table_name(owner) }),
     }
 }
@@ -75,7 +75,7 @@ fn work_items(
         Role::Producer if feed::streams_to(context, spec) => Vec::new(),
         Role::Producer => feed::all_items(context, spec),
         Role::Application => {
-            outbox::requests(context, name, process, feed::all_items(context, spec))
+            outbox::assigned_items(context, name, process, feed::all_items(context, spec))
         }
         Role::Consumer | Role::Redriver | Role::Reconciler | Role::Relay => Vec::new(),
     }
@@ -131,7 +131,7 @@ fn behaviour(context: &UnitContext, spec: &WorkerSpec) -> BehaviourTable {
         spec.handler.iter().flat_map(|rule| rule.of.ordinals(workload, workload.events)).collect();
     let mut events = BTreeMap::new();
     for ordinal in selected {
-        for id in workload::ids(&context.unit, ordinal) {
+        for id in workload::possible_ids(&context.unit, ordinal) {
             let rules = rules_matching_event(&spec.handler, ordinal, workload);
             let rules: Vec<_> = rules.map(BehaviourRule::from_handler_rule).collect();
             if !rules.is_empty() {

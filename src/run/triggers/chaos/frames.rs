@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::agenda::ProgressFrame;
+use super::scheduler::ProgressFrame;
 use super::step;
 use crate::evidence::event::{FaultStage, Process};
 use crate::names::event_id::{event_id, ordinal_of};
@@ -73,7 +73,8 @@ pub(in crate::run) fn on_frame(
     }
     let ordinals = event_ordinals(context, frame);
     let received = progress.events_received();
-    let entry = progress.chaos.lock().scheduler.at_frame(kind, &ordinals, received, process)?;
+    let entry =
+        progress.chaos.lock().scheduler.start_at_frame(kind, &ordinals, received, process)?;
     let (action, copies) = match (entry.step.at, entry.step.fault) {
         (Some(StepFrame::AfterAck), _) => (ProxyAction::Delay(Duration::ZERO), 1),
         (_, StepKind::Kill | StepKind::DropFrame) => (ProxyAction::HoldAndSever, 0),

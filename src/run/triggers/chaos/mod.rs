@@ -1,7 +1,7 @@
 //! Runs a chaos schedule during a phase: paces the workload, starts steps and samples offsets.
 
-mod agenda;
 pub(in crate::run) mod frames;
+mod scheduler;
 mod server_steps;
 mod step;
 
@@ -11,14 +11,14 @@ use std::time::{Duration, Instant};
 
 use tokio::sync::watch;
 
-use self::agenda::{Agenda, Entry};
+use self::scheduler::{ScheduledStep, StepScheduler};
 use crate::checks::CheckSpec;
 use crate::evidence::History;
 use crate::evidence::event::{Event, FaultStage, Process};
 use crate::faults::target::Progress;
 use crate::names::{Cause, EventSet, Role};
 use crate::plan::Unit;
-use crate::run::context::{LOOK_EVERY, UnitContext, WorkerBuild, abort};
+use crate::run::context::{LOCAL_POLL_INTERVAL, UnitContext, WorkerBuild, abort};
 use crate::run::subjects::service::{self, quiescence};
 use crate::run::{feed, monitor, subjects};
 use crate::spec::chaos::{ChaosSpec, Step, StepKind};
@@ -43,7 +43,7 @@ const START_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The state of a unit's schedule.
 #[derive(Debug, Default)]
-pub(in crate::run) struct Chaos {
+pub(in crate::run) struct ChaosState {
     state: Mutex<State>,
     /// Steps that no longer hold their frame.
     released: watch::Sender<BTreeSet<String>>,
@@ -52,7 +52,7 @@ pub(in crate::run) struct Chaos {
 
 #[derive(Debug, Default)]
 struct State {
-    scheduler: Agenda,
+    scheduler: StepScheduler,
     /// The step that waits for a request to fail, and the proxy's action on that request.
     awaiting_request: Option<(String, FrameAction)>,
     /// By step: the receipt of the frame that triggered it.
@@ -62,7 +62,7 @@ struct State {
     added_instances: u32,
 }
 
-impl Chaos {
+impl ChaosState {
     fn lock(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -72,7 +72,7 @@ impl Chaos {
     }
 
     pub(in crate::run) fn has_started(&self) -> bool {
-        self.lock().scheduler.started > 0
+        self.lock().scheduler.steps_started > 0
     }
 
     fn next_instance(&self) -> u32 {
@@ -104,11 +104,14 @@ fn to_duration(time: Option<DurationSpec>) -> Option<Duration> {
 /// Waits for a condition. The caller or the verdict deals with one that stays unmet.
 async fn wait_at_most(timeout: Duration, is_met: impl Fn() -> bool) {
     let poll = || std::future::ready(PollOutcome::when(is_met(), String::new));
-    let _ = wait::until("a chaos step", Instant::now() + timeout, LOOK_EVERY, poll).await;
+    let _ = wait::until("a chaos step", Instant::now() + timeout, LOCAL_POLL_INTERVAL, poll).await;
 }
 
 /// Makes a producer that gets its whole workload at once keep the schedule's pace by itself.
-pub(in crate::run) fn paced(mut unit: Unit, builds: &BTreeMap<String, WorkerBuild>) -> Unit {
+pub(in crate::run) fn pace_producers(
+    mut unit: Unit,
+    builds: &BTreeMap<String, WorkerBuild>,
+) -> Unit {
     let duration = unit.chaos().and_then(|spec| to_duration(spec.duration)).unwrap_or_default();
     let interval_ms = (duration / unit.workload.events.max(1)).as_millis();
     if interval_ms == 0 {
@@ -129,19 +132,19 @@ pub(in crate::run) fn paced(mut unit: Unit, builds: &BTreeMap<String, WorkerBuil
 /// Arms the schedule before any worker starts. A signal then ends it and the workload early.
 pub(in crate::run) fn prepare(context: &Arc<UnitContext>, mut cancel: watch::Receiver<bool>) {
     let Some(spec) = context.unit.chaos() else { return };
-    context.progress().chaos.lock().scheduler = Agenda::of(spec);
+    context.progress().chaos.lock().scheduler = StepScheduler::new(spec);
     let phases = context.unit.phases.iter().filter(|phase| phase.name == spec.in_phase);
     let mut started =
         phases.flat_map(|phase| &phase.start).filter_map(|name| context.unit.workers.get(name));
     if started.any(|worker| worker.role == Role::Producer) {
-        context.progress().feed.allow(1);
+        context.progress().feed.allow_up_to(1);
     }
     context.spawn(|context| async move {
         let _ = cancel.wait_for(|is_cancelled| *is_cancelled).await;
         context.recorder.record(Event::Interrupted {});
         // The fault-free runs of a `state` check had the whole workload.
         if context.unit.state_check().is_none() {
-            context.progress().feed.end();
+            context.progress().feed.end_early();
         }
         context.progress().chaos.close();
     });
@@ -163,14 +166,14 @@ pub(in crate::run) async fn during(
             () = drive(context, spec) => {}
         }
         progress.chaos.close();
-        progress.feed.allow(u32::MAX);
+        progress.feed.allow_up_to(u32::MAX);
         wait_at_most(HEAL_TIMEOUT, || !progress.chaos.is_active()).await;
         // A worker that is stopped while it starts has shown neither version nor connections.
         let is_up =
             |process: &Process| !context.reports_progress(process) || progress.is_ready(process);
         wait_at_most(START_TIMEOUT, || {
             progress.halt_reason().is_some()
-                || !progress.programs.is_restarting(&spec.worker)
+                || !progress.supervisor.is_restarting(&spec.worker)
                     && service::find_starting(context).is_none()
                     && context.running_processes().iter().all(|worker| is_up(&worker.process))
         })
@@ -204,7 +207,7 @@ async fn drive(context: &Arc<UnitContext>, spec: &ChaosSpec) {
         let unpublished = count_failed_publishes(context);
         let mut targets = context.running_instances(&spec.worker);
         targets.retain(|process| progress.is_ready(process));
-        let counters = progress.counters();
+        let counters = progress.event_counts();
         let (reached, next_event) = chaos.lock().scheduler.advance(received, unpublished);
         if reached < events {
             start_timed_step(context, &targets);
@@ -214,7 +217,7 @@ async fn drive(context: &Arc<UnitContext>, spec: &ChaosSpec) {
             last_counts = counts;
             last_change = Instant::now();
             context.deadline.note_progress();
-            progress.programs.forgive_exits();
+            progress.supervisor.reset_exit_counts();
         }
         let limit = if chaos.has_ended() {
             u32::MAX
@@ -227,7 +230,7 @@ async fn drive(context: &Arc<UnitContext>, spec: &ChaosSpec) {
             last_nudge = Instant::now();
         }
         allowed = limit.max(allowed);
-        progress.feed.allow(allowed);
+        progress.feed.allow_up_to(allowed);
         // A consumer that has not caught up is for the checks to judge.
         let has_caught_up = u64::from(reached - unpublished) >= counters.confirmed;
         if has_caught_up {
@@ -254,7 +257,7 @@ async fn drive(context: &Arc<UnitContext>, spec: &ChaosSpec) {
 
 fn start_timed_step(context: &Arc<UnitContext>, targets: &[Process]) {
     // A separate statement, so that the lock is released before the step starts.
-    let due = context.progress().chaos.lock().scheduler.at_time(Instant::now(), targets);
+    let due = context.progress().chaos.lock().scheduler.start_at_time(Instant::now(), targets);
     if let Some((entry, process)) = due {
         step::start(context, entry, process, None);
     }
@@ -271,7 +274,7 @@ fn give_up_on_stuck_producer(context: &UnitContext, spec: &ChaosSpec, idle_for: 
     let stuck = running.iter().map(|worker| &worker.process).find(|process| {
         context.role(process) == Some(Role::Producer)
             && context.reports_progress(process)
-            && progress.publish_results(process) < u64::from(progress.feed.planned())
+            && progress.publish_results(process) < u64::from(progress.feed.planned_count())
     });
     if let Some(process) = stuck {
         let seconds = idle_for.as_secs();
@@ -290,9 +293,9 @@ fn count_failed_publishes(context: &UnitContext) -> u32 {
     producers.retain(|worker| context.role(&worker.process) == Some(Role::Producer));
     let results = producers.iter().map(|producer| progress.publish_results(&producer.process));
     let results = results.max().unwrap_or(0);
-    let counters = progress.counters();
+    let counters = progress.event_counts();
     let arrived = counters.confirmed.max(counters.received);
-    let attempted = results.min(progress.feed.planned().into());
+    let attempted = results.min(progress.feed.planned_count().into());
     u32::try_from(attempted.saturating_sub(arrived)).unwrap_or(0)
 }
 
@@ -322,7 +325,7 @@ fn limit_by_steps(
 pub(in crate::run) fn has_published(context: &UnitContext) -> bool {
     let publishes = |process: &Process| context.role(process).is_some_and(Role::has_workload);
     context.progress().chaos.has_started()
-        && context.progress().feed.is_over()
+        && context.progress().feed.is_fully_sent()
         && !context.running_processes().iter().any(|worker| publishes(&worker.process))
 }
 
@@ -372,9 +375,9 @@ async fn may_have_lost_ack(context: &UnitContext, references: &[History]) -> boo
 fn restart_idle(context: &Arc<UnitContext>, spec: &ChaosSpec, consumers: Vec<Process>) {
     context.progress().chaos.close();
     for process in consumers {
-        let id = format!("{}-{}", spec.final_restart(), process.worker);
+        let id = format!("{}-{}", spec.final_restart_id(), process.worker);
         context.progress().chaos.lock().scheduler.reserve(&id, &process);
-        let entry = Entry::new(id, Step::new(StepKind::Terminate, 1));
+        let entry = ScheduledStep::new(id, Step::new(StepKind::Terminate, 1));
         step::start(context, entry, Some(process), None);
     }
 }

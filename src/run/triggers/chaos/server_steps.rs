@@ -23,8 +23,8 @@ const CLIENT_ACCESS_TIMEOUT: Duration = Duration::from_secs(15);
 impl ActiveStep {
     pub async fn restart_database(&self) -> Healing {
         // Starting a service creates its database login, so starts wait for the outage.
-        let _supervised = self.context.progress().programs.supervised.lock().await;
-        self.restart(self.context.database.first(), None).await
+        let _supervised = self.context.progress().supervisor.supervised.lock().await;
+        self.restart(self.context.database.first_node(), None).await
     }
 
     pub async fn restart_broker(&self) -> Healing {
@@ -62,8 +62,8 @@ impl ActiveStep {
     /// `old_leader` is the node's index, if it stays down until another one leads.
     async fn restart(&self, node: &Node, old_leader: Option<usize>) -> Healing {
         let outage = Outage::begin(self.injection(), node, self.step.down()).await?;
-        self.release();
-        let response = outage.probe_during(self.last().map(drop)).await;
+        self.release_frame();
+        let response = outage.probe_during(self.stay_active().map(drop)).await;
         if let Some(old) = old_leader {
             let elected = self.wait_for_leader(old + 1, |leader| index_of(leader) != Some(old));
             let outcome = match elected.await {
@@ -111,11 +111,11 @@ impl ActiveStep {
         let isolated = peers.remove(index);
         let isolation = match isolated.isolate(&peers).await {
             Ok(proof) => self.check_client_access(&nodes[index]).await.map(|()| proof),
-            Err(error) => return self.missed(&error.to_string()),
+            Err(error) => return self.record_not_injected(&error.to_string()),
         };
         self.injection().record_action(&format!("isolate node {}", index + 1), isolation);
-        self.release();
-        self.last().await;
+        self.release_frame();
+        self.stay_active().await;
         let proof = isolated.rejoin(&peers).await?;
         self.wait_for_replication(index + 1).await?;
         nodes[index].ready(READY_TIMEOUT).await?;

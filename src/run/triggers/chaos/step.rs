@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use super::agenda::Entry;
+use super::scheduler::ScheduledStep;
 use super::{to_duration, wait_at_most};
 use crate::env::EnvError;
 use crate::evidence::event::{FaultStage, Process};
@@ -42,7 +42,7 @@ pub(super) struct ActiveStep {
 /// Runs a step in the background. `frame` is the receipt of the frame that triggered it.
 pub(super) fn start(
     context: &Arc<UnitContext>,
-    entry: Entry,
+    entry: ScheduledStep,
     process: Option<Process>,
     frame: Option<FaultStage>,
 ) {
@@ -68,7 +68,7 @@ pub(super) fn start(
 /// Also when the unit is aborted, so that no connection keeps waiting for the step.
 impl Drop for ActiveStep {
     fn drop(&mut self) {
-        self.release();
+        self.release_frame();
         self.context.progress().chaos.lock().scheduler.finish(&self.id);
     }
 }
@@ -79,7 +79,7 @@ impl ActiveStep {
             self.context.wait_until_registered(process).await;
         }
         if self.step.at == Some(StepFrame::AfterAck) && self.wait_for_proxy().await != Some(1) {
-            return self.missed("the connection closed before the ACK was forwarded");
+            return self.record_not_injected("the connection closed before the ACK was forwarded");
         }
         let target = || process.ok_or_else(|| EnvError::new(&self.id, "no target process"));
         match self.step.fault {
@@ -105,19 +105,19 @@ impl ActiveStep {
     }
 
     /// Ends a step that could not be injected, for example because of another fault.
-    pub fn missed(&self, reason: &str) -> Healing {
+    pub fn record_not_injected(&self, reason: &str) -> Healing {
         self.injection().record_action("not injected", Err(reason.to_owned()));
         Ok(String::from("nothing to heal"))
     }
 
     /// Lets the proxy continue with the frame that triggered the step.
-    pub fn release(&self) {
+    pub fn release_frame(&self) {
         let released = &self.context.progress().chaos.released;
         released.send_if_modified(|step_ids| step_ids.insert(self.id.clone()));
     }
 
     /// Keeps the fault active for its duration, or until the schedule ends.
-    pub async fn last(&self) -> Duration {
+    pub async fn stay_active(&self) -> Duration {
         let is_instant = matches!(self.step.fault, StepKind::Kill | StepKind::Terminate);
         let default = if is_instant { Duration::ZERO } else { DEFAULT_DURATION };
         let started = Instant::now();
@@ -149,10 +149,10 @@ impl ActiveStep {
             kill::inject(self.injection(), process).await?;
         } else {
             terminate::signal(self.injection(), process)?;
-            self.release();
+            self.release_frame();
             terminate::reap(self.injection(), process).await?;
         }
-        self.release();
+        self.release_frame();
         // A service's session timeout is usually 45 s, and it may not have left its group.
         handover::evict(&self.context, self.context.worker_name(process)).await;
         Ok(())
@@ -160,7 +160,7 @@ impl ActiveStep {
 
     async fn start_process(&self, process: &Process) -> Healing {
         // The lock excludes a restart by the supervisor, and a database outage.
-        let _supervised = self.context.progress().programs.supervised.lock().await;
+        let _supervised = self.context.progress().supervisor.supervised.lock().await;
         if self.context.started_process(process).is_none() {
             let name = self.context.worker_name(process);
             subjects::start_process(&self.context, name, process.clone()).await?;
@@ -172,9 +172,9 @@ impl ActiveStep {
         if let Err(error) = self.stop(process).await {
             // Another fault may have made it exit first.
             self.context.wait_for_exit(process, Instant::now() + REACTION_TIMEOUT).await?;
-            self.missed(&error.to_string())?;
+            self.record_not_injected(&error.to_string())?;
         }
-        self.last().await;
+        self.stay_active().await;
         let next = Process { incarnation: process.incarnation + 1, ..process.clone() };
         self.start_process(&next).await
     }
@@ -185,9 +185,9 @@ impl ActiveStep {
         let number = self.context.process_count(name) + progress.chaos.next_instance();
         let process = Process { worker: format!("{name}-{number}"), incarnation: 1 };
         progress.chaos.lock().scheduler.reserve(&self.id, &process);
-        progress.programs.retire(&process);
+        progress.supervisor.retire(&process);
         self.start_process(&process).await?;
-        self.release();
+        self.release_frame();
         let has_exited = || progress.exit_status(&process).is_some();
         self.wait_for_reaction(|| progress.is_ready(&process) || has_exited()).await;
         let outcome = if progress.is_ready(&process) {
@@ -196,7 +196,7 @@ impl ActiveStep {
             Err(format!("{process} did not subscribe"))
         };
         self.injection().record_action("scale up", outcome);
-        self.last().await;
+        self.stay_active().await;
         if self.stop(&process).await.is_err() {
             self.context.wait_for_exit(&process, Instant::now() + REACTION_TIMEOUT).await?;
         }
@@ -206,7 +206,7 @@ impl ActiveStep {
     async fn freeze(&self, process: &Process) -> Healing {
         // The frame stays held, as if the process had stopped just before it.
         let frozen = async {
-            self.last().await;
+            self.stay_active().await;
             Ok(Ok(String::from("the fault was healed")))
         };
         let thawed = freeze::inject(self.injection(), process, frozen).await?;
@@ -226,7 +226,9 @@ impl ActiveStep {
         let mut held: Vec<String> = self.event.iter().cloned().collect();
         if held.is_empty() {
             // The frame names no event, so any recent delivery to the process may be the one.
-            held.extend((1..=progress.feed.planned()).rev().take(RECENT_EVENTS).map(event_id));
+            held.extend(
+                (1..=progress.feed.planned_count()).rev().take(RECENT_EVENTS).map(event_id),
+            );
             held.retain(|event| progress.has_received(slow, event) && !is_redelivered(event));
         }
         handover::disconnect(context, slow);
@@ -239,17 +241,17 @@ impl ActiveStep {
         } else {
             Err(String::from("the wait for a redelivery ended"))
         };
-        self.last().await;
+        self.stay_active().await;
         self.injection().record_hold(slow, started.elapsed(), outcome);
         context.heal(ServerRole::Broker, Some(slow));
-        self.release();
+        self.release_frame();
         self.wait_for_proxy().await;
         Ok(String::from("the frame was released"))
     }
 
     async fn hold_frame(&self, process: &Process) -> Healing {
-        let held_for = self.last().await;
-        self.release();
+        let held_for = self.stay_active().await;
+        self.release_frame();
         let outcome = match (self.step.fault, self.wait_for_proxy().await) {
             (StepKind::DropFrame, Some(0)) => Ok("it was discarded and its connection reset"),
             (StepKind::DelayFrame, Some(1)) => Ok("it was forwarded"),
@@ -263,8 +265,8 @@ impl ActiveStep {
     async fn cut(&self, process: Option<&Process>) -> Healing {
         let how = self.step.cut.unwrap_or(NetworkFault::Refused);
         let active = async {
-            self.release();
-            self.last().await;
+            self.release_frame();
+            self.stay_active().await;
         };
         cut::inject(self.injection(), self.step.link(), process, how, active).await;
         Ok(String::from("the proxy forwards traffic again"))
@@ -272,7 +274,7 @@ impl ActiveStep {
 
     async fn fail_request(&self) -> Healing {
         let Some(action) = self.step.frame_action() else {
-            return self.missed("the step names no error");
+            return self.record_not_injected("the step names no error");
         };
         let context = &self.context;
         let chaos = &context.progress().chaos;
@@ -287,13 +289,13 @@ impl ActiveStep {
         if needs_reconnect {
             context.heal(ServerRole::Broker, None);
         }
-        self.release();
+        self.release_frame();
         let receipt = || chaos.lock().request_receipts.get(&self.id).cloned();
         self.wait_for_reaction(|| receipt().is_some()).await;
         chaos.lock().awaiting_request.take_if(|(id, _)| *id == self.id);
         let Some(receipt) = receipt() else {
             let error = action.error_name().unwrap_or_default();
-            return self.missed(&format!("no request could be answered with {error}"));
+            return self.record_not_injected(&format!("no request could be answered with {error}"));
         };
         self.injection().record(receipt);
         Ok(format!("later requests reach the {}", serialized_name(&self.step.link())))

@@ -121,7 +121,7 @@ fn require_absolute_time(validator: &mut Validator, route: &YamlPath, time: Opti
 fn validate_step_keys(validator: &mut Validator, route: &YamlPath, step: &Step) {
     let kind = step.fault;
     let name = serialized_name(&kind);
-    let stops_server = kind.server().is_some() && kind != StepKind::Partition;
+    let stops_server = kind.unavailable_server().is_some() && kind != StepKind::Partition;
     let is_instant = kind == StepKind::Unload || kind.fails_request();
     for (key, is_unused, condition) in [
         ("skip", step.skip.is_some() && step.at.is_none(), " without `at`"),

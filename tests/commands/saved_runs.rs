@@ -1,0 +1,239 @@
+//! Tests that the runs saved by earlier releases still work with every command that reads a run.
+
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+use serde_json::json;
+use tempfile::TempDir;
+
+use super::output_dirs::{edit_json, edit_plan, planned_unit_mut, read_json, without_engine};
+use crate::binary::{CliOutput, run};
+
+/// The unpacked runs `pass`, `fail` and `sweep` of revision 1, and `programs`, `chaos`, `merged`,
+/// `try-pass/out` and `try-fail/out` of revision 2.
+struct SavedRuns(TempDir);
+
+impl SavedRuns {
+    fn unpack() -> Self {
+        let dir = tempfile::tempdir().unwrap();
+        for name in ["4119861", "revision-2", "chaos", "a1d0913"] {
+            let mut tar = Command::new("tar");
+            tar.args(["-xzf", &format!("fixtures/saved-runs-{name}.tar.gz"), "-C"]).arg(dir.path());
+            assert!(tar.status().unwrap().success());
+        }
+        Self(dir)
+    }
+
+    fn path(&self, name: &str) -> String {
+        self.0.path().join(name).display().to_string()
+    }
+
+    /// Copies the passing run's report away from its evidence.
+    fn lone_report(&self) -> String {
+        let copy = self.path("baseline.json");
+        fs::copy(self.path("pass/report.json"), &copy).unwrap();
+        copy
+    }
+}
+
+#[track_caller]
+fn assert_stdout(output: &CliOutput, code: i32, text: &str) {
+    output.expect_exit_code(code);
+    assert!(output.stdout.contains(text), "no `{text}` in:\n{}{}", output.stdout, output.stderr);
+}
+
+#[test]
+fn saved_runs_verify() {
+    let saved = SavedRuns::unpack();
+    for name in ["pass", "fail", "sweep", "pass/conformance.yaml"] {
+        assert_stdout(&run(&["verify", &saved.path(name)]), 0, "text was not compared");
+    }
+    let hash = "45ef20e22cf3b647fa05e2490d4b62893de312738a460dea1186ecae33275f2a";
+    assert_stdout(&run(&["verify", &saved.path("pass"), "--expect", hash]), 0, "11 verdicts");
+    assert_stdout(&run(&["verify", &saved.path("programs")]), 0, "4 verdicts");
+}
+
+#[test]
+fn the_runs_of_the_second_release_verify_and_keep_their_exit_codes() {
+    let saved = SavedRuns::unpack();
+    run(&["verify", &saved.path("merged/conformance.yaml")]).expect_exit_code(0);
+    for (name, code) in [("merged", 0), ("try-pass/out", 0), ("try-fail/out", 1)] {
+        let dir = saved.path(name);
+        assert_stdout(&run(&["verify", &dir]), 0, "text was not compared");
+        run(&["judge", &dir]).expect_exit_code(code);
+        run(&["verify", &dir]).expect_exit_code(0);
+    }
+}
+
+/// Its history is compressed, judged in slices, and ends early after Ctrl-C.
+#[test]
+fn a_saved_chaos_run_verifies() {
+    let hash = "707381c2f9b30535a0ca7628874eb15b43ba3bc140587b23df0c115d1403e8d4";
+    let saved = SavedRuns::unpack();
+    assert_stdout(
+        &run(&["verify", &saved.path("chaos"), "--expect", hash]),
+        0,
+        "1 verdict matches",
+    );
+    run(&["judge", &saved.path("chaos")]).expect_exit_code(130);
+    let page = fs::read_to_string(saved.path("chaos/index.html")).unwrap();
+    assert!(page.contains("Largest backlog") && page.contains("3 faults confirmed"));
+}
+
+#[test]
+fn a_changed_outcome_or_count_does_not_verify() {
+    let saved = SavedRuns::unpack();
+    let report = "pass/report.json";
+    let conformance = "pass/conformance.yaml";
+    for (name, from, to, message) in [
+        ("fail/report.json", r#""outcome": "fail""#, r#""outcome": "pass""#, ".outcome"),
+        ("sweep/report.json", r#""outcome": "fail""#, r#""outcome": "pass""#, ".outcome"),
+        (report, r#""value": 20"#, r#""value": 21"#, ".counts."),
+        (report, r#""landed": true"#, r#""landed": false"#, ".landed"),
+        (report, r#""pass": 11"#, r#""pass": 12"#, "summary.pass"),
+        (report, r#""pass": 11"#, r#""pass": 0, "pass": 11"#, "duplicate key"),
+        (report, "shown: 3 events", "shown: 2 events", ".hazard_shown"),
+        (conformance, "result: partial", "result: success", "levels.core.result"),
+        (conformance, "passed: 11", "passed: 12", "counts.passed"),
+        (conformance, "shown: 3 events", "shown: 2 events", "hazards."),
+    ] {
+        let path = saved.path(name);
+        let original = fs::read_to_string(&path).unwrap();
+        fs::write(&path, original.replace(from, to)).unwrap();
+        assert_stdout(&run(&["verify", &path]), 1, message);
+        fs::write(&path, original).unwrap();
+    }
+}
+
+#[test]
+fn judge_gives_saved_runs_their_original_exit_codes() {
+    let saved = SavedRuns::unpack();
+    for (name, code) in [("pass", 0), ("fail", 1), ("sweep", 1)] {
+        let dir = saved.path(name);
+        run(&["judge", &dir]).expect_exit_code(code);
+        assert!(!Path::new(&dir).join("report.json.former").exists(), "{name}");
+        run(&["verify", &dir]).expect_exit_code(0);
+    }
+    let path = saved.path("pass/report.json");
+    let edited = fs::read_to_string(&path).unwrap().replace(r#""pass": 11"#, r#""pass": 12"#);
+    fs::write(path, edited).unwrap();
+    run(&["judge", &saved.path("pass")]).expect_exit_code(3);
+}
+
+#[test]
+fn saved_runs_can_be_compared() {
+    let saved = SavedRuns::unpack();
+    let [pass, fail, sweep] = ["pass", "fail", "sweep"].map(|name| saved.path(name));
+    assert_stdout(&run(&["diff", &sweep, &sweep]), 0, "6 stable fail");
+    assert_stdout(&run(&["diff", &pass, &fail, "--accept", "profile,missing"]), 1, "4 regressed");
+    assert_stdout(&run(&["compare", &pass, &fail, &sweep]), 0, "| outcome | pass | fail | fail |");
+    assert_stdout(
+        &run(&["report", "compare", &saved.path("pass/conformance.yaml")]),
+        0,
+        "**partial**",
+    );
+}
+
+#[test]
+fn rerun_plans_the_failed_cells_in_the_current_revision() {
+    let saved = SavedRuns::unpack();
+    for (name, cells) in [("fail", 4), ("sweep", 6)] {
+        let out = saved.path(&format!("{name}-again"));
+        without_engine(&["rerun", &saved.path(name), "--out", &out]).expect_exit_code(3);
+        let written = |file: &str| read_json(&Path::new(&out).join(file));
+        assert_eq!(written("plan.json")["cells"].as_array().unwrap().len(), cells);
+        assert_eq!(written("run.json")["revision"], 3);
+    }
+}
+
+#[test]
+fn diff_ignores_rewording_and_excludes_only_changed_scenarios() {
+    let saved = SavedRuns::unpack();
+    let baselines = [saved.path("pass"), saved.lone_report()];
+    let edited = SavedRuns::unpack();
+    let new = edited.path("pass");
+    let regenerate_report = || {
+        fs::remove_file(edited.path("pass/report.json")).unwrap();
+        run(&["judge", &new]).expect_exit_code(0);
+    };
+    let subject = json!("ack-timeout.inside-limit@pulsar-4.2.4+pulsar");
+    edit_plan(Path::new(&new), |plan| {
+        plan["cells"][0]["title"] = json!("Reworded");
+        planned_unit_mut(plan, &subject)["waits"][0]["what"] = json!("reworded");
+    });
+    regenerate_report();
+    for old in &baselines {
+        assert_stdout(&run(&["diff", old, &new]), 0, "11 stable pass");
+    }
+    edit_plan(Path::new(&new), |plan| {
+        planned_unit_mut(plan, &subject)["checks"][2]["effects"]["count"] = json!({"at_least": 1});
+    });
+    regenerate_report();
+    for old in &baselines {
+        let output = run(&["diff", old, &new, "--format", "text"]);
+        assert_stdout(&output, 3, "ack-timeout/inside-limit@pulsar");
+        assert_eq!(output.stdout.matches("scenario changed").count(), 1, "{}", output.stdout);
+        run(&["diff", old, &new, "--accept", "suites"]).expect_exit_code(0);
+    }
+}
+
+#[test]
+fn a_saved_report_is_a_baseline_for_the_shipped_suites() {
+    let saved = SavedRuns::unpack();
+    for baseline in [saved.path("pass"), saved.lone_report()] {
+        let output = without_engine(&["run", "suites", "--quiet", "--baseline", &baseline]);
+        assert_stdout(&output, 3, "newly inconclusive");
+        assert!(!output.stdout.contains("--accept suites"), "{}", output.stdout);
+    }
+}
+
+#[test]
+fn no_command_turns_an_interrupted_run_into_a_success() {
+    let saved = SavedRuns::unpack();
+    let [chaos, merged, merged_twice] = ["chaos", "merged", "again"].map(|name| saved.path(name));
+    for (from, to) in [(&chaos, &merged), (&merged, &merged_twice)] {
+        assert_stdout(
+            &run(&["report", "merge", from, "--out", to]),
+            130,
+            "the run was interrupted",
+        );
+        run(&["verify", to]).expect_exit_code(0);
+    }
+    let implementation = saved.path("implementation.yaml");
+    fs::write(&implementation, super::report::IMPLEMENTATION).unwrap();
+    for dir in [chaos.as_str(), merged_twice.as_str()] {
+        assert_stdout(&run(&["judge", dir]), 130, "the run was interrupted");
+        let junit = fs::read_to_string(Path::new(dir).join("junit.xml")).unwrap();
+        assert!(junit.contains(r#"<error message="the run was interrupted""#), "{junit}");
+        let conformance = run(&["report", "conformance", dir, "--implementation", &implementation]);
+        assert_stdout(&conformance, 0, "partial: the run ended early");
+        for format in ["text", "markdown", "json", "junit"] {
+            let arguments = ["diff", dir, dir, "--accept", "missing", "--format", format];
+            assert_stdout(&run(&arguments), 3, "ended early");
+        }
+        for subcommand in ["compare", "rerun"] {
+            let output = without_engine(&[subcommand, dir]);
+            assert!(output.expect_exit_code(3).stderr.contains("ended early"), "{}", output.stderr);
+        }
+    }
+}
+
+#[test]
+fn an_older_merge_without_the_early_end_verifies_and_reports_it() {
+    let saved = SavedRuns::unpack();
+    let [chaos, merged] = ["chaos", "merged"].map(|name| saved.path(name));
+    assert_stdout(&run(&["verify", &chaos]), 0, "ended early: the run was interrupted");
+    run(&["report", "merge", &chaos, "--out", &merged]).expect_exit_code(130);
+    edit_json(Path::new(&saved.path("merged/merged.json")), |index| {
+        index["revision"] = 2.into();
+    });
+    run(&["judge", &merged]).expect_exit_code(130);
+    run(&["verify", &merged]).expect_exit_code(0);
+    // A merge of revision 2 set `cancelled` only if it had left a cell inconclusive.
+    let path = saved.path("merged/report.json");
+    let report = fs::read_to_string(&path).unwrap();
+    fs::write(path, report.replace(r#""cancelled": true"#, r#""cancelled": false"#)).unwrap();
+    assert_stdout(&run(&["verify", &merged]), 0, "ended early: the run was interrupted");
+    run(&["judge", &merged]).expect_exit_code(130);
+}

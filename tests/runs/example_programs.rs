@@ -1,0 +1,76 @@
+//! Runs the unmodified consumers in `fixtures/programs`, from suites and with `try`. The correct
+//! ones pass, and each bug is reported.
+
+use std::process::Command;
+
+use super::binary::run;
+use super::engine::expect_cleaned_up;
+
+fn install_dependencies() {
+    let output = Command::new("fixtures/programs/install").output().expect("the script runs");
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+}
+
+#[test]
+#[ignore = "takes minutes; ci/extended runs it"]
+fn unmodified_consumers_are_judged_from_their_traffic_and_database() {
+    install_dependencies();
+    let output = run(&["run", "fixtures/programs"]);
+    let cells = output.expect_exit_code(0).cells();
+    assert_eq!(cells.len(), 4, "{}", output.stdout);
+    let report = output.report();
+    let summary = &report["summary"];
+    assert_eq!(summary["pass"], 4, "{}", output.stdout);
+    assert_eq!(summary["controls"], 4);
+    assert_eq!(summary["controls_caught"], 4);
+    for cell in &cells {
+        let findings = cell["findings"].as_array().expect("findings");
+        for (check, evidence_source) in [("deliveries", "wire"), ("effects", "ledger")] {
+            let finding = findings.iter().find(|finding| finding["check"] == check).expect(check);
+            assert_eq!(finding["grade"], evidence_source, "{cell:#}");
+        }
+    }
+    expect_cleaned_up(&output);
+}
+
+/// The SQL type of the order id, and the JSON template for that id in a message.
+type IdFormat = (&'static str, &'static str);
+
+const TEXT_ID: IdFormat = ("text", r#""{event}""#);
+
+/// Runs `try` on a payments script in a fresh directory. Returns the exit code and all output.
+fn try_payments_service(script: &str, (sql_type, id_template): IdFormat) -> (i32, String) {
+    let directory = tempfile::tempdir().expect("a temporary directory");
+    let suite_dir = directory.path().join("suite").display().to_string();
+    let schema_path = directory.path().join("schema.sql").display().to_string();
+    let schema = std::fs::read_to_string("fixtures/programs/payments/schema.sql").expect("SQL");
+    let schema = schema.replacen(" text PRIMARY KEY", &format!(" {sql_type} PRIMARY KEY"), 1);
+    std::fs::write(&schema_path, schema).expect("written");
+    let message = format!(r#"{{"id":{id_template},"customer":"{{key}}","cents":{{amount}}}}"#);
+    let mut arguments = vec!["try", "--quiet", "--broker", "kafka", "--dir", &suite_dir];
+    arguments.extend(["--workers", "fixtures/workers/rust", "--schema", &schema_path]);
+    arguments.extend(["--effects", "payments.order_id", "--message", &message]);
+    arguments.extend(["--env", "NODE_PATH=target/programs/payments/node_modules"]);
+    arguments.extend(["--env", "SESSION_TIMEOUT_MS=6000", "--", "node", script]);
+    let output = run(&arguments);
+    assert_eq!(run(&["validate", &suite_dir]).exit_code, 0, "the saved suite must be valid");
+    (output.exit_code, output.stdout + &output.stderr)
+}
+
+#[test]
+#[ignore = "takes minutes; ci/extended runs it"]
+fn try_judges_a_service_with_text_uuid_or_integer_ids() {
+    install_dependencies();
+    for id_format in [TEXT_ID, ("uuid", r#""{uuid}""#), ("integer", "{integer}")] {
+        let (exit_code, printed) =
+            try_payments_service("fixtures/programs/payments/payments.js", id_format);
+        let passed = printed.lines().filter(|line| line.ends_with(": passed")).count();
+        assert_eq!(exit_code, 0, "{printed}");
+        assert_eq!(passed, 11, "{printed}");
+        assert!(!printed.contains("the SQL has no event id"), "{printed}");
+    }
+    let (exit_code, printed) =
+        try_payments_service("fixtures/programs/payments/payments-hasty.js", TEXT_ID);
+    assert_eq!(exit_code, 1, "{printed}");
+    assert!(printed.contains("a statement hangs: FAILED, e-0007 lost"), "{printed}");
+}

@@ -1,0 +1,109 @@
+//! Runs `try` and `chaos`, the commands that generate their suite, on real servers.
+
+use serde_json::{Value, json};
+
+use super::binary::{CliOutput, run};
+use super::consumers::run_with_python;
+
+/// Runs a command line in a fresh directory, verifies its evidence and returns its cells.
+pub(super) fn run_and_verify(line: &str, exit_code: i32) -> Vec<Value> {
+    let directory = tempfile::tempdir().expect("a temporary directory");
+    let mut arguments: Vec<&str> = line.split(' ').collect();
+    arguments.insert(1, "--dir");
+    arguments.insert(2, directory.path().to_str().expect("UTF-8"));
+    let output = run_with_python(&arguments, &[]);
+    let output = CliOutput { out_dir: directory, ..output };
+    output.expect_exit_code(exit_code);
+    run(&["verify", output.path("out").to_str().expect("UTF-8")]).expect_exit_code(0);
+    output.cells_in("out")
+}
+
+/// The options and the command for a mode of the example service.
+fn service_arguments(mode: &str) -> String {
+    let directory = "fixtures/services/python";
+    let message = r#"{"id":"{event}","customer":"{key}","cents":{amount}}"#;
+    let options = format!("--schema {directory}/schema.sql --message {message} --settle 1");
+    format!("{options} -- python3 {directory}/consumer.py {mode}")
+}
+
+fn list(value: &Value) -> &[Value] {
+    value.as_array().expect("a list")
+}
+
+/// Returns the cell of a scenario, which must have this outcome, these kinds of fault with their
+/// receipts, and a caught negative control.
+pub(super) fn expect_cell<'a>(
+    cells: &'a [Value],
+    scenario: &str,
+    outcome: &str,
+    kinds: &[&str],
+) -> &'a Value {
+    let cell = cells.iter().find(|cell| cell["scenario"] == scenario).expect(scenario);
+    assert_eq!(cell["outcome"], outcome, "{cell:#}");
+    assert!(cell["cause"].is_null(), "{cell:#}");
+    assert_eq!(cell["controls"][0]["caught"], true, "{cell:#}");
+    let faults = list(&cell["faults"]);
+    assert_eq!(faults.len(), kinds.len(), "{cell:#}");
+    for (fault, kind) in faults.iter().zip(kinds) {
+        assert_eq!(fault["kind"], *kind, "{cell:#}");
+        assert_eq!(fault["landed"], true, "{cell:#}");
+        assert_ne!(fault["healed"], false, "{cell:#}");
+    }
+    cell
+}
+
+fn failed_checks(cell: &Value) -> Vec<&str> {
+    let failed = list(&cell["findings"]).iter().filter(|finding| finding["outcome"] == "violated");
+    failed.map(|finding| finding["check"].as_str().expect("a name")).collect()
+}
+
+#[test]
+#[ignore = "starts containers; ci/test runs it"]
+fn try_passes_a_correct_service_on_pulsar() {
+    let scenarios = ["killed-after-commit", "killed-before-ack", "ack-timeout"];
+    let options = format!("--broker pulsar --only {}", scenarios.join(","));
+    let cells = run_and_verify(&format!("try {options} {}", service_arguments("inbox")), 0);
+    assert_eq!(cells.len(), scenarios.len());
+    for scenario in scenarios {
+        let cell = expect_cell(&cells, &format!("try/{scenario}"), "pass", &["frame"]);
+        assert_eq!(cell["broker"]["name"], "pulsar");
+    }
+}
+
+#[test]
+#[ignore = "starts containers; ci/test runs it"]
+fn try_fails_a_faulty_service_on_kafka_only_after_its_commit() {
+    let options = "--broker kafka --only killed-before-commit,killed-after-commit";
+    let cells = run_and_verify(&format!("try {options} {}", service_arguments("no-dedup")), 1);
+    assert_eq!(cells.len(), 2);
+    expect_cell(&cells, "try/killed-before-commit", "pass", &["frame"]);
+    let cell = expect_cell(&cells, "try/killed-after-commit", "fail", &["frame"]);
+    assert_eq!(cell["broker"]["name"], "kafka");
+    assert_eq!(failed_checks(cell), ["state"]);
+    assert_eq!(cell["marks"]["doubled"], json!(["e-0007"]));
+    assert_eq!(cell["marks"]["lost"], json!([]));
+}
+
+/// The first kill of every seed comes after a commit, so this service must repeat a write.
+#[test]
+#[ignore = "starts containers; ci/test runs it"]
+fn chaos_fails_a_faulty_service_on_pulsar() {
+    let options = "--broker pulsar --events 20 --faults kill --fault-count 1 --no-shrink";
+    let cells = run_and_verify(&format!("chaos {options} {}", service_arguments("no-dedup")), 1);
+    let cell = expect_cell(&cells, "chaos/seed-1", "fail", &["kill"]);
+    assert_eq!(cell["broker"]["name"], "pulsar");
+    assert_eq!(failed_checks(cell), ["state"]);
+    assert!(!list(&cell["marks"]["doubled"]).is_empty(), "{cell:#}");
+    assert_eq!(cell["marks"]["lost"], json!([]));
+}
+
+/// The steps of this seed are far apart, so the runner keeps events for the second one.
+#[test]
+#[ignore = "starts containers; ci/test runs it"]
+fn chaos_passes_a_correct_consumer_through_a_partition_and_a_leader_loss() {
+    let faults = "--faults leader_loss,partition --fault-count 2 --seed 1";
+    let line = format!("chaos --broker kafka --nodes 3 {faults} --duration 10s --no-shrink");
+    let cells = run_and_verify(&line, 0);
+    let cell = expect_cell(&cells, "chaos/seed-1", "pass", &["partition", "leader_loss"]);
+    assert!(list(&cell["faults"]).iter().all(|fault| fault["healed"] == true), "{cell:#}");
+}

@@ -1,0 +1,114 @@
+//! The layer order, limits and names that the tidy rules enforce.
+
+/// Top-level modules, lowest first. A module may depend only on those before it.
+pub const LAYERS: &[&str] = &[
+    "names",
+    "wait",
+    "wire",
+    "evidence",
+    "spec",
+    "checks",
+    "suite",
+    "plan",
+    "crash",
+    "verdict",
+    "reports",
+    "saved",
+    "env",
+    "process",
+    "containers",
+    "proxy",
+    "brokers",
+    "workers",
+    "effects",
+    "faults",
+    "run",
+    "drivers",
+    "cli",
+    "compat",
+    "lib",
+    "main",
+];
+
+/// Modules that control servers or processes. No pure module may reach them.
+pub const LIVE: &[&str] =
+    &["env", "process", "containers", "proxy", "brokers", "workers", "effects", "faults", "run"];
+
+/// Modules whose output depends only on their input, so that a saved run can be judged again.
+pub const PURE: &[&str] = &[
+    "names", "wire", "evidence", "spec", "checks", "suite", "plan", "crash", "verdict", "reports",
+    "saved",
+];
+
+/// The only file of a pure module that may read the clock, because it timestamps each record.
+pub const RECORDER: &str = "src/evidence/recorder.rs";
+
+/// Names that no pure module may use.
+pub const IMPURE_NAMES: [&str; 11] = [
+    "tokio",
+    "async_trait",
+    "bollard",
+    "testcontainers",
+    "sqlx",
+    "rdkafka",
+    "reqwest",
+    "nix",
+    "rustix",
+    "Instant",
+    "SystemTime",
+];
+
+/// Paths that no pure module may use. `wait` is a low layer, but it reads the clock.
+pub const IMPURE_PATHS: [&str; 6] = [
+    "crate::wait",
+    "std::net",
+    "std::process",
+    "std::thread",
+    "std::time::Instant",
+    "std::time::SystemTime",
+];
+
+/// Each replaceable library, and the path prefixes of the files that may use it.
+pub const CONFINED_LIBRARIES: &[(&str, &[&str])] = &[
+    ("serde_saphyr", &["src/suite/", "src/workers/manifest"]),
+    ("granit_parser", &["src/suite/loading/expand/"]),
+    ("annotate_snippets", &["src/suite/", "src/workers/manifest"]),
+    ("quick_junit", &["src/reports/junit.rs"]),
+    ("indicatif", &["src/reports/progress.rs"]),
+    ("maud", &["src/reports/html/"]),
+    ("sqlx", &["src/effects/postgres/"]),
+    ("testcontainers", &["src/containers/"]),
+    ("bollard", &["src/containers/", "src/env/docker", "src/process/container.rs"]),
+    ("rdkafka", &["src/brokers/kafka"]),
+];
+
+pub const MAX_FILE_LINES: usize = 500;
+pub const MAX_FUNCTION_LINES: usize = 70;
+pub const MAX_COLUMNS: usize = 100;
+
+/// Forbidden file and directory names.
+pub const VAGUE_NAMES: [&str; 9] =
+    ["utils", "util", "manager", "managers", "helper", "helpers", "common", "misc", "stuff"];
+
+/// Generated files, which may name registries.
+pub const LOCK_FILES: [&str; 3] = ["Cargo.lock", "package-lock.json", "go.sum"];
+
+/// Registry addresses belong in the user's settings. `concat!` keeps them out of this file's text.
+pub const REGISTRY_HOSTS: [&str; 13] = [
+    concat!("docker", ".io/"),
+    concat!("ghcr", ".io"),
+    concat!("quay", ".io"),
+    concat!("gcr", ".io"),
+    concat!("public.ecr", ".aws"),
+    concat!("index.crates", ".io"),
+    concat!("static.crates", ".io"),
+    concat!("repo1.maven", ".org"),
+    concat!("repo.maven", ".apache.org"),
+    concat!("registry.npmjs", ".org"),
+    concat!("pypi", ".org"),
+    concat!("pythonhosted", ".org"),
+    concat!("proxy.golang", ".org"),
+];
+
+/// Absolute paths that exist only on one development machine.
+pub const MACHINE_PATHS: [&str; 2] = [concat!("/", "work/"), concat!("/tmp", "/w/")];
