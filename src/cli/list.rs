@@ -1,5 +1,6 @@
-//! `ackproof list`: lists the scenarios of suites, or the contract clauses that they cover. Nothing
-//! is planned, so no pins or workers are needed.
+//! `ackproof list`: lists the scenarios of suites, the delivery contract clauses that they cover,
+//! or the workers' client libraries. Nothing is planned, so no pins are needed, and only
+//! `--clients` needs workers.
 
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};

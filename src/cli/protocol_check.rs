@@ -29,8 +29,9 @@ const SUITE_FILES: [(&str, &str); 3] = [
     ("pins.yaml", "suites/pins.yaml"),
 ];
 
-/// Known deviations in these scenarios, by client library. A file is used only for a worker with
-/// that library, because a suite that names an unknown library is invalid.
+/// Known deviations in these scenarios, as `(client library, (file name, built-in source))`. A file
+/// is used only for a worker with that library, because a suite that names an unknown library is
+/// invalid.
 const DEVIATION_FILES: [(&str, (&str, &str)); 1] =
     [("kafkajs", ("kafkajs.yaml", "fixtures/conformance/kafkajs.yaml"))];
 
@@ -50,7 +51,8 @@ pub async fn check_worker(target: &WorkerUnderTest) -> u8 {
         Ok(manifests) => manifests,
         Err(problems) => return output::report_problems(&problems),
     };
-    // Each other client version is a separate build, which is tested by the runs that pin it.
+    // Probes only the default client version. Every other version is a separate build, which is
+    // tested by the runs that pin it.
     manifests.retain(|(manifest, _)| manifest.is_usual);
     let mut failed_probes = 0;
     for (manifest, dir) in &manifests {

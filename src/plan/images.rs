@@ -1,4 +1,5 @@
-//! Assigns the images that pins name to the servers of a plan.
+//! Reads the custom container images in pins files and `--pin` values, and assigns them to the
+//! servers of a plan.
 
 use std::collections::BTreeMap;
 
@@ -10,8 +11,8 @@ use crate::suite::problem::{Problem, ProblemDetails};
 use crate::suite::rule::Rule;
 use crate::suite::server_pin::{self, IMAGE_HELP};
 
-/// `ServerKey::settings` holds a pin's image as JSON, under this prefix and the pin. That is not a
-/// valid setting name, so older releases fail instead of testing the upstream image.
+/// `ServerKey::settings` holds a pin's image as JSON, under this prefix followed by the pin. Such a
+/// key is not a valid setting name, so older releases fail instead of testing the upstream image.
 const KEY_PREFIX: &str = "ackproof:image:";
 
 pub(crate) fn is_image_setting(setting: &str) -> bool {
@@ -37,7 +38,7 @@ pub(crate) fn visit_image_commands(
     }
 }
 
-/// A `--pin` value as `NAME=VERSION`.
+/// Reduces a `--pin` value, which may name an image, to `NAME=VERSION`.
 pub(super) fn without_image(text: &str) -> String {
     match text.split_once('=') {
         Some((name, pin)) => format!("{name}={}", server_pin::version(pin)),
@@ -54,7 +55,8 @@ fn servers(plan: &mut Plan) -> impl Iterator<Item = &mut ServerKey> {
 pub(super) struct Images(BTreeMap<(ServerKind, String), ServerImage>);
 
 impl Images {
-    /// Also returns the request with plain versions in place of images.
+    /// Collects the images of the pins files and of `--pin`. Also returns the request with plain
+    /// versions in place of images.
     pub(super) fn read(
         loaded: &LoadedFiles,
         request: &Request,

@@ -7,7 +7,8 @@ use crate::suite::manifest::{ClientManifest, MissingCapability};
 use crate::suite::model::Scenario;
 use crate::suite::vocabulary::{OPTIONAL_CAPABILITIES, capability_applies_to};
 
-/// The other optional capabilities concern the producer's client.
+/// The optional capabilities that are looked up in the consumer's client. All others are looked up
+/// in the producer's client, if the unit has a separate one.
 const CONSUMER_CAPABILITIES: [&str; 2] = ["batched_handling", "handler_threads"];
 
 pub(super) fn missing_capability(
@@ -36,8 +37,8 @@ pub(super) fn missing_capability(
         if is_listed || !is_needed(name) || !capability_applies_to(name, target.broker) {
             return None;
         }
-        let declared = client.lacks.iter().find(|lack| lack.capability == name).cloned();
-        Some(declared.unwrap_or_else(|| MissingCapability {
+        let declared_lack = client.lacks.iter().find(|lack| lack.capability == name).cloned();
+        Some(declared_lack.unwrap_or_else(|| MissingCapability {
             capability: name.to_owned(),
             reason: format!("the worker for {} does not implement it", client.library),
             url: String::from("docs/worker-protocol.md"),

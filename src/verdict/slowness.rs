@@ -1,4 +1,5 @@
-//! Withdraws the violations that slowness explains. Losses and duplicates always count.
+//! Withdraws the check violations that late events explain, and finds the events that an overloaded
+//! machine made late. Losses and duplicates still count, unless only the final state is judged.
 
 use std::collections::BTreeSet;
 
@@ -22,35 +23,36 @@ const SAFETY_CHECKS: [&str; 9] = [
     "published",
     "takes_over",
 ];
-/// Checks that add up several events, so that one unfinished event can fail them on others.
+/// Checks that add up several events, so one unfinished event can make them report other events.
 const AGGREGATE_CHECKS: [&str; 5] = ["agrees", "issued", "numbers", "reconciled", "sums"];
 
-/// Removes the late events from the failed findings. One with no event left becomes indeterminate.
+/// Removes the late events from the failed findings. A finding with no event left becomes
+/// indeterminate.
 pub(super) fn withdraw_violations(
     unit: &Unit,
-    marks: &EventAnomalies,
+    anomalies: &EventAnomalies,
     late_events: &BTreeSet<String>,
     findings: &mut [Finding],
 ) {
     // Row counts prove nothing about a service that is judged by its final state.
     let is_lost_or_duplicated = |event: &String| {
         unit.state_check().is_none()
-            && (marks.lost.contains(event) || marks.doubled.contains(event))
+            && (anomalies.lost.contains(event) || anomalies.doubled.contains(event))
     };
     for finding in findings {
         let check = finding.check.as_str();
         if finding.result != FindingResult::Violated || SAFETY_CHECKS.contains(&check) {
             continue;
         }
-        let mut proven = finding.events.clone();
-        proven.retain(|event| {
+        let mut proven_events = finding.events.clone();
+        proven_events.retain(|event| {
             let is_explained = late_events.contains(event) || AGGREGATE_CHECKS.contains(&check);
             !is_explained || is_lost_or_duplicated(event)
         });
-        if proven.is_empty() {
+        if proven_events.is_empty() {
             finding.result = FindingResult::Indeterminate;
         } else {
-            finding.events = proven;
+            finding.events = proven_events;
         }
     }
 }

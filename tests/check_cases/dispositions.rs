@@ -1,5 +1,8 @@
-//! Cases for `conserved` and `lost`, which judge each event's final state (its disposition): an
-//! effect, a dead letter, backlog and so on. An event that can still be redelivered is not lost.
+//! Test cases for the checks `conserved` and `lost`, which judge each event's final state (its
+//! disposition): an effect, a dead letter, backlog and so on. An event that can still be
+//! redelivered is not lost.
+//!
+//! A message's position is `partition@offset` on Kafka and `ledger:entry` on Pulsar.
 
 use ackproof::checks::Scope;
 use ackproof::evidence::cursor::{Cursor, SharePartitionState};
@@ -31,7 +34,7 @@ fn unacked() -> HistoryBuilder {
     in_log().and(final_cursor(committed(0)))
 }
 
-/// Event 1 was published to Pulsar, acknowledged and trimmed.
+/// Event 1 was published to Pulsar, acknowledged, and then deleted (trimmed) by the broker.
 fn trimmed() -> HistoryBuilder {
     HistoryBuilder::new()
         .extend([planned(1), confirmed(1, "7:0")])

@@ -24,7 +24,7 @@ fn compare(old: &Report, new: &Report) -> Diff {
 
 #[test]
 fn regression_matches_its_golden_files() {
-    // In the second run, a negative control stands in for a client with a regression.
+    // In the second run, a deliberately faulty worker stands in for a client with a regression.
     let diff = compare(&saved_report("sigkill"), &saved_report("sigkill-ack-then-effect"));
     assert_eq!(diff.verdict, Verdict::Regression);
     assert_golden_report("worse-client.diff", &diff.text(Style::Plain));

@@ -1,5 +1,6 @@
 //! Puts a hundred injection payloads into every free-text string of a report and into a worker's
-//! log. Each of the five formats must keep the structure that it has with harmless text.
+//! log. The HTML, JUnit, Markdown, console and JSON reports must keep the structure that they have
+//! with harmless text.
 
 use ackproof::reports::html::{self, Logs};
 use ackproof::reports::logs::LogTail;
@@ -9,7 +10,7 @@ use serde_json::Value;
 
 use super::{console_text, is_xml_char, sample, without_code};
 
-/// None has `@` before `~` or `#`, because those characters legitimately structure a cell id.
+/// No payload has `@` before `~` or `#`, because those characters separate the parts of a cell id.
 const BASE_PAYLOADS: [&str; 25] = [
     "<script>alert(1)</script>",
     "</script><script>alert(1)</script>",

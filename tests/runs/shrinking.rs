@@ -8,8 +8,8 @@ fn a_duplicate_is_found_and_shrunk_to_one_fault() {
     let directory = tempfile::tempdir().expect("a temporary directory");
     let shrunk_suite = directory.path().join("shrunk-seed-1-rdkafka.yaml");
     let run_chaos = |options: &str| {
-        let line = "chaos --broker kafka --pattern no-inbox --events 100 --fault-count 3";
-        let mut arguments: Vec<&str> = line.split(' ').chain(options.split(' ')).collect();
+        let command = "chaos --broker kafka --pattern no-inbox --events 100 --fault-count 3";
+        let mut arguments: Vec<&str> = command.split(' ').chain(options.split(' ')).collect();
         arguments.extend(["--faults", "kill", "--dir", directory.path().to_str().expect("UTF-8")]);
         run(&arguments).expect_exit_code(1).stdout.clone()
     };
@@ -23,7 +23,7 @@ fn a_duplicate_is_found_and_shrunk_to_one_fault() {
     }
     let replay = || run(&["run", shrunk_suite.to_str().expect("UTF-8")]);
     replay().expect_exit_code(1);
-    let faulty = std::fs::read_to_string(&shrunk_suite).expect("a suite");
-    std::fs::write(&shrunk_suite, faulty.replace("no-inbox", "inbox")).expect("written");
+    let faulty_suite = std::fs::read_to_string(&shrunk_suite).expect("a suite");
+    std::fs::write(&shrunk_suite, faulty_suite.replace("no-inbox", "inbox")).expect("written");
     replay().expect_exit_code(0);
 }

@@ -1,4 +1,4 @@
-//! The scenarios of `try`, chosen from the service's options and its fault-free traffic.
+//! Builds the scenarios of `ackproof try` from the service's options and its fault-free traffic.
 //! To add one, pass its id, title and fault to [`Scenarios::with_fault`] in one of the groups that
 //! [`Scenarios::all`] lists.
 
@@ -29,9 +29,11 @@ use crate::suite::model::{
 use crate::wire::SqlError;
 
 const FAULT_ID: &str = "fault";
-/// Longer than the usual auto-commit interval of 5 s.
-const HANG: DurationSpec = DurationSpec::Ms(7000);
-const COMMITS_MAX: u32 = 8;
+/// How long a worker waits for a response before it is killed. This is longer than the usual
+/// auto-commit interval of 5 s.
+const HANG_DURATION: DurationSpec = DurationSpec::Ms(7000);
+/// Faults are injected at no more than this many database commits of one event.
+const MAX_TESTED_COMMITS: u32 = 8;
 
 pub(super) struct Scenarios<'a> {
     pub service: &'a Service,
@@ -41,7 +43,7 @@ pub(super) struct Scenarios<'a> {
 impl Scenarios<'_> {
     pub(super) fn all(&self) -> Vec<Scenario> {
         let Self { service, traffic } = self;
-        // The saved suite writes the others as changes to this one, which has no fault.
+        // This scenario has no fault. The saved suite writes all later ones as changes to it.
         let mut scenarios = vec![self.published_twice()];
         if traffic.commits > 0 {
             scenarios.extend(self.database_faults());
@@ -73,7 +75,7 @@ impl Scenarios<'_> {
         let Self { service, traffic } = self;
         let gaps = [
             (traffic.commits == 0, "database faults: no commit was seen"),
-            (traffic.commits > COMMITS_MAX, "commits after the eighth of one event"),
+            (traffic.commits > MAX_TESTED_COMMITS, "commits after the eighth of one event"),
             (
                 !traffic.sql_has_event_id && traffic.commits > 0,
                 "a specific event's commits: the SQL has no event id, so the first ones were used",
@@ -101,10 +103,10 @@ impl Scenarios<'_> {
 
     fn database_faults(&self) -> Vec<Scenario> {
         let at = |frame: &str, nth| self.at_database(frame, self.service.target_event(), nth);
-        let hang = kill_while_hanging(at("Statement", 1), HANG);
+        let hang = kill_while_hanging(at("Statement", 1), HANG_DURATION);
         let mut scenarios =
             vec![self.with_fault("killed-at-work", "Killed while a statement hangs", hang)];
-        for nth in 1..=self.traffic.commits.min(COMMITS_MAX) {
+        for nth in 1..=self.traffic.commits.min(MAX_TESTED_COMMITS) {
             let (suffix, commit) = match self.traffic.commits {
                 1 => (String::new(), String::from("COMMIT")),
                 count => (format!("-{nth}"), format!("COMMIT {nth} of {count}")),
@@ -243,7 +245,7 @@ impl Scenarios<'_> {
             BrokerKind::Pulsar => ["Send", "SendReceipt"],
         };
         let at = |frame: &str| self.at_broker(publisher, frame, FrameSelector::Nth(1));
-        let before = kill_while_hanging(at(request), HANG);
+        let before = kill_while_hanging(at(request), HANG_DURATION);
         let after = frame_fault(at(response), DieBefore);
         [("before", before), ("after", after)].map(|(side, fault)| {
             let id = format!("{prefix}-killed-{side}-publish");
@@ -336,7 +338,7 @@ fn frame_spec(trigger: FrameTrigger, action: FrameAction) -> FrameSpec {
     FrameSpec { id: FAULT_ID.to_owned(), worker, frame, which, action, held_for: None, then }
 }
 
-fn withhold(id: &str, piece: WithheldResource, heal_in: Option<&str>) -> FaultSpec {
+fn withhold(id: &str, resource: WithheldResource, heal_in: Option<&str>) -> FaultSpec {
     let heal_in = heal_in.map(str::to_owned);
-    FaultSpec::Withhold(WithholdSpec { id: id.to_owned(), piece, heal_in })
+    FaultSpec::Withhold(WithholdSpec { id: id.to_owned(), piece: resource, heal_in })
 }

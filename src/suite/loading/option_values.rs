@@ -1,4 +1,5 @@
-//! Respells option values, whose types come from worker manifests instead of the suite schema.
+//! Rewrites option values in a spelling that a client accepts, such as `true` for `True`. Their
+//! types come from worker manifests instead of the suite schema.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +9,8 @@ use crate::suite::client_libraries::ClientLibraries;
 use crate::suite::options::ClientOptions;
 use crate::suite::{LoadedFiles, options};
 
-/// Replaces each value that no known client accepts with an equivalent that one does.
+/// Replaces each value that no known client accepts with an equivalent that one does. Also
+/// lowercases `true` and `false` in the settings of topologies and negative controls.
 pub(crate) fn respell_options(loaded: &mut LoadedFiles) {
     let libraries = &loaded.libraries;
     for scenario in loaded.suites.iter_mut().flat_map(|suite| &mut suite.file.scenarios) {

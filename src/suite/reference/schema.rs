@@ -1,5 +1,6 @@
 //! Derives the JSON Schemas (draft 2020-12) of the YAML files from their Rust types, for editors
-//! and other tools. Descriptions and rules belong on those types, so that the two cannot disagree.
+//! and other tools. Descriptions and rules belong on those types, so that a schema cannot
+//! disagree with its type.
 
 use std::borrow::Cow;
 use std::marker::PhantomData;
@@ -62,7 +63,7 @@ pub fn schema(kind: FileKind) -> Value {
 /// The schema of a file after its variables are expanded.
 pub fn expanded_schema(kind: FileKind) -> Value {
     match kind {
-        FileKind::Suite => with_defaults(schema_of::<SuiteFile>()),
+        FileKind::Suite => with_defaulted_keys_optional(schema_of::<SuiteFile>()),
         FileKind::Pins => schema_of::<PinsFile>(),
         FileKind::Profile => schema_of::<ProfileFile>(),
         FileKind::Deviations => schema_of::<DeviationsFile>(),
@@ -71,8 +72,8 @@ pub fn expanded_schema(kind: FileKind) -> Value {
     }
 }
 
-/// Makes the keys optional that the loader fills in.
-fn with_defaults(mut schema: Value) -> Value {
+/// Marks a key as optional if the loader has a default for it.
+fn with_defaulted_keys_optional(mut schema: Value) -> Value {
     for (name, keys) in DEFAULTED_KEYS {
         let required = schema.pointer_mut(&format!("/$defs/{name}/required"));
         if let Some(Value::Array(required)) = required {

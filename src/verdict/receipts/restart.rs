@@ -18,6 +18,7 @@ pub(super) fn confirm(
     history: &History,
     scope: &Scope,
 ) -> Receipt {
+    // Describes what was happening when the server went down.
     let occasion = match (&spec.at, spec.alone_for) {
         (Some(at), _) => {
             frame::affected_frames(&at.as_sever_fault(&spec.id), stages, history)?.first
@@ -43,6 +44,7 @@ pub(super) fn confirm(
     Ok(format!("{receipt}, while {occasion}; probe result: {}", outage.probe_result))
 }
 
+/// Confirms the outage of a `chaos` step, without checking its trigger or its duration.
 pub(super) fn confirm_step(step: &Step, stages: &Stages<'_>) -> Receipt {
     let Some((_, FaultStage::ServerDown { then: container, .. })) = stages.first() else {
         return Err(String::from(NO_EFFECT));
@@ -72,11 +74,13 @@ impl<'a> Outage<'a> {
     /// Fails unless the server went down as `how` asks, and did not respond until it was back.
     fn find(server: &'a str, how: ShutdownMode, stages: &Stages<'a>) -> Result<Self, String> {
         let down = stages.iter().find(|(_, stage)| matches!(stage, FaultStage::ServerDown { .. }));
-        let Some((down_seq, FaultStage::ServerDown { before, then })) = down.copied() else {
+        let Some((down_seq, FaultStage::ServerDown { before, then: while_down })) = down.copied()
+        else {
             return Err(format!("{server} was not taken down"));
         };
         check_frame_held(stages)?;
-        let shutdown = confirm_down(how, then).map_err(|reason| format!("{server} {reason}"))?;
+        let shutdown =
+            confirm_down(how, while_down).map_err(|reason| format!("{server} {reason}"))?;
         let back = stages.iter().find(|(_, stage)| matches!(stage, FaultStage::ServerBack { .. }));
         let Some((back_seq, FaultStage::ServerBack { now, down_ms, told, answered })) =
             back.copied()

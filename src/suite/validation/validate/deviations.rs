@@ -1,5 +1,6 @@
-//! Validates known deviations, in a scenario's `known` list and in `kind: deviations` files. Each
-//! has to name a check that runs and versions that are pinned, and has to expire.
+//! Validates known deviations: check failures that are expected from an upstream bug, listed under
+//! a scenario's `known` key or in a `kind: deviations` file. Each has to name a check that runs and
+//! versions that are pinned, and has to expire.
 
 use jiff::ToSpan;
 use jiff::civil::Date;
@@ -25,7 +26,8 @@ const MAX_EXPIRY_YEARS: i32 = 2;
 const MAX_DEVIATIONS: usize = 200;
 /// The limit for one deviation, because each glob is matched against every scenario.
 const MAX_GLOBS: usize = 64;
-/// Further entries of a scenario's `known` list are not compared, and are reported separately.
+/// The number of entries in a scenario's `known` list that are searched for duplicates. A longer
+/// list is reported separately.
 const MAX_KNOWN: usize = 64;
 
 pub(super) fn validate_known(validator: &mut Validator) {
