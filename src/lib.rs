@@ -3,6 +3,13 @@
 //! Use [`load`] to read suites, [`build_plan`] to resolve them into cells, and [`judge`] to
 //! recompute the verdicts of a saved run. None of them needs a server or the `servers` feature.
 //!
+//! The source uses a few terms throughout; `docs/architecture.md` is a tour of the modules.
+//!
+//! - A *cell* is one scenario on one set of *pinned* versions, and has one verdict.
+//! - A *unit* is one execution: the cell's subject, or a *negative control* that must fail.
+//! - A *history* is a unit's recorded evidence. Checks turn it into *findings*.
+//! - A *receipt* is the evidence that a fault took effect.
+//!
 //! ```
 //! use ackproof::{Outcome, Request};
 //!

@@ -188,9 +188,10 @@ impl Pin {
         process: &Process,
         role: Option<Role>,
     ) -> Option<&'a Self> {
-        let worker_pin = pins.iter().find(
-            |pin| matches!(&pin.subject, PinSubject::Worker { name, .. } if process.belongs_to(name)),
-        );
+        let worker_pin = pins.iter().find(|pin| match &pin.subject {
+            PinSubject::Worker { name, .. } => process.belongs_to(name),
+            _ => false,
+        });
         let publishes = role.is_some_and(Role::publishes);
         let producer_pin =
             pins.iter().find(|pin| publishes && matches!(pin.subject, PinSubject::Producer(_)));

@@ -116,9 +116,10 @@ fn unmet_on_kafka(unit: &Unit, settings: &BrokerSettings) -> Option<String> {
     {
         return Some(required_setting(&format!("group.min.session.timeout.ms: {shortest}")));
     }
-    let withholds_dlq = unit.faults.iter().any(
-        |fault| matches!(fault, FaultSpec::Withhold(spec) if spec.piece == WithheldResource::DeadLetterTopic),
-    );
+    let withholds_dlq = unit.faults.iter().any(|fault| match fault {
+        FaultSpec::Withhold(spec) => spec.piece == WithheldResource::DeadLetterTopic,
+        _ => false,
+    });
     (withholds_dlq && settings.creates_topics.unwrap_or(true))
         .then(|| required_setting("auto.create.topics.enable: false"))
 }

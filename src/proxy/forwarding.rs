@@ -79,7 +79,9 @@ pub(super) async fn forward_connection(
         tokio::select! {
             outcome = forwarding => match outcome {
                 Ok(_) => return Ok(()),
-                Err(error) if error.kind() == ErrorKind::ConnectionAborted => NetworkCondition::Refused,
+                Err(error) if error.kind() == ErrorKind::ConnectionAborted => {
+                    NetworkCondition::Refused
+                }
                 Err(error) => return Err(error),
             },
             condition = connection.wait_until_broken() => condition,

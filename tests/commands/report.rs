@@ -13,8 +13,8 @@ use crate::run_fixture::assertions::add_duplicate_effect;
 use crate::run_fixture::{CONTROL, RunFixture, SUBJECT};
 
 /// The contents of a file for `--implementation`.
-pub const IMPLEMENTATION: &str = "organization: Example\nproject: client\nurl: https://example.org\n\
-                   version: 1.2.0\ncontact: team@example.org\n";
+pub const IMPLEMENTATION: &str = "organization: Example\nproject: client\n\
+    url: https://example.org\nversion: 1.2.0\ncontact: team@example.org\n";
 
 fn arg(path: &Path) -> &str {
     path.to_str().unwrap()

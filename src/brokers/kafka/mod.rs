@@ -77,12 +77,16 @@ impl KafkaObserver {
     }
 
     /// Runs a blocking librdkafka call with the readers' consumer.
-    async fn query_topic<T: Send + 'static>(
+    async fn query_topic<T, F>(
         &self,
         operation: &str,
         topic: &str,
-        call: impl FnOnce(&ObserverConsumer, &str) -> Result<T, KafkaError> + Clone + Send + 'static,
-    ) -> Result<T, BrokerError> {
+        call: F,
+    ) -> Result<T, BrokerError>
+    where
+        T: Send + 'static,
+        F: FnOnce(&ObserverConsumer, &str) -> Result<T, KafkaError> + Clone + Send + 'static,
+    {
         let topic = topic.to_owned();
         let query = move |consumer: &ObserverConsumer| call(consumer, &topic);
         self.clients.call(&self.reader_group, operation, query).await

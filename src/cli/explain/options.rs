@@ -11,7 +11,7 @@ const USED_AT: &str = "  used at:
     suite: scenarios[].workers.NAME.client_options.LIBRARY
 ";
 
-/// Descriptions of [`options::OWN`].
+/// Descriptions of [`options::WORKER_OPTIONS`].
 const WORKER_OPTIONS: &[(&str, &str)] = &[
     ("attempt_backoff_ms", "Delay after each failed attempt. The last value of a list repeats."),
     ("dead_letter_owner", "Value of the `dl_owner` property on DLQ messages."),

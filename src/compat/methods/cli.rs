@@ -22,8 +22,8 @@ mod format {
 }
 
 mod explanations {
-    use crate::Problem;
     use crate::cli::explain::Explanations;
+    use crate::suite::Problem;
 
     impl Explanations {
         pub fn of(&self, name: &str) -> Result<String, Problem> {

@@ -1,9 +1,9 @@
 //! Released names of the methods in `suite`.
 
-use crate::Problem;
 use crate::checks::CheckSpec;
 use crate::names::{BrokerKind, EventSet, Role};
 use crate::spec::duration::DurationSpec;
+use crate::suite::Problem;
 use crate::suite::client_libraries::{ClientLibraries, ClientLibrary};
 use crate::suite::control_spec::{ControlOverrides, ControlSpec};
 use crate::suite::effective_scenario::EffectiveScenario;

@@ -20,36 +20,38 @@ const MAX_CAPTION_CHARS: usize = 120;
 /// The most events, or ranges of events, that a caption names.
 const MAX_NAMED: usize = 3;
 
-pub(super) fn first_row_of(course: &Timeline, event: &str) -> Option<usize> {
-    course.moments.iter().position(|entry| entry.events.iter().any(|id| id == event))
+pub(super) fn first_row_of(timeline: &Timeline, event: &str) -> Option<usize> {
+    timeline.moments.iter().position(|entry| entry.events.iter().any(|id| id == event))
 }
 
-pub(super) fn timeline(cell_index: usize, course: &Timeline) -> Markup {
-    let subject = match course.told.as_slice() {
+pub(super) fn timeline(cell_index: usize, timeline: &Timeline) -> Markup {
+    let subject = match timeline.told.as_slice() {
         [] => String::from("the run"),
         [event] => escape_line(event),
         events => format!("{} events", events.len()),
     };
     let row_id = |row: usize| Some(format!("c{cell_index}m{row}"));
     html! {
-        @if !course.moments.is_empty() {
+        @if !timeline.moments.is_empty() {
             h4 { "Timeline of " (subject) }
-            (draw("Timeline", course, &course.moments, row_id))
+            (draw("Timeline", timeline, &timeline.moments, row_id))
             p.soft {
                 "Hollow markers are self-reported by a worker; filled ones were observed by the "
                 "runner. Times are seconds since the first entry, on the runner's clock."
-                @if course.untold > 0 { " Not shown: " (format_count(course.untold, "more event")) "." }
+                @if timeline.untold > 0 {
+                    " Not shown: " (format_count(timeline.untold, "more event")) "."
+                }
             }
         }
     }
 }
 
-pub(super) fn broker_traffic(course: &Timeline) -> Markup {
+pub(super) fn broker_traffic(timeline: &Timeline) -> Markup {
     html! {
-        @if !course.frames.is_empty() {
+        @if !timeline.frames.is_empty() {
             details {
                 summary { "Broker traffic at the proxy around the fault" }
-                (draw("Broker traffic", course, &course.frames, |_| None))
+                (draw("Broker traffic", timeline, &timeline.frames, |_| None))
             }
         }
     }
@@ -58,27 +60,28 @@ pub(super) fn broker_traffic(course: &Timeline) -> Markup {
 /// `row_id` gives the HTML id of a row, for links to it.
 fn draw(
     name: &str,
-    course: &Timeline,
+    timeline: &Timeline,
     entries: &[TimelineEntry],
     row_id: impl Fn(usize) -> Option<String>,
 ) -> Markup {
     // Both diagrams of a cell have the same time origin.
-    let start_us = course.moments.first().map_or(0, |entry| entry.at_us);
-    let captions: Vec<String> = entries.iter().map(|entry| caption(entry, &course.told)).collect();
+    let start_us = timeline.moments.first().map_or(0, |entry| entry.at_us);
+    let captions: Vec<String> =
+        entries.iter().map(|entry| caption(entry, &timeline.told)).collect();
     let caption_width = |(entry, caption): (&TimelineEntry, &String)| {
         let char_width =
             if entry.kind == TimelineEntryKind::End { BOLD_CHAR_WIDTH } else { CHAR_WIDTH };
         caption.chars().count() * char_width
     };
-    let caption_x = column_x(course.lanes.len()) - COLUMN_WIDTH / 3;
+    let caption_x = column_x(timeline.lanes.len()) - COLUMN_WIDTH / 3;
     let width = caption_x + entries.iter().zip(&captions).map(caption_width).max().unwrap_or(0);
     let height = HEADER_HEIGHT + ROW_HEIGHT * entries.len() + 8;
     html! {
         div.scroll tabindex="0" role="group" aria-label=(name) {
-            svg class={ "timeline lanes" (course.lanes.len()) } width=(width) height=(height)
+            svg class={ "timeline lanes" (timeline.lanes.len()) } width=(width) height=(height)
                 viewBox={ "0 0 " (width) " " (height) } {
                 g aria-hidden="true" {
-                    @for (column, participant) in course.lanes.iter().enumerate() {
+                    @for (column, participant) in timeline.lanes.iter().enumerate() {
                         @let x = column_x(column);
                         text.lane x=(x) y="16" { (text::escape_line_max(participant, 8)) }
                         path.life d={ "M" (x) " 24V" (height) } {}
@@ -90,7 +93,7 @@ fn draw(
                         g role="listitem" id=[row_id(row)] class=[css_class(entry.kind)]
                             transform={ "translate(0 " (y) ")" } {
                             text.at x="76" { (format_time(entry.at_us.saturating_sub(start_us))) }
-                            (marker(entry, course.lanes.len()))
+                            (marker(entry, timeline.lanes.len()))
                             text x=(caption_x) { (caption) }
                         }
                     }

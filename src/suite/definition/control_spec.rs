@@ -18,7 +18,7 @@ use crate::suite::model::{
     DeadLetterMode, DeadLetterTopology, OnDeadLetterFailure, SubscriptionType,
 };
 use crate::suite::program::ProgramSpec;
-use crate::suite::schema::{CheckName, Id, Instead, Keyed, PatternName, Scalar, Word};
+use crate::suite::schema::{CheckName, Id, Keyed, OptionOverride, PatternName, SafeName, Scalar};
 
 /// A negative control: a deliberate defect that a named check must catch.
 #[derive(Debug, Clone, Deserialize, serde::Serialize, JsonSchema)]
@@ -142,7 +142,7 @@ pub struct WorkerOverrides {
     pub options: BTreeMap<BrokerKind, BTreeMap<String, String>>,
     /// Client option overrides, by client library.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    #[schemars(with = "BTreeMap<Word, BTreeMap<String, Instead>>")]
+    #[schemars(with = "BTreeMap<SafeName, BTreeMap<String, OptionOverride>>")]
     pub client_options: BTreeMap<String, BTreeMap<String, Option<String>>>,
     /// Overrides the number of processes.
     #[serde(default)]

@@ -16,7 +16,7 @@ use crate::suite::options::ClientOptions;
 use crate::suite::pins::version_problem;
 use crate::suite::problem::{Problem, suggest};
 use crate::suite::rule::Rule;
-use crate::suite::schema::{CapabilityName, Keyed, PatternName, Scalar, URL_PATTERN, Word};
+use crate::suite::schema::{CapabilityName, Keyed, PatternName, SafeName, Scalar, URL_PATTERN};
 use crate::suite::source::{SourceFile, YamlPath};
 use crate::suite::vocabulary::{
     CAPABILITIES, OPTIONAL_PATTERNS, capability_applies_to, is_image_reference, is_safe_name,
@@ -49,7 +49,7 @@ pub struct WorkerManifest {
     /// Identifies a worker manifest.
     pub kind: WorkerKind,
     /// The worker's name in cells and reports.
-    #[schemars(with = "Word")]
+    #[schemars(with = "SafeName")]
     pub name: String,
     /// The programming language, as reported in the worker's `hello` message.
     pub language: String,
@@ -164,7 +164,7 @@ pub struct BuildSpec {
 #[serde(deny_unknown_fields)]
 pub struct ClientManifest {
     /// The library's name in cell ids.
-    #[schemars(with = "Word")]
+    #[schemars(with = "SafeName")]
     pub library: String,
     /// The version that the worker must report in its `hello` message.
     #[schemars(with = "Version")]

@@ -18,7 +18,7 @@ use crate::suite::handler::{EventSelector, HandlerAction, HandlerRule};
 use crate::suite::program::ProgramSpec;
 use crate::suite::repeat::RepeatSpec;
 use crate::suite::schema::{
-    CapabilityName, ClauseId, Id, Instead, Keyed, PatternName, Scalar, Word,
+    CapabilityName, ClauseId, Id, Keyed, OptionOverride, PatternName, SafeName, Scalar,
 };
 use crate::suite::vocabulary::RECORD_LOCK_SETTING;
 pub use crate::suite::workload::{RawPayload, RepeatPayload, RepeatPublish, Workload};
@@ -318,7 +318,7 @@ pub struct WorkerSpec {
     /// Options for a specific client library, by library name. They extend or override `options`;
     /// `null` removes an option that the library does not support.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    #[schemars(with = "BTreeMap<Word, BTreeMap<String, Instead>>")]
+    #[schemars(with = "BTreeMap<SafeName, BTreeMap<String, OptionOverride>>")]
     pub client_options: BTreeMap<String, BTreeMap<String, Option<String>>>,
     /// Rules that override the pattern for selected events. To model a bug fix, start another
     /// worker without the rule.

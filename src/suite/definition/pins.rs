@@ -15,7 +15,7 @@ use crate::spec::swap::ServerUpgradePath;
 use crate::spec::version::Version;
 use crate::suite::problem::Problem;
 use crate::suite::rule::Rule;
-use crate::suite::schema::{Id, Keyed, Word};
+use crate::suite::schema::{Id, Keyed, SafeName};
 use crate::suite::source::{SourceFile, YamlPath};
 use crate::suite::vocabulary::is_safe_name;
 
@@ -32,7 +32,7 @@ pub struct PinsFile {
     /// Named sets of client library versions, selected with `--clients`. A library that a set omits
     /// uses the version in its worker's manifest.
     #[serde(default)]
-    #[schemars(with = "BTreeMap<Id, BTreeMap<Word, Version>>")]
+    #[schemars(with = "BTreeMap<Id, BTreeMap<SafeName, Version>>")]
     pub clients: BTreeMap<String, BTreeMap<String, Spanned<String>>>,
     /// Server upgrade paths. A scenario with a `swap` fault runs on each path, regardless of the
     /// selected pin set.
@@ -55,7 +55,7 @@ pub struct PinsFile {
 #[schemars(rename = "ClientPath")]
 pub struct ClientUpgradePath {
     /// Name of the library, as listed in worker manifests.
-    #[schemars(with = "Word")]
+    #[schemars(with = "SafeName")]
     pub library: String,
     /// The version to upgrade from.
     #[schemars(with = "Version")]

@@ -10,7 +10,7 @@ use crate::suite::manifest::{ClientManifest, MissingCapability};
 use crate::suite::pins::is_pin;
 use crate::suite::problem::{Problem, suggest};
 use crate::suite::rule::Rule;
-use crate::suite::schema::{CapabilityName, URL_PATTERN, Word};
+use crate::suite::schema::{CapabilityName, SafeName, URL_PATTERN};
 use crate::suite::source::{SourceFile, YamlPath};
 use crate::suite::version_range::VersionRange;
 use crate::suite::vocabulary::{is_safe_name, is_url};
@@ -24,7 +24,7 @@ pub struct ClientReleases {
     #[schemars(with = "String")]
     pub(crate) versions: VersionRange,
     /// Another name for the library in `--pin`, for a library that is named like a server.
-    #[schemars(with = "Option<Word>")]
+    #[schemars(with = "Option<SafeName>")]
     pub(crate) alias: Option<String>,
     /// Command that prints the published versions. Other words in its output are ignored.
     #[serde(default)]

@@ -323,6 +323,12 @@ fn explain(error: &Error) -> (Rule, ProblemDetails) {
         Error::InvalidScalar { ty, .. } => {
             (Rule::WrongType, ProblemDetails::new(format!("expected {}", describe_type(ty))))
         }
+        _ => explain_limit(error),
+    }
+}
+
+fn explain_limit(error: &Error) -> (Rule, ProblemDetails) {
+    match error {
         Error::Budget { breach: BudgetBreach::Documents { .. }, .. } => {
             (Rule::SecondDocument, ProblemDetails::new("the file has more than one YAML document"))
         }

@@ -210,7 +210,7 @@ inline_schemas! {
         "pattern": ID_PATTERN,
     });
     /// An external name that appears in cell ids, such as that of a client library.
-    Word: json_schema!({
+    SafeName: json_schema!({
         "title": "identifier (A-Z, a-z, 0-9, dots, dashes and underscores)",
         "type": "string",
         "pattern": "^[A-Za-z0-9][A-Za-z0-9._-]{0,59}$",
@@ -223,7 +223,7 @@ inline_schemas! {
         "type": ["string", "number", "boolean"],
     });
     /// An override of an option: a scalar, or `null` to remove the option.
-    Instead: json_schema!({
+    OptionOverride: json_schema!({
         "title": "string, number or boolean; null removes the option",
         "anyOf": [{"type": ["string", "number", "boolean"]}, {"const": null}],
     });

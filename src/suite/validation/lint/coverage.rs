@@ -92,7 +92,10 @@ fn observes(validator: &Validator, check: &CheckSpec, fault: &FaultSpec) -> bool
     let affects_dlq = targets_dlq(fault);
     let affects_source = role.is_some()
         || matches!(fault, FaultSpec::Admin(spec) if spec.topic != TopicRole::DeadLetter);
-    let blocks_consumer = matches!(fault, FaultSpec::Withhold(spec) if spec.piece == WithheldResource::DeadLetterTopic);
+    let blocks_consumer = match fault {
+        FaultSpec::Withhold(spec) => spec.piece == WithheldResource::DeadLetterTopic,
+        _ => false,
+    };
     match check {
         CheckSpec::Conserved(_) | CheckSpec::Numbers(_) | CheckSpec::State(_) => true,
         CheckSpec::Effects(_)

@@ -157,7 +157,8 @@ fn validate_step_values(validator: &mut Validator, route: &YamlPath, step: &Step
         let message = "`lasts` must be greater than zero";
         validator.report(Rule::OutOfBounds, &route.key("lasts"), message);
     }
-    if matches!(step.cut, Some(NetworkFault::Slow(pace)) if pace.bytes_per_s.min(pace.piece_bytes) == 0)
+    if let Some(NetworkFault::Slow(limit)) = step.cut
+        && (limit.bytes_per_s == 0 || limit.piece_bytes == 0)
     {
         let message = "`bytes_per_s` and `piece_bytes` must be positive";
         validator.report(Rule::OutOfBounds, &route.key("cut"), message);
