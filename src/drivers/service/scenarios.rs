@@ -80,6 +80,7 @@ impl Scenarios<'_> {
                 !traffic.sql_has_event_id && traffic.commits > 0,
                 "a specific event's commits: the SQL has no event id, so the first ones were used",
             ),
+            (traffic.commits > 0, "SQL errors at a commit or after an event's first statement"),
             (!traffic.acknowledges, "faults at the ACK: the service acknowledges nothing"),
             (!traffic.has_group, "a second instance: the service has no group or subscription"),
             (service.consumer.poison.is_none(), "a missing DLQ (add --poison and --dlq)"),
