@@ -1,5 +1,5 @@
-//! The logic behind `try` (`service`), `chaos`, `sweep` and `bisect`. Each driver chooses what to
-//! run, plans it with `planning` and runs it with `pipeline`, as `ackproof run` does.
+//! The drivers of the subcommands `try` (in `service`), `chaos`, `sweep` and `bisect`. Each chooses
+//! what to run, plans it with `planning` and runs it with `pipeline`, as `ackproof run` does.
 
 pub(crate) mod bisect;
 pub(crate) mod chaos;

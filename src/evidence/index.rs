@@ -1,4 +1,4 @@
-//! Indexes of a history, each built on first use and shared by all checks.
+//! Indexes of a history (the records of one run), each built on first use and shared by all checks.
 
 use std::any::{Any, TypeId};
 use std::collections::BTreeMap;
@@ -11,19 +11,23 @@ use super::event::{Event, Record};
 
 #[derive(Debug, Default)]
 pub(super) struct Index {
+    /// The positions of the records that belong to no workload event.
     global_positions: OnceLock<Vec<usize>>,
+    /// By workload event id: the positions of its records.
     positions_by_event: OnceLock<FxHashMap<String, Vec<usize>>>,
+    /// The results of `History::cached`, by the type of the function that built them.
     cached: Mutex<BTreeMap<TypeId, Arc<dyn Any + Send + Sync>>>,
 }
 
+/// A clone starts empty, and is built again on first use.
 impl Clone for Index {
     fn clone(&self) -> Self {
         Self::default()
     }
 }
 
-/// The workload event that a record belongs to, or `None` for a global record. It is empty for a
-/// message without an id.
+/// The id of the workload event that a record belongs to, or `None` for a global record. It is
+/// empty for a message without an id. `record.event` is something else: the record's content.
 pub(super) fn event_of(record: &Record) -> Option<&str> {
     match &record.event {
         Event::Planned(planned) | Event::PlannedAgain(planned) => Some(&planned.event),

@@ -1,5 +1,6 @@
-//! Builds the plan: turns each selected candidate into a cell, and adds its subject, control and
-//! baseline units. Cells share units that have the same id.
+//! Builds the plan: a cell (a scenario on one broker and client) for each selected candidate, and
+//! the units (single runs) that decide it: the scenario itself (the subject), its negative controls
+//! and a baseline. Cells share units that have the same id.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -27,7 +28,7 @@ use crate::suite::source::YamlPath;
 use crate::suite::vocabulary::{OPTIONAL_CAPABILITIES, capability_applies_to};
 use crate::suite::{LoadedFiles, unsupported, validate};
 
-/// The result still contains the client options that have no effect.
+/// Keeps the client options that have no effect: the caller removes them and warns about them.
 pub(super) fn build_plan(loaded: &LoadedFiles, request: &Request) -> Result<Plan, Vec<Problem>> {
     fail_on_errors(validate(loaded))?;
     let (images, request) = &Images::read(loaded, request)?;
@@ -109,7 +110,8 @@ impl PlanBuilder {
             })
     }
 
-    /// Reports a capability that a manifest lists neither as supported nor as missing.
+    /// The first required capability that the client lacks. A capability that the manifest lists
+    /// neither as supported nor as missing is reported as a problem.
     fn missing_client_capability(
         &mut self,
         candidate: &Candidate<'_>,

@@ -1,4 +1,5 @@
 //! The official scenario sets: the level and fingerprint of every shipped scenario and control.
+//! A fingerprint is a hash of the definition, so it shows whether a run used a modified scenario.
 
 use std::collections::BTreeMap;
 
@@ -15,14 +16,16 @@ const SETS: [&str; 3] = [
 /// Stands for every client library without `client_options` of its own.
 const ANY_LIBRARY: &str = "*";
 
-/// One set. Its file has a header, then lines of `name library level hash hash`.
+/// One set. Its file has a header, then lines of
+/// `name library level main_hash publishers_hash`.
 #[derive(Debug, Clone)]
 pub(crate) struct OfficialSet(BTreeMap<&'static str, Entry>);
 
 #[derive(Debug, Clone, Default)]
 struct Entry {
     level: &'static str,
-    /// The two hashes of `fingerprint::unit_hashes`, by client library.
+    /// By client library: the hash of everything but the publishing workers, then the hash of those
+    /// workers. See `fingerprint::unit_hashes`.
     by_library: BTreeMap<&'static str, [&'static str; 2]>,
 }
 
@@ -43,10 +46,10 @@ impl OfficialSet {
         let mut entries: BTreeMap<&'static str, Entry> = BTreeMap::new();
         for line in text.lines() {
             let columns: Vec<&'static str> = line.split(' ').collect();
-            if let [name, library, level, rest, publishers] = columns[..] {
+            if let [name, library, level, main_hash, publishers_hash] = columns[..] {
                 let entry = entries.entry(name).or_default();
                 entry.level = level;
-                entry.by_library.insert(library, [rest, publishers]);
+                entry.by_library.insert(library, [main_hash, publishers_hash]);
             }
         }
         Self(entries)
@@ -55,9 +58,9 @@ impl OfficialSet {
     pub(crate) fn fingerprint(&self, key: &ScenarioKey) -> Option<String> {
         let by_library = &self.0.get(key.name.as_str())?.by_library;
         let hashes = |library: &str| by_library.get(library).or(by_library.get(ANY_LIBRARY));
-        let [rest, _] = *hashes(&key.client)?;
-        let [_, publishers] = *hashes(&key.producer)?;
-        Some([rest, publishers].concat())
+        let [main_hash, _] = *hashes(&key.client)?;
+        let [_, publishers_hash] = *hashes(&key.producer)?;
+        Some([main_hash, publishers_hash].concat())
     }
 
     /// The scenarios of a level on a broker, as `property/scenario@broker`.

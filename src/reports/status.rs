@@ -11,10 +11,12 @@ const LOG_INTERVAL_S: u64 = 15;
 pub struct UnitStatus {
     pub(crate) elapsed_s: u64,
     pub(crate) delivered: u64,
+    /// The total number of events in the workload.
     pub(crate) events: u64,
-    /// The recent delivery rate.
+    /// The recent delivery rate, in events per second.
     pub(crate) per_s: u64,
     pub(crate) faults_started: usize,
+    /// The total number of faults, including those that have not started.
     pub(crate) faults: usize,
 }
 

@@ -32,10 +32,10 @@ pub(super) struct WorkloadFeed {
 
 #[derive(Debug, Default)]
 struct State {
-    /// Events up to this ordinal have their `Planned` record.
-    planned: u32,
-    /// The last ordinal that may be sent for now.
-    allowed: Option<u32>,
+    /// Events up to this ordinal (1-based position in the workload) have their `Planned` record.
+    planned_up_to: u32,
+    /// The last ordinal that may be sent for now. `None` means no limit.
+    allowed_up_to: Option<u32>,
     ended_early: bool,
     is_fully_sent: bool,
     /// Producers whose stream has not started yet.
@@ -49,7 +49,7 @@ impl WorkloadFeed {
 
     /// Holds back the events after this ordinal.
     pub(super) fn allow_up_to(&self, ordinal: u32) {
-        self.lock().allowed = Some(ordinal);
+        self.lock().allowed_up_to = Some(ordinal);
     }
 
     /// Ends the workload after the events that are already recorded as planned.
@@ -63,13 +63,13 @@ impl WorkloadFeed {
     }
 
     pub(super) fn planned_count(&self) -> u32 {
-        self.lock().planned
+        self.lock().planned_up_to
     }
 
     /// The ordinal of the last event, which is lower after an early end.
     pub(super) fn last_ordinal(&self, unit: &Unit) -> u32 {
         let state = self.lock();
-        if state.ended_early { state.planned } else { unit.workload.events }
+        if state.ended_early { state.planned_up_to } else { unit.workload.events }
     }
 
     /// Starts streaming to a producer process, from its first event.
@@ -80,18 +80,18 @@ impl WorkloadFeed {
 
     fn holds_back(&self, ordinal: u32) -> bool {
         let state = self.lock();
-        !state.ended_early && state.allowed.is_some_and(|allowed| ordinal > allowed)
+        !state.ended_early && state.allowed_up_to.is_some_and(|allowed| ordinal > allowed)
     }
 
     /// Calls `record` for each ordinal up to this one that is not planned yet. Returns whether the
     /// event is part of the workload.
     fn plan_up_to(&self, ordinal: u32, record: impl FnMut(u32)) -> bool {
         let mut state = self.lock();
-        if !state.ended_early && ordinal > state.planned {
-            (state.planned + 1..=ordinal).for_each(record);
-            state.planned = ordinal;
+        if !state.ended_early && ordinal > state.planned_up_to {
+            (state.planned_up_to + 1..=ordinal).for_each(record);
+            state.planned_up_to = ordinal;
         }
-        ordinal <= state.planned
+        ordinal <= state.planned_up_to
     }
 }
 
@@ -133,7 +133,7 @@ pub(super) fn record_workload(unit: &Unit, recorder: &Recorder) {
 /// Streams to each producer that is added, until the unit ends.
 pub(super) fn start(context: &Arc<UnitContext>) {
     if !plans_lazily(&context.unit) {
-        context.progress().feed.lock().planned = context.unit.workload.events;
+        context.progress().feed.lock().planned_up_to = context.unit.workload.events;
     }
     context.spawn(|context| async move {
         loop {
@@ -205,7 +205,8 @@ fn record_planned(context: &UnitContext, last: u32, mut last_event: Option<Plann
     })
 }
 
-/// Records the remaining events as planned, unless the workload has ended. Returns the last one.
+/// Records the remaining events as planned, unless the workload has ended. Returns the last
+/// ordinal.
 fn plan_remaining(context: &UnitContext) -> u32 {
     record_planned(context, context.unit.workload.events, None);
     context.progress().feed.lock().is_fully_sent = true;

@@ -14,13 +14,13 @@ pub struct DatabaseServer {
 }
 
 impl DatabaseServer {
-    /// Starts the server and waits until it is ready.
+    /// Starts the PostgreSQL version that `pin` names, and waits until it is ready.
     pub async fn start(pin: &str) -> Self {
         let addresses = free_addresses();
         let port = addresses.link;
         let container = Container::start(&server_spec(pin, &BTreeMap::new(), addresses), port);
-        let database = EffectsDatabase::connect_lazy(port);
-        wait_until_ready("the database", async || database.probe_ready().await).await;
-        Self { _container: container, effects_db: database, worker_url: worker_url(port) }
+        let effects_db = EffectsDatabase::connect_lazy(port);
+        wait_until_ready("the database", async || effects_db.probe_ready().await).await;
+        Self { _container: container, effects_db, worker_url: worker_url(port) }
     }
 }

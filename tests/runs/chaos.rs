@@ -22,6 +22,7 @@ fn a_correct_consumer_passes_a_seed_and_a_faulty_one_fails_a_step() {
     assert!(cell["reason"].to_string().contains("restarted to commit"), "{}", cell["reason"]);
     let cell = output.cell("chaos/sql-error@pulsar");
     assert_eq!(cell["outcome"], "pass", "{}", cell["reason"]);
+    // 40P01 is PostgreSQL's `deadlock_detected`.
     assert!(cell["faults"].to_string().contains("SQLSTATE 40P01"), "{}", cell["faults"]);
     output.expect_verified();
 }

@@ -1,4 +1,4 @@
-//! Adds a partition or deletes records, and confirms the change by reading it back.
+//! Adds a partition to a Kafka topic or deletes all its records, and reads the change back.
 
 use rdkafka::admin::NewPartitions;
 use rdkafka::error::RDKafkaErrorCode;
@@ -38,8 +38,8 @@ impl KafkaObserver {
     pub(super) async fn delete_records(&self, topic: &str) -> Result<AdminOutcome, BrokerError> {
         let operation = "delete records";
         let before = self.watermarks(topic).await?.unwrap_or_default();
-        let count: i64 = before.values().map(|(low, high)| high - low).sum();
-        if count == 0 {
+        let retained: i64 = before.values().map(|(low, high)| high - low).sum();
+        if retained == 0 {
             return Ok(AdminOutcome { text: format!("{topic} has no records"), holds: false });
         }
         let mut end_offsets = TopicPartitionList::new();
@@ -53,7 +53,7 @@ impl KafkaObserver {
         let after = self.watermarks(topic).await?.unwrap_or_default();
         let pairs = before.values().zip(after.values());
         let deleted: i64 = pairs.map(|((old_low, _), (new_low, _))| new_low - old_low).sum();
-        let text = format!("{deleted} of {count} offsets of {topic} were deleted");
-        Ok(AdminOutcome { text, holds: deleted >= count })
+        let text = format!("{deleted} of {retained} offsets of {topic} were deleted");
+        Ok(AdminOutcome { text, holds: deleted >= retained })
     }
 }

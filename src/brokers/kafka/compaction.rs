@@ -29,7 +29,8 @@ impl KafkaObserver {
                 Err(error) => PollOutcome::Done(Err(error)),
             }
         });
-        let retained = compacted.await.map_err(|error| broker_error(operation, &error))??;
+        let read_result = compacted.await.map_err(|error| broker_error(operation, &error))?;
+        let retained = read_result?;
         Ok(AdminOutcome { text: format!("messages after compaction: {retained}"), holds: true })
     }
 }

@@ -15,27 +15,39 @@ use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion, Request, Str
 
 use crate::wire::BrokerError;
 
+const LENGTH_PREFIX_BYTES: usize = 4;
+const CORRELATION_ID: i32 = 41;
+const BATCH_HEADER_BYTES: usize = 61;
+/// The position of the base sequence's lowest byte in a record batch header.
+const BASE_SEQUENCE_LOW_BYTE: usize = 56;
+
+/// The decoded error response in each version, or `None` if the proxy builds none for a version.
 fn responses<R: Request>(request: &R, error: BrokerError) -> Option<Vec<R::Response>> {
     let respond = |version| {
-        let mut frame = vec![0_u8; 4];
+        let mut frame = vec![0_u8; LENGTH_PREFIX_BYTES];
         let header = RequestHeader::default()
             .with_request_api_key(R::KEY)
             .with_request_api_version(version)
-            .with_correlation_id(41);
+            .with_correlation_id(CORRELATION_ID);
         header.encode(&mut frame, R::header_version(version)).unwrap();
         request.encode(&mut frame, version).unwrap();
-        let mut bytes = bytes::Bytes::from(super::error_response(&frame, error)?).slice(4..);
+        let mut bytes =
+            bytes::Bytes::from(super::error_response(&frame, error)?).slice(LENGTH_PREFIX_BYTES..);
         let header = ResponseHeader::decode(&mut bytes, R::Response::header_version(version));
         let response = R::Response::decode(&mut bytes, version).unwrap();
-        assert_eq!((header.unwrap().correlation_id, bytes.len()), (41, 0), "version {version}");
+        assert_eq!(
+            (header.unwrap().correlation_id, bytes.len()),
+            (CORRELATION_ID, 0),
+            "version {version}"
+        );
         Some(response)
     };
     (R::VERSIONS.min..=R::VERSIONS.max).map(respond).collect()
 }
 
 fn produce(acks: i16, sequence: u8) -> ProduceRequest {
-    let mut batch = vec![0_u8; 61];
-    batch[56] = sequence;
+    let mut batch = vec![0_u8; BATCH_HEADER_BYTES];
+    batch[BASE_SEQUENCE_LOW_BYTE] = sequence;
     let partition = PartitionProduceData::default().with_index(3).with_records(Some(batch.into()));
     let topic = TopicProduceData::default().with_partition_data(vec![partition]);
     ProduceRequest::default().with_acks(acks).with_topic_data(vec![topic])
@@ -75,6 +87,7 @@ fn no_response_is_built_if_a_broker_could_not_return_the_error() {
     assert!(responses(&produce(-1, 0), BrokerError::NotLeader).is_none());
     assert!(responses(&produce(-1, 0), BrokerError::RequestTimedOut).is_some());
     assert!(responses(&FetchRequest::default(), BrokerError::NotLeader).is_none());
+    // Neither id belongs to a member of a classic consumer group.
     for member in ["", "fRwqDlHzTFeaVQ9rHx2KEQ"] {
         assert!(responses(&commit(member), BrokerError::RebalanceInProgress).is_none());
         assert!(responses(&commit(member), BrokerError::NotCoordinator).is_some());

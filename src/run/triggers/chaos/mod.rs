@@ -28,11 +28,12 @@ use crate::wait::{self, PollOutcome};
 use crate::workers::protocol::STREAMED_WORKLOAD;
 
 const TICK: Duration = Duration::from_millis(10);
-/// While a step waits for a request to fail, one more event is published at this interval.
+/// While a step waits for a request that it can make fail, one more event is published at this
+/// interval (a nudge) to provoke one.
 const NUDGE_INTERVAL: Duration = Duration::from_millis(500);
 const SAMPLE_INTERVAL: Duration = Duration::from_secs(1);
 /// The producer's largest lead over the consumer, in events. It bounds the wait after Ctrl-C.
-const MAX_LEAD: u32 = 20_000;
+const MAX_PRODUCER_LEAD: u32 = 20_000;
 /// Longer than the usual auto-commit interval of 5 s.
 const CONSUMER_IDLE_TIME: Duration = Duration::from_secs(8);
 /// Longer than a client needs to notice a dead connection and reconnect.
@@ -53,7 +54,7 @@ pub(in crate::run) struct ChaosState {
 #[derive(Debug, Default)]
 struct State {
     scheduler: StepScheduler,
-    /// The step that waits for a request to fail, and the proxy's action on that request.
+    /// The step that waits for a request that it can make fail, and the proxy's action on it.
     awaiting_request: Option<(String, FrameAction)>,
     /// By step: the receipt of the frame that triggered it.
     trigger_receipts: BTreeMap<String, FaultStage>,
@@ -194,7 +195,7 @@ async fn drive(context: &Arc<UnitContext>, spec: &ChaosSpec) {
     let events = unit.workload.events;
     // A service receives messages long before it handles them, so only its frames count.
     let reports = unit.workers.get(&spec.worker).is_some_and(|worker| worker.program.is_none());
-    let references = context.fault_free_runs();
+    let fault_free_runs = context.fault_free_runs();
     let started = Instant::now();
     let mut last_counts = None;
     let mut last_change = started;
@@ -246,7 +247,10 @@ async fn drive(context: &Arc<UnitContext>, spec: &ChaosSpec) {
                 has_resent = true;
                 chaos.close();
                 context.spawn(resend);
-            } else if !has_restarted && is_idle && may_have_lost_ack(context, &references).await {
+            } else if !has_restarted
+                && is_idle
+                && may_have_lost_ack(context, &fault_free_runs).await
+            {
                 has_restarted = true;
                 restart_idle(context, spec, targets);
             }
@@ -306,8 +310,8 @@ fn limit_by_time(spec: &ChaosSpec, events: u32, elapsed: Duration) -> u32 {
     u32::try_from(due + 1).unwrap_or(u32::MAX)
 }
 
-/// The event after which the workload is kept for later steps. Lost events never count as
-/// progress, so the limit rises while nothing changes.
+/// The last event that may be published now, so that later steps still have events. Lost events
+/// never count as progress, so the limit rises while nothing changes.
 fn limit_by_steps(
     spec: &ChaosSpec,
     events: u32,
@@ -316,9 +320,12 @@ fn limit_by_steps(
     last_change: Instant,
 ) -> u32 {
     let margin = (events / u32::try_from(spec.steps.len() * 2 + 8).unwrap_or(u32::MAX)).max(2);
-    let limit = next_event.map_or(u32::MAX, |event| event + margin).min(reached + MAX_LEAD);
+    let limit =
+        next_event.map_or(u32::MAX, |event| event + margin).min(reached + MAX_PRODUCER_LEAD);
     let doublings = u32::try_from(last_change.elapsed().as_secs() / 2).unwrap_or(u32::MAX);
-    limit.saturating_add(margin.min(MAX_LEAD).saturating_mul(2_u32.saturating_pow(doublings) - 1))
+    limit.saturating_add(
+        margin.min(MAX_PRODUCER_LEAD).saturating_mul(2_u32.saturating_pow(doublings) - 1),
+    )
 }
 
 /// Whether the producers have finished. A fault may have made some of their publishes fail.
@@ -366,9 +373,9 @@ fn required_effects(checks: &[CheckSpec], confirmed: u64, poison: u64) -> u64 {
 
 /// A consumer may leave a lost offset commit or cumulative ACK to its next one. After the last
 /// event there is none, so the backlog of a correct consumer would never drain.
-async fn may_have_lost_ack(context: &UnitContext, references: &[History]) -> bool {
+async fn may_have_lost_ack(context: &UnitContext, fault_free_runs: &[History]) -> bool {
     context.unit.broker.semantics().assigns_partitions
-        || quiescence::has_written_all(context, references).await
+        || quiescence::has_written_all(context, fault_free_runs).await
 }
 
 /// Ends the schedule and restarts the consumers, so that they repeat a lost last ACK.

@@ -1,5 +1,6 @@
-//! The standard clause, checks and negative controls of each fault. Where none apply, the default
-//! is an empty list, which validation rejects.
+//! Fills in the `clauses` (delivery contract ids such as `ACK-3`), `checks` and `controls` that a
+//! scenario omits, based on its faults. Where none apply, the default is an empty list, which
+//! validation rejects.
 
 use serde_json::{Value, json};
 
@@ -9,9 +10,12 @@ use super::{
 };
 use crate::suite::vocabulary::{PATTERN_WITHOUT_DATABASE, PATTERNS};
 
+/// The failpoints before the consumer commits its database transaction.
 const BEFORE_COMMIT: [&str; 3] = ["received", "before_effect", "in_transaction"];
+/// The failpoints between that commit and the ACK.
 const BEFORE_ACK: [&str; 2] = ["effect_committed", "before_ack"];
 
+/// Adds the omitted keys. `events` is the number of events in the workload.
 pub(super) fn complete(scenario: &mut Value, events: u32) {
     let clause = faults(scenario).next().map_or("INB-1", |(kind, spec)| clause(kind, spec));
     insert(scenario, "clauses", &json!([clause]));
@@ -38,7 +42,7 @@ pub(super) fn complete(scenario: &mut Value, events: u32) {
 
 fn clause(kind: &str, spec: &Value) -> &'static str {
     match kind {
-        "kill" if BEFORE_ACK.contains(&point(spec)) => "ACK-3",
+        "kill" if BEFORE_ACK.contains(&failpoint_of(spec)) => "ACK-3",
         "frame" if loses_ack(spec) => "ACK-3",
         "terminate" => "LIFE-3",
         "stall" | "freeze" => "LIFE-2",
@@ -80,7 +84,9 @@ fn checks(scenario: &Value) -> Value {
 
 fn redelivers(kind: &str, spec: &Value) -> bool {
     match kind {
-        "kill" => BEFORE_COMMIT.contains(&point(spec)) || BEFORE_ACK.contains(&point(spec)),
+        "kill" => {
+            BEFORE_COMMIT.contains(&failpoint_of(spec)) || BEFORE_ACK.contains(&failpoint_of(spec))
+        }
         "frame" => loses_ack(spec),
         _ => spec["until"] == "received_elsewhere",
     }
@@ -93,7 +99,8 @@ fn loses_ack(spec: &Value) -> bool {
         && entries(&spec["frame"]).all(|(_, name)| name == "Ack" || name == "OffsetCommitRequest")
 }
 
-fn point(spec: &Value) -> &str {
+/// The failpoint that triggers the fault. Empty if there is none.
+fn failpoint_of(spec: &Value) -> &str {
     text(&spec.get("when").unwrap_or(&spec["begins"]["at"])["point"])
 }
 
@@ -109,7 +116,7 @@ fn defects(kind: &str, spec: &Value) -> Vec<Defect> {
         || spec["until"] == "another_at_work"
         || spec["frame"].get("postgres").or(spec["at"]["frame"].get("postgres")).is_some();
     match kind {
-        "kill" if BEFORE_ACK.contains(&point(spec)) => {
+        "kill" if BEFORE_ACK.contains(&failpoint_of(spec)) => {
             vec![NO_INBOX, ("ack-then-effect", "conserved", Some("ack_visible"))]
         }
         "kill" => vec![
@@ -121,7 +128,7 @@ fn defects(kind: &str, spec: &Value) -> Vec<Defect> {
         "frame" if loses_ack(spec) => vec![NO_INBOX],
         "withhold" | "admin" | "skew" => Vec::new(),
         _ if needs_database => Vec::new(),
-        _ if point(spec).is_empty() => vec![NO_EFFECT],
+        _ if failpoint_of(spec).is_empty() => vec![NO_EFFECT],
         _ => vec![(PATTERN_WITHOUT_DATABASE, "effects", Some("received"))],
     }
 }

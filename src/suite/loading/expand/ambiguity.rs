@@ -56,7 +56,7 @@ fn is_merge_key(key: &Node) -> bool {
 }
 
 /// Whether an unquoted text is a number such as `0x10`, `1_0` or `010`. The last is eight to some
-/// parsers and ten to others.
+/// parsers and ten to others. Groups of three digits, such as `1_000`, are allowed.
 pub(super) fn is_ambiguous_number(text: &str) -> bool {
     if notation::without_digit_groups(text).is_some() {
         return false;
@@ -83,10 +83,11 @@ pub(super) fn is_ambiguous_number(text: &str) -> bool {
 fn tag_range(text: &str, node_range: &Range<usize>) -> Range<usize> {
     let is_delimiter = |c: char| c.is_whitespace() || matches!(c, '[' | ']' | '{' | '}' | ',');
     let before = text.get(..node_range.start).unwrap_or_default();
-    let Some(sign) = before.rfind('!') else { return node_range.clone() };
-    let start = before[..sign].rfind(is_delimiter).map_or(0, |delimiter| delimiter + 1);
-    let length = text[sign..].find(is_delimiter).unwrap_or(text.len() - sign);
-    start..sign + length
+    let Some(exclamation_mark) = before.rfind('!') else { return node_range.clone() };
+    let start = before[..exclamation_mark].rfind(is_delimiter).map_or(0, |delimiter| delimiter + 1);
+    let length =
+        text[exclamation_mark..].find(is_delimiter).unwrap_or(text.len() - exclamation_mark);
+    start..exclamation_mark + length
 }
 
 #[cfg(test)]

@@ -1,5 +1,5 @@
-//! Applies canonical spellings and scenario defaults to the tree of a source. Every node keeps a
-//! position in the author's file.
+//! Applies canonical spellings and scenario defaults to the YAML tree of a file. Every node keeps a
+//! position in the author's file, so that a problem can point at it.
 
 use std::collections::BTreeSet;
 
@@ -23,10 +23,11 @@ impl SourceFile {
         let mut added_nodes = 0;
         for scenario in self.tree.items_mut("scenarios") {
             let Shape::Map(entries) = &scenario.shape else { continue };
+            // A default has no position of its own, so it borrows that of a key in the file.
             let id_entry = entries.iter().find(|(key, _)| key.value == "id").or(entries.first());
             let Some(id_key) = id_entry.map(|(key, _)| key.clone()) else { continue };
-            let complete = defaults::apply(scenario.to_json());
-            added_nodes += scenario.add_missing(&complete, &id_key);
+            let with_defaults = defaults::apply(scenario.to_json());
+            added_nodes += scenario.add_missing(&with_defaults, &id_key);
             // The parser rejects the document from this size on.
             if added_nodes > MAX_NODES {
                 break;
@@ -90,11 +91,11 @@ impl Node {
         }
     }
 
-    /// Adds the keys and items that only `complete` has, at the position of `nearest_key`.
+    /// Adds the keys and items that only `with_defaults` has, at the position of `nearest_key`.
     /// Returns the number of new nodes.
-    fn add_missing(&mut self, complete: &Value, nearest_key: &Spanned<String>) -> usize {
+    fn add_missing(&mut self, with_defaults: &Value, nearest_key: &Spanned<String>) -> usize {
         let mut added = 0;
-        match (&mut self.shape, complete) {
+        match (&mut self.shape, with_defaults) {
             (Shape::Map(entries), Value::Object(fields)) => {
                 let written: BTreeSet<_> = entries.iter().map(|(key, _)| &key.value).collect();
                 let missing: Vec<_> =
@@ -106,7 +107,7 @@ impl Node {
                     added += 2;
                 }
                 for (key, node) in entries {
-                    added += node.add_missing(&complete[key.value.as_str()], key);
+                    added += node.add_missing(&with_defaults[key.value.as_str()], key);
                 }
             }
             (Shape::List(items), Value::Array(values)) => {
@@ -123,7 +124,7 @@ impl Node {
         added
     }
 
-    /// A scalar, or an empty collection for `add_missing` to complete.
+    /// A scalar, or an empty collection for `add_missing` to fill.
     fn default_for(value: &Value, nearest_key: &Spanned<String>) -> Self {
         let shape = match value {
             Value::Object(_) => Shape::Map(Vec::new()),
