@@ -11,7 +11,9 @@ use super::descriptor::{Descriptor, Trigger};
 use super::duration::DurationSpec;
 use super::{EventRef, FailpointTrigger};
 use crate::names::{Failpoint, ID_PATTERN, STATEMENT, ServerKind, kind_matches, serialized_name};
-use crate::wire::{BrokerError, Frame, SqlError};
+#[cfg(feature = "servers")]
+use crate::wire::Frame;
+use crate::wire::{BrokerError, SqlError};
 
 /// A fault that the proxy injects into a worker's protocol frames.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -167,6 +169,7 @@ impl FrameAction {
     }
 
     /// Whether the action is possible on this frame. Other frames do not count for `which`.
+    #[cfg(feature = "servers")]
     pub(crate) fn applies_to(self, frame: &Frame) -> bool {
         match self {
             Self::Error(error) => error.is_possible_for(frame),

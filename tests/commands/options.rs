@@ -376,6 +376,10 @@ fn with_defaults<'a>(subcommand: &str, line: &'a str) -> Vec<&'a str> {
 /// The location and text of the plan below `dir`, and whether the run was strict. The plan of `try`
 /// has only its fault-free stage, but includes the hash of the whole generated suite.
 fn describe_plan(dir: &Path) -> Option<String> {
+    // A run that writes nothing removes its output directory.
+    if !dir.exists() {
+        return None;
+    }
     let path = files_below(dir).into_iter().find(|path| path.ends_with("plan.json"))?;
     let location = path.strip_prefix(dir).unwrap().display();
     let plan = fs::read_to_string(&path).unwrap();

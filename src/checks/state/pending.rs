@@ -15,6 +15,7 @@ use crate::names::setting_names::SettingNames;
 #[derive(Debug, Default)]
 pub(crate) struct MissingWork {
     /// Every event is still in some table.
+    #[cfg_attr(not(feature = "servers"), allow(dead_code))]
     pub(crate) has_all_events: bool,
     /// A table with a row that names an event, is not in its final state, and has a time that
     /// could be a lease.

@@ -39,7 +39,7 @@ fn every_service_option_reaches_the_plan() {
         let skipped = plan.cells.iter().filter(|cell| cell.unsupported.is_some());
         assert_eq!(skipped.map(|cell| &cell.scenario).collect::<Vec<_>>(), ["try/ack-timeout"]);
         // Two fault-free runs and a control, with and without the poison message.
-        let cells = if broker == BrokerKind::Kafka { 19 } else { 18 };
+        let cells = if broker == BrokerKind::Kafka { 20 } else { 19 };
         assert_eq!((plan.cells.len(), plan.units.len()), (cells, cells - 1 + 6));
     }
 }

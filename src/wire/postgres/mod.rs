@@ -180,6 +180,7 @@ impl SqlError {
         }
     }
 
+    #[cfg(feature = "servers")]
     pub(crate) fn is_possible_for(request: &Frame) -> bool {
         Self::failing_request(request).is_some()
     }
