@@ -3,6 +3,13 @@
 //! Use [`load`] to read suites, [`build_plan`] to resolve them into cells, and [`judge`] to
 //! recompute the verdicts of a saved run. None of them needs a server or the `servers` feature.
 //!
+//! The source uses a few terms throughout; `docs/architecture.md` is a tour of the modules.
+//!
+//! - A *cell* is one scenario on one set of *pinned* versions, and has one verdict.
+//! - A *unit* is one execution: the cell's subject, or a *negative control* that must fail.
+//! - A *history* is a unit's recorded evidence. Checks turn it into *findings*.
+//! - A *receipt* is the evidence that a fault took effect.
+//!
 //! ```
 //! use ackproof::{Outcome, Request};
 //!
@@ -31,13 +38,24 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 
+// The modules, lowest layer first. Each may use only those above it in this list.
 #[doc(hidden)]
 pub mod names;
+
 #[doc(hidden)]
 pub mod wait;
 
 #[doc(hidden)]
+pub mod wire;
+
+#[doc(hidden)]
+pub mod evidence;
+
+#[doc(hidden)]
 pub mod spec;
+
+#[doc(hidden)]
+pub mod checks;
 
 #[doc(hidden)]
 pub mod suite;
@@ -46,10 +64,28 @@ pub mod suite;
 pub mod plan;
 
 #[doc(hidden)]
-pub mod wire;
+pub mod crash;
+
+#[doc(hidden)]
+pub mod verdict;
+
+#[doc(hidden)]
+pub mod reports;
+
+#[doc(hidden)]
+pub mod saved;
 
 #[doc(hidden)]
 pub mod env;
+
+#[doc(hidden)]
+pub mod process;
+
+#[doc(hidden)]
+pub mod containers;
+
+#[doc(hidden)]
+pub mod proxy;
 
 #[doc(hidden)]
 pub mod brokers;
@@ -58,6 +94,10 @@ pub mod brokers;
 #[doc(hidden)]
 pub mod workers;
 
+#[cfg(feature = "servers")]
+#[doc(hidden)]
+pub mod effects;
+
 #[doc(hidden)]
 pub mod faults;
 
@@ -65,23 +105,9 @@ pub mod faults;
 #[doc(hidden)]
 pub mod run;
 
+#[cfg(feature = "servers")]
 #[doc(hidden)]
-pub mod evidence;
-
-#[doc(hidden)]
-pub mod crash;
-
-#[doc(hidden)]
-pub mod checks;
-
-#[doc(hidden)]
-pub mod verdict;
-
-#[doc(hidden)]
-pub mod saved;
-
-#[doc(hidden)]
-pub mod reports;
+pub mod drivers;
 
 #[cfg(feature = "servers")]
 #[doc(hidden)]
@@ -92,14 +118,14 @@ pub use crate::{
     names::{Cause, Outcome},
     plan::{Plan, Request},
     saved::{EvidenceError, judge},
-    suite::{Loaded, Problem},
+    suite::{LoadedFiles, Problem},
     verdict::{CellReport, RunReport, Summary},
 };
 
 /// Reads the suites, pins, profiles and worker manifests in these files and directories.
 ///
-/// Unreadable files are listed in [`Loaded::problems`] and rejected by [`build_plan`].
-pub fn load<P: AsRef<std::path::Path>>(paths: &[P]) -> Loaded {
+/// Unreadable files are listed in [`LoadedFiles::problems`] and rejected by [`build_plan`].
+pub fn load<P: AsRef<std::path::Path>>(paths: &[P]) -> LoadedFiles {
     suite::load(paths)
 }
 
@@ -107,6 +133,12 @@ pub fn load<P: AsRef<std::path::Path>>(paths: &[P]) -> Loaded {
 ///
 /// # Errors
 /// Returns every problem in the files or, if they are valid, in the request.
-pub fn build_plan(loaded: &Loaded, request: &Request) -> Result<Plan, Vec<Problem>> {
+pub fn build_plan(loaded: &LoadedFiles, request: &Request) -> Result<Plan, Vec<Problem>> {
     plan::build(loaded, request)
 }
+
+#[cfg(not(test))]
+mod compat;
+
+#[cfg(not(test))]
+pub use crate::compat::*;

@@ -1,12 +1,11 @@
-//! The words every other module shares: brokers, points, event sets, positions, outcomes.
-//! It takes text and gives closed enums, so that YAML, histories and reports spell them alike.
-//! It must never import another module of this crate, nor know a clock, a file or a network.
+//! Types that every module shares, such as brokers, failpoints, positions and outcomes, so that
+//! suites, histories and reports spell them alike. This lowest layer does no I/O.
 
 pub(crate) mod encoding;
 pub mod event_id;
 pub(crate) mod id_scope;
 mod semantics;
-pub(crate) mod settings;
+pub(crate) mod setting_names;
 pub(crate) mod syntax;
 
 use std::collections::BTreeMap;
@@ -16,7 +15,7 @@ use std::str::FromStr;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// Properties of a message by name (Pulsar properties, Kafka headers), as text.
+/// A message's Kafka headers or Pulsar properties.
 pub type Properties = BTreeMap<String, String>;
 
 /// A message broker that `ackproof` can start and observe.
@@ -60,7 +59,8 @@ impl From<BrokerKind> for ServerKind {
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
 )]
 #[serde(rename_all = "snake_case")]
-pub enum Point {
+#[schemars(rename = "Point")]
+pub enum Failpoint {
     /// The client has delivered the message to the handler, and processing has not started.
     Received,
     /// The handler is about to begin its database transaction.
@@ -85,17 +85,17 @@ pub enum Point {
     OutboxPublished,
 }
 
-impl Point {
-    /// Whether the effect of an event is not committed yet when a consumer is here.
+impl Failpoint {
+    /// Whether the event's effect is still uncommitted at this failpoint.
     pub fn is_before_commit(self) -> bool {
         matches!(self, Self::Received | Self::BeforeEffect | Self::InTransaction)
     }
 
-    /// The point that the worker itself has to be armed with.
-    pub fn armed_as(self) -> Self {
+    /// The failpoint at which the worker itself pauses.
+    pub fn worker_failpoint(self) -> Self {
         match self {
             Self::AckVisible => Self::AckReturned,
-            other => other,
+            _ => self,
         }
     }
 }
@@ -121,12 +121,12 @@ pub enum Role {
 }
 
 impl Role {
-    /// Whether it is given the workload, and has come to an end when that is done.
+    /// Whether the worker is given the workload, and finishes when that is done.
     pub fn has_workload(self) -> bool {
         matches!(self, Self::Producer | Self::Application)
     }
 
-    /// Whether it is on the side that publishes: one client can play that side for all others.
+    /// Whether the role is on the publishing side, which can use a different client from the rest.
     pub fn publishes(self) -> bool {
         matches!(self, Self::Producer | Self::Application | Self::Relay)
     }
@@ -149,8 +149,8 @@ pub enum RowStatus {
 }
 
 impl RowStatus {
-    /// Whether a relay will still publish it.
-    pub fn waits(self) -> bool {
+    /// Whether a relay will still publish the row.
+    pub fn awaits_publish(self) -> bool {
         matches!(self, Self::Pending | Self::Failed)
     }
 }
@@ -224,10 +224,12 @@ pub enum EventSet {
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
 )]
 #[serde(rename_all = "snake_case")]
-pub enum Grade {
+#[schemars(rename = "Grade")]
+pub enum EvidenceSource {
     /// Self-reported by a worker, with no independent evidence.
     Claimed,
     /// Read from audit tables in the effects database, which workers cannot write to.
+    /// Reports for people print it as `database`.
     Ledger,
     /// Read directly from the broker.
     Broker,
@@ -320,36 +322,36 @@ pub enum Level {
     Informational,
 }
 
-/// Regular expression of a name in suites, for schemas; `suite::vocabulary::is_id` is the rule.
+/// The pattern of an id in the JSON Schemas. `suite::vocabulary::is_id` does the validation.
 pub const ID_PATTERN: &str = "^[a-z][a-z0-9_-]{0,59}$";
 
-/// The wire name of a closed enum (its serde name), for messages and reports.
-pub fn wire_name<T: Serialize>(value: &T) -> String {
+/// The serialised name of an enum variant, for messages and reports.
+pub fn serialized_name<T: Serialize>(value: &T) -> String {
     match serde_json::to_value(value) {
         Ok(serde_json::Value::String(name)) => name,
-        Ok(other) => other.to_string(),
+        Ok(json) => json.to_string(),
         Err(_) => String::from("?"),
     }
 }
 
-macro_rules! display_by_wire_name {
+macro_rules! display_as_serialized {
     ($($kind:ty),+) => {$(
         impl fmt::Display for $kind {
             fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.pad(&wire_name(self))
+                f.pad(&serialized_name(self))
             }
         }
     )+};
 }
-display_by_wire_name!(
+display_as_serialized!(
     BrokerKind,
     ServerKind,
-    Point,
+    Failpoint,
     Role,
     Operation,
     CallOutcome,
     EventSet,
-    Grade,
+    EvidenceSource,
     TopicRole,
     Outcome,
     Cause,
@@ -357,17 +359,18 @@ display_by_wire_name!(
     RowStatus
 );
 
-/// One place in one topic's log: `topic/partition@offset` or `topic/ledger:entry[:batch]`.
+/// A message's position: `topic/partition@offset` or `topic/ledger:entry[:batch]`.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Position {
     /// Physical topic name, without a scheme or partition suffix.
     pub topic: String,
-    pub place: Place,
+    /// The position within the topic.
+    pub place: LogCoordinates,
 }
 
-/// The broker's own coordinates inside a topic.
+/// A Kafka partition and offset, or a Pulsar message id.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Place {
+pub enum LogCoordinates {
     Offset { partition: i32, offset: i64 },
     Entry { ledger: u64, entry: i64, batch: Option<i32> },
 }
@@ -375,38 +378,38 @@ pub enum Place {
 impl fmt::Display for Position {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.place {
-            Place::Offset { partition, offset } => {
+            LogCoordinates::Offset { partition, offset } => {
                 write!(f, "{}/{partition}@{offset}", self.topic)
             }
-            Place::Entry { ledger, entry, batch: None } => {
+            LogCoordinates::Entry { ledger, entry, batch: None } => {
                 write!(f, "{}/{ledger}:{entry}", self.topic)
             }
-            Place::Entry { ledger, entry, batch: Some(batch) } => {
+            LogCoordinates::Entry { ledger, entry, batch: Some(batch) } => {
                 write!(f, "{}/{ledger}:{entry}:{batch}", self.topic)
             }
         }
     }
 }
 
-/// A text that is no position; the worker that sent it breaks the protocol.
+/// A malformed position. A worker that sends one violates the protocol.
 #[derive(Debug, thiserror::Error)]
 #[error("invalid position '{0}': expected topic/partition@offset or topic/ledger:entry[:batch]")]
-pub struct BadPosition(String);
+pub struct ParsePositionError(String);
 
 impl FromStr for Position {
-    type Err = BadPosition;
+    type Err = ParsePositionError;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let bad = || BadPosition(text.chars().take(120).collect());
-        let (topic, place) = text.rsplit_once('/').ok_or_else(bad)?;
-        let place = parse_place(place).ok_or_else(bad)?;
+        let invalid = || ParsePositionError(text.chars().take(120).collect());
+        let (topic, coordinates) = text.rsplit_once('/').ok_or_else(invalid)?;
+        let place = parse_coordinates(coordinates).ok_or_else(invalid)?;
         Ok(Self { topic: topic.to_owned(), place })
     }
 }
 
-fn parse_place(text: &str) -> Option<Place> {
+fn parse_coordinates(text: &str) -> Option<LogCoordinates> {
     if let Some((partition, offset)) = text.split_once('@') {
-        return Some(Place::Offset {
+        return Some(LogCoordinates::Offset {
             partition: partition.parse().ok()?,
             offset: offset.parse().ok()?,
         });
@@ -415,7 +418,7 @@ fn parse_place(text: &str) -> Option<Place> {
     let ledger = parts.next()?.parse().ok()?;
     let entry = parts.next()?.parse().ok()?;
     let batch = parts.next().map(str::parse).transpose().ok()?;
-    parts.next().is_none().then_some(Place::Entry { ledger, entry, batch })
+    parts.next().is_none().then_some(LogCoordinates::Entry { ledger, entry, batch })
 }
 
 impl Serialize for Position {
@@ -431,12 +434,12 @@ impl<'de> Deserialize<'de> for Position {
     }
 }
 
-/// Whatever message gives a statement to the database: `Query` or `Bind`, as the client has it.
+/// An alias for the frames that send a statement or its data to PostgreSQL.
 pub const STATEMENT: &str = "Statement";
 
-/// Whether a frame of this kind is meant by a name.
-/// A kind such as `Query+Commit` answers to each of its parts.
-pub fn goes_by(kind: &str, name: &str) -> bool {
+/// Whether a frame kind matches a name or an alias. A compound kind such as `Query+Commit` also
+/// matches each of its parts.
+pub fn kind_matches(kind: &str, name: &str) -> bool {
     let aliases: &[&str] = match name {
         STATEMENT => &["Query", "Bind", "CopyData"],
         ACK => &[
@@ -453,6 +456,9 @@ pub fn goes_by(kind: &str, name: &str) -> bool {
 /// Pulsar's `Ack`, and on Kafka every request that acknowledges records.
 pub(crate) const ACK: &str = "Ack";
 
+#[cfg(not(test))]
+pub use crate::compat::names::*;
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -466,7 +472,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_position_is_refused() {
+    fn malformed_positions_are_rejected() {
         for text in ["", "orders", "orders/x@1", "orders/1", "orders/1:2:3:4"] {
             assert!(text.parse::<Position>().is_err(), "{text}");
         }

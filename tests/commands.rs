@@ -1,33 +1,33 @@
-//! The command line as its users meet it: help, lists, verification, completions, every option.
-//! Command lines go in; exit codes and what was said or written are compared.
-//! It must never need a server: what does is in `runs`.
+//! Tests of the subcommands and their options that need no container engine. Those that need one
+//! are in `runs.rs`.
 
 #![allow(clippy::unwrap_used)]
 
-#[path = "runs/program.rs"]
+#[path = "runs/binary.rs"]
 #[allow(dead_code)]
-mod program;
-mod story;
-mod world;
+mod binary;
+mod golden_file;
+mod history_builder;
+mod run_fixture;
 
 mod commands {
-    pub mod evidence;
+    pub mod output_dirs;
 
     mod bisect;
     mod chaos;
     mod cluster;
     mod coverage;
     mod diff;
-    mod first_failure;
+    mod fail_fast;
     mod help;
-    mod hidden;
     mod ignored_options;
     mod installed;
     mod list;
     mod options;
+    mod redaction;
     mod report;
     mod rerun;
-    mod saved;
+    mod saved_runs;
     mod slices;
     mod unused_pins;
     mod verify;

@@ -1,31 +1,33 @@
-//! The program itself on real servers: what users see, and what must never be left behind.
-//! Command lines go in; exit codes, reports and the engine's state come out.
-//! A test here must never look inside the program: it is one of its users.
+//! End-to-end tests that run the `ackproof` binary as a user would, mostly against real servers.
+//! They check exit codes, reports and what is left in the container engine.
+//!
+//! Tests that need containers are `#[ignore]`d. `ci/test` and `ci/extended` select them by module
+//! and function name, so update those scripts when you rename one.
 
 mod runs {
+    pub mod binary;
     pub mod engine;
-    pub mod program;
 
     mod bisect;
-    mod boxed;
-    mod broken;
     mod chaos;
     mod clients;
     mod conformance;
     mod consumers;
+    mod container_worker;
     mod coverage;
+    mod error_handling;
+    mod example_programs;
+    mod extended;
     mod full_disk;
-    mod generated;
-    mod hostile;
-    mod interrupted;
-    mod locked;
-    mod long;
+    mod hostile_workers;
+    mod lock_file;
     mod options;
-    mod programs;
+    mod scenarios;
     mod secrets;
     mod service_verdicts;
     mod services;
     mod shrinking;
-    mod stories;
+    mod signals;
     mod sweep;
+    mod try_and_chaos;
 }

@@ -1,61 +1,61 @@
-//! Verdicts: a run that passes is damaged in one way at a time, and the outcome must follow.
-//! A `World` in order comes in; outcome, cause and reason of its cell are compared with a table.
-//! It must never let damaged evidence pass, nor a broken guarantee hide behind a weaker outcome.
+//! Tests of `ackproof::verdict`. Most modify a passing run in one way and check the cell's verdict.
+//! This file tests how the subject, baseline and negative controls combine into an outcome.
 
 #![allow(clippy::unwrap_used)]
 
-mod story;
-mod world;
+mod history_builder;
+mod run_fixture;
 
-#[path = "verdicts/barrier.rs"]
-mod barrier;
-#[path = "verdicts/bracket.rs"]
-mod bracket;
 #[path = "verdicts/cell.rs"]
 mod cell;
 #[path = "verdicts/chaos.rs"]
 mod chaos;
-#[path = "verdicts/claims.rs"]
-mod claims;
-#[path = "verdicts/course.rs"]
-mod course;
-#[path = "verdicts/crashes.rs"]
-mod crashes;
-#[path = "verdicts/exchange.rs"]
-mod exchange;
-#[path = "verdicts/known.rs"]
-mod known;
-#[path = "verdicts/links.rs"]
-mod links;
+#[path = "verdicts/client_behaviour.rs"]
+mod client_behaviour;
+#[path = "verdicts/crash_map.rs"]
+mod crash_map;
+#[path = "verdicts/known_issues.rs"]
+mod known_issues;
 #[path = "verdicts/liveness.rs"]
 mod liveness;
-#[path = "verdicts/numbers.rs"]
-mod numbers;
-#[path = "verdicts/outage.rs"]
-mod outage;
-#[path = "verdicts/rate.rs"]
-mod rate;
+#[path = "verdicts/metrics.rs"]
+mod metrics;
+#[path = "verdicts/pass_rate.rs"]
+mod pass_rate;
 #[path = "verdicts/receipts.rs"]
 mod receipts;
-#[path = "verdicts/shown.rs"]
-mod shown;
+#[path = "verdicts/receipts_barrier.rs"]
+mod receipts_barrier;
+#[path = "verdicts/receipts_cut.rs"]
+mod receipts_cut;
+#[path = "verdicts/receipts_frame.rs"]
+mod receipts_frame;
+#[path = "verdicts/receipts_kill.rs"]
+mod receipts_kill;
+#[path = "verdicts/receipts_restart.rs"]
+mod receipts_restart;
+#[path = "verdicts/receipts_swap.rs"]
+mod receipts_swap;
+#[path = "verdicts/self_reports.rs"]
+mod self_reports;
+#[path = "verdicts/timeline.rs"]
+mod timeline;
 #[path = "verdicts/validity.rs"]
 mod validity;
 
 use ackproof::checks::{Bound, FindingResult};
-use ackproof::evidence::event::{Event, Exit, FaultStage, ReadWhy};
-use ackproof::faults::FaultSpec;
-use ackproof::names::{Cause, EventSet, Outcome, Point};
+use ackproof::evidence::event::{Event, Exit, FaultStage, ReadKind};
+use ackproof::names::{Cause, EventSet, Failpoint, Outcome};
 use ackproof::plan::UnitKind;
-use ackproof::suite::manifest::Lack;
-
-use story::*;
-use world::outcome::*;
-use world::*;
+use ackproof::spec::FaultSpec;
+use ackproof::suite::manifest::MissingCapability;
+use history_builder::*;
+use run_fixture::assertions::*;
+use run_fixture::*;
 
 #[test]
-fn the_world_passes_as_it_is() {
-    let report = World::new().report();
+fn unmodified_fixture_passes() {
+    let report = RunFixture::new().report();
     let cell = &report.cells[0];
     assert_outcome(cell, Outcome::Pass, None, "6 checks passed");
     assert!(cell.faults[0].landed && cell.faults[0].healed == Some(true));
@@ -78,289 +78,306 @@ fn the_world_passes_as_it_is() {
 }
 
 #[test]
-fn a_violated_check_fails_the_cell() {
-    let cell = cell(|world| world.tell(SUBJECT, doubled));
-    assert_outcome(&cell, Outcome::Fail, None, "effects: expected exactly 1");
-    assert!(cell.marks.doubled.contains(&id(1)));
-    let mut world = World::new();
-    world.tell(SUBJECT, doubled);
-    assert_eq!((world.report().exit_code(), world.report().summary.fail), (1, 1));
+fn violated_check_fails_the_cell() {
+    let mut fixture = RunFixture::new();
+    fixture.edit_history(SUBJECT, add_duplicate_effect);
+    let report = fixture.report();
+    assert_outcome(&report.cells[0], Outcome::Fail, None, "effects: expected exactly 1");
+    assert!(report.cells[0].marks.doubled.contains(&event_id(1)));
+    assert_eq!((report.exit_code(), report.summary.fail), (1, 1));
 }
 
 #[test]
-fn invalid_evidence_outranks_a_violated_check_and_the_finding_is_shown() {
+fn invalid_evidence_overrides_a_violation_but_keeps_its_finding() {
+    let failed_heal = FaultStage::Healed { proof: String::new(), verified: false };
     for (cause, event) in [
-        (Cause::Oom, ends("consumer/2", Exit::Signal(9), None)),
+        (Cause::Oom, worker_exit("consumer/2", Exit::Signal(9), None)),
         (Cause::Environment, trouble(Cause::Environment)),
         (Cause::RunnerError, trouble(Cause::RunnerError)),
         (Cause::Toolchain, trouble(Cause::Toolchain)),
         (Cause::Cancelled, trouble(Cause::Cancelled)),
-        (
-            Cause::HealNotVerified,
-            fault("f", FaultStage::Healed { proof: String::new(), verified: false }),
-        ),
+        (Cause::HealNotVerified, fault_step("f", failed_heal)),
     ] {
-        let cell = cell(|world| world.tell(SUBJECT, |story| doubled(story).and(event)));
-        assert_outcome(&cell, Outcome::Inconclusive, Some(cause), "");
-        let violated = cell.findings.iter().find(|f| f.result == FindingResult::Violated);
-        assert_eq!(violated.map(|finding| finding.check.as_str()), Some("effects"));
+        let report = judge_cell(|fixture| {
+            fixture.edit_history(SUBJECT, |history| add_duplicate_effect(history).and(event))
+        });
+        assert_outcome(&report, Outcome::Inconclusive, Some(cause), "");
+        let violation =
+            report.findings.iter().find(|finding| finding.result == FindingResult::Violated);
+        assert_eq!(violation.map(|finding| finding.check.as_str()), Some("effects"));
     }
 }
 
-#[test]
-fn a_violated_check_outranks_everything_that_is_merely_not_shown() {
-    let damages: [fn(&mut World); 4] = [
-        |world| world.tell(SUBJECT, |s| s.without(|e| matches!(e, Event::Probe(_)))),
-        |world| world.tell(SUBJECT, |s| s.and(trouble(Cause::FaultNotLanded))),
-        |world| world.tell(SUBJECT, |s| s.without(|e| matches!(e, Event::Sockets { .. }))),
-        |world| world.cell().controls.clear(),
-    ];
-    for damage in damages {
-        let cell = cell(|world| {
-            damage(world);
-            world.tell(SUBJECT, doubled);
-        });
-        assert_outcome(&cell, Outcome::Fail, None, "effects");
-    }
+fn remove_probes(history: HistoryBuilder) -> HistoryBuilder {
+    history.without(|event| matches!(event, Event::Probe(_)))
+}
+
+fn remove_socket_records(history: HistoryBuilder) -> HistoryBuilder {
+    history.without(|event| matches!(event, Event::Sockets { .. }))
 }
 
 #[test]
-fn a_unit_that_was_stopped_at_its_cap_fails_as_a_hot_loop() {
-    let cell = cell(|world| {
-        world.tell(SUBJECT, |story| {
-            let unsettled = |event: &Event| {
-                matches!(event, Event::Settle { .. } | Event::AuditRow(_) | Event::Stands { .. })
-            };
-            story.without(unsettled).and(Event::CapReached { deliveries: 20, cap: 20 })
-        });
-    });
-    assert_outcome(&cell, Outcome::Fail, None, "hot_loop: expected at most 20 deliveries");
-}
-
-#[test]
-fn what_changes_after_the_final_reads_fails() {
-    let cell = cell(|world| {
-        world.tell(SUBJECT, |story| {
-            let Event::AuditRow(mut row) = effect(9, "consumer/1", 1) else { unreachable!() };
-            row.why = ReadWhy::Teardown;
-            story.and(Event::AuditRow(row))
-        });
-    });
-    assert_outcome(&cell, Outcome::Fail, None, "settled");
-}
-
-#[test]
-fn a_baseline_that_does_not_pass_decides_nothing() {
-    let failed = Cause::BaselineFailed;
-    inconclusive(failed, "baseline: effects", |world| world.tell(BASELINE, doubled));
-    inconclusive(failed, "baseline: somewhere: broke", |world| {
-        world.tell(BASELINE, |story| story.and(trouble(Cause::Oom)));
-    });
-    inconclusive(failed, "baseline: ", |world| {
-        world.tell(BASELINE, |story| story.without(|e| matches!(e, Event::Sockets { .. })));
-    });
-    inconclusive(failed, "the plan has no unit", |world| world.cell().baseline.push('2'));
-    inconclusive(Cause::Cancelled, "before all units finished", |world| {
-        world.stories.remove(BASELINE);
-        world.run.cancelled = true;
-    });
-    // Neither does it let a failure stand: the same machine could not even do without a fault.
-    inconclusive(failed, "baseline", |world| {
-        world.tell(SUBJECT, doubled);
-        world.tell(BASELINE, doubled);
-    });
-}
-
-#[test]
-fn a_control_that_is_not_caught_makes_the_cell_inconclusive() {
-    let not = Cause::ControlNotCaught;
-    inconclusive(not, "no negative control", |world| world.cell().controls.clear());
-    let passing = |world: &mut World| {
-        let quiet = |event: &mut Event| {
-            if let Event::Unit { unit, .. } = event {
-                *unit = CONTROL.to_owned();
-            }
-        };
-        let story = world.stories[SUBJECT].clone().with(quiet);
-        world.stories.insert(CONTROL.to_owned(), story);
-    };
-    inconclusive(not, "control no-inbox: effects did not fail", passing);
-    let shown = cell(passing).controls.remove(0).finding.unwrap();
-    assert_eq!((shown.check.as_str(), shown.result), ("effects", FindingResult::Holds));
-    inconclusive(not, "drained did not fail: drained: expected", |world| {
-        world.cell().controls[0].caught_by = String::from("drained");
-    });
-    inconclusive(not, "conserved did not fail: the check did not run", |world| {
-        world.cell().controls[0].caught_by = String::from("conserved");
-    });
-    inconclusive(not, "effects did not fail on e-0001", |world| {
-        world.cell().controls[0].strikes = EventSet::All;
-    });
-    inconclusive(not, "affects no events (set `poison`)", |world| {
-        world.cell().controls[0].strikes = EventSet::Poison;
-    });
-    inconclusive(not, "effects also failed on e-0001,", |world| world.tell(CONTROL, doubled));
-    inconclusive(not, "drained also failed on e-0001,", |world| {
-        world.tell(CONTROL, |story| {
-            let cursors = |event: &mut Event| {
-                if let Event::Stands { cursor, .. } = event {
-                    *cursor = committed(0);
-                }
-            };
-            story.with(cursors)
-        });
-    });
-    inconclusive(not, "failed without naming an event: hot_loop", |world| {
-        world.tell(CONTROL, |story| {
-            let silent = |e: &Event| matches!(e, Event::ClaimAt(at) if at.point == Point::Received);
-            let by_nobody = |event: &mut Event| {
-                if let Event::AuditRow(row) = event {
-                    row.application.clear();
-                }
-            };
-            let story = story.without(silent).with(by_nobody);
-            story.and(Event::CapReached { deliveries: 20, cap: 20 })
-        });
-    });
-}
-
-#[test]
-fn a_control_with_bad_evidence_keeps_its_own_cause() {
-    inconclusive(Cause::Oom, "control no-inbox: consumer/2 was killed by signal 9", |world| {
-        let dead = ends("consumer/2", Exit::Signal(9), None);
-        world.tell(CONTROL, |story| story.and(dead));
-    });
-    inconclusive(
-        Cause::FaultNotLanded,
-        "control no-inbox: fault kill was not confirmed",
-        |world| {
-            world.tell(CONTROL, |story| story.without(|e| matches!(e, Event::Probe(_))));
+fn violation_overrides_missing_evidence() {
+    let modifications: [fn(&mut RunFixture); 4] = [
+        |fixture| fixture.edit_history(SUBJECT, remove_probes),
+        |fixture| {
+            fixture.edit_history(SUBJECT, |history| history.and(trouble(Cause::FaultNotLanded)))
         },
-    );
-    inconclusive(Cause::RunnerError, "the plan has no unit", |world| {
-        world.cell().controls[0].unit.push('2');
-    });
-    // A failure of the subject stands by itself.
-    let cell = cell(|world| {
-        world.tell(SUBJECT, doubled);
-        world.tell(CONTROL, |story| story.and(trouble(Cause::Oom)));
-    });
-    assert_outcome(&cell, Outcome::Fail, None, "effects");
+        |fixture| fixture.edit_history(SUBJECT, remove_socket_records),
+        |fixture| fixture.cell_mut().controls.clear(),
+    ];
+    for modify in modifications {
+        let report = judge_cell(|fixture| {
+            modify(fixture);
+            fixture.edit_history(SUBJECT, add_duplicate_effect);
+        });
+        assert_outcome(&report, Outcome::Fail, None, "effects");
+    }
 }
 
 #[test]
-fn other_rules_may_break_on_the_events_that_a_control_strikes() {
-    let cell = cell(|world| {
-        for unit in [SUBJECT, CONTROL] {
-            let conserved = serde_json::from_str(r#"{"conserved": {}}"#).unwrap();
-            world.unit(unit).checks.push(conserved);
+fn reaching_the_delivery_cap_fails_as_a_hot_loop() {
+    let is_from_settling = |event: &Event| {
+        matches!(event, Event::Settle { .. } | Event::AuditRow(_) | Event::Stands { .. })
+    };
+    let report = judge_cell(|fixture| {
+        fixture.edit_history(SUBJECT, |history| {
+            history.without(is_from_settling).and(Event::CapReached { deliveries: 20, cap: 20 })
+        });
+    });
+    assert_outcome(&report, Outcome::Fail, None, "hot_loop: expected at most 20 deliveries");
+}
+
+#[test]
+fn effect_after_the_final_reads_fails_the_cell() {
+    let Event::AuditRow(mut row) = effect(9, "consumer/1", 1) else { unreachable!() };
+    row.why = ReadKind::Teardown;
+    let report = judge_cell(|fixture| {
+        fixture.edit_history(SUBJECT, |history| history.and(Event::AuditRow(row)))
+    });
+    assert_outcome(&report, Outcome::Fail, None, "settled");
+}
+
+#[test]
+fn baseline_that_does_not_pass_makes_the_cell_inconclusive() {
+    let cause = Cause::BaselineFailed;
+    assert_inconclusive(cause, "baseline: effects", |fixture| {
+        fixture.edit_history(BASELINE, add_duplicate_effect)
+    });
+    assert_inconclusive(cause, "baseline: somewhere: broke", |fixture| {
+        fixture.edit_history(BASELINE, |history| history.and(trouble(Cause::Oom)));
+    });
+    assert_inconclusive(cause, "baseline: ", |fixture| {
+        fixture.edit_history(BASELINE, remove_socket_records)
+    });
+    assert_inconclusive(cause, "the plan has no unit", |fixture| {
+        fixture.cell_mut().baseline.push('2')
+    });
+    assert_inconclusive(Cause::Cancelled, "before all units finished", |fixture| {
+        fixture.unit_histories.remove(BASELINE);
+        fixture.run.cancelled = true;
+    });
+    // The subject's failure proves nothing if the same machine also fails without a fault.
+    assert_inconclusive(cause, "baseline", |fixture| {
+        fixture.edit_history(SUBJECT, add_duplicate_effect);
+        fixture.edit_history(BASELINE, add_duplicate_effect);
+    });
+}
+
+/// Gives the control the subject's history, in which no check fails.
+fn make_control_pass(fixture: &mut RunFixture) {
+    let history = fixture.unit_histories[SUBJECT].clone().edit(|event| {
+        if let Event::Unit { unit, .. } = event {
+            *unit = CONTROL.to_owned();
         }
     });
-    assert_outcome(&cell, Outcome::Pass, None, "1/1 negative controls caught");
+    fixture.unit_histories.insert(CONTROL.to_owned(), history);
 }
 
 #[test]
-fn a_check_on_nothing_is_inconclusive() {
-    inconclusive(Cause::NothingExamined, "effects: expected", |world| {
-        world.unit(SUBJECT).checks.push(effects(EventSet::Poison, Bound::Exactly(1)));
+fn uncaught_control_makes_the_cell_inconclusive() {
+    let cause = Cause::ControlNotCaught;
+    assert_inconclusive(cause, "no negative control", |fixture| {
+        fixture.cell_mut().controls.clear()
+    });
+    assert_inconclusive(cause, "control no-inbox: effects did not fail", make_control_pass);
+    let finding = judge_cell(make_control_pass).controls.remove(0).finding.unwrap();
+    assert_eq!((finding.check.as_str(), finding.result), ("effects", FindingResult::Holds));
+    assert_inconclusive(cause, "drained did not fail: drained: expected", |fixture| {
+        fixture.cell_mut().controls[0].caught_by = String::from("drained");
+    });
+    assert_inconclusive(cause, "conserved did not fail: the check did not run", |fixture| {
+        fixture.cell_mut().controls[0].caught_by = String::from("conserved");
+    });
+    assert_inconclusive(cause, "effects did not fail on e-0001", |fixture| {
+        fixture.cell_mut().controls[0].strikes = EventSet::All;
+    });
+    assert_inconclusive(cause, "affects no events (set `poison`)", |fixture| {
+        fixture.cell_mut().controls[0].strikes = EventSet::Poison;
+    });
+    assert_inconclusive(cause, "effects also failed on e-0001,", |fixture| {
+        fixture.edit_history(CONTROL, add_duplicate_effect)
+    });
+
+    let reset_offset = |event: &mut Event| {
+        if let Event::Stands { cursor, .. } = event {
+            *cursor = committed(0);
+        }
+    };
+    assert_inconclusive(cause, "drained also failed on e-0001,", |fixture| {
+        fixture.edit_history(CONTROL, |history| history.edit(reset_offset));
+    });
+
+    let is_delivery =
+        |event: &Event| matches!(event, Event::ClaimAt(hit) if hit.point == Failpoint::Received);
+    let clear_writer = |event: &mut Event| {
+        if let Event::AuditRow(row) = event {
+            row.application.clear();
+        }
+    };
+    assert_inconclusive(cause, "failed without naming an event: hot_loop", |fixture| {
+        fixture.edit_history(CONTROL, |history| {
+            let history = history.without(is_delivery).edit(clear_writer);
+            history.and(Event::CapReached { deliveries: 20, cap: 20 })
+        });
     });
 }
 
 #[test]
-fn a_cell_that_is_a_control_fails_by_its_finding() {
-    let only = |unit: &str| {
-        let unit = unit.to_owned();
-        cell(|world| {
-            world.cell().only_control = true;
-            world.cell().controls.clear();
-            world.cell().subject = unit;
-            world.unit(CONTROL).kind = UnitKind::Control(String::from("no-inbox"));
-        })
-    };
-    assert_outcome(&only(CONTROL), Outcome::Fail, None, "effects: expected exactly 1");
-    let good = only(SUBJECT);
-    assert_outcome(&good, Outcome::Inconclusive, Some(Cause::ControlNotCaught), "not caught");
+fn control_with_invalid_evidence_gives_its_cause_to_the_cell() {
+    assert_inconclusive(
+        Cause::Oom,
+        "control no-inbox: consumer/2 was killed by signal 9",
+        |fixture| {
+            let oom_kill = worker_exit("consumer/2", Exit::Signal(9), None);
+            fixture.edit_history(CONTROL, |history| history.and(oom_kill));
+        },
+    );
+    let report = judge_cell(|fixture| fixture.edit_history(CONTROL, remove_probes));
+    assert_unconfirmed(&report, "control no-inbox: fault kill was not confirmed");
+    assert_inconclusive(Cause::RunnerError, "the plan has no unit", |fixture| {
+        fixture.cell_mut().controls[0].unit.push('2');
+    });
+    // A failure of the subject needs no control.
+    let report = judge_cell(|fixture| {
+        fixture.edit_history(SUBJECT, add_duplicate_effect);
+        fixture.edit_history(CONTROL, |history| history.and(trouble(Cause::Oom)));
+    });
+    assert_outcome(&report, Outcome::Fail, None, "effects");
 }
 
 #[test]
-fn a_hazard_passes_when_it_is_shown_and_only_then() {
-    let hazard = |world: &mut World| {
-        world.cell().hazard = true;
-        world.unit(SUBJECT).checks = vec![effects(EventSet::Struck, Bound::AtMost(0))];
-        let FaultSpec::Kill(mut spec) = kill() else { unreachable!() };
-        spec.when.point = Point::AckVisible;
-        set_fault(world.unit(SUBJECT), FaultSpec::Kill(spec));
-        world.tell(SUBJECT, |story| {
-            let second = |e: &Event| matches!(e, Event::AuditRow(row) if row.event == id(2));
-            story.without(second).with(|event| match event {
-                Event::Probe(probe) => (probe.effects, probe.acked) = (0, Some(true)),
+fn other_checks_may_fail_on_the_events_that_a_control_affects() {
+    let report = judge_cell(|fixture| {
+        for unit in [SUBJECT, CONTROL] {
+            let conserved = serde_json::from_str(r#"{"conserved": {}}"#).unwrap();
+            fixture.unit_mut(unit).checks.push(conserved);
+        }
+    });
+    assert_outcome(&report, Outcome::Pass, None, "1/1 negative controls caught");
+}
+
+#[test]
+fn check_that_examined_nothing_is_inconclusive() {
+    assert_inconclusive(Cause::NothingExamined, "effects: expected", |fixture| {
+        fixture.unit_mut(SUBJECT).checks.push(effects_check(EventSet::Poison, Bound::Exactly(1)));
+    });
+}
+
+#[test]
+fn control_run_as_a_cell_fails_if_caught_and_is_otherwise_inconclusive() {
+    let judge_as_control = |unit: &str| {
+        judge_cell(|fixture| {
+            fixture.cell_mut().only_control = true;
+            fixture.cell_mut().controls.clear();
+            fixture.cell_mut().subject = unit.to_owned();
+            fixture.unit_mut(CONTROL).kind = UnitKind::Control(String::from("no-inbox"));
+        })
+    };
+    assert_outcome(&judge_as_control(CONTROL), Outcome::Fail, None, "effects: expected exactly 1");
+    let uncaught = judge_as_control(SUBJECT);
+    assert_outcome(&uncaught, Outcome::Inconclusive, Some(Cause::ControlNotCaught), "not caught");
+}
+
+#[test]
+fn hazard_passes_only_if_the_expected_loss_is_observed() {
+    let report = judge_cell(|fixture| {
+        fixture.cell_mut().hazard = true;
+        fixture.unit_mut(SUBJECT).checks = vec![effects_check(EventSet::Struck, Bound::AtMost(0))];
+        let mut spec = kill_spec();
+        spec.when.point = Failpoint::AckVisible;
+        set_fault(fixture.unit_mut(SUBJECT), FaultSpec::Kill(spec));
+        fixture.edit_history(SUBJECT, |history| {
+            let is_effect_of_event_2 =
+                |event: &Event| matches!(event, Event::AuditRow(row) if row.event == event_id(2));
+            history.without(is_effect_of_event_2).edit(|event| match event {
+                Event::Probe(probe) => {
+                    probe.effects = 0;
+                    probe.acked = Some(true);
+                }
                 Event::Fault(step) => {
                     if let FaultStage::Triggered { point, .. } = &mut step.stage {
-                        *point = Some(Point::AckReturned);
+                        *point = Some(Failpoint::AckReturned);
                     }
                 }
                 _ => {}
             })
         });
-    };
-    let shown = cell(hazard);
-    assert_outcome(&shown, Outcome::Pass, None, "checks passed");
-    assert_eq!(shown.hazard_shown.as_deref(), Some("expected loss observed: 1 event"));
-    assert_eq!(shown.marks.lost.iter().collect::<Vec<_>>(), [&id(2)]);
-    assert_eq!(shown.counts.lost.unwrap().value, 1);
-    inconclusive(Cause::NothingExamined, "the expected loss was not observed", |world| {
-        world.cell().hazard = true;
+    });
+    assert_outcome(&report, Outcome::Pass, None, "checks passed");
+    assert_eq!(report.hazard_shown.as_deref(), Some("expected loss observed: 1 event"));
+    assert_eq!(report.marks.lost.iter().collect::<Vec<_>>(), [&event_id(2)]);
+    assert_eq!(report.counts.lost.unwrap().value, 1);
+    assert_inconclusive(Cause::NothingExamined, "the expected loss was not observed", |fixture| {
+        fixture.cell_mut().hazard = true;
     });
 }
 
 #[test]
-fn exit_codes_and_runs_that_show_nothing() {
-    let lack = Lack {
+fn exit_code_distinguishes_passed_failed_and_undecided_runs() {
+    let mut fixture = RunFixture::new();
+    fixture.cell_mut().unsupported = Some(MissingCapability {
         capability: String::from("ack_timeout"),
         reason: String::from("has no such timer"),
         url: String::from("https://example.org"),
-    };
-    let mut world = World::new();
-    world.cell().unsupported = Some(lack);
-    world.stories.clear();
-    let report = world.report();
-    assert_outcome(
-        &report.cells[0],
-        Outcome::Unsupported,
-        None,
-        "requires ack_timeout: has no such",
-    );
+    });
+    fixture.unit_histories.clear();
+    let report = fixture.report();
+    let reason = "requires ack_timeout: has no such";
+    assert_outcome(&report.cells[0], Outcome::Unsupported, None, reason);
     assert!(report.cells[0].histories.is_empty());
     assert_eq!(report.exit_code(), 3);
-    // One supported cell beside it is enough.
-    let passing = World::new().plan.cells.remove(0);
-    world.plan.cells.push(passing);
-    world.stories = World::new().stories;
-    assert_eq!(world.report().exit_code(), 0);
-    world.tell(SUBJECT, |story| story.without(|e| matches!(e, Event::Probe(_))));
-    assert_eq!(world.report().exit_code(), 3);
-    world.tell(SUBJECT, doubled);
-    assert_eq!(world.report().exit_code(), 1);
-    world.plan.cells.clear();
-    assert_eq!(world.report().exit_code(), 3);
-    inconclusive(Cause::RunnerError, "the plan has no unit", |w| w.cell().subject.push('2'));
+    // One passing cell beside the unsupported one is enough.
+    let passing = RunFixture::new().plan.cells.remove(0);
+    fixture.plan.cells.push(passing);
+    fixture.unit_histories = RunFixture::new().unit_histories;
+    assert_eq!(fixture.report().exit_code(), 0);
+    fixture.edit_history(SUBJECT, remove_probes);
+    assert_eq!(fixture.report().exit_code(), 3);
+    fixture.edit_history(SUBJECT, add_duplicate_effect);
+    assert_eq!(fixture.report().exit_code(), 1);
+    fixture.plan.cells.clear();
+    assert_eq!(fixture.report().exit_code(), 3);
+    assert_inconclusive(Cause::RunnerError, "the plan has no unit", |fixture| {
+        fixture.cell_mut().subject.push('2');
+    });
 }
 
 #[test]
 fn shared_controls_are_counted_once() {
-    let mut world = World::new();
-    let twin = world.plan.cells[0].clone();
-    world.plan.cells.push(twin);
-    let summary = world.report().summary;
+    let mut fixture = RunFixture::new();
+    let second_cell = fixture.plan.cells[0].clone();
+    fixture.plan.cells.push(second_cell);
+    let summary = fixture.report().summary;
     assert_eq!((summary.cells, summary.controls, summary.controls_caught), (2, 1, 1));
-    world.stories.insert(CONTROL.to_owned(), world.stories[BASELINE].clone());
-    let summary = world.report().summary;
+    fixture.unit_histories.insert(CONTROL.to_owned(), fixture.unit_histories[BASELINE].clone());
+    let summary = fixture.report().summary;
     assert_eq!((summary.cells, summary.controls, summary.controls_caught), (2, 1, 0));
 }
 
 #[test]
-fn the_same_evidence_gives_the_same_report() {
-    let report = || serde_json::to_string(&World::new().report()).unwrap();
-    assert_eq!(report(), report());
-    assert!(report().contains(r#""check":"effects""#));
+fn same_evidence_gives_the_same_report() {
+    let report_json = || serde_json::to_string(&RunFixture::new().report()).unwrap();
+    assert_eq!(report_json(), report_json());
+    assert!(report_json().contains(r#""check":"effects""#));
 }

@@ -1,17 +1,16 @@
-//! Check `acknowledged`: messages of each event that the broker shows as acknowledged at the end.
-//! Positions of the final read come in; events with another number of them come out.
-//! It must never take an ACK call that returned for an ACK.
+//! The `acknowledged` check: counts each event's acknowledged messages. It uses the broker's final
+//! offsets and cursors, because an ACK call that returned may not have taken effect.
 
 use std::collections::BTreeMap;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::finding::{Tally, spread};
-use super::observed::{final_cursors, final_reads_done, source_positions};
+use super::finding::{Tally, format_distribution};
+use super::queries::{final_cursors, final_reads_done, source_positions};
 use super::{Bound, Check, Finding, Scope};
 use crate::evidence::History;
-use crate::names::{EventSet, Grade};
+use crate::names::{EventSet, EvidenceSource};
 
 /// Counts the acknowledged messages per event, for each consumer group or subscription.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -29,33 +28,37 @@ impl Check for AcknowledgedSpec {
     }
 
     fn examine(&self, history: &History, scope: &Scope) -> Finding {
-        let expected =
-            format!("{} per event (set `{}`)", self.count.of("acknowledged message"), self.of);
-        let mut tally = Tally::new(self.name(), expected, Grade::Broker);
+        let expected = format!(
+            "{} per event (set `{}`)",
+            self.count.describe("acknowledged message"),
+            self.of
+        );
+        let mut tally = Tally::new(self.name(), expected, EvidenceSource::Broker);
         if !final_reads_done(history) {
-            return tally.unknown("the final reads did not complete");
+            return tally.finish_undecided("the final reads did not complete");
         }
         let cursors = match final_cursors(history, &scope.destinations) {
             Ok(cursors) => cursors,
-            Err(why) => return tally.unknown(why),
+            Err(reason) => return tally.finish_undecided(reason),
         };
-        let positions = history.cached(source_positions);
-        let mut by_count: BTreeMap<u64, u64> = BTreeMap::new();
-        for event in history.ids(self.of) {
-            let Some(own) = positions.get(&event) else {
-                tally.undecided(&event, "its position in the source topic is unknown");
+        let positions_by_event = history.cached(source_positions);
+        let mut events_by_count: BTreeMap<u64, u64> = BTreeMap::new();
+        for event in history.event_ids(self.of) {
+            let Some(positions) = positions_by_event.get(&event) else {
+                tally.mark_undecided(&event, "its position in the source topic is unknown");
                 continue;
             };
             for (destination, cursor) in &cursors {
-                let done = own.iter().filter(|position| cursor.acknowledges(position)).count();
-                let done = done as u64;
-                tally.examined();
-                *by_count.entry(done).or_default() += 1;
-                if !self.count.admits(done) {
-                    tally.broken_because(&event, format!("{done} acknowledged by `{destination}`"));
+                let acked = positions.iter().filter(|position| cursor.acknowledges(position));
+                let count = acked.count() as u64;
+                tally.count_item();
+                *events_by_count.entry(count).or_default() += 1;
+                if !self.count.allows(count) {
+                    let reason = format!("{count} acknowledged by `{destination}`");
+                    tally.fail_with_reason(&event, reason);
                 }
             }
         }
-        tally.decide(spread(&by_count, "ACK", 0))
+        tally.finish(format_distribution(&events_by_count, "ACK", 0))
     }
 }

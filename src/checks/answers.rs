@@ -1,19 +1,17 @@
-//! Check `answers`: what became of an event can be asked for by its id.
-//! Inbox rows of the final read come in; events without a stored result come out.
-//! It must never take an inbox row without a result for an answer, nor ask for one of an event that
-//! may not exist.
+//! The `answers` check: the inbox must store a result under each event's id. An inbox row without
+//! a result does not count.
 
 use std::collections::BTreeSet;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::finding::{Tally, counted};
-use super::observed::{final_reads_done, publications};
+use super::finding::{Tally, format_count};
+use super::queries::{final_reads_done, publish_status_by_event};
 use super::{Check, Finding, Scope};
 use crate::evidence::History;
 use crate::evidence::event::Event;
-use crate::names::{EventSet, Grade};
+use crate::names::{EventSet, EvidenceSource};
 
 /// Requires a stored result under each event id, for each consumer group or subscription.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -30,9 +28,9 @@ impl Check for AnswersSpec {
 
     fn examine(&self, history: &History, scope: &Scope) -> Finding {
         let expected = format!("a stored result for each event (set `{}`)", self.of);
-        let mut tally = Tally::new(self.name(), expected, Grade::Ledger);
+        let mut tally = Tally::new(self.name(), expected, EvidenceSource::Ledger);
         if !final_reads_done(history) {
-            return tally.unknown("the inbox was not fully read");
+            return tally.finish_undecided("the inbox was not fully read");
         }
         let stored: BTreeSet<(&str, &str)> = history
             .events()
@@ -43,29 +41,31 @@ impl Check for AnswersSpec {
                 _ => None,
             })
             .collect();
-        let with_answer: BTreeSet<&str> = stored.iter().map(|(event, _)| *event).collect();
-        let publications = publications(history);
-        let (mut answered, mut may_exist) = (0, 0);
-        for event in history.ids(self.of) {
-            // Nobody knows whether there was anything to answer for.
-            let is_answered = with_answer.contains(event.as_str());
-            if publications.get(&event).is_some_and(|own| own.may_be_unsent(scope)) && !is_answered
-            {
-                may_exist += 1;
+        let with_result: BTreeSet<&str> = stored.iter().map(|(event, _)| *event).collect();
+        let publishes = publish_status_by_event(history);
+        let mut results = 0;
+        let mut unsent = 0;
+        for event in history.event_ids(self.of) {
+            let may_be_unsent =
+                publishes.get(&event).is_some_and(|publish| publish.may_be_unsent(scope));
+            if may_be_unsent && !with_result.contains(event.as_str()) {
+                unsent += 1;
                 continue;
             }
             for destination in &scope.destinations {
-                tally.examined();
-                match stored.contains(&(event.as_str(), destination.as_str())) {
-                    true => answered += 1,
-                    false => tally.broken_because(&event, format!("no result for `{destination}`")),
+                tally.count_item();
+                if stored.contains(&(event.as_str(), destination.as_str())) {
+                    results += 1;
+                } else {
+                    tally.fail_with_reason(&event, format!("no result for `{destination}`"));
                 }
             }
         }
-        let answers = counted(answered, "stored result");
-        tally.decide(match may_exist {
-            0 => answers,
-            _ => format!("{answers}, {} possibly never published", counted(may_exist, "event")),
-        })
+        let mut summary = format_count(results, "stored result");
+        if unsent > 0 {
+            summary =
+                format!("{summary}, {} possibly never published", format_count(unsent, "event"));
+        }
+        tally.finish(summary)
     }
 }

@@ -1,17 +1,16 @@
-//! Check `conserved`: every event has a disposition for every destination; none is lost or doubled.
-//! Accounts by event and destination come in; lost, doubled and contradictory events come out.
-//! It must never count an unknown publication as lost, nor pass one by where a read is missing.
+//! The `conserved` check: for every consumer group or subscription, no published event is lost,
+//! processed twice or left in two contradictory states.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::disposition::{Account, Fate, shared_accounts};
-use super::finding::{Tally, counted, named};
+use super::disposition::{EventAccount, EventFate, cached_accounts};
+use super::finding::{Tally, format_count, format_ids};
 use super::{Check, Finding, Scope};
 use crate::evidence::History;
-use crate::names::{Grade, wire_name};
+use crate::names::{EvidenceSource, serialized_name};
 
 /// Requires every event to be accounted for in every consumer group or subscription, with none
 /// lost.
@@ -25,79 +24,76 @@ impl Check for ConservedSpec {
     }
 
     fn examine(&self, history: &History, scope: &Scope) -> Finding {
-        let expected = match scope.drained {
-            true => "every published event accounted for exactly once per group or subscription",
-            false => {
-                "every published event accounted for, with at most 1 effect, per group or \
-                 subscription"
-            }
+        let expected = if scope.drained {
+            "every published event accounted for exactly once per group or subscription"
+        } else {
+            "every published event accounted for, with at most 1 effect, per group or subscription"
         };
-        let mut tally = Tally::new(self.name(), expected.to_owned(), Grade::Ledger);
-        let accounts = match shared_accounts(history, scope) {
+        let mut tally = Tally::new(self.name(), expected.to_owned(), EvidenceSource::Ledger);
+        let accounts = match cached_accounts(history, scope) {
             Ok(accounts) => accounts,
-            Err(why) => return tally.unknown(why),
+            Err(reason) => return tally.finish_undecided(reason),
         };
-        let mut sums = Sums::default();
+        let mut totals = Totals::default();
         for ((event, destination), account) in accounts.iter() {
-            sums.add(event, account);
-            if account.fate == Fate::MayExist {
+            totals.add(event, account);
+            if account.fate == EventFate::MayExist {
                 continue;
             }
-            tally.examined();
+            tally.count_item();
             if account.effects > 1 {
-                tally.broken_because(
-                    event,
-                    format!("{} effects for `{destination}`", account.effects),
-                );
+                let reason = format!("{} effects for `{destination}`", account.effects);
+                tally.fail_with_reason(event, reason);
             }
             match (&account.fate, account.illegal_overlap(scope)) {
-                (Fate::Lost(why), _) => {
-                    tally.broken_because(event, format!("lost for `{destination}`: {why}"));
+                (EventFate::Lost(reason), _) => {
+                    tally.fail_with_reason(event, format!("lost for `{destination}`: {reason}"));
                 }
-                (Fate::Undecided(why), _) => tally.undecided(event, why),
-                (_, Some((a, b))) => {
-                    let (a, b) = (wire_name(&a), wire_name(&b));
-                    tally
-                        .broken_because(event, format!("both `{a}` and `{b}` for `{destination}`"));
+                (EventFate::Undecided(reason), _) => tally.mark_undecided(event, reason),
+                (_, Some((first, second))) => {
+                    let first = serialized_name(&first);
+                    let second = serialized_name(&second);
+                    let reason = format!("both `{first}` and `{second}` for `{destination}`");
+                    tally.fail_with_reason(event, reason);
                 }
                 _ => {}
             }
         }
-        tally.decide(sums.sentence())
+        tally.finish(totals.summary())
     }
 }
 
 #[derive(Default)]
-struct Sums {
+struct Totals {
     by_disposition: BTreeMap<String, u64>,
-    may_exist: u64,
+    unsent: u64,
     lost: BTreeSet<String>,
 }
 
-impl Sums {
-    fn add(&mut self, event: &str, account: &Account) {
+impl Totals {
+    fn add(&mut self, event: &str, account: &EventAccount) {
         for disposition in &account.dispositions {
-            *self.by_disposition.entry(wire_name(disposition)).or_default() += 1;
+            *self.by_disposition.entry(serialized_name(disposition)).or_default() += 1;
         }
         match account.fate {
-            Fate::MayExist => self.may_exist += 1,
-            Fate::Lost(_) => {
+            EventFate::MayExist => self.unsent += 1,
+            EventFate::Lost(_) => {
                 self.lost.insert(event.to_owned());
             }
-            Fate::Accounted | Fate::Undecided(_) => {}
+            EventFate::Accounted | EventFate::Undecided(_) => {}
         }
     }
 
-    fn sentence(&self) -> String {
+    fn summary(&self) -> String {
         let mut parts: Vec<String> = self
             .by_disposition
             .iter()
             .map(|(disposition, events)| format!("{events} `{disposition}`"))
             .collect();
-        if self.may_exist > 0 {
-            parts.push(format!("{} possibly never published", counted(self.may_exist, "event")));
+        if self.unsent > 0 {
+            parts.push(format!("{} possibly never published", format_count(self.unsent, "event")));
         }
-        parts.push(format!("lost: {}", named(&self.lost)));
+        parts.push(format!("lost: {}", format_ids(&self.lost)));
         parts.join(", ")
     }
 }

@@ -1,17 +1,18 @@
-//! Check `effects`: changes of the domain per event and destination, as the audit trail has them.
-//! Audit rows of the final read come in; events outside the bound come out.
-//! It must never count what a worker says, only what the database's own trail shows.
+//! The `effects` check: counts each event's database changes per consumer group or subscription.
+//! It uses only the audit table, and not the workers' reports.
 
 use std::collections::BTreeMap;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::finding::{Tally, counted, spread};
-use super::observed::{changes, changes_after, final_reads_done, publications};
+use super::finding::{Tally, format_count, format_distribution};
+use super::queries::{
+    audited_changes, audited_changes_after, final_reads_done, publish_status_by_event,
+};
 use super::{Bound, Check, Finding, Scope};
 use crate::evidence::History;
-use crate::names::{EventSet, Grade, ID_PATTERN};
+use crate::names::{EventSet, EvidenceSource, ID_PATTERN};
 
 /// Counts the database effects per event, for each consumer group or subscription.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -33,55 +34,55 @@ impl Check for EffectsSpec {
     }
 
     fn examine(&self, history: &History, scope: &Scope) -> Finding {
-        let mut expected = format!("{} per event (set `{}`)", self.count.of("effect"), self.of);
+        let mut expected =
+            format!("{} per event (set `{}`)", self.count.describe("effect"), self.of);
         if let Some(phase) = &self.after {
             expected += &format!(" after phase {phase}");
         }
-        let mut tally = Tally::new(self.name(), expected, Grade::Ledger);
+        let mut tally = Tally::new(self.name(), expected, EvidenceSource::Ledger);
         if !final_reads_done(history) {
-            return tally.unknown("the audit table was not fully read");
+            return tally.finish_undecided("the audit table was not fully read");
         }
-        let changes = match &self.after {
-            None => history.cached(changes),
-            Some(phase) => match changes_after(history, phase) {
-                Some(changes) => changes.into(),
+        let effects = match &self.after {
+            None => history.cached(audited_changes),
+            Some(phase) => match audited_changes_after(history, phase) {
+                Some(effects) => effects.into(),
                 None => {
-                    return tally.unknown(format!("the audit table was not read after {phase}"));
+                    return tally
+                        .finish_undecided(format!("the audit table was not read after {phase}"));
                 }
             },
         };
-        let publications = history.cached(publications);
-        let mut by_count: BTreeMap<u64, u64> = BTreeMap::new();
-        let mut may_exist = 0;
-        for event in history.ids(self.of) {
-            // An unknown publication that had no effect may not exist at all.
-            let is_unsent = publications.get(&event).is_some_and(|own| own.may_be_unsent(scope));
-            if is_unsent && self.count.needs_some() {
-                may_exist += 1;
+        let publishes = history.cached(publish_status_by_event);
+        let mut events_by_count: BTreeMap<u64, u64> = BTreeMap::new();
+        let mut unsent = 0;
+        for event in history.event_ids(self.of) {
+            let may_be_unsent =
+                publishes.get(&event).is_some_and(|publish| publish.may_be_unsent(scope));
+            if may_be_unsent && self.count.excludes_zero() {
+                unsent += 1;
                 continue;
             }
             for destination in &scope.destinations {
-                let made = changes.get(&(event.clone(), destination.clone())).map_or(0, |c| c.made);
-                tally.examined();
-                *by_count.entry(made).or_default() += 1;
-                if !self.count.admits(made) {
-                    tally.broken_because(
-                        &event,
-                        format!("{} for `{destination}`", counted(made, "effect")),
-                    );
+                let key = (event.clone(), destination.clone());
+                let count = effects.get(&key).map_or(0, |changes| changes.made);
+                tally.count_item();
+                *events_by_count.entry(count).or_default() += 1;
+                if !self.count.allows(count) {
+                    let reason = format!("{} for `{destination}`", format_count(count, "effect"));
+                    tally.fail_with_reason(&event, reason);
                 }
             }
         }
         if self.of == EventSet::All {
-            for (event, destination) in changes.keys() {
-                if !publications.contains_key(event) {
-                    tally.broken_because(
-                        event,
-                        format!("has an effect for `{destination}` but is not in the workload"),
-                    );
+            for (event, destination) in effects.keys() {
+                if !publishes.contains_key(event) {
+                    let reason =
+                        format!("has an effect for `{destination}` but is not in the workload");
+                    tally.fail_with_reason(event, reason);
                 }
             }
         }
-        tally.decide(spread(&by_count, "effect", may_exist))
+        tally.finish(format_distribution(&events_by_count, "effect", unsent))
     }
 }

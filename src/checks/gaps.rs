@@ -1,17 +1,15 @@
-//! Check `gaps`: time between two handings-over of an event that follow each other.
-//! Times at which the runner heard of handings-over come in, with its own absences; events that
-//! came again too early or too late come out.
-//! It must never decide by a margin that is smaller than a stretch in which the runner was away.
+//! The `gaps` check: bounds the time between consecutive deliveries of an event, such as a retry
+//! backoff. Times are taken when the runner receives the workers' reports.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::absence::Absence;
-use super::finding::{Tally, counted};
-use super::observed::{HandedOver, handed_over};
+use super::finding::{Tally, format_count};
+use super::queries::{ReportedDelivery, reported_deliveries};
+use super::runner_stalls::RunnerStalls;
 use super::{Check, Finding, Scope};
 use crate::evidence::History;
-use crate::names::{EventSet, Grade};
+use crate::names::{EventSet, EvidenceSource};
 
 /// Sets a minimum, a maximum or both for the time between deliveries of an event.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -45,32 +43,33 @@ impl Check for GapsSpec {
     }
 
     fn examine(&self, history: &History, scope: &Scope) -> Finding {
-        let mut tally = Tally::new(self.name(), self.expected(), Grade::Claimed);
+        let mut tally = Tally::new(self.name(), self.expected(), EvidenceSource::Claimed);
         if scope.destinations.len() > 1 {
-            return tally
-                .unknown("worker reports do not distinguish between groups or subscriptions");
+            return tally.finish_undecided(
+                "worker reports do not distinguish between groups or subscriptions",
+            );
         }
-        let Some(absence) = Absence::of(history) else {
-            return tally.unknown("the runner's health was not recorded");
+        let Some(stalls) = RunnerStalls::from_history(history) else {
+            return tally.finish_undecided("the runner's health was not recorded");
         };
-        let handed = handed_over(history);
-        let mut all: Vec<u64> = Vec::new();
-        for event in history.ids(self.of) {
-            let handed = handed.get(event.as_str()).map(Vec::as_slice).unwrap_or_default();
-            if handed.len() == 1 {
-                // It may come again after any time.
-                tally.examined();
-                tally.undecided(&event, "delivered only once");
+        let deliveries_by_event = reported_deliveries(history);
+        let mut gaps_us: Vec<u64> = Vec::new();
+        for event in history.event_ids(self.of) {
+            let Some(deliveries) = deliveries_by_event.get(event.as_str()) else { continue };
+            if deliveries.len() == 1 {
+                // A redelivery could still have followed, after any delay.
+                tally.count_item();
+                tally.mark_undecided(&event, "delivered only once");
             }
-            for pair in handed.windows(2).take(self.between.most()) {
-                tally.examined();
-                all.push(self.one(&event, &pair[0], &pair[1], &absence, &mut tally));
+            for pair in deliveries.windows(2).take(self.between.max_gaps()) {
+                tally.count_item();
+                gaps_us.push(self.check_gap(&event, &pair[0], &pair[1], &stalls, &mut tally));
             }
         }
-        let gaps = counted(all.len() as u64, "gap");
-        tally.decide(match (all.iter().min(), all.iter().max()) {
-            (Some(least), Some(most)) => {
-                format!("{gaps} of {} to {} ms", least / 1000, most / 1000)
+        let gaps = format_count(gaps_us.len() as u64, "gap");
+        tally.finish(match (gaps_us.iter().min(), gaps_us.iter().max()) {
+            (Some(min_us), Some(max_us)) => {
+                format!("{gaps} of {} to {} ms", min_us / 1000, max_us / 1000)
             }
             _ => gaps,
         })
@@ -79,50 +78,47 @@ impl Check for GapsSpec {
 
 impl GapsSpec {
     fn expected(&self) -> String {
-        let which = match self.between {
+        let deliveries = match self.between {
             Between::All => "deliveries",
             Between::FirstTwo => "the first two deliveries",
         };
-        let least = self.at_least_ms.map(|ms| format!("at least {ms} ms"));
-        let most = self.at_most_ms.map(|ms| format!("at most {ms} ms"));
-        let bounds: Vec<String> = least.into_iter().chain(most).collect();
-        format!("{} between {which} of each event (set `{}`)", bounds.join(" and "), self.of)
+        let min = self.at_least_ms.map(|ms| format!("at least {ms} ms"));
+        let max = self.at_most_ms.map(|ms| format!("at most {ms} ms"));
+        let bounds: Vec<String> = min.into_iter().chain(max).collect();
+        format!("{} between {deliveries} of each event (set `{}`)", bounds.join(" and "), self.of)
     }
 
-    /// Looks at one gap; its length in microseconds.
-    fn one(
+    /// Checks one gap and returns its length in microseconds.
+    fn check_gap(
         &self,
         event: &str,
-        first: &HandedOver<'_>,
-        second: &HandedOver<'_>,
-        absence: &Absence,
+        first: &ReportedDelivery<'_>,
+        second: &ReportedDelivery<'_>,
+        stalls: &RunnerStalls,
         tally: &mut Tally,
     ) -> u64 {
         let gap_us = second.at_us.saturating_sub(first.at_us);
-        let away_us = absence.around(first.at_us, second.at_us);
-        let least_us = self.at_least_ms.map(|ms| ms.saturating_mul(1000));
-        let most_us = self.at_most_ms.map(|ms| ms.saturating_mul(1000));
-        let near = |bound_us: Option<u64>| {
-            bound_us.is_some_and(|bound_us| gap_us.abs_diff(bound_us) < away_us)
-        };
-        let outside = least_us.is_some_and(|least_us| gap_us < least_us)
-            || most_us.is_some_and(|most_us| gap_us > most_us);
-        if near(least_us) || near(most_us) {
-            let (gap_ms, away_ms) = (gap_us / 1000, away_us / 1000);
-            tally.undecided(
-                event,
-                format!("gap of {gap_ms} ms, but the runner stalled for {away_ms} ms"),
-            );
-        } else if outside {
-            tally.broken_because(event, format!("redelivered after {} ms", gap_us / 1000));
+        let stall_us = stalls.longest_during(first.at_us, second.at_us);
+        let min_us = self.at_least_ms.map(|ms| ms.saturating_mul(1000));
+        let max_us = self.at_most_ms.map(|ms| ms.saturating_mul(1000));
+        // A stall of the runner can distort the measurement by up to its length.
+        let is_too_close = |bound_us: u64| gap_us.abs_diff(bound_us) < stall_us;
+        let is_outside = min_us.is_some_and(|min_us| gap_us < min_us)
+            || max_us.is_some_and(|max_us| gap_us > max_us);
+        let gap_ms = gap_us / 1000;
+        if min_us.is_some_and(is_too_close) || max_us.is_some_and(is_too_close) {
+            let stall_ms = stall_us / 1000;
+            let reason = format!("gap of {gap_ms} ms, but the runner stalled for {stall_ms} ms");
+            tally.mark_undecided(event, reason);
+        } else if is_outside {
+            tally.fail_with_reason(event, format!("redelivered after {gap_ms} ms"));
         }
         gap_us
     }
 }
 
 impl Between {
-    /// Gaps of an event that are looked at, at most.
-    fn most(self) -> usize {
+    fn max_gaps(self) -> usize {
         match self {
             Self::All => usize::MAX,
             Self::FirstTwo => 1,

@@ -1,17 +1,15 @@
-//! Check `progress`: work goes on while a fault stands.
-//! Times at which workers told of an effect come in, with the trail of the database; events that
-//! had none before the fault was over come out.
-//! It must never count an effect from before the fault, nor one that the database does not show.
+//! Check `progress`: the given events have their effect while a fault is active. A worker's report
+//! gives the time of an effect, and the audit table must confirm it.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::finding::{Tally, counted};
-use super::observed::{is_consumer, writers_of};
+use super::finding::{Tally, format_count};
+use super::queries::{is_consumer, writers_of};
 use super::{Check, Finding, Scope};
 use crate::evidence::History;
 use crate::evidence::event::{Event, FaultStage, Process};
-use crate::names::{EventSet, Grade, ID_PATTERN, Point};
+use crate::names::{EventSet, EvidenceSource, Failpoint, ID_PATTERN};
 
 /// Requires these events to have their effect while a fault is still active.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -39,51 +37,59 @@ impl Check for ProgressSpec {
             "an effect for each event (set `{}`){by} during fault {}",
             self.of, self.during
         );
-        let mut tally = Tally::new(self.name(), expected, Grade::Claimed);
+        let mut tally = Tally::new(self.name(), expected, EvidenceSource::Claimed);
         if scope.destinations.len() > 1 && self.worker.is_none() {
-            return tally
-                .unknown("worker reports do not distinguish between groups or subscriptions");
+            return tally.finish_undecided(
+                "worker reports do not distinguish between groups or subscriptions",
+            );
         }
-        let Some((from, to)) = self.window(history) else {
-            return tally.unknown(format!("the start or end of fault {} is missing", self.during));
+        let Some((from_seq, to_seq)) = self.window(history) else {
+            return tally
+                .finish_undecided(format!("the start or end of fault {} is missing", self.during));
         };
-        let is_shown =
-            |event: &str, who: &Process| writers_of(history, event).contains(&who.to_string());
-        let mut meanwhile = 0;
-        for event in history.ids(self.of) {
+        let is_audited = |event: &str, process: &Process| {
+            writers_of(history, event).contains(&process.to_string())
+        };
+        let mut effects = 0;
+        for event in history.event_ids(self.of) {
             match self.first_effect(history, &event) {
-                Some((told, _)) if told < from => {
-                    tally.undecided(&event, format!("its effect predates fault {}", self.during));
+                Some((seq, _)) if seq < from_seq => {
+                    tally.mark_undecided(
+                        &event,
+                        format!("its effect predates fault {}", self.during),
+                    );
                 }
-                Some((told, who)) if told < to && !is_shown(&event, who) => {
-                    tally.undecided(&event, "the reported effect is not in the database");
+                Some((seq, process)) if seq < to_seq && !is_audited(&event, process) => {
+                    tally.mark_undecided(&event, "the reported effect is not in the database");
                 }
-                Some((told, _)) if told < to => {
-                    tally.examined();
-                    meanwhile += 1;
+                Some((seq, _)) if seq < to_seq => {
+                    tally.count_item();
+                    effects += 1;
                 }
                 _ => {
-                    tally.examined();
-                    tally.broken_because(&event, "no effect before the fault ended");
+                    tally.count_item();
+                    tally.fail_with_reason(&event, "no effect before the fault ended");
                 }
             }
         }
-        tally.decide(format!("{} while the fault was active", counted(meanwhile, "effect")))
+        tally.finish(format!("{} while the fault was active", format_count(effects, "effect")))
     }
 }
 
 impl ProgressSpec {
-    /// From the record with which the fault begins to the one with which it is over.
+    /// The sequence numbers of the records that start and end the fault.
     fn window(&self, history: &History) -> Option<(u64, u64)> {
         use FaultStage::{Cut, Gathered, Healed, Held, ServerBack, Slowed, Triggered, Withheld};
-        let mut from = None;
+        let mut from_seq = None;
         for record in history.records() {
             let Event::Fault(step) = &record.event else { continue };
             if step.fault != self.during {
                 continue;
             }
-            match (&step.stage, from) {
-                (Triggered { .. } | Withheld { absent: true, .. }, None) => from = Some(record.seq),
+            match (&step.stage, from_seq) {
+                (Triggered { .. } | Withheld { absent: true, .. }, None) => {
+                    from_seq = Some(record.seq);
+                }
                 (
                     Cut { .. }
                     | Slowed { .. }
@@ -91,23 +97,23 @@ impl ProgressSpec {
                     | Gathered { .. }
                     | ServerBack { .. }
                     | Healed { .. },
-                    Some(from),
-                ) => return Some((from, record.seq)),
+                    Some(from_seq),
+                ) => return Some((from_seq, record.seq)),
                 _ => {}
             }
         }
         None
     }
 
-    /// Number of the record in which a consumer first told of the event's effect, and who it was.
+    /// The sequence number and process of the first report of the event's effect by a consumer.
     fn first_effect<'h>(&self, history: &'h History, event: &str) -> Option<(u64, &'h Process)> {
-        let counts = |process| {
+        let is_selected = |process| {
             is_consumer(history, process)
-                && self.worker.as_ref().is_none_or(|worker| process.is_of(worker))
+                && self.worker.as_ref().is_none_or(|worker| process.belongs_to(worker))
         };
-        history.about(event).find_map(|record| match &record.event {
-            Event::ClaimAt(at) if at.point == Point::EffectCommitted && at.event == event => {
-                counts(&at.process).then_some((record.seq, &at.process))
+        history.records_for_event(event).find_map(|record| match &record.event {
+            Event::ClaimAt(at) if at.point == Failpoint::EffectCommitted && at.event == event => {
+                is_selected(&at.process).then_some((record.seq, &at.process))
             }
             _ => None,
         })

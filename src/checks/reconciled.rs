@@ -1,18 +1,16 @@
-//! Check `reconciled`: a reconciliation has listed what drifted, and has left the rest alone.
-//! Its list comes in; keys that are missing there, or should not be there, come out.
-//! It must never hold on a list that nobody wrote.
+//! Check `reconciled`: reconciliation reports drift for the keys of the given events and no others.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::finding::{Tally, counted};
-use super::observed::final_reads_done;
+use super::finding::{Tally, format_count};
+use super::queries::final_reads_done;
 use super::{Check, Finding, Scope};
 use crate::evidence::History;
 use crate::evidence::event::Event;
-use crate::names::{EventSet, Grade};
+use crate::names::{EventSet, EvidenceSource};
 
 /// Requires reconciliation to list the keys of these events and no others.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -30,34 +28,37 @@ impl Check for ReconciledSpec {
     fn examine(&self, history: &History, _scope: &Scope) -> Finding {
         let expected =
             format!("drift reported for each event's key (set `{}`) and no other", self.of);
-        let mut tally = Tally::new(self.name(), expected, Grade::Ledger);
+        let mut tally = Tally::new(self.name(), expected, EvidenceSource::Ledger);
         if !final_reads_done(history) {
-            return tally.unknown("the drift list was not fully read");
+            return tally.finish_undecided("the drift list was not fully read");
         }
-        let listed: BTreeSet<&str> = history
+        let listed_keys: BTreeSet<&str> = history
             .events()
             .filter_map(|event| match event {
                 Event::DriftRow { entity, .. } => Some(entity.as_str()),
                 _ => None,
             })
             .collect();
-        let set = history.ids(self.of);
-        let drifted = history.planned().filter(|planned| set.contains(&planned.event));
-        let drifted: BTreeMap<&str, &str> =
+        let events = history.event_ids(self.of);
+        let drifted = history.planned_events().filter(|planned| events.contains(&planned.event));
+        let key_by_event: BTreeMap<&str, &str> =
             drifted.map(|planned| (planned.event.as_str(), planned.key.as_str())).collect();
-        for (event, key) in &drifted {
-            tally.examined();
-            if !listed.contains(key) {
-                tally.broken_because(event, format!("{key} is missing from the drift list"));
+        for (event, key) in &key_by_event {
+            tally.count_item();
+            if !listed_keys.contains(key) {
+                tally.fail_with_reason(event, format!("{key} is missing from the drift list"));
             }
         }
-        let keys: BTreeSet<&str> = drifted.into_values().collect();
-        for planned in history.planned() {
+        let drifted_keys: BTreeSet<&str> = key_by_event.into_values().collect();
+        for planned in history.planned_events() {
             let key = planned.key.as_str();
-            if listed.contains(key) && !keys.contains(key) {
-                tally.broken_because(&planned.event, format!("{key} is wrongly listed as drifted"));
+            if listed_keys.contains(key) && !drifted_keys.contains(key) {
+                tally.fail_with_reason(
+                    &planned.event,
+                    format!("{key} is wrongly listed as drifted"),
+                );
             }
         }
-        tally.decide(counted(listed.len() as u64, "key"))
+        tally.finish(format_count(listed_keys.len() as u64, "key"))
     }
 }

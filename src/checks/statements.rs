@@ -1,18 +1,17 @@
-//! Check `statements`: what the handling of the workload cost the database, counted on the wire.
-//! Statements that passed the consumers' links come in; more of them than expected come out.
-//! It must never count what the runner asks, nor statements of other workers.
+//! Check `statements`: bounds the number of SQL statements that consumers send through the proxy.
+//! Statements of the runner and of other workers do not count.
 
 use std::collections::BTreeMap;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::finding::{Tally, counted};
-use super::observed::is_consumer;
+use super::finding::{Tally, format_count};
+use super::queries::is_consumer;
 use super::{Bound, Check, Finding, Scope};
 use crate::evidence::History;
 use crate::evidence::event::{Event, Process};
-use crate::names::{EventSet, Grade, Role};
+use crate::names::{EventSet, EvidenceSource, Role};
 
 /// Counts the SQL statements of all consumers, including those that begin and end transactions.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -28,9 +27,9 @@ impl Check for StatementsSpec {
     }
 
     fn examine(&self, history: &History, _scope: &Scope) -> Finding {
-        let expected = format!("{} for the whole workload", self.count.of("SQL statement"));
-        let mut tally = Tally::new(self.name(), expected, Grade::Wire);
-        let sent: BTreeMap<&Process, u64> = history
+        let expected = format!("{} for the whole workload", self.count.describe("SQL statement"));
+        let mut tally = Tally::new(self.name(), expected, EvidenceSource::Wire);
+        let sent_by_consumer: BTreeMap<&Process, u64> = history
             .events()
             .filter_map(|event| match event {
                 Event::Statements { process, sent } if is_consumer(history, process) => {
@@ -39,27 +38,29 @@ impl Check for StatementsSpec {
                 _ => None,
             })
             .collect();
-        if sent.is_empty() {
-            return tally.unknown("the consumers' SQL statements were not counted");
+        if sent_by_consumer.is_empty() {
+            return tally.finish_undecided("the consumers' SQL statements were not counted");
         }
-        // A part of them could be few enough where all are too many.
+        // A partial count could be within the bound although the full count is not.
         for event in history.events() {
             if let Event::WorkerStarted { process, role: Role::Consumer, .. } = event
-                && !sent.contains_key(process)
+                && !sent_by_consumer.contains_key(process)
             {
-                tally.doubt(format!("the SQL statements of {process} were not counted"));
+                tally.mark_check_undecided(format!(
+                    "the SQL statements of {process} were not counted"
+                ));
             }
         }
-        let sent: u64 = sent.into_values().sum();
-        let events = history.ids(EventSet::All);
+        let total: u64 = sent_by_consumer.into_values().sum();
+        let events = history.event_ids(EventSet::All);
         for event in &events {
-            tally.examined();
-            // The cost is that of all of them.
-            if !self.count.admits(sent) {
-                tally.broken(event);
+            tally.count_item();
+            // The count belongs to the whole workload, so all events fail together.
+            if !self.count.allows(total) {
+                tally.fail_event(event);
             }
         }
-        let of = counted(events.len() as u64, "event");
-        tally.decide(format!("{} for {of}", counted(sent, "statement")))
+        let workload = format_count(events.len() as u64, "event");
+        tally.finish(format!("{} for {workload}", format_count(total, "statement")))
     }
 }

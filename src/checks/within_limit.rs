@@ -1,19 +1,15 @@
-//! Check `within_limit`: the handling of an event ended inside the ack timeout, by a margin.
-//! Times at which the runner heard of the start and the end of a handling come in, with the gaps of
-//! the runner itself; handlings past the limit come out.
-//! It must never decide by a margin that is smaller than a stretch in which the runner was not
-//! there.
+//! Check `within_limit`: each delivery of an event is acknowledged within the ack timeout.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::absence::Absence;
 use super::finding::Tally;
-use super::observed::is_consumer;
+use super::queries::is_consumer;
+use super::runner_stalls::RunnerStalls;
 use super::{Check, Finding, Scope};
 use crate::evidence::History;
-use crate::evidence::event::{At, Event};
-use crate::names::{EventSet, Grade, Point};
+use crate::evidence::event::Event;
+use crate::names::{EventSet, EvidenceSource, Failpoint};
 
 /// Requires each of these events to be handled within the ack timeout.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -30,66 +26,69 @@ impl Check for WithinLimitSpec {
 
     fn examine(&self, history: &History, scope: &Scope) -> Finding {
         let expected = format!("each event (set `{}`) handled within the ack timeout", self.of);
-        let mut tally = Tally::new(self.name(), expected, Grade::Claimed);
+        let mut tally = Tally::new(self.name(), expected, EvidenceSource::Claimed);
         let Some(limit_ms) = scope.ack_timeout_ms else {
-            return tally.unknown("no ack timeout is configured");
+            return tally.finish_undecided("no ack timeout is configured");
         };
-        let Some(absence) = Absence::of(history) else {
-            return tally.unknown("the runner's health was not recorded");
+        let Some(runner_pauses) = RunnerStalls::from_history(history) else {
+            return tally.finish_undecided("the runner's health was not recorded");
         };
         let limit_us = limit_ms.saturating_mul(1000);
         let mut longest_us = 0;
-        for event in history.ids(self.of) {
+        for event in history.event_ids(self.of) {
             let handlings = handlings(history, &event);
             if handlings.is_empty() {
-                tally.undecided(&event, "never delivered to a handler");
+                tally.mark_undecided(&event, "never delivered to a handler");
             }
             for Handling { from_us, to_us } in handlings {
                 let Some(to_us) = to_us else {
-                    tally.undecided(&event, "its ACK call never returned");
+                    tally.mark_undecided(&event, "its ACK call never returned");
                     continue;
                 };
-                tally.examined();
-                let took_us = to_us.saturating_sub(from_us);
-                longest_us = longest_us.max(took_us);
-                let away_us = absence.around(from_us, to_us);
-                if took_us.abs_diff(limit_us) < away_us {
-                    let away_ms = away_us / 1000;
-                    tally.undecided(&event, format!("the runner stalled for {away_ms} ms"));
-                } else if took_us >= limit_us {
-                    tally.broken_because(&event, format!("took {} ms", took_us / 1000));
+                tally.count_item();
+                let elapsed_us = to_us.saturating_sub(from_us);
+                longest_us = longest_us.max(elapsed_us);
+                // The runner timestamps the reports, so its pauses are the measurement error.
+                let pause_us = runner_pauses.longest_during(from_us, to_us);
+                if elapsed_us.abs_diff(limit_us) < pause_us {
+                    let pause_ms = pause_us / 1000;
+                    tally.mark_undecided(&event, format!("the runner stalled for {pause_ms} ms"));
+                } else if elapsed_us >= limit_us {
+                    tally.fail_with_reason(&event, format!("took {} ms", elapsed_us / 1000));
                 }
             }
         }
-        tally.decide(format!(
+        tally.finish(format!(
             "longest handling time {} ms, timeout {limit_ms} ms",
             longest_us / 1000
         ))
     }
 }
 
-/// One handing-over: when it began and when its ACK returned.
+/// The time from a delivery until its ACK call returned.
 struct Handling {
     from_us: u64,
     to_us: Option<u64>,
 }
 
 fn handlings(history: &History, event: &str) -> Vec<Handling> {
-    let at = |point: Point| {
-        history.about(event).filter_map(move |record| match &record.event {
+    let reports_at = |point: Failpoint| {
+        history.records_for_event(event).filter_map(move |record| match &record.event {
             Event::ClaimAt(at) if at.point == point && at.event == event => {
                 Some((record.at_us, at))
             }
             _ => None,
         })
     };
-    let same = |a: &At, b: &At| a.process == b.process && a.delivery == b.delivery;
-    at(Point::Received)
+    reports_at(Failpoint::Received)
         .filter(|(_, received)| is_consumer(history, &received.process))
         .map(|(from_us, received)| {
-            let mut returned = at(Point::AckReturned)
-                .filter(|(at_us, returned)| *at_us >= from_us && same(received, returned));
-            Handling { from_us, to_us: returned.next().map(|(at_us, _)| at_us) }
+            let ack = reports_at(Failpoint::AckReturned).find(|(at_us, ack)| {
+                *at_us >= from_us
+                    && ack.process == received.process
+                    && ack.delivery == received.delivery
+            });
+            Handling { from_us, to_us: ack.map(|(at_us, _)| at_us) }
         })
         .collect()
 }

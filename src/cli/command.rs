@@ -1,47 +1,47 @@
-//! The command line: verbs and options, parsed by clap, handed to the functions of this folder.
-//! Arguments come in; the exit code of the verb comes out.
-//! It must never interpret a suite or a report: it only says who does.
+//! Defines the command line with clap, and dispatches each subcommand to its module.
 
 use std::path::PathBuf;
 
 use clap::builder::Resettable;
-use clap::{Arg, Args, CommandFactory, FromArgMatches, Parser, Subcommand};
+use clap::{Arg, CommandFactory, FromArgMatches, Parser, Subcommand};
+use tracing_subscriber::EnvFilter;
 
-use super::defaults::default_workers;
-use super::diff::Baseline;
+use super::arguments::{WORKERS_VARIABLE, command_line, path_or_built_in};
 use super::explain::Explanations;
-use super::hidden::{RedactedStderr, hide_what_is_asked_for};
-use super::manner::MannerArguments;
-use super::run::Manner;
-use super::selection::{Chance, Selection};
-use super::verbosity::Verbosity;
+use super::redaction::{RedactedStderr, load_redaction_patterns};
+use super::run_options::{RunArguments, Verbosity};
+use super::selection::{PlanArguments, SelectionArguments};
 use super::{
-    attempt, bisect, chaos, clean, compare, completions, conform, diff, doctor, exit, explain,
-    export, images, init, interrupt, judge, list, lock, man, output,
+    bisect, chaos, clean, compare, completions, diff, doctor, exit, explain, export, images, init,
+    judge, list, man, output, plan, protocol_check, report, rerun, run, schema, sweep, try_command,
+    validate, verify,
 };
-use super::{plan, report, rerun, run, schema, select, sweep, validate, verify};
-use crate::env::image::ImageChoice;
-use crate::env::settings::Settings;
-use crate::env::sweep::SweepScope;
+use crate::containers::cleanup::CleanupScope;
+use crate::containers::image::ImageChoice;
+use crate::drivers::Error;
+use crate::drivers::pipeline::baseline::BaselineReport;
+use crate::drivers::pipeline::options::RunOptions;
+use crate::drivers::pipeline::{progress, reaper};
+use crate::drivers::planning::worker_dirs;
 use crate::names::BrokerKind;
 use crate::suite::Problem;
 
 /// Run chaos and conformance tests against real Kafka, Pulsar and PostgreSQL servers.
 #[derive(Debug, Parser)]
 #[command(version, propagate_version = true, max_term_width = 100)]
-struct Command {
+struct Cli {
     #[command(subcommand)]
-    verb: Verb,
+    command: Command,
 }
 
 #[derive(Debug, Subcommand)]
-enum Verb {
+enum Command {
     /// Run suites on real servers and write reports.
     Run {
         #[command(flatten)]
-        selection: Selection,
+        selection: SelectionArguments,
         #[command(flatten)]
-        chance: Chance,
+        planning: PlanArguments,
         /// Write evidence and reports to this directory.
         #[arg(long, default_value = "ackproof-out")]
         out: PathBuf,
@@ -51,18 +51,18 @@ enum Verb {
         /// Report regressions against the `report.json` of an earlier run with the same suites,
         /// profile and seed. A regression exits with code 1 even if every check passes.
         #[arg(long, value_name = "REPORT")]
-        baseline: Option<Baseline>,
+        baseline: Option<BaselineReport>,
         #[command(flatten)]
-        manner: MannerArguments,
+        running: RunArguments,
         #[command(flatten)]
         verbosity: Verbosity,
     },
     /// Crash-test your consumer and report lost or duplicated writes.
     Try {
         #[command(flatten)]
-        arguments: attempt::Arguments,
+        arguments: try_command::TryArguments,
         #[command(flatten)]
-        service: Box<attempt::ServiceOptions>,
+        service: Box<try_command::ServiceOptions>,
         #[command(flatten)]
         verbosity: Verbosity,
     },
@@ -72,7 +72,7 @@ enum Verb {
     /// the schedule, not the timing of brokers and clients.
     Chaos {
         #[command(flatten)]
-        options: Box<chaos::Options>,
+        options: Box<chaos::ChaosArguments>,
         #[command(flatten)]
         verbosity: Verbosity,
     },
@@ -82,14 +82,14 @@ enum Verb {
         #[arg(default_value = "ackproof-out")]
         dir: PathBuf,
         /// Use a built-in worker, or a directory that has a worker.yaml or subdirectories that do.
-        #[arg(long, env = select::WORKERS_VARIABLE, default_value = select::WORKERS)]
-        #[arg(value_parser = select::in_checkout())]
+        #[arg(long, env = WORKERS_VARIABLE, default_value = worker_dirs::WORKERS_DIR)]
+        #[arg(value_parser = path_or_built_in())]
         workers: PathBuf,
         /// Write evidence and reports to this directory, which must differ from the earlier run's.
         #[arg(long, default_value = "ackproof-rerun")]
         out: PathBuf,
         #[command(flatten)]
-        manner: MannerArguments,
+        running: RunArguments,
         #[command(flatten)]
         verbosity: Verbosity,
     },
@@ -97,7 +97,7 @@ enum Verb {
     /// event.
     Sweep {
         #[command(flatten)]
-        arguments: sweep::Arguments,
+        arguments: sweep::SweepArguments,
         #[command(flatten)]
         verbosity: Verbosity,
     },
@@ -107,7 +107,7 @@ enum Verb {
     /// skipped versions leave a range.
     Bisect {
         #[command(flatten)]
-        arguments: Box<bisect::Arguments>,
+        arguments: Box<bisect::BisectArguments>,
         #[command(flatten)]
         verbosity: Verbosity,
     },
@@ -146,9 +146,9 @@ enum Verb {
     /// Show the cells and units of a run without running it.
     Plan {
         #[command(flatten)]
-        selection: Selection,
+        selection: SelectionArguments,
         #[command(flatten)]
-        chance: Chance,
+        planning: PlanArguments,
         /// Print the whole plan as JSON.
         #[arg(long)]
         json: bool,
@@ -161,7 +161,7 @@ enum Verb {
         word: Option<String>,
         /// Take examples from these suites.
         #[arg(long, default_value = "suites", requires = "word")]
-        #[arg(value_parser = select::in_checkout())]
+        #[arg(value_parser = path_or_built_in())]
         suites: PathBuf,
     },
     /// Print the JSON Schema for a YAML file type, for use in editors.
@@ -193,25 +193,25 @@ enum Verb {
     /// Create or compare conformance reports, or merge the shards of a run.
     Report {
         #[command(subcommand)]
-        wanted: report::Wanted,
+        subcommand: report::ReportCommand,
     },
     /// Check the container engine, toolchains and settings that a run needs.
     Doctor {
         /// Use a built-in worker (rust, java, python, go, node or all), or a directory that has a
         /// worker.yaml or subdirectories that do. Defaults to rust, or to all in an ackproof
         /// checkout or with ACKPROOF_ROOT.
-        #[arg(long, env = select::WORKERS_VARIABLE, value_parser = select::in_checkout())]
+        #[arg(long, env = WORKERS_VARIABLE, value_parser = path_or_built_in())]
         workers: Option<PathBuf>,
     },
     /// Find, pull or build the images of the pinned servers.
     Images {
         #[command(flatten)]
-        selection: Selection,
+        selection: SelectionArguments,
         /// Choose the source of server images.
         #[arg(long, value_enum, default_value = "auto")]
         images: ImageChoice,
         #[command(flatten)]
-        doing: Doing,
+        action: images::ImageAction,
     },
     /// Remove containers, volumes and networks left by runs that are no longer active.
     Clean {
@@ -230,19 +230,7 @@ enum Verb {
     Man,
 }
 
-/// What is done with images that are there.
-#[derive(Debug, Args)]
-struct Doing {
-    /// Start all servers in parallel, report their startup times, then remove them.
-    #[arg(long)]
-    boot: bool,
-    /// Write the hashes of image contents and worker lock files to `pins.lock`, next to
-    /// `pins.yaml`, for use with `run --locked`.
-    #[arg(long, conflicts_with = "boot")]
-    lock: bool,
-}
-
-/// Brokers, as the command line spells them.
+/// The command-line values of [`BrokerKind`].
 #[derive(Debug, Clone, Copy, clap::ValueEnum)]
 pub enum Broker {
     Kafka,
@@ -258,165 +246,137 @@ impl From<Broker> for BrokerKind {
     }
 }
 
-/// Every verb and option, as clap knows them.
+/// The clap definition of all subcommands and options.
 pub fn definition() -> clap::Command {
-    Command::command()
+    Cli::command()
 }
 
-/// The arguments as they were typed. An empty variable counts as not set, here as everywhere.
-fn parsed() -> Result<Command, clap::Error> {
-    let is_empty = std::env::var_os(select::WORKERS_VARIABLE).is_some_and(|value| value.is_empty());
-    let without = |argument: Arg| match argument.get_env() {
-        Some(name) if is_empty && name == select::WORKERS_VARIABLE => {
-            argument.env(Resettable::Reset)
-        }
+/// An empty `ACKPROOF_WORKERS` counts as unset, like every other variable.
+fn parse_arguments() -> Result<Command, clap::Error> {
+    let is_empty = std::env::var_os(WORKERS_VARIABLE).is_some_and(|value| value.is_empty());
+    let ignore_empty_variable = |argument: Arg| match argument.get_env() {
+        Some(name) if is_empty && name == WORKERS_VARIABLE => argument.env(Resettable::Reset),
         _ => argument,
     };
-    let command = definition().mut_subcommands(|verb| verb.mut_args(without));
-    Command::from_arg_matches(&command.try_get_matches()?)
+    let parser = definition().mut_subcommands(|command| command.mut_args(ignore_empty_variable));
+    Ok(Cli::from_arg_matches(&parser.try_get_matches()?)?.command)
 }
 
-/// Parses the arguments, does what they say, and gives the exit code.
+/// Parses the arguments, runs the subcommand and returns the exit code.
 pub fn main() -> u8 {
-    if let Some(code) = super::reaper::intercept() {
-        return code;
+    if let Some(is_clean) = reaper::run_if_reaper() {
+        return if is_clean { exit::OK } else { exit::INCONCLUSIVE };
     }
-    let command = match parsed() {
+    let command = match parse_arguments() {
         Ok(command) => command,
         Err(error) => {
+            // clap also returns `--help` and `--version` as errors, which go to standard output.
             let printed = error.print();
-            return if error.use_stderr() { exit::USAGE } else { output::after(printed, exit::OK) };
+            return if error.use_stderr() {
+                exit::USAGE
+            } else {
+                output::check_write(printed, exit::OK)
+            };
         }
     };
-    log_to_stderr();
-    if let Verb::Run { verbosity, .. }
-    | Verb::Rerun { verbosity, .. }
-    | Verb::Try { verbosity, .. }
-    | Verb::Bisect { verbosity, .. }
-    | Verb::Chaos { verbosity, .. }
-    | Verb::Sweep { verbosity, .. } = &command.verb
+    init_logging();
+    if let Command::Run { verbosity, .. }
+    | Command::Rerun { verbosity, .. }
+    | Command::Try { verbosity, .. }
+    | Command::Bisect { verbosity, .. }
+    | Command::Chaos { verbosity, .. }
+    | Command::Sweep { verbosity, .. } = &command
     {
-        verbosity.apply();
+        progress::set_verbose(verbosity.verbose);
     }
-    match hide_what_is_asked_for() {
-        // It names this problem among the others.
-        Err(_) if matches!(command.verb, Verb::Doctor { .. }) => {}
-        Err(problems) => return select::refuse(&problems),
-        Ok(()) => {}
+    // `doctor` lists these problems with its other checks.
+    if let Err(problems) = load_redaction_patterns()
+        && !matches!(command, Command::Doctor { .. })
+    {
+        return output::report_invalid_variables(&problems);
     }
-    let runtime = match tokio::runtime::Builder::new_multi_thread().enable_all().build() {
-        Ok(runtime) => runtime,
+    match tokio::runtime::Builder::new_multi_thread().enable_all().build() {
+        Ok(runtime) => runtime.block_on(dispatch(command)).unwrap_or_else(output::report_error),
         Err(error) => {
-            output::message(&format!("cannot start the runtime: {error}"));
-            return exit::INCONCLUSIVE;
+            output::fail(exit::INCONCLUSIVE, format!("cannot start the runtime: {error}"))
         }
-    };
-    runtime.block_on(dispatch(command.verb))
+    }
 }
 
-/// `RUST_LOG` decides; warnings by default.
-fn log_to_stderr() {
-    let filter = tracing_subscriber::EnvFilter::try_from_default_env().unwrap_or_else(|_| {
-        tracing_subscriber::EnvFilter::new("warn,librdkafka=error,sqlx::pool=error")
-    });
+/// Logs warnings to standard error, unless `RUST_LOG` sets another filter.
+fn init_logging() {
+    let filter = EnvFilter::try_from_default_env()
+        .unwrap_or_else(|_| EnvFilter::new("warn,librdkafka=error,sqlx::pool=error"));
     let log = tracing_subscriber::fmt().with_env_filter(filter).with_writer(|| RedactedStderr);
-    // It would say on standard error that it cannot write there, and panic over that: under
-    // `| head` any task that logs would end, and nobody wait for the rest of its unit.
+    // Reporting a failed write to standard error would panic. Under `| head`, that would end every
+    // task that logs, and leave its unit unsupervised.
     log.log_internal_errors(false).init();
 }
 
-/// Prints what came out, or the problem.
-fn told(result: Result<String, Problem>) -> u8 {
-    match result {
-        Ok(text) => output::result(&text, exit::OK),
-        Err(problem) => {
-            output::message(&problem.rendered);
-            exit::USAGE
+async fn dispatch(command: Command) -> Result<u8, Error> {
+    let code = match command {
+        Command::Run { selection, planning, out, running, locked, baseline, .. } => {
+            let (runnable, lock_file) = selection.into_selection(planning).load_and_plan()?;
+            let lock = locked.then_some(lock_file);
+            let options = RunOptions { lock, baseline, ..running.into_run_options(out) };
+            run::run_if_comparable(&options, command_line(), &runnable).await
         }
-    }
-}
-
-async fn dispatch(verb: Verb) -> u8 {
-    match verb {
-        Verb::Run { selection, chance, out, manner, locked, baseline, .. } => {
-            let (selected, lock) = match selection.select(&chance) {
-                Ok(found) => found,
-                Err(problems) => return select::report(&problems),
-            };
-            let manner = Manner { lock: locked.then_some(lock), baseline, ..manner.manner(out) };
-            run::run_if_comparable(&manner, select::typed(), &selected).await
+        Command::Rerun { dir, workers, out, running, .. } => {
+            rerun::rerun(&dir, &workers, running.into_run_options(out)).await
         }
-        Verb::Rerun { dir, workers, out, manner, .. } => {
-            rerun::rerun(&dir, &workers, manner.manner(out)).await
+        Command::Try { arguments, service, .. } => {
+            try_command::run_with(&arguments, &service).await?
         }
-        Verb::Try { arguments, service, .. } => attempt::attempt_with(&arguments, &service).await,
-        Verb::Sweep { arguments, .. } => sweep::sweep(arguments, select::typed()).await,
-        Verb::Bisect { arguments, .. } => bisect::bisect(&arguments).await,
-        Verb::Chaos { options, .. } => chaos::chaos(&options).await,
-        Verb::Judge { dir } => judge::judge(&dir),
-        Verb::Verify { report, expect } => verify::verify(&report, expect.as_ref()),
-        Verb::List(arguments) => list::run(&arguments),
-        Verb::Completions { shell } => output::result(&completions::completions(shell), exit::OK),
-        Verb::Man => output::after(man::write(&mut std::io::stdout()), exit::OK),
-        Verb::Validate(arguments) => match arguments.candidate() {
-            Some(candidate) => conform::conform(&candidate).await,
-            None => validate::run(&arguments, validate::Surroundings::here()),
+        Command::Sweep { arguments, .. } => sweep::sweep(arguments, command_line()).await,
+        Command::Bisect { arguments, .. } => bisect::run(*arguments).await?,
+        Command::Chaos { options, .. } => chaos::run(&options).await?,
+        Command::Judge { dir } => judge::judge(&dir),
+        Command::Verify { report, expect } => verify::verify(&report, expect.as_ref()),
+        Command::List(arguments) => list::run(&arguments),
+        Command::Completions { shell } => {
+            output::print_result(&completions::completions(shell), exit::OK)
+        }
+        Command::Man => output::check_write(man::write(&mut std::io::stdout()), exit::OK),
+        Command::Validate(arguments) => match arguments.worker_under_test() {
+            Some(worker) => protocol_check::check_worker(&worker).await,
+            None => validate::run(&arguments, validate::CiSystem::detect()),
         },
-        Verb::Init { dir, broker, partitions } => {
-            told(init::init(&dir, init::Choice { broker: broker.into(), partitions }))
+        Command::Init { dir, broker, partitions } => {
+            let options = init::InitOptions { broker: broker.into(), partitions };
+            print_text_or_problem(init::init(&dir, options))
         }
-        Verb::Export(arguments) => told(export::export(&arguments)),
-        Verb::Plan { selection, chance, json } => {
-            let suites = selection.suites();
-            let selected = match selection.plan(&suites, &chance) {
-                Ok(selected) => selected,
-                Err(problems) => return select::report(&problems),
-            };
-            match super::plan_secrets::redacted(selected.plan) {
-                Ok(shown) if json => output::document("plan", plan::json(&shown)),
-                Ok(shown) => output::result(&plan::with_defaults(&shown, &suites.loaded), exit::OK),
-                Err(why) => select::refuse(&[why]),
-            }
+        Command::Export(arguments) => print_text_or_problem(export::export(&arguments)),
+        Command::Plan { selection, planning, json } => {
+            plan::run(&selection.into_selection(planning), json)?
         }
-        Verb::Explain { word, suites } => told(match word {
-            Some(word) => Explanations::open(&suites).of(&word),
+        Command::Explain { word, suites } => print_text_or_problem(match word {
+            Some(keyword) => Explanations::open(&suites).explain(&keyword),
             None => Ok(explain::list()),
         }),
-        Verb::Schema { kind } => output::result(&schema::text(kind.into()), exit::OK),
-        Verb::Diff(arguments) => diff::diff(&arguments),
-        Verb::Compare { dirs, json } => {
-            compare::compare(&dirs, if json { compare::Form::Json } else { compare::Form::here() })
+        Command::Schema { kind } => output::print_result(&schema::text(kind.into()), exit::OK),
+        Command::Diff(arguments) => diff::diff(&arguments),
+        Command::Compare { dirs, json } => {
+            let format = if json { compare::Format::Json } else { compare::Format::for_stdout() };
+            compare::compare(&dirs, format)
         }
-        Verb::Report { wanted } => report::report(&wanted),
-        Verb::Doctor { workers } => doctor::doctor(&workers.unwrap_or_else(default_workers)).await,
-        Verb::Images { selection, images, doing } => get_images(&selection, images, &doing).await,
-        Verb::Clean { all } => {
-            clean::clean(if all { SweepScope::DeadAndKeptRuns } else { SweepScope::DeadRuns }).await
+        Command::Report { subcommand } => report::report(&subcommand),
+        Command::Doctor { workers } => {
+            doctor::doctor(&workers.unwrap_or_else(worker_dirs::default_dir)).await
         }
-    }
+        Command::Images { selection, images: choice, action } => {
+            images::run(selection, choice, &action).await?
+        }
+        Command::Clean { all } => {
+            let scope = if all { CleanupScope::DeadAndKeptRuns } else { CleanupScope::DeadRuns };
+            clean::clean(scope).await
+        }
+    };
+    Ok(code)
 }
 
-async fn get_images(selection: &Selection, choice: ImageChoice, doing: &Doing) -> u8 {
-    if let Err(problems) = Settings::from_environment() {
-        return select::refuse(&problems);
-    }
-    match selection.select(&Chance::NONE) {
-        Ok((_, place)) if doing.lock && lock::is_built_in(&place) => {
-            output::message(&format!(
-                "the built-in pins.lock is read-only; {}",
-                lock::next(&place)
-            ));
-            exit::USAGE
-        }
-        Ok((selected, place)) if doing.lock => {
-            let locked = images::lock(&selected, choice, &place);
-            interrupt::unless_interrupted(locked).await.unwrap_or(exit::INTERRUPTED)
-        }
-        Ok((selected, _)) if doing.boot => images::boot(&selected.plan, choice).await,
-        Ok((selected, _)) => {
-            let images = images::images(&selected.plan, choice);
-            interrupt::unless_interrupted(images).await.unwrap_or(exit::INTERRUPTED)
-        }
-        Err(problems) => select::report(&problems),
+fn print_text_or_problem(result: Result<String, Problem>) -> u8 {
+    match result {
+        Ok(text) => output::print_result(&text, exit::OK),
+        Err(problem) => output::fail(exit::USAGE, problem.rendered),
     }
 }

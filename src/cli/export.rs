@@ -6,13 +6,13 @@ use std::{fs, io};
 use clap::Args;
 use clap::builder::PossibleValuesParser;
 
-use super::init::{is_occupied, occupied, unwritable};
+use super::init::{require_vacant, write_problem};
 use super::schema;
-use super::select::{WORKERS, worker_names};
+use crate::drivers::planning::worker_dirs::{WORKERS_DIR, built_in_names};
 use crate::env::checkout::embedded;
 use crate::suite::Problem;
 use crate::suite::schema::FileKind;
-use crate::verdict::command::quoted;
+use crate::verdict::command::shell_quote;
 
 #[derive(Debug, Args)]
 pub(super) struct Arguments {
@@ -25,7 +25,7 @@ pub(super) struct Arguments {
 }
 
 fn choices() -> PossibleValuesParser {
-    PossibleValuesParser::new(["suites", "pins", "example"].into_iter().chain(worker_names()))
+    PossibleValuesParser::new(["suites", "pins", "example"].into_iter().chain(built_in_names()))
 }
 
 /// Writes the files and returns a summary with the command that uses them.
@@ -39,23 +39,23 @@ pub(super) fn export(arguments: &Arguments) -> Result<String, Problem> {
             dir_or("workers/example"),
             "validate --producer rust --worker",
         ),
-        name => (format!("{WORKERS}/{name}"), dir_or(&format!("workers/{name}")), "run --workers"),
+        name => {
+            (format!("{WORKERS_DIR}/{name}"), dir_or(&format!("workers/{name}")), "run --workers")
+        }
     };
-    let shown = destination.display().to_string();
-    if is_occupied(&destination) {
-        let help = "choose another directory: `ackproof export` never overwrites files";
-        return Err(occupied(&destination, help));
-    }
-    for file in embedded::FILES {
+    let help = "choose another directory: `ackproof export` never overwrites files";
+    require_vacant(&destination, help)?;
+    for file in embedded::files() {
         let Ok(relative) = Path::new(file.path).strip_prefix(&source) else { continue };
         // Unlike `join`, this adds no trailing slash when the source is a single file.
         let path: PathBuf = destination.components().chain(relative.components()).collect();
-        file.create(&path).map_err(|error| unwritable(&path, &error))?;
+        file.create(&path).map_err(|error| write_problem(&path, &error))?;
         if relative == Path::new("worker.yaml") {
-            add_schema(&path).map_err(|error| unwritable(&path, &error))?;
+            add_schema(&path).map_err(|error| write_problem(&path, &error))?;
         }
     }
-    Ok(format!("wrote {shown}\n\nUse it with:\n  ackproof {command} {}\n", quoted(&shown)))
+    let path = destination.display().to_string();
+    Ok(format!("wrote {path}\n\nUse it with:\n  ackproof {command} {}\n", shell_quote(&path)))
 }
 
 /// Points a manifest to a schema next to it. In suites and pins this would change the suite hash.

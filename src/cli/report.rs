@@ -1,28 +1,27 @@
-//! `ackproof report`: documents that are made of runs that are over.
-//! Output directories or documents come in; a document, a table or one report of several comes out.
-//! It must never use a verdict that was not recomputed from the evidence.
+//! `ackproof report`: writes or compares conformance documents, or merges runs. A new document
+//! contains only verdicts that were recomputed from the evidence.
 
 use std::path::{Path, PathBuf};
 
 use clap::Subcommand;
 
-use super::{exit, merge, output, owned};
-use crate::checks::counted;
-use crate::names::wire_name;
+use super::{exit, merge, output};
+use crate::checks::format_count;
+use crate::drivers::pipeline::output_files;
+use crate::names::serialized_name;
 use crate::reports::conformance::coverage::Coverage;
 use crate::reports::conformance::file::ConformanceFile;
 use crate::reports::conformance::{
-    CONFORMANCE, Conformance, Implementation, LevelCounts, side_by_side,
+    CONFORMANCE_FILE, Conformance, Implementation, LevelCounts, comparison_table,
 };
 use crate::reports::write_atomically;
-use crate::saved::limit::Limit;
+use crate::saved::limit::SizeLimit;
 use crate::saved::parts::{SavedRun, fingerprints};
-use crate::suite::parse::document;
+use crate::suite::parse::parse_document;
 use crate::verdict::RunReport;
 
-/// What is to be made.
 #[derive(Debug, Subcommand)]
-pub enum Wanted {
+pub enum ReportCommand {
     /// Write `conformance.yaml`, a verifiable statement of an implementation's results.
     Conformance {
         /// Output directory of the run.
@@ -49,46 +48,48 @@ pub enum Wanted {
     },
 }
 
-/// Makes it.
-pub fn report(wanted: &Wanted) -> u8 {
-    let made = match wanted {
-        Wanted::Conformance { dir, implementation } => conformance(dir, implementation),
-        Wanted::Compare { documents } => compare(documents),
-        Wanted::Merge { dirs, out } => return merge::merge(dirs, out),
-    };
-    match made {
-        Ok(text) => output::result(&text, exit::OK),
-        Err(why) => {
-            output::message(&why);
-            exit::USAGE
+/// Runs the subcommand and returns the exit code.
+pub fn report(command: &ReportCommand) -> u8 {
+    let result = match command {
+        ReportCommand::Conformance { dir, implementation } => {
+            write_conformance(dir, implementation)
         }
+        ReportCommand::Compare { documents } => compare_documents(documents),
+        ReportCommand::Merge { dirs, out } => return merge::merge(dirs, out),
+    };
+    match result {
+        Ok(text) => output::print_result(&text, exit::OK),
+        Err(error) => output::fail(exit::USAGE, error),
     }
 }
 
-fn conformance(dir: &Path, implementation: &Path) -> Result<String, String> {
-    let named = |why: String| format!("{}: {why}", implementation.display());
-    let text = Limit::CONFORMANCE.text(implementation).map_err(|e| e.to_string())?;
-    let own: Implementation = document(&text).map_err(named)?;
-    own.check().map_err(named)?;
+/// Writes `conformance.yaml` into the run's directory, and returns a summary.
+fn write_conformance(dir: &Path, implementation_file: &Path) -> Result<String, String> {
+    let with_path = |reason: String| format!("{}: {reason}", implementation_file.display());
+    let text = SizeLimit::CONFORMANCE.read_text(implementation_file).map_err(|e| e.to_string())?;
+    let implementation: Implementation = parse_document(&text).map_err(with_path)?;
+    implementation.validate().map_err(with_path)?;
     let run = SavedRun::load(dir).map_err(|e| format!("cannot judge: {e}"))?;
-    let file = measured(&run, &run.report, own);
-    let (shown, text) = (&file.results, file.text()?);
-    owned::may_write(dir, CONFORMANCE)
-        .and_then(|()| write_atomically(dir, CONFORMANCE, &text))
-        .map_err(|e| format!("cannot write {CONFORMANCE}: {e}"))?;
-    let levels = shown.levels.iter().map(|(level, own)| {
-        let LevelCounts { passed, failed, skipped, unsupported } = own.counts;
-        let cells = counted((passed + failed + skipped + unsupported) as u64, "cell");
-        format!("{level}: {}, {passed} of {cells} passed", wire_name(&own.result))
-    });
-    let partial = shown.run.partial.iter().map(|why| format!("partial: {why}"));
-    let place = format!("wrote {}", dir.join(CONFORMANCE).display());
-    let gaps = file.coverage.iter().flat_map(gaps);
-    Ok(levels.chain(partial).chain(gaps).chain([place]).collect::<Vec<_>>().join("\n"))
+    let file = conformance_file(&run, &run.report, implementation);
+    let yaml = file.to_yaml()?;
+    output_files::check_writable(dir, CONFORMANCE_FILE)
+        .and_then(|()| write_atomically(dir, CONFORMANCE_FILE, &yaml))
+        .map_err(|e| format!("cannot write {CONFORMANCE_FILE}: {e}"))?;
+    let mut lines = Vec::new();
+    for (name, level) in &file.results.levels {
+        let LevelCounts { passed, failed, skipped, unsupported } = level.counts;
+        let cells = format_count((passed + failed + skipped + unsupported) as u64, "cell");
+        let result = serialized_name(&level.result);
+        lines.push(format!("{name}: {result}, {passed} of {cells} passed"));
+    }
+    lines.extend(file.results.run.partial.iter().map(|reason| format!("partial: {reason}")));
+    lines.extend(file.coverage.iter().flat_map(coverage_gaps));
+    lines.push(format!("wrote {}", dir.join(CONFORMANCE_FILE).display()));
+    Ok(lines.join("\n"))
 }
 
 /// Lists the missing scenarios and the cells that do not count.
-fn gaps(coverage: &Coverage) -> Vec<String> {
+fn coverage_gaps(coverage: &Coverage) -> Vec<String> {
     const LISTED: usize = 10;
     let missing = coverage.missing.iter();
     let missing = missing.map(|(level, ids)| (format!("missing official {level} scenarios"), ids));
@@ -104,28 +105,36 @@ fn gaps(coverage: &Coverage) -> Vec<String> {
     lines
 }
 
-/// The document of a run that was judged from the evidence in this directory.
-///
-/// # Errors
-/// When the run's own record cannot be read.
-pub fn shown(dir: &Path, report: &RunReport, own: Implementation) -> Result<Conformance, String> {
+/// The conformance results of a report that was judged from the evidence in `dir`.
+pub fn conformance_results(
+    dir: &Path,
+    report: &RunReport,
+    implementation: Implementation,
+) -> Result<Conformance, String> {
     let run = SavedRun::load(dir).map_err(|e| e.to_string())?;
-    Ok(measured(&run, report, own).results)
+    Ok(conformance_file(&run, report, implementation).results)
 }
 
-pub(super) fn measured(run: &SavedRun, report: &RunReport, own: Implementation) -> ConformanceFile {
-    let ran = fingerprints(run.parts.iter().map(|part| &part.evidence.plan));
+pub(super) fn conformance_file(
+    run: &SavedRun,
+    report: &RunReport,
+    implementation: Implementation,
+) -> ConformanceFile {
+    let scenarios = fingerprints(run.parts.iter().map(|part| &part.evidence.plan));
     // A rerun keeps the scenarios of the run that it repeats.
     let revision = run.parts.iter().map(|part| part.revision).min().unwrap_or(run.revision);
-    ConformanceFile::of(report, &ran, &run.plan_sha256(), revision, own)
+    ConformanceFile::from_report(report, &scenarios, &run.plan_sha256(), revision, implementation)
 }
 
-fn compare(paths: &[PathBuf]) -> Result<String, String> {
-    let read = |path: &PathBuf| {
-        let named = |why: String| format!("{}: {why}", path.display());
-        let text = Limit::CONFORMANCE.text(path).map_err(|e| e.to_string())?;
-        ConformanceFile::parse(&text).map(|file| file.results).map_err(named)
-    };
-    let documents: Vec<Conformance> = paths.iter().map(read).collect::<Result<_, _>>()?;
-    Ok(side_by_side(&documents))
+fn compare_documents(paths: &[PathBuf]) -> Result<String, String> {
+    let mut documents = Vec::new();
+    for path in paths {
+        let text = SizeLimit::CONFORMANCE.read_text(path).map_err(|e| e.to_string())?;
+        let file = ConformanceFile::parse(&text).map_err(|e| format!("{}: {e}", path.display()))?;
+        documents.push(file.results);
+    }
+    Ok(comparison_table(&documents))
 }
+
+#[cfg(not(test))]
+pub use crate::compat::cli::report::*;

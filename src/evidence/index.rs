@@ -1,4 +1,4 @@
-//! Indexes of a history, each built on first use and shared by all checks.
+//! Indexes of a history (the records of one run), each built on first use and shared by all checks.
 
 use std::any::{Any, TypeId};
 use std::collections::BTreeMap;
@@ -11,22 +11,27 @@ use super::event::{Event, Record};
 
 #[derive(Debug, Default)]
 pub(super) struct Index {
-    global: OnceLock<Vec<usize>>,
-    by_event: OnceLock<FxHashMap<String, Vec<usize>>>,
+    /// The positions of the records that belong to no workload event.
+    global_positions: OnceLock<Vec<usize>>,
+    /// By workload event id: the positions of its records.
+    positions_by_event: OnceLock<FxHashMap<String, Vec<usize>>>,
+    /// The results of `History::cached`, by the type of the function that built them.
     cached: Mutex<BTreeMap<TypeId, Arc<dyn Any + Send + Sync>>>,
 }
 
+/// A clone starts empty, and is built again on first use.
 impl Clone for Index {
     fn clone(&self) -> Self {
         Self::default()
     }
 }
 
-/// The event of a per-event record, empty for a message without an id. Other records are global.
+/// The id of the workload event that a record belongs to, or `None` for a global record. It is
+/// empty for a message without an id. `record.event` is something else: the record's content.
 pub(super) fn event_of(record: &Record) -> Option<&str> {
     match &record.event {
         Event::Planned(planned) | Event::PlannedAgain(planned) => Some(&planned.event),
-        Event::ClaimAt(at) => Some(&at.event),
+        Event::ClaimAt(hit) => Some(&hit.event),
         Event::ClaimResult(result) => Some(&result.event),
         Event::AuditRow(row) => Some(&row.event),
         Event::LogEntry(entry) => Some(entry.event.as_deref().unwrap_or_default()),
@@ -65,19 +70,18 @@ pub(super) fn is_per_event(kind: &str) -> bool {
 
 impl History {
     /// The records that do not belong to one event, in order.
-    pub(crate) fn global(&self) -> impl DoubleEndedIterator<Item = &Record> {
+    pub(crate) fn global_records(&self) -> impl DoubleEndedIterator<Item = &Record> {
         let records = self.records();
-        let build = || (0..records.len()).filter(|at| event_of(&records[*at]).is_none()).collect();
-        self.index.global.get_or_init(build).iter().map(move |at| &records[*at])
+        let build = || (0..records.len()).filter(|i| event_of(&records[*i]).is_none()).collect();
+        self.index.global_positions.get_or_init(build).iter().map(move |i| &records[*i])
     }
 
-    /// The same without their times.
     pub(crate) fn global_events(&self) -> impl DoubleEndedIterator<Item = &Event> {
-        self.global().map(|record| &record.event)
+        self.global_records().map(|record| &record.event)
     }
 
     /// The destinations whose consumers track their own position.
-    pub(crate) fn self_managed(&self) -> impl Iterator<Item = &str> {
+    pub(crate) fn self_managed_destinations(&self) -> impl Iterator<Item = &str> {
         self.global_events().filter_map(|event| match event {
             Event::SelfManaged { destination } => Some(destination.as_str()),
             _ => None,
@@ -85,23 +89,26 @@ impl History {
     }
 
     /// The records of one event, with its probes and lock waits, in order.
-    pub(crate) fn about<'a>(&'a self, event: &str) -> impl Iterator<Item = &'a Record> + use<'a> {
+    pub(crate) fn records_for_event<'a>(
+        &'a self,
+        event: &str,
+    ) -> impl Iterator<Item = &'a Record> + use<'a> {
         let records = self.records();
-        let by_event = self.index.by_event.get_or_init(|| {
-            let mut by_event: FxHashMap<String, Vec<usize>> = FxHashMap::default();
-            for (at, record) in records.iter().enumerate() {
+        let positions_by_event = self.index.positions_by_event.get_or_init(|| {
+            let mut positions: FxHashMap<String, Vec<usize>> = FxHashMap::default();
+            for (position, record) in records.iter().enumerate() {
                 let id = match &record.event {
                     Event::Probe(probe) => Some(probe.event.as_str()),
                     Event::Blocked { event, .. } => Some(event.as_str()),
                     _ => event_of(record),
                 };
                 if let Some(id) = id {
-                    by_event.entry(id.to_owned()).or_default().push(at);
+                    positions.entry(id.to_owned()).or_default().push(position);
                 }
             }
-            by_event
+            positions
         });
-        by_event.get(event).into_iter().flatten().map(move |at| &records[*at])
+        positions_by_event.get(event).into_iter().flatten().map(move |i| &records[*i])
     }
 
     /// The result of `build` for this history, computed once.
@@ -113,8 +120,8 @@ impl History {
         // The function's type is the key, so it must not be a pointer or capture anything.
         const { assert!(size_of::<F>() == 0) };
         let lock = || self.index.cached.lock().unwrap_or_else(PoisonError::into_inner);
-        let known = lock().get(&TypeId::of::<F>()).cloned();
-        known.and_then(|known| known.downcast().ok()).unwrap_or_else(|| {
+        let entry = lock().get(&TypeId::of::<F>()).cloned();
+        entry.and_then(|value| value.downcast().ok()).unwrap_or_else(|| {
             let built = Arc::new(build(self));
             lock().insert(TypeId::of::<F>(), built.clone());
             built

@@ -1,23 +1,25 @@
-//! Evidence of a run: the recorder (the only writer) and the history (what all is judged by).
-//! Records go in while the run goes on; a sealed, ordered history comes out, from memory or disk.
-//! It must never be changed after it was sealed, and nothing in it may depend on who reads it.
+//! The evidence of a run. A [`Recorder`] writes each unit's observations to a file and seals it.
+//! Checks query that file as an immutable [`History`].
 
 pub mod cursor;
 pub mod event;
+pub mod hashing;
 pub mod history;
 mod index;
 pub mod recorder;
-pub mod seal;
 pub mod secrets;
 mod slices;
 pub(crate) mod source;
 pub(crate) mod store;
 
+pub use hashing::{root_hash, sha256_of_file};
 pub use history::{History, HistoryError};
 pub use recorder::Recorder;
-pub use seal::{root_hash, sha256_of_file};
 
 /// The key of a topic's setting in a `settings` record. It is part of the history format.
 pub(crate) fn setting_key(name: &str, topic: crate::names::TopicRole) -> String {
     format!("{name} of the {topic} topic")
 }
+
+#[cfg(not(test))]
+pub use crate::compat::evidence::*;

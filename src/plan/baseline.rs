@@ -1,25 +1,25 @@
-//! The baseline: the same server and client without any fault, so that a failure is the fault's.
-//! A broker comes in; a small scenario comes out, the same for every plan.
-//! It must never have a fault, nor a setting that the stories do not share.
+//! Defines the baseline: a small fault-free scenario that shows whether a server and a client
+//! work at all, so that a failure in another scenario can be attributed to its fault.
 
 use std::collections::BTreeMap;
 
+use super::unit::FixedParts;
 use crate::checks::conserved::ConservedSpec;
 use crate::checks::drained::DrainedSpec;
 use crate::checks::effects::EffectsSpec;
 use crate::checks::{Bound, CheckSpec};
 use crate::names::{EventSet, Role};
-use crate::spec::swap::End;
-use crate::suite::control::Story;
+use crate::spec::swap::UpgradeSide;
+use crate::suite::effective_scenario::EffectiveScenario;
 use crate::suite::model::{
-    Destination, Limits, Phase, SubscriptionType, Topology, Until, WorkerSpec, Workload,
+    Destination, Limits, Phase, PhaseEndCondition, SubscriptionType, Topology, WorkerSpec, Workload,
 };
 
 const EVENTS: u32 = 10;
 const DESTINATION: &str = "baseline";
 
-/// A story without any fault; it says whether this server and this client work at all.
-pub(super) fn story(place: &Topology) -> Story {
+/// Copies only the server settings from a scenario, so that scenarios can share their baseline.
+pub(super) fn scenario(scenario_topology: &Topology) -> EffectiveScenario {
     let destination =
         Destination { subscription: SubscriptionType::Shared, group: BTreeMap::new() };
     let topology = Topology {
@@ -27,9 +27,9 @@ pub(super) fn story(place: &Topology) -> Story {
         partitions: 1,
         destinations: BTreeMap::from([(DESTINATION.to_owned(), destination)]),
         dead_letter: None,
-        nodes: place.nodes,
-        server: place.server.clone(),
-        database: place.database.clone(),
+        nodes: scenario_topology.nodes,
+        server: scenario_topology.server.clone(),
+        database: scenario_topology.database.clone(),
         settings: BTreeMap::new(),
     };
     let consumer = WorkerSpec {
@@ -38,7 +38,7 @@ pub(super) fn story(place: &Topology) -> Story {
         ..worker(Role::Consumer)
     };
     let effects = EffectsSpec { of: EventSet::All, count: Bound::Exactly(1), after: None };
-    Story {
+    EffectiveScenario {
         topology,
         workers: BTreeMap::from([
             ("consumer".to_owned(), consumer),
@@ -58,7 +58,7 @@ fn worker(role: Role) -> WorkerSpec {
         role,
         pattern: None,
         program: None,
-        client: End::New,
+        client: UpgradeSide::New,
         destination: None,
         count: 1,
         options: BTreeMap::new(),
@@ -71,29 +71,25 @@ fn worker(role: Role) -> WorkerSpec {
     }
 }
 
-pub(super) fn workload() -> Workload {
-    Workload {
-        amounts: Vec::new(),
-        events: EVENTS,
-        keys: 3,
-        payload_bytes: 128,
-        poison: Vec::new(),
-        marked: Vec::new(),
-        bytes: Vec::new(),
-        again: Vec::new(),
-        attributes: Vec::new(),
+pub(super) fn fixed_parts() -> FixedParts {
+    FixedParts {
+        workload: Workload {
+            amounts: Vec::new(),
+            events: EVENTS,
+            keys: 3,
+            payload_bytes: 128,
+            poison: Vec::new(),
+            marked: Vec::new(),
+            bytes: Vec::new(),
+            again: Vec::new(),
+            attributes: Vec::new(),
+        },
+        phases: vec![Phase {
+            name: "flow".to_owned(),
+            start: vec!["consumer".to_owned(), "producer".to_owned()],
+            until: PhaseEndCondition::Drained,
+            stop: Vec::new(),
+        }],
+        limits: Limits { deadline_s: 60, deliveries: u64::from(EVENTS) * 4 },
     }
-}
-
-pub(super) fn phases() -> Vec<Phase> {
-    vec![Phase {
-        name: "flow".to_owned(),
-        start: vec!["consumer".to_owned(), "producer".to_owned()],
-        until: Until::Drained,
-        stop: Vec::new(),
-    }]
-}
-
-pub(super) fn limits() -> Limits {
-    Limits { deadline_s: 60, deliveries: u64::from(EVENTS) * 4 }
 }

@@ -1,43 +1,44 @@
-//! Assigns the images that pins name to the servers of a plan.
+//! Reads the custom container images in pins files and `--pin` values, and assigns them to the
+//! servers of a plan.
 
 use std::collections::BTreeMap;
 
 use super::{Plan, Request, ServerKey};
 use crate::names::ServerKind;
-use crate::suite::Loaded;
+use crate::suite::LoadedFiles;
 use crate::suite::pins::ServerImage;
-use crate::suite::problem::{Problem, Words};
+use crate::suite::problem::{Problem, ProblemDetails};
 use crate::suite::rule::Rule;
 use crate::suite::server_pin::{self, IMAGE_HELP};
 
-/// Followed by a pin, the entry of `ServerKey::settings` that holds its image as JSON. It is not a
-/// valid setting name, so older releases fail instead of testing the upstream image.
-const ENTRY: &str = "ackproof:image:";
+/// `ServerKey::settings` holds a pin's image as JSON, under this prefix followed by the pin. Such a
+/// key is not a valid setting name, so older releases fail instead of testing the upstream image.
+const KEY_PREFIX: &str = "ackproof:image:";
 
-pub(crate) fn is_entry(setting: &str) -> bool {
-    setting.starts_with(ENTRY)
+pub(crate) fn is_image_setting(setting: &str) -> bool {
+    setting.starts_with(KEY_PREFIX)
 }
 
 /// The image of a server's current version, unless it is the default one.
 pub(crate) fn image_of(key: &ServerKey) -> serde_json::Result<Option<ServerImage>> {
-    let json = key.settings.get(&format!("{ENTRY}{}", key.pin));
+    let json = key.settings.get(&format!("{KEY_PREFIX}{}", key.pin));
     json.map(|json| serde_json::from_str(json)).transpose()
 }
 
-/// Visits the command and the variables of each image in a plan.
-pub(crate) fn each_process(
+/// Visits the command and the environment variables of each image in a plan.
+pub(crate) fn visit_image_commands(
     plan: &mut Plan,
     mut visit: impl FnMut(&mut [String], &mut BTreeMap<String, String>),
 ) {
     let settings = servers(plan).flat_map(|key| &mut key.settings);
-    for (_, json) in settings.filter(|(name, _)| is_entry(name)) {
+    for (_, json) in settings.filter(|(name, _)| is_image_setting(name)) {
         let Ok(mut image) = serde_json::from_str::<ServerImage>(json) else { continue };
         visit(image.command.as_deref_mut().unwrap_or_default(), &mut image.env);
         *json = serde_json::json!(image).to_string();
     }
 }
 
-/// A `--pin` value as `NAME=VERSION`.
+/// Reduces a `--pin` value, which may name an image, to `NAME=VERSION`.
 pub(super) fn without_image(text: &str) -> String {
     match text.split_once('=') {
         Some((name, pin)) => format!("{name}={}", server_pin::version(pin)),
@@ -54,48 +55,56 @@ fn servers(plan: &mut Plan) -> impl Iterator<Item = &mut ServerKey> {
 pub(super) struct Images(BTreeMap<(ServerKind, String), ServerImage>);
 
 impl Images {
-    /// Also returns the request with plain versions in place of images.
+    /// Collects the images of the pins files and of `--pin`. Also returns the request with plain
+    /// versions in place of images.
     pub(super) fn read(
-        loaded: &Loaded,
+        loaded: &LoadedFiles,
         request: &Request,
     ) -> Result<(Self, Request), Vec<Problem>> {
-        let (mut images, mut plain) = (Self::default(), request.clone());
-        let files = || loaded.pins.iter().map(|read| &read.file);
+        let mut images = Self::default();
+        let files = || loaded.pins.iter().map(|pins| &pins.file);
         for image in files().flat_map(|file| &file.images) {
             let earlier = images.0.insert((image.server, image.version.clone()), image.clone());
             if earlier.is_some_and(|earlier| earlier != *image) {
-                return Err(ambiguous(image.server, &image.version));
+                return Err(conflicting_images(image.server, &image.version));
             }
         }
+
         let sets = files().flat_map(|file| &file.sets);
-        let sets = sets.filter(|(name, _)| request.sets.contains(name)).flat_map(|(_, set)| set);
-        let mut pins: Vec<_> = sets.map(|(server, pin)| (*server, pin.value.as_str())).collect();
-        for (text, rewritten) in request.overrides.iter().zip(&mut plain.overrides) {
+        let selected =
+            sets.filter(|(name, _)| request.sets.contains(name)).flat_map(|(_, set)| set);
+        let mut pins: Vec<_> =
+            selected.map(|(server, pin)| (*server, pin.value.as_str())).collect();
+        let mut plain_request = request.clone();
+        for (text, rewritten) in request.overrides.iter().zip(&mut plain_request.overrides) {
             let Some((name, pin)) = text.split_once('=') else { continue };
             let Ok(server) = serde_json::from_value::<ServerKind>(name.into()) else { continue };
-            if server_pin::names_image(pin) && server_pin::with_image(pin).is_none() {
-                let words = Words::new(format!("`{pin}` is not a valid image with a version"));
-                let (words, range) =
-                    (words.help(IMAGE_HELP.to_owned()), name.len() + 1..text.len());
-                return Err(vec![Problem::at(Rule::BadImage, "--pin", text, range, words)]);
+            if server_pin::looks_like_image(pin)
+                && server_pin::split_version_and_image(pin).is_none()
+            {
+                let message = format!("`{pin}` is not a valid image with a version");
+                let diagnostic = ProblemDetails::new(message).help(IMAGE_HELP.to_owned());
+                let span = name.len() + 1..text.len();
+                return Err(vec![Problem::at(Rule::BadImage, "--pin", text, span, diagnostic)]);
             }
-            pins.retain(|(other, _)| *other != server);
+            pins.retain(|(pinned_server, _)| *pinned_server != server);
             pins.push((server, pin));
             *rewritten = without_image(text);
         }
+
         let mut seen = BTreeMap::new();
         for (server, pin) in pins {
             let version = server_pin::version(pin);
-            if seen.insert((server, version), pin).is_some_and(|other| other != pin) {
-                return Err(ambiguous(server, version));
+            if seen.insert((server, version), pin).is_some_and(|earlier| earlier != pin) {
+                return Err(conflicting_images(server, version));
             }
-            if let Some((_, name)) = server_pin::with_image(pin) {
+            if let Some((_, name)) = server_pin::split_version_and_image(pin) {
                 let entry = images.0.entry((server, version.to_owned()));
                 let entry = entry.and_modify(|described| name.clone_into(&mut described.image));
-                entry.or_insert_with(|| ServerImage::plain(server, version, name));
+                entry.or_insert_with(|| ServerImage::with_upstream_layout(server, version, name));
             }
         }
-        Ok((images, plain))
+        Ok((images, plain_request))
     }
 
     pub(super) fn attach(&self, mut plan: Plan) -> Plan {
@@ -103,7 +112,7 @@ impl Images {
             for pin in std::iter::once(&key.pin).chain(&key.then) {
                 if let Some(image) = self.0.get(&(key.kind, pin.clone())) {
                     let json = serde_json::json!(image).to_string();
-                    key.settings.insert(format!("{ENTRY}{pin}"), json);
+                    key.settings.insert(format!("{KEY_PREFIX}{pin}"), json);
                 }
             }
         }
@@ -112,9 +121,10 @@ impl Images {
 }
 
 /// Cell ids contain only the version, so one of the two images would go untested.
-fn ambiguous(server: ServerKind, version: &str) -> Vec<Problem> {
+fn conflicting_images(server: ServerKind, version: &str) -> Vec<Problem> {
     let numbers = version.split('-').next().unwrap_or(version);
-    let words = Words::new(format!("{server} {version} is pinned to two different images"))
-        .help(format!("give each image its own label, such as `{numbers}-acme`"));
-    vec![Problem::of_request(Rule::BadPin, words)]
+    let diagnostic =
+        ProblemDetails::new(format!("{server} {version} is pinned to two different images"))
+            .help(format!("give each image its own label, such as `{numbers}-acme`"));
+    vec![Problem::in_request(Rule::BadPin, diagnostic)]
 }

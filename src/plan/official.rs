@@ -1,8 +1,9 @@
 //! The official scenario sets: the level and fingerprint of every shipped scenario and control.
+//! A fingerprint is a hash of the definition, so it shows whether a run used a modified scenario.
 
 use std::collections::BTreeMap;
 
-use super::fingerprint::Key;
+use super::fingerprint::ScenarioKey;
 use crate::names::{BrokerKind, Level};
 
 /// The set of each report revision, oldest first. Never edit a released set: saved reports
@@ -13,19 +14,22 @@ const SETS: [&str; 3] = [
     include_str!("official/revision-3.txt"),
 ];
 /// Stands for every client library without `client_options` of its own.
-const ANY: &str = "*";
+const ANY_LIBRARY: &str = "*";
 
-/// One set. Its file has a header, then lines of `name library level hash hash`.
+/// One set. Its file has a header, then lines of
+/// `name library level main_hash publishers_hash`.
 #[derive(Debug, Clone)]
-pub(crate) struct Official(BTreeMap<&'static str, Entry>);
+pub(crate) struct OfficialSet(BTreeMap<&'static str, Entry>);
 
 #[derive(Debug, Clone, Default)]
 struct Entry {
     level: &'static str,
+    /// By client library: the hash of everything but the publishing workers, then the hash of those
+    /// workers. See `fingerprint::unit_hashes`.
     by_library: BTreeMap<&'static str, [&'static str; 2]>,
 }
 
-impl Official {
+impl OfficialSet {
     /// The set that was generated from suite files with this hash.
     pub(crate) fn with_hash(suite_hash: &str) -> Option<Self> {
         let header = format!("suites {suite_hash}");
@@ -33,7 +37,7 @@ impl Official {
     }
 
     /// The set that a run is measured against: the one it used, or else that of its revision.
-    pub(crate) fn of_run(suite_hash: &str, revision: u32) -> Self {
+    pub(crate) fn for_run(suite_hash: &str, revision: u32) -> Self {
         let index = (revision as usize).clamp(1, SETS.len()) - 1;
         Self::with_hash(suite_hash).unwrap_or_else(|| Self::parse(SETS[index]))
     }
@@ -42,33 +46,36 @@ impl Official {
         let mut entries: BTreeMap<&'static str, Entry> = BTreeMap::new();
         for line in text.lines() {
             let columns: Vec<&'static str> = line.split(' ').collect();
-            if let [name, library, level, rest, publishers] = columns[..] {
+            if let [name, library, level, main_hash, publishers_hash] = columns[..] {
                 let entry = entries.entry(name).or_default();
                 entry.level = level;
-                entry.by_library.insert(library, [rest, publishers]);
+                entry.by_library.insert(library, [main_hash, publishers_hash]);
             }
         }
         Self(entries)
     }
 
-    pub(crate) fn fingerprint(&self, key: &Key) -> Option<String> {
-        let all = &self.0.get(key.name.as_str())?.by_library;
-        let of = |library: &str| all.get(library).or_else(|| all.get(ANY)).copied();
-        Some([of(&key.client)?[0], of(&key.producer)?[1]].concat())
+    pub(crate) fn fingerprint(&self, key: &ScenarioKey) -> Option<String> {
+        let by_library = &self.0.get(key.name.as_str())?.by_library;
+        let hashes = |library: &str| by_library.get(library).or(by_library.get(ANY_LIBRARY));
+        let [main_hash, _] = *hashes(&key.client)?;
+        let [_, publishers_hash] = *hashes(&key.producer)?;
+        Some([main_hash, publishers_hash].concat())
     }
 
     /// The scenarios of a level on a broker, as `property/scenario@broker`.
     pub(crate) fn scenarios(&self, level: Level, broker: BrokerKind) -> Vec<&'static str> {
-        let (level, suffix) = (level.to_string(), format!("@{broker}"));
+        let level = level.to_string();
+        let suffix = format!("@{broker}");
         let of_level = self.0.iter().filter(|(_, entry)| entry.level == level);
         of_level.map(|(name, _)| *name).filter(|name| name.ends_with(&suffix)).collect()
     }
 
     /// The controls of a scenario.
-    pub(crate) fn controls(&self, scenario: &Key) -> Vec<Key> {
+    pub(crate) fn controls(&self, scenario: &ScenarioKey) -> Vec<ScenarioKey> {
         let prefix = format!("{}~", scenario.name);
         let ids = self.0.keys().filter_map(|name| name.strip_prefix(&prefix));
-        ids.map(|id| scenario.control(id)).collect()
+        ids.map(|id| scenario.for_control(id)).collect()
     }
 }
 
@@ -76,63 +83,79 @@ impl Official {
 mod tests {
     use std::collections::BTreeSet;
 
-    use super::{ANY, SETS};
+    use super::{ANY_LIBRARY, SETS};
     use crate::names::BrokerKind;
-    use crate::plan::fingerprint::{Criteria, hashes};
-    use crate::plan::slot::{Subject, controls, subjects};
-    use crate::plan::unit::{Place, unit};
+    use crate::plan::candidates::{LoadedScenario, controls, loaded_scenarios};
+    use crate::plan::fingerprint::{PassCriteria, unit_hashes};
+    use crate::plan::unit::{UnitTarget, build_unit};
     use crate::plan::{ClientPin, UnitKind};
-    use crate::suite::change::ControlSpec;
-    use crate::suite::control::Story;
-    use crate::suite::library::Libraries;
+    use crate::suite::client_libraries::ClientLibraries;
+    use crate::suite::control_spec::ControlSpec;
+    use crate::suite::effective_scenario::EffectiveScenario;
     use crate::suite::vocabulary::CONTRACT_VERSION;
 
-    fn place(broker: BrokerKind, library: &str) -> Place {
-        Place {
+    fn unpinned_target(broker: BrokerKind, library: &str) -> UnitTarget {
+        UnitTarget {
             broker,
             server_pin: String::new(),
             database_pin: String::new(),
-            suffix: String::new(),
+            database_suffix: String::new(),
             client: ClientPin { library: library.to_owned(), version: String::new() },
             manifest: String::new(),
-            is_usual: true,
+            is_default_version: true,
             producer: None,
-            earlier: None,
-            path: None,
+            old_client: None,
+            upgrade_path: None,
         }
     }
 
-    fn hashed(subject: &Subject<'_>, place: &Place, control: Option<&ControlSpec>) -> String {
-        let (scenario, library) = (subject.scenario, &place.client.library);
-        let story = Story::of(scenario).of_clients(place.broker, |_| library);
-        let (kind, story) = match control {
-            None => (UnitKind::Subject, story),
-            Some(control) => (
-                UnitKind::Control(control.id.clone()),
-                story.with(&control.change).of_clients(place.broker, |_| library),
-            ),
-        };
-        let repeat = scenario.repeat.map(|repeat| (repeat.runs as usize, repeat.at_least));
-        let planned = unit(String::new(), kind, place, 0, story, &subject.frame);
-        hashes(&planned, Criteria { hazard: scenario.hazard, repeat }).join(" ")
+    fn hash_columns(
+        scenario: &LoadedScenario<'_>,
+        target: &UnitTarget,
+        control: Option<&ControlSpec>,
+    ) -> String {
+        let spec = scenario.spec;
+        let library = &target.client.library;
+        let mut variant =
+            EffectiveScenario::from_scenario(spec).with_client_options(target.broker, |_| library);
+        let mut kind = UnitKind::Subject;
+        if let Some(control) = control {
+            variant = variant
+                .with_overrides(&control.change)
+                .with_client_options(target.broker, |_| library);
+            kind = UnitKind::Control(control.id.clone());
+        }
+        let repeat = spec.repeat.map(|repeat| (repeat.runs as usize, repeat.at_least));
+        let unit = build_unit(String::new(), kind, target, 0, variant, &scenario.fixed_parts);
+        unit_hashes(&unit, PassCriteria { hazard: spec.hazard, repeat }).join(" ")
     }
 
-    fn lines(subject: &Subject<'_>, broker: BrokerKind, known: &Libraries) -> Vec<String> {
-        let (scenario, id) = (subject.scenario, &subject.id);
-        assert!(scenario.expect_for.is_empty(), "{id}: the list cannot express `expect_for`");
-        let own = scenario.workers.values().flat_map(|w| w.value.client_options.keys());
-        let changed = controls(scenario, broker).flat_map(|c| c.change.workers.values());
-        let named = own.chain(changed.flat_map(|worker| worker.client_options.keys()));
-        let named = named.filter(|name| known.get(name).is_none_or(|own| own.broker == broker));
-        let libraries: BTreeSet<&str> = named.map(String::as_str).chain([ANY]).collect();
+    fn lines(
+        scenario: &LoadedScenario<'_>,
+        broker: BrokerKind,
+        known: &ClientLibraries,
+    ) -> Vec<String> {
+        let spec = scenario.spec;
+        let id = &scenario.id;
+        assert!(spec.expect_for.is_empty(), "{id}: the list cannot express `expect_for`");
+        let changes = controls(spec, broker).flat_map(|control| control.change.workers.values());
+        let libraries: BTreeSet<&str> = spec
+            .workers
+            .values()
+            .flat_map(|worker| worker.value.client_options.keys())
+            .chain(changes.flat_map(|worker| worker.client_options.keys()))
+            .filter(|name| known.get(name).is_none_or(|library| library.broker == broker))
+            .map(String::as_str)
+            .chain([ANY_LIBRARY])
+            .collect();
         let mut lines = Vec::new();
-        for control in controls(scenario, broker).map(Some).chain([None]) {
-            let tail = control.map(|control| format!("~{}", control.id)).unwrap_or_default();
-            let default = hashed(subject, &place(broker, ANY), control);
+        for control in controls(spec, broker).map(Some).chain([None]) {
+            let suffix = control.map(|control| format!("~{}", control.id)).unwrap_or_default();
+            let default = hash_columns(scenario, &unpinned_target(broker, ANY_LIBRARY), control);
             for library in &libraries {
-                let own = hashed(subject, &place(broker, library), control);
-                if *library == ANY || own != default {
-                    lines.push(format!("{id}@{broker}{tail} {library} {} {own}", scenario.level));
+                let hashes = hash_columns(scenario, &unpinned_target(broker, library), control);
+                if *library == ANY_LIBRARY || hashes != default {
+                    lines.push(format!("{id}@{broker}{suffix} {library} {} {hashes}", spec.level));
                 }
             }
         }
@@ -145,26 +168,25 @@ mod tests {
         let mut loaded = crate::suite::load(&["suites"]);
         for worker in ["go", "java", "node", "python", "rust"] {
             let path = format!("fixtures/workers/{worker}/worker.yaml");
-            loaded.libraries.learn(&crate::suite::manifest::load(path.as_ref()).expect("a worker"));
+            loaded
+                .libraries
+                .add_manifest(&crate::suite::manifest::load(path.as_ref()).expect("a worker"));
         }
         assert!(loaded.problems.is_empty(), "{:?}", loaded.problems);
-        let mut all = Vec::new();
-        for subject in &subjects(&loaded) {
+        let mut all_lines = Vec::new();
+        for scenario in &loaded_scenarios(&loaded) {
             // No client can be required to pass a scenario that ackproof cannot run.
-            if crate::suite::machinery::missing(subject.scenario, None).is_some() {
+            if crate::suite::unsupported::first_unsupported_feature(scenario.spec, None).is_some() {
                 continue;
             }
-            all.extend(
-                subject
-                    .scenario
-                    .brokers
-                    .iter()
-                    .flat_map(|broker| lines(subject, *broker, &loaded.libraries)),
-            );
+            for broker in &scenario.spec.brokers {
+                all_lines.extend(lines(scenario, *broker, &loaded.libraries));
+            }
         }
-        all.sort();
-        let (hash, all) = (loaded.hash(), all.join("\n"));
-        let text = format!("contract {CONTRACT_VERSION}\nsuites {hash}\n{all}\n");
+        all_lines.sort();
+        let hash = loaded.hash();
+        let body = all_lines.join("\n");
+        let text = format!("contract {CONTRACT_VERSION}\nsuites {hash}\n{body}\n");
         let path = format!("src/plan/official/revision-{}.txt", SETS.len());
         if std::env::var_os("UPDATE_GOLDEN").is_some() {
             std::fs::write(&path, &text).expect("a writable list");

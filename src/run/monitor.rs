@@ -1,84 +1,162 @@
-//! Reports the progress of a long unit, and samples its offsets for checks and plots.
+//! Samples a running unit: its status for display, its offsets for checks and plots, and its
+//! effects and ACKs, which show progress where no worker reports it.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use super::context::{UnitContext, abort};
 use super::feed;
-use super::stage::Stage;
-use crate::checks::Need;
+use super::subjects::service;
+use super::subjects::service::quiescence::PAUSE_MAX;
+use crate::checks::ExtraEvidence;
+use crate::effects::postgres::audit::EffectCounter;
 use crate::evidence::event::Event;
-use crate::names::TopicRole;
+use crate::names::{Cause, TopicRole};
 use crate::reports::progress::ProgressEvent;
-use crate::reports::status::Status;
+use crate::reports::status::UnitStatus;
 use crate::wait;
 
-/// Seconds over which the rate is averaged.
-const RATE_S: usize = 5;
+/// Seconds over which the delivery rate is averaged.
+const RATE_WINDOW_S: usize = 5;
+const PROGRESS_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Runs until the unit ends.
-pub(super) async fn watch(stage: Arc<Stage>) {
-    tokio::join!(report(&stage), sample(&stage));
+pub(super) async fn watch(context: Arc<UnitContext>) {
+    tokio::join!(report_status(&context), watch_offsets(&context), watch_progress(&context));
 }
 
-async fn report(stage: &Stage) {
-    let unit = &stage.unit;
+async fn report_status(context: &UnitContext) {
+    let unit = &context.unit;
     if !feed::is_streamed(unit) {
         return;
     }
-    let (began, mut recent) = (Instant::now(), VecDeque::from([0]));
+    let started = Instant::now();
+    let mut recent_counts = VecDeque::from([0]);
     for elapsed_s in 1.. {
-        wait::late(began + Duration::from_secs(elapsed_s)).await;
-        let delivered = stage.board.counters().received;
-        let per_s = delivered.saturating_sub(recent[recent.len() - 1]) / recent.len() as u64;
-        recent.push_front(delivered);
-        recent.truncate(RATE_S);
-        let (faults_started, faults) = match unit.chaos() {
-            Some(spec) => {
-                (stage.recorder.triggered().len().min(spec.steps.len()), spec.steps.len())
-            }
-            None => {
-                let fired = unit.faults.iter().filter(|fault| stage.board.has_fired(fault.id()));
-                (fired.count(), unit.faults.len())
-            }
-        };
+        wait::sleep_until(started + Duration::from_secs(elapsed_s)).await;
+        let delivered = context.progress().event_counts().received;
+        let window_s = recent_counts.len();
+        let per_s = delivered.saturating_sub(recent_counts[window_s - 1]) / window_s as u64;
+        recent_counts.push_front(delivered);
+        recent_counts.truncate(RATE_WINDOW_S);
+        let (faults_started, faults) = count_faults(context);
         let events = unit.workload.events.into();
-        let status = Status { elapsed_s, delivered, events, per_s, faults_started, faults };
-        let _ = stage.notices.send(ProgressEvent::UnitStatus { unit: unit.id.clone(), status });
+        let status = UnitStatus { elapsed_s, delivered, events, per_s, faults_started, faults };
+        let _ = context.notices.send(ProgressEvent::UnitStatus { unit: unit.id.clone(), status });
     }
 }
 
-async fn sample(stage: &Stage) {
-    let every = match &stage.unit {
+/// How many faults or chaos steps have started, and how many there are.
+fn count_faults(context: &UnitContext) -> (usize, usize) {
+    if let Some(chaos) = context.unit.chaos() {
+        return (context.recorder.triggers().len().min(chaos.steps.len()), chaos.steps.len());
+    }
+    let faults = &context.unit.faults;
+    let triggered = faults.iter().filter(|fault| context.progress().is_triggered(fault.id()));
+    (triggered.count(), faults.len())
+}
+
+async fn watch_offsets(context: &UnitContext) {
+    let interval = match &context.unit {
         // A chaos schedule takes its own samples.
         unit if unit.chaos().is_some() => return,
-        unit if unit.needs(Need::Samples) => Duration::from_millis(100),
+        unit if unit.needs_evidence(ExtraEvidence::Samples) => Duration::from_millis(100),
         unit if feed::is_streamed(unit) => Duration::from_secs(1),
         _ => return,
     };
-    sample_offsets(stage, every).await;
+    sample_offsets(context, interval).await;
 }
 
-pub(super) async fn sample_offsets(stage: &Stage, every: Duration) {
-    let began = Instant::now();
+/// Records the position of each group until it is cancelled. A broker that is down leaves a gap.
+pub(super) async fn sample_offsets(context: &UnitContext, interval: Duration) {
+    let names = &context.names;
+    let started = Instant::now();
     loop {
-        record_offsets(stage).await;
-        // The interval grows, which limits the number of records.
-        wait::late(Instant::now() + every.max(began.elapsed() / 1000)).await;
+        for (destination, group) in &names.destinations {
+            if let Ok(backlog) = context.broker.backlog(names, TopicRole::Source, group).await
+                && let Ok(cursor) = context.broker.cursor(names, TopicRole::Source, group).await
+            {
+                let counts = context.progress().event_counts();
+                context.recorder.record(Event::Sampled {
+                    destination: destination.clone(),
+                    cursor,
+                    backlog,
+                    published: counts.confirmed,
+                    received: counts.received,
+                });
+            }
+        }
+        wait_for_next_sample(started, interval).await;
     }
 }
 
-/// Records the position of each group. A broker that is down leaves a gap.
-async fn record_offsets(stage: &Stage) {
-    let (broker, names) = (&stage.broker, &stage.names);
-    for (destination, group) in &names.destinations {
-        if let Ok(backlog) = broker.backlog(names, TopicRole::Source, group).await
-            && let Ok(cursor) = broker.cursor(names, TopicRole::Source, group).await
-        {
-            let (counters, destination) = (stage.board.counters(), destination.clone());
-            let (published, received) = (counters.confirmed, counters.received);
-            let sample = Event::Sampled { destination, cursor, backlog, published, received };
-            stage.recorder.record(sample);
+/// The interval grows with the elapsed time, so that even a day has fewer than 10,000 samples.
+async fn wait_for_next_sample(started: Instant, min_interval: Duration) {
+    wait::sleep_until(Instant::now() + min_interval.max(started.elapsed() / 1000)).await;
+}
+
+/// Samples effects and ACKs, and extends the deadline while they grow. Only services and streamed
+/// workloads need this.
+async fn watch_progress(context: &UnitContext) {
+    let has_services = context.unit.programs().next().is_some();
+    if !has_services && !feed::is_streamed(&context.unit) {
+        return;
+    }
+    let progress = context.progress();
+    let started = Instant::now();
+    let mut stalled_since = started;
+    let mut recorded_effects = 0;
+    let mut recorded_acks = 0;
+    let mut effect_counter = EffectCounter::default();
+    // Recovery times and a service's quiet period are measured with these samples.
+    let is_timed = has_services || !context.unit.faults.is_empty();
+    let interval = if is_timed { PROGRESS_INTERVAL } else { context.poll_interval() };
+    while progress.halt_reason().is_none() {
+        wait_for_next_sample(started, interval).await;
+        if has_services && context.unit.workers.values().any(|spec| spec.redrive.is_some()) {
+            // The next sample catches up if the database is down.
+            let _ = context.postgres().mirror_effects().await;
+        }
+        // A server that a fault has taken down shows no progress.
+        let effects =
+            context.postgres().update_effect_count(&mut effect_counter).await.unwrap_or(0);
+        let effects = effects.max(recorded_effects);
+        let current_acks = count_acknowledged(context).await;
+        let acknowledged = current_acks.max(recorded_acks);
+        progress.note_sampled(effects, acknowledged);
+        let supervised = progress.supervisor.supervised.lock().await;
+        if supervised.is_empty() {
+            continue;
+        }
+        if effects != recorded_effects || acknowledged != recorded_acks {
+            recorded_effects = effects;
+            recorded_acks = acknowledged;
+            stalled_since = Instant::now();
+            context.recorder.record(Event::Progressed { effects, acknowledged });
+            context.deadline.note_progress();
+            progress.supervisor.reset_exit_counts();
+            progress.supervisor.note_progress();
+        }
+        let destinations = context.names.destinations.len() as u64;
+        if current_acks >= u64::from(progress.events_received()) * destinations {
+            stalled_since = Instant::now();
+        } else if has_services && context.deadline.at() < stalled_since + PAUSE_MAX {
+            context.deadline.note_progress();
+        }
+        if let Some(detail) = service::wrong_topic_or_group(context) {
+            abort(context, Cause::NothingExamined, "program", detail);
         }
     }
+}
+
+/// How many of the confirmed events are acknowledged, summed over the destinations.
+async fn count_acknowledged(context: &UnitContext) -> u64 {
+    let mut count = 0;
+    for group in context.names.destinations.values() {
+        if let Ok(cursor) = context.broker.cursor(&context.names, TopicRole::Source, group).await {
+            count += context.progress().count_acknowledged(&cursor);
+        }
+    }
+    count
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::PointTrigger;
+use super::FailpointTrigger;
 use super::descriptor::{Descriptor, Trigger};
 use crate::names::ID_PATTERN;
 
@@ -18,7 +18,7 @@ pub struct BarrierSpec {
     #[schemars(regex(pattern = ID_PATTERN))]
     pub id: String,
     /// The worker (all of its processes), failpoint and event to synchronize on.
-    pub when: PointTrigger,
+    pub when: FailpointTrigger,
     /// Additional workers whose processes must all reach the barrier.
     #[serde(default)]
     #[schemars(inner(regex(pattern = ID_PATTERN)))]
@@ -30,12 +30,12 @@ impl BarrierSpec {
         Descriptor::new("barrier", &self.id, Trigger::Failpoint(&self.when), "INB-2")
     }
 
-    /// Whether processes of this worker have to come.
-    pub fn wants(&self, worker: &str) -> bool {
+    /// Whether the processes of this worker must reach the barrier.
+    pub fn includes(&self, worker: &str) -> bool {
         self.when.worker == worker || self.with.iter().any(|name| name == worker)
     }
 
-    /// Names of the workers that have to come, each once.
+    /// The names of the workers that must reach the barrier.
     pub fn workers(&self) -> BTreeSet<&str> {
         self.with.iter().chain([&self.when.worker]).map(String::as_str).collect()
     }

@@ -5,20 +5,32 @@ mod schedule;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use self::schedule::SplitMix64;
 use super::FaultSpec;
-use super::cut::{HowCut, Server};
+use super::cut::{NetworkFault, ServerRole};
 use super::descriptor::{Descriptor, Trigger};
+use super::duration::DurationSpec;
 use super::frame::FrameAction;
-use super::restart::HowDown;
-use super::time::Time;
-use crate::names::{BrokerKind, ID_PATTERN, wire_name};
-use crate::wire::BrokerError;
+use super::restart::ShutdownMode;
+use crate::names::{BrokerKind, ID_PATTERN, ServerKind, serialized_name};
+use crate::wire::{BrokerError, SqlError};
 
 pub(crate) const DEFAULT_STEPS: u32 = 10;
 /// Enough for every kind of fault, and for kills around the first three commits of an event.
 #[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) const COVERING_STEPS: u32 = 24;
-pub(crate) const MOST_STEPS: u32 = 1000;
+pub(crate) const MAX_STEPS: u32 = 1000;
+
+/// The frames that the proxy can hold for a generated step.
+const HELD_FRAMES: [StepFrame; 3] =
+    [StepFrame::BeforeCommit, StepFrame::AfterCommit, StepFrame::BeforeAck];
+const GENERATED_CUTS: [NetworkFault; 5] = [
+    NetworkFault::Refused,
+    NetworkFault::Silent,
+    NetworkFault::SilentToServer,
+    NetworkFault::SilentToWorker,
+    NetworkFault::HalfOpen,
+];
 
 /// A schedule of faults, generated from `seed` or listed under `steps`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -38,14 +50,15 @@ pub struct ChaosSpec {
     pub(crate) seed: Option<u64>,
     /// Number of steps to generate. Default: 10.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(range(min = 1, max = MOST_STEPS))]
+    #[schemars(range(min = 1, max = MAX_STEPS))]
     pub(crate) count: Option<u32>,
-    /// The kinds of fault to generate. Default: all that the broker and the topology support.
+    /// The kinds of fault to generate. Default: all that the broker and the topology support,
+    /// except `sql_error`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(crate) faults: Vec<Kind>,
+    pub(crate) faults: Vec<StepKind>,
     /// Spreads the publishes over this time. Default: as fast as they are consumed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) duration: Option<Time>,
+    pub(crate) duration: Option<DurationSpec>,
     /// An explicit schedule, instead of `seed`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) steps: Vec<Step>,
@@ -57,32 +70,32 @@ pub struct ChaosSpec {
 #[schemars(rename = "ChaosStep")]
 pub(crate) struct Step {
     /// The kind of fault to inject.
-    pub(crate) fault: Kind,
+    pub(crate) fault: StepKind,
     /// The step is due when the consumer has reached this many distinct events.
     #[schemars(range(min = 1))]
     pub(crate) event: u32,
     /// Injects the fault at the next such frame, into the process that owns the frame.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) at: Option<Aim>,
+    pub(crate) at: Option<StepFrame>,
     /// With `at`: matching frames of the process to let pass first. Commits count from an event's
     /// first commit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) skip: Option<u32>,
     /// Without `at`: time between the step becoming due and its injection.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) delay: Option<Time>,
+    pub(crate) delay: Option<DurationSpec>,
     /// Time until the fault is healed. Default: 0 for `kill` and `terminate`, otherwise 2 s.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) lasts: Option<Time>,
+    pub(crate) lasts: Option<DurationSpec>,
     /// For `cut`: the server whose connections are affected. Default: `broker`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) link: Option<Server>,
+    pub(crate) link: Option<ServerRole>,
     /// For `cut`: the type of network fault. Default: `refused`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) cut: Option<HowCut>,
+    pub(crate) cut: Option<NetworkFault>,
     /// For restarts and `leader_loss`: how the server goes down. Default: `killed`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) down: Option<HowDown>,
+    pub(crate) down: Option<ShutdownMode>,
     /// For `error_response`: the error to return.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) error: Option<BrokerError>,
@@ -94,7 +107,7 @@ pub(crate) struct Step {
 )]
 #[serde(rename_all = "snake_case")]
 #[schemars(rename = "ChaosKind")]
-pub(crate) enum Kind {
+pub(crate) enum StepKind {
     /// Send SIGKILL to a consumer process, then restart it.
     Kill,
     /// Send SIGTERM to a consumer process, then restart it.
@@ -125,13 +138,15 @@ pub(crate) enum Kind {
     LeaderLoss,
     /// Kafka cluster: disconnect a partition leader from the other brokers.
     Partition,
+    /// Make one SQL statement of any worker fail with a deadlock.
+    SqlError,
 }
 
 /// The frame at which a step is injected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 #[schemars(rename = "ChaosFrame")]
-pub(crate) enum Aim {
+pub(crate) enum StepFrame {
     /// The proxy holds a commit on its way to the database.
     BeforeCommit,
     /// The database has committed, and the proxy holds its response.
@@ -144,7 +159,7 @@ pub(crate) enum Aim {
 
 /// The facts about a scenario that decide which faults are possible.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Setting {
+pub(crate) struct Environment {
     pub(crate) broker: BrokerKind,
     pub(crate) nodes: u32,
     pub(crate) processes: u32,
@@ -159,27 +174,38 @@ impl ChaosSpec {
         }
     }
 
-    pub(crate) fn of(faults: &[FaultSpec]) -> Option<&Self> {
+    pub(crate) fn find(faults: &[FaultSpec]) -> Option<&Self> {
         faults.iter().find_map(|fault| match fault {
             FaultSpec::Chaos(spec) => Some(spec),
             _ => None,
         })
     }
 
+    /// Whether a seed draws steps of this kind, where the environment allows it.
+    fn generates(&self, kind: StepKind) -> bool {
+        // A new default kind would change the schedule of every seed.
+        if self.faults.is_empty() {
+            kind != StepKind::SqlError
+        } else {
+            self.faults.contains(&kind)
+        }
+    }
+
     /// Each step with the fault id under which it is recorded.
     pub(crate) fn named_steps(&self) -> impl Iterator<Item = (String, &Step)> {
-        let numbered = (1_u32..).zip(&self.steps);
-        numbered.map(|(n, step)| (format!("{}/{}-{n}", self.id, wire_name(&step.fault)), step))
+        (1_u32..).zip(&self.steps).map(|(number, step)| {
+            (format!("{}/{}-{number}", self.id, serialized_name(&step.fault)), step)
+        })
     }
 
     /// The fault id of the restart that makes a consumer repeat a failed last offset commit.
-    pub(crate) fn final_restart(&self) -> String {
+    pub(crate) fn final_restart_id(&self) -> String {
         format!("{}/final-restart", self.id)
     }
 }
 
 impl Step {
-    pub(crate) fn new(fault: Kind, event: u32) -> Self {
+    pub(crate) fn new(fault: StepKind, event: u32) -> Self {
         Self {
             fault,
             event,
@@ -195,24 +221,68 @@ impl Step {
     }
 
     /// The server whose connections the step affects.
-    pub(crate) fn link(&self) -> Server {
-        self.link.unwrap_or(Server::Broker)
+    pub(crate) fn link(&self) -> ServerRole {
+        match self.fault {
+            StepKind::SqlError => ServerRole::Database,
+            _ => self.link.unwrap_or(ServerRole::Broker),
+        }
     }
 
     /// The action for the next request that it applies to, if the step [fails a request].
     ///
-    /// [fails a request]: Kind::fails_request
+    /// [fails a request]: StepKind::fails_request
     pub(crate) fn frame_action(&self) -> Option<FrameAction> {
-        self.error.map(FrameAction::Error)
+        match self.fault {
+            StepKind::SqlError => Some(FrameAction::SqlError(SqlError::Deadlock)),
+            _ => self.error.map(FrameAction::Error),
+        }
     }
 
-    pub(crate) fn down(&self) -> HowDown {
-        self.down.unwrap_or(HowDown::Killed)
+    pub(crate) fn down(&self) -> ShutdownMode {
+        self.down.unwrap_or(ShutdownMode::Killed)
+    }
+
+    /// Draws the trigger, the duration and the parameters of a generated step. Adding, removing or
+    /// reordering a draw changes the schedule of every seed.
+    fn vary(&mut self, environment: Environment, random: &mut SplitMix64) {
+        if self.fault.needs_frame() || random.below(2) == 0 {
+            self.at = random.pick(&HELD_FRAMES);
+        }
+        self.lasts = Some(random.duration(500, 3000));
+        match self.fault {
+            StepKind::Kill | StepKind::Terminate => self.lasts = None,
+            StepKind::Unload | StepKind::SqlError => self.lasts = None,
+            StepKind::Freeze => self.lasts = Some(random.duration(1000, 8000)),
+            StepKind::Stall => self.lasts = Some(random.duration(3000, 5000)),
+            StepKind::Cut => {
+                self.link = random.pick(&[ServerRole::Broker, ServerRole::Database]);
+                self.cut = random.pick(&GENERATED_CUTS);
+            }
+            StepKind::ErrorResponse => {
+                let mut errors = BrokerError::ALL.to_vec();
+                errors.retain(|error| error.server() == ServerKind::from(environment.broker));
+                self.error = random.pick(&errors);
+                self.lasts = None;
+            }
+            StepKind::BrokerRestart | StepKind::DatabaseRestart | StepKind::LeaderLoss => {
+                // A lone Kafka broker that shuts down reports an empty cluster, after which
+                // librdkafka may never reconnect (docs/findings.md).
+                let must_kill = self.fault == StepKind::BrokerRestart
+                    && environment.broker == BrokerKind::Kafka
+                    && environment.nodes == 1;
+                let gentlest = if must_kill { ShutdownMode::Killed } else { ShutdownMode::Stopped };
+                self.down = random.pick(&[ShutdownMode::Killed, gentlest]);
+            }
+            // Long enough for an election.
+            StepKind::Partition => self.lasts = Some(random.duration(6000, 9000)),
+            StepKind::ScaleUp | StepKind::ScaleDown => {}
+            StepKind::DropFrame | StepKind::DelayFrame => {}
+        }
     }
 }
 
-impl Kind {
-    pub(crate) const ALL: [Self; 15] = [
+impl StepKind {
+    pub(crate) const ALL: [Self; 16] = [
         Self::Kill,
         Self::Terminate,
         Self::Freeze,
@@ -228,13 +298,14 @@ impl Kind {
         Self::Unload,
         Self::LeaderLoss,
         Self::Partition,
+        Self::SqlError,
     ];
 
-    /// The server that it makes unavailable to every unit.
-    pub(crate) fn server(self) -> Option<Server> {
+    /// The server that the fault makes unavailable to every unit.
+    pub(crate) fn unavailable_server(self) -> Option<ServerRole> {
         match self {
-            Self::BrokerRestart | Self::LeaderLoss | Self::Partition => Some(Server::Broker),
-            Self::DatabaseRestart => Some(Server::Database),
+            Self::BrokerRestart | Self::LeaderLoss | Self::Partition => Some(ServerRole::Broker),
+            Self::DatabaseRestart => Some(ServerRole::Database),
             _ => None,
         }
     }
@@ -242,7 +313,7 @@ impl Kind {
     /// Whether the fault is one action of the proxy on one request. Such a fault has no duration,
     /// and is injected and confirmed through [`Step::frame_action`] alone.
     pub(crate) fn fails_request(self) -> bool {
-        self == Self::ErrorResponse
+        matches!(self, Self::ErrorResponse | Self::SqlError)
     }
 
     /// Whether holding a frame is the fault itself.
@@ -250,17 +321,17 @@ impl Kind {
         matches!(self, Self::Stall | Self::DropFrame | Self::DelayFrame)
     }
 
-    /// What it requires and the setting lacks.
-    pub(crate) fn lacks(self, setting: Setting) -> Option<&'static str> {
+    /// The requirement of this kind that the environment does not meet, if any.
+    pub(crate) fn missing_requirement(self, environment: Environment) -> Option<&'static str> {
         match self {
-            Self::Stall | Self::ScaleDown if setting.processes < 2 => {
+            Self::Stall | Self::ScaleDown if environment.processes < 2 => {
                 Some("a consumer with a `count` of 2 or more")
             }
-            Self::ScaleUp if !setting.can_scale => {
+            Self::ScaleUp if !environment.can_scale => {
                 Some("a consumer and a subscription type that allow another instance")
             }
-            Self::Unload if setting.broker != BrokerKind::Pulsar => Some("Pulsar"),
-            Self::LeaderLoss | Self::Partition if setting.nodes < 3 => {
+            Self::Unload if environment.broker != BrokerKind::Pulsar => Some("Pulsar"),
+            Self::LeaderLoss | Self::Partition if environment.nodes < 3 => {
                 Some("Kafka with 3 or more `nodes`")
             }
             _ => None,

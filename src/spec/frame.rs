@@ -8,10 +8,12 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::descriptor::{Descriptor, Trigger};
-use super::time::Time;
-use super::{EventRef, PointTrigger};
-use crate::names::{ID_PATTERN, Point, ServerKind, wire_name};
-use crate::wire::{BrokerError, Frame};
+use super::duration::DurationSpec;
+use super::{EventRef, FailpointTrigger};
+use crate::names::{Failpoint, ID_PATTERN, STATEMENT, ServerKind, kind_matches, serialized_name};
+#[cfg(feature = "servers")]
+use crate::wire::Frame;
+use crate::wire::{BrokerError, SqlError};
 
 /// A fault that the proxy injects into a worker's protocol frames.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -29,13 +31,13 @@ pub struct FrameSpec {
     /// Kafka, `Ack` matches any request that acknowledges messages.
     pub frame: BTreeMap<ServerKind, String>,
     /// Selects among the frames with that name.
-    pub which: Which,
+    pub which: FrameSelector,
     /// The action to apply to the frame.
     pub action: FrameAction,
     /// How long the worker waits on a held frame before it is killed, to simulate a slow server.
     /// Default: no wait.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub held_for: Option<Time>,
+    pub held_for: Option<DurationSpec>,
     /// Whether to kill the worker afterwards, and whether to restart it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub then: Option<AfterFrame>,
@@ -54,22 +56,24 @@ pub struct FrameTrigger {
     /// Kafka, `Ack` matches any request that acknowledges messages.
     pub frame: BTreeMap<ServerKind, String>,
     /// Selects among the frames with that name.
-    pub which: Which,
+    pub which: FrameSelector,
 }
 
 impl FrameTrigger {
-    /// What becomes of the frame over which a server goes down, as a fault of its own.
-    pub fn severed(&self, fault: &str) -> FrameSpec {
+    /// The equivalent `frame` fault for the frame that triggers an outage: the proxy discards it
+    /// and closes its connection.
+    pub fn as_sever_fault(&self, fault: &str) -> FrameSpec {
         let Self { worker, frame, which } = self.clone();
-        let (id, action) = (fault.to_owned(), FrameAction::Sever);
-        FrameSpec { id, worker, frame, which, action, held_for: None, then: None }
+        let action = FrameAction::Sever;
+        FrameSpec { id: fault.to_owned(), worker, frame, which, action, held_for: None, then: None }
     }
 }
 
 /// Selects the affected frame.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
-pub enum Which {
+#[schemars(rename = "Which")]
+pub enum FrameSelector {
     /// The first frame that refers to this workload event (1-based). Events in batches that the
     /// client encrypts cannot be identified.
     Event(#[schemars(range(min = 1))] u32),
@@ -77,10 +81,10 @@ pub enum Which {
     Nth(#[schemars(range(min = 1))] u32),
     /// The n-th frame after an event is delivered to the worker, including frames that refer to no
     /// event.
-    Since(Since),
+    Since(FramePosition),
     /// The n-th one that belongs to the handling of an event. Frames of other events are not
     /// counted, even if they were fetched together.
-    During(Since),
+    During(FramePosition),
     /// Every matching frame.
     Every,
 }
@@ -88,7 +92,8 @@ pub enum Which {
 /// A frame position relative to an event.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub struct Since {
+#[schemars(rename = "Since")]
+pub struct FramePosition {
     /// The workload event (1-based).
     #[schemars(range(min = 1))]
     pub event: u32,
@@ -97,13 +102,13 @@ pub struct Since {
     pub nth: u32,
 }
 
-impl Which {
-    /// The event by which it is found, if there is one.
+impl FrameSelector {
+    /// The ordinal of the workload event that the selector refers to, if any.
     pub fn event(self) -> Option<u32> {
         match self {
             Self::Event(event)
-            | Self::Since(Since { event, .. })
-            | Self::During(Since { event, .. }) => Some(event),
+            | Self::Since(FramePosition { event, .. })
+            | Self::During(FramePosition { event, .. }) => Some(event),
             Self::Nth(_) | Self::Every => None,
         }
     }
@@ -118,7 +123,7 @@ pub enum FrameAction {
     /// Forward the frame twice.
     Duplicate,
     /// Delay the frame, and the traffic behind it, by this duration.
-    Delay(Time),
+    Delay(DurationSpec),
     /// Close the connection instead of forwarding the frame.
     Sever,
     /// Forward the frame, then close the connection.
@@ -147,32 +152,53 @@ pub enum FrameAction {
     /// Respond to the request with a retriable broker error. `which` counts only requests that can
     /// get this error.
     Error(BrokerError),
+    /// Make a PostgreSQL `Statement` fail with this error. The statement does not run, its
+    /// transaction is aborted on the server, and the connection stays open.
+    SqlError(SqlError),
 }
 
 impl FrameAction {
     /// Whether the action disconnects the worker from all of its servers at once.
-    pub fn parts(self) -> bool {
+    pub fn disconnects(self) -> bool {
         matches!(self, Self::DieBefore | Self::DieAfter)
     }
 
     /// Whether the proxy holds the frame until the worker has been killed.
-    pub fn holds(self) -> bool {
+    pub fn holds_until_kill(self) -> bool {
         matches!(self, Self::Hold | Self::Swallow)
     }
 
     /// Whether the action is possible on this frame. Other frames do not count for `which`.
+    #[cfg(feature = "servers")]
     pub(crate) fn applies_to(self, frame: &Frame) -> bool {
         match self {
-            Self::Error(error) => error.fits(frame),
+            Self::Error(error) => error.is_possible_for(frame),
+            Self::SqlError(_) => SqlError::is_possible_for(frame),
             _ => true,
         }
+    }
+
+    /// The server and the frame names of the requests that the action can make fail.
+    pub(crate) fn failing_requests(self) -> Option<(ServerKind, &'static [&'static str])> {
+        match self {
+            Self::Error(error) => Some((error.server(), error.request_kinds())),
+            Self::SqlError(_) => Some((ServerKind::Postgres, &[STATEMENT])),
+            _ => None,
+        }
+    }
+
+    /// Whether the action makes requests of this kind fail.
+    pub(crate) fn fails_requests(self, server: ServerKind, kind: &str) -> bool {
+        self.failing_requests().is_some_and(|(target, names)| {
+            target == server && names.iter().any(|name| kind_matches(kind, name))
+        })
     }
 
     /// How many copies of the frame the proxy must have forwarded for the receipt to be valid.
     pub(crate) fn forwarded_copies(self) -> RangeInclusive<u32> {
         match self {
             Self::Error(error) if error.is_applied() => 1..=1,
-            Self::Error(_) => 0..=0,
+            Self::Error(_) | Self::SqlError(_) => 0..=0,
             Self::Drop | Self::Sever | Self::Swallow | Self::Forget | Self::DieBefore => 0..=0,
             Self::Delay(_) | Self::SeverAfter | Self::DieAfter => 1..=1,
             Self::Duplicate => 2..=2,
@@ -181,12 +207,12 @@ impl FrameAction {
         }
     }
 
-    /// The action in the words of a receipt.
+    /// Describes the action in a receipt.
     pub(crate) fn label(self) -> String {
         match (self, self.error_name()) {
             (Self::Delay(time), _) => format!("delayed by {time}"),
             (_, Some(error)) => format!("failed with {error}"),
-            (_, None) => wire_name(&self),
+            (_, None) => serialized_name(&self),
         }
     }
 
@@ -194,6 +220,7 @@ impl FrameAction {
     pub(crate) fn error_name(self) -> Option<String> {
         match self {
             Self::Error(error) => Some(error.to_string()),
+            Self::SqlError(error) => Some(error.to_string()),
             _ => None,
         }
     }
@@ -219,31 +246,36 @@ impl FrameSpec {
         }
     }
 
-    /// The point at which the worker waits for its end, if it is to be killed.
-    pub fn hold(&self) -> Option<PointTrigger> {
-        // Whoever gets no answer from the database has the event in hand, whatever it does first.
+    /// The failpoint at which the worker pauses until it is killed, if it needs one.
+    pub fn pause_before_kill(&self) -> Option<FailpointTrigger> {
+        // A handler that gets no response from the database cannot move on to another event.
         let is_stuck = self.action == FrameAction::Swallow
             && self.frame.keys().all(|server| *server == ServerKind::Postgres);
         match (self.then, self.which) {
-            // Whatever it still does, nobody hears of it.
-            _ if self.action.parts() => None,
+            // Nothing that a disconnected worker does reaches a server.
+            _ if self.action.disconnects() => None,
             // A graceful shutdown needs a running handler.
             _ if self.action == FrameAction::Terminate => None,
-            (Some(AfterFrame::Restart), Which::Event(ordinal)) if !is_stuck => Some(PointTrigger {
-                worker: self.worker.clone(),
-                point: Point::AckReturned,
-                event: EventRef::Ordinal(ordinal),
-                times: None,
-            }),
+            (Some(AfterFrame::Restart), FrameSelector::Event(ordinal)) if !is_stuck => {
+                Some(FailpointTrigger {
+                    worker: self.worker.clone(),
+                    point: Failpoint::AckReturned,
+                    event: EventRef::Ordinal(ordinal),
+                    times: None,
+                })
+            }
             _ => None,
         }
     }
 
-    /// How much later it arrives; nothing for other actions.
+    /// The duration of a `delay` action, or `None` for other actions.
     pub fn delay(&self, ack_timeout_ms: Option<u64>) -> Option<Duration> {
         match self.action {
-            FrameAction::Delay(time) => time.ms(ack_timeout_ms).map(Duration::from_millis),
+            FrameAction::Delay(time) => time.to_millis(ack_timeout_ms).map(Duration::from_millis),
             _ => None,
         }
     }
 }
+
+#[cfg(not(test))]
+pub use crate::compat::spec::frame::*;

@@ -1,17 +1,18 @@
-//! Withdraws the violations that slowness explains. Losses and duplicates always stand.
+//! Withdraws the check violations that late events explain, and finds the events that an overloaded
+//! machine made late. Losses and duplicates still count, unless only the final state is judged.
 
 use std::collections::BTreeSet;
 
-use super::Marks;
-use super::validity::Problem;
-use crate::checks::{Finding, FindingResult, named};
+use super::EventAnomalies;
+use super::validity::EvidenceProblem;
+use crate::checks::{Finding, FindingResult, format_ids};
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::names::Cause;
 use crate::plan::Unit;
 
 /// Checks whose violations no further work could undo.
-const SAFETY: [&str; 9] = [
+const SAFETY_CHECKS: [&str; 9] = [
     "balance",
     "envelope",
     "hot_loop",
@@ -22,60 +23,69 @@ const SAFETY: [&str; 9] = [
     "published",
     "takes_over",
 ];
-/// Checks that add up several events, so that one unfinished event can break them on others.
-const TOTALS: [&str; 5] = ["agrees", "issued", "numbers", "reconciled", "sums"];
+/// Checks that add up several events, so one unfinished event can make them report other events.
+const AGGREGATE_CHECKS: [&str; 5] = ["agrees", "issued", "numbers", "reconciled", "sums"];
 
-/// Takes `late` events out of the violated findings; one with nothing left is indeterminate.
-pub(super) fn withdraw(
+/// Removes the late events from the failed findings. A finding with no event left becomes
+/// indeterminate.
+pub(super) fn withdraw_violations(
     unit: &Unit,
-    marks: &Marks,
-    late: &BTreeSet<String>,
+    anomalies: &EventAnomalies,
+    late_events: &BTreeSet<String>,
     findings: &mut [Finding],
 ) {
     // Row counts prove nothing about a service that is judged by its final state.
-    let is_marked = |event: &String| {
-        unit.state().is_none() && (marks.lost.contains(event) || marks.doubled.contains(event))
+    let is_lost_or_duplicated = |event: &String| {
+        unit.state_check().is_none()
+            && (anomalies.lost.contains(event) || anomalies.doubled.contains(event))
     };
     for finding in findings {
         let check = finding.check.as_str();
-        if finding.result != FindingResult::Violated || SAFETY.contains(&check) {
+        if finding.result != FindingResult::Violated || SAFETY_CHECKS.contains(&check) {
             continue;
         }
-        let mut proven = finding.events.clone();
-        proven.retain(|event| {
-            let is_explained = late.contains(event) || TOTALS.contains(&check);
-            !is_explained || is_marked(event)
+        let mut proven_events = finding.events.clone();
+        proven_events.retain(|event| {
+            let is_explained = late_events.contains(event) || AGGREGATE_CHECKS.contains(&check);
+            !is_explained || is_lost_or_duplicated(event)
         });
-        match proven.is_empty() {
-            true => finding.result = FindingResult::Indeterminate,
-            false => finding.events = proven,
+        if proven_events.is_empty() {
+            finding.result = FindingResult::Indeterminate;
+        } else {
+            finding.events = proven_events;
         }
     }
 }
 
-/// The events that reached the ACK timeout on an overloaded machine, although the scenario's own
+/// The events that reached the ACK timeout on an overloaded machine, although the scenario's
 /// delays stay below it.
-pub(super) fn overload(
+pub(super) fn delayed_by_overload(
     unit: &Unit,
     history: &History,
     cpus: u32,
     findings: &[Finding],
-) -> Option<(BTreeSet<String>, Problem)> {
+) -> Option<(BTreeSet<String>, EvidenceProblem)> {
     let limit_ms = unit.scope.ack_timeout_ms?;
-    let late = findings.iter().filter(|finding| finding.check == "within_limit");
-    let late: BTreeSet<String> = late.flat_map(|finding| finding.events.clone()).collect();
-    let load = history.events().find_map(|event| match event {
-        Event::Health { load_1m, .. } => Some(*load_1m),
-        _ => None,
-    })?;
-    let planned_ms = unit.waits.iter().fold(0_u64, |sum, wait| sum.saturating_add(wait.ms));
-    if late.is_empty() || planned_ms >= limit_ms || load <= f64::from(cpus) {
+    let load = load_average(history)?;
+    let timing_findings = findings.iter().filter(|finding| finding.check == "within_limit");
+    let late_events: BTreeSet<String> =
+        timing_findings.flat_map(|finding| finding.events.clone()).collect();
+    let planned_ms = unit.waits.iter().map(|wait| wait.ms).fold(0, u64::saturating_add);
+    if late_events.is_empty() || planned_ms >= limit_ms || load <= f64::from(cpus) {
         return None;
     }
-    let why = format!(
+    let reason = format!(
         "handling {} was not shown to end within the ACK timeout of {limit_ms} ms, but the machine \
          was overloaded (load {load:.1} on {cpus} CPUs); lower `--jobs` or raise the timeout",
-        named(&late)
+        format_ids(&late_events)
     );
-    Some((late, Problem::new(Cause::Deadline, why)))
+    Some((late_events, EvidenceProblem::new(Cause::Deadline, reason)))
+}
+
+/// The machine's one-minute load average, as recorded for the unit.
+pub(super) fn load_average(history: &History) -> Option<f64> {
+    history.global_events().find_map(|event| match event {
+        Event::Health { load_1m, .. } => Some(*load_1m),
+        _ => None,
+    })
 }

@@ -1,54 +1,62 @@
-//! Judges units by their final state: finds their references, and reports the comparison.
+//! Judges a service by its final state, which it compares with that of the fault-free runs.
 
 use std::borrow::Cow;
 
-use super::{Counts, Graded, Marks};
-use crate::checks::state::Attribution;
+use super::{Counts, EventAnomalies, SourcedCount};
+use crate::checks::state::EventAttribution;
 use crate::checks::{AlwaysOn, Finding};
 use crate::evidence::History;
 use crate::evidence::event::Event;
-use crate::evidence::source::Source;
-use crate::names::settings::SettingNames;
-use crate::names::{Grade, Role};
+use crate::evidence::source::HistorySource;
+use crate::names::setting_names::SettingNames;
+use crate::names::{EvidenceSource, Role};
 use crate::plan::{Unit, UnitKind};
 use crate::suite::model::SubscriptionType;
 
-/// Completes the `state` finding of a unit that has one.
+/// Completes the `state` finding of a unit that has one, and drops the findings that do not apply.
 pub(super) fn compare(
     unit: &Unit,
     history: &History,
-    source: Source<'_>,
-    names: SettingNames,
+    source: HistorySource<'_>,
+    setting_names: SettingNames,
     findings: &mut Vec<Finding>,
-) -> Option<Attribution> {
-    let spec = unit.state()?;
+) -> Option<EventAttribution> {
+    let spec = unit.state_check()?;
     // A service may rewrite the messages that it publishes, and reports no producer ACKs.
-    let publishes = unit.workers.values().any(|w| w.program.is_some() && w.role == Role::Producer);
-    if publishes || unit.topology.dead_letter.is_some() || unit.puts_off().is_some() {
+    let mut workers = unit.workers.values();
+    let is_producer = workers.any(|spec| spec.program.is_some() && spec.role == Role::Producer);
+    if is_producer
+        || unit.topology.dead_letter.is_some()
+        || unit.retry_topic_destination().is_some()
+    {
         findings.retain(|finding| finding.check != AlwaysOn::Published.name());
     }
-    if history.self_managed().next().is_some() {
+    if history.self_managed_destinations().next().is_some() {
         findings.retain(|finding| finding.check != "offsets");
     }
-    let reference = |nth: usize| match spec.references.get(nth) {
-        Some(id) => source.whole(id)?.ok(),
+    let reference = |index: usize| match spec.references.get(index) {
+        Some(id) => source.load_whole(id)?.ok(),
         None => (unit.kind == UnitKind::Baseline).then_some(Cow::Borrowed(history)),
     };
     let (Some(first), Some(second)) = (reference(0), reference(1)) else {
-        return Some(Attribution::default());
+        return Some(EventAttribution::default());
     };
-    let (finding, attribution) =
-        spec.compare(history, [first.as_ref(), second.as_ref()], is_ordered(unit), names);
-    *findings.iter_mut().find(|own| own.check == "state")? = finding;
+    let references = [first.as_ref(), second.as_ref()];
+    let (comparison, attribution) =
+        spec.compare(history, references, guarantees_order(unit), setting_names);
+    *findings.iter_mut().find(|finding| finding.check == "state")? = comparison;
     Some(attribution)
 }
 
-pub(crate) fn is_ordered(unit: &Unit) -> bool {
+/// Whether the broker delivers all events of the unit in the order of their publishes.
+pub(crate) fn guarantees_order(unit: &Unit) -> bool {
     // Pulsar can give a new active consumer later messages while the previous one still works.
-    let may_switch = unit.chaos().is_some() && unit.programs().any(|own| !own.single_instance);
-    let is_shared = unit.topology.destinations.values().any(|own| match own.subscription {
+    let may_fail_over =
+        unit.chaos().is_some() && unit.programs().any(|program| !program.single_instance);
+    let mut destinations = unit.topology.destinations.values();
+    let is_shared = destinations.any(|destination| match destination.subscription {
         SubscriptionType::Exclusive => false,
-        SubscriptionType::Failover if !may_switch => false,
+        SubscriptionType::Failover if !may_fail_over => false,
         SubscriptionType::ShareGroup => true,
         SubscriptionType::Failover | SubscriptionType::Shared | SubscriptionType::KeyShared => {
             unit.broker.semantics().has_per_message_acks
@@ -58,18 +66,28 @@ pub(crate) fn is_ordered(unit: &Unit) -> bool {
 }
 
 /// An event may write any number of rows, so only the comparison shows losses and duplicates.
-pub(super) fn recount(found: &Attribution, marks: &mut Marks, counts: &mut Counts) {
-    (marks.lost, marks.doubled) = (found.lost.clone(), found.doubled.clone());
-    let graded =
-        |n: usize| found.is_complete.then_some(Graded { value: n as u64, grade: Grade::Ledger });
-    (counts.lost, counts.duplicates) = (graded(found.lost.len()), graded(found.doubled.len()));
+pub(super) fn replace_counts(
+    attribution: &EventAttribution,
+    marks: &mut EventAnomalies,
+    counts: &mut Counts,
+) {
+    marks.lost = attribution.lost.clone();
+    marks.doubled = attribution.duplicated.clone();
+    let from_database = |events: usize| {
+        let count = SourcedCount { value: events as u64, grade: EvidenceSource::Ledger };
+        attribution.is_complete.then_some(count)
+    };
+    counts.lost = from_database(attribution.lost.len());
+    counts.duplicates = from_database(attribution.duplicated.len());
     counts.unresolved = None;
 }
 
-pub(super) fn forced(history: &History) -> &'static str {
-    let mut during = history.events().take_while(|event| !matches!(event, Event::Settle { .. }));
-    match during.any(|event| matches!(event, Event::Evicted { .. })) {
-        true => "; the runner forced the rebalance instead of waiting for a timeout",
-        false => "",
+pub(super) fn forced_rebalance_note(history: &History) -> &'static str {
+    let mut before_settling =
+        history.events().take_while(|event| !matches!(event, Event::Settle { .. }));
+    if before_settling.any(|event| matches!(event, Event::Evicted { .. })) {
+        "; the runner forced the rebalance instead of waiting for a timeout"
+    } else {
+        ""
     }
 }

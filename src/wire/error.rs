@@ -73,8 +73,8 @@ impl BrokerError {
         self.definition().1
     }
 
-    /// The kinds of frame that can get this error.
-    pub fn requests(self) -> &'static [&'static str] {
+    /// The request kinds that can fail with this error.
+    pub fn request_kinds(self) -> &'static [&'static str] {
         match self {
             Self::NotLeader => &["ProduceRequest", "FetchRequest"],
             Self::NotEnoughReplicas | Self::RequestTimedOut => &["ProduceRequest"],
@@ -93,13 +93,15 @@ impl BrokerError {
         self == Self::RequestTimedOut
     }
 
-    /// Whether a real broker could respond to this request with the error.
-    pub fn fits(self, request: &Frame) -> bool {
+    /// Whether a real broker could return this error for the request.
+    pub fn is_possible_for(self, request: &Frame) -> bool {
         self.response(request).is_some()
     }
 
     pub(super) fn response(self, request: &Frame) -> Option<Vec<u8>> {
-        self.requests().contains(&request.kind.as_str()).then_some(())?;
+        if !self.request_kinds().contains(&request.kind.as_str()) {
+            return None;
+        }
         match self.server() {
             ServerKind::Kafka => kafka::error_response(&request.bytes, self),
             ServerKind::Pulsar => pulsar::error_response(&request.bytes, self),
@@ -114,9 +116,9 @@ impl fmt::Display for BrokerError {
     }
 }
 
-/// What the proxy sends in place of a request that is to fail.
+/// The bytes that the proxy sends to make a request fail.
 #[derive(Debug)]
-pub(crate) enum Failing {
+pub(crate) enum ErrorInjection {
     /// A request for the server, whose response will be replaced with the error.
     Request(Vec<u8>),
     /// The error, for the client.

@@ -1,81 +1,75 @@
-//! The lines between runner and worker, as `docs/worker-protocol.md` defines them.
-//! Typed messages go out, one JSON object a line; lines of a worker come in, parsed strictly.
-//! It must never guess what a worker meant: a line that is no message is an error that teaches.
+//! The messages of the worker protocol (`docs/worker-protocol.md`): one JSON object per line.
+//! Parsing is strict, so that the runner never has to guess what a worker meant.
 
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::names::{BrokerKind, CallOutcome, Operation, Place, Point, Position, Properties, Role};
-use crate::suite::handler::{Behaviour, HandlerRule};
+use crate::names::{
+    BrokerKind, CallOutcome, Failpoint, LogCoordinates, Operation, Position, Properties, Role,
+};
+use crate::suite::handler::{HandlerAction, HandlerRule};
 use crate::suite::model::{Limits, OnDeadLetterFailure, SubscriptionType};
-use crate::suite::workload::Attribute;
-use crate::wait::SLOWEST;
+use crate::suite::workload::PublishAttribute;
+use crate::wait::MAX_DEADLINE_FACTOR;
 
-/// Version of the protocol that this runner speaks.
 pub const PROTOCOL_VERSION: u32 = 1;
-/// Longest line that is taken from a worker, in bytes; a longer one breaks the protocol.
+/// The longest line that a worker may write.
 pub const LINE_BYTES_MAX: usize = 64 * 1024;
 /// The capability of a producer that accepts [`ToWorker::StartStreamed`].
 pub(crate) const STREAMED_WORKLOAD: &str = "streamed_workload";
 
-/// Claims that one delivery may come to: every point of every pattern and the results of its calls
-/// are fewer than this.
-const CLAIMS_PER_DELIVERY: u64 = 16;
-/// Claims a second of the time that a scenario can take: a call that fails is tried again every so
-/// often.
-const CLAIMS_PER_SECOND: u64 = 100;
-/// Claims that belong to neither: hello, options, ready, rebalances, bye.
-const CLAIMS_BESIDE: u64 = 1000;
+/// More than the failpoints and call results of one delivery, in any pattern.
+const MESSAGES_PER_DELIVERY: u64 = 16;
+/// Allows for failed calls, which a worker retries periodically.
+const MESSAGES_PER_SECOND: u64 = 100;
+/// Allows for `hello`, `options`, `ready`, `rebalance` and `bye`.
+const LIFECYCLE_MESSAGES: u64 = 1000;
 
-/// Claims that one worker process may make in a scenario with these limits.
-pub fn claims_max(limits: &Limits) -> u64 {
-    let of_deliveries = limits.deliveries.saturating_mul(CLAIMS_PER_DELIVERY);
-    let of_time = u64::from(limits.deadline_s * SLOWEST) * CLAIMS_PER_SECOND;
-    of_deliveries.saturating_add(of_time).saturating_add(CLAIMS_BESIDE)
+/// The most messages that one worker process may send in a scenario with these limits.
+pub fn message_limit(limits: &Limits) -> u64 {
+    let for_deliveries = limits.deliveries.saturating_mul(MESSAGES_PER_DELIVERY);
+    let for_retries = u64::from(limits.deadline_s * MAX_DEADLINE_FACTOR) * MESSAGES_PER_SECOND;
+    for_deliveries.saturating_add(for_retries).saturating_add(LIFECYCLE_MESSAGES)
 }
 
-/// Runner to worker.
+/// A message from the runner to a worker.
 #[derive(Debug, Clone, Serialize)]
 #[serde(tag = "type", rename_all = "snake_case")]
 pub enum ToWorker {
-    Start(Box<Start>),
-    Proceed {
-        point: Point,
-        event: String,
-        delivery: u32,
-    },
+    /// Configures the worker, after its `hello`.
+    Start(Box<StartMessage>),
+    /// Releases a handler that is paused at a failpoint.
+    Proceed { point: Failpoint, event: String, delivery: u32 },
     /// `Start` for a producer whose workload continues in `Work` messages.
-    StartStreamed(Box<Start>),
-    Work {
-        items: Vec<WorkItem>,
-        last: bool,
-    },
+    StartStreamed(Box<StartMessage>),
+    /// The next part of a streamed workload.
+    Work { items: Vec<WorkItem>, last: bool },
 }
 
-/// Everything that a worker has to know; it learns nothing else.
+/// A worker's whole configuration. Sections that its role does not use are null or empty.
 #[derive(Debug, Clone, Serialize)]
-pub struct Start {
+pub struct StartMessage {
     pub worker: String,
     pub incarnation: u32,
     pub role: Role,
     pub pattern: Option<String>,
     pub broker: BrokerAddress,
     pub database: Option<DatabaseAddress>,
-    /// Only where the story has one.
+    /// The mock payment provider, if the scenario has one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub provider: Option<ProviderAddress>,
-    pub source: Option<Source>,
-    pub target: Option<Target>,
-    pub dead_letter: Option<DeadLetter>,
+    pub source: Option<SourceConfig>,
+    pub target: Option<TargetConfig>,
+    pub dead_letter: Option<DeadLetterConfig>,
     pub options: Properties,
     pub behaviour: BehaviourTable,
-    pub armed: Vec<Armed>,
+    pub armed: Vec<ArmedFailpoint>,
     pub workload: Vec<WorkItem>,
-    pub redrive: Option<Redrive>,
-    /// Left out where there is none: few workers know of it.
+    pub redrive: Option<RedriveConfig>,
+    /// Omitted unless used, because few workers support it.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub outbox: Option<Outbox>,
+    pub outbox: Option<OutboxConfig>,
 }
 
 #[derive(Debug, Clone, Serialize)]
@@ -92,76 +86,80 @@ pub struct DatabaseAddress {
 
 #[derive(Debug, Clone, Serialize)]
 pub struct ProviderAddress {
-    /// `host:port`, where it speaks HTTP/1.1.
+    /// The `host:port` of its HTTP/1.1 server.
     pub address: String,
 }
 
+/// The topic that a worker consumes.
 #[derive(Debug, Clone, Serialize)]
-pub struct Source {
+pub struct SourceConfig {
     pub topic: String,
     pub subscription: String,
     pub subscription_type: Option<SubscriptionType>,
+    /// The name under which effects are stored.
     pub destination: String,
 }
 
+/// The topic that a worker publishes to.
 #[derive(Debug, Clone, Serialize)]
-pub struct Target {
+pub struct TargetConfig {
     pub topic: String,
 }
 
 #[derive(Debug, Clone, Serialize)]
-pub struct DeadLetter {
+pub struct DeadLetterConfig {
     pub topic: String,
     pub mode: crate::suite::model::DeadLetterMode,
     pub max_deliveries: u32,
     pub on_failure: OnDeadLetterFailure,
 }
 
-/// What the handler does with an event beside its pattern; the first rule that is not used up.
+/// Overrides how the handler treats an event. The first rule that is not used up applies.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct BehaviourRule {
+    /// The keyword of the behaviour, such as `fail`.
     pub does: &'static str,
-    /// Milliseconds, where the word takes a time.
+    /// The duration, for a behaviour that has one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ms: Option<u64>,
-    /// Only for so many first handings-over of the event to this process.
+    /// Limits the rule to this many first deliveries of the event to this process.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub times: Option<u32>,
 }
 
 impl BehaviourRule {
-    /// The rule in the protocol's words; relative times are resolved by then.
-    pub fn of(rule: &HandlerRule) -> Self {
+    /// Relative durations must already be resolved.
+    pub fn from_handler_rule(rule: &HandlerRule) -> Self {
         let does = match rule.does {
-            Behaviour::Ok => "ok",
-            Behaviour::Fail => "fail",
-            Behaviour::FailForGood => "fail_for_good",
-            Behaviour::Undecodable => "undecodable",
-            Behaviour::Decode => "decode",
-            Behaviour::Slow(_) => "slow",
-            Behaviour::Hang => "hang",
-            Behaviour::ForgetAck => "forget_ack",
-            Behaviour::AckCumulative => "ack_cumulative",
-            Behaviour::Nack => "nack",
-            Behaviour::NackFirst => "nack_first",
-            Behaviour::ReconsumeLater(_) => "reconsume_later",
-            Behaviour::Crash => "crash",
+            HandlerAction::Ok => "ok",
+            HandlerAction::Fail => "fail",
+            HandlerAction::FailForGood => "fail_for_good",
+            HandlerAction::Undecodable => "undecodable",
+            HandlerAction::Decode => "decode",
+            HandlerAction::Slow(_) => "slow",
+            HandlerAction::Hang => "hang",
+            HandlerAction::ForgetAck => "forget_ack",
+            HandlerAction::AckCumulative => "ack_cumulative",
+            HandlerAction::Nack => "nack",
+            HandlerAction::NackFirst => "nack_first",
+            HandlerAction::ReconsumeLater(_) => "reconsume_later",
+            HandlerAction::Crash => "crash",
         };
-        let ms = rule.does.time().and_then(|time| time.ms(None));
+        let ms = rule.does.duration().and_then(|time| time.to_millis(None));
         Self { does, ms, times: rule.times }
     }
 }
 
-/// Rules by event id; an event without one is handled as the pattern says.
+/// Rules by event id. An event without rules follows the worker's pattern.
 #[derive(Debug, Clone, Default, Serialize)]
 pub struct BehaviourTable {
     pub events: BTreeMap<String, Vec<BehaviourRule>>,
 }
 
-/// A point at which the worker has to hold; `None` means any.
+/// A failpoint at which the worker must pause. `None` matches any event or delivery.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct Armed {
-    pub point: Point,
+pub struct ArmedFailpoint {
+    pub point: Failpoint,
     pub event: Option<String>,
     pub delivery: Option<u32>,
 }
@@ -191,34 +189,37 @@ pub struct ItemAttributes {
 
 impl ItemAttributes {
     /// The attributes that concern the worker, if any do. The last delay applies.
-    pub(crate) fn of(attributes: impl Iterator<Item = Attribute>) -> Option<Self> {
-        let mut own = Self::default();
+    pub(crate) fn from_attributes(
+        attributes: impl Iterator<Item = PublishAttribute>,
+    ) -> Option<Self> {
+        let mut item = Self::default();
         for attribute in attributes {
             match attribute {
-                Attribute::NullValue => own.null_value = true,
-                Attribute::PayloadBytes(_) => {}
-                Attribute::DeliverAfterMs(ms) => own.deliver_after_ms = Some(ms),
-                Attribute::AbortedCopy => own.aborted_copy = true,
+                PublishAttribute::NullValue => item.null_value = true,
+                PublishAttribute::PayloadBytes(_) => {}
+                PublishAttribute::DeliverAfterMs(ms) => item.deliver_after_ms = Some(ms),
+                PublishAttribute::AbortedCopy => item.aborted_copy = true,
             }
         }
-        (own != Self::default()).then_some(own)
+        (item != Self::default()).then_some(item)
     }
 }
 
-/// Where an application writes what is to be published, and a relay finds it.
+/// The outbox table that an application writes to and a relay publishes from.
 #[derive(Debug, Clone, Serialize)]
-pub struct Outbox {
+pub struct OutboxConfig {
     pub table: String,
 }
 
 #[derive(Debug, Clone, Serialize)]
-pub struct Redrive {
+pub struct RedriveConfig {
     pub id: String,
+    /// The size of the canary batch.
     pub pilot: u32,
     pub rate_per_s: u32,
 }
 
-/// Worker to runner.
+/// A message from a worker to the runner.
 #[derive(Debug, Clone, PartialEq, Deserialize)]
 #[serde(tag = "type", rename_all = "snake_case", deny_unknown_fields)]
 pub enum FromWorker {
@@ -236,8 +237,9 @@ pub enum FromWorker {
         kind: String,
         partitions: Vec<String>,
     },
+    /// The worker reached a failpoint. If `held`, the handler waits for `Proceed`.
     At {
-        point: Point,
+        point: Failpoint,
         event: String,
         delivery: u32,
         redelivery_count: Option<u32>,
@@ -253,6 +255,7 @@ pub enum FromWorker {
         error: Option<String>,
         delivery: Option<u32>,
     },
+    /// A redriver has republished `done` distinct events, out of `of` if it knows the total.
     Progress {
         redrive: String,
         done: u64,
@@ -265,7 +268,7 @@ pub enum FromWorker {
     },
 }
 
-/// A client library as the worker really loaded it.
+/// The client library that a worker actually loaded.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct LoadedClient {
@@ -274,16 +277,13 @@ pub struct LoadedClient {
     pub native: Option<String>,
 }
 
-/// Parses one line of a worker.
-///
-/// # Errors
-/// When it is no message; the text shows the line and says what to look at.
-pub fn parse(line: &str) -> Result<FromWorker, String> {
+/// Parses one line of a worker's stdout.
+pub fn parse_message(line: &str) -> Result<FromWorker, String> {
     serde_json::from_str(line).map(without_unknown_offset).map_err(|error| {
-        let shown: String = line.chars().take(200).flat_map(char::escape_default).collect();
+        let excerpt: String = line.chars().take(200).flat_map(char::escape_default).collect();
         format!(
             "stdout line is not a valid protocol {PROTOCOL_VERSION} message: {error}; the line: \
-             {shown}; write log output to stderr (see docs/worker-protocol.md)"
+             {excerpt}; write log output to stderr (see docs/worker-protocol.md)"
         )
     })
 }
@@ -292,10 +292,15 @@ pub fn parse(line: &str) -> Result<FromWorker, String> {
 /// example after a timeout, when only a later batch of an idempotent producer got a response.
 fn without_unknown_offset(mut message: FromWorker) -> FromWorker {
     if let FromWorker::Result { position, .. } = &mut message {
-        position.take_if(|own| matches!(own.place, Place::Offset { offset: ..0, .. }));
+        position.take_if(|position| {
+            matches!(position.place, LogCoordinates::Offset { offset: ..0, .. })
+        });
     }
     message
 }
+
+#[cfg(not(test))]
+pub use crate::compat::workers::protocol::*;
 
 #[cfg(test)]
 mod tests {
@@ -303,17 +308,20 @@ mod tests {
 
     #[test]
     fn only_attributes_in_use_are_sent() {
-        assert_eq!(ItemAttributes::of([Attribute::PayloadBytes(9)].into_iter()), None);
-        let null = ItemAttributes::of([Attribute::NullValue].into_iter());
+        assert_eq!(
+            ItemAttributes::from_attributes([PublishAttribute::PayloadBytes(9)].into_iter()),
+            None
+        );
+        let null = ItemAttributes::from_attributes([PublishAttribute::NullValue].into_iter());
         assert_eq!(serde_json::to_string(&null).expect("JSON"), r#"{"null_value":true}"#);
     }
 
     #[test]
-    fn a_claim_about_a_point_is_read() {
+    fn a_failpoint_message_is_parsed() {
         let line = r#"{"type":"at","point":"before_ack","event":"e-0007","delivery":1,
             "redelivery_count":null,"position":"u-orders/0@6","held":true}"#;
-        let message = parse(&line.replace('\n', "")).expect("a message");
-        assert!(matches!(message, FromWorker::At { point: Point::BeforeAck, held: true, .. }));
+        let message = parse_message(&line.replace('\n', "")).expect("a message");
+        assert!(matches!(message, FromWorker::At { point: Failpoint::BeforeAck, held: true, .. }));
     }
 
     #[test]
@@ -323,27 +331,28 @@ mod tests {
                 "type": "result", "operation": "publish", "event": "e-0001", "outcome": "ok",
                 "position": format!("orders/0@{offset}"),
             });
-            let message = parse(&line.to_string()).expect("a message");
+            let message = parse_message(&line.to_string()).expect("a message");
             assert_eq!(matches!(message, FromWorker::Result { position: Some(_), .. }), is_known);
         }
     }
 
     #[test]
-    fn the_cap_of_claims_follows_from_the_limits() {
-        let cap = |deliveries, deadline_s| claims_max(&Limits { deadline_s, deliveries });
+    fn the_message_limit_follows_from_the_scenario_limits() {
+        let cap = |deliveries, deadline_s| message_limit(&Limits { deadline_s, deliveries });
         assert_eq!(cap(200, 60), 16 * 200 + 100 * 180 + 1000);
         assert_eq!(cap(u64::MAX, 1), u64::MAX);
     }
 
     #[test]
-    fn garbage_is_shown_escaped_and_short() {
-        let error = parse(&format!("\u{7}hello{}", "x".repeat(100_000))).expect_err("garbage");
+    fn an_invalid_line_is_escaped_and_truncated_in_the_error() {
+        let error =
+            parse_message(&format!("\u{7}hello{}", "x".repeat(100_000))).expect_err("garbage");
         assert!(error.contains("\\u{7}hello") && error.len() < 1000, "{error}");
         assert!(error.contains("stderr"));
     }
 
     #[test]
-    fn an_unknown_field_is_refused() {
-        assert!(parse(r#"{"type":"ready","colour":"red"}"#).is_err());
+    fn an_unknown_field_is_rejected() {
+        assert!(parse_message(r#"{"type":"ready","colour":"red"}"#).is_err());
     }
 }

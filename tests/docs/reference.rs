@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use ackproof::suite::rule::Rule;
-use ackproof::suite::schema::{FileKind, filled};
+use ackproof::suite::schema::{FileKind, expanded_schema};
 use serde_json::{Value, json};
 
 /// Keys that still parse but have no implementation.
@@ -11,16 +11,19 @@ const UNDOCUMENTED: [&str; 1] = ["skew"];
 
 pub(crate) fn table(header: [&str; 3], rows: impl Iterator<Item = [String; 3]>) -> String {
     let mut lines = vec![format!("| {} |\n|---|---|---|", header.join(" | "))];
-    lines.extend(rows.map(|row| format!("| {} |", row.map(|c| c.replace('|', "\\|")).join(" | "))));
+    for row in rows {
+        let cells = row.map(|cell| cell.replace('|', "\\|"));
+        lines.push(format!("| {} |", cells.join(" | ")));
+    }
     lines.join("\n")
 }
 
 pub(crate) fn suite_reference() -> String {
     let mut reference = Reference::default();
     for kind in FileKind::ALL {
-        reference.add_file(kind.name(), &filled(kind));
+        reference.add_file(kind.name(), &expanded_schema(kind));
     }
-    let rules = Rule::ALL.iter().filter(|rule| !rule.is_of_request()).map(|rule| {
+    let rules = Rule::ALL.iter().filter(|rule| !rule.is_command_line_rule()).map(|rule| {
         let name = format!("`{}` ({})", rule.name(), rule.severity());
         [name, rule.about().to_owned(), rule.help().to_owned()]
     });

@@ -4,14 +4,14 @@
 use std::collections::BTreeMap;
 use std::error::Error;
 
-use ackproof::env::ledger::UnitLedger;
-use ackproof::evidence::event::{AuditRow, Process, ReadWhy};
+use ackproof::effects::postgres::UnitDatabase;
+use ackproof::evidence::event::{AuditRow, Process, ReadKind};
 use serde::Deserialize;
 use sqlx::postgres::PgConnectOptions;
 use sqlx::{AssertSqlSafe, ConnectOptions, Executor, PgConnection};
 
-use super::database::Database;
-use super::pins;
+use super::database::DatabaseServer;
+use super::pins_from_env;
 
 const DESTINATION: &str = "billing";
 
@@ -39,16 +39,20 @@ struct Case {
 #[ignore = "starts containers; ci/test runs it"]
 async fn auditing_keeps_the_results_of_sql_and_misses_no_change() {
     let cases: Vec<Case> = serde_saphyr::from_str(include_str!("auditing.yaml")).unwrap();
-    for pin in pins("ACKPROOF_LIVE_POSTGRES", "17") {
-        let database = Database::start(&pin).await;
-        database.ledger.prepare().await.unwrap();
-        let version = database.ledger.version().await.unwrap();
+    for pin in pins_from_env("ACKPROOF_LIVE_POSTGRES", "17") {
+        let database = DatabaseServer::start(&pin).await;
+        database.effects_db.create_worker_role().await.unwrap();
+        let version = database.effects_db.version().await.unwrap();
         let major: u32 = version.split('.').next().unwrap().parse().unwrap();
-        let options: PgConnectOptions = database.url.parse().unwrap();
+        let options: PgConnectOptions = database.worker_url.parse().unwrap();
         for (index, case) in cases.iter().enumerate().filter(|(_, case)| case.since <= major) {
             let schema = format!("u{index}");
-            let unit = database.ledger.unit(&schema, &format!("{schema}."), &[]).await.unwrap();
-            let error = check(case, &unit, &options).await.err().map(|error| error.to_string());
+            let unit = database
+                .effects_db
+                .create_unit_schema(&schema, &format!("{schema}."), &[])
+                .await
+                .unwrap();
+            let error = run_case(case, &unit, &options).await.err().map(|error| error.to_string());
             match (&error, &case.error) {
                 (Some(error), Some(part)) => {
                     assert!(error.contains(part), "{}: {error}", case.name)
@@ -61,39 +65,39 @@ async fn auditing_keeps_the_results_of_sql_and_misses_no_change() {
 }
 
 /// Returns the errors of the runner and the database, and panics on a wrong result.
-async fn check(
+async fn run_case(
     case: &Case,
-    unit: &UnitLedger,
+    unit: &UnitDatabase,
     options: &PgConnectOptions,
 ) -> Result<(), Box<dyn Error>> {
     let name = &case.name;
     let schema = unit.schema();
     let mut runner =
         options.clone().username("ackproof").password("ackproof-owner").connect().await?;
-    unit.watch(&case.schema, &case.effects, DESTINATION).await?;
+    unit.create_audited_tables(&case.schema, &case.effects, DESTINATION).await?;
     if case.effects.is_empty() {
         let watch_all = format!("SELECT {schema}.watch('[]', '{DESTINATION}')");
         runner.execute(AssertSqlSafe(watch_all)).await?;
     }
 
-    let mut first = log_in(unit, "a", options).await?;
-    let mut second = log_in(unit, "b", options).await?;
+    let mut worker_a = log_in(unit, "a", options).await?;
+    let mut worker_b = log_in(unit, "b", options).await?;
     for (worker, sql) in case.run.iter().flatten() {
-        let connection = if worker == "a" { &mut first } else { &mut second };
+        let connection = if worker == "a" { &mut worker_a } else { &mut worker_b };
         connection.execute(AssertSqlSafe(sql.clone())).await?;
     }
 
-    let rows = unit.audit(ReadWhy::Final).await?;
+    let rows = unit.audit_rows(ReadKind::Final).await?;
     let changes: Vec<String> = rows.iter().map(abbreviate).collect();
     assert_eq!(changes.join(" "), case.changes, "{name}");
     for row in &rows {
         assert!(matches!(row.application.as_str(), "a/1" | "b/1"), "{name}: {row:?}");
     }
     for (event, count) in &case.counts {
-        assert_eq!(unit.effects(event, DESTINATION).await?, *count, "{name}: {event}");
+        assert_eq!(unit.count_event_effects(event, DESTINATION).await?, *count, "{name}: {event}");
     }
     if let Some(total) = case.total {
-        assert_eq!(unit.effects_in_all().await?, total, "{name}");
+        assert_eq!(unit.count_all_effects().await?, total, "{name}");
     }
     if !case.writes.is_empty() {
         let sql = format!("SELECT name, writes FROM {schema}.service_tables");
@@ -105,11 +109,11 @@ async fn check(
 }
 
 async fn log_in(
-    unit: &UnitLedger,
+    unit: &UnitDatabase,
     worker: &str,
     options: &PgConnectOptions,
 ) -> Result<PgConnection, Box<dyn Error>> {
-    let login = unit.login(&Process { worker: worker.to_owned(), incarnation: 1 }).await?;
+    let login = unit.create_login(&Process { worker: worker.to_owned(), incarnation: 1 }).await?;
     let options = options.clone().username(&login.user).password(login.password);
     // A step that waits for the other connection fails instead of hanging.
     Ok(options.options([("lock_timeout", "10s")]).connect().await?)

@@ -1,4 +1,4 @@
-//! A user's directory with a suite and pins, and the program run inside it.
+//! Creates a temporary user project with a suite and pins, and runs `ackproof` inside it.
 
 use std::fs;
 use std::path::PathBuf;
@@ -9,8 +9,10 @@ use ackproof::suite::Problem;
 use serde_json::Value;
 use tempfile::TempDir;
 
-pub const FULL: &str = include_str!("../../fixtures/suites/valid/smallest.yaml");
-pub const SHORT: &str = include_str!("../../fixtures/suites/short/sigkill.yaml");
+/// One scenario that is written out in full, so that no default is filled in.
+pub const FULL_SUITE: &str = include_str!("../../fixtures/suites/valid/smallest.yaml");
+/// One scenario that relies on the defaults.
+pub const SHORT_SUITE: &str = include_str!("../../fixtures/suites/short/sigkill.yaml");
 /// These differ from the built-in pins, so a test notices which ones are used.
 pub const PINS: &str =
     "kind: pins\nsets:\n  current: {kafka: 4.2.0, pulsar: 4.1.0, postgres: 16}\n";
@@ -19,20 +21,22 @@ pub struct Project(TempDir);
 
 impl Project {
     pub fn new(suite: impl AsRef<[u8]>) -> Self {
-        Self(tempfile::tempdir().unwrap()).with("pins.yaml", PINS).with("suite.yaml", suite)
+        Self(tempfile::tempdir().unwrap())
+            .with_file("pins.yaml", PINS)
+            .with_file("suite.yaml", suite)
     }
 
     pub fn path(&self, name: &str) -> PathBuf {
         self.0.path().join(name)
     }
 
-    pub fn with(self, name: &str, content: impl AsRef<[u8]>) -> Self {
+    pub fn with_file(self, name: &str, content: impl AsRef<[u8]>) -> Self {
         fs::create_dir_all(self.path(name).parent().unwrap()).unwrap();
         fs::write(self.path(name), content).unwrap();
         self
     }
 
-    pub fn without(self, name: &str) -> Self {
+    pub fn without_file(self, name: &str) -> Self {
         fs::remove_file(self.path(name)).unwrap();
         self
     }
@@ -56,17 +60,19 @@ impl Project {
         plan
     }
 
-    pub fn cells(&self) -> usize {
+    pub fn cell_count(&self) -> usize {
         self.plan(".")["cells"].as_array().unwrap().len()
     }
 
+    /// Validates the project, which must have exactly one problem.
     pub fn only_problem(&self) -> Problem {
-        let mut found = validate(&[self.0.path()]);
-        assert_eq!(found.problems.len(), 1, "{}", found.text());
-        found.problems.remove(0)
+        let mut validation = validate(&[self.0.path()]);
+        assert_eq!(validation.problems.len(), 1, "{}", validation.text());
+        validation.problems.remove(0)
     }
 }
 
+/// Replaces every `from`, which must occur in the text.
 pub fn edited(text: &str, from: &str, to: &str) -> String {
     assert!(text.contains(from), "{from}");
     text.replace(from, to)

@@ -12,7 +12,7 @@ use kafka_protocol::messages::{
 use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion, Message, StrBytes};
 
 use super::gateway::locked;
-use super::kafka::decode;
+use super::kafka::decode_response;
 use super::transport::Address;
 
 /// The responses that contain addresses, with the newest version that can be decoded.
@@ -28,10 +28,10 @@ const REWRITTEN: [(ApiKey, i16); 7] = [
 
 /// The API key, version and correlation id of a connection's unanswered requests.
 #[derive(Default)]
-pub(super) struct Requests(Mutex<VecDeque<(i16, i16, i32)>>);
+pub(super) struct PendingRequests(Mutex<VecDeque<(i16, i16, i32)>>);
 
-impl Requests {
-    pub(super) fn note(&self, mut frame: &[u8]) {
+impl PendingRequests {
+    pub(super) fn record(&self, mut frame: &[u8]) {
         if frame.len() >= 8 {
             locked(&self.0).push_back((frame.get_i16(), frame.get_i16(), frame.get_i32()));
         }
@@ -40,14 +40,14 @@ impl Requests {
     pub(super) fn rewrite_response(
         &self,
         frame: Bytes,
-        local: &impl Fn(Address) -> Result<u16>,
+        local_port: &impl Fn(Address) -> Result<u16>,
     ) -> Result<Bytes> {
         // Responses come in order, but a request with `acks=0` gets none.
         let (key, version, _) = std::iter::from_fn(|| locked(&self.0).pop_front())
             .find(|(.., id)| frame.starts_with(&id.to_be_bytes()))
             .ok_or_else(|| Error::other("a Kafka response matches no request"))?;
         match ApiKey::try_from(key) {
-            Ok(key) => rewrite(frame, key, version, local),
+            Ok(key) => rewrite(frame, key, version, local_port),
             Err(_) => Ok(frame),
         }
     }
@@ -57,12 +57,12 @@ fn rewrite(
     frame: Bytes,
     key: ApiKey,
     version: i16,
-    local: &impl Fn(Address) -> Result<u16>,
+    local_port: &impl Fn(Address) -> Result<u16>,
 ) -> Result<Bytes> {
     let replace = |host: &mut StrBytes, port: &mut i32| -> Result<()> {
         // An error response has no address.
         if *port > 0 {
-            *port = i32::from(local(Address::advertised(host.as_str(), *port)?)?);
+            *port = i32::from(local_port(Address::advertised(host.as_str(), *port)?)?);
             *host = StrBytes::from_static_str("127.0.0.1");
         }
         Ok(())
@@ -111,7 +111,7 @@ fn edit<M: Decodable + Encodable + HeaderVersion + Clone + PartialEq>(
     version: i16,
     change: impl FnOnce(&mut M) -> Result<()>,
 ) -> Result<Bytes> {
-    let (header, original) = decode::<M>(frame.clone(), version)?;
+    let (header, original) = decode_response::<M>(frame.clone(), version)?;
     let mut body = original.clone();
     change(&mut body)?;
     if body == original {

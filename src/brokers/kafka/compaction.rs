@@ -1,60 +1,61 @@
-//! Compaction of a topic on Kafka: the broker's cleaner does it, in its own time.
-//! The role of a topic comes in; how many messages are left comes out, once no key has two of them.
-//! It must never count the last message: the segment that is still written is not compacted.
+//! Waits until Kafka's log cleaner has compacted a topic. Compaction cannot be requested.
 
 use std::collections::HashSet;
 use std::time::{Duration, Instant};
 
-use super::{KafkaObserver, trouble};
-use crate::brokers::{Answer, Broker, BrokerError, UnitNames};
+use super::{KafkaObserver, broker_error};
+use crate::brokers::{AdminOutcome, Broker, BrokerError, UnitNames};
 use crate::evidence::event::LogEntry;
 use crate::names::TopicRole;
-use crate::wait::{self, Seen};
+use crate::wait::{self, PollOutcome};
 
-/// The cleaner looks every 15 s unless it is told otherwise (`log.cleaner.backoff.ms`).
-const LIMIT: Duration = Duration::from_secs(40);
-const LOOK_EVERY: Duration = Duration::from_millis(200);
+/// By default the cleaner runs every 15 s (`log.cleaner.backoff.ms`).
+const TIMEOUT: Duration = Duration::from_secs(40);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 impl KafkaObserver {
-    /// Waits until the cleaner has been there.
-    pub(super) async fn until_compacted(
+    pub(super) async fn wait_for_compaction(
         &self,
         names: &UnitNames,
         topic: TopicRole,
-    ) -> Result<Answer, BrokerError> {
-        let what = "confirm topic compaction";
-        let compacted = wait::until(what, Instant::now() + LIMIT, LOOK_EVERY, || async {
+    ) -> Result<AdminOutcome, BrokerError> {
+        let operation = "confirm topic compaction";
+        let compacted = wait::until(operation, Instant::now() + TIMEOUT, POLL_INTERVAL, || async {
             match self.read_log(names, topic).await {
-                Ok(log) if is_compacted(&log) => Seen::Done(Ok(log.len())),
-                Ok(log) => Seen::NotYet(format!("{} messages, with duplicate keys", log.len())),
-                Err(error) => Seen::Done(Err(error)),
+                Ok(log) if is_compacted(&log) => PollOutcome::Done(Ok(log.len())),
+                Ok(log) => {
+                    PollOutcome::NotYet(format!("{} messages, with duplicate keys", log.len()))
+                }
+                Err(error) => PollOutcome::Done(Err(error)),
             }
         });
-        let left = compacted.await.map_err(|e| trouble(what, &e))??;
-        Ok(Answer { text: format!("messages after compaction: {left}"), holds: true })
+        let read_result = compacted.await.map_err(|error| broker_error(operation, &error))?;
+        let retained = read_result?;
+        Ok(AdminOutcome { text: format!("messages after compaction: {retained}"), holds: true })
     }
 }
 
-/// Whether all messages but the last have keys of their own.
+/// Whether the keys are unique. The last message is ignored, because the active segment is never
+/// compacted.
 fn is_compacted(log: &[LogEntry]) -> bool {
     let mut keys = HashSet::new();
-    let closed = &log[..log.len().saturating_sub(1)];
-    closed.iter().all(|entry| keys.insert(&entry.key))
+    let closed_segments = &log[..log.len().saturating_sub(1)];
+    closed_segments.iter().all(|entry| keys.insert(&entry.key))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::evidence::event::ReadWhy;
-    use crate::names::{Place, Position};
+    use crate::evidence::event::ReadKind;
+    use crate::names::{LogCoordinates, Position};
 
     fn log(keys: &[&str]) -> Vec<LogEntry> {
         let entry = |(offset, key): (i64, &&str)| LogEntry {
             topic: TopicRole::Source,
-            why: ReadWhy::During,
+            why: ReadKind::During,
             position: Position {
                 topic: String::from("t"),
-                place: Place::Offset { partition: 0, offset },
+                place: LogCoordinates::Offset { partition: 0, offset },
             },
             event: None,
             key: Some((*key).to_owned()),
@@ -68,7 +69,7 @@ mod tests {
     }
 
     #[test]
-    fn a_key_may_have_another_message_only_at_the_end() {
+    fn only_the_last_message_may_repeat_a_key() {
         assert!(is_compacted(&log(&["a", "b", "a"])));
         assert!(!is_compacted(&log(&["a", "a", "b"])));
         assert!(is_compacted(&log(&[])));

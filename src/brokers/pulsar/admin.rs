@@ -1,102 +1,99 @@
-//! Pulsar's admin REST interface: one request, one answer, nothing interpreted twice.
-//! Path segments come in; status and text, or a parsed answer, come out.
-//! It must never be given a path that creates a cursor, except `subscription` of a unit's own.
+//! An HTTP client for Pulsar's admin REST API. Some endpoints create a cursor, which would retain
+//! messages; callers use those only to create a unit's subscriptions.
 
 use std::time::{Duration, Instant};
 
 use reqwest::{Client, Method, Response, StatusCode, Url, redirect};
 use serde::de::DeserializeOwned;
 
-use super::external::Remote;
-use crate::brokers::{Answer, BrokerError};
+use super::POLL_INTERVAL;
+use super::external::ExternalCluster;
+use crate::brokers::{AdminOutcome, BrokerError};
 use crate::names::BrokerKind;
-use crate::wait::{self, Seen};
+use crate::wait::{self, PollOutcome};
 
-/// Bound of one request; the server's own admin timeouts are longer.
-pub(super) const REQUEST_LIMIT: Duration = Duration::from_secs(9);
-const CONNECT_LIMIT: Duration = Duration::from_secs(2);
-const IDLE_LIMIT: Duration = Duration::from_secs(5);
-/// How often something that is about to change is looked at again.
-const LOOK_EVERY: Duration = Duration::from_millis(20);
-/// How long a topic may be nobody's: while its owner is looked up the server may redirect (307) to
-/// the port that it knows of itself.
-const OWNER_LIMIT: Duration = Duration::from_secs(8);
-/// Longest part of an answer that is kept as text.
-const SHOWN: usize = 200;
+/// Shorter than the server's admin timeouts.
+pub(super) const REQUEST_TIMEOUT: Duration = Duration::from_secs(9);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long a topic may have no owning broker. Meanwhile the server may redirect (307) to itself.
+const OWNER_TIMEOUT: Duration = Duration::from_secs(8);
+const MAX_SUMMARY_CHARS: usize = 200;
 
 /// A client of `http://host:port/admin/v2`.
-pub(super) struct Admin {
+pub(super) struct AdminClient {
     base: Url,
     http: Client,
-    pub(super) remote: Option<Remote>,
+    /// Set for an existing cluster.
+    pub(super) external_cluster: Option<ExternalCluster>,
+    /// The host port of a standalone broker's binary protocol.
     pub(super) service_port: Option<u16>,
 }
 
-/// What the server said.
+/// The status and body of a response.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Reply {
+pub(super) struct AdminResponse {
     pub status: u16,
     pub text: String,
 }
 
-impl Reply {
+impl AdminResponse {
     pub fn is_success(&self) -> bool {
         (200..300).contains(&self.status)
     }
 
-    /// A request to make something that was there already.
-    pub fn made_or_there(&self) -> bool {
+    /// Whether the resource was created, or already existed (409).
+    pub fn is_created_or_exists(&self) -> bool {
         self.is_success() || self.status == 409
     }
 
-    /// `204`, or `404 Topic … not found`.
-    pub fn shown(&self) -> String {
-        let reason = serde_json::from_str::<Reason>(&self.text).map(|r| r.reason);
-        let text = reason.unwrap_or_else(|_| self.text.clone());
-        // Stack traces come as the reason; its message is enough.
-        let text: String = text.split_whitespace().collect::<Vec<_>>().join(" ");
-        let text: String = text.chars().take(SHOWN).collect();
-        format!("{} {text}", self.status).trim_end().to_owned()
+    /// One line for messages, such as `204` or `404 Topic … not found`.
+    pub fn summary(&self) -> String {
+        let reason = match serde_json::from_str::<ErrorBody>(&self.text) {
+            Ok(body) => body.reason,
+            Err(_) => self.text.clone(),
+        };
+        // The reason can be a stack trace, of which the beginning is enough.
+        let line = reason.split_whitespace().collect::<Vec<_>>().join(" ");
+        let excerpt: String = line.chars().take(MAX_SUMMARY_CHARS).collect();
+        format!("{} {excerpt}", self.status).trim_end().to_owned()
     }
 
-    pub fn answer(&self, what: &str) -> Answer {
-        Answer { text: format!("{what}: {}", self.shown()), holds: self.is_success() }
+    pub fn outcome(&self, operation: &str) -> AdminOutcome {
+        AdminOutcome { text: format!("{operation}: {}", self.summary()), holds: self.is_success() }
     }
 }
 
 #[derive(serde::Deserialize)]
-struct Reason {
+struct ErrorBody {
     reason: String,
 }
 
-impl Admin {
+impl AdminClient {
     /// `base` is `http://127.0.0.1:PORT`, without a path.
     pub fn new(base: &str) -> Result<Self, BrokerError> {
-        let what = "create an admin client";
-        let mut url = Url::parse(base).map_err(|e| trouble(what, &e))?;
+        let operation = "create an admin client";
+        let mut url = Url::parse(base).map_err(|error| broker_error(operation, &error))?;
         url.set_path("/admin/v2");
         if url.cannot_be_a_base() {
-            return Err(trouble(
-                what,
-                &format!("invalid base URL {base}: expected http://HOST:PORT"),
-            ));
+            let detail = format!("invalid base URL {base}: expected http://HOST:PORT");
+            return Err(broker_error(operation, &detail));
         }
         let http = Client::builder()
-            // Proxies of the user's environment know nothing of a server on this machine.
+            // The user's HTTP proxy cannot reach a server on this machine.
             .no_proxy()
-            // A redirect names the server's own port (8080), where on this host anything else
-            // may listen.
+            // A redirect names the container's port (8080), where the host may run anything.
             .redirect(redirect::Policy::none())
-            // The server closes idle connections, at times just as a request is sent on one: this
-            // is long before. With a new one each, thousands of closed ones fill kernel tables.
-            .pool_idle_timeout(IDLE_LIMIT)
+            // Drop idle connections long before the server does, or its close could race with a
+            // request. Without a pool, thousands of closed connections would fill kernel tables.
+            .pool_idle_timeout(IDLE_TIMEOUT)
             // Pulsar 3.0 puts property keys in header names, even keys that HTTP does not allow.
             .http1_ignore_invalid_headers_in_responses(true)
-            .timeout(REQUEST_LIMIT)
-            .connect_timeout(CONNECT_LIMIT)
+            .timeout(REQUEST_TIMEOUT)
+            .connect_timeout(CONNECT_TIMEOUT)
             .build()
-            .map_err(|e| trouble(what, &e))?;
-        Ok(Self { base: url, http, remote: None, service_port: None })
+            .map_err(|error| broker_error(operation, &error))?;
+        Ok(Self { base: url, http, external_cluster: None, service_port: None })
     }
 
     /// Each segment is escaped, so that no name can reach another path.
@@ -111,72 +108,79 @@ impl Admin {
         url
     }
 
-    /// The server's answer, which is never a redirect to itself.
-    pub async fn response(
+    /// Sends a request, and repeats it while a standalone broker responds with a redirect.
+    pub async fn send(
         &self,
         method: Method,
         path: &[&str],
         query: &[(&str, &str)],
         body: Option<&str>,
     ) -> Result<Response, BrokerError> {
-        let what = format!("{method} {}", path.join("/"));
+        let operation = format!("{method} {}", path.join("/"));
         let url = self.url(path, query);
-        let waited = format!("an owning broker for {what}");
-        wait::until(&waited, Instant::now() + OWNER_LIMIT, LOOK_EVERY, || async {
+        let condition = format!("an owning broker for {operation}");
+        wait::until(&condition, Instant::now() + OWNER_TIMEOUT, POLL_INTERVAL, || async {
             let mut request = self.http.request(method.clone(), url.clone());
             if let Some(body) = body {
                 request = request.header("content-type", "application/json").body(body.to_owned());
             }
-            if let Some(remote) = &self.remote {
-                return Seen::Done(
-                    remote.send(request).await.map_err(|e| trouble(&what, &e.to_string())),
-                );
+            if let Some(cluster) = &self.external_cluster {
+                let result = cluster.send(request).await;
+                return PollOutcome::Done(result.map_err(|error| broker_error(&operation, &error)));
             }
-            match request.send().await.map_err(|e| trouble(&what, &with_causes(&e))) {
+            match request.send().await {
                 Ok(response) if response.status() == StatusCode::TEMPORARY_REDIRECT => {
-                    Seen::NotYet(String::from("redirected: no broker owns the topic yet"))
+                    PollOutcome::NotYet(String::from("redirected: no broker owns the topic yet"))
                 }
-                answered => Seen::Done(answered),
+                Ok(response) => PollOutcome::Done(Ok(response)),
+                Err(error) => {
+                    PollOutcome::Done(Err(broker_error(&operation, &with_causes(&error))))
+                }
             }
         })
         .await
-        .map_err(|e| trouble(&what, &e.to_string()))?
+        .map_err(|error| broker_error(&operation, &error))?
     }
 
-    pub async fn call(
+    pub async fn request(
         &self,
         method: Method,
         path: &[&str],
         body: Option<&str>,
-    ) -> Result<Reply, BrokerError> {
-        reply(self.response(method, path, &[], body).await?).await
+    ) -> Result<AdminResponse, BrokerError> {
+        read_response(self.send(method, path, &[], body).await?).await
     }
 
-    /// `None` for 404, an error for every other answer that is no success.
+    /// Fetches and parses JSON. 404 gives `None`, and any other unsuccessful status is an error.
     pub async fn get<T: DeserializeOwned>(
         &self,
         path: &[&str],
         query: &[(&str, &str)],
     ) -> Result<Option<T>, BrokerError> {
-        let what = format!("GET {}", path.join("/"));
-        let reply = reply(self.response(Method::GET, path, query, None).await?).await?;
-        if reply.status == 404 {
+        let operation = format!("GET {}", path.join("/"));
+        let response = read_response(self.send(Method::GET, path, query, None).await?).await?;
+        if response.status == 404 {
             return Ok(None);
         }
-        if !reply.is_success() {
-            return Err(trouble(&what, &reply.shown()));
+        if !response.is_success() {
+            return Err(broker_error(&operation, &response.summary()));
         }
-        serde_json::from_str(&reply.text).map(Some).map_err(|e| trouble(&what, &e))
+        serde_json::from_str(&response.text)
+            .map(Some)
+            .map_err(|error| broker_error(&operation, &error))
     }
 }
 
-pub(super) async fn reply(response: Response) -> Result<Reply, BrokerError> {
+pub(super) async fn read_response(response: Response) -> Result<AdminResponse, BrokerError> {
     let status = response.status().as_u16();
-    let text = response.text().await.map_err(|e| trouble("read a response", &with_causes(&e)))?;
-    Ok(Reply { status, text })
+    let text = response
+        .text()
+        .await
+        .map_err(|error| broker_error("read a response", &with_causes(&error)))?;
+    Ok(AdminResponse { status, text })
 }
 
-/// reqwest's own text leaves out why (refused, reset, timed out).
+/// reqwest's message omits the cause (refused, reset, timed out).
 pub(super) fn with_causes(error: &reqwest::Error) -> String {
     let mut text = error.to_string();
     let mut cause = std::error::Error::source(error);
@@ -187,8 +191,12 @@ pub(super) fn with_causes(error: &reqwest::Error) -> String {
     text
 }
 
-pub(super) fn trouble(what: &str, detail: &(impl std::fmt::Display + ?Sized)) -> BrokerError {
-    BrokerError { broker: BrokerKind::Pulsar, what: what.to_owned(), detail: detail.to_string() }
+pub(super) fn broker_error(
+    operation: &str,
+    detail: &(impl std::fmt::Display + ?Sized),
+) -> BrokerError {
+    let what = operation.to_owned();
+    BrokerError { broker: BrokerKind::Pulsar, what, detail: detail.to_string() }
 }
 
 #[cfg(test)]
@@ -200,8 +208,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn no_name_reaches_another_path() {
-        let admin = Admin::new("http://127.0.0.1:1").unwrap();
+    fn path_segments_and_queries_are_escaped() {
+        let admin = AdminClient::new("http://127.0.0.1:1").unwrap();
         let url = admin.url(&["persistent", "a/../b", "c?d#e", "ü %"], &[("x", "1&y=2")]);
         assert_eq!(
             url.as_str(),
@@ -210,15 +218,14 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_base_is_refused() {
+    fn an_invalid_base_url_is_rejected() {
         for base in ["", "127.0.0.1:8080", "mailto:x"] {
-            assert!(Admin::new(base).is_err(), "{base:?}");
+            assert!(AdminClient::new(base).is_err(), "{base:?}");
         }
     }
 
-    /// A server that first points at its own port and then answers.
     #[test]
-    fn a_redirect_is_not_followed_but_asked_again() {
+    fn a_redirect_is_retried_instead_of_followed() {
         let elsewhere = TcpListener::bind("127.0.0.1:0").unwrap();
         elsewhere.set_nonblocking(true).unwrap();
         let location = format!("http://{}/", elsewhere.local_addr().unwrap());
@@ -237,25 +244,25 @@ mod tests {
         });
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
         let reply = runtime.block_on(async {
-            let admin = Admin::new(&base).unwrap();
-            admin.call(Method::GET, &["brokers", "version"], None).await.unwrap()
+            let admin = AdminClient::new(&base).unwrap();
+            admin.request(Method::GET, &["brokers", "version"], None).await.unwrap()
         });
-        assert_eq!(reply, Reply { status: 200, text: "4.2.4".to_owned() });
+        assert_eq!(reply, AdminResponse { status: 200, text: "4.2.4".to_owned() });
         server.join().unwrap();
-        assert!(elsewhere.accept().is_err(), "nobody went elsewhere");
+        assert!(elsewhere.accept().is_err(), "the redirect was followed");
     }
 
     #[test]
-    fn answers_are_shown_in_the_server_s_words() {
-        let reply = |status, text: &str| Reply { status, text: text.to_owned() };
-        assert_eq!(reply(204, "").shown(), "204");
+    fn a_summary_has_the_status_and_the_reason() {
+        let reply = |status, text: &str| AdminResponse { status, text: text.to_owned() };
+        assert_eq!(reply(204, "").summary(), "204");
         assert_eq!(
-            reply(404, r#"{"reason":"Topic x not found"}"#).shown(),
+            reply(404, r#"{"reason":"Topic x not found"}"#).summary(),
             "404 Topic x not found"
         );
-        assert_eq!(reply(500, "<html>\n\n oh").shown(), "500 <html> oh");
-        assert!(reply(500, &"x".repeat(5000)).shown().len() < 210);
-        assert!(reply(409, "").made_or_there() && !reply(409, "").is_success());
-        assert!(!reply(412, "").made_or_there());
+        assert_eq!(reply(500, "<html>\n\n oh").summary(), "500 <html> oh");
+        assert!(reply(500, &"x".repeat(5000)).summary().len() < 210);
+        assert!(reply(409, "").is_created_or_exists() && !reply(409, "").is_success());
+        assert!(!reply(412, "").is_created_or_exists());
     }
 }

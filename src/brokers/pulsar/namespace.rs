@@ -3,67 +3,118 @@
 use std::time::Instant;
 
 use reqwest::Method;
-use serde_json::json;
+use serde_json::{Value, json};
 
-use super::admin::{self, trouble};
-use super::{LOOK_EVERY, PulsarObserver, SETTLE_LIMIT, made, namespace_path};
+use super::admin::{self, broker_error};
+use super::{POLL_INTERVAL, PulsarObserver, SETTLE_TIMEOUT, ensure_created, namespace_path};
 use crate::brokers::BrokerError;
-use crate::wait::{self, Seen};
+use crate::wait::{self, PollOutcome};
 
 impl PulsarObserver {
     pub(super) async fn create_namespace(&self, namespace: &str) -> Result<(), BrokerError> {
         // The tenants of an existing cluster belong to its administrator.
-        if self.admin.remote.is_none()
+        if self.admin.external_cluster.is_none()
             && let Some((tenant, _)) = namespace.split_once('/')
             && tenant != "public"
         {
             self.create_tenant(tenant).await?;
         }
         let path = namespace_path(namespace);
-        made("create a namespace", self.admin.call(Method::PUT, &path, None).await?).map(drop)
+        ensure_created("create a namespace", self.admin.request(Method::PUT, &path, None).await?)
+            .map(drop)
     }
 
     /// The broker rejects unknown cluster names, and a vendor's image can have any name.
     async fn create_tenant(&self, tenant: &str) -> Result<(), BrokerError> {
         let clusters: Option<Vec<String>> = self.admin.get(&["clusters"], &[]).await?;
         let body = json!({ "allowedClusters": clusters.unwrap_or_default() }).to_string();
-        let reply = self.admin.call(Method::PUT, &["tenants", tenant], Some(&body)).await?;
-        made("create a tenant", reply).map(drop)
+        let response = self.admin.request(Method::PUT, &["tenants", tenant], Some(&body)).await?;
+        ensure_created("create a tenant", response).map(drop)
     }
 
-    /// A policy of a namespace by its name in the admin API, for example `deduplication` with
-    /// `true`. Setting it again is harmless.
+    /// `policy` is a name in the admin API, such as `deduplication`. This is idempotent.
     pub(super) async fn set_policy(
         &self,
         namespace: &str,
         policy: &str,
         json: &str,
     ) -> Result<(), BrokerError> {
-        let what = format!("set the namespace policy {policy} to {json}");
+        let operation = format!("set the namespace policy {policy} to {json}");
         let mut path = namespace_path(namespace);
         path.push(policy);
-        let reply = self.admin.call(Method::POST, &path, Some(json)).await?;
-        if reply.is_success() { Ok(()) } else { Err(trouble(&what, &reply.shown())) }
+        let response = self.admin.request(Method::POST, &path, Some(json)).await?;
+        if response.is_success() {
+            Ok(())
+        } else {
+            Err(broker_error(&operation, &response.summary()))
+        }
+    }
+
+    /// Returns the current JSON of a policy that was set to `configured`.
+    pub(super) async fn read_policy(
+        &self,
+        namespace: &str,
+        policy: &str,
+        configured: &str,
+    ) -> Result<String, BrokerError> {
+        // A backlog quota is set alone, but read from a map of all quotas (Pulsar 4.0.7 and 4.2.4).
+        let (endpoint, pointer) = match policy {
+            "backlogQuota" => ("backlogQuotaMap", "/destination_storage"),
+            _ => (policy, ""),
+        };
+        let mut path = namespace_path(namespace);
+        path.push(endpoint);
+        let body: Option<Value> = self.admin.get(&path, &[]).await?;
+        let Some(current) = body.as_ref().and_then(|body| body.pointer(pointer)) else {
+            let operation = format!("read the namespace policy {policy}");
+            return Err(broker_error(&operation, "the broker returned no value"));
+        };
+        let configured: Value = serde_json::from_str(configured).unwrap_or_default();
+        Ok(only_configured_fields(current.clone(), &configured).to_string())
     }
 
     pub(super) async fn delete_namespace(&self, namespace: &str) -> Result<(), BrokerError> {
-        let what = "delete a namespace";
+        let operation = "delete a namespace";
         let delete = async || {
             let response = self.request_deletion(namespace).await?;
-            admin::reply(response).await
+            admin::read_response(response).await
         };
-        wait::until(what, Instant::now() + SETTLE_LIMIT, LOOK_EVERY, || async {
+        wait::until(operation, Instant::now() + SETTLE_TIMEOUT, POLL_INTERVAL, || async {
             match delete().await {
-                Ok(reply) if reply.is_success() || reply.status == 404 => Seen::Done(Ok(())),
-                // Something in it is just being closed or loaded.
-                Ok(reply) if reply.status == 409 || reply.status >= 500 => {
-                    Seen::NotYet(reply.shown())
+                Ok(response) if response.is_success() || response.status == 404 => {
+                    PollOutcome::Done(Ok(()))
                 }
-                Ok(reply) => Seen::Done(Err(trouble(what, &reply.shown()))),
-                Err(error) => Seen::Done(Err(error)),
+                // One of its topics is being closed or loaded.
+                Ok(response) if response.status == 409 || response.status >= 500 => {
+                    PollOutcome::NotYet(response.summary())
+                }
+                Ok(response) => {
+                    PollOutcome::Done(Err(broker_error(operation, &response.summary())))
+                }
+                Err(error) => PollOutcome::Done(Err(error)),
             }
         })
         .await
-        .map_err(|e| trouble(what, &e.to_string()))?
+        .map_err(|error| broker_error(operation, &error))?
+    }
+}
+
+/// A newer Pulsar can add fields to a policy, which must not count as a change.
+fn only_configured_fields(mut current: Value, configured: &Value) -> Value {
+    if let (Value::Object(current), Value::Object(configured)) = (&mut current, configured) {
+        current.retain(|field, _| configured.contains_key(field));
+    }
+    current
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn policy_fields_that_were_not_configured_are_ignored() {
+        let current = json!({"sizeMB": 5, "added": true});
+        assert_eq!(only_configured_fields(current, &json!({"sizeMB": 4})), json!({"sizeMB": 5}));
+        assert_eq!(only_configured_fields(json!(3), &json!(3)), json!(3));
     }
 }

@@ -1,168 +1,171 @@
-//! One topic of a unit on Pulsar: its shape, its statistics, and its entries one by one.
-//! A name like `public/u-1/orders` comes in; statistics and log entries come out.
-//! It must never read through a cursor: entries are fetched by ledger and entry id.
+//! Reads a Pulsar topic's partitions, statistics and single entries through the admin API. Entries
+//! are fetched by ledger and entry id, which needs no cursor.
 
 use std::time::{Duration, Instant};
 
 use reqwest::Method;
 
-use super::admin::{Admin, reply, trouble, with_causes};
-use super::entry::EntryHead;
+use super::admin::{AdminClient, broker_error, read_response, with_causes};
+use super::entry::EntryMetadata;
 use super::legacy_properties;
-use super::stats::{Internal, Partitioned, Stats};
+use super::stats::{InternalStats, PartitionedTopicMetadata, TopicStats};
 use crate::brokers::BrokerError;
 use crate::evidence::cursor::EntryId;
-use crate::wait::{self, Seen};
+use crate::wait::{self, PollOutcome};
 
-/// How often a failed request for an entry is repeated.
-const LOOK_EVERY: Duration = Duration::from_millis(100);
+const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
-/// What the server says of a topic's existence.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Shape {
+pub(super) enum TopicState {
     Absent,
-    Plain,
+    NonPartitioned,
     Partitioned(u32),
 }
 
-/// A topic under its logical name.
+/// A topic with a name such as `public/u-1/orders`, without scheme or partition suffix. A
+/// non-partitioned topic is treated as its only partition.
 pub(super) struct Topic<'a> {
-    pub admin: &'a Admin,
+    pub admin: &'a AdminClient,
     pub name: &'a str,
 }
 
 impl<'a> Topic<'a> {
-    pub fn new(admin: &'a Admin, name: &'a str) -> Self {
+    pub fn new(admin: &'a AdminClient, name: &'a str) -> Self {
         Self { admin, name }
     }
 
-    /// `persistent/public/u-1/orders/…`.
-    pub fn path<'b>(&'b self, rest: &[&'b str]) -> Vec<&'b str> {
-        path_of(self.name, rest)
+    /// The segments of `persistent/public/u-1/orders/…`.
+    pub fn path<'b>(&'b self, suffix: &[&'b str]) -> Vec<&'b str> {
+        topic_path(self.name, suffix)
     }
 
-    pub async fn shape(&self) -> Result<Shape, BrokerError> {
-        Ok(match (self.stats_of(self.name).await?, self.partitions().await?) {
-            (_, partitions @ 1..) => Shape::Partitioned(partitions),
-            (Some(_), 0) => Shape::Plain,
-            (None, 0) => Shape::Absent,
+    pub async fn state(&self) -> Result<TopicState, BrokerError> {
+        let stats = self.partition_stats(self.name).await?;
+        Ok(match self.partition_count().await? {
+            0 if stats.is_some() => TopicState::NonPartitioned,
+            0 => TopicState::Absent,
+            count => TopicState::Partitioned(count),
         })
     }
 
-    /// 0 for a topic without partitions, and for none at all (4.2 says 404 there, 4.0 says 0).
-    pub async fn partitions(&self) -> Result<u32, BrokerError> {
-        let found: Option<Partitioned> = self.admin.get(&self.path(&["partitions"]), &[]).await?;
-        Ok(found.map_or(0, |found| found.partitions))
+    /// 0 for a non-partitioned or absent topic. For an absent one, 4.0 returns 0 and 4.2 a 404.
+    pub async fn partition_count(&self) -> Result<u32, BrokerError> {
+        let metadata: Option<PartitionedTopicMetadata> =
+            self.admin.get(&self.path(&["partitions"]), &[]).await?;
+        Ok(metadata.map_or(0, |metadata| metadata.partitions))
     }
 
-    /// Physical names of the partitions, or the topic's own name if it has none.
-    async fn parts(&self) -> Result<Vec<String>, BrokerError> {
-        Ok(match self.partitions().await? {
+    async fn partition_names(&self) -> Result<Vec<String>, BrokerError> {
+        Ok(match self.partition_count().await? {
             0 => vec![self.name.to_owned()],
-            count => (0..count).map(|part| format!("{}-partition-{part}", self.name)).collect(),
+            count => (0..count).map(|index| format!("{}-partition-{index}", self.name)).collect(),
         })
     }
 
-    /// Statistics of every part; empty if the topic is absent.
-    pub async fn stats(&self) -> Result<Vec<Stats>, BrokerError> {
-        let mut all = Vec::new();
-        for part in self.parts().await? {
-            all.extend(self.stats_of(&part).await?);
+    /// The statistics of each partition. Empty if the topic is absent.
+    pub async fn stats(&self) -> Result<Vec<TopicStats>, BrokerError> {
+        let mut stats = Vec::new();
+        for partition in self.partition_names().await? {
+            stats.extend(self.partition_stats(&partition).await?);
         }
-        Ok(all)
+        Ok(stats)
     }
 
-    async fn stats_of(&self, part: &str) -> Result<Option<Stats>, BrokerError> {
-        // Without the first, the backlog is an estimate after acknowledgments out of order.
+    async fn partition_stats(&self, partition: &str) -> Result<Option<TopicStats>, BrokerError> {
         let query = [
+            // Otherwise the backlog is an estimate after out-of-order acknowledgments.
             ("getPreciseBacklog", "true"),
             ("subscriptionBacklogSize", "false"),
             ("excludePublishers", "true"),
         ];
-        let stats: Option<Stats> = self.admin.get(&path_of(part, &["stats"]), &query).await?;
-        Ok(stats.map(Stats::without_readers))
+        let stats: Option<TopicStats> =
+            self.admin.get(&topic_path(partition, &["stats"]), &query).await?;
+        Ok(stats.map(TopicStats::without_readers))
     }
 
-    /// Ledgers and cursors of every part with its physical name; empty if the topic is absent.
-    pub async fn internal(&self) -> Result<Vec<(String, Internal)>, BrokerError> {
-        let mut all = Vec::new();
-        for part in self.parts().await? {
-            let internal = self.internal_of(&part).await?;
-            all.extend(internal.map(|internal| (part, internal)));
+    /// The name of each partition, with its ledgers and cursors. Empty if the topic is absent.
+    pub async fn internal_stats(&self) -> Result<Vec<(String, InternalStats)>, BrokerError> {
+        let mut partitions = Vec::new();
+        for partition in self.partition_names().await? {
+            let stats: Option<InternalStats> =
+                self.admin.get(&topic_path(&partition, &["internalStats"]), &[]).await?;
+            if let Some(stats) = stats {
+                partitions.push((partition, stats));
+            }
         }
-        Ok(all)
+        Ok(partitions)
     }
 
-    async fn internal_of(&self, part: &str) -> Result<Option<Internal>, BrokerError> {
-        self.admin.get(&path_of(part, &["internalStats"]), &[]).await
-    }
-
-    /// One entry, asked for again while time is left: right after a crash of the server its
-    /// storage may leave a first read without any answer.
-    pub async fn entry(
+    /// Fetches one entry, and retries until the deadline: right after a crash, the server's storage
+    /// may never respond to a first read.
+    pub async fn fetch_entry(
         &self,
-        part: &str,
+        partition: &str,
         id: EntryId,
         deadline: Instant,
-    ) -> Result<(EntryHead, Vec<u8>), BrokerError> {
-        let what = format!("entry {}:{} of {part}", id.0, id.1);
-        wait::until(&what, deadline, LOOK_EVERY, || async {
-            match self.try_entry(part, id).await {
-                Ok(entry) => Seen::Done(Ok(entry)),
-                Err(Failure::Passing(error)) => Seen::NotYet(error.to_string()),
-                Err(Failure::Lasting(error)) => Seen::Done(Err(error)),
+    ) -> Result<(EntryMetadata, Vec<u8>), BrokerError> {
+        let condition = format!("entry {}:{} of {partition}", id.0, id.1);
+        wait::until(&condition, deadline, RETRY_INTERVAL, || async {
+            match self.request_entry(partition, id).await {
+                Ok(entry) => PollOutcome::Done(Ok(entry)),
+                Err(FetchError::Transient(error)) => PollOutcome::NotYet(error.to_string()),
+                Err(FetchError::Permanent(error)) => PollOutcome::Done(Err(error)),
             }
         })
         .await
-        .map_err(|e| trouble("read an entry", &e.to_string()))?
+        .map_err(|error| broker_error("read an entry", &error))?
     }
 
-    async fn try_entry(
+    async fn request_entry(
         &self,
-        part: &str,
-        (ledger, number): EntryId,
-    ) -> Result<(EntryHead, Vec<u8>), Failure> {
-        let wrong = |detail: String| {
-            trouble("read an entry", &format!("{part} {ledger}:{number}: {detail}"))
+        partition: &str,
+        (ledger, entry): EntryId,
+    ) -> Result<(EntryMetadata, Vec<u8>), FetchError> {
+        let entry_error = |detail: String| {
+            broker_error("read an entry", &format!("{partition} {ledger}:{entry}: {detail}"))
         };
-        let lasting = |detail: String| Failure::Lasting(wrong(detail));
-        let (in_ledger, at) = (ledger.to_string(), number.to_string());
-        let path = path_of(part, &["ledger", &in_ledger, "entry", &at]);
-        let response =
-            self.admin.response(Method::GET, &path, &[], None).await.map_err(Failure::Passing)?;
+        let transient = |detail: String| FetchError::Transient(entry_error(detail));
+        let permanent = |detail: String| FetchError::Permanent(entry_error(detail));
+        let ledger_segment = ledger.to_string();
+        let entry_segment = entry.to_string();
+        let path = topic_path(partition, &["ledger", &ledger_segment, "entry", &entry_segment]);
+        let response = self.admin.send(Method::GET, &path, &[], None).await;
+        let response = response.map_err(FetchError::Transient)?;
         let status = response.status();
         if !status.is_success() {
-            let shown = reply(response).await.map_err(Failure::Passing)?.shown();
-            let passing = status.is_server_error();
-            return Err(if passing { Failure::Passing(wrong(shown)) } else { lasting(shown) });
+            let summary = read_response(response).await.map_err(FetchError::Transient)?.summary();
+            if status.is_server_error() {
+                return Err(transient(summary));
+            }
+            return Err(permanent(summary));
         }
-        let mut head = EntryHead::of(response.headers()).map_err(lasting)?;
-        if head.is_undecided() {
-            // Only the end of the transaction tells whether readers will ever be given it.
-            let why = "the entry's transaction, or an earlier one, is still open";
-            return Err(Failure::Passing(wrong(why.to_owned())));
+        let mut metadata = EntryMetadata::from_headers(response.headers()).map_err(permanent)?;
+        if metadata.is_undecided() {
+            // Whether consumers will receive it is known only when the transaction ends.
+            let detail = "the entry's transaction, or an earlier one, is still open";
+            return Err(transient(detail.to_owned()));
         }
-        let is_legacy = legacy_properties::are_in(response.headers());
-        let legacy_request = is_legacy.then(|| legacy_properties::Request::of(&response));
-        let body = response.bytes().await.map_err(|e| Failure::Passing(wrong(with_causes(&e))))?;
+        let is_legacy = legacy_properties::are_in_headers(response.headers());
+        let legacy_request =
+            is_legacy.then(|| legacy_properties::RawRequest::from_response(&response));
+        let body = response.bytes().await.map_err(|error| transient(with_causes(&error)))?;
         if let Some(request) = legacy_request {
-            let properties = legacy_properties::fetch(&request).await;
-            head.properties = properties.map_err(|why| Failure::Passing(wrong(why)))?;
+            metadata.properties = legacy_properties::fetch(&request).await.map_err(transient)?;
         }
-        Ok((head, body.into()))
+        Ok((metadata, body.into()))
     }
 }
 
-/// Why an entry was not read, and so whether asking again can help.
-enum Failure {
-    Passing(BrokerError),
-    Lasting(BrokerError),
+enum FetchError {
+    Transient(BrokerError),
+    Permanent(BrokerError),
 }
 
-pub(super) fn path_of<'b>(topic: &'b str, rest: &[&'b str]) -> Vec<&'b str> {
-    // Namespace and topic: the topic's own part may hold what it likes.
+/// The segments of an admin path for a topic or partition.
+pub(super) fn topic_path<'b>(topic: &'b str, suffix: &[&'b str]) -> Vec<&'b str> {
+    // After the tenant and the namespace, the name may contain slashes.
     let segments = topic.splitn(3, '/');
-    ["persistent"].into_iter().chain(segments).chain(rest.iter().copied()).collect()
+    ["persistent"].into_iter().chain(segments).chain(suffix.iter().copied()).collect()
 }
 
 #[cfg(test)]
@@ -172,16 +175,16 @@ mod tests {
     use std::net::TcpListener;
 
     use super::super::entry;
-    use super::super::log::RETRY_LIMIT;
+    use super::super::log::RETRY_TIMEOUT;
     use super::*;
     use crate::names::TopicRole;
 
-    /// Reads one entry from a server that gives these answers, one a connection, and then ends.
-    fn read_entry(answers: &'static [(&str, &str)]) -> Result<Vec<u8>, String> {
+    /// Reads one entry from a server that sends these responses, one per connection, and exits.
+    fn read_entry(responses: &'static [(&str, &str)]) -> Result<Vec<u8>, String> {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let base = format!("http://{}", listener.local_addr().unwrap());
         std::thread::spawn(move || {
-            for (status, body) in answers {
+            for (status, body) in responses {
                 let (mut stream, _) = listener.accept().unwrap();
                 let mut request = [0; 4096];
                 assert!(stream.read(&mut request).unwrap() > 0);
@@ -192,11 +195,11 @@ mod tests {
         });
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
         runtime.block_on(async {
-            let admin = Admin::new(&base).unwrap();
+            let admin = AdminClient::new(&base).unwrap();
             let topic = Topic::new(&admin, "public/u-1/orders");
             let deadline = Instant::now() + Duration::from_secs(2);
-            let read = topic.entry(topic.name, (3, 0), deadline).await;
-            read.map(|(_, body)| body).map_err(|error| error.to_string())
+            let result = topic.fetch_entry(topic.name, (3, 0), deadline).await;
+            result.map(|(_, body)| body).map_err(|error| error.to_string())
         })
     }
 
@@ -225,7 +228,8 @@ mod tests {
         let expected = crate::names::Properties::from(expected);
         for (response, requests) in PULSAR_3_0.into_iter().zip([2, 1]) {
             let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-            let admin = Admin::new(&format!("http://{}", listener.local_addr().unwrap())).unwrap();
+            let admin =
+                AdminClient::new(&format!("http://{}", listener.local_addr().unwrap())).unwrap();
             std::thread::spawn(move || {
                 for _ in 0..requests {
                     let (mut stream, _) = listener.accept().unwrap();
@@ -235,35 +239,36 @@ mod tests {
                 }
             });
             let topic = Topic::new(&admin, "public/default/t");
-            let deadline = Instant::now() + RETRY_LIMIT;
-            let (head, body) = topic.entry(topic.name, (3, 8), deadline).await.unwrap();
-            let read = entry::messages(TopicRole::Source, topic.name, (3, 8), head, &body).unwrap();
-            assert_eq!(read[0].event.as_deref(), Some("e-0001"));
-            assert_eq!(read[0].properties, expected);
+            let deadline = Instant::now() + RETRY_TIMEOUT;
+            let (metadata, body) = topic.fetch_entry(topic.name, (3, 8), deadline).await.unwrap();
+            let messages =
+                entry::messages(TopicRole::Source, topic.name, (3, 8), metadata, &body).unwrap();
+            assert_eq!(messages[0].event.as_deref(), Some("e-0001"));
+            assert_eq!(messages[0].properties, expected);
         }
     }
 
     #[test]
-    fn what_passes_is_asked_again_and_what_lasts_is_not() {
+    fn only_transient_errors_are_retried() {
         assert_eq!(read_entry(&[("500 Server Error", "{}"), ("200 OK", "x")]), Ok(vec![b'x']));
-        // Asked again it would end with a refused connection.
+        // A retry would end with a refused connection.
         let error = read_entry(&[("404 Not Found", "{}")]).unwrap_err();
         assert!(error.contains("3:0: 404"), "{error}");
     }
 
     #[test]
-    fn the_end_of_an_open_transaction_is_waited_for() {
+    fn a_read_waits_for_an_open_transaction_to_end() {
         const OPEN: &str =
             "200 OK\r\nX-Pulsar-txn-aborted: false\r\nX-Pulsar-txn-uncommitted: true";
         assert_eq!(read_entry(&[(OPEN, "x"), (OPEN, "x"), ("200 OK", "x")]), Ok(vec![b'x']));
     }
 
     #[test]
-    fn a_topic_s_path_has_its_three_parts() {
+    fn a_topic_name_is_split_into_tenant_namespace_and_topic() {
         assert_eq!(
-            path_of("public/u-1/orders", &["stats"]),
+            topic_path("public/u-1/orders", &["stats"]),
             ["persistent", "public", "u-1", "orders", "stats"]
         );
-        assert_eq!(path_of("a/b/c/d", &[]), ["persistent", "a", "b", "c/d"]);
+        assert_eq!(topic_path("a/b/c/d", &[]), ["persistent", "a", "b", "c/d"]);
     }
 }

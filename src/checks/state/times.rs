@@ -26,12 +26,12 @@ static ISO_8601: LazyLock<Regex> = LazyLock::new(|| {
 
 /// When a unit ran, in milliseconds since 1970.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Period {
+pub(super) struct RunPeriod {
     start_ms: i64,
     end_ms: i64,
 }
 
-impl Period {
+impl RunPeriod {
     pub(super) fn of(history: &History) -> Option<Self> {
         let records = history.records();
         let first = records.first()?;
@@ -55,11 +55,11 @@ pub(super) struct TimedValue<'a> {
 }
 
 impl<'a> TimedValue<'a> {
-    pub(super) fn parse(value: &'a str, period: Period) -> Self {
+    pub(super) fn parse(value: &'a str, period: RunPeriod) -> Self {
         if let Some(ms) = epoch_ms(value, period) {
             return Self { text: Vec::new(), times_ms: vec![ms], value };
         }
-        let times_ms = ISO_8601.find_iter(value).map(|found| iso_ms(found.as_str())).collect();
+        let times_ms = ISO_8601.find_iter(value).map(|time| iso_ms(time.as_str())).collect();
         match times_ms {
             Some(times_ms) => Self { text: ISO_8601.split(value).collect(), times_ms, value },
             None => Self { text: vec![value], times_ms: Vec::new(), value },
@@ -80,32 +80,32 @@ fn iso_ms(text: &str) -> Option<i64> {
 
 /// Reads a number as seconds, or a fraction of them, since 1970. Only a time near the run counts,
 /// because an id or amount can have the same number of digits.
-fn epoch_ms(text: &str, period: Period) -> Option<i64> {
+fn epoch_ms(text: &str, period: RunPeriod) -> Option<i64> {
     let number: f64 = text.parse().ok()?;
-    let readings = [1e3, 1.0, 1e-3, 1e-6].map(|unit_ms| (number * unit_ms).round() as i64);
+    let candidates = [1e3, 1.0, 1e-3, 1e-6].map(|unit_ms| (number * unit_ms).round() as i64);
     let plausible = -YEAR_MS..=3 * YEAR_MS;
-    readings.into_iter().find(|ms| plausible.contains(&ms.saturating_sub(period.start_ms)))
+    candidates.into_iter().find(|ms| plausible.contains(&ms.saturating_sub(period.start_ms)))
 }
 
 /// How far a time in one run may be from the same time in a reference run.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Tolerance {
-    pub(super) run: Period,
-    pub(super) reference: Period,
+    pub(super) run: RunPeriod,
+    pub(super) reference: RunPeriod,
     pub(super) slack_ms: i64,
 }
 
 impl Tolerance {
-    pub(super) fn allows(&self, found: &TimedValue<'_>, expected: &TimedValue<'_>) -> bool {
-        let mut pairs = found.times_ms.iter().zip(&expected.times_ms);
-        found.text == expected.text
-            && pairs.all(|(found_ms, expected_ms)| self.allows_time(*found_ms, *expected_ms))
+    pub(super) fn allows(&self, actual: &TimedValue<'_>, expected: &TimedValue<'_>) -> bool {
+        let mut pairs = actual.times_ms.iter().zip(&expected.times_ms);
+        actual.text == expected.text
+            && pairs.all(|(actual_ms, expected_ms)| self.allows_time(*actual_ms, *expected_ms))
     }
 
-    fn allows_time(&self, found_ms: i64, expected_ms: i64) -> bool {
+    fn allows_time(&self, actual_ms: i64, expected_ms: i64) -> bool {
         let Self { run, reference, slack_ms } = *self;
         // A time that was truncated, for example to a date, moves in whole steps.
-        let is_step = |step: &i64| found_ms % step == 0 && expected_ms % step == 0;
+        let is_step = |step: &i64| actual_ms % step == 0 && expected_ms % step == 0;
         let step = [DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS].into_iter().find(is_step).unwrap_or(1);
         // It moves only if the clock has passed a step. Time zones differ by half hours.
         let grid = step.min(30 * MINUTE_MS);
@@ -113,7 +113,7 @@ impl Tolerance {
         let margin = if has_passed_step { step.max(slack_ms) } else { slack_ms };
         let earliest = run.start_ms.saturating_sub(reference.end_ms).saturating_sub(margin);
         let latest = run.end_ms.saturating_sub(reference.start_ms).saturating_add(margin);
-        let shift = found_ms.saturating_sub(expected_ms);
+        let shift = actual_ms.saturating_sub(expected_ms);
         shift == 0 || earliest < shift && shift < latest
     }
 }
@@ -123,12 +123,13 @@ mod tests {
     use super::*;
 
     /// The reference ran for 10 s from 2026-12-26T12:00:00Z, and the other run five minutes later.
-    const REFERENCE: Period = Period { start_ms: 1_798_286_400_000, end_ms: 1_798_286_410_000 };
-    const RUN: Period = Period { start_ms: 1_798_286_700_000, end_ms: 1_798_286_710_000 };
+    const REFERENCE: RunPeriod =
+        RunPeriod { start_ms: 1_798_286_400_000, end_ms: 1_798_286_410_000 };
+    const RUN: RunPeriod = RunPeriod { start_ms: 1_798_286_700_000, end_ms: 1_798_286_710_000 };
 
-    fn allows(found: &str, expected: &str) -> bool {
+    fn allows(actual: &str, expected: &str) -> bool {
         let tolerance = Tolerance { run: RUN, reference: REFERENCE, slack_ms: SLACK_MS };
-        tolerance.allows(&TimedValue::parse(found, RUN), &TimedValue::parse(expected, REFERENCE))
+        tolerance.allows(&TimedValue::parse(actual, RUN), &TimedValue::parse(expected, REFERENCE))
     }
 
     #[test]
@@ -151,7 +152,7 @@ mod tests {
 
     #[test]
     fn a_date_may_change_by_one_day_if_midnight_can_lie_between_the_runs() {
-        let reference = Period { start_ms: REFERENCE.start_ms - MINUTE_MS, ..REFERENCE };
+        let reference = RunPeriod { start_ms: REFERENCE.start_ms - MINUTE_MS, ..REFERENCE };
         let tolerance = Tolerance { run: RUN, reference, slack_ms: SLACK_MS };
         let [today, tomorrow, later] =
             ["2026-12-26", "2026-12-27", "2026-12-28"].map(|date| TimedValue::parse(date, RUN));

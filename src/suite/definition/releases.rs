@@ -6,24 +6,25 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 
 use crate::names::BrokerKind;
-use crate::suite::manifest::{ClientManifest, Lack};
+use crate::suite::manifest::{ClientManifest, MissingCapability};
 use crate::suite::pins::is_pin;
 use crate::suite::problem::{Problem, suggest};
 use crate::suite::rule::Rule;
-use crate::suite::schema::{CapabilityName, URL_PATTERN, Word};
-use crate::suite::source::{Route, Source};
-use crate::suite::versions::VersionRange;
-use crate::suite::vocabulary::{is_url, is_word};
+use crate::suite::schema::{CapabilityName, SafeName, URL_PATTERN};
+use crate::suite::source::{SourceFile, YamlPath};
+use crate::suite::version_range::VersionRange;
+use crate::suite::vocabulary::{is_safe_name, is_url};
 
 /// The releases of a client library that can be pinned without being listed in `others`.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub struct Releases {
+#[schemars(rename = "Releases")]
+pub struct ClientReleases {
     /// The range of client versions that the worker supports, such as `>=3.0`.
     #[schemars(with = "String")]
     pub(crate) versions: VersionRange,
     /// Another name for the library in `--pin`, for a library that is named like a server.
-    #[schemars(with = "Option<Word>")]
+    #[schemars(with = "Option<SafeName>")]
     pub(crate) alias: Option<String>,
     /// Command that prints the published versions. Other words in its output are ignored.
     #[serde(default)]
@@ -34,7 +35,7 @@ pub struct Releases {
     pub(crate) resolve: Vec<String>,
     /// Features of the default version that a range of other versions lacks.
     #[serde(default)]
-    lacks: Vec<RangeLack>,
+    lacks: Vec<MissingFeatures>,
     /// The files that `resolve` starts from. Set only in a variant that must be resolved.
     #[serde(skip)]
     pub(crate) sources: Option<Vec<String>>,
@@ -46,7 +47,8 @@ pub struct Releases {
 /// Features that a range of client versions lacks. Cells that need one are unsupported.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-struct RangeLack {
+#[schemars(rename = "RangeLack")]
+struct MissingFeatures {
     /// The client versions that lack the features, such as `<4.1`.
     #[schemars(with = "String")]
     versions: VersionRange,
@@ -64,58 +66,63 @@ struct RangeLack {
     url: String,
 }
 
-impl RangeLack {
-    fn of(&self, capability: String) -> Lack {
-        Lack { capability, reason: self.reason.clone(), url: self.url.clone() }
+impl MissingFeatures {
+    fn explain(&self, capability: String) -> MissingCapability {
+        MissingCapability { capability, reason: self.reason.clone(), url: self.url.clone() }
     }
 }
 
 impl ClientManifest {
     /// Whether this is the library's name or alias.
     pub(crate) fn is_named(&self, name: &str) -> bool {
-        self.library == name || self.releases.iter().any(|own| own.alias.as_deref() == Some(name))
+        let alias = self.releases.as_ref().and_then(|releases| releases.alias.as_deref());
+        self.library == name || alias == Some(name)
     }
 
     /// Whether the version is in the supported range. A short one (`3.7`) names no single release.
     pub(crate) fn can_resolve(&self, version: &str) -> bool {
+        let Some(releases) = &self.releases else { return false };
         let dots = |text: &str| text.split('-').next().unwrap_or_default().matches('.').count();
         is_pin(version)
             && dots(version) >= dots(&self.version).min(2)
-            && self.releases.iter().any(|own| own.versions.admits(version) == Some(true))
+            && releases.versions.contains(version) == Some(true)
     }
 
     /// Why this version does not have an option of the default version.
-    pub(crate) fn lacks_option(&self, option: &str) -> Option<Lack> {
-        let bare = option.strip_prefix("producer.").unwrap_or(option);
-        let lack = self.range_lacks().find(|lack| lack.options.iter().any(|own| own == bare))?;
-        Some(lack.of(format!("option {bare}")))
+    pub(crate) fn missing_option(&self, option: &str) -> Option<MissingCapability> {
+        let unprefixed = option.strip_prefix("producer.").unwrap_or(option);
+        let missing = self
+            .missing_features()
+            .find(|missing| missing.options.iter().any(|name| name == unprefixed))?;
+        Some(missing.explain(format!("option {unprefixed}")))
     }
 
     /// Moves the capabilities that this version lacks to `lacks`.
-    pub(super) fn apply_range_lacks(&mut self) {
+    pub(super) fn remove_missing_capabilities(&mut self) {
         let mut lacks = Vec::new();
-        for range in self.range_lacks() {
-            lacks.extend(range.capabilities.iter().map(|name| range.of(name.clone())));
+        for missing in self.missing_features() {
+            lacks.extend(missing.capabilities.iter().map(|name| missing.explain(name.clone())));
         }
         self.capabilities.retain(|name| lacks.iter().all(|lack| lack.capability != *name));
         self.lacks.extend(lacks);
     }
 
-    fn range_lacks(&self) -> impl Iterator<Item = &RangeLack> {
-        let all = self.releases.iter().flat_map(|releases| &releases.lacks);
-        all.filter(|lack| lack.versions.admits(&self.version) == Some(true))
+    /// The entries of `releases.lacks` whose range includes this version.
+    fn missing_features(&self) -> impl Iterator<Item = &MissingFeatures> {
+        let entries = self.releases.iter().flat_map(|releases| &releases.lacks);
+        entries.filter(|missing| missing.versions.contains(&self.version) == Some(true))
     }
 }
 
 pub(super) fn validate(
-    source: &Source,
+    source: &SourceFile,
     broker: BrokerKind,
     client: &ClientManifest,
     problems: &mut Vec<Problem>,
 ) {
     let Some(releases) = &client.releases else { return };
-    let route = Route::default().key("clients").key(&broker.to_string()).key("releases");
-    if let Some(alias) = releases.alias.as_ref().filter(|alias| !is_word(alias)) {
+    let route = YamlPath::default().key("clients").key(&broker.to_string()).key("releases");
+    if let Some(alias) = releases.alias.as_ref().filter(|alias| !is_safe_name(alias)) {
         let message = format!("invalid name `{alias}`");
         problems.push(source.problem(Rule::BadName, &route.key("alias"), message));
     }
@@ -123,23 +130,24 @@ pub(super) fn validate(
         let message = "the command is empty";
         problems.push(source.problem(Rule::EmptyCommand, &route.key("resolve"), message));
     }
-    for (index, lack) in releases.lacks.iter().enumerate() {
-        let mut wrong = |rule: Rule, key: &str, message: String, help: Option<String>| {
+    for (index, missing) in releases.lacks.iter().enumerate() {
+        let mut report = |rule: Rule, key: &str, message: String, help: Option<String>| {
             let route = route.key("lacks").item(index).key(key);
             problems.push(source.problem_with_help(rule, &route, message, help));
         };
-        if lack.versions.admits(&client.version) == Some(true) {
+        if missing.versions.contains(&client.version) == Some(true) {
             let message = format!("the range includes the default version {}", client.version);
             let help = "narrow the range, or use the client's own `lacks`".to_owned();
-            wrong(Rule::Contradiction, "versions", message, Some(help));
+            report(Rule::Contradiction, "versions", message, Some(help));
         }
-        if let Some(name) = lack.capabilities.iter().find(|c| !client.capabilities.contains(c)) {
+        let unknown = missing.capabilities.iter().find(|name| !client.capabilities.contains(name));
+        if let Some(name) = unknown {
             let message = format!("`{name}` is not a capability of the default version");
             let help = suggest(name, client.capabilities.iter().map(String::as_str));
-            wrong(Rule::UnknownCapability, "capabilities", message, help);
+            report(Rule::UnknownCapability, "capabilities", message, help);
         }
-        if !is_url(&lack.url) {
-            wrong(Rule::BadUrl, "url", format!("invalid URL `{}`", lack.url), None);
+        if !is_url(&missing.url) {
+            report(Rule::BadUrl, "url", format!("invalid URL `{}`", missing.url), None);
         }
     }
 }

@@ -1,13 +1,14 @@
-//! The forms of a server pin, and the versions that each one matches.
+//! Parses server pins, which may include a container image, and compares them with reported
+//! versions and with version ranges.
 
 use std::borrow::Cow;
 
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 
 use crate::names::ServerKind;
-use crate::names::syntax::is_image;
+use crate::names::syntax::is_image_reference;
 use crate::suite::pins::is_pin;
-use crate::suite::versions::{Coverage, VersionRange};
+use crate::suite::version_range::{RangeCoverage, VersionRange};
 
 pub(crate) const IMAGE_HELP: &str =
     "write `IMAGE:VERSION` with an optional `@sha256:…`, or `VERSION=IMAGE` for any other tag";
@@ -16,52 +17,56 @@ pub(crate) const IMAGE_HELP: &str =
 const PRE_RELEASES: [&str; 5] = ["alpha", "beta", "m", "rc", "snapshot"];
 
 /// The version and the image of `IMAGE:VERSION[@DIGEST]` or `VERSION=IMAGE`.
-pub(crate) fn with_image(text: &str) -> Option<(&str, &str)> {
-    let tagged = || Some((text.split('@').next()?.rsplit_once(':')?.1, text));
-    let parts = text.split_once('=').or_else(tagged);
-    parts.filter(|(version, image)| is_pin(version) && is_image(image))
+pub(crate) fn split_version_and_image(text: &str) -> Option<(&str, &str)> {
+    let (version, image) = text.split_once('=').or_else(|| {
+        let without_digest = text.split('@').next()?;
+        let (_, tag) = without_digest.rsplit_once(':')?;
+        Some((tag, text))
+    })?;
+    (is_pin(version) && is_image_reference(image)).then_some((version, image))
 }
 
-/// Whether the author meant an image, valid or not.
-pub(crate) fn names_image(text: &str) -> bool {
+/// Whether the pin was meant to include an image, even if it is invalid.
+pub(crate) fn looks_like_image(text: &str) -> bool {
     text.contains([':', '/', '@', '='])
 }
 
 /// The pin without its image, as it appears in ids.
 pub(crate) fn version(text: &str) -> &str {
-    with_image(text).map_or(text, |(version, _)| version)
+    split_version_and_image(text).map_or(text, |(version, _)| version)
 }
 
 /// Whether the version that a server reports matches its pin.
 pub(crate) fn matches(reported: &str, pin: &str) -> bool {
     let (numbers, suffix) = pin.split_once('-').unwrap_or((pin, ""));
-    let word = suffix.trim_end_matches(|c: char| c.is_ascii_digit() || c == '.');
+    let label = suffix.trim_end_matches(|c: char| c.is_ascii_digit() || c == '.');
     // Apache promotes a release candidate unchanged, so it already has the final version number.
-    if word.eq_ignore_ascii_case("rc") && reported == numbers {
+    let is_promoted_candidate = label.eq_ignore_ascii_case("rc") && reported == numbers;
+    if reported == pin || is_promoted_candidate {
         return true;
     }
-    if reported == pin || PRE_RELEASES.iter().any(|known| known.eq_ignore_ascii_case(word)) {
-        return reported == pin;
+    if PRE_RELEASES.iter().any(|pre_release| pre_release.eq_ignore_ascii_case(label)) {
+        return false;
     }
-    let is_line = numbers.split('.').count() < 3;
+    let is_release_line = numbers.split('.').count() < 3;
     let rest = reported.strip_prefix(numbers);
-    rest.is_some_and(|rest| rest.is_empty() || (is_line && rest.starts_with('.')))
+    rest.is_some_and(|rest| rest.is_empty() || (is_release_line && rest.starts_with('.')))
 }
 
-/// How much of a pin is in a range. Two numbers are a release line of a broker, but one release of
-/// PostgreSQL.
-pub(crate) fn coverage(range: &VersionRange, server: ServerKind, pin: &str) -> Coverage {
+/// How many of a pin's versions are in a range. Two numbers are a release line of a broker, but one
+/// release of PostgreSQL.
+pub(crate) fn coverage(range: &VersionRange, server: ServerKind, pin: &str) -> RangeCoverage {
     let numbers = version(pin).split('-').next().unwrap_or_default();
     if server == ServerKind::Postgres || numbers.split('.').count() != 2 {
-        return range.covers(numbers);
+        return range.coverage_of(numbers);
     }
-    let has = |patch: u32| range.admits(&format!("{numbers}.{patch}")) == Some(true);
-    if has(0) && has(u32::MAX) {
-        Coverage::All
+    let has_patch = |patch: u32| range.contains(&format!("{numbers}.{patch}")) == Some(true);
+    if has_patch(0) && has_patch(u32::MAX) {
+        RangeCoverage::All
     } else if numbers.parse::<VersionRange>().is_ok_and(|line| range.overlaps(&line)) {
-        Coverage::Part
+        RangeCoverage::Part
     } else {
-        Coverage::Nothing
+        RangeCoverage::Nothing
     }
 }
 
@@ -95,17 +100,17 @@ mod tests {
     fn the_version_comes_from_the_tag_or_precedes_the_image() {
         let digest = format!("sha256:{}", "0".repeat(64));
         let full = format!("localhost:5000/kafka:4.3.1@{digest}");
-        assert_eq!(with_image(&full), Some(("4.3.1", full.as_str())));
-        assert_eq!(with_image("4.3=acme/stream:9"), Some(("4.3", "acme/stream:9")));
+        assert_eq!(split_version_and_image(&full), Some(("4.3.1", full.as_str())));
+        assert_eq!(split_version_and_image("4.3=acme/stream:9"), Some(("4.3", "acme/stream:9")));
         let untagged = format!("kafka@{digest}");
         for text in ["4.3.1", "kafka:latest", "localhost:5000/kafka", "4.3=", untagged.as_str()] {
-            assert_eq!(with_image(text), None, "{text}");
+            assert_eq!(split_version_and_image(text), None, "{text}");
         }
     }
 
     #[test]
     fn a_label_is_ignored_but_a_pre_release_is_not() {
-        for (pin, same, other) in [
+        for (pin, matching, different) in [
             ("4.3", "4.3.1", "4.30.1"),
             ("4.3.1", "4.3.1", "4.3.10"),
             ("4.3.1", "4.3.1", "4.3.1.2"),
@@ -116,7 +121,7 @@ mod tests {
             ("5.0.0-M1", "5.0.0-M1", "5.0.0"),
             ("4.4.0-SNAPSHOT", "4.4.0-SNAPSHOT", "4.4.0"),
         ] {
-            assert!(matches(same, pin) && !matches(other, pin), "{pin}");
+            assert!(matches(matching, pin) && !matches(different, pin), "{pin}");
         }
     }
 
@@ -124,8 +129,8 @@ mod tests {
     fn a_release_candidate_may_report_its_final_version() {
         for pin in ["4.4.0-rc0", "4.4.0-rc12", "4.4.0-RC1", "4.4.0-rc.1"] {
             assert!(matches("4.4.0", pin) && matches(pin, pin), "{pin}");
-            for other in ["4.4.1", "4.4.0.1", "4.4", "4.4.0-rc2", "4.4.0-SNAPSHOT"] {
-                assert!(!matches(other, pin), "{other} for {pin}");
+            for reported in ["4.4.1", "4.4.0.1", "4.4", "4.4.0-rc2", "4.4.0-SNAPSHOT"] {
+                assert!(!matches(reported, pin), "{reported} for {pin}");
             }
         }
     }
@@ -133,11 +138,11 @@ mod tests {
     #[test]
     fn a_release_line_can_be_partly_in_a_range() {
         for (range, server, pin, expected) in [
-            ("<4.3.1", ServerKind::Kafka, "4.3", Coverage::Part),
-            ("=4.3.1", ServerKind::Kafka, "4.3", Coverage::Part),
-            ("<=4.3", ServerKind::Kafka, "acme/kafka:4.3", Coverage::All),
-            (">4.3", ServerKind::Kafka, "4.3", Coverage::Nothing),
-            (">=17.5", ServerKind::Postgres, "17-alpine3.22", Coverage::Part),
+            ("<4.3.1", ServerKind::Kafka, "4.3", RangeCoverage::Part),
+            ("=4.3.1", ServerKind::Kafka, "4.3", RangeCoverage::Part),
+            ("<=4.3", ServerKind::Kafka, "acme/kafka:4.3", RangeCoverage::All),
+            (">4.3", ServerKind::Kafka, "4.3", RangeCoverage::Nothing),
+            (">=17.5", ServerKind::Postgres, "17-alpine3.22", RangeCoverage::Part),
         ] {
             let range: VersionRange = range.parse().expect("a range");
             assert_eq!(coverage(&range, server, pin), expected, "{pin} in {range}");

@@ -1,7 +1,8 @@
 //! Checks parsed files against the rules of the language and the delivery contract.
 
 pub(super) mod lint;
-pub mod machinery;
+mod location;
 pub mod rule;
-pub(super) mod scene;
+pub mod unsupported;
 pub(super) mod validate;
+pub(super) mod validator;

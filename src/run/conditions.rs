@@ -1,0 +1,213 @@
+//! Evaluates the conditions that end a phase (`until`).
+
+use std::time::Instant;
+
+use super::context::UnitContext;
+use super::waiting::{self, backlog_is_empty, has_exited};
+use super::{outbox, subjects};
+use crate::env::EnvError;
+use crate::names::{Role, TopicRole};
+use crate::suite::model::PhaseEndCondition;
+use crate::suite::outbox::applications;
+use crate::wait::{self, PollOutcome};
+
+/// Waits for a phase's condition. One that stays unmet is recorded, and left to the verdict.
+pub(super) async fn wait_for(context: &UnitContext, phase: &str, condition: &PhaseEndCondition) {
+    let started = Instant::now();
+    let poll = || evaluate(context, condition, started);
+    let explain = |waited| subjects::of_role(context, Role::Consumer).explain_timeout(waited);
+    waiting::record_wait(context, phase, condition, poll, explain).await;
+}
+
+async fn evaluate(
+    context: &UnitContext,
+    condition: &PhaseEndCondition,
+    started: Instant,
+) -> PollOutcome<()> {
+    match condition {
+        PhaseEndCondition::Drained => both(faults_done(context), drained(context).await),
+        PhaseEndCondition::DeadLettered => dead_lettered(context).await,
+        PhaseEndCondition::DeadLetterRefused => dlq_publish_failed(context).await,
+        PhaseEndCondition::Redriven => both(faults_done(context), redriven(context).await),
+        PhaseEndCondition::Acknowledged(topic) => {
+            both(faults_done(context), acknowledged(context, *topic).await)
+        }
+        PhaseEndCondition::Assigned(worker) => {
+            subjects::of_worker(context, worker).is_assigned(worker)
+        }
+        PhaseEndCondition::Forgotten(destination) => forgotten(context, destination).await,
+        PhaseEndCondition::Exited(worker) => {
+            both(has_restarted(context, worker), has_exited(context, worker))
+        }
+        PhaseEndCondition::Relayed(application) => {
+            both(has_restarted(context, application), relayed(context, application).await)
+        }
+        PhaseEndCondition::AfterMs(ms) => {
+            // A planned wait is not a stall.
+            context.deadline.note_progress();
+            let elapsed = started.elapsed().as_millis();
+            PollOutcome::when(elapsed >= u128::from(*ms), || {
+                format!("{elapsed} of {ms} ms have passed")
+            })
+        }
+        PhaseEndCondition::FaultsDone => faults_done(context),
+        PhaseEndCondition::Triggered(fault) => {
+            PollOutcome::when(context.progress().is_triggered(fault), || {
+                format!("{fault} has not been triggered")
+            })
+        }
+    }
+}
+
+fn both(first: PollOutcome<()>, second: PollOutcome<()>) -> PollOutcome<()> {
+    match (first, second) {
+        (PollOutcome::NotYet(first), PollOutcome::NotYet(second)) => {
+            PollOutcome::NotYet(format!("{first}; {second}"))
+        }
+        (PollOutcome::Done(()), outcome) | (outcome, PollOutcome::Done(())) => outcome,
+    }
+}
+
+/// Whether the faults that started workers can trigger have finished.
+fn faults_done(context: &UnitContext) -> PollOutcome<()> {
+    let progress = context.progress();
+    // An idle consumer sends no more frames, so a fault that was not triggered never will be.
+    let is_idle = subjects::of_role(context, Role::Consumer).is_idle();
+    let pending: Vec<&str> = context
+        .unit
+        .faults
+        .iter()
+        .filter(|fault| fault.triggering_worker().is_some_and(|worker| context.was_started(worker)))
+        .map(|fault| fault.id())
+        .filter(|id| !progress.is_fault_finished(id) && (!is_idle || progress.is_triggered(id)))
+        .collect();
+    PollOutcome::when(pending.is_empty(), || {
+        format!("faults still pending: {}", pending.join(", "))
+    })
+}
+
+async fn dlq_publish_failed(context: &UnitContext) -> PollOutcome<()> {
+    let consumer = subjects::of_role(context, Role::Consumer);
+    // A service reports no publishes. One that has given up on the DLQ has drained the source.
+    let has_failed = context.progress().has_dlq_publish_failed()
+        || consumer.has_attempted_dlq_publish()
+        || !consumer.reports_progress() && matches!(drained(context).await, PollOutcome::Done(()));
+    PollOutcome::when(has_failed, || "no DLQ publish has been rejected")
+}
+
+/// Whether every fault that has ended a process of this worker has also restarted it.
+fn has_restarted(context: &UnitContext, worker: &str) -> PollOutcome<()> {
+    let progress = context.progress();
+    for fault in &context.unit.faults {
+        let id = fault.id();
+        let restarts_it = fault.restarted_worker() == Some(worker);
+        if restarts_it && progress.is_triggered(id) && !progress.is_fault_finished(id) {
+            return PollOutcome::NotYet(format!("{worker} has not yet restarted after {id}"));
+        }
+    }
+    PollOutcome::Done(())
+}
+
+/// Whether everything is published, and no group or subscription has a backlog.
+async fn drained(context: &UnitContext) -> PollOutcome<()> {
+    match published(context).await {
+        PollOutcome::Done(()) => acknowledged(context, TopicRole::Source).await,
+        not_yet => not_yet,
+    }
+}
+
+/// Whether the broker has acknowledged every publish. An application may reject an event or crash
+/// on it, so its outbox counts instead of the workload.
+async fn published(context: &UnitContext) -> PollOutcome<()> {
+    if applications(&context.unit.workers).next().is_some() {
+        return outbox::all_published(context).await;
+    }
+    subjects::of_role(context, Role::Producer).has_published()
+}
+
+async fn relayed(context: &UnitContext, application: &str) -> PollOutcome<()> {
+    match outbox::is_published(context, application).await {
+        PollOutcome::Done(()) => acknowledged(context, TopicRole::Source).await,
+        not_yet => not_yet,
+    }
+}
+
+async fn redriven(context: &UnitContext) -> PollOutcome<()> {
+    match acknowledged(context, TopicRole::DeadLetter).await {
+        PollOutcome::Done(()) => drained(context).await,
+        not_yet => not_yet,
+    }
+}
+
+/// Whether every reader of a topic has acknowledged all of its messages.
+async fn acknowledged(context: &UnitContext, topic: TopicRole) -> PollOutcome<()> {
+    if topic == TopicRole::DeadLetter {
+        return subjects::of_role(context, Role::Redriver).has_redriven().await;
+    }
+    let consumer = subjects::of_role(context, Role::Consumer);
+    for (destination, group) in &context.names.destinations {
+        if let PollOutcome::NotYet(observation) = consumer.has_consumed(destination, group).await {
+            return PollOutcome::NotYet(observation);
+        }
+    }
+    // The retry topic comes last: a client publishes to it before it acknowledges the source.
+    match context.retry_destination() {
+        Some((destination, group)) => {
+            backlog_is_empty(context, TopicRole::Retry, &destination, &group).await
+        }
+        None => PollOutcome::Done(()),
+    }
+}
+
+/// Whether the broker no longer has a group's committed offsets or a subscription's cursor.
+async fn forgotten(context: &UnitContext, destination: &str) -> PollOutcome<()> {
+    let Some(group) = context.names.destinations.get(destination) else {
+        return PollOutcome::NotYet(format!(
+            "`{destination}` is not listed in `topology.destinations`"
+        ));
+    };
+    match context.broker.cursor(&context.names, TopicRole::Source, group).await {
+        Ok(cursor) if cursor.has_no_state() => PollOutcome::Done(()),
+        Ok(_) => PollOutcome::NotYet(format!(
+            "the broker still has a committed offset or cursor for {destination}"
+        )),
+        Err(error) => PollOutcome::NotYet(error.to_string()),
+    }
+}
+
+/// Whether the DLQ has as many messages as there are poison events, and the source is drained.
+async fn dead_lettered(context: &UnitContext) -> PollOutcome<()> {
+    let last_ordinal = context.progress().feed.last_ordinal(&context.unit);
+    let poison = context.unit.workload.poison.iter();
+    let expected = poison.filter(|ordinal| **ordinal <= last_ordinal).count() as u64;
+    match context.broker.counts(&context.names, TopicRole::DeadLetter).await {
+        Ok(counts) if counts.messages_in.unwrap_or(0) >= expected => drained(context).await,
+        Ok(counts) => PollOutcome::NotYet(match counts.messages_in {
+            Some(count) => format!("{count} of {expected} dead letters"),
+            None => format!("no DLQ message count is available, expected {expected}"),
+        }),
+        Err(error) => PollOutcome::NotYet(error.to_string()),
+    }
+}
+
+/// Waits for an empty backlog if the scenario requires one. Fails if the unit is halted.
+pub(super) async fn wait_for_backlog(context: &UnitContext) -> Result<String, EnvError> {
+    if let Some(reason) = context.progress().halt_reason() {
+        return Err(EnvError::new("the scenario was stopped early", reason));
+    }
+    if !context.unit.scope.drained {
+        return Ok(String::from("the scenario does not require an empty backlog"));
+    }
+    let poll = || async {
+        if let Some(reason) = context.progress().halt_reason() {
+            return PollOutcome::Done(Err(EnvError::new("stopped early", reason)));
+        }
+        match drained(context).await {
+            PollOutcome::Done(()) => PollOutcome::Done(Ok(String::from("drained"))),
+            PollOutcome::NotYet(observation) => PollOutcome::NotYet(observation),
+        }
+    };
+    wait::until("the backlog to drain", context.deadline.clone(), context.poll_interval(), poll)
+        .await
+        .map_err(|timeout| EnvError::new("settle", timeout))?
+}

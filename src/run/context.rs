@@ -1,0 +1,321 @@
+//! Everything that one running unit works with: its servers, topic names, database, processes and
+//! progress. Each unit has its own context, and only the servers are shared between units.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::time::{Duration, Instant};
+
+use tokio::sync::mpsc::UnboundedSender;
+use tokio::task::JoinSet;
+
+use super::progress::UnitProgress;
+use super::proxies::UnitProxies;
+use super::servers::Server;
+use super::{ProgressSender, admission, feed, workload};
+use crate::brokers::{Broker, UnitNames};
+use crate::checks::Pin;
+use crate::effects::EffectSource;
+use crate::effects::payment_provider::PaymentProvider;
+use crate::effects::postgres::UnitDatabase;
+use crate::effects::postgres::source::PostgresTables;
+use crate::effects::topics::Topics;
+use crate::env::EnvError;
+use crate::evidence::event::{Event, Exit, Process};
+use crate::evidence::{History, Recorder};
+use crate::names::{BrokerKind, Cause, Role, TopicRole};
+use crate::plan::Unit;
+use crate::process::sockets::SocketTable;
+use crate::process::spawner::{ProcessSpec, Spawner};
+use crate::suite::model::WorkerSpec;
+use crate::wait::{self, Deadline, PollOutcome};
+use crate::wire::Frame;
+use crate::workers::live::{LiveWorker, WorkerMessage};
+
+/// The interval for conditions that can be checked without a request to a server.
+pub(super) const LOCAL_POLL_INTERVAL: Duration = Duration::from_millis(5);
+
+/// The standard ports of PostgreSQL, Pulsar and Kafka.
+const SERVER_PORTS: [u16; 3] = [5432, 6650, 9092];
+
+/// A built worker, with the capabilities that its manifest lists for the unit's broker.
+#[derive(Debug, Clone)]
+pub struct WorkerBuild {
+    pub program: ProcessSpec,
+    pub capabilities: BTreeSet<String>,
+}
+
+/// The resources and state of a running unit. Faults use it through the traits in `faults::target`.
+pub struct UnitContext {
+    /// The unit as it was planned.
+    pub unit: Unit,
+    /// A short id such as `u003`, which is unique in the run and valid in any name.
+    pub short: String,
+    /// The tag that identifies the unit's processes. It contains the run id and the short id.
+    pub mark: String,
+    /// Writes the unit's history.
+    pub recorder: Recorder,
+    /// The broker's server.
+    pub server: Arc<Server>,
+    /// The PostgreSQL server.
+    pub database: Arc<Server>,
+    /// The runner's own client for the broker.
+    pub broker: Arc<dyn Broker>,
+    /// The names of the unit's topics and groups.
+    pub names: UnitNames,
+    /// The runner's own connection to the unit's schema or database.
+    pub ledger: UnitDatabase,
+    /// The fake payment provider, if the scenario has one.
+    pub provider: Option<PaymentProvider>,
+    /// The built workers, by manifest name.
+    pub hired: BTreeMap<String, WorkerBuild>,
+    /// Starts the unit's processes.
+    pub spawner: Spawner,
+    /// The progress of the unit's processes, events and faults.
+    pub board: UnitProgress,
+    /// The folder for the logs of the unit's processes.
+    pub logs: PathBuf,
+    /// Sends progress events to the terminal.
+    pub notices: ProgressSender,
+    /// Sends the workers' messages to the dispatcher.
+    pub said: UnboundedSender<WorkerMessage>,
+    /// The time limit of the scenario, which progress extends.
+    pub deadline: Deadline,
+    /// Every process that was started, including those that have exited.
+    pub live: Mutex<BTreeMap<Process, Arc<LiveWorker>>>,
+    /// The unit's proxied connections. If it needs them, they are set before any worker starts.
+    pub lanes: OnceLock<UnitProxies>,
+    /// Background tasks, such as fault injections, that run in parallel with the phases.
+    pub strikes: Mutex<JoinSet<()>>,
+}
+
+impl UnitContext {
+    pub(super) fn progress(&self) -> &UnitProgress {
+        &self.board
+    }
+
+    pub(super) fn postgres(&self) -> &UnitDatabase {
+        &self.ledger
+    }
+
+    /// `None` if nothing needs to see or disrupt the unit's connections.
+    pub(super) fn proxies(&self) -> Option<&UnitProxies> {
+        self.lanes.get()
+    }
+
+    fn lock_processes(&self) -> MutexGuard<'_, BTreeMap<Process, Arc<LiveWorker>>> {
+        self.live.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn effect_sources(&self) -> Vec<Box<dyn EffectSource + '_>> {
+        let unit = &self.unit;
+        vec![
+            Box::new(PostgresTables { unit, database: self.postgres(), migrator: self }),
+            Box::new(Topics { unit, broker: self.broker.as_ref(), names: &self.names }),
+        ]
+    }
+
+    /// The global records of the fault-free runs that the unit is compared with.
+    pub(super) fn fault_free_runs(&self) -> Vec<History> {
+        let out = self.logs.ancestors().nth(2).unwrap_or(&self.logs);
+        admission::fault_free_runs(&self.unit, out)
+    }
+
+    /// The address of the broker's proxy.
+    pub(super) fn broker_url(&self) -> String {
+        let port = self.server.first_node().link.port();
+        match self.unit.broker {
+            BrokerKind::Kafka => format!("127.0.0.1:{port}"),
+            BrokerKind::Pulsar => format!("pulsar://127.0.0.1:{port}"),
+        }
+    }
+
+    /// The file with the redacted stderr of a process.
+    pub(super) fn stderr_path(&self, process: &Process) -> PathBuf {
+        self.logs.join(format!("{}-{}.stderr", process.worker, process.incarnation))
+    }
+
+    /// The workload events that a frame refers to.
+    pub(super) fn planned_events(&self, frame: &Frame) -> Vec<String> {
+        let is_planned = |event: &&String| workload::is_planned(event, self.unit.workload.events);
+        frame.events.iter().filter(is_planned).cloned().collect()
+    }
+
+    /// The scenario's topics, in the order in which they are read.
+    pub fn topics(&self) -> Vec<TopicRole> {
+        let dlq = self.unit.topology.dead_letter.is_some().then_some(TopicRole::DeadLetter);
+        let retry_topic = self.unit.retry_topic_destination().map(|_| TopicRole::Retry);
+        [TopicRole::Source].into_iter().chain(dlq).chain(retry_topic).collect()
+    }
+
+    /// The destination whose consumers use the retry topic, and its subscription on the broker.
+    pub fn retry_destination(&self) -> Option<(String, String)> {
+        let destination = self.unit.retry_topic_destination()?;
+        let subscription = self.names.destinations.get(destination)?;
+        Some((destination.to_owned(), subscription.clone()))
+    }
+
+    /// The interval for polling servers. In a long wait, frequent polls take CPU from the workers.
+    pub(super) fn poll_interval(&self) -> Duration {
+        if workload::is_large(&self.unit) {
+            return Duration::from_secs(1);
+        }
+        let is_long = self.unit.state_check().is_some() || feed::is_streamed(&self.unit);
+        Duration::from_millis(if is_long { 200 } else { 20 })
+    }
+
+    /// Starts a background task, which is aborted when the unit ends.
+    pub fn spawn<F>(self: &Arc<Self>, task: impl FnOnce(Arc<Self>) -> F)
+    where
+        F: Future<Output = ()> + Send + 'static,
+    {
+        let future = task(Arc::clone(self));
+        self.strikes.lock().unwrap_or_else(PoisonError::into_inner).spawn(future);
+    }
+
+    /// Aborts the background tasks, which would otherwise keep the context alive forever.
+    pub fn abort_tasks(&self) {
+        drop(std::mem::take(&mut *self.strikes.lock().unwrap_or_else(PoisonError::into_inner)));
+    }
+
+    /// Records how many connections of each worker go through a proxy, and which ones do not.
+    pub fn record_sockets_of(&self, workers: &[Arc<LiveWorker>], reason: &str) {
+        let nodes = self.server.nodes.iter().chain(&self.database.nodes);
+        let mut proxy_ports: Vec<u16> = nodes.clone().flat_map(|node| node.proxy_ports()).collect();
+        for program in self.unit.programs() {
+            proxy_ports.extend(program.broker_port.into_iter().chain(program.database_port));
+        }
+        proxy_ports.extend(self.provider.as_ref().map(PaymentProvider::port));
+        let mut published_ports: Vec<u16> = Vec::new();
+        for container in nodes.flat_map(|node| node.containers()) {
+            published_ports.extend(container.spec().ports.iter().map(|(host_port, _)| *host_port));
+        }
+        let is_local_port = |remote: &SocketAddr, ports: &[u16]| {
+            remote.ip().is_loopback() && ports.contains(&remote.port())
+        };
+        let socket_table = SocketTable::read();
+        for worker in workers {
+            let sockets = worker.pids().into_iter().flat_map(|pid| socket_table.sockets_of(pid));
+            let remotes = sockets.map(|socket| socket.remote);
+            let (proxied, mut direct): (Vec<SocketAddr>, Vec<SocketAddr>) =
+                remotes.partition(|remote| is_local_port(remote, &proxy_ports));
+            // A service may also connect to other systems, such as a cache.
+            if self.worker_spec(&worker.process).is_some_and(|spec| spec.program.is_some()) {
+                direct.retain(|remote| {
+                    SERVER_PORTS.contains(&remote.port()) || is_local_port(remote, &published_ports)
+                });
+            }
+            self.recorder.record(Event::Sockets {
+                why: reason.to_owned(),
+                process: worker.process.clone(),
+                through_links: u32::try_from(proxied.len()).unwrap_or(u32::MAX),
+                direct: direct.iter().map(ToString::to_string).collect(),
+            });
+        }
+    }
+
+    /// A process that was started, even if it has exited.
+    pub fn started_process(&self, process: &Process) -> Option<Arc<LiveWorker>> {
+        self.lock_processes().get(process).cloned()
+    }
+
+    pub fn started_processes(&self) -> Vec<Arc<LiveWorker>> {
+        self.lock_processes().values().cloned().collect()
+    }
+
+    /// The processes that have not been reaped yet.
+    pub fn running_processes(&self) -> Vec<Arc<LiveWorker>> {
+        let is_running =
+            |worker: &&Arc<LiveWorker>| self.progress().exit_status(&worker.process).is_none();
+        self.lock_processes().values().filter(is_running).cloned().collect()
+    }
+
+    /// The running processes of one worker.
+    pub(super) fn running_instances(&self, worker: &str) -> Vec<Process> {
+        let running = self.running_processes().into_iter().map(|running| running.process.clone());
+        running.filter(|process| self.worker_name(process) == worker).collect()
+    }
+
+    /// Whether any process of a worker was started.
+    pub fn was_started(&self, worker: &str) -> bool {
+        self.lock_processes().keys().any(|process| self.worker_name(process) == worker)
+    }
+
+    /// The incarnation number for the next start of a worker's n-th instance.
+    pub fn next_incarnation(&self, worker: &str, ordinal: u32) -> u32 {
+        let is_single = self.unit.workers.get(worker).is_none_or(|spec| spec.count == 1);
+        let instance = if is_single { worker.to_owned() } else { format!("{worker}-{ordinal}") };
+        let starts = self.lock_processes().keys().filter(|key| key.worker == instance).count();
+        u32::try_from(starts).unwrap_or(u32::MAX - 1) + 1
+    }
+
+    /// The scenario's name for the worker of a process, without the number of the instance.
+    pub fn worker_name<'a>(&'a self, process: &'a Process) -> &'a str {
+        if self.unit.workers.contains_key(&process.worker) {
+            return &process.worker;
+        }
+        process.worker.rsplit_once('-').map_or(&process.worker, |(name, _)| name)
+    }
+
+    pub fn worker_spec(&self, process: &Process) -> Option<&WorkerSpec> {
+        self.unit.workers.get(self.worker_name(process))
+    }
+
+    pub fn worker_build(&self, worker: &WorkerSpec) -> &WorkerBuild {
+        &self.hired[self.unit.manifest_name_for(worker)]
+    }
+
+    pub fn role(&self, process: &Process) -> Option<Role> {
+        self.worker_spec(process).map(|spec| spec.role)
+    }
+
+    /// The version of the client library that a process must have loaded.
+    pub fn client_pin(&self, process: &Process) -> String {
+        let pin = Pin::for_process(&self.unit.scope.pins, process, self.role(process));
+        pin.map(|pin| pin.version.clone()).unwrap_or_default()
+    }
+
+    /// Waits until a process can be signalled. It can send frames before its start has returned.
+    pub(super) async fn wait_until_registered(&self, process: &Process) {
+        let condition = "the start of a program";
+        // After a timeout, the fault reports that it cannot signal the process.
+        let _ = wait::until(condition, self.deadline.clone(), LOCAL_POLL_INTERVAL, || async {
+            PollOutcome::when(self.started_process(process).is_some(), String::new)
+        })
+        .await;
+    }
+
+    /// Waits until a process has been reaped.
+    pub async fn wait_for_exit(
+        &self,
+        process: &Process,
+        deadline: Instant,
+    ) -> Result<Exit, EnvError> {
+        let condition = format!("{process} to exit");
+        wait::until(&condition, deadline, LOCAL_POLL_INTERVAL, || async {
+            match self.progress().exit_status(process) {
+                Some(exit) => PollOutcome::Done(exit),
+                None => PollOutcome::NotYet(String::from("the process is still running")),
+            }
+        })
+        .await
+        .map_err(|error| EnvError::new("worker", error))
+    }
+}
+
+/// Ends the scenario early, and records why its evidence is incomplete.
+pub fn abort(context: &UnitContext, cause: Cause, place: &str, detail: String) {
+    context.progress().halt(format!("{place}: {detail}"));
+    context.recorder.record(Event::Trouble { cause, place: place.to_owned(), detail });
+}
+
+/// Counts a delivery, and halts the unit at its delivery cap, which ends endless redelivery.
+pub fn count_delivery(context: &UnitContext, process: Process, event: &str) {
+    let deliveries = context.progress().note_received(event, process);
+    let cap = context.unit.limits.deliveries;
+    if deliveries > cap && context.progress().halt_reason().is_none() {
+        context.recorder.record(Event::CapReached { deliveries, cap });
+        context.progress().halt("the delivery cap was reached");
+    }
+}

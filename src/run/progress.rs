@@ -1,0 +1,95 @@
+//! The in-memory state of a running unit: its processes, events, faults and phases.
+//!
+//! The runner uses it to decide what to do next. It is not evidence: checks read only the history.
+
+mod events;
+mod faults;
+mod positions;
+mod processes;
+
+use std::collections::BTreeSet;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+pub(super) const SIGKILL: i32 = 9;
+
+/// The result of a handler's arrival at a barrier.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum BarrierArrival {
+    /// It is the first handler to pause there.
+    First,
+    /// Other handlers are already paused there.
+    Later,
+    /// The barrier pauses no more handlers.
+    Closed,
+}
+
+/// How many events have reached each stage.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct EventCounts {
+    pub(crate) confirmed: u64,
+    pub(crate) received: u64,
+    /// This and `acknowledged` are sampled, and summed over the destinations.
+    pub(crate) effects: u64,
+    pub(crate) acknowledged: u64,
+}
+
+/// Shared by the tasks of one unit. Most of its methods are in the submodules.
+#[derive(Debug, Default)]
+pub struct UnitProgress {
+    pub(super) feed: super::feed::WorkloadFeed,
+    state: Mutex<State>,
+    pub(super) supervisor: super::supervisor_state::SupervisorState,
+    pub(super) chaos: super::triggers::chaos::ChaosState,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    events: events::EventTable,
+    processes: processes::ProcessTable,
+    faults: faults::FaultTable,
+    sampled_effects: u64,
+    sampled_acks: u64,
+    begun_phases: BTreeSet<String>,
+    halt_reason: Option<String>,
+}
+
+impl UnitProgress {
+    fn lock(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn event_counts(&self) -> EventCounts {
+        let state = self.lock();
+        EventCounts {
+            confirmed: state.events.confirmed.into(),
+            received: state.events.received.into(),
+            effects: state.sampled_effects,
+            acknowledged: state.sampled_acks,
+        }
+    }
+
+    pub(super) fn note_sampled(&self, effects: u64, acknowledged: u64) {
+        let mut state = self.lock();
+        state.sampled_effects = effects;
+        state.sampled_acks = acknowledged;
+    }
+
+    pub fn note_phase(&self, name: &str) {
+        let mut state = self.lock();
+        state.begun_phases.insert(name.to_owned());
+        state.events.current_phase += 1;
+    }
+
+    pub fn has_phase_begun(&self, name: &str) -> bool {
+        self.lock().begun_phases.contains(name)
+    }
+
+    /// Ends the scenario early. Only the first reason is kept.
+    pub fn halt(&self, reason: impl Into<String>) {
+        self.lock().halt_reason.get_or_insert(reason.into());
+    }
+
+    pub fn halt_reason(&self) -> Option<String> {
+        self.lock().halt_reason.clone()
+    }
+}

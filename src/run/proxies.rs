@@ -1,0 +1,253 @@
+//! Connects a unit to the proxies in front of its servers: identifies its connections, and passes
+//! their frames to the triggers and the subjects.
+
+use std::collections::BTreeSet;
+use std::sync::{Arc, Weak};
+
+use async_trait::async_trait;
+
+use super::context::UnitContext;
+use super::frame_buffer::FrameBuffer;
+use super::subjects::{self, service};
+use super::triggers::{chaos, frame};
+use super::workload;
+use crate::checks::ExtraEvidence;
+use crate::env::TrafficCounters;
+use crate::evidence::Recorder;
+use crate::evidence::event::{Event, ObservedFrame, Process};
+use crate::faults::target::Progress;
+use crate::names::{Role, ServerKind};
+use crate::process::sockets::SocketOwner;
+use crate::proxy::{
+    ConnectionScope, FrameInjection, NetworkCondition, ProxyHooks, RateLimit, UnitConnections,
+};
+use crate::spec::FaultSpec;
+use crate::spec::cut::{NetworkFault, ServerRole};
+use crate::wire::{self, Direction, Frame, FrameSummary, Resource};
+
+/// A unit's proxied connections to its broker and its database.
+#[derive(Debug)]
+pub struct UnitProxies {
+    broker: Arc<UnitConnections>,
+    database: Arc<UnitConnections>,
+    frames: FrameBuffer,
+}
+
+impl UnitProxies {
+    /// Registers the unit with both proxies, if it has faults or its traffic must be observed.
+    pub fn open(context: &Arc<UnitContext>) {
+        let unit = &context.unit;
+        let is_observed = unit.workers.values().any(|spec| spec.program.is_some())
+            || unit.records.is_some()
+            || unit.needs_evidence(ExtraEvidence::Statements);
+        if is_observed || !unit.faults.is_empty() {
+            let broker = context.server.register_unit(Box::new(UnitHooks(Arc::downgrade(context))));
+            let database =
+                context.database.register_unit(Box::new(UnitHooks(Arc::downgrade(context))));
+            let _ = context.lanes.set(Self { broker, database, frames: FrameBuffer::default() });
+        }
+    }
+
+    /// Records the frames that the proxy saw shortly before and after each fault.
+    pub fn record_frames(&self, recorder: &Recorder) {
+        for frame in self.frames.around_triggers(&recorder.triggers()) {
+            recorder.record(Event::FrameSeen(frame));
+        }
+    }
+
+    fn connections_to(&self, server: ServerRole) -> &UnitConnections {
+        match server {
+            ServerRole::Broker => &self.broker,
+            ServerRole::Database => &self.database,
+        }
+    }
+
+    /// Injects a network fault into the connections of one process, or of all.
+    pub fn cut(&self, server: ServerRole, process: Option<&Process>, how: NetworkFault) {
+        let condition = match how {
+            NetworkFault::Refused => NetworkCondition::Refused,
+            NetworkFault::Silent => NetworkCondition::Silent,
+            NetworkFault::SilentToServer => NetworkCondition::SilentTo(Direction::ToServer),
+            NetworkFault::SilentToWorker => NetworkCondition::SilentTo(Direction::ToWorker),
+            NetworkFault::HalfOpen => NetworkCondition::HalfOpen,
+            NetworkFault::Slow(bandwidth) => NetworkCondition::Slow(RateLimit {
+                bytes: bandwidth.bytes_per_s,
+                piece: bandwidth.piece_bytes,
+            }),
+        };
+        self.connections_to(server).set_condition(scope_of(process), condition);
+    }
+
+    /// Ends a network fault.
+    pub fn heal(&self, server: ServerRole, process: Option<&Process>) {
+        self.connections_to(server).set_condition(scope_of(process), NetworkCondition::Whole);
+    }
+
+    /// Closes the server side of all connections of a process, so that it seems to have crashed.
+    pub(super) fn disconnect(&self, process: &Process) {
+        for connections in [&self.broker, &self.database] {
+            connections.set_condition(scope_of(Some(process)), NetworkCondition::Parted);
+        }
+    }
+
+    /// Closes the remaining side after `disconnect`, once the process has been killed.
+    pub(super) fn close_connections(&self, process: &Process) {
+        self.heal(ServerRole::Broker, Some(process));
+        self.heal(ServerRole::Database, Some(process));
+    }
+
+    pub fn traffic(&self, server: ServerRole) -> TrafficCounters {
+        self.connections_to(server).traffic()
+    }
+}
+
+fn scope_of(process: Option<&Process>) -> ConnectionScope {
+    process.cloned().map_or(ConnectionScope::All, ConnectionScope::Of)
+}
+
+fn is_sql_statement(frame_kind: &str) -> bool {
+    let message = frame_kind.split('+').next();
+    matches!(message, Some("Begin" | "Commit" | "Execute" | "Query" | "Rollback"))
+}
+
+/// A service can connect before it is registered, so it is identified by its process tag.
+fn service_by_tag(context: &UnitContext, owner: &SocketOwner) -> Option<Process> {
+    let process_name = owner.mark.as_ref()?.strip_prefix(&context.mark)?.strip_prefix('/')?;
+    let (worker, incarnation) = process_name.rsplit_once('/')?;
+    let process = Process { worker: worker.to_owned(), incarnation: incarnation.parse().ok()? };
+    (!context.reports_progress(&process) && process.belongs_to(context.worker_name(&process)))
+        .then_some(process)
+}
+
+/// The proxies' callbacks into a unit. The proxies outlive it, and must not keep it alive.
+struct UnitHooks(Weak<UnitContext>);
+
+#[async_trait]
+impl ProxyHooks for UnitHooks {
+    fn process_of(&self, owner: &SocketOwner) -> Option<Process> {
+        let context = self.0.upgrade()?;
+        let running = context.running_processes();
+        let process = match running.iter().find(|worker| worker.owns_socket(owner)) {
+            Some(worker) => worker.process.clone(),
+            None => service_by_tag(&context, owner)?,
+        };
+        // A consumer is ready only once it asks for messages.
+        if !context.reports_progress(&process) && context.role(&process) != Some(Role::Consumer) {
+            service::note_ready(&context, &process);
+        }
+        Some(process)
+    }
+
+    fn wants(&self, server: ServerKind) -> BTreeSet<String> {
+        let Some(context) = self.0.upgrade() else { return BTreeSet::new() };
+        let unit = &context.unit;
+        let mut kinds = frame::wanted_kinds(&context, server);
+        // A service that still sends statements may have work pending.
+        let counts_statements = server == ServerKind::Postgres
+            && (unit.needs_evidence(ExtraEvidence::Statements) || unit.state_check().is_some());
+        let subjects = subjects::of_unit(&context);
+        kinds.extend(wire::frame_kinds(server).into_iter().filter(|kind| {
+            unit.records.is_some()
+                || counts_statements && is_sql_statement(kind)
+                || unit.chaos().is_some_and(|spec| chaos::frames::wants(spec, server, kind))
+                || subjects.iter().any(|subject| subject.observes(kind))
+        }));
+        kinds
+    }
+
+    fn asked_for(&self, process: &Process, resource: Resource) {
+        let Some(context) = self.0.upgrade() else { return };
+        if !context.reports_progress(process) {
+            context.progress().supervisor.note_requested(context.worker_name(process), resource);
+        }
+    }
+
+    fn watches(&self, server: ServerKind) -> bool {
+        let has_faults = |context: Arc<UnitContext>| !context.unit.faults.is_empty();
+        server != ServerKind::Postgres && self.0.upgrade().is_some_and(has_faults)
+    }
+
+    fn saw(
+        &self,
+        server: ServerKind,
+        process: &Process,
+        direction: Direction,
+        frames: Vec<FrameSummary>,
+    ) {
+        if server == ServerKind::Postgres {
+            return;
+        }
+        let Some(context) = self.0.upgrade() else { return };
+        let Some(proxies) = context.proxies() else { return };
+        for FrameSummary { kind, mut events, bytes } in frames {
+            events.retain(|event| workload::is_planned(event, context.unit.workload.events));
+            if events.is_empty() {
+                continue;
+            }
+            let frame = ObservedFrame {
+                // The buffer sets the time under its lock.
+                seen_us: 0,
+                process: process.clone(),
+                to_server: direction == Direction::ToServer,
+                frame: kind,
+                events,
+                bytes: bytes as u64,
+            };
+            proxies.frames.push(|| context.recorder.now_us(), frame);
+        }
+    }
+
+    fn strike(
+        &self,
+        server: ServerKind,
+        process: &Process,
+        frame: &Frame,
+    ) -> Option<FrameInjection> {
+        let context = self.0.upgrade()?;
+        if server == ServerKind::Postgres && is_sql_statement(&frame.kind) {
+            context.progress().note_statement(process);
+        }
+        if let Some(injection) = chaos::frames::on_frame(&context, server, process, frame) {
+            return Some(injection);
+        }
+        if context.unit.records.as_deref() == Some(context.worker_name(process)) {
+            record_frame(&context, server, process, frame);
+        }
+        let injection = frame::on_frame(&context, server, process, frame);
+        if injection.is_none() {
+            subjects::of_process(&context, process).observe_frame(process, frame);
+        }
+        injection
+    }
+
+    async fn hold(&self, injection: &FrameInjection, process: &Process, frame: &Frame) {
+        let Some(context) = self.0.upgrade() else { return };
+        match suite_fault(&context, injection) {
+            Some(fault) => frame::on_held(&context, fault, process, frame).await,
+            None => chaos::frames::on_held(&context, injection).await,
+        }
+    }
+
+    fn struck(&self, injection: FrameInjection, process: &Process, frame: &Frame, copies: u32) {
+        let Some(context) = self.0.upgrade() else { return };
+        match suite_fault(&context, &injection).cloned() {
+            Some(fault) => frame::on_applied(&context, fault, process.clone(), frame, copies),
+            None => chaos::frames::on_applied(&context, injection, process, frame, copies),
+        }
+    }
+}
+
+/// The fault that an injection belongs to, or `None` for a step of a chaos schedule.
+fn suite_fault<'a>(context: &'a UnitContext, injection: &FrameInjection) -> Option<&'a FaultSpec> {
+    context.unit.faults.iter().find(|fault| fault.id() == injection.fault)
+}
+
+/// Records a frame, unless it is background traffic that refers to no event.
+fn record_frame(context: &UnitContext, server: ServerKind, process: &Process, frame: &Frame) {
+    let events = context.planned_events(frame);
+    if events.is_empty() && wire::is_background(server, &frame.kind) {
+        return;
+    }
+    let frame = frame.kind.clone();
+    context.recorder.record(Event::FramePassed { process: process.clone(), server, frame, events });
+}

@@ -1,0 +1,202 @@
+//! Records the state of the database and the broker, after each phase and at the end of a unit.
+
+use super::context::{UnitContext, abort};
+use super::node::Node;
+use super::workload;
+use crate::brokers::BrokerError;
+use crate::checks::ExtraEvidence;
+use crate::effects::postgres::handler_tables::InboxFilter;
+use crate::env::EnvError;
+use crate::evidence::Recorder;
+use crate::evidence::event::{Event, LogEntry, ReadKind};
+use crate::names::{Cause, TopicRole};
+use crate::spec::FaultSpec;
+use crate::suite::model::Phase;
+
+/// Records the audit table at the end of a phase, if a check needs it.
+pub(super) async fn record_audit(context: &UnitContext, phase: &str) -> Result<(), EnvError> {
+    if !context.unit.needs_evidence(ExtraEvidence::AuditAfter(phase)) {
+        return Ok(());
+    }
+    let rows = read_audit(context, ReadKind::During).await?.len() as u64;
+    context.recorder.record(Event::AuditRead { after: phase.to_owned(), rows });
+    Ok(())
+}
+
+/// Records the settings, committed offsets and messages of the topics at the end of a phase.
+pub(super) async fn record_broker_state(
+    context: &UnitContext,
+    phase: &Phase,
+) -> Result<(), EnvError> {
+    let unit = &context.unit;
+    // A compacted topic may drop messages, so the broker must confirm that it is compacted.
+    let needs_settings =
+        unit.needs_evidence(ExtraEvidence::Settings) || unit.topology.is_compacted();
+    if needs_settings {
+        let values =
+            context.broker.settings(&context.names, &unit.topology).await.map_err(read_error)?;
+        context.recorder.record(Event::Settings { values });
+    }
+    // The final read follows the last phase, and finds the same log unless something deletes it.
+    let skips_source_log = workload::is_large(unit)
+        && unit.phases.last().is_some_and(|last| last.name == phase.name)
+        && !needs_settings
+        && !unit.faults.iter().any(|fault| matches!(fault, FaultSpec::Admin(_)));
+    for topic in context.topics() {
+        if skips_source_log && topic == TopicRole::Source {
+            read_summary(context, topic, ReadKind::During).await?;
+        } else {
+            read_topic(context, topic, ReadKind::During).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Measures the cost of looking up whether each event was processed, if a check compares it.
+pub(super) async fn record_lookups(context: &UnitContext) -> Result<(), EnvError> {
+    if !context.unit.needs_evidence(ExtraEvidence::Lookups) {
+        return Ok(());
+    }
+    for destination in context.names.destinations.keys() {
+        for event in (1..=context.unit.workload.events).map(workload::event_id) {
+            let (pages, log_rows) = context.postgres().measure_lookup(&event, destination).await?;
+            let destination = destination.clone();
+            context.recorder.record(Event::LookedUp { event, destination, pages, log_rows });
+        }
+    }
+    Ok(())
+}
+
+pub(super) async fn record_handler_state(context: &UnitContext) -> Result<(), EnvError> {
+    for (process, sent) in context.progress().statements() {
+        context.recorder.record(Event::Statements { process, sent });
+    }
+    let reads_whole_inbox =
+        context.unit.needs_evidence(ExtraEvidence::Inbox) || !workload::is_large(&context.unit);
+    let inbox = if reads_whole_inbox { InboxFilter::All } else { InboxFilter::Superseded };
+    context.postgres().stream_handler_rows(inbox, |row| context.recorder.record(row)).await?;
+    for change in context.postgres().outbox_changes().await? {
+        context.recorder.record(change);
+    }
+    Ok(())
+}
+
+pub(super) async fn record_final_state(
+    context: &UnitContext,
+    audited: &mut Vec<i64>,
+) -> Result<String, EnvError> {
+    *audited = read_audit(context, ReadKind::Final).await?;
+    for topic in context.topics() {
+        read_topic(context, topic, ReadKind::Final).await?;
+    }
+    Ok(String::from("read the audit table, data tables, positions, counts and logs"))
+}
+
+/// Reads the audit table and the committed offsets again. Neither may change after the final read.
+pub(super) async fn record_teardown_state(
+    context: &UnitContext,
+    audited: &[i64],
+) -> Result<(), EnvError> {
+    if workload::is_large(&context.unit)
+        && context.postgres().audit_sequence_numbers().await? == audited
+    {
+        context.recorder.record(Event::AuditUnchanged { rows: audited.len() as u64 });
+    } else {
+        read_audit(context, ReadKind::Teardown).await?;
+    }
+    for topic in context.topics() {
+        read_cursors(context, topic, ReadKind::Teardown).await?;
+    }
+    Ok(())
+}
+
+/// Records the audit table, and returns the sequence numbers of its rows.
+async fn read_audit(context: &UnitContext, kind: ReadKind) -> Result<Vec<i64>, EnvError> {
+    let mut sequence_numbers = Vec::new();
+    let read = context.postgres().stream_audit_rows(kind, |row| {
+        sequence_numbers.push(row.audit_seq);
+        context.recorder.record(Event::AuditRow(row));
+    });
+    read.await?;
+    Ok(sequence_numbers)
+}
+
+/// Records a topic's cursors, counts and messages. After an error, the earlier records remain.
+pub async fn read_topic(
+    context: &UnitContext,
+    topic: TopicRole,
+    kind: ReadKind,
+) -> Result<(), EnvError> {
+    read_summary(context, topic, kind).await?;
+    let mut entries = 0;
+    let mut sink = |chunk: Vec<LogEntry>| {
+        entries += chunk.len() as u64;
+        for entry in chunk {
+            context.recorder.record(Event::LogEntry(LogEntry { why: kind, ..entry }));
+        }
+    };
+    context.broker.stream_log(&context.names, topic, &mut sink).await.map_err(read_error)?;
+    context.recorder.record(Event::LogRead { topic, why: kind, entries });
+    Ok(())
+}
+
+/// Records the cursors and counts of a topic.
+async fn read_summary(
+    context: &UnitContext,
+    topic: TopicRole,
+    kind: ReadKind,
+) -> Result<(), EnvError> {
+    read_cursors(context, topic, kind).await?;
+    let mut counts = context.broker.counts(&context.names, topic).await.map_err(read_error)?;
+    counts.why = kind;
+    context.recorder.record(Event::TopicCounts(counts));
+    Ok(())
+}
+
+/// Records the committed offsets or the cursor of each group that reads a topic.
+async fn read_cursors(
+    context: &UnitContext,
+    topic: TopicRole,
+    kind: ReadKind,
+) -> Result<(), EnvError> {
+    let names = &context.names;
+    // Checks use the plan's name of a group, which differs from its name on the broker.
+    let redriver = context.unit.scope.redriver.clone().unwrap_or_else(|| String::from("redriver"));
+    let groups: Vec<(String, String)> = match topic {
+        TopicRole::Source => names.destinations.clone().into_iter().collect(),
+        TopicRole::DeadLetter => vec![(redriver, names.redriver.clone())],
+        TopicRole::Retry => context.retry_destination().into_iter().collect(),
+    };
+    for (destination, group) in groups {
+        let cursor = context.broker.cursor(names, topic, &group).await.map_err(read_error)?;
+        context.recorder.record(Event::Stands { topic, destination, why: kind, cursor });
+    }
+    Ok(())
+}
+
+fn read_error(error: BrokerError) -> EnvError {
+    EnvError::new("read", error)
+}
+
+/// Records the line of a server's log that reports a full disk, if there is one.
+pub async fn record_full_disk(recorder: &Recorder, node: &Node) -> Result<(), EnvError> {
+    let container = node.container();
+    if let Some(line) = container.disk_full_line().await? {
+        recorder.record(Event::DiskFull { server: container.spec().kind, line });
+    }
+    Ok(())
+}
+
+/// Records the state of each server's container, and whether its disk was ever full.
+pub(super) async fn inspect_servers(context: &UnitContext) {
+    let nodes = context.server.nodes.iter().chain(&context.database.nodes);
+    for node in nodes.filter(|node| node.session().is_none()) {
+        if let Err(error) = record_full_disk(&context.recorder, node).await {
+            abort(context, Cause::Environment, "server log", error.to_string());
+        }
+        match node.container().state().await {
+            Ok(state) => context.recorder.record(Event::Container(state)),
+            Err(error) => abort(context, Cause::Environment, "container state", error.to_string()),
+        }
+    }
+}

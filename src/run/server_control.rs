@@ -1,0 +1,70 @@
+//! Lets faults stop, restart, upgrade and probe a node. The probes bypass the proxy, so they show
+//! the state of the server and not that of the workers' connections.
+
+use std::time::Duration;
+
+use async_trait::async_trait;
+
+use super::node::{Node, ObserverClient};
+use crate::brokers::Attestation;
+use crate::effects::postgres::dump;
+use crate::env::EnvError;
+use crate::evidence::event::ContainerState;
+use crate::faults::target::ServerControl;
+use crate::spec::restart::ShutdownMode;
+
+#[async_trait]
+impl ServerControl for Node {
+    async fn state(&self) -> Result<ContainerState, EnvError> {
+        self.container().state().await
+    }
+
+    async fn take_down(&self, mode: ShutdownMode) -> Result<ContainerState, EnvError> {
+        match mode {
+            ShutdownMode::Stopped => self.container().stop().await,
+            ShutdownMode::Killed => self.container().kill().await,
+            ShutdownMode::Paused => self.container().pause().await,
+        }
+    }
+
+    async fn bring_back(&self, mode: ShutdownMode) -> Result<ContainerState, EnvError> {
+        match mode {
+            ShutdownMode::Stopped | ShutdownMode::Killed => self.container().start().await,
+            ShutdownMode::Paused => self.container().unpause().await,
+        }
+    }
+
+    async fn come_back_as(&self, pin: &str) -> Result<ContainerState, EnvError> {
+        self.replace_with_version(pin).await?;
+        self.container().state().await
+    }
+
+    async fn write_down(&self) -> Result<Option<String>, EnvError> {
+        let ObserverClient::Ledger(database) = &self.port else { return Ok(None) };
+        database.disconnect_workers().await?;
+        self.container().exec(&dump::dump_command()).await.map(Some)
+    }
+
+    async fn take_in(&self, data: &str) -> Result<(), EnvError> {
+        match &self.port {
+            ObserverClient::Ledger(database) => database.restore_dump(data).await,
+            ObserverClient::Broker(_) => Ok(()),
+        }
+    }
+
+    async fn attested(&self) -> Result<Attestation, EnvError> {
+        let attested = self.attest().await?;
+        Ok(Attestation { artifact: self.append_image_digest(attested.artifact), ..attested })
+    }
+
+    async fn ask(&self) -> Result<String, String> {
+        match &self.port {
+            ObserverClient::Broker(broker) => broker.ask().await.map_err(|e| e.to_string()),
+            ObserverClient::Ledger(database) => database.version().await.map_err(|e| e.to_string()),
+        }
+    }
+
+    async fn ready(&self, timeout: Duration) -> Result<(), EnvError> {
+        self.wait_until_ready(timeout).await
+    }
+}

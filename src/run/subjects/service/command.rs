@@ -1,0 +1,101 @@
+//! Builds the command line and environment of a service's process.
+
+use std::collections::BTreeMap;
+
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+
+use crate::effects::topics;
+use crate::env::EnvError;
+use crate::env::ports::PortAllocator;
+use crate::evidence::event::Process;
+use crate::evidence::secrets::resolve_references;
+use crate::names::Role;
+use crate::process::spawner::ProcessSpec;
+use crate::run::context::UnitContext;
+use crate::suite::model::WorkerSpec;
+use crate::suite::program::{COMMAND_PLACEHOLDERS, ProgramSpec, fill_placeholders};
+
+const ESCAPED_IN_URL: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_');
+const DEFAULT_ENV: [(&str, &str); 12] = [
+    ("BROKER", "{broker}"),
+    ("TOPIC", "{topic}"),
+    ("GROUP", "{group}"),
+    ("DLQ", "{dlq}"),
+    ("DATABASE_URL", "{database}"),
+    ("PGHOST", "{database_host}"),
+    ("PGPORT", "{database_port}"),
+    ("PGDATABASE", "{database_name}"),
+    ("PGUSER", "{database_user}"),
+    ("PGPASSWORD", "{database_password}"),
+    // Go's lib/pq requires TLS by default. Not every driver accepts `sslmode` in the URL.
+    ("PGSSLMODE", "disable"),
+    // Stops Python's setproctitle from overwriting the environment, which has the process tag.
+    ("SPT_NOENV", "1"),
+];
+
+/// The command and environment of one process, with a database login of its own.
+pub(super) async fn build(
+    context: &UnitContext,
+    spec: &WorkerSpec,
+    program: &ProgramSpec,
+    process: &Process,
+) -> Result<ProcessSpec, EnvError> {
+    let resolve =
+        |text: &str| resolve_references(text).map_err(|error| EnvError::new("environment", error));
+    let login = context.postgres().create_login(process).await?;
+    if let Some(user) = &program.database_user {
+        let password = program.env.get("PGPASSWORD").map_or(login.password, String::as_str);
+        context.postgres().allow_login(user, &resolve(password)?).await?;
+    }
+    let database_port = context.database.first_node().link.port();
+    let database = context.postgres().database_name();
+    let address =
+        format!("127.0.0.1:{database_port}/{}", utf8_percent_encode(database, ESCAPED_IN_URL));
+    let user = utf8_percent_encode(&login.user, ESCAPED_IN_URL);
+    let password = login.password;
+    let group = match spec.role {
+        Role::Redriver => Some(&context.names.redriver),
+        _ => spec.destination.as_ref().and_then(|name| context.names.destinations.get(name)),
+    };
+    let output = context.unit.programs().find_map(|service| service.outputs.first());
+    let output = output.map(|topic| topics::resolve(&context.unit, &context.names, topic));
+    // In the order of `COMMAND_PLACEHOLDERS`.
+    let values: [String; COMMAND_PLACEHOLDERS.len()] = [
+        context.broker_url(),
+        String::from("127.0.0.1"),
+        context.server.first_node().link.port().to_string(),
+        context.names.source.clone(),
+        group.or(context.names.destinations.values().next()).cloned().unwrap_or_default(),
+        context.names.dead_letter.clone(),
+        output.unwrap_or_default(),
+        process.worker.clone(),
+        PortAllocator::new(None).allocate()?.to_string(),
+        format!("postgresql://{user}:{password}@{address}"),
+        format!("jdbc:postgresql://{address}?user={user}&password={password}"),
+        String::from("127.0.0.1"),
+        database_port.to_string(),
+        database.to_owned(),
+        login.user.clone(),
+        password.to_owned(),
+    ];
+    let values: Vec<_> =
+        COMMAND_PLACEHOLDERS.into_iter().zip(values.iter().map(String::as_str)).collect();
+    let fill = |text: &String| resolve(&fill_placeholders(text, &values));
+    let mut env = BTreeMap::from(DEFAULT_ENV.map(|(name, value)| (name.into(), value.into())));
+    env.extend(program.database_user.clone().map(|user| (String::from("PGUSER"), user)));
+    env.extend(program.env.clone());
+    for value in env.values_mut() {
+        *value = fill(value)?;
+    }
+    let mut command = Vec::new();
+    if program.image.is_none() {
+        // The shell also runs a script that has no `#!` line.
+        command.extend(["sh", "-c", "exec \"$@\"", "sh"].map(String::from));
+    }
+    for argument in &program.command {
+        command.push(fill(argument)?);
+    }
+    let folder = std::env::current_dir()
+        .map_err(|error| EnvError::new("cannot read the current directory", error))?;
+    Ok(ProcessSpec { command, folder, env, image: program.image.clone() })
+}

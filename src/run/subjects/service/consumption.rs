@@ -1,0 +1,165 @@
+//! Learns from a service's traffic how it consumes, and decides when one that acknowledges nothing
+//! has caught up. Such a service keeps its offsets elsewhere, or reads without a group.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use super::{consumers_of, find_starting};
+use crate::evidence::History;
+use crate::evidence::event::{Event, Process};
+use crate::names::{ACK, BrokerKind, Cause, kind_matches};
+use crate::run::context::{UnitContext, abort};
+use crate::wait::PollOutcome;
+use crate::wire::{self, Frame};
+
+/// How long a consumer may delay its first ACK. One that ignores the group's offsets gets twice the
+/// usual auto-commit interval.
+const FIRST_ACK_WITHIN: Duration = Duration::from_secs(70);
+const FIRST_ACK_WITHOUT_OFFSET_FETCH: Duration = Duration::from_secs(10);
+/// Longer than a client's reconnect backoff.
+const DELIVERY_WITHIN: Duration = Duration::from_secs(70);
+
+/// Kafka responses that admit a member to its group.
+const JOIN_RESPONSES: [&str; 4] = [
+    "SyncGroupResponse",
+    "ConsumerGroupHeartbeatResponse",
+    "ShareGroupHeartbeatResponse",
+    "StreamsGroupHeartbeatResponse",
+];
+const OFFSET_FETCH: &str = "OffsetFetchRequest";
+
+/// Something that a service was seen to do.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Activity {
+    Acknowledges,
+    FetchesOffsets,
+    MigratesAtStart,
+}
+
+/// The observed consumption behaviour of a unit's services.
+#[derive(Debug, Default)]
+pub(in crate::run) struct Consumption(Mutex<State>);
+
+#[derive(Debug, Default)]
+struct State {
+    activities_by_worker: BTreeMap<String, BTreeSet<Activity>>,
+    group_members: BTreeSet<Process>,
+    /// Destinations whose consumers track their own position.
+    self_managed: BTreeSet<String>,
+}
+
+impl Consumption {
+    fn lock(&self) -> MutexGuard<'_, State> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn has_seen(&self, worker: &str, activity: Activity) -> bool {
+        self.lock().activities_by_worker.get(worker).is_some_and(|seen| seen.contains(&activity))
+    }
+
+    pub(super) fn has_joined(&self, process: &Process) -> bool {
+        self.lock().group_members.contains(process)
+    }
+
+    pub(super) fn is_self_managed(&self, destination: &str) -> bool {
+        self.lock().self_managed.contains(destination)
+    }
+}
+
+/// Whether [`observe`] needs broker frames of this kind.
+pub(super) fn observes(kind: &str) -> bool {
+    kind == OFFSET_FETCH || JOIN_RESPONSES.contains(&kind) || kind_matches(kind, ACK)
+}
+
+pub(super) fn observe(context: &UnitContext, process: &Process, frame: &Frame) {
+    let consumption = &context.progress().supervisor.consumption;
+    let activity = match frame.kind.as_str() {
+        kind if JOIN_RESPONSES.contains(&kind) => {
+            if consumption.lock().group_members.insert(process.clone()) {
+                context.recorder.record(Event::Joined { process: process.clone() });
+            }
+            return;
+        }
+        OFFSET_FETCH => Activity::FetchesOffsets,
+        kind if kind_matches(kind, ACK) => Activity::Acknowledges,
+        _ if wire::changes_schema(frame) && context.progress().events_received() == 0 => {
+            Activity::MigratesAtStart
+        }
+        _ => return,
+    };
+    let worker = context.worker_name(process).to_owned();
+    consumption.lock().activities_by_worker.entry(worker).or_default().insert(activity);
+}
+
+/// Uses the result of the fault-free runs, because under a fault a missing ACK proves nothing.
+pub(super) fn inherit_self_managed(context: &UnitContext, references: &[History]) {
+    for destination in references.iter().flat_map(History::self_managed_destinations) {
+        note_self_managed(context, destination);
+        let mut consumers = consumers_of(context, destination);
+        let replicated = consumers.find(|name| context.unit.workers[*name].count > 1);
+        if let Some(worker) = replicated.filter(|_| !has_group(references, context.unit.broker)) {
+            let detail = format!(
+                "`{worker}` joins no group, so each of its instances would handle every event: \
+                 pass --single-instance, or set `count: 1`"
+            );
+            return abort(context, Cause::NothingExamined, "program", detail);
+        }
+    }
+}
+
+/// Whether the broker divided the work between a service's instances in its fault-free runs.
+pub(crate) fn has_group(references: &[History], broker: BrokerKind) -> bool {
+    let mut events = references.iter().flat_map(History::events);
+    match broker {
+        BrokerKind::Kafka => events.any(|event| matches!(event, Event::Joined { .. })),
+        BrokerKind::Pulsar => !events.any(|event| matches!(event, Event::SelfManaged { .. })),
+    }
+}
+
+fn note_self_managed(context: &UnitContext, destination: &str) {
+    if context.progress().supervisor.consumption.lock().self_managed.insert(destination.to_owned())
+    {
+        context.recorder.record(Event::SelfManaged { destination: destination.to_owned() });
+    }
+}
+
+/// In the first fault-free run, notices a service that has done its work without any ACK.
+pub(super) fn detect_self_managed(context: &UnitContext, destination: &str) {
+    let is_first_reference =
+        context.unit.state_check().is_some_and(|spec| spec.references.is_empty());
+    let counters = context.progress().event_counts();
+    let has_worked = counters.received > 0 && counters.received >= counters.confirmed;
+    let Some(worker) = consumers_of(context, destination).next() else { return };
+    if !is_first_reference || !has_worked {
+        return;
+    }
+    let programs = &context.progress().supervisor;
+    let has_seen = |activity| programs.consumption.has_seen(worker, activity);
+    let required_idle_time = match context.unit.broker {
+        // A reader acknowledges on a non-durable subscription. On a durable one, a consumer that
+        // never acknowledges makes the backlog grow for ever.
+        BrokerKind::Pulsar if programs.requested_groups(worker).is_empty() => Duration::ZERO,
+        BrokerKind::Pulsar => return,
+        BrokerKind::Kafka if has_seen(Activity::Acknowledges) => return,
+        BrokerKind::Kafka if has_seen(Activity::FetchesOffsets) => FIRST_ACK_WITHIN,
+        BrokerKind::Kafka => FIRST_ACK_WITHOUT_OFFSET_FETCH,
+    };
+    if programs.idle_for() >= required_idle_time {
+        note_self_managed(context, destination);
+    }
+}
+
+/// Whether a self-managed service runs, has been sent every event, and has been idle for
+/// `settle_time`. An event that it never fetches is left for the checks.
+pub(super) fn has_caught_up(context: &UnitContext, settle_time: Duration) -> PollOutcome<()> {
+    if let Some(worker) = find_starting(context) {
+        return PollOutcome::NotYet(format!("{worker} has not subscribed"));
+    }
+    let counters = context.progress().event_counts();
+    let undelivered = counters.confirmed.saturating_sub(counters.received);
+    let required = if undelivered > 0 { settle_time.max(DELIVERY_WITHIN) } else { settle_time };
+    PollOutcome::when(context.progress().supervisor.idle_for() >= required, || {
+        format!("the service is active, with {undelivered} events to fetch")
+    })
+}

@@ -1,0 +1,345 @@
+//! Unmodified services. They report nothing, so the runner infers their progress from their traffic
+//! and their effects.
+
+mod command;
+pub(crate) mod consumption;
+mod diagnosis;
+pub(in crate::run) mod handover;
+pub(in crate::run) mod provision;
+pub(in crate::run) mod quiescence;
+
+use std::time::{Duration, Instant};
+
+use async_trait::async_trait;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use tokio::sync::Mutex;
+
+pub(in crate::run) use self::diagnosis::wrong_topic_or_group;
+use super::{Subject, register, spawn, start_worker};
+use crate::effects;
+use crate::env::EnvError;
+use crate::evidence::event::{Event, Exit, FailpointHit, Process};
+use crate::names::event_id::event_id;
+use crate::names::{Position, Role, TopicRole};
+use crate::proxy::TcpProxy;
+use crate::run::context::{LOCAL_POLL_INTERVAL, UnitContext, count_delivery};
+use crate::run::feed;
+use crate::run::waiting::{self, all_processes_have, backlog_is_empty};
+use crate::suite::model::{PhaseEndCondition, WorkerSpec};
+use crate::wait::{self, PollOutcome};
+use crate::wire::{self, Frame};
+
+const DEFAULT_PUBLISH_TIMEOUT_S: u16 = 70;
+
+pub(super) struct Service<'a> {
+    context: &'a UnitContext,
+    /// Extra listeners of the proxies, on the ports that a service has hard-coded.
+    fixed_ports: Mutex<Vec<TcpProxy>>,
+}
+
+#[async_trait]
+impl Subject for Service<'_> {
+    async fn prepare(&self) -> Result<(), EnvError> {
+        let context = self.context;
+        provision::open_ports(context, &mut *self.fixed_ports.lock().await).await?;
+        let references = context.fault_free_runs();
+        diagnosis::abort_if_known_unusable(context, &references);
+        consumption::inherit_self_managed(context, &references);
+        provision::commit_initial_offsets(context).await
+    }
+
+    /// A service may migrate its database at start-up, so it starts before the first publish, and
+    /// its effects are recorded only from then on.
+    async fn start_early(&self, phase: &str, workers: &mut Vec<String>) -> Result<(), EnvError> {
+        let context = self.context;
+        let records_late = effects::are_recorded_late(&context.unit);
+        let has_handover =
+            context.unit.faults.iter().any(|fault| handover::target_worker(fault).is_some());
+        let is_needed = (records_late || has_handover) && self.work_begins(workers);
+        if !is_needed || !context.progress().supervisor.begin_audit() {
+            return Ok(());
+        }
+        // With a backlog there is no pause between start-up and the first event.
+        let has_backlog = context.progress().confirmed_events() > 0
+            && !context.unit.workers.values().any(|spec| spec.role == Role::Redriver);
+        if !has_backlog {
+            self.start_consumers(phase, workers).await?;
+            if context.progress().halt_reason().is_some() {
+                workers.clear();
+                return Ok(());
+            }
+            handover::start_standby(context).await?;
+        }
+        if records_late {
+            for source in context.effect_sources() {
+                source.start_recording().await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn wait_until_finished(&self) -> Result<(), EnvError> {
+        quiescence::wait_until_finished(self.context).await
+    }
+
+    async fn release(&self) {
+        let context = self.context;
+        if context.unit.has_fixed_names() {
+            for worker in context.unit.workers.keys() {
+                handover::evict(context, worker).await;
+            }
+        }
+        for listener in self.fixed_ports.lock().await.drain(..) {
+            listener.close().await;
+        }
+    }
+
+    async fn start_process(
+        &self,
+        worker: &str,
+        spec: &WorkerSpec,
+        process: Process,
+    ) -> Result<(), EnvError> {
+        let context = self.context;
+        let Some(program) = &spec.program else {
+            return Err(EnvError::new(format!("worker {worker}"), "has no `program`"));
+        };
+        // A killed instance would keep its partitions until its session expires.
+        let running = context.running_processes();
+        let is_alone = running.iter().all(|other| context.role(&other.process) != Some(spec.role));
+        if context.unit.state_check().is_some() && is_alone {
+            handover::evict(context, worker).await;
+        }
+        let command = command::build(context, spec, program, &process).await?;
+        let mut spawned = spawn(context, spec, &process, command, None).await?;
+        if spec.role == Role::Producer {
+            for item in feed::all_items(context, spec) {
+                let payload = STANDARD.decode(item.payload).unwrap_or_default();
+                spawned.write_line(String::from_utf8_lossy(&payload).replace('\n', " "));
+            }
+            spawned.close_input();
+        }
+        register(context, spawned);
+        Ok(())
+    }
+
+    fn reports_progress(&self) -> bool {
+        false
+    }
+
+    fn acknowledged_by(&self, process: &Process) -> Vec<FailpointHit> {
+        self.context.progress().delivered_to(process)
+    }
+
+    async fn position(&self, handling: &FailpointHit) -> Option<Position> {
+        position_of_event(self.context, &handling.event).await
+    }
+
+    fn observes(&self, frame_kind: &str) -> bool {
+        is_fetch(frame_kind) || wire::is_delivery(frame_kind) || consumption::observes(frame_kind)
+    }
+
+    fn observe_frame(&self, process: &Process, frame: &Frame) {
+        let context = self.context;
+        consumption::observe(context, process, frame);
+        if is_fetch(&frame.kind) {
+            note_ready(context, process);
+        }
+        if !wire::is_delivery(&frame.kind) {
+            return;
+        }
+        for event in context.planned_events(frame) {
+            if !context.progress().has_received(process, &event) {
+                context.progress().supervisor.note_progress();
+            }
+            let delivery = Event::Delivered { process: process.clone(), event: event.clone() };
+            context.recorder.record(delivery);
+            count_delivery(context, process.clone(), &event);
+        }
+    }
+
+    fn is_assigned(&self, worker: &str) -> PollOutcome<()> {
+        let context = self.context;
+        if effects::are_recorded_late(&context.unit) {
+            return have_subscribed(context);
+        }
+        let is_ready = |process: &Process| context.progress().is_ready(process);
+        all_processes_have(context, worker, "subscription", is_ready)
+    }
+
+    fn has_published(&self) -> PollOutcome<()> {
+        let mut producers = workers_in_role(self.context, Role::Producer);
+        match producers.find(|name| !has_finished(self.context, name)) {
+            Some(name) => PollOutcome::NotYet(format!("{name} has not exited")),
+            None => PollOutcome::Done(()),
+        }
+    }
+
+    async fn has_consumed(&self, destination: &str, group: &str) -> PollOutcome<()> {
+        let context = self.context;
+        consumption::detect_self_managed(context, destination);
+        match context.unit.state_check() {
+            Some(check)
+                if context.progress().supervisor.consumption.is_self_managed(destination) =>
+            {
+                consumption::has_caught_up(context, quiescence::settle_time(check))
+            }
+            // The user of `try` knows the group, but not the suite's name for it.
+            Some(_) => backlog_is_empty(context, TopicRole::Source, group, group).await,
+            None => backlog_is_empty(context, TopicRole::Source, destination, group).await,
+        }
+    }
+
+    async fn has_redriven(&self) -> PollOutcome<()> {
+        let context = self.context;
+        let redriver = workers_in_role(context, Role::Redriver).next();
+        if redriver.is_some_and(|name| has_finished(context, name)) {
+            return PollOutcome::Done(());
+        }
+        let joined =
+            redriver.and_then(|name| context.progress().supervisor.requested_groups(name).pop());
+        let group = joined.as_ref().unwrap_or(&context.names.redriver);
+        backlog_is_empty(context, TopicRole::DeadLetter, "redriver", group).await
+    }
+
+    /// Whether a consumer has exited on a poison message, or held it beyond its publish timeout.
+    fn has_attempted_dlq_publish(&self) -> bool {
+        let context = self.context;
+        let progress = context.progress();
+        let mut receivers = context.started_processes();
+        receivers.retain(|worker| {
+            let mut poison = context.unit.workload.poison.iter();
+            poison.any(|ordinal| progress.has_received(&worker.process, &event_id(*ordinal)))
+        });
+        let timeout_s = context.unit.programs().find_map(|program| program.publish_timeout_s);
+        let timeout = Duration::from_secs(timeout_s.unwrap_or(DEFAULT_PUBLISH_TIMEOUT_S).into());
+        let is_late = progress.supervisor.idle_for() > timeout;
+        receivers.iter().any(|worker| is_late || progress.exit_status(&worker.process).is_some())
+    }
+
+    fn is_idle(&self) -> bool {
+        let context = self.context;
+        let idle_for = context.progress().supervisor.idle_for();
+        context.unit.state_check().is_some_and(|check| idle_for > quiescence::settle_time(check))
+            && find_starting(context).is_none()
+    }
+
+    fn explain_timeout(&self, waited: Duration) {
+        diagnosis::report_unsubscribed(self.context, waited);
+    }
+}
+
+impl<'a> Service<'a> {
+    pub fn new(context: &'a UnitContext) -> Self {
+        Self { context, fixed_ports: Mutex::default() }
+    }
+
+    /// Whether both a consuming service and a publisher are running once these workers start.
+    fn work_begins(&self, starting: &[String]) -> bool {
+        let context = self.context;
+        let will_run = |name: &String| starting.contains(name) || context.was_started(name);
+        let mut workers = context.unit.workers.iter();
+        workers_in_role(context, Role::Consumer).any(will_run)
+            && workers.any(|(name, spec)| spec.role.has_workload() && will_run(name))
+    }
+
+    /// Starts the consumers among `workers`, removes them, and waits until they have subscribed.
+    async fn start_consumers(
+        &self,
+        phase: &str,
+        workers: &mut Vec<String>,
+    ) -> Result<(), EnvError> {
+        let context = self.context;
+        let is_consumer = |name: &mut String| {
+            context.unit.workers.get(name).is_some_and(|spec| spec.role == Role::Consumer)
+        };
+        let consumers: Vec<String> = workers.extract_if(.., is_consumer).collect();
+        for consumer in &consumers {
+            start_worker(context, consumer).await?;
+        }
+        if let Some(worker) = find_starting(context) {
+            let condition = PhaseEndCondition::Assigned(worker.clone());
+            let poll = || async { self.is_assigned(worker) };
+            let explain = |waited| self.explain_timeout(waited);
+            waiting::record_wait(context, phase, &condition, poll, explain).await;
+        }
+        Ok(())
+    }
+}
+
+fn have_subscribed(context: &UnitContext) -> PollOutcome<()> {
+    match find_starting(context) {
+        Some(worker) => PollOutcome::NotYet(format!("{worker} has not subscribed")),
+        None => PollOutcome::Done(()),
+    }
+}
+
+/// Whether a frame asks for messages, which needs a subscription or a partition.
+fn is_fetch(kind: &str) -> bool {
+    matches!(kind, "FetchRequest" | "ShareFetchRequest" | "Flow")
+}
+
+pub(in crate::run) fn note_ready(context: &UnitContext, process: &Process) {
+    if !context.progress().is_ready(process) {
+        context.recorder.record(Event::Subscribed { process: process.clone() });
+        context.progress().note_ready(process.clone());
+        context.deadline.note_progress();
+    }
+}
+
+/// The names of the services that have this role.
+pub(super) fn workers_in_role(context: &UnitContext, role: Role) -> impl Iterator<Item = &String> {
+    let workers = context.unit.workers.iter();
+    let services = workers.filter(move |(_, spec)| spec.role == role && spec.program.is_some());
+    services.map(|(name, _)| name)
+}
+
+/// The names of the services that consume for this destination.
+fn consumers_of<'a>(
+    context: &'a UnitContext,
+    destination: &'a str,
+) -> impl Iterator<Item = &'a String> {
+    workers_in_role(context, Role::Consumer)
+        .filter(move |name| context.unit.workers[*name].destination.as_deref() == Some(destination))
+}
+
+/// The name of a service that is being restarted, or that runs and has not subscribed yet.
+pub(in crate::run) fn find_starting(context: &UnitContext) -> Option<&String> {
+    let progress = context.progress();
+    let running = context.running_processes();
+    let services = context.unit.workers.iter().filter(|(_, spec)| spec.program.is_some());
+    services.map(|(name, _)| name).find(|name| {
+        let processes = running.iter().map(|worker| &worker.process);
+        let mut instances = processes.filter(|process| process.belongs_to(name)).peekable();
+        // One ready instance is enough, because a standby never fetches.
+        progress.supervisor.is_restarting(name)
+            || instances.peek().is_some() && !instances.any(|process| progress.is_ready(process))
+    })
+}
+
+/// Whether a worker has exited by itself with code 0.
+fn has_finished(context: &UnitContext, worker: &str) -> bool {
+    context.started_processes().iter().map(|started| &started.process).any(|process| {
+        process.belongs_to(worker)
+            && context.progress().exit_status(process) == Some(Exit::Code(0))
+            && context.progress().signal_sent(process).is_none()
+    })
+}
+
+/// The broker position of a delivered event. It can be delivered before the producer reports that.
+async fn position_of_event(context: &UnitContext, event: &str) -> Option<Position> {
+    if workers_in_role(context, Role::Producer).next().is_some() {
+        let log = context.broker.read_log(&context.names, TopicRole::Source).await.ok()?;
+        let entry = log.into_iter().rfind(|entry| entry.event.as_deref() == Some(event))?;
+        return Some(entry.position);
+    }
+    let deadline = Instant::now() + Duration::from_secs(10);
+    let position = wait::until("the producer's result", deadline, LOCAL_POLL_INTERVAL, || async {
+        match context.progress().confirmations(event) {
+            0 => PollOutcome::NotYet(format!("the publish of {event} is not acknowledged")),
+            _ => PollOutcome::Done(context.progress().published_position(event)),
+        }
+    });
+    position.await.ok().flatten()
+}

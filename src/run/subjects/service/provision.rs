@@ -1,0 +1,145 @@
+//! Provides what a service expects: its names, ports, initial offsets and migrations.
+
+use std::time::Instant;
+
+use async_trait::async_trait;
+use tokio::sync::mpsc::unbounded_channel;
+
+use super::{command, consumers_of};
+use crate::brokers::UnitNames;
+use crate::brokers::kafka::offsets;
+use crate::effects::{Migrator, topics};
+use crate::env::EnvError;
+use crate::evidence::event::{Exit, Process};
+use crate::evidence::hashing::sha256_of;
+use crate::names::id_scope::IdScope;
+use crate::names::{BrokerKind, Role};
+use crate::plan::Unit;
+use crate::process::tree::KillTreeOnDrop;
+use crate::proxy::TcpProxy;
+use crate::run::context::UnitContext;
+use crate::spec::FaultSpec;
+use crate::spec::withhold::WithheldResource;
+use crate::suite::model::WorkerSpec;
+use crate::suite::program::ProgramSpec;
+use crate::workers::live::{LiveWorker, OutputConfig, WorkerMessage};
+
+/// Gives a unit event ids of its own.
+pub(in crate::run) fn assign_id_scope(unit: &mut Unit, run: &str, index: usize) {
+    let hash = sha256_of(run.as_bytes());
+    let first = u32::from_str_radix(&hash[..7], 16).unwrap_or(0);
+    unit.update_state_check(|spec| spec.ids = Some(IdScope(first.wrapping_add(index as u32))));
+}
+
+/// Replaces generated topic and group names by those that the unit's services use.
+pub(in crate::run) fn apply_service_names(unit: &Unit, mut names: UnitNames) -> UnitNames {
+    let is_pulsar = unit.broker == BrokerKind::Pulsar;
+    if is_pulsar && unit.state_check().is_some() {
+        // The service may create a subscription of its own on the DLQ.
+        names.redriver.insert_str(0, "ackproof-");
+    }
+    for spec in unit.workers.values() {
+        let Some(ProgramSpec { group: Some(group), .. }) = &spec.program else { continue };
+        let destination = spec.destination.as_deref().unwrap_or_default();
+        if spec.role == Role::Redriver {
+            names.redriver.clone_from(group);
+        } else if let Some(generated) = names.destinations.get_mut(destination) {
+            if names.share_groups.remove(generated) {
+                names.share_groups.insert(group.clone());
+            }
+            generated.clone_from(group);
+        }
+    }
+    if let Some(source) = unit.programs().find_map(|program| program.topics.first()) {
+        names.source = topics::resolve(unit, &names, source);
+    }
+    let declared_dlq = unit.programs().find_map(|program| program.dlq.as_deref());
+    let default_dlq = if is_pulsar { "{topic}-{group}-DLQ" } else { "{topic}.DLT" };
+    if let Some(dlq) = declared_dlq.or(unit.has_fixed_names().then_some(default_dlq)) {
+        names.dead_letter = topics::resolve(unit, &names, dlq);
+    }
+    if let Some(retry) = unit.programs().find_map(|program| program.retry_topic.as_ref()) {
+        names.retry = topics::resolve(unit, &names, retry);
+    }
+    names
+}
+
+/// Listens on the services' fixed ports. A port in use aborts the unit before a service can connect
+/// to whatever is there.
+pub(super) async fn open_ports(
+    context: &UnitContext,
+    listeners: &mut Vec<TcpProxy>,
+) -> Result<(), EnvError> {
+    for program in context.unit.programs() {
+        for (port, server) in
+            [(program.broker_port, &context.server), (program.database_port, &context.database)]
+        {
+            let Some(port) = port else { continue };
+            if listeners.iter().all(|listener| listener.port() != port) {
+                listeners.push(server.first_node().link.listen_also_on(port).await?);
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Starts a service's Kafka group in steady state, so that `auto.offset.reset` does not apply.
+pub(super) async fn commit_initial_offsets(context: &UnitContext) -> Result<(), EnvError> {
+    if context.unit.broker != BrokerKind::Kafka || is_new_group(&context.unit) {
+        return Ok(());
+    }
+    let bootstrap = context.broker_url();
+    for (destination, group) in &context.names.destinations {
+        let is_service = consumers_of(context, destination).next().is_some();
+        // In production, the group of a service that never commits has no offsets either.
+        let never_commits = context.progress().supervisor.consumption.is_self_managed(destination);
+        if !is_service || never_commits || context.names.share_groups.contains(group) {
+            continue;
+        }
+        let partitions = context.unit.topology.partitions;
+        let committed =
+            offsets::commit_initial(&bootstrap, group, &context.names.source, partitions);
+        let problem = format!("cannot commit the initial offsets of group {group}");
+        committed.await.map_err(|error| EnvError::new(problem, error))?;
+    }
+    Ok(())
+}
+
+#[async_trait]
+impl Migrator for UnitContext {
+    async fn migrate(
+        &self,
+        name: &str,
+        spec: &WorkerSpec,
+        program: &ProgramSpec,
+    ) -> Result<(), EnvError> {
+        let process = Process { worker: format!("{name}-migrate"), incarnation: 1 };
+        let migration = ProgramSpec { command: program.migrate.clone(), ..program.clone() };
+        let command = command::build(self, spec, &migration, &process).await?;
+        let (sender, mut messages) = unbounded_channel();
+        let log = self.stderr_path(&process);
+        let output = OutputConfig { said: sender, claims_max: None, log: &log };
+        let _guard = KillTreeOnDrop(format!("{}/{process}", self.mark));
+        let mut worker =
+            LiveWorker::start(&self.spawner, command, process, &self.mark, output, drop).await?;
+        worker.close_input();
+        let timeout = self.deadline.at().saturating_duration_since(Instant::now());
+        let failure = match tokio::time::timeout(timeout, messages.recv()).await {
+            Ok(Some(WorkerMessage::Ended(_, Exit::Code(0)))) => {
+                self.deadline.note_progress();
+                return Ok(());
+            }
+            Ok(Some(WorkerMessage::Ended(_, exit))) => format!("exited with {exit}"),
+            _ => String::from("did not exit before the deadline"),
+        };
+        let detail = format!("{failure}; its output ends with: {}", worker.log_tail());
+        Err(EnvError::new("migration command", detail))
+    }
+}
+
+/// Whether the scenario tests a group or subscription that the broker has not seen before.
+pub(in crate::run) fn is_new_group(unit: &Unit) -> bool {
+    unit.faults.iter().any(|fault| {
+        matches!(fault, FaultSpec::Withhold(spec) if spec.piece == WithheldResource::Subscription)
+    })
+}

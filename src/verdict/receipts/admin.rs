@@ -1,0 +1,23 @@
+//! Confirms that an administrative action took effect.
+
+use super::{Receipt, Stages};
+use crate::evidence::event::FaultStage;
+use crate::names::serialized_name;
+use crate::spec::admin::AdminSpec;
+
+pub(super) fn confirm(spec: &AdminSpec, stages: &Stages<'_>) -> Receipt {
+    let action = serialized_name(&spec.action);
+    match find_action(stages) {
+        None => Err(format!("{action} was never run")),
+        Some((_, response, false)) => Err(format!("{action} had no effect: {response}")),
+        Some((_, response, true)) => Ok(format!("{action} took effect: {response}")),
+    }
+}
+
+/// The recorded action's name, its response and whether it took effect. A step has at most one.
+pub(super) fn find_action<'a>(stages: &Stages<'a>) -> Option<(&'a str, &'a str, bool)> {
+    stages.iter().find_map(|&(_, stage)| {
+        let FaultStage::Administered { action, answer, took_effect } = stage else { return None };
+        Some((action.as_str(), answer.as_str(), *took_effect))
+    })
+}
