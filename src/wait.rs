@@ -12,6 +12,10 @@ pub fn millis(duration: Duration) -> u64 {
     u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
 }
 
+pub(crate) fn micros(duration: Duration) -> u64 {
+    u64::try_from(duration.as_micros()).unwrap_or(u64::MAX)
+}
+
 /// A deadline that progress extends, because a busy machine is slow. Work that makes no progress
 /// for half the limit counts as stuck.
 #[derive(Debug, Clone)]

@@ -6,12 +6,12 @@ use std::time::Instant;
 use async_trait::async_trait;
 
 use super::Injector;
-use super::injection::{Injection, micros};
+use super::injection::Injection;
 use super::target::Target;
 use crate::env::EnvError;
 use crate::evidence::event::{FailpointHit, FaultStage, ProbeTiming, Process};
 pub use crate::spec::barrier::BarrierSpec;
-use crate::wait::PollOutcome;
+use crate::wait::{PollOutcome, micros};
 
 #[async_trait]
 impl Injector for BarrierSpec {

@@ -64,7 +64,7 @@ impl<'a> Injection<'a> {
     pub fn record_hold(self, process: &Process, duration: Duration, outcome: Outcome) {
         self.record(FaultStage::Held {
             process: process.clone(),
-            held_us: micros(duration),
+            held_us: wait::micros(duration),
             reached: outcome.is_ok(),
             until: outcome.unwrap_or_else(|reason| reason),
         });
@@ -120,10 +120,6 @@ impl<'a> Injection<'a> {
         });
         reached.await.is_ok()
     }
-}
-
-pub(super) fn micros(duration: Duration) -> u64 {
-    u64::try_from(duration.as_micros()).unwrap_or(u64::MAX)
 }
 
 /// Lets a duration pass that is part of the fault.

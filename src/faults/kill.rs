@@ -10,11 +10,10 @@ use super::target::Target;
 use crate::env::EnvError;
 use crate::evidence::event::{FailpointHit, FaultStage, ProbeTiming, Process};
 use crate::names::Failpoint;
+use crate::spec::kill::SIGKILL;
 pub use crate::spec::kill::{AfterKill, EarlierAcks, KillSpec};
 use crate::wait::{self, PollOutcome};
 
-/// The signal number on every Linux architecture.
-pub(crate) const SIGKILL: i32 = 9;
 const ACK_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Kills the process, and records its exit status.

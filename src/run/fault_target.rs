@@ -12,12 +12,12 @@ use crate::brokers::{Broker, UnitNames};
 use crate::env::{EnvError, LockWait, TrafficCounters};
 use crate::evidence::Recorder;
 use crate::evidence::event::{Event, Exit, FailpointHit, FaultProbe, ProbeTiming, Process};
-use crate::faults::kill::SIGKILL;
 use crate::faults::target::{
     Outcome, Probes, Processes, Progress, Proxy, ServerControl, Servers, Target,
 };
 use crate::names::{Position, Role, TopicRole};
 use crate::spec::cut::{NetworkFault, ServerRole};
+use crate::spec::kill::SIGKILL;
 use crate::spec::swap::ServerUpgradePath;
 use crate::spec::terminate::SIGTERM;
 use crate::suite::model::{Topology, WorkerSpec};

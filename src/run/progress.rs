@@ -10,8 +10,6 @@ mod processes;
 use std::collections::BTreeSet;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-pub(super) const SIGKILL: i32 = 9;
-
 /// The result of a handler's arrival at a barrier.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum BarrierArrival {

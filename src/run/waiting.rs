@@ -38,7 +38,7 @@ pub(super) async fn record_wait<F: Future<Output = PollOutcome<()>>>(
             }
         })
         .await;
-    let waited_us = u64::try_from(started.elapsed().as_micros()).unwrap_or(u64::MAX);
+    let waited_us = wait::micros(started.elapsed());
     let (met, last_seen) = match outcome {
         Ok(Ok(())) => (true, String::from("met")),
         Ok(Err(halt_reason)) => (false, halt_reason),

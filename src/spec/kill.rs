@@ -7,6 +7,9 @@ use super::FailpointTrigger;
 use super::descriptor::{Descriptor, Trigger};
 use crate::names::ID_PATTERN;
 
+/// The signal number on every Linux architecture.
+pub(crate) const SIGKILL: i32 = 9;
+
 /// Kills a worker process (SIGKILL) at a failpoint.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]

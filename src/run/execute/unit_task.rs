@@ -22,16 +22,16 @@ use crate::names::Cause;
 use crate::plan::{LeaseKind, Unit};
 use crate::reports::progress::{ProgressEvent, UnitEnding};
 use crate::run::context::{UnitContext, WorkerBuild};
-use crate::run::progress::SIGKILL;
 use crate::run::proxies::UnitProxies;
 use crate::run::servers::{ClassifiedError, Server};
 use crate::run::subjects::service::provision;
 use crate::run::subjects::worker::messages;
 use crate::run::triggers::chaos;
 use crate::run::{feed, reads, runtime, workload};
+use crate::spec::kill::SIGKILL;
 use crate::suite::handler::EventSelector;
 use crate::verdict::UnitRun;
-use crate::wait::{Deadline, millis};
+use crate::wait::{Deadline, micros, millis};
 use crate::workers::live::WorkerMessage;
 
 /// Runs the unit that is at `index` among the `total` units planned so far.
@@ -236,7 +236,6 @@ impl UnitTask<'_> {
 
     /// Records the runner's scheduling delays and the load of the machine.
     fn record_health(&self, since: Instant, steal_ticks_before: u64) {
-        let micros = |duration: Duration| u64::try_from(duration.as_micros()).unwrap_or(u64::MAX);
         let gaps = self.shared.health.gaps_since(since);
         for gap in &gaps {
             self.recorder.record(Event::Gap {

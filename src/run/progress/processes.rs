@@ -3,8 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
-use super::{SIGKILL, UnitProgress};
+use super::UnitProgress;
 use crate::evidence::event::{Exit, Process};
+use crate::spec::kill::SIGKILL;
 
 #[derive(Debug, Default)]
 pub(super) struct ProcessTable {

@@ -1,13 +1,13 @@
 //! Confirms that SIGKILL ended a worker at the failpoint that the scenario names. The failpoint is
 //! self-reported, so probes of the database and the broker around the kill have to agree with it.
 
-use super::{NO_EFFECT, Receipt, SIGKILL, Stages, trigger};
+use super::{NO_EFFECT, Receipt, Stages, trigger};
 use crate::checks::format_count;
 use crate::checks::queries::role_of;
 use crate::evidence::History;
 use crate::evidence::event::{Event, Exit, FaultProbe, FaultStage, ProbeTiming, Process};
 use crate::names::{Failpoint, Role};
-use crate::spec::kill::KillSpec;
+use crate::spec::kill::{KillSpec, SIGKILL};
 
 /// The record of a process that a fault ended.
 pub(super) struct Kill<'a> {

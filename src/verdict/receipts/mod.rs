@@ -27,8 +27,6 @@ use crate::names::serialized_name;
 use crate::spec::frame::FrameSpec;
 use crate::spec::{FaultSpec, skew};
 
-pub(super) const SIGKILL: i32 = 9;
-
 /// The receipt of a chaos step that lacks the record of its fault.
 const NO_EFFECT: &str = "the records do not show that the fault took effect";
 

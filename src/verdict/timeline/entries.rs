@@ -13,7 +13,7 @@ use crate::evidence::event::{
     Process, SettleStep,
 };
 use crate::names::{CallOutcome, Failpoint, Operation, Role};
-use crate::verdict::receipts::SIGKILL;
+use crate::spec::kill::SIGKILL;
 
 const BROKER: &str = "broker";
 const DATABASE: &str = "database";

@@ -8,12 +8,12 @@ use tokio::sync::mpsc::UnboundedReceiver;
 use crate::evidence::event::{
     AttestedComponent, AttestedVersion, CallResult, Event, Exit, FailpointHit, Process,
 };
-use crate::faults::kill::SIGKILL;
 use crate::faults::target::Progress;
 use crate::names::{BrokerKind, CallOutcome, Cause, EvidenceSource, Failpoint, Operation, Role};
 use crate::run::context::{UnitContext, abort, count_delivery};
 use crate::run::triggers::failpoint;
 use crate::run::{supervisor, workload};
+use crate::spec::kill::SIGKILL;
 use crate::workers::live::WorkerMessage;
 use crate::workers::protocol::{FromWorker, LoadedClient, PROTOCOL_VERSION};
 
