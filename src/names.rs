@@ -437,11 +437,16 @@ impl<'de> Deserialize<'de> for Position {
 /// An alias for the frames that send a statement or its data to PostgreSQL.
 pub const STATEMENT: &str = "Statement";
 
+/// An alias for the frames at which PostgreSQL runs a statement. `BEGIN`, `COMMIT` and `ROLLBACK`
+/// have kinds of their own, and do not match it.
+pub(crate) const SQL: &str = "Sql";
+
 /// Whether a frame kind matches a name or an alias. A compound kind such as `Query+Commit` also
 /// matches each of its parts.
 pub fn kind_matches(kind: &str, name: &str) -> bool {
     let aliases: &[&str] = match name {
         STATEMENT => &["Query", "Bind", "CopyData"],
+        SQL => &["Query", "Execute", "CopyData"],
         ACK => &[
             "OffsetCommitRequest",
             "TxnOffsetCommitRequest",

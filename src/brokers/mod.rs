@@ -182,6 +182,21 @@ pub trait Broker: Send + Sync {
     async fn remove(&self, names: &UnitNames) -> Result<(), BrokerError>;
 }
 
+/// A rewind took effect if every group has a backlog again.
+#[cfg(feature = "servers")]
+async fn confirm_rewind(
+    broker: &impl Broker,
+    names: &UnitNames,
+    topic: TopicRole,
+) -> Result<AdminOutcome, BrokerError> {
+    let mut backlogs = Vec::new();
+    for group in names.destinations.values() {
+        backlogs.push(broker.backlog(names, topic, group).await?);
+    }
+    let smallest = backlogs.into_iter().min().unwrap_or(0);
+    Ok(AdminOutcome { text: format!("{smallest} messages are replayed"), holds: smallest > 0 })
+}
+
 /// `read_log` for a broker that implements `stream_log`.
 #[cfg(feature = "servers")]
 async fn collect_log(

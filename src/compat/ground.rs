@@ -114,6 +114,14 @@ impl Processes for GroundTarget<'_> {
         Err(EnvError::new(format!("cannot hand over from {slow}"), "not supported"))
     }
 
+    async fn rebalance(&self, busy: &Process) -> Result<Outcome, EnvError> {
+        Err(EnvError::new(format!("cannot rebalance {busy}"), "not supported"))
+    }
+
+    async fn switch_instance(&self, worker: &str) -> Result<Outcome, EnvError> {
+        Err(EnvError::new(format!("cannot hand over from {worker}"), "not supported"))
+    }
+
     fn resume(&self, paused: &At) {
         self.0.proceed(paused);
     }

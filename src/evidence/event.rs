@@ -137,6 +137,8 @@ pub enum Event {
     /// Writes were missing, and the service kept querying its database for `quiet_s` seconds
     /// without making them.
     StillPolling { quiet_s: u64 },
+    /// A fault had sent these events to the service's DLQ, and they were published again.
+    Redriven { events: Vec<String> },
     /// The final contents of one of a service's tables or output topics.
     Table(Table),
     /// A program exited by itself. `output` is the end of its output.

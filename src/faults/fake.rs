@@ -155,6 +155,16 @@ impl Processes for FakeUnit {
         Ok(Ok(String::new()))
     }
 
+    async fn rebalance(&self, _busy: &Process) -> Result<Outcome, EnvError> {
+        self.log_call("rebalance");
+        Ok(Ok(String::new()))
+    }
+
+    async fn switch_instance(&self, _worker: &str) -> Result<Outcome, EnvError> {
+        self.log_call("switch instance");
+        Ok(Ok(String::new()))
+    }
+
     fn resume(&self, _paused: &FailpointHit) {
         self.log_call("resume");
     }

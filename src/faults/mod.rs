@@ -7,13 +7,15 @@
 pub mod admin;
 pub mod barrier;
 pub mod cut;
+pub(crate) mod downtime;
 #[cfg(test)]
 pub(crate) mod fake;
 pub mod frame;
 pub mod freeze;
+mod handover;
 pub(crate) mod injection;
 pub mod kill;
-pub(crate) mod outage;
+mod outage;
 pub mod restart;
 pub mod stall;
 pub mod swap;
@@ -107,6 +109,8 @@ impl FaultSpec {
             Self::Swap(spec) => spec,
             Self::Terminate(spec) => spec,
             Self::Chaos(spec) => spec,
+            Self::Outage(spec) => spec,
+            Self::Handover(spec) => spec,
         }
     }
 }

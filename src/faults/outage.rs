@@ -1,95 +1,163 @@
-//! Takes a server down and brings it back, for `restart`, `swap` and the outages of a schedule.
+//! The `outage` fault: ends a period of failing requests, after interrupting the process if the
+//! fault says so. The proxy fails the requests until the fault releases them.
 
-use std::pin::pin;
 use std::time::{Duration, Instant};
 
-use super::injection::Injection;
-use super::target::ServerControl;
+use async_trait::async_trait;
+
+use super::injection::{Injection, last_for};
+use super::target::Target;
+use super::{Injector, kill, terminate};
 use crate::env::EnvError;
-use crate::evidence::event::{ContainerState, FaultStage};
-use crate::spec::restart::ShutdownMode;
+use crate::evidence::event::{FaultStage, ProbeTiming, Process};
+use crate::names::event_id::event_id;
+use crate::spec::cut::ServerRole;
+use crate::spec::outage::{Interruption, OutageSpec};
+use crate::spec::terminate::GRACE;
 use crate::wait::{self, PollOutcome};
 
-/// The time for a server to become ready again. It does not depend on the unit's deadline, because
-/// later units need the same server.
-pub(crate) const READY_TIMEOUT: Duration = Duration::from_secs(120);
+const ACK_POLL_INTERVAL: Duration = Duration::from_millis(200);
 
-/// The response to a probe during an outage. A confirmed outage has none.
-type ProbeResponse = Result<String, String>;
+#[async_trait]
+impl Injector for OutageSpec {
+    async fn after_frame(
+        &self,
+        process: &Process,
+        _events: &[String],
+        unit: &dyn Target,
+    ) -> Result<(), EnvError> {
+        let injection = Injection::new(&self.id, unit);
+        let duration = injection.duration(self.lasts)?;
+        let outage =
+            ActiveOutage { spec: self, injection, process, duration, since: Instant::now() };
+        match self.then {
+            None => {
+                outage.run_its_course().await;
+                Ok(())
+            }
+            Some(Interruption::Terminate) => outage.terminate().await,
+            Some(Interruption::Kill) => outage.kill().await,
+            Some(Interruption::Rebalance) => outage.rebalance().await,
+        }
+    }
+}
 
-/// A server that a fault has taken down.
-pub(crate) struct Outage<'a> {
+/// An outage between its first failure and its end.
+struct ActiveOutage<'a> {
+    spec: &'a OutageSpec,
     injection: Injection<'a>,
-    server: &'a dyn ServerControl,
-    how: ShutdownMode,
-    pub since: Instant,
+    /// The process whose request failed first.
+    process: &'a Process,
+    duration: Duration,
+    since: Instant,
 }
 
-impl<'a> Outage<'a> {
-    /// Takes the server down, and records its state before and after.
-    pub async fn begin(
-        injection: Injection<'a>,
-        server: &'a dyn ServerControl,
-        how: ShutdownMode,
-    ) -> Result<Self, EnvError> {
-        let before = server.state().await?;
-        let then = server.take_down(how).await?;
-        let since = Instant::now();
-        injection.record(FaultStage::ServerDown { before, then });
-        Ok(Self { injection, server, how, since })
+impl ActiveOutage<'_> {
+    async fn run_its_course(&self) {
+        last_for(self.duration).await;
+        self.end();
     }
 
-    /// Sends one request to the server while `downtime` runs to its end.
-    pub async fn probe_during(&self, downtime: impl Future<Output = ()>) -> ProbeResponse {
-        let mut downtime = pin!(downtime);
-        let response = tokio::select! {
-            biased;
-            response = self.server.ask() => response,
-            () = &mut downtime => return Err(String::from("no response")),
-        };
-        downtime.await;
-        response
+    fn end(&self) {
+        let Self { spec, injection, .. } = self;
+        injection.unit.release_frame(injection.id);
+        if let Some(server) = spec.unreachable_server() {
+            injection.unit.heal(server, None);
+        }
+        // The outage was not a stall.
+        injection.unit.deadline().note_progress();
+        let lasted_ms = wait::millis(self.since.elapsed());
+        injection.record(FaultStage::OutageEnded { lasted_ms });
     }
 
-    /// Starts the same container again. It may not be ready yet.
-    pub async fn end(&self, response: ProbeResponse) -> Result<(), EnvError> {
-        let state = self.server.bring_back(self.how).await?;
-        self.record_end(state, response);
+    async fn terminate(&self) -> Result<(), EnvError> {
+        let Self { injection, process, duration, .. } = *self;
+        let signalled = terminate::signal(injection, process);
+        if signalled.is_ok() {
+            injection.unit.exit_within(process, duration).await;
+        }
+        self.end();
+        match signalled {
+            Ok(()) => terminate::reap(injection, process).await?,
+            Err(error) => self.accept_own_exit(error).await?,
+        }
+        injection.unit.restart(process).await
+    }
+
+    async fn kill(&self) -> Result<(), EnvError> {
+        let Self { injection, process, .. } = *self;
+        self.wait_for_ack_or_exit().await;
+        let killed = kill::inject(injection, process).await;
+        self.end();
+        if let Err(error) = killed {
+            self.accept_own_exit(error).await?;
+        }
+        injection.unit.restart(process).await
+    }
+
+    async fn rebalance(&self) -> Result<(), EnvError> {
+        let Self { injection, process, .. } = *self;
+        let outcome = injection.unit.rebalance(process).await?;
+        injection.record_action("rebalance", outcome);
+        self.run_its_course().await;
+        injection.unit.heal(ServerRole::Broker, Some(process));
         Ok(())
     }
 
-    /// Starts another version of the server on the same data.
-    pub async fn end_as(&self, pin: &str, response: ProbeResponse) -> Result<(), EnvError> {
-        let state = self.server.come_back_as(pin).await?;
-        self.record_end(state, response);
-        Ok(())
-    }
-
-    fn record_end(&self, now: ContainerState, response: ProbeResponse) {
-        self.injection.record(FaultStage::ServerBack {
-            now,
-            down_ms: wait::millis(self.since.elapsed()),
-            answered: response.is_ok(),
-            told: response.unwrap_or_else(|reason| reason),
+    /// A kill does most harm when the failing event is acknowledged, so that it exists only in the
+    /// memory of the process.
+    async fn wait_for_ack_or_exit(&self) {
+        let Self { injection, process, .. } = *self;
+        let unit = injection.unit;
+        let event = event_id(self.spec.at.which.event().unwrap_or(1));
+        let delivery = unit.acknowledged_by(process).into_iter().find(|hit| hit.event == event);
+        let deadline = self.since + self.duration;
+        let waited = wait::until("an early ACK", deadline, ACK_POLL_INTERVAL, || async {
+            let has_exited = unit.exit_within(process, Duration::ZERO).await.is_some();
+            let mut is_acknowledged = false;
+            if let Some(delivery) = &delivery {
+                let probe = unit.probe(injection.id, ProbeTiming::Before, delivery).await;
+                is_acknowledged = probe.is_ok_and(|probe| probe.acked == Some(true));
+            }
+            PollOutcome::when(has_exited || is_acknowledged, || "the event is unacknowledged")
         });
+        // A correct consumer that retries reaches the timeout.
+        let _ = waited.await;
+    }
+
+    /// A process that exits on the error cannot be signalled, and has nothing left to interrupt.
+    async fn accept_own_exit(&self, signal_error: EnvError) -> Result<(), EnvError> {
+        let Self { injection, process, .. } = *self;
+        let exit = injection.unit.exit_within(process, GRACE).await.ok_or(signal_error)?;
+        injection.record_action("interrupt", Ok(format!("{process} had exited with {exit}")));
+        Ok(())
     }
 }
 
-/// Waits until the proxy holds the frame that triggers an outage.
-pub(super) async fn reaches_frame(injection: Injection<'_>) -> bool {
-    let condition = format!("the frame that triggers fault {}", injection.id);
-    let held = injection.wait_for(&condition, || async {
-        PollOutcome::when(injection.unit.is_frame_held(injection.id), || "no matching frame")
-    });
-    held.await.is_ok()
-}
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
 
-/// Holds that frame until the server is down.
-pub(super) async fn hold_frame(injection: Injection<'_>) {
-    let condition = format!("fault {} to take the server down", injection.id);
-    let released = injection.wait_for(&condition, || async {
-        PollOutcome::when(!injection.unit.is_frame_held(injection.id), || "the server is still up")
-    });
-    // After a timeout, the history has no receipt of an outage.
-    let _ = released.await;
+    use super::*;
+    use crate::faults::fake::{FakeUnit, paused};
+    use crate::names::Failpoint;
+
+    async fn calls(action: &str, then: Option<&str>) -> Vec<String> {
+        let at = json!({"worker": "consumer", "frame": {"postgres": "Sql"}, "which": {"event": 1}});
+        let spec = json!({"id": "f", "at": at, "action": action, "lasts": {"ms": 1}, "then": then});
+        let spec: OutageSpec = serde_json::from_value(spec).expect("a fault");
+        let unit = FakeUnit::new(&[], &[]);
+        let process = paused(Failpoint::Received, "e-0001").process;
+        spec.after_frame(&process, &[], &unit).await.expect("a receipt");
+        unit.calls().into_iter().filter(|call| !call.starts_with("wait")).collect()
+    }
+
+    #[tokio::test]
+    async fn a_process_is_interrupted_during_the_outage_and_restarted_after_it() {
+        assert_eq!(calls("sever", None).await, ["release", "heal"]);
+        assert_eq!(calls("refuse", Some("kill")).await, ["kill", "release", "restart"]);
+        let ignores_sigterm = ["terminate", "release", "kill", "restart"];
+        assert_eq!(calls("refuse", Some("terminate")).await, ignores_sigterm);
+        assert_eq!(calls("refuse", Some("rebalance")).await, ["rebalance", "release", "heal"]);
+    }
 }

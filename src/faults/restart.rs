@@ -5,8 +5,8 @@ use std::time::{Duration, Instant};
 use async_trait::async_trait;
 
 use super::Injector;
+use super::downtime::{self, Outage, READY_TIMEOUT};
 use super::injection::{Injection, POLL_INTERVAL, last_for};
-use super::outage::{self, Outage, READY_TIMEOUT};
 use super::target::Target;
 use crate::env::EnvError;
 use crate::evidence::event::{FaultStage, Process};
@@ -64,7 +64,7 @@ impl Injector for RestartSpec {
         _events: &[String],
         unit: &dyn Target,
     ) -> Result<(), EnvError> {
-        outage::hold_frame(Injection::new(&self.id, unit)).await;
+        downtime::hold_frame(Injection::new(&self.id, unit)).await;
         Ok(())
     }
 }
@@ -72,7 +72,7 @@ impl Injector for RestartSpec {
 impl RestartSpec {
     async fn reaches_trigger(&self, injection: Injection<'_>) -> Result<bool, EnvError> {
         if self.at.is_some() {
-            return Ok(outage::reaches_frame(injection).await);
+            return Ok(downtime::reaches_frame(injection).await);
         }
         let Some(alone_for) = self.alone_for else { return Ok(injection.reaches_midpoint().await) };
         let deadline = Instant::now() + injection.duration(alone_for)?;

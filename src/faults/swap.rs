@@ -3,8 +3,8 @@
 use async_trait::async_trait;
 
 use super::Injector;
+use super::downtime::{self, Outage, READY_TIMEOUT};
 use super::injection::Injection;
-use super::outage::{self, Outage, READY_TIMEOUT};
 use super::target::{ServerControl, Target};
 use crate::env::EnvError;
 use crate::evidence::event::{FaultStage, Process};
@@ -40,7 +40,7 @@ impl Injector for SwapSpec {
         _events: &[String],
         unit: &dyn Target,
     ) -> Result<(), EnvError> {
-        outage::hold_frame(Injection::new(&self.id, unit)).await;
+        downtime::hold_frame(Injection::new(&self.id, unit)).await;
         Ok(())
     }
 }
@@ -48,7 +48,7 @@ impl Injector for SwapSpec {
 impl SwapSpec {
     async fn reaches_trigger(&self, injection: Injection<'_>) -> bool {
         match self.at {
-            Some(_) => outage::reaches_frame(injection).await,
+            Some(_) => downtime::reaches_frame(injection).await,
             None => injection.reaches_midpoint().await,
         }
     }

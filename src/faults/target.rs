@@ -41,6 +41,11 @@ pub(crate) trait Processes: Send + Sync {
     /// Moves the messages of a service process to a second instance. Returns what that instance did
     /// with the event, or why it did not take over.
     async fn hand_over(&self, slow: &Process, event: &str) -> Result<Outcome, EnvError>;
+    /// Starts a second instance of a busy service, and waits until the
+    /// broker starts to divide the work again.
+    async fn rebalance(&self, busy: &Process) -> Result<Outcome, EnvError>;
+    /// Moves all work of a service to its other instance, which is started if there is none.
+    async fn switch_instance(&self, worker: &str) -> Result<Outcome, EnvError>;
     /// Resumes a handler that is paused at a failpoint.
     fn resume(&self, paused: &FailpointHit);
     /// The handlers that are paused at a barrier, in order of arrival.

@@ -6,6 +6,7 @@ pub(crate) struct SettingNames {
     pub(crate) settle: &'static str,
     pub(crate) ignore: &'static str,
     pub(crate) tables: &'static str,
+    pub(crate) dead_letter_tables: &'static str,
 }
 
 impl SettingNames {
@@ -14,12 +15,14 @@ impl SettingNames {
         settle: "`settle_s`",
         ignore: "`ignore`",
         tables: "`tables`",
+        dead_letter_tables: "`dead_letter_tables`",
     };
     pub(crate) const FLAGS: Self = Self {
         deadline: "`--timeout`",
         settle: "`--settle`",
         ignore: "`--ignore`",
         tables: "`--effects`",
+        dead_letter_tables: "`--dlq-table`",
     };
 
     /// `try` and `chaos` name the property of their suite after themselves.

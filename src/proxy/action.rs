@@ -10,6 +10,7 @@ use super::unit_connections::ConnectionControl;
 #[cfg(feature = "servers")]
 use crate::spec::frame::FrameAction;
 use crate::wait;
+use crate::wire::refusal::{ClosedProducer, Refusal};
 use crate::wire::{BrokerError, Direction, ErrorInjection, Frame, SqlError};
 
 /// A fault to inject at a frame.
@@ -51,6 +52,8 @@ pub enum ProxyAction {
     Error(BrokerError),
     /// The statement fails with this error. The receipt follows once the response is sent.
     SqlError(SqlError),
+    /// The request gets an error that the client does not retry. The receipt follows that error.
+    Refuse,
 }
 
 impl ProxyAction {
@@ -71,6 +74,7 @@ impl ProxyAction {
             FrameAction::Forget => Self::Forget,
             FrameAction::Error(error) => Self::Error(error),
             FrameAction::SqlError(error) => Self::SqlError(error),
+            FrameAction::Refuse => Self::Refuse,
             FrameAction::DieBefore => Self::PartBefore,
             FrameAction::DieAfter => Self::PartAfter,
         }
@@ -140,6 +144,7 @@ impl Connection<'_> {
                 self.defer_receipt(Some(SqlError::RESPONSE_ID), injection, frame, 0).await;
                 return self.write(direction, &request).await.map(|()| None);
             }
+            ProxyAction::Refuse => return self.refuse(injection, frame).await,
             ProxyAction::Forget => match self.success_response(frame) {
                 Some(response) => {
                     self.write(Direction::ToWorker, &response).await?;
@@ -153,6 +158,49 @@ impl Connection<'_> {
         }
         drop(hold_guard);
         Ok(Some(copies))
+    }
+
+    async fn refuse(&self, injection: &FrameInjection, request: &Frame) -> Result<Option<u32>> {
+        let (Some(parser), Some(refusal)) = (&self.parser, Refusal::of(request)) else {
+            return self.write(Direction::ToServer, &request.bytes).await.map(|()| None);
+        };
+        match refusal {
+            Refusal::Response(response) => {
+                let placeholder = lock(parser).replace_kafka_response(response);
+                // The client expects no response, so it never learns of the refusal.
+                let Some(placeholder) = placeholder else { return Ok(Some(0)) };
+                self.defer_receipt(request.id, injection, request, 0).await;
+                self.write(Direction::ToServer, &placeholder).await?;
+            }
+            Refusal::CloseProducer(producer) => {
+                lock(parser).hold_kind(ClosedProducer::REOPEN);
+                let notification = producer.notification();
+                let receipt = PendingReceipt::new(injection, request, 0);
+                lock(&self.closed_producers).push((producer, receipt));
+                self.write(Direction::ToWorker, &notification).await?;
+            }
+        }
+        Ok(None)
+    }
+
+    /// Discards the requests of a Pulsar producer that [`Self::refuse`] has closed, and rejects its
+    /// first attempt to reopen. Returns false for any other frame.
+    pub(super) async fn continue_refusal(
+        &self,
+        control: &ConnectionControl,
+        request: &Frame,
+    ) -> Result<bool> {
+        let (rejection, receipt) = {
+            let mut closed = lock(&self.closed_producers);
+            let Some(index) = closed.iter().position(|(producer, _)| producer.owns(request)) else {
+                return Ok(false);
+            };
+            let Some(rejection) = closed[index].0.reject(request) else { return Ok(true) };
+            (rejection, closed.remove(index).1)
+        };
+        self.write(Direction::ToWorker, &rejection).await?;
+        control.report_injection(receipt.injection, &receipt.request, receipt.copies);
+        Ok(true)
     }
 
     fn inject_error(&self, request: &Frame, error: BrokerError) -> Option<ErrorInjection> {
@@ -171,8 +219,7 @@ impl Connection<'_> {
         request: &Frame,
         copies: u32,
     ) {
-        let receipt =
-            PendingReceipt { injection: injection.clone(), request: request.clone(), copies };
+        let receipt = PendingReceipt::new(injection, request, copies);
         self.pending_receipts.lock().await.insert(response_id, receipt);
     }
 

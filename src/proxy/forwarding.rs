@@ -20,6 +20,7 @@ use super::capture::TrafficCapture;
 use super::lock;
 use super::unit_connections::{ConnectionControl, NetworkCondition, RateLimit};
 use crate::wait;
+use crate::wire::refusal::ClosedProducer;
 use crate::wire::{ConnectionParser, Direction, Frame};
 
 pub(super) const BUFFER_BYTES: usize = 64 * 1024;
@@ -39,6 +40,8 @@ pub(super) struct Connection<'a> {
     was_throttled: AtomicBool,
     /// By the request's correlation id.
     pub pending_receipts: AsyncMutex<BTreeMap<Option<u64>, PendingReceipt>>,
+    /// Pulsar producers whose publish is being refused.
+    pub closed_producers: Mutex<Vec<(ClosedProducer, PendingReceipt)>>,
 }
 
 /// The receipt of an injected error, which is due once the worker has been sent the response.
@@ -46,6 +49,12 @@ pub(super) struct PendingReceipt {
     pub injection: FrameInjection,
     pub request: Frame,
     pub copies: u32,
+}
+
+impl PendingReceipt {
+    pub fn new(injection: &FrameInjection, request: &Frame, copies: u32) -> Self {
+        Self { injection: injection.clone(), request: request.clone(), copies }
+    }
 }
 
 #[derive(Default)]
@@ -129,6 +138,7 @@ impl<'a> Connection<'a> {
             hold_lock: AsyncMutex::default(),
             was_throttled: AtomicBool::new(false),
             pending_receipts: AsyncMutex::default(),
+            closed_producers: Mutex::default(),
         }
     }
 
@@ -240,6 +250,9 @@ impl<'a> Connection<'a> {
                 batch.extend_from_slice(&frame.bytes);
                 self.write(direction, &std::mem::take(&mut batch)).await?;
                 control.report_injection(receipt.injection, &receipt.request, receipt.copies);
+                continue;
+            }
+            if self.continue_refusal(control, &frame).await? {
                 continue;
             }
             let Some(injection) = control.injection_for(&frame) else {

@@ -161,6 +161,14 @@ impl Processes for UnitContext {
         handover::hand_over(self, slow, event).await
     }
 
+    async fn rebalance(&self, busy: &Process) -> Result<Outcome, EnvError> {
+        handover::rebalance(self, busy).await
+    }
+
+    async fn switch_instance(&self, worker: &str) -> Result<Outcome, EnvError> {
+        handover::switch_instance(self, worker).await
+    }
+
     fn resume(&self, paused: &FailpointHit) {
         if let Some(worker) = self.started_process(&paused.process) {
             worker.send(&ToWorker::Proceed {

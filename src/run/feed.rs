@@ -102,7 +102,10 @@ pub(super) fn is_streamed(unit: &Unit) -> bool {
 
 pub(super) fn streams_to(context: &UnitContext, spec: &WorkerSpec) -> bool {
     let attribute_rules = &context.unit.workload.attributes;
+    // A redrive starts a copy of a producer, with a short list of its own.
+    let is_planned = context.unit.workers.values().any(|planned| planned == spec);
     spec.role == Role::Producer
+        && is_planned
         && spec.program.is_none()
         && is_streamed(&context.unit)
         && context.worker_build(spec).capabilities.contains(STREAMED_WORKLOAD)

@@ -92,6 +92,7 @@ fn is_outage(context: &UnitContext) -> bool {
         FaultSpec::Cut(spec) => {
             progress.is_triggered(&spec.id) && !progress.is_fault_finished(&spec.id)
         }
+        FaultSpec::Outage(spec) => progress.is_frame_held(&spec.id),
         FaultSpec::Chaos(_) => progress.chaos.is_active(),
         _ => false,
     };

@@ -67,6 +67,10 @@ impl SupervisorState {
         self.lock().retired.insert(process.clone());
     }
 
+    pub(super) fn reinstate(&self, process: &Process) {
+        self.lock().retired.remove(process);
+    }
+
     pub(super) fn is_retired(&self, process: &Process) -> bool {
         self.lock().retired.contains(process)
     }

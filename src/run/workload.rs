@@ -1,6 +1,8 @@
 //! Generates a unit's events, with their keys, payloads and properties. It uses only the plan and
 //! its seed, so every call gives the same bytes.
 
+use std::cmp::Reverse;
+
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
@@ -72,13 +74,26 @@ pub(super) fn publishes<'a>(
     subset: Option<&'a WorkloadSubset>,
 ) -> Box<dyn Iterator<Item = Publish> + Send + 'a> {
     let withheld = unit.state_check().and_then(|check| check.withheld);
-    let originals = (1..=unit.workload.events)
+    let originals = publish_order(unit)
         .filter(move |ordinal| includes_first_publish(subset, *ordinal, &unit.workload))
         .filter(move |ordinal| withheld != Some(*ordinal))
         .map(move |ordinal| (ordinal, generate(unit, ordinal)));
     let repeats = unit.workload.again.iter().map(|repeat| repeat.event).zip(repeat_publishes(unit));
     let messages = originals.chain(repeats.take_while(move |_| includes_repeat_publishes(subset)));
     Box::new(messages.map(|(ordinal, (planned, item))| Publish { ordinal, planned, item }))
+}
+
+/// Partitions keep only the order within each key. The second fault-free run of a partitioned topic
+/// therefore reverses the keys, which shows the columns that depend on their order.
+fn publish_order(unit: &Unit) -> Box<dyn Iterator<Item = u32> + Send> {
+    let ordinals = 1..=unit.workload.events;
+    let is_second_reference = unit.state_check().is_some_and(|check| check.references.len() == 1);
+    if !is_second_reference || unit.topology.partitions == 1 || is_large(unit) {
+        return Box::new(ordinals);
+    }
+    let mut ordinals: Vec<u32> = ordinals.collect();
+    ordinals.sort_by_cached_key(|ordinal| Reverse(generate(unit, *ordinal).0.key));
+    Box::new(ordinals.into_iter())
 }
 
 /// The events that the workload publishes a second time.

@@ -14,6 +14,8 @@ pub(crate) enum Trigger<'a> {
     Failpoint(&'a FailpointTrigger),
     /// The proxy sees a frame of a worker.
     Frame(&'a FrameSpec),
+    /// The proxy sees the first of the requests that the fault makes fail.
+    Request(&'a FrameTrigger),
     /// A phase reaches its midpoint or, if `frame` is given, that frame.
     InPhase { phase: &'a str, frame: Option<&'a FrameTrigger> },
     /// A phase has ended.

@@ -10,10 +10,10 @@ use serde::{Deserialize, Serialize};
 use super::descriptor::{Descriptor, Trigger};
 use super::duration::DurationSpec;
 use super::{EventRef, FailpointTrigger};
-use crate::names::{Failpoint, ID_PATTERN, STATEMENT, ServerKind, kind_matches, serialized_name};
+use crate::names::{Failpoint, ID_PATTERN, SQL, ServerKind, kind_matches, serialized_name};
 #[cfg(feature = "servers")]
 use crate::wire::Frame;
-use crate::wire::{BrokerError, SqlError};
+use crate::wire::{BrokerError, SqlError, refusal};
 
 /// A fault that the proxy injects into a worker's protocol frames.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -26,9 +26,9 @@ pub struct FrameSpec {
     #[schemars(regex(pattern = ID_PATTERN))]
     pub worker: String,
     /// Frame name for each server, such as `SendReceipt` (Pulsar), `OffsetCommitRequest` (Kafka) or
-    /// `CommitComplete` (PostgreSQL). There are three aliases: on PostgreSQL, `Statement` matches a
-    /// simple or prepared statement and `Commit` matches any commit, including an implicit one; on
-    /// Kafka, `Ack` matches any request that acknowledges messages.
+    /// `CommitComplete` (PostgreSQL). There are four aliases. On PostgreSQL, `Statement` matches
+    /// the frame that sends a statement, `Sql` the one that runs it, and `Commit` any commit,
+    /// including an implicit one. On Kafka, `Ack` matches any request that acknowledges messages.
     pub frame: BTreeMap<ServerKind, String>,
     /// Selects among the frames with that name.
     pub which: FrameSelector,
@@ -51,9 +51,9 @@ pub struct FrameTrigger {
     #[schemars(regex(pattern = ID_PATTERN))]
     pub worker: String,
     /// Frame name for each server, such as `SendReceipt` (Pulsar), `OffsetCommitRequest` (Kafka) or
-    /// `CommitComplete` (PostgreSQL). There are three aliases: on PostgreSQL, `Statement` matches a
-    /// simple or prepared statement and `Commit` matches any commit, including an implicit one; on
-    /// Kafka, `Ack` matches any request that acknowledges messages.
+    /// `CommitComplete` (PostgreSQL). There are four aliases. On PostgreSQL, `Statement` matches
+    /// the frame that sends a statement, `Sql` the one that runs it, and `Commit` any commit,
+    /// including an implicit one. On Kafka, `Ack` matches any request that acknowledges messages.
     pub frame: BTreeMap<ServerKind, String>,
     /// Selects among the frames with that name.
     pub which: FrameSelector,
@@ -63,8 +63,12 @@ impl FrameTrigger {
     /// The equivalent `frame` fault for the frame that triggers an outage: the proxy discards it
     /// and closes its connection.
     pub fn as_sever_fault(&self, fault: &str) -> FrameSpec {
+        self.as_fault(fault, FrameAction::Sever)
+    }
+
+    /// The `frame` fault that applies an action to this frame, and kills no worker.
+    pub(crate) fn as_fault(&self, fault: &str, action: FrameAction) -> FrameSpec {
         let Self { worker, frame, which } = self.clone();
-        let action = FrameAction::Sever;
         FrameSpec { id: fault.to_owned(), worker, frame, which, action, held_for: None, then: None }
     }
 }
@@ -152,9 +156,12 @@ pub enum FrameAction {
     /// Respond to the request with a retriable broker error. `which` counts only requests that can
     /// get this error.
     Error(BrokerError),
-    /// Make a PostgreSQL `Statement` fail with this error. The statement does not run, its
-    /// transaction is aborted on the server, and the connection stays open.
+    /// Make a PostgreSQL `Sql` or `Commit` frame fail with this error. Its transaction is aborted
+    /// on the server too, and the connection stays open.
     SqlError(SqlError),
+    /// Refuse a publish or a Kafka offset commit with an error that the client does not retry, so
+    /// that the application has to handle it.
+    Refuse,
 }
 
 impl FrameAction {
@@ -174,31 +181,31 @@ impl FrameAction {
         match self {
             Self::Error(error) => error.is_possible_for(frame),
             Self::SqlError(_) => SqlError::is_possible_for(frame),
+            Self::Refuse => refusal::is_possible_for(frame),
             _ => true,
         }
     }
 
-    /// The server and the frame names of the requests that the action can make fail.
-    pub(crate) fn failing_requests(self) -> Option<(ServerKind, &'static [&'static str])> {
-        match self {
-            Self::Error(error) => Some((error.server(), error.request_kinds())),
-            Self::SqlError(_) => Some((ServerKind::Postgres, &[STATEMENT])),
-            _ => None,
+    /// The frame names of a server's requests that the action can make fail.
+    pub(crate) fn failing_requests(self, server: ServerKind) -> &'static [&'static str] {
+        match (self, server) {
+            (Self::Error(error), _) if error.server() == server => error.request_kinds(),
+            (Self::SqlError(_), ServerKind::Postgres) => &[SQL, "Commit"],
+            (Self::Refuse, _) => refusal::request_kinds(server),
+            _ => &[],
         }
     }
 
     /// Whether the action makes requests of this kind fail.
     pub(crate) fn fails_requests(self, server: ServerKind, kind: &str) -> bool {
-        self.failing_requests().is_some_and(|(target, names)| {
-            target == server && names.iter().any(|name| kind_matches(kind, name))
-        })
+        self.failing_requests(server).iter().any(|name| kind_matches(kind, name))
     }
 
     /// How many copies of the frame the proxy must have forwarded for the receipt to be valid.
     pub(crate) fn forwarded_copies(self) -> RangeInclusive<u32> {
         match self {
             Self::Error(error) if error.is_applied() => 1..=1,
-            Self::Error(_) | Self::SqlError(_) => 0..=0,
+            Self::Error(_) | Self::SqlError(_) | Self::Refuse => 0..=0,
             Self::Drop | Self::Sever | Self::Swallow | Self::Forget | Self::DieBefore => 0..=0,
             Self::Delay(_) | Self::SeverAfter | Self::DieAfter => 1..=1,
             Self::Duplicate => 2..=2,
@@ -221,6 +228,7 @@ impl FrameAction {
         match self {
             Self::Error(error) => Some(error.to_string()),
             Self::SqlError(error) => Some(error.to_string()),
+            Self::Refuse => Some(String::from("an error that is not retried")),
             _ => None,
         }
     }

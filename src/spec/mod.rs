@@ -9,7 +9,9 @@ pub(crate) mod descriptor;
 pub mod duration;
 pub mod frame;
 pub mod freeze;
+pub(crate) mod handover;
 pub mod kill;
+pub(crate) mod outage;
 pub mod restart;
 pub mod skew;
 pub mod stall;
@@ -59,6 +61,10 @@ pub enum FaultSpec {
     Terminate(terminate::TerminateSpec),
     /// Inject many overlapping faults, from a seed or from a list of steps.
     Chaos(chaos::ChaosSpec),
+    /// Keep failing a worker's requests for a time, and optionally interrupt it while it retries.
+    Outage(outage::OutageSpec),
+    /// Move an unmodified consumer's work to another instance, while both keep running.
+    Handover(handover::HandoverSpec),
 }
 
 impl FaultSpec {
@@ -77,6 +83,8 @@ impl FaultSpec {
             Self::Swap(spec) => spec.describe(),
             Self::Terminate(spec) => spec.describe(),
             Self::Chaos(spec) => spec.describe(),
+            Self::Outage(spec) => spec.describe(),
+            Self::Handover(spec) => spec.describe(),
         }
     }
 
@@ -137,7 +145,9 @@ impl FaultSpec {
         match self.describe().trigger {
             Trigger::Failpoint(failpoint) => Some(&failpoint.worker),
             Trigger::Frame(spec) => Some(&spec.worker),
-            Trigger::InPhase { frame: Some(frame), .. } => Some(&frame.worker),
+            Trigger::Request(frame) | Trigger::InPhase { frame: Some(frame), .. } => {
+                Some(&frame.worker)
+            }
             _ => None,
         }
     }
@@ -153,7 +163,31 @@ impl FaultSpec {
     ) -> Option<(&BTreeMap<ServerKind, String>, frame::FrameSelector)> {
         match self.describe().trigger {
             Trigger::Frame(spec) => Some((&spec.frame, spec.which)),
-            Trigger::InPhase { frame: Some(trigger), .. } => Some((&trigger.frame, trigger.which)),
+            Trigger::Request(trigger) | Trigger::InPhase { frame: Some(trigger), .. } => {
+                Some((&trigger.frame, trigger.which))
+            }
+            _ => None,
+        }
+    }
+
+    /// The action that the proxy applies to the fault's frames, if the suite chooses it.
+    #[cfg(feature = "servers")]
+    pub(crate) fn frame_action(&self) -> Option<frame::FrameAction> {
+        match self {
+            Self::Frame(spec) => Some(spec.action),
+            Self::Outage(spec) => Some(spec.action),
+            _ => None,
+        }
+    }
+
+    /// The worker of which the fault starts a second instance.
+    pub(crate) fn scaled_worker(&self) -> Option<&str> {
+        match self {
+            Self::Frame(spec) if spec.action == frame::FrameAction::HandOver => Some(&spec.worker),
+            Self::Outage(spec) if spec.then == Some(outage::Interruption::Rebalance) => {
+                Some(&spec.at.worker)
+            }
+            Self::Handover(spec) => Some(&spec.worker),
             _ => None,
         }
     }

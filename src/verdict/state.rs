@@ -27,6 +27,7 @@ pub(super) fn compare(
     let is_producer = workers.any(|spec| spec.program.is_some() && spec.role == Role::Producer);
     if is_producer
         || unit.topology.dead_letter.is_some()
+        || !spec.dead_letter_tables.is_empty()
         || unit.retry_topic_destination().is_some()
     {
         findings.retain(|finding| finding.check != AlwaysOn::Published.name());

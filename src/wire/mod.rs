@@ -10,6 +10,7 @@ mod kafka;
 mod postgres;
 mod primitives;
 pub(crate) mod pulsar;
+pub(crate) mod refusal;
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::fmt;
@@ -123,6 +124,12 @@ impl ParsedFrame {
     }
 }
 
+/// A change to a server's response, which hides that the proxy has replaced its request.
+enum Rewrite {
+    Replace(Vec<u8>),
+    Hide,
+}
+
 /// Parses one protocol on one connection, in bounded memory.
 trait Dissector: Send {
     /// The length of the frame that starts at `bytes`. The default reads the four-byte prefix that
@@ -152,6 +159,16 @@ trait Dissector: Send {
 
     /// See `ConnectionParser::success_response`.
     fn success_response(&self, _request: &[u8]) -> Option<Vec<u8>> {
+        None
+    }
+
+    /// See `ConnectionParser::inject_sql_error`.
+    fn inject_sql_error(&mut self, _request: &Frame, _error: SqlError) -> Option<Vec<u8>> {
+        None
+    }
+
+    /// Sees each complete response before `parse`, and may change it after `inject_sql_error`.
+    fn rewrite_response(&mut self, _response: &[u8]) -> Option<Rewrite> {
         None
     }
 }
@@ -193,8 +210,6 @@ pub struct ConnectionParser {
     resources: Vec<Resource>,
     /// Error responses that will replace Kafka's own, by correlation id.
     injected_errors: BTreeMap<u32, Vec<u8>>,
-    /// The error that replaces PostgreSQL's rejection of a failing request.
-    injected_sql_error: Option<SqlError>,
     state: ParserState,
 }
 
@@ -227,7 +242,6 @@ impl ConnectionParser {
             summaries: Vec::new(),
             resources: Vec::new(),
             injected_errors: BTreeMap::new(),
-            injected_sql_error: None,
             state: ParserState::Parsing,
         }
     }
@@ -272,14 +286,16 @@ impl ConnectionParser {
         let mut start = 0;
         while let Some(length) = self.next_frame_length(direction, &buffer.bytes[start..]) {
             let Some(frame) = buffer.bytes.get(start..start + length) else { break };
-            let response_id =
-                kafka::response_id(frame).filter(|_| direction == Direction::ToWorker);
-            let injected_error = response_id.and_then(|id| self.injected_errors.remove(&id));
-            let sql_error = self.injected_sql_error.filter(|_| direction == Direction::ToWorker);
-            let sql_error = sql_error.and_then(|error| error.replacement_for(frame));
-            let frame = injected_error.as_deref().or(sql_error.as_deref()).unwrap_or(frame);
+            let forwarded = buffer.forwarded.saturating_sub(start);
+            start += length;
+            let replacement = match self.rewrite(direction, frame) {
+                Some(Rewrite::Hide) => continue,
+                Some(Rewrite::Replace(replacement)) => Some(replacement),
+                None => None,
+            };
+            let frame = replacement.as_deref().unwrap_or(frame);
             let mut parsed = self.parse(direction, frame, index);
-            if sql_error.is_some() {
+            if replacement.is_some() && self.server == ServerKind::Postgres {
                 parsed.id = Some(SqlError::RESPONSE_ID);
             }
             self.resources.append(&mut parsed.resources);
@@ -292,16 +308,22 @@ impl ConnectionParser {
                     bytes: length,
                 });
             }
-            let forwarded = buffer.forwarded.saturating_sub(start);
             if forwarded < frame.len() {
                 frames.push(parsed.into_frame(&frame[forwarded..]));
             }
-            start += length;
         }
         buffer.bytes.drain(..start);
         buffer.forwarded = buffer.forwarded.saturating_sub(start);
         self.buffers[direction as usize] = buffer;
         frames
+    }
+
+    fn rewrite(&mut self, direction: Direction, frame: &[u8]) -> Option<Rewrite> {
+        if direction == Direction::ToServer {
+            return None;
+        }
+        let error = kafka::response_id(frame).and_then(|id| self.injected_errors.remove(&id));
+        error.map(Rewrite::Replace).or_else(|| self.dissector.rewrite_response(frame))
     }
 
     /// Summaries of the frames with events that were parsed since the last call.
@@ -338,17 +360,27 @@ impl ConnectionParser {
         if self.server != ServerKind::Kafka {
             return Some(ErrorInjection::Response(response));
         }
-        // Kafka clients require responses in the order of their requests.
-        let id = kafka::response_id(&response)?;
-        self.injected_errors.insert(id, response);
-        let bytes = if error.is_applied() { request.bytes.clone() } else { kafka::placeholder(id) };
+        let placeholder = self.replace_kafka_response(response)?;
+        let bytes = if error.is_applied() { request.bytes.clone() } else { placeholder };
         Some(ErrorInjection::Request(bytes))
     }
 
-    /// Makes a statement fail. Returns the request to send in its place.
+    /// Kafka clients require responses in the order of their requests, so an error has to replace a
+    /// real response. Returns a request that only provokes one.
+    pub(crate) fn replace_kafka_response(&mut self, response: Vec<u8>) -> Option<Vec<u8>> {
+        let id = kafka::response_id(&response)?;
+        self.injected_errors.insert(id, response);
+        Some(kafka::placeholder(id))
+    }
+
+    /// Makes a statement or a commit fail. Returns the request to send in its place.
     pub(crate) fn inject_sql_error(&mut self, request: &Frame, error: SqlError) -> Option<Vec<u8>> {
-        self.injected_sql_error = Some(error);
-        SqlError::failing_request(request)
+        self.dissector.inject_sql_error(request, error)
+    }
+
+    /// From now on, frames of this kind are not forwarded until the caller has seen them.
+    pub(crate) fn hold_kind(&mut self, kind: &str) {
+        self.held_kinds.insert(kind.to_owned());
     }
 
     /// The unforwarded bytes of an incomplete frame, for when the connection closes.

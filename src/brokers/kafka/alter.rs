@@ -1,12 +1,14 @@
-//! Adds a partition to a Kafka topic or deletes all its records, and reads the change back.
+//! Adds a partition to a Kafka topic, deletes all its records or rewinds its groups, and reads the
+//! change back.
 
 use rdkafka::admin::NewPartitions;
 use rdkafka::error::RDKafkaErrorCode;
 use rdkafka::topic_partition_list::{Offset, TopicPartitionList};
 
 use super::client::TopicState;
-use super::{KafkaObserver, admin_options, broker_error};
-use crate::brokers::{AdminOutcome, BrokerError};
+use super::{KafkaObserver, admin_options, broker_error, members, offsets};
+use crate::brokers::{AdminOutcome, BrokerError, UnitNames, confirm_rewind};
+use crate::names::TopicRole;
 
 impl KafkaObserver {
     pub(super) async fn add_partition(&self, topic: &str) -> Result<AdminOutcome, BrokerError> {
@@ -33,6 +35,24 @@ impl KafkaObserver {
             .await?;
         let text = format!("{topic} grew from {before} to {after} partitions");
         Ok(AdminOutcome { text, holds: true })
+    }
+
+    pub(super) async fn rewind(
+        &self,
+        names: &UnitNames,
+        role: TopicRole,
+    ) -> Result<AdminOutcome, BrokerError> {
+        let topic = names.topic(role);
+        let partitions = self.partition_count(topic).await?.unwrap_or(0).unsigned_abs();
+        let failed = |error: String| broker_error("rewind a group", &error);
+        for group in names.destinations.values() {
+            // A consumer that was stopped may not have left its group.
+            members::evict(&self.bootstrap, group).await.map_err(failed)?;
+            offsets::commit_initial(&self.bootstrap, group, topic, partitions)
+                .await
+                .map_err(failed)?;
+        }
+        confirm_rewind(self, names, role).await
     }
 
     pub(super) async fn delete_records(&self, topic: &str) -> Result<AdminOutcome, BrokerError> {

@@ -442,6 +442,7 @@ impl Broker for KafkaObserver {
             AdminAction::AddPartition => self.add_partition(names.topic(topic)).await,
             AdminAction::DeleteRecords => self.delete_records(names.topic(topic)).await,
             AdminAction::TerminateTopic => Err(broker_error("terminate a topic", "not supported")),
+            AdminAction::Rewind => self.rewind(names, topic).await,
             AdminAction::Compact => self.wait_for_compaction(names, topic).await,
         }
     }

@@ -17,7 +17,7 @@ use crate::wait::{self, PollOutcome};
 /// The generation of a commit from outside the group.
 const NO_GENERATION: i32 = -1;
 
-/// Commits offset 0 for every partition of an empty topic. The group must have no members.
+/// Commits offset 0 for every partition of a topic. The group must have no members.
 pub(crate) async fn commit_initial(
     bootstrap: &str,
     group: &str,

@@ -1,9 +1,11 @@
-//! Admin actions on a topic: adding a partition, terminating it, and unloading and trimming it.
+//! Admin actions on a topic: adding a partition, terminating it, unloading and trimming it, and
+//! rewinding its subscriptions.
 
 use reqwest::Method;
 
 use super::PulsarObserver;
-use crate::brokers::{AdminOutcome, BrokerError};
+use crate::brokers::{AdminOutcome, BrokerError, UnitNames, confirm_rewind};
+use crate::names::TopicRole;
 
 impl PulsarObserver {
     pub(super) async fn add_partition(&self, name: &str) -> Result<AdminOutcome, BrokerError> {
@@ -25,6 +27,23 @@ impl PulsarObserver {
             _ => topic.path(&["terminate", "partitions"]),
         };
         Ok(self.request_with_retry(Method::POST, &path).await?.outcome("terminate"))
+    }
+
+    pub(super) async fn rewind(
+        &self,
+        names: &UnitNames,
+        role: TopicRole,
+    ) -> Result<AdminOutcome, BrokerError> {
+        let topic = self.topic(names.topic(role));
+        for subscription in names.destinations.values() {
+            // The last segment is a publish time.
+            let path = topic.path(&["subscription", subscription, "resetcursor", "0"]);
+            let response = self.request_with_retry(Method::POST, &path).await?;
+            if !response.is_success() {
+                return Ok(response.outcome("reset the cursor"));
+            }
+        }
+        confirm_rewind(self, names, role).await
     }
 
     pub(super) async fn unload_and_trim(&self, name: &str) -> Result<AdminOutcome, BrokerError> {

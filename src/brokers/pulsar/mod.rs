@@ -375,6 +375,7 @@ impl Broker for PulsarObserver {
             AdminAction::AddPartition => self.add_partition(names.topic(topic)).await,
             AdminAction::TerminateTopic => self.terminate(names.topic(topic)).await,
             AdminAction::DeleteRecords => Err(broker_error("delete records", "not supported")),
+            AdminAction::Rewind => self.rewind(names, topic).await,
             AdminAction::Compact => self.compact(names.topic(topic)).await,
             AdminAction::RaiseFeatures => {
                 let text = "Pulsar does not support feature levels".to_owned();

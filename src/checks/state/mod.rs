@@ -2,7 +2,9 @@
 //! fault-free runs, called references, which also show the columns that vary without a fault.
 
 mod comparison;
+pub(crate) mod dead_letters;
 mod diff;
+mod order;
 pub(crate) mod pending;
 #[cfg(test)]
 mod tests;
@@ -15,6 +17,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use self::comparison::Comparison;
+use self::dead_letters::{diverted_events, dlq_events, redriven_events};
 use self::diff::{Difference, rows};
 use self::times::{RunPeriod, TimedValue};
 use super::finding::{Tally, format_count, format_ids};
@@ -37,6 +40,9 @@ pub struct StateSpec {
     /// Tables, columns or JSON fields that may vary, such as `attempts` or `orders.version`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) ignore: Vec<String>,
+    /// Tables that the service uses as its DLQ. Their rows must contain the event id.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) dead_letter_tables: Vec<String>,
     /// Seconds without a write after which background work counts as finished. Defaults to 6.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) settle_s: Option<u16>,
@@ -104,11 +110,6 @@ fn unfinished_reason(history: &History, names: SettingNames) -> Option<String> {
     (!final_reads_done(history)).then(|| String::from("the final reads did not complete"))
 }
 
-fn dlq_events(history: &History) -> BTreeSet<&String> {
-    let dlqs = recorded_tables(history).filter(|table| table.kind == TableKind::Dlq);
-    dlqs.flat_map(rows).flat_map(|row| &row.events).collect()
-}
-
 impl StateSpec {
     fn tally(&self) -> Tally {
         Tally::new(
@@ -133,10 +134,16 @@ impl StateSpec {
 
     /// Why a fault-free run cannot serve as a reference.
     fn unusable_reason(&self, reference: &History, names: SettingNames) -> Option<String> {
-        for name in self.tables.iter().chain(&self.ignore) {
-            if recorded_tables(reference).all(|table| table.resolve_selector(name).is_none()) {
+        for (setting, selectors) in [
+            (names.tables, &self.tables),
+            (names.ignore, &self.ignore),
+            (names.dead_letter_tables, &self.dead_letter_tables),
+        ] {
+            let is_unknown = |name: &&String| {
+                recorded_tables(reference).all(|table| table.resolve_selector(name).is_none())
+            };
+            if let Some(name) = selectors.iter().find(is_unknown) {
                 let labels: Vec<String> = recorded_tables(reference).map(Table::label).collect();
-                let setting = if self.tables.contains(name) { names.tables } else { names.ignore };
                 let known = format_ids(&labels);
                 return Some(format!(
                     "unknown table or column `{name}` in {setting}; tables: {known}"
@@ -155,7 +162,7 @@ impl StateSpec {
         if let Some(idle) = judged.iter().find(|table| table.writes == 0 && is_named(table)) {
             return Some(format!("the service wrote nothing to {} without faults", idle.label()));
         }
-        let dead_lettered = dlq_events(reference);
+        let dead_lettered = dlq_events(recorded_tables(reference));
         let has_dlq = recorded_tables(reference).any(|table| table.kind == TableKind::Dlq);
         let mut poison = reference.planned_events().filter(|planned| planned.poison && has_dlq);
         let missing = poison.find(|planned| !dead_lettered.contains(&planned.event))?;
@@ -181,6 +188,9 @@ impl StateSpec {
         if let Some(reason) = unfinished.or_else(|| self.unusable_reason(references[0], names)) {
             return (tally.finish_undecided(reason), EventAttribution::default());
         }
+        let redriven = redriven_events(history);
+        let is_ordered = redriven.is_empty()
+            && (is_ordered || histories.into_iter().all(order::is_in_publish_order));
         let mut notes = Vec::new();
         let mut ignored = Vec::new();
         let mut timed = Vec::new();
@@ -211,12 +221,13 @@ impl StateSpec {
                 Ok(diffs) => differences.extend(diffs),
             }
         }
-        let diverted = &dlq_events(history) - &dlq_events(references[0]);
+        let diverted = &diverted_events(recorded_tables(history), references[0]) - &redriven;
         if !diverted.is_empty() && differences.is_empty() {
-            notes.push(format!(
-                "; warning: also in the DLQ: {}",
-                format_ids(diverted.iter().copied())
-            ));
+            notes.push(format!("; warning: also in the DLQ: {}", format_ids(&diverted)));
+        }
+        if !redriven.is_empty() {
+            let events = format_ids(&redriven);
+            notes.push(format!("; warning: {events} went to the DLQ, and needed a redrive"));
         }
         let summary = format_count(differences.len() as u64, "difference");
         match self.lease_advice(history, references, &differences, names) {
@@ -251,11 +262,12 @@ fn written_tables(histories: [&History; 3]) -> Vec<[Table; 3]> {
     written.map(versions).collect()
 }
 
-/// An event that a fault `diverted` to the DLQ is not lost, but its effect cannot be checked.
+/// An event that a fault `diverted` to the DLQ is not lost. Without a redrive, its effect cannot be
+/// checked.
 fn tally_differences(
     tally: &mut Tally,
     differences: Vec<Difference>,
-    diverted: &BTreeSet<&String>,
+    diverted: &BTreeSet<String>,
 ) -> EventAttribution {
     let mut total = EventAttribution { is_complete: true, ..EventAttribution::default() };
     for Difference { text, events } in differences {
@@ -263,7 +275,7 @@ fn tally_differences(
             && events.duplicated.is_empty()
             && events.lost.union(&events.off_by_amount).all(|event| diverted.contains(event));
         if is_explained {
-            let dead_letters = format_ids(diverted.iter().copied());
+            let dead_letters = format_ids(diverted);
             tally.mark_check_undecided(format!(
                 "{text}, but the DLQ holds {dead_letters} for a redrive"
             ));

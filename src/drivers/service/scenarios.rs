@@ -123,7 +123,7 @@ impl Scenarios<'_> {
                 scenarios.push(self.with_fault(&id, &title, frame_fault(at(frame, nth), action)));
             }
         }
-        let deadlock = frame_fault(at("Statement", 1), FrameAction::SqlError(SqlError::Deadlock));
+        let deadlock = frame_fault(at("Sql", 1), FrameAction::SqlError(SqlError::Deadlock));
         let title = "A statement fails with a deadlock";
         scenarios.push(self.with_fault("statement-fails", title, deadlock));
         if self.traffic.has_group {

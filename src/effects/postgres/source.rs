@@ -53,11 +53,16 @@ impl EffectSource for PostgresTables<'_> {
     }
 
     async fn activity(&self) -> Result<Vec<Table>, EnvError> {
-        self.database.service_tables().await
+        let tables = self.database.service_tables().await?;
+        Ok(match self.unit.state_check() {
+            Some(check) => check.mark_dead_letter_tables(tables),
+            None => tables,
+        })
     }
 
     async fn snapshot(&self, check: &StateSpec) -> Result<Vec<Table>, EnvError> {
-        self.database.snapshot_service_tables(check).await
+        let tables = self.database.snapshot_service_tables(check).await?;
+        Ok(check.mark_dead_letter_tables(tables))
     }
 }
 

@@ -121,4 +121,6 @@ pub enum FaultStage {
     Healed { proof: String, verified: bool },
     /// A process was sent a signal that it can handle. `Killed` records its exit.
     Signalled { process: Process, signal: i32 },
+    /// The proxy stopped failing the requests of an outage.
+    OutageEnded { lasted_ms: u64 },
 }

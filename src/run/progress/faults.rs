@@ -10,6 +10,7 @@ use crate::wire::EventFrameFilter;
 #[derive(Debug, Default)]
 pub(super) struct FaultTable {
     arrivals: BTreeMap<String, u32>,
+    failures: BTreeMap<String, u32>,
     counting_frames: BTreeSet<String>,
     frame_filters: BTreeMap<String, EventFrameFilter>,
     triggered: BTreeSet<String>,
@@ -26,6 +27,14 @@ impl UnitProgress {
         let mut state = self.lock();
         let count = state.faults.arrivals.entry(fault.to_owned()).or_default();
         *count += 1;
+        *count
+    }
+
+    /// Counts a request that an outage made fail. Returns the count so far.
+    pub(in crate::run) fn count_failure(&self, fault: &str) -> u32 {
+        let mut state = self.lock();
+        let count = state.faults.failures.entry(fault.to_owned()).or_default();
+        *count = count.saturating_add(1);
         *count
     }
 
@@ -65,7 +74,8 @@ impl UnitProgress {
         self.lock().faults.affected_processes.get(fault).cloned()
     }
 
-    /// Whether the proxy still holds the frame that triggered a fault.
+    /// Whether the proxy still holds the frame that triggered a fault or, in an outage, still fails
+    /// its requests.
     pub fn is_frame_held(&self, fault: &str) -> bool {
         let faults = &self.lock().faults;
         faults.triggered.contains(fault) && !faults.frame_released.contains(fault)

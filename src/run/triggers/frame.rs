@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::{announce, check_injection};
+use super::{announce, check_injection, outage};
 use crate::evidence::event::{FaultStage, Process};
 use crate::faults::injection::Injection;
 use crate::faults::target::Probes;
@@ -31,8 +31,8 @@ pub(in crate::run) fn wanted_kinds(context: &UnitContext, server: ServerKind) ->
 fn needs_every_frame(fault: &FaultSpec) -> bool {
     let selector = fault.triggering_frame().map(|(_, selector)| selector);
     matches!(selector, Some(FrameSelector::Since(_) | FrameSelector::During(_)))
-        || matches!(fault, FaultSpec::Frame(spec)
-            if spec.action.disconnects() || spec.action == FrameAction::HandOver)
+        || fault.frame_action().is_some_and(FrameAction::disconnects)
+        || fault.scaled_worker().is_some()
 }
 
 /// Returns the proxy's action if this frame triggers a fault.
@@ -47,18 +47,18 @@ pub(in crate::run) fn on_frame(
         context.unit.faults.iter().filter(|fault| fault.triggering_worker() == Some(worker));
     // Every fault counts the frame, even if another one is triggered by it.
     let due: Vec<_> = faults.filter(|fault| is_due(context, fault, server, frame)).collect();
-    let fault = due.into_iter().find(|fault| try_trigger(context, fault))?;
+    let Some(fault) = due.into_iter().find(|fault| try_trigger(context, fault)) else {
+        return outage::on_frame(context, server, process, frame);
+    };
     // The process may exit in reaction to the frame, so its sockets are sampled now.
     if !context.progress().is_fault_finished(fault.id()) {
         context.record_sockets(fault.id());
     }
     context.progress().note_affected_process(fault.id(), process);
-    let action = match fault {
-        FaultSpec::Frame(spec) => {
-            ProxyAction::from_frame_action(spec.action, context.unit.scope.ack_timeout_ms)
-        }
+    let action = match fault.frame_action() {
+        Some(action) => ProxyAction::from_frame_action(action, context.unit.scope.ack_timeout_ms),
         // Other faults take the server down while the frame is held.
-        _ => ProxyAction::HoldAndSever,
+        None => ProxyAction::HoldAndSever,
     };
     Some(FrameInjection { fault: fault.id().to_owned(), does: action })
 }
@@ -88,7 +88,18 @@ pub(in crate::run) fn on_applied(
         proxies.disconnect(&process);
     }
     let mut events = context.planned_events(frame);
-    record_receipt(Injection::new(fault.id(), context.as_ref()), &process, frame, &events, copies);
+    let injection = Injection::new(fault.id(), context.as_ref());
+    if let FaultSpec::Outage(spec) = &fault {
+        let failures = outage::on_failure(context, spec);
+        if failures > 1 {
+            if failures <= outage::RECORDED_FAILURES {
+                injection.record(receipt(&process, frame, &events, copies));
+            }
+            return;
+        }
+    }
+    record_triggers(injection, &process, &events);
+    injection.record(receipt(&process, frame, &events, copies));
     for _ in 0..copies {
         subjects::of_process(context, &process).observe_frame(&process, frame);
     }
@@ -145,7 +156,7 @@ fn is_due(context: &UnitContext, fault: &FaultSpec, server: ServerKind, frame: &
     if !kind_matches(&frame.kind, name) || is_empty_ack || is_early {
         return false;
     }
-    if matches!(fault, FaultSpec::Frame(spec) if !spec.action.applies_to(frame)) {
+    if fault.frame_action().is_some_and(|action| !action.applies_to(frame)) {
         return false;
     }
     match selector {
@@ -160,14 +171,8 @@ fn is_due(context: &UnitContext, fault: &FaultSpec, server: ServerKind, frame: &
     }
 }
 
-/// Records one trigger for each workload event in the frame, and then the frame's receipt.
-fn record_receipt(
-    injection: Injection<'_>,
-    process: &Process,
-    frame: &Frame,
-    events: &[String],
-    copies: u32,
-) {
+/// Records one trigger for each workload event in a frame.
+fn record_triggers(injection: Injection<'_>, process: &Process, events: &[String]) {
     let trigger =
         |event| FaultStage::Triggered { process: Some(process.clone()), point: None, event };
     if events.is_empty() {
@@ -176,12 +181,15 @@ fn record_receipt(
     for event in events {
         injection.record(trigger(Some(event.clone())));
     }
-    injection.record(FaultStage::FrameStruck {
+}
+
+fn receipt(process: &Process, frame: &Frame, events: &[String], copies: u32) -> FaultStage {
+    FaultStage::FrameStruck {
         process: process.clone(),
         frame: frame.kind.clone(),
         id: frame.id,
         bytes: frame.bytes.len() as u64,
         events: events.to_vec(),
         passed: copies,
-    });
+    }
 }

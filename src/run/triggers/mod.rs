@@ -4,6 +4,7 @@
 pub(super) mod chaos;
 pub(super) mod failpoint;
 pub(super) mod frame;
+mod outage;
 
 use super::context::{UnitContext, abort};
 use crate::env::EnvError;

@@ -110,6 +110,10 @@ pub struct ProgramSpec {
     /// this if the scenario has the `state` check.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub single_instance: bool,
+    /// Holds back deliveries until the first producer has finished, so that the consumer fetches
+    /// its events from all partitions at once.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub backlog: bool,
     /// Seconds within which the program gives up a publish. `until: dead_letter_refused` waits at
     /// most this long. Defaults to 70.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -4,7 +4,6 @@
 use crate::checks::CheckSpec;
 use crate::checks::order::OrderBy;
 use crate::names::Role;
-use crate::spec::frame::FrameAction;
 use crate::spec::{FaultSpec, skew};
 use crate::suite::manifest::MissingCapability;
 use crate::suite::model::Scenario;
@@ -62,7 +61,9 @@ fn black_box_limitation(scenario: &Scenario) -> Option<MissingCapability> {
     }
     for (name, spec) in &scenario.workers {
         let Some(program) = &spec.value.program else { continue };
-        let needs_second_instance = spec.value.count > 1 || has_handover_fault(scenario, name);
+        let mut faults = scenario.faults.iter();
+        let is_scaled = faults.any(|fault| fault.value.scaled_worker() == Some(name));
+        let needs_second_instance = spec.value.count > 1 || is_scaled;
         if program.single_instance && needs_second_instance {
             let reason = "the service listens on a fixed port or is single-instance; give each \
                           instance its own port with the `{port}` placeholder, such as \
@@ -76,13 +77,6 @@ fn black_box_limitation(scenario: &Scenario) -> Option<MissingCapability> {
     scenario.checks.iter().find_map(|check| {
         let reason = why_check_needs_worker(&check.value)?;
         Some(unsupported(format!("check {}", check.value.name()), reason, BLACK_BOX_DOC))
-    })
-}
-
-fn has_handover_fault(scenario: &Scenario, worker: &str) -> bool {
-    scenario.faults.iter().any(|fault| {
-        let FaultSpec::Frame(frame) = &fault.value else { return false };
-        frame.action == FrameAction::HandOver && frame.worker == worker
     })
 }
 

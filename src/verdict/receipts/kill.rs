@@ -12,7 +12,7 @@ use crate::spec::kill::{KillSpec, SIGKILL};
 /// The record of a process that a fault ended.
 pub(super) struct Kill<'a> {
     pub seq: u64,
-    process: &'a Process,
+    pub process: &'a Process,
     signal: i32,
     exit: Exit,
 }

@@ -10,7 +10,9 @@ mod chaos;
 mod cut;
 mod frame;
 mod freeze;
+mod handover;
 mod kill;
+mod outage;
 mod restart;
 mod service_kill;
 mod stall;
@@ -72,6 +74,10 @@ fn reports_of(fault: &FaultSpec, history: &History, scope: &Scope) -> Vec<FaultR
         FaultSpec::Swap(spec) => {
             (serialized_name(&spec.target), swap::confirm(spec, &stages, history, scope))
         }
+        FaultSpec::Outage(spec) => {
+            (spec.at.worker.clone(), outage::confirm(spec, &stages, history))
+        }
+        FaultSpec::Handover(spec) => (spec.worker.clone(), handover::confirm(&stages, history)),
         FaultSpec::Chaos(spec) => return chaos::step_reports(spec, history),
         FaultSpec::Skew(_) => {
             let reason = skew::unsupported_reason(fault).unwrap_or("this fault was never injected");
@@ -114,7 +120,13 @@ fn healed(fault: &FaultSpec, stages: &Stages<'_>, history: &History) -> Option<b
             Some(is_verified)
         }
         FaultSpec::Withhold(spec) => spec.heal_in.is_some().then_some(is_verified),
+        FaultSpec::Outage(_) if stages.is_empty() => None,
+        FaultSpec::Outage(_) => {
+            let has_ended = outage::duration_ms(stages).is_some();
+            Some(has_ended && kill::has_restarted(stages, history).unwrap_or(true))
+        }
         FaultSpec::Stall(_)
+        | FaultSpec::Handover(_)
         | FaultSpec::Barrier(_)
         | FaultSpec::Admin(_)
         | FaultSpec::Chaos(_)

@@ -24,7 +24,7 @@ pub(super) fn describe(fault: &Descriptor<'_>) -> String {
             EventRef::Arrival(arrival) => format!("{}, arrival {arrival}", failpoint.point),
         },
         Trigger::Frame(spec) => frame::describe_trigger(spec),
-        Trigger::InPhase { frame: Some(trigger), .. } => {
+        Trigger::Request(trigger) | Trigger::InPhase { frame: Some(trigger), .. } => {
             frame::describe_trigger(&trigger.as_sever_fault(fault.id))
         }
         Trigger::InPhase { phase, frame: None } => format!("in phase {phase}"),

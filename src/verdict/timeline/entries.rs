@@ -287,6 +287,7 @@ fn describe_stage(stage: &FaultStage) -> String {
             format!("triggered{}", at_failpoint.unwrap_or_default())
         }
         FaultStage::Killed { process, exit, .. } => format!("{process} {}", describe_exit(*exit)),
+        FaultStage::OutageEnded { lasted_ms } => format!("the outage ends after {lasted_ms} ms"),
         FaultStage::Signalled { process, signal } => format!("{process} gets signal {signal}"),
         FaultStage::Frozen { process, proof, .. } => format!("{process} is frozen: {proof}"),
         FaultStage::Held { process, held_us, until, .. } => {

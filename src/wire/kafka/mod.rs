@@ -14,6 +14,7 @@ use self::api::{
     Api, END_TXN, FETCH, METADATA, OFFSET_COMMIT, PRODUCE, SHARE_ACKNOWLEDGE, SHARE_FETCH,
     TXN_OFFSET_COMMIT,
 };
+use self::response::Outcome;
 use super::event_index::{EventIndex, OffsetCommit, TopicPartition};
 use super::primitives::take_array;
 use super::{BrokerError, Direction, Dissector, ParsedFrame};
@@ -73,13 +74,19 @@ impl Dissector for KafkaDissector {
 
     fn success_response(&self, request: &[u8]) -> Option<Vec<u8>> {
         let (api, id, rest) = split_request(request)?;
-        response::build(api, id, rest, None)
+        response::build(api, id, rest, Outcome::Success)
     }
 }
 
 pub(super) fn error_response(request: &[u8], error: BrokerError) -> Option<Vec<u8>> {
     let (api, id, rest) = split_request(request)?;
-    response::build(api, id, rest, Some(error))
+    response::build(api, id, rest, Outcome::Retriable(error))
+}
+
+/// An error response that the client does not retry.
+pub(super) fn refusal(request: &[u8]) -> Option<Vec<u8>> {
+    let (api, id, rest) = split_request(request)?;
+    response::build(api, id, rest, Outcome::Refused)
 }
 
 /// An `ApiVersions` request, which changes nothing and keeps a place in the order of responses.

@@ -10,11 +10,45 @@ pub const FAKEABLE_APIS: [i16; 2] = [PRODUCE, OFFSET_COMMIT];
 /// No topic in a test reaches this offset.
 const FAKE_OFFSET: i64 = 1 << 40;
 
+// Error codes that clients do not retry.
+const INVALID_COMMIT_OFFSET_SIZE: u8 = 28;
+const TOPIC_AUTHORIZATION_FAILED: u8 = 29;
+
+/// What a response reports.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Outcome {
+    Success,
+    Retriable(BrokerError),
+    /// An error that the client passes to the application.
+    Refused,
+}
+
+impl Outcome {
+    fn error_code(self, api: Api, request: &[u8]) -> Option<u8> {
+        Some(match self {
+            Self::Success => 0,
+            Self::Retriable(error) => error.code(),
+            Self::Refused if api.key == PRODUCE => TOPIC_AUTHORIZATION_FAILED,
+            // This is the usual cause of a failed commit, but only classic groups have it.
+            Self::Refused if is_classic_member(api, request)? => {
+                BrokerError::RebalanceInProgress.code()
+            }
+            Self::Refused => INVALID_COMMIT_OFFSET_SIZE,
+        })
+    }
+}
+
 /// The response frame. It is empty if the client expects none, and `None` if the request is not
 /// supported or cannot get the error.
-pub fn build(api: Api, id: u32, rest: &[u8], error: Option<BrokerError>) -> Option<Vec<u8>> {
+pub fn build(api: Api, id: u32, rest: &[u8], outcome: Outcome) -> Option<Vec<u8>> {
     let request = BodyReader::of_request(api, rest)?;
-    let mut response = ResponseWriter { request, bytes: id.to_be_bytes().to_vec(), error };
+    let error_code = outcome.error_code(api, rest)?;
+    let error = match outcome {
+        Outcome::Retriable(error) => Some(error),
+        Outcome::Success | Outcome::Refused => None,
+    };
+    let bytes = id.to_be_bytes().to_vec();
+    let mut response = ResponseWriter { request, bytes, error_code, retriable_error: error };
     response.end_struct();
     match api.key {
         PRODUCE if (3..=13).contains(&api.version) => {
@@ -74,7 +108,8 @@ fn starts_sequence(batch: &[u8]) -> bool {
 struct ResponseWriter<'a> {
     request: BodyReader<'a>,
     bytes: Vec<u8>,
-    error: Option<BrokerError>,
+    error_code: u8,
+    retriable_error: Option<BrokerError>,
 }
 
 impl<'a> ResponseWriter<'a> {
@@ -104,7 +139,7 @@ impl<'a> ResponseWriter<'a> {
     }
 
     fn write_error_code(&mut self) {
-        self.bytes.extend([0, self.error.map_or(0, BrokerError::code)]);
+        self.bytes.extend([0, self.error_code]);
     }
 
     /// Writes a field that was added in `version`.
@@ -139,11 +174,11 @@ impl<'a> ResponseWriter<'a> {
 
     fn write_produce_result(&mut self) -> Option<()> {
         let batch = self.request.bytes()?;
-        if self.error.is_some_and(|error| !error.is_applied()) && starts_sequence(batch) {
+        if self.retriable_error.is_some_and(|error| !error.is_applied()) && starts_sequence(batch) {
             return None;
         }
         self.write_error_code();
-        let base_offset: i64 = if self.error.is_some() { -1 } else { FAKE_OFFSET };
+        let base_offset: i64 = if self.error_code == 0 { FAKE_OFFSET } else { -1 };
         self.bytes.extend(base_offset.to_be_bytes());
         self.bytes.extend((-1_i64).to_be_bytes()); // log append time
         self.write_since(5, &[0; 8]); // log start offset

@@ -39,6 +39,10 @@ pub(super) struct Session {
     mentioned: HashSet<String>,
     /// Between `BEGIN` and `COMMIT`.
     in_block: bool,
+    /// The open transaction has failed, and can only be rolled back.
+    is_aborted: bool,
+    /// Whether the latest `COMMIT` had a transaction to commit.
+    pub(super) last_commit_ends_transaction: bool,
     has_written: bool,
     /// The type byte of the request that started the COPY in progress.
     copy_started_by: Option<u8>,
@@ -121,6 +125,7 @@ impl Session {
                 // After an error the server skips every Execute up to the Sync.
                 while self.pending.pop_front_if(|request| request.is_execute).is_some() {}
                 let request = self.pending.pop_front();
+                self.is_aborted = body == b"E";
                 if self.pending.is_empty() {
                     let is_idle = body == b"I";
                     if self.in_block && is_idle {
@@ -188,6 +193,7 @@ impl Session {
             match statement {
                 StatementKind::Begin => self.in_block = true,
                 StatementKind::Commit | StatementKind::Rollback => {
+                    self.last_commit_ends_transaction = self.in_block && !self.is_aborted;
                     self.in_block = false;
                     self.has_written = false;
                 }

@@ -9,6 +9,7 @@ pub const SEND_ERROR: u64 = 8;
 pub const MESSAGE: u64 = 9;
 pub const ACK: u64 = 10;
 pub const ERROR: u64 = 14;
+pub const CLOSE_PRODUCER: u64 = 15;
 pub const REDELIVER: u64 = 20;
 pub const TOPIC_METADATA: u64 = 21;
 pub const TOPIC_METADATA_RESPONSE: u64 = 22;

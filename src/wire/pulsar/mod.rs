@@ -10,8 +10,8 @@ use std::collections::BTreeMap;
 
 use self::batch::{decode_key, split_batch};
 use self::command::{
-    ACK, ACK_RESPONSE, ERROR, LOOKUP, LOOKUP_RESPONSE, MESSAGE, PRODUCER, REDELIVER, SEND,
-    SEND_ERROR, SEND_RECEIPT, SUBSCRIBE, TOPIC_METADATA, TOPIC_METADATA_RESPONSE,
+    ACK, ACK_RESPONSE, CLOSE_PRODUCER, ERROR, LOOKUP, LOOKUP_RESPONSE, MESSAGE, PRODUCER,
+    REDELIVER, SEND, SEND_ERROR, SEND_RECEIPT, SUBSCRIBE, TOPIC_METADATA, TOPIC_METADATA_RESPONSE,
 };
 use self::protobuf::{Value, bytes_fields, decode_fields, key_value, varint_field};
 use super::compression::{Codec, decompress};
@@ -192,6 +192,29 @@ pub(super) fn error_response(request: &[u8], error: BrokerError) -> Option<Vec<u
         ),
         _ => return None,
     })
+}
+
+/// The producer that a `Send` uses, or that a `Producer` request opens.
+pub(super) fn producer_id(request: &[u8]) -> Option<u64> {
+    match parse_command(request)? {
+        (SEND, body, _) => varint_field(&body, 1),
+        (PRODUCER, body, _) => varint_field(&body, 2),
+        _ => None,
+    }
+}
+
+pub(super) fn close_producer(id: u64) -> Vec<u8> {
+    // A broker sends the request id -1, because it expects no response.
+    encode_command(CLOSE_PRODUCER, &[(1, Value::Number(id)), (2, Value::Number(u64::MAX))])
+}
+
+/// The response `ProducerBlockedQuotaExceededException`, if this is a `Producer` request.
+pub(super) fn quota_exceeded(request: &[u8]) -> Option<Vec<u8>> {
+    const QUOTA_EXCEEDED: u64 = 8;
+    let (PRODUCER, body, _) = parse_command(request)? else { return None };
+    let request_id = Value::Number(varint_field(&body, 3)?);
+    let reason = Value::Bytes(b"backlog quota exceeded (injected by ackproof)");
+    Some(encode_command(ERROR, &[(1, request_id), (2, Value::Number(QUOTA_EXCEEDED)), (3, reason)]))
 }
 
 /// The type and fields of a frame's `BaseCommand`, and the bytes that follow it.

@@ -27,6 +27,13 @@ const JOIN_RESPONSES: [&str; 4] = [
     "ShareGroupHeartbeatResponse",
     "StreamsGroupHeartbeatResponse",
 ];
+/// Kafka requests with which a consumer asks to join its group.
+const JOIN_REQUESTS: [&str; 4] = [
+    "JoinGroupRequest",
+    "ConsumerGroupHeartbeatRequest",
+    "ShareGroupHeartbeatRequest",
+    "StreamsGroupHeartbeatRequest",
+];
 const OFFSET_FETCH: &str = "OffsetFetchRequest";
 
 /// Something that a service was seen to do.
@@ -44,7 +51,11 @@ pub(in crate::run) struct Consumption(Mutex<State>);
 #[derive(Debug, Default)]
 struct State {
     activities_by_worker: BTreeMap<String, BTreeSet<Activity>>,
+    /// Processes that have asked to join their Kafka group.
+    applicants: BTreeSet<Process>,
     group_members: BTreeSet<Process>,
+    /// The number of requests for messages that each process has sent.
+    fetches: BTreeMap<Process, u64>,
     /// Destinations whose consumers track their own position.
     self_managed: BTreeSet<String>,
 }
@@ -62,6 +73,22 @@ impl Consumption {
         self.lock().group_members.contains(process)
     }
 
+    pub(super) fn has_asked_to_join(&self, process: &Process) -> bool {
+        self.lock().applicants.contains(process)
+    }
+
+    pub(super) fn note_evicted(&self, process: &Process) {
+        self.lock().group_members.remove(process);
+    }
+
+    pub(super) fn note_fetch(&self, process: &Process) {
+        *self.lock().fetches.entry(process.clone()).or_default() += 1;
+    }
+
+    pub(super) fn fetch_count(&self, process: &Process) -> u64 {
+        self.lock().fetches.get(process).copied().unwrap_or(0)
+    }
+
     pub(super) fn is_self_managed(&self, destination: &str) -> bool {
         self.lock().self_managed.contains(destination)
     }
@@ -69,7 +96,8 @@ impl Consumption {
 
 /// Whether [`observe`] needs broker frames of this kind.
 pub(super) fn observes(kind: &str) -> bool {
-    kind == OFFSET_FETCH || JOIN_RESPONSES.contains(&kind) || kind_matches(kind, ACK)
+    let is_join = JOIN_REQUESTS.contains(&kind) || JOIN_RESPONSES.contains(&kind);
+    is_join || kind == OFFSET_FETCH || kind_matches(kind, ACK)
 }
 
 pub(super) fn observe(context: &UnitContext, process: &Process, frame: &Frame) {
@@ -79,6 +107,10 @@ pub(super) fn observe(context: &UnitContext, process: &Process, frame: &Frame) {
             if consumption.lock().group_members.insert(process.clone()) {
                 context.recorder.record(Event::Joined { process: process.clone() });
             }
+            return;
+        }
+        kind if JOIN_REQUESTS.contains(&kind) => {
+            consumption.lock().applicants.insert(process.clone());
             return;
         }
         OFFSET_FETCH => Activity::FetchesOffsets,

@@ -1,5 +1,6 @@
 //! Moves a service's work to another instance without waiting for its session or ACK timeout.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::consumption::Activity;
@@ -117,6 +118,86 @@ pub(in crate::run) async fn hand_over(
     }
     context.progress().supervisor.note_progress();
     Ok(wait_for_takeover(context, slow, event, &standbys).await)
+}
+
+/// Lets a second instance join a Kafka group, so that `busy` has to give up its partitions in an
+/// orderly way. Pulsar takes no message from a connected consumer, so there `busy` is
+/// disconnected.
+pub(in crate::run) async fn rebalance(
+    context: &UnitContext,
+    busy: &Process,
+) -> Result<Outcome, EnvError> {
+    if !context.unit.broker.semantics().assigns_partitions {
+        context.progress().supervisor.retire(busy);
+        disconnect(context, busy);
+    }
+    let second = start_instance(context, context.worker_name(busy)).await?;
+    let consumption = &context.progress().supervisor.consumption;
+    let has_joined = |process: &Process| {
+        let is_connected =
+            consumption.has_asked_to_join(process) || context.progress().is_ready(process);
+        process.worker == second.worker && is_connected
+    };
+    let joined = wait_for_instance(context, "a second instance to subscribe", has_joined).await;
+    Ok(joined.map(|process| format!("{process} subscribed")))
+}
+
+/// Disconnects the instances that have the work, and gives it to those that were disconnected
+/// before, or else to a new one.
+pub(in crate::run) async fn switch_instance(
+    context: &UnitContext,
+    worker: &str,
+) -> Result<Outcome, EnvError> {
+    let progress = context.progress();
+    let supervisor = &progress.supervisor;
+    let instances = context.running_instances(worker).into_iter();
+    let (standbys, owners): (Vec<_>, Vec<_>) =
+        instances.partition(|process| supervisor.is_retired(process));
+    for owner in &owners {
+        supervisor.retire(owner);
+        disconnect(context, owner);
+    }
+    evict(context, worker).await;
+    let mut earlier_fetches = BTreeMap::new();
+    for standby in &standbys {
+        supervisor.consumption.note_evicted(standby);
+        earlier_fetches.insert(standby, supervisor.consumption.fetch_count(standby));
+        supervisor.reinstate(standby);
+        context.heal(ServerRole::Broker, Some(standby));
+    }
+    if standbys.is_empty() {
+        start_instance(context, worker).await?;
+    }
+    supervisor.note_progress();
+    // Until a Kafka consumer has rejoined, it fetches as if it had never lost its partitions.
+    let needs_group = context.unit.broker.semantics().assigns_partitions;
+    let has_taken_over = |process: &Process| {
+        let earlier = earlier_fetches.get(process).copied().unwrap_or(0);
+        context.worker_name(process) == worker
+            && !supervisor.is_retired(process)
+            && supervisor.consumption.fetch_count(process) > earlier
+            && (!needs_group || supervisor.consumption.has_joined(process))
+    };
+    let successor = wait_for_instance(context, "another instance to take over", has_taken_over);
+    Ok(successor.await.map(|process| format!("{process} took over")))
+}
+
+/// The first running process that meets a condition, or why there is none.
+async fn wait_for_instance(
+    context: &UnitContext,
+    condition: &str,
+    is_met: impl Fn(&Process) -> bool,
+) -> Result<Process, String> {
+    context.deadline.note_progress();
+    let found = wait::until(condition, context.deadline(), POLL_INTERVAL, || async {
+        let mut running = context.running_processes().into_iter().map(|live| live.process.clone());
+        match (running.find(&is_met), context.progress().halt_reason()) {
+            (Some(process), _) => PollOutcome::Done(Ok(process)),
+            (None, Some(reason)) => PollOutcome::Done(Err(reason)),
+            (None, None) => PollOutcome::NotYet(String::from("no instance did")),
+        }
+    });
+    found.await.unwrap_or_else(|timeout| Err(timeout.to_string()))
 }
 
 /// Waits until another instance has got as far with the event as it can. Returns what it did, or

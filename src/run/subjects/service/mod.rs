@@ -1,12 +1,14 @@
 //! Unmodified services. They report nothing, so the runner infers their progress from their traffic
 //! and their effects.
 
+mod backlog;
 mod command;
 pub(crate) mod consumption;
 mod diagnosis;
 pub(in crate::run) mod handover;
 pub(in crate::run) mod provision;
 pub(in crate::run) mod quiescence;
+mod redrive;
 
 use std::time::{Duration, Instant};
 
@@ -26,6 +28,7 @@ use crate::proxy::TcpProxy;
 use crate::run::context::{LOCAL_POLL_INTERVAL, UnitContext, count_delivery};
 use crate::run::feed;
 use crate::run::waiting::{self, all_processes_have, backlog_is_empty};
+use crate::spec::FaultSpec;
 use crate::suite::model::{PhaseEndCondition, WorkerSpec};
 use crate::wait::{self, PollOutcome};
 use crate::wire::{self, Frame};
@@ -56,7 +59,9 @@ impl Subject for Service<'_> {
         let records_late = effects::are_recorded_late(&context.unit);
         let has_handover =
             context.unit.faults.iter().any(|fault| handover::target_worker(fault).is_some());
-        let is_needed = (records_late || has_handover) && self.work_begins(workers);
+        let needs_backlog = context.unit.programs().any(|program| program.backlog);
+        let is_needed =
+            (records_late || has_handover || needs_backlog) && self.work_begins(workers);
         if !is_needed || !context.progress().supervisor.begin_audit() {
             return Ok(());
         }
@@ -76,10 +81,14 @@ impl Subject for Service<'_> {
                 source.start_recording().await?;
             }
         }
+        if needs_backlog && !has_backlog {
+            backlog::build_up(context, workers).await?;
+        }
         Ok(())
     }
 
     async fn wait_until_finished(&self) -> Result<(), EnvError> {
+        redrive::republish_dead_letters(self.context, self).await?;
         quiescence::wait_until_finished(self.context).await
     }
 
@@ -144,6 +153,7 @@ impl Subject for Service<'_> {
         let context = self.context;
         consumption::observe(context, process, frame);
         if is_fetch(&frame.kind) {
+            context.progress().supervisor.consumption.note_fetch(process);
             note_ready(context, process);
         }
         if !wire::is_delivery(&frame.kind) {
@@ -152,6 +162,9 @@ impl Subject for Service<'_> {
         for event in context.planned_events(frame) {
             if !context.progress().has_received(process, &event) {
                 context.progress().supervisor.note_progress();
+            } else if are_requests_failing(context) {
+                // Retries without a pause would reach the delivery cap during the outage.
+                continue;
             }
             let delivery = Event::Delivered { process: process.clone(), event: event.clone() };
             context.recorder.record(delivery);
@@ -273,6 +286,12 @@ fn have_subscribed(context: &UnitContext) -> PollOutcome<()> {
         Some(worker) => PollOutcome::NotYet(format!("{worker} has not subscribed")),
         None => PollOutcome::Done(()),
     }
+}
+
+fn are_requests_failing(context: &UnitContext) -> bool {
+    let mut outages =
+        context.unit.faults.iter().filter(|fault| matches!(fault, FaultSpec::Outage(_)));
+    outages.any(|fault| context.progress().is_frame_held(fault.id()))
 }
 
 /// Whether a frame asks for messages, which needs a subscription or a partition.

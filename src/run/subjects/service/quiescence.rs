@@ -13,6 +13,8 @@ use crate::evidence::event::Event;
 use crate::evidence::event::table::Table;
 use crate::process::sockets;
 use crate::run::context::UnitContext;
+use crate::spec::FaultSpec;
+use crate::spec::admin::AdminAction;
 use crate::wait::{self, PollOutcome};
 
 /// How long a service with unacknowledged messages may pause before the deadline stops moving.
@@ -101,7 +103,10 @@ async fn wait_until_quiet(
     references: &[History],
 ) -> Result<QuietPeriod, EnvError> {
     // A duplicate that is processed in the background comes after all the expected writes.
-    let may_shorten = spec.settle_s.is_none() && context.unit.workload.again.is_empty();
+    let is_rewind = |fault: &FaultSpec| matches!(fault, FaultSpec::Admin(spec) if spec.action == AdminAction::Rewind);
+    let has_duplicates =
+        !context.unit.workload.again.is_empty() || context.unit.faults.iter().any(is_rewind);
+    let may_shorten = spec.settle_s.is_none() && !has_duplicates;
     let reference = references.first().filter(|_| may_shorten);
     let expected = reference.map(|history| count_writes(spec, recorded_tables(history)));
     let quiet = Mutex::new(QuietPeriod::from_now(context, Writes::new()));

@@ -8,7 +8,7 @@ use super::step::{ActiveStep, Healing};
 use crate::brokers::kafka::leader::{self, Leader};
 use crate::env::EnvError;
 use crate::faults::admin;
-use crate::faults::outage::{Outage, READY_TIMEOUT};
+use crate::faults::downtime::{Outage, READY_TIMEOUT};
 use crate::faults::target::ServerControl;
 use crate::names::TopicRole;
 use crate::run::context::UnitContext;

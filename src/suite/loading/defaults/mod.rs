@@ -131,6 +131,13 @@ fn complete_faults(scenario: &mut Value, events: u32) {
                 merge(spec, &worker);
                 insert(spec, "which", &json!({"event": event}));
             }
+            "outage" => {
+                if let Some(trigger) = spec.get_mut("at") {
+                    merge(trigger, &worker);
+                    insert(trigger, "which", &json!({"event": event}));
+                }
+            }
+            "handover" => merge(spec, &worker),
             _ => {}
         }
         for pointer in ["/when", "/begins/at"] {

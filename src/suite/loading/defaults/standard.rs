@@ -45,9 +45,9 @@ fn clause(kind: &str, spec: &Value) -> &'static str {
         "kill" if BEFORE_ACK.contains(&failpoint_of(spec)) => "ACK-3",
         "frame" if loses_ack(spec) => "ACK-3",
         "terminate" => "LIFE-3",
-        "stall" | "freeze" => "LIFE-2",
+        "stall" | "freeze" | "handover" => "LIFE-2",
         "barrier" => "INB-2",
-        "cut" | "restart" | "frame" => "LIFE-1",
+        "cut" | "restart" | "frame" | "outage" => "LIFE-1",
         "swap" => "VER-1",
         _ => "INB-1",
     }

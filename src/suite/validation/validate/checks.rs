@@ -203,6 +203,7 @@ fn validate_during(validator: &mut Validator, check_route: &YamlPath, id: &str) 
         FaultSpec::Kill(_)
         | FaultSpec::Terminate(_)
         | FaultSpec::Admin(_)
+        | FaultSpec::Handover(_)
         | FaultSpec::Frame(_) => {
             format!("fault `{id}` is instantaneous, so nothing can happen during it")
         }

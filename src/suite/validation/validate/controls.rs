@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use super::options::{self, WorkerOptions};
-use super::{bounds, checks, faults, handler, outbox, program, stalls, workers};
+use super::{bounds, checks, events, frames, handler, outbox, program, stalls, workers};
 use crate::checks::{CHECKS, CheckSpec};
 use crate::spec::frame::FrameSpec;
 use crate::spec::{EventRef, FaultSpec};
@@ -49,7 +49,7 @@ fn validate_control(validator: &mut Validator, route: &YamlPath, control: &Contr
     let change_route = route.key("change");
     if let Some(ordinal) = control.change.withhold_event {
         let route = change_route.key("withhold_event");
-        faults::validate_event(validator, &route, EventRef::Ordinal(ordinal));
+        events::validate_event(validator, &route, EventRef::Ordinal(ordinal));
         if control.caught_by != "state" {
             let message = "`withhold_event` requires `caught_by: state`";
             validator.report(Rule::ChangeDoesNotFit, &route, message);
@@ -200,7 +200,7 @@ fn validate_trigger_change(
     let target = trigger.and_then(|trigger| validator.worker(&trigger.worker));
     if let Some(point) = change.at {
         if let Some(target) = target {
-            faults::validate_failpoint(validator, &route.key("at"), target.role, point);
+            events::validate_failpoint(validator, &route.key("at"), target.role, point);
         } else if trigger.is_none() {
             let message = format!("fault `{id}` has no failpoint trigger");
             validator.report(Rule::ChangeDoesNotFit, &route.key("at"), message);
@@ -208,7 +208,7 @@ fn validate_trigger_change(
     }
     if let Some(event) = change.event {
         if trigger.is_some() {
-            faults::validate_event(validator, &route.key("event"), event);
+            events::validate_event(validator, &route.key("event"), event);
         } else {
             let message = format!("fault `{id}` has no event trigger");
             validator.report(Rule::ChangeDoesNotFit, &route.key("event"), message);
@@ -250,7 +250,7 @@ fn validate_proxy_fault_change(
         let action = change.action.unwrap_or(spec.action);
         if frame != spec.frame || action != spec.action {
             let changed = FrameSpec { frame, action, ..spec.clone() };
-            faults::validate_frame(validator, route, &changed, validator.brokers());
+            frames::validate_frame(validator, route, &changed, validator.brokers());
         }
     }
 }
@@ -267,7 +267,7 @@ fn validate_lies(validator: &mut Validator, route: &YamlPath, control: &ControlS
             let message = format!("duplicate fault `{}`", lie.id);
             validator.report(Rule::DuplicateName, &route.key("id"), message);
         }
-        faults::validate_frame(validator, &route, lie, brokers);
+        frames::validate_frame(validator, &route, lie, brokers);
     }
 }
 

@@ -4,13 +4,14 @@
 use std::collections::BTreeSet;
 
 use super::bounds::Bounds;
+use super::events::{validate_event, validate_failpoint};
+use super::frames::{validate_downtime_frame, validate_frame, validate_outage};
 use super::{chaos, stalls};
 use crate::names::{BrokerKind, Failpoint, Role, ServerKind, TopicRole, serialized_name};
 use crate::spec::admin::{AdminAction, AdminSpec};
 use crate::spec::barrier::BarrierSpec;
-use crate::spec::cut::{Bandwidth, CutSpec, CutTrigger, NetworkFault, ServerRole};
+use crate::spec::cut::{Bandwidth, CutSpec, CutTrigger, NetworkFault};
 use crate::spec::duration::DurationSpec;
-use crate::spec::frame::{AfterFrame, FrameAction, FramePosition, FrameSelector, FrameSpec};
 use crate::spec::freeze::FreezeSpec;
 use crate::spec::kill::AfterKill;
 use crate::spec::restart::{RestartSpec, ShutdownMode};
@@ -19,7 +20,6 @@ use crate::spec::swap::{SwapSpec, UpgradeSide};
 use crate::spec::withhold::{WithheldResource, WithholdSpec};
 use crate::spec::{EventRef, FailpointTrigger, FaultSpec};
 use crate::suite::model::{ResourcePresence, WorkerSpec};
-use crate::suite::problem::suggest;
 use crate::suite::rule::Rule;
 use crate::suite::source::YamlPath;
 use crate::suite::validator::Validator;
@@ -52,7 +52,31 @@ pub(super) fn validate(validator: &mut Validator) {
                 validator.require_worker(&route.key("worker"), &spec.worker);
             }
             FaultSpec::Admin(spec) => validate_admin(validator, &route, spec),
+            FaultSpec::Outage(spec) => {
+                validate_outage(validator, &route, spec);
+                require_nonzero_time(validator, &route, "lasts", spec.lasts);
+                if spec.then.is_some() {
+                    require_service(validator, &route.key("then"), &spec.at.worker);
+                }
+            }
+            FaultSpec::Handover(spec) => {
+                validator.require_phase(&route.key("after"), &spec.after);
+                if validator.require_worker(&route.key("worker"), &spec.worker).is_some() {
+                    require_service(validator, &route.key("worker"), &spec.worker);
+                }
+            }
         }
+    }
+}
+
+/// An unknown worker is reported elsewhere.
+fn require_service(validator: &mut Validator, route: &YamlPath, name: &str) {
+    let Some(worker) = validator.scenario.workers.get(name).map(|worker| &worker.value) else {
+        return;
+    };
+    if worker.role != Role::Consumer || worker.program.is_none() {
+        let message = format!("worker `{name}` must be a consumer with a `program`");
+        validator.report(Rule::WrongForRole, route, message);
     }
 }
 
@@ -76,48 +100,6 @@ fn validate_trigger<'a>(
     }
     validate_failpoint(validator, &route.key("point"), worker.role, trigger.point);
     Some(worker)
-}
-
-/// An `arrival` can exceed the number of events, because events can be redelivered.
-pub(super) fn validate_event(validator: &mut Validator, route: &YamlPath, event: EventRef) {
-    let events = validator.scenario.workload.events;
-    let deliveries = validator.scenario.limits.deliveries;
-    let (key, message) = match event {
-        EventRef::Ordinal(n) if n == 0 || n > events => {
-            ("ordinal", format!("unknown event {n}: the workload has {events}"))
-        }
-        EventRef::Arrival(n) if n == 0 || u64::from(n) > deliveries => {
-            ("arrival", format!("arrival {n} is out of range: the delivery limit is {deliveries}"))
-        }
-        EventRef::Ordinal(_) | EventRef::Arrival(_) => return,
-    };
-    let help = format!("use an `{key}` in that range, counting from 1");
-    validator.report_with_help(Rule::UnknownEvent, &route.key(key), message, help);
-}
-
-pub(super) fn validate_failpoint(
-    validator: &mut Validator,
-    route: &YamlPath,
-    role: Role,
-    point: Failpoint,
-) {
-    use Failpoint::{
-        AckReturned, AckVisible, BeforeAck, BeforeEffect, EffectCommitted, InTransaction,
-        OutboxPublished, Received, Redriven,
-    };
-    let is_reached = match role {
-        Role::Producer | Role::Reconciler => false,
-        Role::Application => matches!(point, BeforeEffect | InTransaction | EffectCommitted),
-        Role::Relay => point == OutboxPublished,
-        Role::Consumer => !matches!(point, Redriven | OutboxPublished),
-        Role::Redriver => {
-            matches!(point, Received | Redriven | BeforeAck | AckReturned | AckVisible)
-        }
-    };
-    if !is_reached {
-        let message = format!("role `{role}` never reaches `{point}`");
-        validator.report(Rule::PointNotPassed, route, message);
-    }
 }
 
 /// Unless the worker restarts, another consumer has to take over.
@@ -212,7 +194,7 @@ fn require_nonzero_time(
 fn validate_restart(validator: &mut Validator, route: &YamlPath, spec: &RestartSpec) {
     validator.require_phase(&route.key("in_phase"), &spec.in_phase);
     if let Some(trigger) = &spec.at {
-        validate_outage_frame(
+        validate_downtime_frame(
             validator,
             &route.key("at"),
             spec.target,
@@ -239,7 +221,7 @@ fn validate_swap(validator: &mut Validator, route: &YamlPath, spec: &SwapSpec) {
     validator.require_phase(&route.key("in_phase"), &spec.in_phase);
     let is_database = spec.target.matches(ServerKind::Postgres);
     if let Some(trigger) = &spec.at {
-        validate_outage_frame(
+        validate_downtime_frame(
             validator,
             &route.key("at"),
             spec.target,
@@ -263,127 +245,6 @@ fn validate_swap(validator: &mut Validator, route: &YamlPath, spec: &SwapSpec) {
                        new version can open its data";
         let help = "use `stopped` or `killed`";
         validator.report_with_help(Rule::OutOfBounds, &route.key("how"), message, help);
-    }
-}
-
-/// The frame at which a server goes down has to be a single frame of that server's protocol.
-fn validate_outage_frame(
-    validator: &mut Validator,
-    route: &YamlPath,
-    target: ServerRole,
-    spec: &FrameSpec,
-) {
-    validate_frame(validator, route, spec, validator.brokers());
-    for server in spec.frame.keys().filter(|server| !target.matches(**server)) {
-        let message = format!("{server} is not the target of this fault");
-        validator.report(Rule::UnknownFrame, &route.key("frame").key(&server.to_string()), message);
-    }
-    if spec.which == FrameSelector::Every {
-        let message = "`at` must select a single frame";
-        let help = "use `event` or `nth`";
-        validator.report_with_help(Rule::OutOfBounds, &route.key("which"), message, help);
-    }
-}
-
-/// The fault has to name a frame for each of `brokers`, or one for the database.
-pub(super) fn validate_frame(
-    validator: &mut Validator,
-    route: &YamlPath,
-    spec: &FrameSpec,
-    brokers: &[BrokerKind],
-) {
-    validate_frame_names(validator, route, spec);
-    let names_frame_of = |server: ServerKind| spec.frame.contains_key(&server);
-    for broker in brokers {
-        if !names_frame_of((*broker).into()) && !names_frame_of(ServerKind::Postgres) {
-            let message = format!("no frame is specified for {broker}");
-            validator.report(Rule::UnknownFrame, &route.key("frame"), message);
-        }
-    }
-    if let Some((key, message)) = frame_conflict(spec) {
-        validator.report(Rule::OutOfBounds, &route.key(key), message);
-    }
-    if let Some(ordinal) = spec.which.event() {
-        validate_event(validator, &route.key("which"), EventRef::Ordinal(ordinal));
-    }
-    let name = &spec.worker;
-    let Some(worker) = validator.require_worker(&route.key("worker"), name) else { return };
-    if !validator.is_started(name) {
-        let message = format!("worker `{name}` is never started, so it has no connections");
-        validator.report(Rule::NeverStarted, &route.key("worker"), message);
-    }
-    let can_hand_over = worker.role == Role::Consumer
-        && worker.program.is_some()
-        && spec.frame.keys().eq([&ServerKind::Postgres])
-        && spec.which.event().is_some()
-        && spec.then.is_none();
-    if spec.action == FrameAction::HandOver && !can_hand_over {
-        let message = "`hand_over` requires a black-box consumer, a `postgres` frame of an event, \
-                       and no `then`";
-        validator.report(Rule::WrongForRole, &route.key("action"), message);
-    }
-    let restarts_at_failpoint = spec.then == Some(AfterFrame::Restart)
-        && worker.program.is_none()
-        && !spec.action.disconnects()
-        && spec.action != FrameAction::Terminate;
-    if restarts_at_failpoint {
-        validate_failpoint(validator, &route.key("then"), worker.role, Failpoint::AckReturned);
-    }
-}
-
-/// Each frame has to exist in its server's protocol, and has to support the fault's action.
-fn validate_frame_names(validator: &mut Validator, route: &YamlPath, spec: &FrameSpec) {
-    for (server, name) in &spec.frame {
-        let name_route = route.key("frame").key(&server.to_string());
-        let frame_names = crate::wire::frame_kinds(*server);
-        if !frame_names.contains(name) {
-            let message = format!("unknown {server} frame `{name}`");
-            let help = suggest(name, frame_names.iter().map(String::as_str));
-            validator.report_with_suggestion(Rule::UnknownFrame, &name_route, message, help);
-        } else if let Some((target, requests)) = spec.action.failing_requests()
-            && !spec.action.fails_requests(*server, name)
-        {
-            let error = spec.action.error_name().unwrap_or_default();
-            let message = format!("{server} does not respond to `{name}` with {error}");
-            let help = format!("use the {target} frame {}", requests.join(" or "));
-            validator.report_with_help(Rule::UnknownFrame, &route.key("action"), message, help);
-        } else if spec.action == FrameAction::Forget
-            && !crate::wire::fakeable_kinds(*server).contains(name)
-        {
-            let message = format!("the proxy cannot simulate a {server} response to `{name}`");
-            validator.report(Rule::UnknownFrame, &name_route, message);
-        }
-    }
-}
-
-/// The key of a frame fault that cannot work as written, and why.
-fn frame_conflict(spec: &FrameSpec) -> Option<(&'static str, &'static str)> {
-    match (spec.which, spec.action) {
-        (
-            FrameSelector::Nth(0)
-            | FrameSelector::Since(FramePosition { nth: 0, .. })
-            | FrameSelector::During(FramePosition { nth: 0, .. }),
-            _,
-        ) => Some(("which", "`nth` must be at least 1")),
-        (_, FrameAction::Delay(DurationSpec::Ms(0))) => {
-            Some(("action", "`delay` must be greater than zero"))
-        }
-        (_, action) if action.holds_until_kill() && spec.then.is_none() => {
-            Some(("action", "this action lasts until the worker exits: add `then: restart`"))
-        }
-        (_, action) if !action.holds_until_kill() && spec.held_for.is_some() => {
-            Some(("held_for", "`held_for` requires `action: hold` or `action: swallow`"))
-        }
-        (_, action) if action.disconnects() && spec.then.is_none() => {
-            Some(("action", "this action only disconnects the worker: add `then: restart`"))
-        }
-        (FrameSelector::Every, FrameAction::Terminate) => {
-            Some(("which", "`terminate` needs a single frame: use `event` or `nth`"))
-        }
-        (_, FrameAction::Terminate) if spec.then.is_none() => {
-            Some(("action", "this action ends the worker: add `then: restart`"))
-        }
-        _ => None,
     }
 }
 
@@ -413,7 +274,7 @@ fn validate_admin(validator: &mut Validator, route: &YamlPath, spec: &AdminSpec)
         AdminAction::AddPartition if partitions == 1 => {
             Some((BrokerKind::Pulsar, "Pulsar cannot add a partition to a non-partitioned topic"))
         }
-        AdminAction::Compact | AdminAction::AddPartition => None,
+        AdminAction::Compact | AdminAction::AddPartition | AdminAction::Rewind => None,
     };
     if let Some((broker, reason)) = unsupported {
         reject_broker(validator, &route.key("action"), broker, reason);

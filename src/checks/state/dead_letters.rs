@@ -1,0 +1,53 @@
+//! Finds the events that a fault sent to a service's DLQ, which is a topic or one of its tables.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::diff::rows;
+use super::{StateSpec, recorded_tables};
+use crate::evidence::History;
+use crate::evidence::event::Event;
+use crate::evidence::event::table::{Row, Table, TableKind};
+
+pub(super) fn dlq_events<'a>(tables: impl Iterator<Item = &'a Table>) -> BTreeSet<String> {
+    let dlqs = tables.filter(|table| table.kind == TableKind::Dlq);
+    dlqs.flat_map(rows).flat_map(|row| row.events.iter().cloned()).collect()
+}
+
+/// The dead letters in these tables that the fault-free run does not have.
+pub(crate) fn diverted_events<'a>(
+    tables: impl Iterator<Item = &'a Table>,
+    reference: &History,
+) -> BTreeSet<String> {
+    &dlq_events(tables) - &dlq_events(recorded_tables(reference))
+}
+
+/// The dead letters that the runner published again.
+pub(crate) fn redriven_events(history: &History) -> BTreeSet<String> {
+    let redrives = history.events().filter_map(|event| match event {
+        Event::Redriven { events } => Some(events),
+        _ => None,
+    });
+    redrives.flatten().cloned().collect()
+}
+
+impl StateSpec {
+    /// Presents each of the `dead_letter_tables` like a DLQ topic, with one message for each event.
+    #[cfg_attr(not(feature = "servers"), allow(dead_code))]
+    pub(crate) fn mark_dead_letter_tables(&self, mut tables: Vec<Table>) -> Vec<Table> {
+        let as_message = |event: String| Row {
+            values: BTreeMap::from([(String::from("event"), event.clone())]),
+            events: BTreeSet::from([event]),
+            writer: None,
+        };
+        for table in &mut tables {
+            if self.dead_letter_tables.iter().any(|name| table.resolve_selector(name).is_some()) {
+                table.kind = TableKind::Dlq;
+                table.clocks.clear();
+                table.rows = table.rows.take().map(|rows| {
+                    rows.into_iter().flat_map(|row| row.events).map(as_message).collect()
+                });
+            }
+        }
+        tables
+    }
+}

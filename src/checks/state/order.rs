@@ -1,0 +1,52 @@
+//! Tells from the audit table whether a service handled its events in publish order.
+
+use crate::evidence::History;
+use crate::evidence::event::{AuditRow, ReadKind};
+use crate::names::event_id::ordinal_of;
+
+/// Whether the commits show that no event overtook another. A transaction that names no event could
+/// belong to any, so it shows nothing.
+pub(super) fn is_in_publish_order(history: &History) -> bool {
+    let rows: Vec<&AuditRow> = history.audit_rows(ReadKind::Final).collect();
+    let transactions = rows.chunk_by(|row, next| row.transaction == next.transaction);
+    let ordinals = |transaction: &[&AuditRow]| {
+        transaction.iter().filter_map(|row| ordinal_of(&row.event)).collect()
+    };
+    !rows.is_empty() && is_ascending(transactions.map(ordinals))
+}
+
+/// A transaction may handle a batch, and then name each of its events once for every table.
+fn is_ascending(transactions: impl Iterator<Item = Vec<u32>>) -> bool {
+    let mut latest = 0;
+    for ordinals in transactions {
+        if ordinals.is_empty() {
+            return false;
+        }
+        let mut named = Vec::new();
+        for ordinal in ordinals {
+            if ordinal >= latest {
+                latest = ordinal;
+                named.push(ordinal);
+            } else if named.binary_search(&ordinal).is_err() {
+                return false;
+            }
+        }
+    }
+    true
+}
+
+#[cfg(test)]
+mod tests {
+    use super::is_ascending;
+
+    #[test]
+    fn only_commits_that_name_their_events_in_order_are_ordered() {
+        let is_ordered = |transactions: &[&[u32]]| {
+            is_ascending(transactions.iter().map(|ordinals| ordinals.to_vec()))
+        };
+        assert!(is_ordered(&[&[1], &[1], &[2, 3, 2, 3], &[5]]));
+        assert!(!is_ordered(&[&[1], &[3], &[2]]));
+        assert!(!is_ordered(&[&[2, 1]]));
+        assert!(!is_ordered(&[&[1], &[], &[2]]));
+    }
+}

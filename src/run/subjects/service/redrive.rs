@@ -1,0 +1,55 @@
+//! Publishes again the events that a fault sent to a service's DLQ, as an operator would. The final
+//! state then shows whether they were set aside whole, or half applied.
+
+use crate::checks::state::dead_letters::diverted_events;
+use crate::effects;
+use crate::env::EnvError;
+use crate::evidence::event::{Event, Process};
+use crate::faults::target::Target;
+use crate::names::Role;
+use crate::names::event_id::ordinal_of;
+use crate::run::context::UnitContext;
+use crate::run::subjects::{self, Subject};
+use crate::suite::model::{WorkerSpec, WorkloadSubset};
+use crate::wait;
+
+/// Returns when the service has acknowledged those events.
+pub(super) async fn republish_dead_letters(
+    context: &UnitContext,
+    service: &dyn Subject,
+) -> Result<(), EnvError> {
+    let unit = &context.unit;
+    let Some(check) = unit.state_check() else { return Ok(()) };
+    let has_dlq = unit.topology.dead_letter.is_some() || !check.dead_letter_tables.is_empty();
+    // The user's own producer may refuse to publish an event twice.
+    let is_reference_producer =
+        |spec: &WorkerSpec| spec.role == Role::Producer && spec.program.is_none();
+    let producer = unit.workers.iter().find(|(_, spec)| is_reference_producer(spec));
+    let Some((name, spec)) = producer.filter(|_| has_dlq && !unit.faults.is_empty()) else {
+        return Ok(());
+    };
+    let references = context.fault_free_runs();
+    let Some(reference) = references.first() else { return Ok(()) };
+    let tables = effects::snapshot(&context.effect_sources(), check).await?;
+    let events: Vec<String> = diverted_events(tables.iter(), reference).into_iter().collect();
+    if events.is_empty() {
+        return Ok(());
+    }
+
+    let ordinals = events.iter().filter_map(|event| ordinal_of(event)).collect();
+    context.recorder.record(Event::Redriven { events });
+    let spec = WorkerSpec { publishes: Some(WorkloadSubset::Events(ordinals)), ..spec.clone() };
+    let process = Process { worker: name.clone(), incarnation: context.next_incarnation(name, 1) };
+    subjects::of_worker(context, name).start_process(name, &spec, process.clone()).await?;
+    context.wait_for_exit(&process, context.deadline().at()).await?;
+    context.deadline.note_progress();
+    context.progress().supervisor.note_progress();
+    for (destination, group) in &context.names.destinations {
+        let condition = "the redriven events to be acknowledged";
+        let is_consumed = || service.has_consumed(destination, group);
+        let consumed =
+            wait::until(condition, context.deadline(), context.poll_interval(), is_consumed);
+        consumed.await.map_err(|timeout| EnvError::new("settle", timeout))?;
+    }
+    Ok(())
+}

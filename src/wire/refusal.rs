@@ -1,0 +1,95 @@
+//! Refuses a publish or an offset commit with an error that clients pass to the application.
+
+use super::{Frame, kafka, pulsar};
+use crate::names::ServerKind;
+
+/// How the proxy refuses a request.
+pub(crate) enum Refusal {
+    /// Kafka's error response. It is empty for a publish with `acks=0`, which gets none.
+    Response(Vec<u8>),
+    /// Pulsar clients resend after most errors of a `Send`. They fail it only if the broker closes
+    /// the producer and refuses to reopen it, as it does when a backlog quota is exceeded.
+    CloseProducer(ClosedProducer),
+}
+
+/// The request kinds that can be refused.
+pub(crate) fn request_kinds(server: ServerKind) -> &'static [&'static str] {
+    match server {
+        ServerKind::Kafka => &["ProduceRequest", "OffsetCommitRequest"],
+        ServerKind::Pulsar => &["Send"],
+        ServerKind::Postgres => &[],
+    }
+}
+
+#[cfg(feature = "servers")]
+pub(crate) fn is_possible_for(request: &Frame) -> bool {
+    Refusal::of(request).is_some()
+}
+
+impl Refusal {
+    pub(crate) fn of(request: &Frame) -> Option<Self> {
+        if request_kinds(ServerKind::Kafka).contains(&request.kind.as_str()) {
+            return kafka::refusal(&request.bytes).map(Self::Response);
+        }
+        let id = pulsar::producer_id(&request.bytes).filter(|_| request.kind == "Send")?;
+        Some(Self::CloseProducer(ClosedProducer { id }))
+    }
+}
+
+/// A Pulsar producer that the proxy has closed, until the client tries to reopen it.
+pub(crate) struct ClosedProducer {
+    id: u64,
+}
+
+impl ClosedProducer {
+    /// The kind of the request that reopens a producer.
+    pub(crate) const REOPEN: &str = "Producer";
+
+    /// The command that tells the client.
+    pub(crate) fn notification(&self) -> Vec<u8> {
+        pulsar::close_producer(self.id)
+    }
+
+    /// Whether a request is this producer's, so that it must not reach the broker.
+    pub(crate) fn owns(&self, request: &Frame) -> bool {
+        pulsar::producer_id(&request.bytes) == Some(self.id)
+    }
+
+    /// The error for a request to reopen it, or `None` for any other request.
+    pub(crate) fn reject(&self, request: &Frame) -> Option<Vec<u8>> {
+        pulsar::quota_exceeded(&request.bytes)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::wire::pulsar::protobuf::{Value, varint_field};
+    use crate::wire::pulsar::{encode_command, parse_command};
+
+    fn command(kind: &str, command_type: u64, fields: &[(u64, u64)]) -> Frame {
+        let fields: Vec<_> = fields.iter().map(|&(id, value)| (id, Value::Number(value))).collect();
+        let bytes = encode_command(command_type, &fields);
+        Frame { kind: kind.to_owned(), id: None, events: Vec::new(), bytes }
+    }
+
+    fn type_and_fields(frame: &[u8]) -> (u64, [Option<u64>; 2]) {
+        let (command_type, body, _) = parse_command(frame).expect("a command");
+        (command_type, [1, 2].map(|field| varint_field(&body, field)))
+    }
+
+    #[test]
+    fn a_pulsar_producer_is_closed_and_cannot_reopen() {
+        let send = |producer| command("Send", 6, &[(1, producer), (2, 0)]);
+        let Some(Refusal::CloseProducer(closed)) = Refusal::of(&send(3)) else { panic!("refused") };
+        let (command_type, [producer, _]) = type_and_fields(&closed.notification());
+        assert_eq!((command_type, producer), (15, Some(3)));
+        assert!(closed.owns(&send(3)) && !closed.owns(&send(4)));
+        assert_eq!(closed.reject(&send(3)), None);
+
+        let reopen = command("Producer", 5, &[(2, 3), (3, 41)]);
+        assert!(closed.owns(&reopen));
+        let error = closed.reject(&reopen).expect("an error");
+        assert_eq!(type_and_fields(&error), (14, [Some(41), Some(8)]));
+    }
+}
