@@ -21,7 +21,8 @@ pub(super) struct Tally {
     undecided_events: BTreeSet<String>,
     has_general_failure: bool,
     has_general_unknown: bool,
-    reasons: Vec<String>,
+    /// Each reason, with the result that it supports.
+    reasons: Vec<(FindingResult, String)>,
 }
 
 impl Tally {
@@ -56,24 +57,24 @@ impl Tally {
 
     pub(super) fn fail_with_reason(&mut self, event: &str, reason: impl Display) {
         self.fail_event(event);
-        self.reasons.push(format!("{event}: {reason}"));
+        self.reasons.push((FindingResult::Violated, format!("{event}: {reason}")));
     }
 
     pub(super) fn mark_undecided(&mut self, event: &str, reason: impl Display) {
         self.undecided_events.insert(event.to_owned());
-        self.reasons.push(format!("{event}: {reason}"));
+        self.reasons.push((FindingResult::Indeterminate, format!("{event}: {reason}")));
     }
 
     /// Records a failure that concerns no particular event.
     pub(super) fn fail_check(&mut self, reason: impl Display) {
         self.has_general_failure = true;
-        self.reasons.push(reason.to_string());
+        self.reasons.push((FindingResult::Violated, reason.to_string()));
     }
 
     /// Records missing evidence that concerns no particular event.
     pub(super) fn mark_check_undecided(&mut self, reason: impl Display) {
         self.has_general_unknown = true;
-        self.reasons.push(reason.to_string());
+        self.reasons.push((FindingResult::Indeterminate, reason.to_string()));
     }
 
     /// Ends the check early with an indeterminate finding.
@@ -91,7 +92,7 @@ impl Tally {
 
     /// Builds the finding. A failure takes precedence over undecided items, and a check that
     /// examined nothing does not pass.
-    pub(super) fn finish(self, summary: impl Display) -> Finding {
+    pub(super) fn finish(mut self, summary: impl Display) -> Finding {
         let has_failed = !self.failed_events.is_empty() || self.has_general_failure;
         let is_undecided = !self.undecided_events.is_empty() || self.has_general_unknown;
         let (result, events) = if has_failed {
@@ -105,7 +106,11 @@ impl Tally {
         if self.item_count == 0 {
             observed.push_str(NO_ITEMS);
         }
-        for reason in self.reasons.iter().take(MAX_LISTED) {
+        if self.reasons.len() > MAX_LISTED {
+            // Failures come first, so that undecided items cannot push them off the list.
+            self.reasons.sort_by_key(|(result, _)| *result);
+        }
+        for (_, reason) in self.reasons.iter().take(MAX_LISTED) {
             observed.push_str("; ");
             observed.push_str(reason);
         }
@@ -228,6 +233,17 @@ mod tests {
         assert_eq!(finding.events.into_iter().collect::<Vec<_>>(), ["b"]);
         assert_eq!(finding.grade, EvidenceSource::Claimed);
         assert_eq!(finding.observed, "o; a: unread; b: gone");
+    }
+
+    #[test]
+    fn undecided_items_do_not_hide_the_reason_for_a_failure() {
+        let mut tally = tally();
+        tally.count_item();
+        (0..MAX_LISTED).for_each(|number| tally.mark_undecided(&number.to_string(), "?"));
+        tally.fail_with_reason("b", "gone");
+        let observed = tally.finish("o").observed;
+        assert!(observed.starts_with("o; b: gone; 0: ?; "), "{observed}");
+        assert!(observed.ends_with("; 8: ?; and 1 more"), "{observed}");
     }
 
     #[test]
