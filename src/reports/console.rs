@@ -13,6 +13,8 @@ use crate::verdict::{CellReport, RunReport};
 
 /// The limit for a reason in the table. The report files have the full text.
 const MAX_REASON_CHARS: usize = 160;
+const COUNTS_LEGEND: &str =
+    "effects/deliveries: committed database changes / deliveries to consumers; - is not observed";
 
 /// Whether console output uses ANSI colours.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -140,6 +142,7 @@ fn outcome_table(cells: &[CellReport], groups: &[Vec<&CellReport>], style: Style
         };
         lines.push(format!("{outcome}  {id:<width$}  {counts:>20}  {reason}"));
     }
+    lines.push(COUNTS_LEGEND.to_owned());
     lines
 }
 
