@@ -39,7 +39,7 @@ fn every_service_option_reaches_the_plan() {
         let skipped = plan.cells.iter().filter(|cell| cell.unsupported.is_some());
         assert_eq!(skipped.map(|cell| &cell.scenario).collect::<Vec<_>>(), ["try/ack-timeout"]);
         // Two fault-free runs and a control, with and without the poison message.
-        let cells = if broker == BrokerKind::Kafka { 20 } else { 19 };
+        let cells = if broker == BrokerKind::Kafka { 21 } else { 20 };
         assert_eq!((plan.cells.len(), plan.units.len()), (cells, cells - 1 + 6));
     }
 }
@@ -73,6 +73,16 @@ fn the_rerun_command_names_the_worker_and_keeps_the_image_source() {
     for images in ["local", "upstream"] {
         assert_eq!(rerun(images), format!("{} --images {images}", rerun("auto")));
     }
+}
+
+#[test]
+fn the_draft_suite_can_reproduce_the_fault_free_cell() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let plan = draft_plan(dir.path(), "--broker kafka --message {event} -- true").expect("a plan");
+    let first = &plan.cells[0];
+    let id = first.id.replace(&first.scenario, "try/fault-free");
+    let cell = plan.cells.iter().find(|cell| cell.id == id).expect("a fault-free cell");
+    assert_eq!(cell.baseline, first.baseline);
 }
 
 #[test]

@@ -67,7 +67,7 @@ impl ServiceTest {
     /// Saves and plans the suite for typical traffic. This finds mistakes before any server starts,
     /// and leaves the user a suite even if the fault-free runs fail.
     pub(crate) fn plan_draft(&self) -> Result<RunnablePlan, String> {
-        let scenarios = self.scenarios(&Traffic::TYPICAL).all();
+        let mut scenarios = self.scenarios(&Traffic::TYPICAL).all();
         let ids: Vec<&str> = scenarios.iter().map(|scenario| scenario.id.as_str()).collect();
         for name in &self.only {
             // The real traffic can add a commit's number to an id.
@@ -76,6 +76,8 @@ impl ServiceTest {
                 return Err(format!("unknown scenario `{name}`: expected {}", ids.join(", ")));
             }
         }
+        // If the run ends after its first stage, its only cell is reproduced from this scenario.
+        scenarios.push(self.scenarios(&Traffic::TYPICAL).fault_free());
         self.save_and_plan(&scenarios)
     }
 

@@ -94,6 +94,10 @@ impl Scenarios<'_> {
         gaps.into_iter().filter_map(|(applies, gap)| applies.then_some(gap)).collect()
     }
 
+    pub(super) fn fault_free(&self) -> Scenario {
+        self.without_fault("fault-free", "The service runs without faults")
+    }
+
     fn published_twice(&self) -> Scenario {
         let mut scenario = self.without_fault("published-twice", "An event is published twice");
         let event = self.service.target_event();
