@@ -42,7 +42,7 @@ mod unit;
 mod validity;
 
 #[cfg(feature = "servers")]
-pub(crate) use run_report::cell_has_failed_from;
+pub(crate) use run_report::{cell_has_failed_from, cell_outcome};
 pub use run_report::{cell_has_failed, judge};
 pub(crate) use run_report::{count_outcomes, judge_from};
 

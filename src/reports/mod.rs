@@ -10,7 +10,7 @@ use crate::verdict::RunReport;
 use crate::verdict::series::TimeSeries;
 
 mod broker_errors;
-mod cell_progress;
+pub(crate) mod cell_progress;
 pub mod client_comparison;
 pub mod conformance;
 pub mod console;

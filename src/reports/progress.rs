@@ -1,6 +1,9 @@
 //! Shows the progress of a run on standard error: progress bars on a terminal, and plain lines in
 //! a pipe or a CI log.
 
+#[cfg(test)]
+mod tests;
+
 use std::collections::BTreeMap;
 use std::io::{self, IsTerminal, Write};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -8,12 +11,14 @@ use std::time::Duration;
 
 use indicatif::{MultiProgress, ProgressBar, ProgressStyle};
 
-use super::cell_progress::CellProgress;
+use super::cell_progress::CellVerdict;
+use super::console::Style;
 use super::status::UnitStatus;
 use super::text;
 use super::wording::format_seconds;
 use crate::checks::format_count;
 use crate::evidence::secrets::redact;
+use crate::names::Outcome;
 
 /// The limit for a name or detail in a line.
 const MAX_VALUE_CHARS: usize = 200;
@@ -21,12 +26,13 @@ const REDRAW_INTERVAL: Duration = Duration::from_millis(250);
 /// `wide_msg` is truncated at the edge of the terminal.
 const SPINNER_TEMPLATE: &str = "{spinner} {elapsed} {wide_msg}";
 /// `eta` is extrapolated from the units that have finished.
-const OVERALL_TEMPLATE: &str = "{pos}/{len} units, about {eta} left, {wide_msg}";
-const OVERALL_TEMPLATE_WITHOUT_ETA: &str = "{pos}/{len} units, {wide_msg}";
+const OVERALL_TEMPLATE: &str = "{pos}/{len} units, about {eta} left, {wide_msg}\n{wide_bar}";
+const OVERALL_TEMPLATE_WITHOUT_ETA: &str = "{pos}/{len} units, {wide_msg}\n{wide_bar}";
 
 /// A step of the run that is shown to the user as it happens.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ProgressEvent {
+    /// Sent again when a second stage extends the plan. The numbers are for the whole run.
     PlanReady {
         cells: usize,
         units: usize,
@@ -76,6 +82,9 @@ pub enum ProgressEvent {
         unit: String,
         status: UnitStatus,
     },
+    CellJudged {
+        verdict: CellVerdict,
+    },
 }
 
 /// How the recording of a unit ended. This is not a verdict.
@@ -92,7 +101,10 @@ pub enum UnitEnding {
 enum TerminalAction<'a> {
     UpdateSpinner(&'a str),
     FinishSpinner(&'a str),
+    /// Removes the spinner without printing a line.
+    RemoveSpinner(&'a str),
     PrintLine,
+    PrintVerdict(&'a CellVerdict),
 }
 
 impl ProgressEvent {
@@ -135,6 +147,27 @@ impl ProgressEvent {
             Self::UnitStatus { unit, status } => format!("{status}: {}", escape(unit)),
             Self::CleaningUp => String::from("cleaning up"),
             Self::Note { text } => escape(text),
+            Self::CellJudged { verdict } => verdict.line(Style::Plain),
+        }
+    }
+
+    /// Whether a log shows the event without `--verbose`. Errors and notes are never dropped.
+    fn is_main_event(&self) -> bool {
+        match self {
+            Self::UnitEnded { ending, .. } => matches!(ending, UnitEnding::Trouble(_)),
+            Self::PlanReady { .. }
+            | Self::ServerFailed { .. }
+            | Self::UnitStatus { .. }
+            | Self::CellJudged { .. }
+            | Self::Note { .. } => true,
+            Self::WorkerBuilding { .. }
+            | Self::WorkerBuilt { .. }
+            | Self::ServerStarting { .. }
+            | Self::ServerReady { .. }
+            | Self::UnitStarted { .. }
+            | Self::UnitPhase { .. }
+            | Self::FaultStruck { .. }
+            | Self::CleaningUp => false,
         }
     }
 
@@ -146,6 +179,10 @@ impl ProgressEvent {
             | Self::UnitPhase { unit: name, .. }
             | Self::UnitStatus { unit: name, .. }
             | Self::FaultStruck { unit: name, .. } => TerminalAction::UpdateSpinner(name),
+            // The verdict of the unit's cell follows.
+            Self::UnitEnded { unit, ending: UnitEnding::Recorded, .. } => {
+                TerminalAction::RemoveSpinner(unit)
+            }
             Self::WorkerBuilt { worker: name, .. }
             | Self::ServerReady { server: name, .. }
             | Self::ServerFailed { server: name, .. }
@@ -153,6 +190,7 @@ impl ProgressEvent {
             Self::PlanReady { .. } | Self::CleaningUp | Self::Note { .. } => {
                 TerminalAction::PrintLine
             }
+            Self::CellJudged { verdict } => TerminalAction::PrintVerdict(verdict),
         }
     }
 }
@@ -165,7 +203,7 @@ pub struct Progress {
 enum ProgressOutput {
     Quiet,
     LinePerEvent(Box<dyn Write + Send>),
-    LinePerCell(CellProgress),
+    MainEvents(Box<dyn Write + Send>),
     Terminal(TerminalBars),
 }
 
@@ -173,16 +211,17 @@ impl Progress {
     /// Progress bars if standard error is a terminal, and plain lines otherwise.
     pub fn on_stderr() -> Self {
         if io::stderr().is_terminal() {
-            Self::new(ProgressOutput::Terminal(TerminalBars::new(MultiProgress::new())))
+            let bars = TerminalBars::new(MultiProgress::new(), Style::for_stream(&io::stderr()));
+            Self::new(ProgressOutput::Terminal(bars))
         } else {
             Self::lines_to(Box::new(io::stderr()))
         }
     }
 
-    /// One line on standard error per finished cell, given each cell's id and the ids of its units.
+    /// One line for each verdict, error and note.
     #[cfg_attr(not(feature = "servers"), allow(dead_code))]
-    pub(crate) fn per_cell(cells: Vec<(String, Vec<String>)>) -> Self {
-        Self::new(ProgressOutput::LinePerCell(CellProgress::new(cells)))
+    pub(crate) fn main_lines_to(writer: Box<dyn Write + Send>) -> Self {
+        Self::new(ProgressOutput::MainEvents(writer))
     }
 
     pub fn quiet() -> Self {
@@ -202,14 +241,10 @@ impl Progress {
         let is_transient =
             matches!(event, ProgressEvent::UnitStatus { status, .. } if !status.is_logged());
         match &mut *self.lock() {
-            ProgressOutput::LinePerEvent(_) | ProgressOutput::LinePerCell(_) if is_transient => {}
-            ProgressOutput::LinePerEvent(writer) => {
+            ProgressOutput::LinePerEvent(_) | ProgressOutput::MainEvents(_) if is_transient => {}
+            ProgressOutput::MainEvents(_) if !event.is_main_event() => {}
+            ProgressOutput::LinePerEvent(writer) | ProgressOutput::MainEvents(writer) => {
                 let _ = writeln!(writer, "{}", event.line()).and_then(|()| writer.flush());
-            }
-            ProgressOutput::LinePerCell(cells) => {
-                for line in cells.lines(event) {
-                    let _ = writeln!(io::stderr().lock(), "{line}");
-                }
             }
             ProgressOutput::Terminal(bars) => bars.update(event),
             ProgressOutput::Quiet => {}
@@ -230,19 +265,28 @@ impl Progress {
     }
 }
 
-/// A spinner for each running task, and below them one line for the whole run.
+/// A spinner for each running task, and below them a bar for the whole run.
 struct TerminalBars {
     display: MultiProgress,
+    style: Style,
     spinners: BTreeMap<String, ProgressBar>,
     overall: ProgressBar,
     faults: u64,
     incomplete_units: u64,
+    failed_cells: u64,
 }
 
 impl TerminalBars {
-    fn new(display: MultiProgress) -> Self {
-        let overall = ProgressBar::hidden();
-        Self { display, spinners: BTreeMap::new(), overall, faults: 0, incomplete_units: 0 }
+    fn new(display: MultiProgress, style: Style) -> Self {
+        Self {
+            display,
+            style,
+            spinners: BTreeMap::new(),
+            overall: ProgressBar::hidden(),
+            faults: 0,
+            incomplete_units: 0,
+            failed_cells: 0,
+        }
     }
 
     fn update(&mut self, event: &ProgressEvent) {
@@ -258,11 +302,12 @@ impl TerminalBars {
                 spinner.set_message(event.line());
             }
             TerminalAction::FinishSpinner(name) => {
-                if let Some(spinner) = self.spinners.remove(name) {
-                    spinner.finish_and_clear();
-                    self.display.remove(&spinner);
-                }
+                self.remove_spinner(name);
                 let _ = self.display.println(event.line());
+            }
+            TerminalAction::RemoveSpinner(name) => self.remove_spinner(name),
+            TerminalAction::PrintVerdict(verdict) => {
+                let _ = self.display.println(verdict.line(self.style));
             }
             TerminalAction::PrintLine => {
                 let _ = self.display.println(event.line());
@@ -271,8 +316,20 @@ impl TerminalBars {
         self.update_overall(event);
     }
 
+    fn remove_spinner(&mut self, name: &str) {
+        if let Some(spinner) = self.spinners.remove(name) {
+            spinner.finish_and_clear();
+            self.display.remove(&spinner);
+        }
+    }
+
     fn update_overall(&mut self, event: &ProgressEvent) {
         match event {
+            // The first stage waited for the servers, so it does not predict the second.
+            ProgressEvent::PlanReady { units, .. } if self.overall.length().is_some() => {
+                self.overall.set_length(*units as u64);
+                self.overall.reset_eta();
+            }
             ProgressEvent::PlanReady { units, .. } => {
                 let overall = ProgressBar::new(*units as u64);
                 overall.set_style(bar_style(OVERALL_TEMPLATE));
@@ -288,6 +345,9 @@ impl TerminalBars {
                 self.incomplete_units += u64::from(*ending != UnitEnding::Recorded);
                 self.overall.inc(1);
             }
+            ProgressEvent::CellJudged { verdict } => {
+                self.failed_cells += u64::from(verdict.outcome == Some(Outcome::Fail));
+            }
             _ => return,
         }
         let faults = format_count(self.faults, "fault");
@@ -295,108 +355,15 @@ impl TerminalBars {
             0 => String::new(),
             count => format!(", {count} incomplete"),
         };
-        self.overall.set_message(format!("{faults} injected{incomplete}"));
+        let failed = match self.failed_cells {
+            0 => String::new(),
+            count => format!(", {count} failed"),
+        };
+        self.overall.set_message(format!("{faults} injected{failed}{incomplete}"));
     }
 }
 
 fn bar_style(template: &str) -> ProgressStyle {
     // The templates are constants, so the fallback only avoids a panic.
     ProgressStyle::with_template(template).unwrap_or_else(|_| ProgressStyle::default_spinner())
-}
-
-#[cfg(test)]
-mod tests {
-    use std::sync::Arc;
-
-    use super::*;
-
-    #[derive(Clone, Default)]
-    struct SharedBuffer(Arc<Mutex<Vec<u8>>>);
-
-    impl Write for SharedBuffer {
-        fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-            self.0.lock().expect("an unpoisoned buffer").extend_from_slice(bytes);
-            Ok(bytes.len())
-        }
-        fn flush(&mut self) -> io::Result<()> {
-            Ok(())
-        }
-    }
-
-    fn plain_output(events: &[ProgressEvent]) -> String {
-        let buffer = SharedBuffer::default();
-        let progress = Progress::lines_to(Box::new(buffer.clone()));
-        events.iter().for_each(|event| progress.show(event));
-        progress.finish();
-        let bytes = buffer.0.lock().expect("an unpoisoned buffer").clone();
-        String::from_utf8(bytes).expect("UTF-8")
-    }
-
-    #[test]
-    fn plain_output_has_one_line_per_event() {
-        let unit = || String::from("at-least-once/kill@kafka-4.3.1");
-        let ending = UnitEnding::Recorded;
-        let text = plain_output(&[
-            ProgressEvent::PlanReady { cells: 2, units: 5 },
-            ProgressEvent::ServerStarting { server: "kafka 4.3.1".into() },
-            ProgressEvent::ServerReady { server: "kafka 4.3.1".into(), took_ms: 3049 },
-            ProgressEvent::UnitStarted { unit: unit(), ordinal: 1, of: 5 },
-            ProgressEvent::UnitEnded { unit: unit(), ending, took_ms: 8500 },
-        ]);
-        let expected = "plan: 2 cells, 5 units\n\
-            server kafka 4.3.1: starting\n\
-            server kafka 4.3.1: ready after 3.0 s\n\
-            [1/5] at-least-once/kill@kafka-4.3.1: started\n\
-            at-least-once/kill@kafka-4.3.1: recorded after 8.5 s\n";
-        assert_eq!(text, expected);
-    }
-
-    #[test]
-    fn control_characters_in_an_error_are_escaped() {
-        let detail = String::from("\u{1b}]0;owned\u{7}\u{1b}[2J\r\nfake: recorded");
-        let text = plain_output(&[ProgressEvent::ServerFailed { server: "x".into(), detail }]);
-        assert_eq!(text.lines().count(), 1, "{text:?}");
-        assert!(!text.trim_end_matches('\n').chars().any(char::is_control), "{text:?}");
-    }
-
-    /// The lines on a terminal of this width after these events.
-    fn terminal_lines(width: u16, events: &[ProgressEvent]) -> Vec<String> {
-        let terminal = indicatif::InMemoryTerm::new(12, width);
-        let target = indicatif::ProgressDrawTarget::term_like(Box::new(terminal.clone()));
-        let bars = TerminalBars::new(MultiProgress::with_draw_target(target));
-        let progress = Progress::new(ProgressOutput::Terminal(bars));
-        events.iter().for_each(|event| progress.show(event));
-        let lines = terminal.contents().lines().map(str::to_owned).collect();
-        progress.finish();
-        assert!(!terminal.contents().contains("units,"), "{}", terminal.contents());
-        lines
-    }
-
-    #[test]
-    fn a_terminal_of_any_width_shows_a_line_per_unit_and_an_overall_line() {
-        // Each of these characters takes two columns.
-        let names = ["short", &"永".repeat(150)];
-        for width in [40_u16, 80, 200] {
-            let mut events = vec![ProgressEvent::PlanReady { cells: 1, units: 4 }];
-            for unit in names.map(str::to_owned) {
-                events.push(ProgressEvent::UnitStarted { unit: unit.clone(), ordinal: 1, of: 4 });
-                events.push(ProgressEvent::FaultStruck { unit, fault: "kill".into() });
-            }
-            let lines = terminal_lines(width, &events);
-            assert_eq!(lines.len(), 4, "{lines:#?}");
-            assert!(lines[1].ends_with("short: fault kill injected"), "{lines:#?}");
-            assert!(lines[2].contains('永') && lines[2].chars().count() <= usize::from(width));
-            assert!(lines[3].starts_with("0/4 units, about "), "{lines:#?}");
-            assert!(lines[3].contains("2 faults in"), "{lines:#?}");
-            let ending = UnitEnding::Trouble(String::from("gone"));
-            events.push(ProgressEvent::UnitEnded { unit: names[0].into(), ending, took_ms: 5 });
-            let lines = terminal_lines(width.max(80), &events);
-            assert!(
-                lines.iter().any(|line| line == "short: error: gone after 0.0 s"),
-                "{lines:#?}"
-            );
-            let last = lines.last().expect("the overall line");
-            assert!(last.starts_with("1/4 units") && last.ends_with(", 1 incomplete"), "{last}");
-        }
-    }
 }

@@ -95,6 +95,21 @@ pub(crate) fn cell_has_failed_from(
     units.contains_key(cell.subject.as_str()) && fails_without_controls(cell, &units, run)
 }
 
+/// The outcome of one cell whose units have all ended. Loads only the histories of those units.
+#[cfg(feature = "servers")]
+pub(crate) fn cell_outcome(
+    plan: &Plan,
+    cell: &Cell,
+    run: &RunRecord,
+    source: HistorySource<'_>,
+) -> Outcome {
+    let control_ids = cell.controls.iter().map(|control| &control.unit);
+    let unit_ids: Vec<String> =
+        cell.subject_ids().chain(control_ids).cloned().chain(cell.baseline_ids()).collect();
+    let units = judge_units(plan, run, source, |unit| unit_ids.contains(&unit.id));
+    cell_report(cell, &units, run).outcome
+}
+
 pub(crate) fn count_outcomes(plan: &Plan, cells: &[CellReport]) -> Summary {
     let count = |outcome| cells.iter().filter(|cell| cell.outcome == outcome).count() as u64;
     // Cells share controls, so each is counted once, by the unit that ran it.

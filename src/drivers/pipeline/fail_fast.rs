@@ -6,8 +6,8 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use super::options::OnFailure;
+use super::output_dir::planned_histories;
 use crate::evidence::source::{HistoryFiles, HistorySource};
-use crate::evidence::store::history_path;
 use crate::plan::Plan;
 use crate::run::execute::{NextAction, UnitEndedHook};
 use crate::verdict::{self, RunRecord};
@@ -40,10 +40,8 @@ pub fn after_unit(first_failure: &Arc<FirstFailure>, on_failure: OnFailure) -> U
 impl FirstFailure {
     /// `out` is the run's output directory.
     pub fn new(plan: &Plan, out: &Path, run: RunRecord) -> Self {
-        let histories = plan.units.iter().map(|unit| {
-            (unit.id.clone(), Ok(out.join(history_path(&unit.id, unit.workload.events))))
-        });
-        Self { plan: plan.clone(), histories: histories.collect(), run, state: Mutex::default() }
+        let histories = planned_histories(out, plan);
+        Self { plan: plan.clone(), histories, run, state: Mutex::default() }
     }
 
     fn state(&self) -> MutexGuard<'_, State> {

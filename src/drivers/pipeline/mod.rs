@@ -4,6 +4,7 @@
 pub(crate) mod baseline;
 pub mod fail_fast;
 pub(crate) mod interrupt;
+mod live_verdicts;
 pub(crate) mod options;
 pub mod output_dir;
 pub(crate) mod output_files;
@@ -24,6 +25,7 @@ use std::time::{Duration, Instant};
 use tokio::sync::watch;
 
 use self::fail_fast::FirstFailure;
+use self::live_verdicts::LiveVerdicts;
 use self::options::RunOptions;
 use self::reaper::Reaper;
 use self::record::RecordWriter;
@@ -43,7 +45,7 @@ use crate::run::execute::checkpoint::Checkpoint;
 use crate::run::execute::{RunSetup, execute_with_checkpoints};
 use crate::run::servers::BootSetup;
 use crate::saved::{self, PLAN_FILE};
-use crate::verdict::RunReport;
+use crate::verdict::{RunRecord, RunReport};
 
 /// One run of a plan.
 pub(crate) struct Pipeline<'a> {
@@ -98,7 +100,8 @@ impl<'a> Pipeline<'a> {
         let run_lock = RunLock::acquire(options.keep).map_err(|e| e.to_string())?;
         let _reaper = Reaper::start(run_lock.id(), out);
         let mut record = record::start(&run_lock, self.command.clone(), options.known);
-        let (notices, progress_task) = progress::start(options.progress, plan);
+        let verdicts = self.live_verdicts(out, &record);
+        let (notices, progress_task) = progress::start(options.progress, plan, verdicts.clone());
         let mut cancel = self.cancellation();
         let engine = connect_and_clean_up(&notices, &mut cancel).await;
         if let Some(path) = &options.lock {
@@ -141,7 +144,7 @@ impl<'a> Pipeline<'a> {
             },
             cancel,
             after_unit: fail_fast::after_unit(&first_failure, options.on_failure),
-            next,
+            next: next.map(|next| progress::follow_next_stage(next, verdicts, notices.clone())),
             epoch,
         };
         let executed = execute_with_checkpoints(plan, setup, notices, &save)
@@ -151,6 +154,15 @@ impl<'a> Pipeline<'a> {
         record_writer.save_final(executed, first_failure.failed_cell())?;
         drop(run_lock);
         judge_and_report(out)
+    }
+
+    /// The cells of a first stage only record traffic, so they get no verdict during the run.
+    fn live_verdicts(&self, out: &Path, record: &RunRecord) -> Arc<LiveVerdicts> {
+        let verdicts = LiveVerdicts::new(out, record.clone());
+        if self.second_stage.is_none() {
+            verdicts.follow(self.runnable.plan.clone());
+        }
+        Arc::new(verdicts)
     }
 
     /// Becomes true at a signal or at the time limit.

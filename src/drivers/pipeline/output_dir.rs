@@ -13,6 +13,8 @@ use crate::drivers::planning::secrets::redact;
 use crate::drivers::stderr;
 use crate::env::settings::{JUNIT_NAMES, parse_junit_names};
 use crate::evidence::hashing::sha256_of;
+use crate::evidence::source::HistoryFiles;
+use crate::evidence::store::history_path;
 use crate::plan::Plan;
 use crate::reports;
 use crate::saved::{EvidenceError, REVISION_KEY, RUN_FILE, UNFINISHED_KEY, evidence_error};
@@ -20,6 +22,15 @@ use crate::verdict::{REVISION, RunRecord, RunReport};
 
 /// Locked while a run writes into the directory.
 const LOCK: &str = ".ackproof.lock";
+
+/// The files to which the plan's units write their histories.
+pub(crate) fn planned_histories(dir: &Path, plan: &Plan) -> HistoryFiles {
+    let mut files = HistoryFiles::new();
+    for unit in &plan.units {
+        files.insert(unit.id.clone(), Ok(dir.join(history_path(&unit.id, unit.workload.events))));
+    }
+    files
+}
 
 /// Redacts a value, writes it atomically as JSON and returns the file's SHA-256.
 pub fn write<T: Serialize + DeserializeOwned>(

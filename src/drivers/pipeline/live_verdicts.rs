@@ -1,0 +1,184 @@
+//! Judges each cell as soon as its units have ended, for the progress display. The final verdicts
+//! are still computed afterwards, from all the evidence.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use super::output_dir::planned_histories;
+use crate::evidence::source::{HistoryFiles, HistorySource};
+use crate::names::Outcome;
+use crate::plan::{Cell, Plan};
+use crate::reports::cell_progress::CellVerdict;
+use crate::verdict::{self, RunRecord};
+
+pub(super) struct LiveVerdicts {
+    out: PathBuf,
+    /// The run record from before the first unit.
+    run: RunRecord,
+    state: Mutex<State>,
+}
+
+#[derive(Default)]
+struct State {
+    plan: Option<Plan>,
+    histories: HistoryFiles,
+    /// The duration of each unit that has ended, in milliseconds.
+    ended_units: BTreeMap<String, u64>,
+    reported_cells: BTreeSet<String>,
+}
+
+/// What the units that have ended show about a cell.
+enum CellStatus {
+    Pending,
+    Decided(Outcome),
+    /// Judging a large history takes memory and time from the units that still run.
+    TooLarge,
+}
+
+impl LiveVerdicts {
+    /// `out` is the run's output directory. There are no verdicts until [`Self::follow`] is called.
+    pub(super) fn new(out: &Path, run: RunRecord) -> Self {
+        Self { out: out.to_owned(), run, state: Mutex::default() }
+    }
+
+    pub(super) fn out(&self) -> &Path {
+        &self.out
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Judges the cells of this plan from now on. Units that have already ended still count.
+    pub(super) fn follow(&self, plan: Plan) {
+        let mut state = self.state();
+        state.histories = planned_histories(&self.out, &plan);
+        state.plan = Some(plan);
+    }
+
+    /// The verdicts that were waiting only for this unit. This reads histories, so it blocks.
+    pub(super) fn unit_ended(&self, unit: &str, took_ms: u64) -> Vec<CellVerdict> {
+        let mut guard = self.state();
+        let state = &mut *guard;
+        state.ended_units.insert(unit.to_owned(), took_ms);
+        let Some(plan) = &state.plan else { return Vec::new() };
+        let cells: Vec<&Cell> =
+            plan.cells.iter().filter(|cell| cell.unsupported.is_none()).collect();
+        let mut verdicts = Vec::new();
+        for cell in &cells {
+            if state.reported_cells.contains(&cell.id) {
+                continue;
+            }
+            let outcome = match self.status(state, plan, cell, unit) {
+                CellStatus::Pending => continue,
+                CellStatus::Decided(outcome) => Some(outcome),
+                CellStatus::TooLarge => None,
+            };
+            state.reported_cells.insert(cell.id.clone());
+            verdicts.push(CellVerdict {
+                ordinal: state.reported_cells.len(),
+                total: cells.len(),
+                name: display_name(cell).to_owned(),
+                title: cell.title.clone(),
+                outcome,
+                took_ms: cell.subject_ids().filter_map(|id| state.ended_units.get(id)).sum(),
+            });
+        }
+        verdicts
+    }
+
+    /// A failure needs the subject and the baseline. Any other outcome also needs the controls.
+    fn status(&self, state: &State, plan: &Plan, cell: &Cell, ended_unit: &str) -> CellStatus {
+        let main_units: Vec<String> =
+            cell.subject_ids().cloned().chain(cell.baseline_ids()).collect();
+        let controls: Vec<String> =
+            cell.controls.iter().map(|control| control.unit.clone()).collect();
+        let have_ended = |ids: &[String]| ids.iter().all(|id| state.ended_units.contains_key(id));
+        let is_main_unit = main_units.iter().any(|id| id == ended_unit);
+        let is_control = controls.iter().any(|id| id == ended_unit);
+        if !(is_main_unit || is_control) || !have_ended(&main_units) {
+            return CellStatus::Pending;
+        }
+        let source = HistorySource::Disk(&state.histories);
+        let mut units = main_units.iter().chain(&controls);
+        let is_large = units.any(|id| source.compressed_file(id).is_some());
+        if have_ended(&controls) {
+            if is_large {
+                return CellStatus::TooLarge;
+            }
+            return CellStatus::Decided(verdict::cell_outcome(plan, cell, &self.run, source));
+        }
+        if is_main_unit && !is_large && verdict::cell_has_failed_from(plan, cell, &self.run, source)
+        {
+            return CellStatus::Decided(Outcome::Fail);
+        }
+        CellStatus::Pending
+    }
+}
+
+/// The cells of `try` all have the same versions, and `--only` takes their scenario's name.
+fn display_name(cell: &Cell) -> &str {
+    cell.scenario.strip_prefix("try/").unwrap_or(&cell.id)
+}
+
+#[cfg(test)]
+mod tests {
+    use tempfile::TempDir;
+
+    use super::*;
+    use crate::saved;
+
+    /// A saved sweep, whose cells share a baseline and two controls. Its first cell passes, and its
+    /// third fails.
+    fn saved_sweep() -> (TempDir, Plan, LiveVerdicts) {
+        let runs = tempfile::tempdir().expect("a directory");
+        let mut tar = std::process::Command::new("tar");
+        tar.args(["-xzf", "fixtures/saved-runs-4119861.tar.gz", "-C"]).arg(runs.path());
+        assert!(tar.status().expect("tar runs").success());
+        let out = runs.path().join("sweep");
+        let plan = saved::read_plan(&out).expect("a plan");
+        let record = saved::read_run_record(&out).expect("a run record");
+        (runs, plan, LiveVerdicts::new(&out, record))
+    }
+
+    #[test]
+    fn a_failure_is_reported_at_once_and_a_pass_after_its_controls() {
+        let (_runs, plan, verdicts) = saved_sweep();
+        let [passing, _, failing, ..] = plan.cells.as_slice() else { panic!("too few cells") };
+        let end = |unit: &str| -> Vec<(usize, String, Option<Outcome>)> {
+            let known = verdicts.unit_ended(unit, 1500).into_iter();
+            known.map(|verdict| (verdict.ordinal, verdict.name, verdict.outcome)).collect()
+        };
+        // The baseline is the first stage, which ends before the cells are planned.
+        assert!(end(&passing.baseline).is_empty());
+        verdicts.follow(plan.clone());
+        assert!(end(&passing.subject).is_empty());
+        assert_eq!(end(&failing.subject), [(1, failing.id.clone(), Some(Outcome::Fail))]);
+        assert!(end(&passing.controls[0].unit).is_empty());
+        assert_eq!(end(&passing.controls[1].unit), [(2, passing.id.clone(), Some(Outcome::Pass))]);
+    }
+
+    #[test]
+    fn every_cell_gets_its_final_verdict_once() {
+        let (_runs, plan, verdicts) = saved_sweep();
+        verdicts.follow(plan.clone());
+        let known = plan.units.iter().flat_map(|unit| verdicts.unit_ended(&unit.id, 0));
+        let mut live: Vec<_> = known.map(|verdict| (verdict.name, verdict.outcome)).collect();
+        let cells = saved::judge(verdicts.out()).expect("a report").cells.into_iter();
+        let mut expected: Vec<_> = cells.map(|cell| (cell.id, Some(cell.outcome))).collect();
+        live.sort();
+        expected.sort();
+        assert_eq!(live, expected);
+    }
+
+    #[test]
+    fn a_large_cell_is_not_judged() {
+        let (_runs, mut plan, verdicts) = saved_sweep();
+        plan.units.iter_mut().for_each(|unit| unit.workload.events = 1_000_000);
+        verdicts.follow(plan.clone());
+        let known = plan.units.iter().flat_map(|unit| verdicts.unit_ended(&unit.id, 0));
+        let outcomes: Vec<_> = known.map(|verdict| verdict.outcome).collect();
+        assert_eq!(outcomes, vec![None; plan.cells.len()]);
+    }
+}
