@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::EventAttribution;
+use super::changes::RowChange;
 use crate::checks::format_count;
 use crate::evidence::History;
 use crate::evidence::event::table::{Row, Table, TableKind, is_within};
@@ -21,6 +22,7 @@ type RowId<'a> = Vec<&'a String>;
 pub(super) struct Difference {
     pub text: String,
     pub events: EventAttribution,
+    pub change: RowChange,
 }
 
 /// The columns whose values are not compared, and whether each must still be set in the same rows.
@@ -234,7 +236,13 @@ fn wrong_count(
     let mut events = EventAttribution::default();
     let ids = if actual.len() < expected.len() { &mut events.lost } else { &mut events.duplicated };
     ids.extend(expected.iter().flat_map(|row| row.events.iter().cloned()));
-    Difference { text, events }
+    let change = RowChange::Count {
+        fields,
+        events: actual.iter().chain(expected).flat_map(|row| row.events.iter().cloned()).collect(),
+        expected: expected.len(),
+        actual: actual.len(),
+    };
+    Difference { text, events, change }
 }
 
 /// One difference per changed column. Amounts are distinct, so one identifies its event.
@@ -262,7 +270,14 @@ fn changed_columns(
             text += &format!(", off by the amount of {event}");
         }
         text += &writers_suffix(group);
-        differences.push(Difference { text, events });
+        let change = RowChange::Value {
+            key: key.to_owned(),
+            column: column.to_owned(),
+            expected: expected_value.to_owned(),
+            actual: actual_value.to_owned(),
+            off_by_event: events.off_by_amount.first().cloned(),
+        };
+        differences.push(Difference { text, events, change });
     }
     differences
 }

@@ -1,6 +1,8 @@
 //! Check `state`: faults do not change the final state of a service. The state is compared with two
 //! fault-free runs, called references, which also show the columns that vary without a fault.
 
+#[cfg_attr(not(feature = "servers"), allow(dead_code))]
+pub(crate) mod changes;
 mod comparison;
 mod diff;
 pub(crate) mod pending;
@@ -258,7 +260,7 @@ fn tally_differences(
     diverted: &BTreeSet<&String>,
 ) -> EventAttribution {
     let mut total = EventAttribution { is_complete: true, ..EventAttribution::default() };
-    for Difference { text, events } in differences {
+    for Difference { text, events, .. } in differences {
         let is_explained = !diverted.is_empty()
             && events.duplicated.is_empty()
             && events.lost.union(&events.off_by_amount).all(|event| diverted.contains(event));

@@ -1,7 +1,10 @@
 //! Comparisons of small tables with known results.
 
+use std::cmp::Ordering;
+
 use serde_json::json;
 
+use super::changes::RowChange;
 use super::*;
 use crate::checks::FindingResult::{Holds, Indeterminate, Violated};
 use crate::evidence::event::table::Row;
@@ -75,6 +78,37 @@ fn rows_are_compared_without_the_columns_that_vary() {
         let finding = compare_rows([run, first, second], true);
         assert!(finding.result == result && finding.observed.contains(message), "{finding:?}");
     }
+}
+
+#[test]
+fn changes_list_the_differing_rows_of_each_table() {
+    let run = |payments, totals, errors| {
+        history(&[table("payments", payments), table("totals", totals), table("errors", errors)])
+    };
+    let first = run("id=1 o=e-1", "k=1 sum=5", "");
+    let second = run("id=8 o=e-1", "k=1 sum=5", "");
+    let actual = run("id=3 o=e-1,id=4 o=e-1", "k=1 sum=10", "o=e-1");
+    let changes = StateSpec::default().changes(&actual, [&first, &second], true);
+    let [payments, totals, errors] = changes.tables.as_slice() else { panic!("{changes:?}") };
+    let copies = |expected, actual| RowChange::Count {
+        fields: vec![String::from("o=e-1")],
+        events: BTreeSet::from([String::from("e-1")]),
+        expected,
+        actual,
+    };
+    let sum = RowChange::Value {
+        key: String::from("1"),
+        column: String::from("sum"),
+        expected: String::from("5"),
+        actual: String::from("10"),
+        off_by_event: None,
+    };
+    assert_eq!(payments.rows, [copies(1, 2)]);
+    assert_eq!(totals.rows, [sum]);
+    assert_eq!(errors.rows, [copies(0, 1)]);
+    assert_eq!([payments.writes, totals.writes], [Ordering::Greater, Ordering::Equal]);
+    assert!(payments.is_written_without_faults && !errors.is_written_without_faults);
+    assert_eq!(changes.ignored, ["payments.id"]);
 }
 
 #[test]

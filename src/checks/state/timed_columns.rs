@@ -1,5 +1,6 @@
 //! Compares the columns that differ between fault-free runs only because they hold times.
 
+use super::changes::RowChange;
 use super::diff::{ColumnMask, Difference, identity, rows, writers_suffix};
 use super::times::{RunPeriod, TimedValue, Tolerance};
 use crate::evidence::event::table::{Row, Table};
@@ -46,15 +47,22 @@ pub(super) fn shifted_times(
         let mismatch = pairs.find(|(actual, expected)| !tolerance.allows(actual, expected));
         let Some((actual, expected)) = mismatch else { continue };
         let key = identity(run.table, &values, actual_rows[0]);
+        let key = key.unwrap_or_else(|| String::from("a row"));
         let text = format!(
-            "{}.{column} for {} is {}, expected about {}{}",
+            "{}.{column} for {key} is {}, expected about {}{}",
             run.table.label(),
-            key.as_deref().unwrap_or("a row"),
             actual.value,
             expected.value,
             writers_suffix(&actual_rows)
         );
-        differences.push(Difference { text, events: Default::default() });
+        let change = RowChange::Value {
+            key,
+            column: column.to_owned(),
+            expected: format!("about {}", expected.value),
+            actual: actual.value.to_owned(),
+            off_by_event: None,
+        };
+        differences.push(Difference { text, events: Default::default(), change });
     }
     differences
 }

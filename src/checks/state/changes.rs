@@ -1,0 +1,114 @@
+//! Lists the rows in which a run differs from its fault-free runs, as data for reports. The verdict
+//! comes from `StateSpec::compare`, which makes the same comparison.
+
+use std::cmp::Ordering;
+use std::collections::BTreeSet;
+
+use super::comparison::Comparison;
+use super::diff::is_reordering;
+use super::{StateSpec, dlq_events, written_tables};
+use crate::evidence::History;
+use crate::evidence::event::Event;
+use crate::evidence::event::table::TableKind;
+
+/// How the final state of a run differs from that of its fault-free runs.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct StateChanges {
+    /// Every table that a run wrote to and that is not ignored, even if it has no changes.
+    pub(crate) tables: Vec<TableChanges>,
+    /// The tables and columns that were not compared.
+    pub(crate) ignored: Vec<String>,
+    /// The columns that were compared with a tolerance.
+    pub(crate) timed: Vec<String>,
+    /// The events that are in the DLQ only in this run.
+    pub(crate) dead_lettered: BTreeSet<String>,
+    /// Writes were missing, and the service still queried its database at the end.
+    pub(crate) was_still_polling: bool,
+}
+
+#[derive(Debug, Clone)]
+pub(crate) struct TableChanges {
+    pub(crate) name: String,
+    pub(crate) kind: TableKind,
+    /// Whether a change fails the check.
+    pub(crate) is_judged: bool,
+    pub(crate) is_written_without_faults: bool,
+    /// Whether the run wrote to it less or more often than both fault-free runs.
+    pub(crate) writes: Ordering,
+    pub(crate) rows: Vec<RowChange>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum RowChange {
+    /// A row is missing, unexpected or duplicated.
+    Count {
+        /// Its compared values, each as `column=value`.
+        fields: Vec<String>,
+        /// The events whose ids it contains.
+        events: BTreeSet<String>,
+        expected: usize,
+        actual: usize,
+    },
+    /// One column of the row with this key has another value.
+    Value {
+        key: String,
+        column: String,
+        expected: String,
+        actual: String,
+        /// The event whose amount equals the difference between the two numbers.
+        off_by_event: Option<String>,
+    },
+}
+
+impl StateSpec {
+    /// Takes the same histories as [`Self::compare`]. A table that cannot be compared, or that
+    /// another legal delivery order explains, has no changes.
+    pub(crate) fn changes(
+        &self,
+        history: &History,
+        references: [&History; 2],
+        is_ordered: bool,
+    ) -> StateChanges {
+        let diverted = &dlq_events(history) - &dlq_events(references[0]);
+        let is_polling = |event: &Event| matches!(event, Event::StillPolling { .. });
+        let mut changes = StateChanges {
+            dead_lettered: diverted.into_iter().cloned().collect(),
+            was_still_polling: history.events().any(is_polling),
+            ..StateChanges::default()
+        };
+        let histories = [history, references[0], references[1]];
+        for versions in written_tables(histories) {
+            let [table, first, second] = &versions;
+            if self.ignores(first) {
+                changes.ignored.push(first.label());
+                continue;
+            }
+            let comparison = Comparison::of(&versions, histories, &self.ignore);
+            let is_judged = self.judges(first);
+            let is_written_without_faults = first.writes > 0 || second.writes > 0;
+            if is_judged && is_written_without_faults {
+                changes.ignored.extend(comparison.ignored);
+                changes.timed.extend(comparison.timed);
+            }
+            let mut differences = comparison.differences.unwrap_or_default();
+            if !is_ordered && is_reordering(table, first, &differences) {
+                differences.clear();
+            }
+            changes.tables.push(TableChanges {
+                name: first.label(),
+                kind: first.kind,
+                is_judged,
+                is_written_without_faults,
+                writes: compare_with_both(table.writes, [first.writes, second.writes]),
+                rows: differences.into_iter().map(|difference| difference.change).collect(),
+            });
+        }
+        changes
+    }
+}
+
+/// `Equal` unless the count is below both references, or above both.
+fn compare_with_both(count: u64, references: [u64; 2]) -> Ordering {
+    let [first, second] = references.map(|reference| count.cmp(&reference));
+    if first == second { first } else { Ordering::Equal }
+}
