@@ -41,8 +41,12 @@ pub(super) fn print_comparison(rendered: io::Result<String>, code: u8) -> u8 {
 
 /// Prints the summary of a run whose reports are in `dir`, and returns the run's exit code.
 pub fn print_run_summary(report: &RunReport, dir: &Path) -> u8 {
-    let code = if report.run.cancelled { exit::INTERRUPTED } else { report.exit_code() };
-    print_result(&console::render(report, dir, Style::for_stream(&io::stdout())), code)
+    let text = console::render(report, dir, Style::for_stream(&io::stdout()));
+    print_result(&text, run_exit_code(report))
+}
+
+pub(super) fn run_exit_code(report: &RunReport) -> u8 {
+    if report.run.cancelled { exit::INTERRUPTED } else { report.exit_code() }
 }
 
 /// Reports a failed write to standard output. A closed pipe, as under `| head`, is not a failure.

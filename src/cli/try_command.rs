@@ -1,12 +1,10 @@
-//! `ackproof try`: its options and prompts, and the summary of what was tested.
+//! `ackproof try`: reads its options, prompts for missing ones and prints its report.
 
 mod service_options;
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeSet;
-use std::fmt::Write as _;
-use std::io::{BufRead, IsTerminal, Write, stderr, stdin};
+use std::io::{BufRead, IsTerminal, Write, stderr, stdin, stdout};
 use std::path::PathBuf;
 
 use clap::Args;
@@ -14,15 +12,16 @@ use clap::Args;
 pub(super) use self::service_options::ServiceOptions;
 use super::arguments::{WORKERS_VARIABLE, path_or_built_in};
 use super::output;
-use crate::checks::format_ids;
 use crate::containers::image::ImageChoice;
 use crate::drivers::Error;
 use crate::drivers::generated::Workspace;
 use crate::drivers::pipeline::options::{ProgressOutput, RunOptions};
+use crate::drivers::pipeline::progress;
 use crate::drivers::planning::worker_dirs;
-use crate::drivers::service::{ServiceResults, ServiceTest};
-use crate::names::{BrokerKind, Outcome};
-use crate::verdict::CellReport;
+use crate::drivers::service::{ServiceResults, ServiceTest, state_changes};
+use crate::names::BrokerKind;
+use crate::reports::console::Style;
+use crate::reports::service::ServiceReport;
 
 /// Options of `ackproof try`.
 #[derive(Debug, Args)]
@@ -115,10 +114,23 @@ pub(super) async fn run_with(
     worker_dirs::manifests(&arguments.workers, "--workers")?;
     let test = arguments.to_test(service_options).map_err(Error::Usage)?;
     let ServiceResults { run: finished, untested } = test.run().await?;
-    let code = output::print_run_summary(&finished.report, &finished.dir);
-    // Without a second stage, the report explains why the fault-free runs failed.
-    let Some(untested) = untested else { return Ok(code) };
-    Ok(output::print_result(&summary(&test, &finished.report.cells, untested), code))
+    let code = if progress::is_verbose() {
+        output::print_run_summary(&finished.report, &finished.dir)
+    } else {
+        output::run_exit_code(&finished.report)
+    };
+    let changes = state_changes::read(&finished);
+    let suite_file = test.workspace.dir.join("try.yaml");
+    let report = ServiceReport {
+        run: &finished.report,
+        changes: &changes,
+        untested: untested.as_deref(),
+        has_dlq: test.service.consumer.dlq.is_some(),
+        output_dir: &finished.dir,
+        suite_file: &suite_file,
+        secrets: &test.service.secrets,
+    };
+    Ok(output::print_result(&report.render(Style::for_stream(&stdout())), code))
 }
 
 /// Asks on the terminal. `None` if there is no terminal or the answer is empty.
@@ -131,42 +143,4 @@ fn prompt(question: &str) -> Option<String> {
     stdin().lock().read_line(&mut answer).ok()?;
     let answer = answer.trim();
     (!answer.is_empty()).then(|| answer.to_owned())
-}
-
-fn summary(test: &ServiceTest, cells: &[CellReport], mut untested: Vec<&str>) -> String {
-    let mut text = String::from("\nTested, against the final state of a fault-free run:\n");
-    for cell in cells {
-        let _ = writeln!(text, "  {}: {}", cell.title, describe_outcome(cell));
-    }
-    let passed = cells.iter().filter(|cell| cell.outcome == Outcome::Pass);
-    let findings =
-        passed.flat_map(|cell| &cell.findings).filter(|finding| finding.check == "state");
-    let states: BTreeSet<&String> = findings.map(|finding| &finding.observed).collect();
-    for state in states {
-        let _ = writeln!(text, "Where it passed: {state}");
-    }
-    if !test.only.is_empty() {
-        untested.push("the scenarios that --only leaves out");
-    }
-    let _ = writeln!(text, "Not tested:\n  {}", untested.join("\n  "));
-    let _ = write!(text, "\nsuite saved to {}", test.workspace.dir.join("try.yaml").display());
-    if !test.service.secrets.is_empty() {
-        let _ = write!(text, "; to run it, set {}", test.service.secrets.join(", "));
-    }
-    output::printable(&text)
-}
-
-fn describe_outcome(cell: &CellReport) -> String {
-    let mut affected = String::new();
-    for (events, label) in [(&cell.marks.lost, "lost"), (&cell.marks.doubled, "processed twice")] {
-        if !events.is_empty() {
-            let _ = write!(affected, ", {} {label}", format_ids(events));
-        }
-    }
-    match (cell.outcome, &cell.unsupported) {
-        (_, Some(unsupported)) => format!("skipped\n    {}", unsupported.reason),
-        (Outcome::Pass, _) => String::from("passed"),
-        (Outcome::Fail, _) => format!("FAILED{affected}\n    {}", cell.reason),
-        _ => format!("inconclusive\n    {}", cell.reason),
-    }
 }

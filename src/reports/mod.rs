@@ -24,6 +24,8 @@ pub mod logs;
 mod long_runs;
 pub mod markdown;
 pub mod progress;
+#[cfg_attr(not(feature = "servers"), allow(dead_code))]
+pub(crate) mod service;
 pub(crate) mod status;
 mod text;
 mod wording;

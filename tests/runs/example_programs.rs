@@ -64,13 +64,14 @@ fn try_judges_a_service_with_text_uuid_or_integer_ids() {
     for id_format in [TEXT_ID, ("uuid", r#""{uuid}""#), ("integer", "{integer}")] {
         let (exit_code, printed) =
             try_payments_service("fixtures/programs/payments/payments.js", id_format);
-        let passed = printed.lines().filter(|line| line.ends_with(": passed")).count();
         assert_eq!(exit_code, 0, "{printed}");
-        assert_eq!(passed, 11, "{printed}");
+        assert!(printed.contains(" s: 11 passed\n"), "{printed}");
         assert!(!printed.contains("the SQL has no event id"), "{printed}");
     }
     let (exit_code, printed) =
         try_payments_service("fixtures/programs/payments/payments-hasty.js", TEXT_ID);
     assert_eq!(exit_code, 1, "{printed}");
-    assert!(printed.contains("a statement hangs: FAILED, e-0007 lost"), "{printed}");
+    assert!(printed.contains("FAIL: events are lost"), "{printed}");
+    assert!(printed.contains("Scenario: killed-at-work: "), "{printed}");
+    assert!(printed.contains("Result: e-0007 lost"), "{printed}");
 }

@@ -3,6 +3,7 @@
 
 pub(crate) mod description;
 mod scenarios;
+pub(crate) mod state_changes;
 mod traffic;
 
 use std::collections::BTreeSet;
@@ -36,7 +37,7 @@ pub(crate) struct ServiceTest {
 pub(crate) struct ServiceResults {
     pub(crate) run: FinishedRun,
     /// What the scenarios did not cover. `None` if the run ended after its first stage.
-    pub(crate) untested: Option<Vec<&'static str>>,
+    pub(crate) untested: Option<Vec<String>>,
 }
 
 impl ServiceTest {
@@ -56,8 +57,16 @@ impl ServiceTest {
             .run()
             .await?;
 
-        let untested = traffic.get().map(|traffic| self.scenarios(traffic).untested());
+        let untested = traffic.get().map(|traffic| self.untested(traffic));
         Ok(ServiceResults { run, untested })
+    }
+
+    fn untested(&self, traffic: &Traffic) -> Vec<String> {
+        let mut gaps = self.scenarios(traffic).untested();
+        if !self.only.is_empty() {
+            gaps.push("the scenarios that --only leaves out");
+        }
+        gaps.into_iter().map(str::to_owned).collect()
     }
 
     fn scenarios<'a>(&'a self, traffic: &'a Traffic) -> Scenarios<'a> {

@@ -1,0 +1,220 @@
+//! The likely causes of failures and their usual fixes. One bug fails many scenarios, so a cause is
+//! recognised by its symptom and by which scenarios show it.
+
+use super::symptom::Symptom;
+
+/// Scenarios are named by prefixes, as in `--only`.
+pub(super) struct Diagnosis {
+    pub(super) headline: &'static str,
+    pub(super) symptoms: &'static [Symptom],
+    /// The diagnosis applies if one of these scenarios has one of the symptoms.
+    pub(super) shown_by: &'static [&'static str],
+    /// It then also accounts for the same symptoms in these.
+    pub(super) also_explains: &'static [&'static str],
+    /// A scenario that must have passed, to rule out a simpler cause.
+    pub(super) needs_pass: Option<&'static str>,
+    /// Whether the service got errors, after which it may have dead-lettered the event.
+    pub(super) follows_errors: bool,
+    pub(super) cause: &'static str,
+    pub(super) fix: &'static str,
+}
+
+const ALL: &[&str] = &[""];
+/// A recent event is delivered or retried again, with no second instance.
+const REDELIVERY: &[&str] = &[
+    "published-twice",
+    "killed-",
+    "sigterm",
+    "connection-lost",
+    "commit-",
+    "statement-",
+    "ack-refused",
+    "broker-restart",
+    "partitions-",
+];
+const OLD_EVENTS: &[&str] = &["old-event", "replay"];
+const TWO_INSTANCES: &[&str] = &["ack-timeout", "rebalance-and-back", "failing-then-rebalance"];
+const LASTING_ERRORS: &[&str] = &["read-only", "keeps-failing", "database-outage"];
+/// Scenarios that include a database error, and so also fail if errors are handled wrongly.
+const WITH_ERRORS: &[&str] = &[
+    "read-only",
+    "keeps-failing",
+    "database-outage",
+    "failing-then-",
+    "partitions-statement-fails",
+];
+
+const OTHER: Diagnosis = Diagnosis {
+    headline: "a check failed",
+    symptoms: &[Symptom::Other],
+    shown_by: ALL,
+    also_explains: &[],
+    needs_pass: None,
+    follows_errors: false,
+    cause: "",
+    fix: "",
+};
+
+const DUPLICATED: Diagnosis = Diagnosis {
+    headline: "events are processed twice",
+    symptoms: &[Symptom::Duplicated, Symptom::Overwritten],
+    cause: "The handler is not idempotent, and delivery is at-least-once.",
+    fix: "Insert the event id under a unique constraint in the same transaction as the writes, \
+        and skip the writes if the id is already there (ON CONFLICT DO NOTHING).",
+    ..OTHER
+};
+
+const LOST: Diagnosis = Diagnosis {
+    headline: "events are lost",
+    symptoms: &[Symptom::Lost],
+    cause: "The event was acknowledged or skipped although its work was not done.",
+    fix: "Acknowledge an event, or commit its offset, only after all of its writes are committed.",
+    ..OTHER
+};
+
+const WRONG_VALUE: Diagnosis = Diagnosis {
+    headline: "rows have stale or wrong values",
+    symptoms: &[Symptom::WrongValue],
+    cause: "The result depends on state in memory, or on the order in which events are retried.",
+    fix: "Compute each value from the database, inside the transaction that writes it. Process \
+        the events of one key in order.",
+    ..OTHER
+};
+
+const STUCK: Diagnosis = Diagnosis {
+    headline: "the service stalls or is in a crash loop",
+    symptoms: &[Symptom::Stuck],
+    cause: "The service does not recover from the fault, or cannot process a redelivered event.",
+    fix: "After an error, roll back, reconnect and retry, or exit. Treat an event that is already \
+        processed as a success, and acknowledge it.",
+    ..OTHER
+};
+
+/// In order of precedence. The last diagnosis of each symptom is shown by all scenarios.
+pub(super) const DIAGNOSES: &[Diagnosis] = &[
+    Diagnosis {
+        shown_by: &["killed-before-commit", "killed-after-commit"],
+        also_explains: ALL,
+        needs_pass: Some("killed-at-work"),
+        cause: "The event counts as done before all of its writes are committed.",
+        fix: "Record the event id and make all writes in one transaction, and acknowledge after \
+            its commit. Publish through an outbox table in that transaction.",
+        ..LOST
+    },
+    Diagnosis {
+        shown_by: &["killed-"],
+        also_explains: ALL,
+        cause: "The event is acknowledged, or its offset is committed, before its writes are.",
+        fix: "Acknowledge only after the database commit. Turn auto-commit off, or store an \
+            offset only when its handler has finished, also if handlers run in the background.",
+        ..LOST
+    },
+    Diagnosis {
+        shown_by: &["statement-", "commit-", "connection-lost"],
+        also_explains: WITH_ERRORS,
+        follows_errors: true,
+        cause: "A database error is swallowed, and the event is acknowledged or skipped anyway.",
+        fix: "After an error, roll back and retry the whole transaction, nack the event or exit. \
+            Do not mark it as seen, or commit a later offset, until it has succeeded.",
+        ..LOST
+    },
+    Diagnosis {
+        shown_by: LASTING_ERRORS,
+        also_explains: WITH_ERRORS,
+        follows_errors: true,
+        cause: "The retries run out while the error lasts, or later events are committed past it.",
+        fix: "Retry with a backoff until the database is back, or exit. If the service gives up, \
+            it must dead-letter the event before it acknowledges it or commits a later offset.",
+        ..LOST
+    },
+    Diagnosis {
+        shown_by: &["sigterm", "failing-then-", "ack-timeout", "rebalance-and-back"],
+        cause: "An unfinished event is acknowledged at a shutdown or rebalance, or during a retry.",
+        fix: "Commit only the offsets of finished events, also on close and when partitions are \
+            revoked. An interrupted retry must leave its event unacknowledged.",
+        ..LOST
+    },
+    Diagnosis {
+        shown_by: &["new-group"],
+        cause: "A group without committed offsets starts at the end of the topic.",
+        fix: "Set auto.offset.reset=earliest, or on Pulsar the initial position Earliest.",
+        ..LOST
+    },
+    Diagnosis {
+        shown_by: &["partitions-"],
+        cause: "A commit includes fetched records of other partitions that were not processed.",
+        fix: "Commit explicit offsets for each partition, or commit only after the whole poll.",
+        ..LOST
+    },
+    Diagnosis {
+        shown_by: &["missing-dlq", "dlq-"],
+        cause: "The event is acknowledged although its dead letter was not stored.",
+        fix: "Wait for the broker to acknowledge the dead letter, and retry or exit if it does \
+            not. On Pulsar, give the DLQ a subscription (initialSubscriptionName).",
+        ..LOST
+    },
+    Diagnosis {
+        shown_by: &["output-", "producer-", "redrive-"],
+        cause: "A message counts as published before the broker has acknowledged it.",
+        fix: "Wait for the result of each publish, and check it, before you acknowledge the input \
+            or mark the outbox row as sent. A retry must publish again.",
+        ..LOST
+    },
+    LOST,
+    Diagnosis {
+        shown_by: REDELIVERY,
+        also_explains: ALL,
+        needs_pass: Some("published-twice"),
+        cause: "The check for duplicates is in memory, or is committed apart from the writes.",
+        ..DUPLICATED
+    },
+    Diagnosis { shown_by: REDELIVERY, also_explains: ALL, ..DUPLICATED },
+    Diagnosis {
+        symptoms: &[Symptom::Overwritten, Symptom::WrongValue],
+        shown_by: OLD_EVENTS,
+        also_explains: ALL,
+        cause: "An old event is applied again after newer ones.",
+        fix: "Store the event's version in the row, and update only if the new one is higher. For \
+            a sum, record every event id under a unique constraint in the same transaction.",
+        ..WRONG_VALUE
+    },
+    Diagnosis {
+        shown_by: TWO_INSTANCES,
+        cause: "A check-then-insert race: two instances both find that the event is new.",
+        fix: "Let a unique constraint on the event id decide, instead of a SELECT: insert the id \
+            first, in the same transaction, and skip the writes if it is already there.",
+        ..DUPLICATED
+    },
+    Diagnosis {
+        shown_by: OLD_EVENTS,
+        cause: "The handler recognises only recent events as duplicates, or none.",
+        ..DUPLICATED
+    },
+    DUPLICATED,
+    Diagnosis {
+        shown_by: TWO_INSTANCES,
+        cause: "An instance writes from a cache or an earlier read, after another changed the row.",
+        fix: "Clear cached state when partitions are assigned or revoked. Update rows in place \
+            (SET total = total + …), or lock them before you read them.",
+        ..WRONG_VALUE
+    },
+    WRONG_VALUE,
+    Diagnosis {
+        shown_by: &["published-twice", "old-event", "replay"],
+        also_explains: ALL,
+        cause: "A duplicate makes the handler fail every time, often on a unique constraint.",
+        fix: "Treat an event that is already processed as a success (ON CONFLICT DO NOTHING), and \
+            acknowledge it.",
+        ..STUCK
+    },
+    STUCK,
+    Diagnosis {
+        headline: "only a log or a counter differs",
+        symptoms: &[Symptom::AttemptsOnly],
+        cause: "The service records each attempt. All other tables and columns are right.",
+        fix: "If each event must count only once, write this in the transaction that checks for \
+            duplicates.",
+        ..OTHER
+    },
+    OTHER,
+];

@@ -1,0 +1,133 @@
+//! Lays out the report as headings and labelled fields in 120 columns, and escapes their text.
+
+use crate::names::Outcome;
+use crate::reports::console::Style;
+use crate::reports::text::{MAX_BLOCK_CHARS, escape_block, escape_line};
+
+const PAGE_COLUMNS: usize = 120;
+/// Labels are right-aligned in this many columns, including their colon.
+const LABEL_COLUMNS: usize = 13;
+pub(super) const TEXT_COLUMNS: usize = PAGE_COLUMNS - LABEL_COLUMNS - 1;
+/// The line limit of a field that is always shown in full.
+pub(super) const UNLIMITED: usize = usize::MAX;
+
+pub(super) struct Page {
+    style: Style,
+    lines: Vec<String>,
+}
+
+impl Page {
+    pub(super) fn new(style: Style) -> Self {
+        Self { style, lines: Vec::new() }
+    }
+
+    /// Whether a field can show this text on one line.
+    pub(super) fn fits(text: &str) -> bool {
+        text.chars().count() <= TEXT_COLUMNS
+    }
+
+    /// Adds an empty line. The first one separates the report from the progress above it.
+    pub(super) fn start_section(&mut self) {
+        if self.lines.last().is_none_or(|line| !line.is_empty()) {
+            self.lines.push(String::new());
+        }
+    }
+
+    /// Starts a section with a line such as `FAIL: events are lost`.
+    pub(super) fn heading(&mut self, outcome: Outcome, text: &str) {
+        self.start_section();
+        let heading = format!("{}: {}", outcome.to_string().to_uppercase(), escape_line(text));
+        self.lines.push(self.style.paint(outcome, &heading));
+    }
+
+    /// Adds wrapped text, or nothing if it is empty. Text that is too long loses its middle,
+    /// because a stack trace names its error at either end.
+    pub(super) fn field(&mut self, label: &str, text: &str, max_lines: usize) {
+        let escaped = escape_block(&text.replace('\t', " "), MAX_BLOCK_CHARS);
+        let mut lines: Vec<String> = escaped.lines().flat_map(wrap).collect();
+        if lines.len() > max_lines {
+            let omitted = lines.len() - max_lines + 1;
+            let start = max_lines / 2;
+            lines.drain(start..start + omitted);
+            lines.insert(start, format!("… ({omitted} more lines in the report)"));
+        }
+        for (index, line) in lines.iter().enumerate() {
+            self.push(if index == 0 { label } else { "" }, line);
+        }
+    }
+
+    /// Adds a path or a command, which must stay on one line to be copied.
+    pub(super) fn unwrapped(&mut self, label: &str, text: &str) {
+        self.push(label, &escape_line(text));
+    }
+
+    /// Adds a line of a diff that is already escaped: red if it starts with `-`, green with `+`.
+    pub(super) fn diff_line(&mut self, line: &str) {
+        let painted = match line.chars().next() {
+            Some('-') => self.style.paint(Outcome::Fail, line),
+            Some('+') => self.style.paint(Outcome::Pass, line),
+            _ => line.to_owned(),
+        };
+        self.push("", &painted);
+    }
+
+    fn push(&mut self, label: &str, text: &str) {
+        let label = if label.is_empty() { String::new() } else { format!("{label}:") };
+        self.lines.push(format!("{label:>LABEL_COLUMNS$} {text}"));
+    }
+
+    pub(super) fn into_text(self) -> String {
+        self.lines.join("\n") + "\n"
+    }
+}
+
+/// Breaks a paragraph at spaces, and inside a word that is longer than a line.
+fn wrap(paragraph: &str) -> Vec<String> {
+    let mut lines: Vec<String> = Vec::new();
+    for word in paragraph.split_whitespace() {
+        let characters: Vec<char> = word.chars().collect();
+        for piece in characters.chunks(TEXT_COLUMNS) {
+            match lines.last_mut() {
+                Some(line) if line.chars().count() + piece.len() < TEXT_COLUMNS => {
+                    line.push(' ');
+                    line.extend(piece);
+                }
+                _ => lines.push(piece.iter().collect()),
+            }
+        }
+    }
+    lines
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn field(text: &str, max_lines: usize) -> String {
+        let mut page = Page::new(Style::Plain);
+        page.field("Reason", text, max_lines);
+        page.into_text()
+    }
+
+    #[test]
+    fn text_is_wrapped_at_the_edge_of_the_page() {
+        let widths = |text: &str| -> Vec<usize> {
+            field(text, UNLIMITED).lines().map(|line| line.chars().count()).collect()
+        };
+        assert_eq!(widths(&format!("{} b", "a".repeat(104))), [120]);
+        assert_eq!(widths(&format!("{} b", "a".repeat(105))), [119, 15]);
+        assert_eq!(widths(&"ß".repeat(110)), [120, 18]);
+    }
+
+    #[test]
+    fn long_text_keeps_both_ends_and_is_escaped() {
+        let text = field("a\nb\nc\nd\n\tFAIL\u{1b}[2J", 3);
+        let lines: Vec<&str> = text.lines().collect();
+        let expected = [
+            "      Reason: a",
+            "              … (3 more lines in the report)",
+            "              FAIL\\u{1b}[2J",
+        ];
+        assert_eq!(lines, expected);
+    }
+}

@@ -1,0 +1,80 @@
+//! Classifies a failed scenario by its findings and by the rows that changed.
+
+use std::cmp::Ordering;
+
+use super::hints::ignore_selectors;
+use crate::checks::state::changes::{RowChange, TableChanges};
+use crate::checks::{AlwaysOn, FindingResult};
+use crate::verdict::CellReport;
+
+/// How a scenario failed. If its tables show several symptoms, the first in this list counts.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Symptom {
+    /// A stall, a crash loop or endless redelivery.
+    Stuck,
+    /// Rows or writes are missing.
+    Lost,
+    /// There are extra rows.
+    Duplicated,
+    /// An extra write changed a value: it added to a sum again, or brought back an old value.
+    Overwritten,
+    /// A value differs after the usual number of writes.
+    WrongValue,
+    /// Only a log or a counter of attempts has grown.
+    AttemptsOnly,
+    /// A check failed that is neither about the final state nor about progress.
+    Other,
+}
+
+impl Symptom {
+    pub(super) fn of_cell(cell: &CellReport, tables: &[TableChanges]) -> Self {
+        let failed =
+            cell.findings.iter().filter(|finding| finding.result == FindingResult::Violated);
+        let failed_checks: Vec<&str> = failed.map(|finding| finding.check.as_str()).collect();
+        // Only a crash loop fails without a failed check.
+        if failed_checks.is_empty()
+            || failed_checks.contains(&"drained")
+            || failed_checks.contains(&AlwaysOn::HotLoop.name())
+        {
+            return Self::Stuck;
+        }
+        if !failed_checks.contains(&"state") {
+            return Self::Other;
+        }
+        let changed = changed_tables(tables);
+        changed.first().map_or(Self::Other, |table| Self::of_table(table, tables))
+    }
+
+    fn of_table(table: &TableChanges, all_tables: &[TableChanges]) -> Self {
+        if ignore_selectors(table, all_tables).is_some() {
+            return Self::AttemptsOnly;
+        }
+        let mut expected_rows = 0;
+        let mut actual_rows = 0;
+        for change in &table.rows {
+            if let RowChange::Count { expected, actual, .. } = change {
+                expected_rows += *expected;
+                actual_rows += *actual;
+            }
+        }
+        match (usize::cmp(&actual_rows, &expected_rows), table.writes) {
+            (Ordering::Less, _) | (_, Ordering::Less) => Self::Lost,
+            (Ordering::Greater, _) => Self::Duplicated,
+            (Ordering::Equal, Ordering::Greater) => Self::Overwritten,
+            (Ordering::Equal, Ordering::Equal) => Self::WrongValue,
+        }
+    }
+
+    /// Whether the changed rows show the failure. The others have no final state to compare.
+    pub(super) fn is_about_rows(self) -> bool {
+        !matches!(self, Self::Stuck | Self::Other)
+    }
+}
+
+/// The judged tables that have changes, in the order of their symptoms.
+pub(super) fn changed_tables(tables: &[TableChanges]) -> Vec<&TableChanges> {
+    let mut changed: Vec<&TableChanges> =
+        tables.iter().filter(|table| table.is_judged && !table.rows.is_empty()).collect();
+    changed.sort_by_cached_key(|table| Symptom::of_table(table, tables));
+    changed
+}
