@@ -10,7 +10,7 @@ use crate::verdict::RunReport;
 use crate::verdict::series::TimeSeries;
 
 mod broker_errors;
-mod cell_progress;
+pub(crate) mod cell_progress;
 pub mod client_comparison;
 pub mod conformance;
 pub mod console;
@@ -24,6 +24,8 @@ pub mod logs;
 mod long_runs;
 pub mod markdown;
 pub mod progress;
+#[cfg_attr(not(feature = "servers"), allow(dead_code))]
+pub(crate) mod service;
 pub(crate) mod status;
 mod text;
 mod wording;

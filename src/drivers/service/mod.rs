@@ -3,6 +3,7 @@
 
 pub(crate) mod description;
 mod scenarios;
+pub(crate) mod state_changes;
 mod traffic;
 
 use std::collections::BTreeSet;
@@ -36,7 +37,7 @@ pub(crate) struct ServiceTest {
 pub(crate) struct ServiceResults {
     pub(crate) run: FinishedRun,
     /// What the scenarios did not cover. `None` if the run ended after its first stage.
-    pub(crate) untested: Option<Vec<&'static str>>,
+    pub(crate) untested: Option<Vec<String>>,
 }
 
 impl ServiceTest {
@@ -56,8 +57,16 @@ impl ServiceTest {
             .run()
             .await?;
 
-        let untested = traffic.get().map(|traffic| self.scenarios(traffic).untested());
+        let untested = traffic.get().map(|traffic| self.untested(traffic));
         Ok(ServiceResults { run, untested })
+    }
+
+    fn untested(&self, traffic: &Traffic) -> Vec<String> {
+        let mut gaps = self.scenarios(traffic).untested();
+        if !self.only.is_empty() {
+            gaps.push("the scenarios that --only leaves out");
+        }
+        gaps.into_iter().map(str::to_owned).collect()
     }
 
     fn scenarios<'a>(&'a self, traffic: &'a Traffic) -> Scenarios<'a> {
@@ -67,7 +76,7 @@ impl ServiceTest {
     /// Saves and plans the suite for typical traffic. This finds mistakes before any server starts,
     /// and leaves the user a suite even if the fault-free runs fail.
     pub(crate) fn plan_draft(&self) -> Result<RunnablePlan, String> {
-        let scenarios = self.scenarios(&Traffic::TYPICAL).all();
+        let mut scenarios = self.scenarios(&Traffic::TYPICAL).all();
         let ids: Vec<&str> = scenarios.iter().map(|scenario| scenario.id.as_str()).collect();
         for name in &self.only {
             // The real traffic can add a commit's number to an id.
@@ -76,6 +85,8 @@ impl ServiceTest {
                 return Err(format!("unknown scenario `{name}`: expected {}", ids.join(", ")));
             }
         }
+        // If the run ends after its first stage, its only cell is reproduced from this scenario.
+        scenarios.push(self.scenarios(&Traffic::TYPICAL).fault_free());
         self.save_and_plan(&scenarios)
     }
 
