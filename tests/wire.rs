@@ -287,3 +287,23 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn a_postgres_error_is_summarised_with_its_sqlstate_and_the_events_of_its_request() {
+    let message = |type_byte: u8, body: &str| {
+        let length = body.len() as u32 + 4;
+        [&[type_byte][..], &length.to_be_bytes(), body.as_bytes()].concat()
+    };
+    let mut parser = ConnectionParser::new(ServerKind::Postgres, Default::default());
+    for (direction, bytes) in [
+        (Direction::ToServer, b"\0\0\0\x09\0\x03\0\0\0".to_vec()),
+        (Direction::ToServer, message(b'Q', "insert into t values ('e-0007')\0")),
+        (Direction::ToWorker, message(b'E', "SERROR\0C23505\0Mduplicate key\0\0")),
+    ] {
+        parser.feed(direction, &bytes);
+        parser.parse_frames(direction, &mut EventIndex::default());
+    }
+    let error = parser.take_summaries().pop().expect("a summary");
+    assert_eq!(error.kind, "ErrorResponse+23505");
+    assert_eq!(error.events, ["e-0007"]);
+}

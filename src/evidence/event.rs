@@ -12,6 +12,7 @@ mod fault;
 mod process;
 mod read;
 pub(crate) mod table;
+pub(crate) mod trace;
 
 use serde::{Deserialize, Serialize};
 
@@ -19,6 +20,7 @@ pub use self::fault::{FaultProbe, FaultStage, FaultStep, ProbeTiming};
 pub use self::process::{Exit, Process};
 pub use self::read::{AuditRow, LogEntry, ReadKind, TopicCounts};
 pub use self::table::Table;
+pub use self::trace::{CommittedWrite, TracedStep};
 use super::cursor::Cursor;
 use crate::names::{
     CallOutcome, Cause, Failpoint, Operation, Position, Properties, Role, RowStatus, ServerKind,
@@ -141,6 +143,12 @@ pub enum Event {
     Table(Table),
     /// A program exited by itself. `output` is the end of its output.
     ProgramExited { process: Process, exit: Exit, output: String },
+    /// What the proxy saw a process do with an event, in a unit with a service.
+    Traced(TracedStep),
+    /// The tables that a service's transaction wrote for an event, and when it committed.
+    Committed(CommittedWrite),
+    /// The proxy intercepted the first frame for this fault. Its receipt can follow much later.
+    Intercepted { fault: String },
 
     // Faults.
     /// The state of one event in the database and the broker, just before or after a fault.

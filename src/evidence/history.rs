@@ -219,6 +219,15 @@ impl History {
         count_by_id(self.failpoint_hits(Failpoint::Received).map(|hit| hit.event.clone()))
     }
 
+    /// When an event was delivered, as the proxy saw it or a worker reported it.
+    pub(crate) fn delivery_times(&self, event: &str) -> Vec<u64> {
+        let deliveries = self.records_for_event(event).filter(|record| match &record.event {
+            Event::ClaimAt(hit) => hit.point == Failpoint::Received,
+            other => matches!(other, Event::Delivered { .. }),
+        });
+        deliveries.map(|record| record.at_us).collect()
+    }
+
     /// The audit rows of one read, in commit order.
     pub fn audit_rows(&self, read: ReadKind) -> impl Iterator<Item = &AuditRow> {
         self.events().filter_map(move |event| match event {

@@ -34,6 +34,8 @@ pub(super) fn event_of(record: &Record) -> Option<&str> {
         Event::ClaimAt(hit) => Some(&hit.event),
         Event::ClaimResult(result) => Some(&result.event),
         Event::AuditRow(row) => Some(&row.event),
+        Event::Traced(step) => Some(&step.event),
+        Event::Committed(write) => Some(&write.event),
         Event::LogEntry(entry) => Some(entry.event.as_deref().unwrap_or_default()),
         Event::Delivered { event, .. }
         | Event::InboxRow { event, .. }
@@ -58,6 +60,8 @@ pub(super) fn is_per_event(kind: &str) -> bool {
             | "audit_row"
             | "log_entry"
             | "delivered"
+            | "traced"
+            | "committed"
             | "inbox_row"
             | "quarantine_row"
             | "rejection_row"

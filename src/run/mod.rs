@@ -6,6 +6,7 @@
 pub(crate) mod admission;
 mod conditions;
 pub mod context;
+mod event_trace;
 pub mod execute;
 pub(crate) mod external;
 mod fault_target;

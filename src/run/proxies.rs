@@ -7,6 +7,7 @@ use std::sync::{Arc, Weak};
 use async_trait::async_trait;
 
 use super::context::UnitContext;
+use super::event_trace::{self, EventTrace};
 use super::frame_buffer::FrameBuffer;
 use super::subjects::{self, service};
 use super::triggers::{chaos, frame};
@@ -31,6 +32,7 @@ pub struct UnitProxies {
     broker: Arc<UnitConnections>,
     database: Arc<UnitConnections>,
     frames: FrameBuffer,
+    trace: EventTrace,
 }
 
 impl UnitProxies {
@@ -44,14 +46,18 @@ impl UnitProxies {
             let broker = context.server.register_unit(Box::new(UnitHooks(Arc::downgrade(context))));
             let database =
                 context.database.register_unit(Box::new(UnitHooks(Arc::downgrade(context))));
-            let _ = context.lanes.set(Self { broker, database, frames: FrameBuffer::default() });
+            let (frames, trace) = (FrameBuffer::default(), EventTrace::default());
+            let _ = context.lanes.set(Self { broker, database, frames, trace });
         }
     }
 
-    /// Records the frames that the proxy saw shortly before and after each fault.
+    /// Records the frames that the proxy saw around each fault, and the traced steps.
     pub fn record_frames(&self, recorder: &Recorder) {
         for frame in self.frames.around_triggers(&recorder.triggers()) {
             recorder.record(Event::FrameSeen(frame));
+        }
+        for step in self.trace.take_steps() {
+            recorder.record(Event::Traced(step));
         }
     }
 
@@ -163,8 +169,9 @@ impl ProxyHooks for UnitHooks {
     }
 
     fn watches(&self, server: ServerKind) -> bool {
-        let has_faults = |context: Arc<UnitContext>| !context.unit.faults.is_empty();
-        server != ServerKind::Postgres && self.0.upgrade().is_some_and(has_faults)
+        let Some(context) = self.0.upgrade() else { return false };
+        let buffers_frames = server != ServerKind::Postgres && !context.unit.faults.is_empty();
+        buffers_frames || event_trace::is_traced(&context.unit)
     }
 
     fn saw(
@@ -174,14 +181,18 @@ impl ProxyHooks for UnitHooks {
         direction: Direction,
         frames: Vec<FrameSummary>,
     ) {
-        if server == ServerKind::Postgres {
+        let Some(context) = self.0.upgrade() else { return };
+        let is_traced = event_trace::is_traced(&context.unit);
+        if server == ServerKind::Postgres && !is_traced {
             return;
         }
-        let Some(context) = self.0.upgrade() else { return };
         let Some(proxies) = context.proxies() else { return };
         for FrameSummary { kind, mut events, bytes } in frames {
             events.retain(|event| workload::is_planned(event, context.unit.workload.events));
-            if events.is_empty() {
+            if is_traced && let Some(action) = event_trace::action_of(server, &kind) {
+                proxies.trace.push(|| context.recorder.now_us(), process, &action, &events);
+            }
+            if events.is_empty() || server == ServerKind::Postgres {
                 continue;
             }
             let frame = ObservedFrame {
@@ -214,8 +225,9 @@ impl ProxyHooks for UnitHooks {
             record_frame(&context, server, process, frame);
         }
         let injection = frame::on_frame(&context, server, process, frame);
-        if injection.is_none() {
-            subjects::of_process(&context, process).observe_frame(process, frame);
+        match &injection {
+            Some(injection) => record_interception(&context, &injection.fault),
+            None => subjects::of_process(&context, process).observe_frame(process, frame),
         }
         injection
     }
@@ -240,6 +252,16 @@ impl ProxyHooks for UnitHooks {
 /// The fault that an injection belongs to, or `None` for a step of a chaos schedule.
 fn suite_fault<'a>(context: &'a UnitContext, injection: &FrameInjection) -> Option<&'a FaultSpec> {
     context.unit.faults.iter().find(|fault| fault.id() == injection.fault)
+}
+
+/// Records when a fault began, which a service's timeline cannot tell from the receipt.
+fn record_interception(context: &UnitContext, fault: &str) {
+    let has_service = context.unit.programs().next().is_some();
+    if has_service
+        && context.proxies().is_some_and(|proxies| proxies.trace.note_interception(fault))
+    {
+        context.recorder.record(Event::Intercepted { fault: fault.to_owned() });
+    }
 }
 
 /// Records a frame, unless it is background traffic that refers to no event.

@@ -86,10 +86,27 @@ pub(super) async fn record_final_state(
     audited: &mut Vec<i64>,
 ) -> Result<String, EnvError> {
     *audited = read_audit(context, ReadKind::Final).await?;
+    record_committed_writes(context).await;
     for topic in context.topics() {
         read_topic(context, topic, ReadKind::Final).await?;
     }
     Ok(String::from("read the audit table, data tables, positions, counts and logs"))
+}
+
+/// Records the commits of a unit's services. Only the timeline needs them, so an error here must
+/// not make the unit inconclusive.
+async fn record_committed_writes(context: &UnitContext) {
+    if context.unit.programs().next().is_none() {
+        return;
+    }
+    let recorder = &context.recorder;
+    let read = context.postgres().stream_committed_writes(
+        || recorder.now_us(),
+        |write| recorder.record(Event::Committed(write)),
+    );
+    if let Err(error) = read.await {
+        tracing::warn!(%error, "the timeline will lack the service's writes");
+    }
 }
 
 /// Reads the audit table and the committed offsets again. Neither may change after the final read.

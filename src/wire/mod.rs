@@ -67,6 +67,7 @@ pub struct Frame {
 /// Describes a frame that has events, whether or not the frame was forwarded.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FrameSummary {
+    /// A PostgreSQL error also has its SQLSTATE here, as in `ErrorResponse+40P01`.
     pub kind: String,
     pub events: Vec<String>,
     /// The length of the frame.
@@ -139,6 +140,11 @@ trait Dissector: Send {
 
     /// The kind that `parse` will return, if the start of the frame is enough to know it.
     fn peek_kind(&self, _direction: Direction, _frame_start: &[u8]) -> Option<String> {
+        None
+    }
+
+    /// Describes an error response before it is parsed, with the events of the failed request.
+    fn error_summary(&self, _response: &[u8]) -> Option<FrameSummary> {
         None
     }
 
@@ -382,6 +388,9 @@ impl ConnectionParser {
     }
 
     fn parse(&mut self, direction: Direction, frame: &[u8], index: &mut EventIndex) -> ParsedFrame {
+        if direction == Direction::ToWorker && self.summaries.len() < QUEUE_MAX {
+            self.summaries.extend(self.dissector.error_summary(frame));
+        }
         let parsed = match self.state {
             ParserState::Parsing => self.dissector.parse(direction, frame, index),
             ParserState::Encrypted => Some(ParsedFrame::of_kind(TLS_KIND)),

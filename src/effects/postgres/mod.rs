@@ -4,6 +4,7 @@
 //! The runner only observes the workers' rows, on its own connections that bypass the proxy.
 
 pub(crate) mod audit;
+mod commits;
 pub mod dump;
 pub(crate) mod handler_tables;
 pub mod outbox;

@@ -14,7 +14,8 @@ use self::session::{Session, TRANSACTION_KINDS};
 use super::event_index::EventIndex;
 use super::primitives::{take_array, take_length};
 use super::{
-    Direction, Dissector, Frame, FrameLength, ParsedFrame, UNKNOWN_KIND, is_tls_handshake,
+    Direction, Dissector, Frame, FrameLength, FrameSummary, ParsedFrame, UNKNOWN_KIND,
+    is_tls_handshake,
 };
 use crate::names::STATEMENT;
 
@@ -109,6 +110,19 @@ impl Dissector for PostgresDissector {
             Some(length) => FrameLength::Bytes(type_length + length.max(4)),
             None => FrameLength::NeedsMoreBytes,
         }
+    }
+
+    fn error_summary(&self, response: &[u8]) -> Option<FrameSummary> {
+        let events = self.session.events_of_oldest_request();
+        if response.first() != Some(&b'E') || events.is_empty() {
+            return None;
+        }
+        // Only the code is taken, because the other fields can quote the statement's values.
+        let mut fields = response.get(5..)?.split(|byte| *byte == 0);
+        let code = fields.find_map(|field| field.strip_prefix(b"C"))?;
+        let code = str::from_utf8(code).ok().filter(|code| code.len() == 5)?;
+        let kind = format!("ErrorResponse+{code}");
+        Some(FrameSummary { kind, events: events.to_vec(), bytes: response.len() })
     }
 
     fn parse(

@@ -138,6 +138,14 @@ impl Session {
         ParsedFrame::of_kind(kind)
     }
 
+    /// The events of the request that the next response belongs to.
+    pub(super) fn events_of_oldest_request(&self) -> &[String] {
+        match self.pending.front() {
+            Some(request) => &request.events,
+            None => &self.events,
+        }
+    }
+
     fn query(&mut self, sql: &[u8]) -> ParsedFrame {
         self.add_events(event_ids::find_events(sql));
         let statements = classify(sql);

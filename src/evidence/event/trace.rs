@@ -1,0 +1,53 @@
+//! Records of what a service did with an event. Reports draw them, and no check uses them.
+//! They are written at the end of a unit, so they have their own times.
+
+use serde::{Deserialize, Serialize};
+
+use super::Process;
+
+/// Something that the proxy saw a process do with an event, once or repeatedly.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct TracedStep {
+    pub(crate) event: String,
+    pub(crate) process: Process,
+    pub(crate) action: TracedAction,
+    pub(crate) count: u64,
+    /// When the proxy read the first and the last frame, on the clock of `Record::at_us`.
+    pub(crate) first_us: u64,
+    pub(crate) last_us: u64,
+}
+
+/// The proxy read a frame with this meaning. A fault may have kept it from arriving.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum TracedAction {
+    /// A statement in a transaction that has mentioned the event.
+    Statement,
+    /// The database confirmed a commit.
+    Commit,
+    /// The database confirmed a rollback.
+    Rollback,
+    /// The database responded with this SQLSTATE.
+    SqlError(String),
+    Publish,
+    OffsetCommit,
+    Ack,
+    /// A Pulsar consumer asked for a redelivery.
+    Nack,
+}
+
+/// The audited changes that one transaction of a service made for an event.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct CommittedWrite {
+    /// Empty if no row of the transaction has an event id.
+    pub(crate) event: String,
+    /// `None` if the processes share a database user.
+    pub(crate) process: Option<Process>,
+    /// On the clock of `Record::at_us`. It is converted from the database's clock, which makes it
+    /// late by up to one round trip.
+    pub(crate) committed_us: u64,
+    /// Such as `INSERT payments`, including the transaction's rows without an event id.
+    pub(crate) changes: Vec<String>,
+}
