@@ -38,6 +38,8 @@ mod receipts_restart;
 mod receipts_swap;
 #[path = "verdicts/self_reports.rs"]
 mod self_reports;
+#[path = "verdicts/service_timeline.rs"]
+mod service_timeline;
 #[path = "verdicts/timeline.rs"]
 mod timeline;
 #[path = "verdicts/validity.rs"]

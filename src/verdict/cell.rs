@@ -47,8 +47,13 @@ impl Verdict {
         );
     }
 
-    /// Appends what a reader should know about the conditions of the run.
-    fn append_notes(&mut self, cell: &Cell, subject: &JudgedUnit<'_>) {
+    /// Adds what a reader should know about the conditions of the run.
+    fn add_notes(&mut self, cell: &Cell, subject: &JudgedUnit<'_>) {
+        if self.outcome == Outcome::Fail
+            && let Some(nearest_fault) = &subject.details.nearest_fault
+        {
+            self.reason = format!("{nearest_fault}; {}", self.reason);
+        }
         if self.outcome == Outcome::Fail && subject.state.is_some() {
             self.reason.push_str(&format!("; scenario: {}", cell.title));
         }
@@ -72,7 +77,7 @@ pub(super) fn cell_report(cell: &Cell, units: &JudgedUnits<'_>, run: &RunRecord)
     if let Some(subject) = subject
         && verdict.outcome != Outcome::Inconclusive
     {
-        verdict.append_notes(cell, subject);
+        verdict.add_notes(cell, subject);
     }
     let rate = known.as_ref().ok().and_then(|known| repetitions.report(&known.excused_checks()));
     let subject_runs = cell.subject_ids().filter_map(|id| run.units.get(id));

@@ -1,15 +1,23 @@
-//! What a chaos run needs in order to pass, and the limits that its verdict states.
+//! What a chaos run needs in order to pass, the limits that its verdict states, and the fault that
+//! a failure leads with.
 
 use std::collections::BTreeSet;
 
-use super::FaultReport;
 use super::metrics::EventCounters;
+use super::timeline::Timeline;
+use super::unit::JudgedUnit;
 use super::validity::EvidenceProblem;
+use super::{CellReport, EventAnomalies, FaultReport};
+use crate::checks::fault_windows::{FaultWindow, fault_windows};
 use crate::checks::format_ids;
 use crate::evidence::History;
-use crate::evidence::event::{Event, Process};
-use crate::names::Cause;
+use crate::evidence::event::{Event, FaultStage, Process};
+use crate::evidence::source::LoadedHistory;
+use crate::names::{CallOutcome, Cause, Operation};
 use crate::plan::Unit;
+
+/// Starts the reason of a failed chaos cell. [`CellReport::nearest_fault`] depends on it.
+const NEAREST_FAULT: &str = "nearest fault to ";
 
 /// How many steps of a seed must be confirmed. `None` if the unit needs all of its faults.
 pub(super) fn required_steps(unit: &Unit, history: Option<&History>) -> Option<usize> {
@@ -73,4 +81,108 @@ pub(super) fn verdict_notes(unit: &Unit, faults: &[FaultReport], history: &Histo
     }
     notes.extend(interventions);
     notes
+}
+
+/// Names the confirmed fault that is nearest to the first event of the timeline, if that event
+/// failed. A fault at one of the event's frames is nearer than any other.
+pub(super) fn describe_nearest_fault(
+    judged: &JudgedUnit<'_>,
+    loaded: &LoadedHistory<'_>,
+    timeline: &Timeline,
+    marks: &EventAnomalies,
+) -> Result<Option<String>, String> {
+    let has_failed = |event: &&String| {
+        marks.lost.contains(*event)
+            || marks.doubled.contains(*event)
+            || judged.failed_findings().any(|finding| finding.events.contains(*event))
+    };
+    let event = judged.unit.chaos().and(timeline.told.first()).filter(has_failed);
+    let Some(event) = event else { return Ok(None) };
+    let excerpt = loaded.excerpt(std::slice::from_ref(event))?;
+    let history: &History = &excerpt;
+    let Some((moment_us, moment)) = decisive_moment(history, event, marks) else { return Ok(None) };
+    let at_its_frames = faults_at_frames_of(history, event);
+    let windows = fault_windows(history.records());
+    let confirmed = windows.iter().filter_map(|window| {
+        let fault = judged.faults.iter().find(|fault| fault.landed && fault.id == window.fault)?;
+        Some((fault, window))
+    });
+    let nearest = confirmed.min_by_key(|(fault, window)| {
+        let distance_us = moment_us.abs_diff(moment_us.min(window.to_us).max(window.from_us));
+        (!at_its_frames.contains(&fault.id), distance_us, moment_us.abs_diff(window.from_us))
+    });
+    let Some((fault, window)) = nearest else { return Ok(None) };
+    let relation = if at_its_frames.contains(&fault.id) {
+        String::from("injected at that event")
+    } else {
+        describe_distance(window, moment_us, moment)
+    };
+    let FaultReport { id, kind, target, .. } = fault;
+    Ok(Some(format!("{NEAREST_FAULT}{event}: {id} ({kind} of {target}), {relation}")))
+}
+
+/// When things went wrong for an event, with a name for that moment. A duplicate has its cause
+/// after the first commit, and a loss after the last delivery.
+fn decisive_moment(
+    history: &History,
+    event: &str,
+    marks: &EventAnomalies,
+) -> Option<(u64, &'static str)> {
+    let mut commit_times = Vec::new();
+    let mut publish_times = Vec::new();
+    for record in history.records_for_event(event) {
+        match &record.event {
+            Event::Committed(write) => commit_times.push(write.committed_us),
+            Event::ClaimResult(result) if result.operation == Operation::Publish => {
+                publish_times.push(record.at_us);
+            }
+            Event::ClaimResult(result)
+                if result.operation == Operation::Effect && result.outcome == CallOutcome::Ok =>
+            {
+                commit_times.push(record.at_us);
+            }
+            _ => {}
+        }
+    }
+    let delivery_times = history.delivery_times(event);
+    let is_duplicated = marks.doubled.contains(event);
+    let moments = [
+        (commit_times.first().filter(|_| is_duplicated), "its first commit"),
+        (delivery_times.first().filter(|_| is_duplicated), "its first delivery"),
+        (delivery_times.last(), "its last delivery"),
+        (publish_times.first(), "its publish"),
+    ];
+    moments.into_iter().find_map(|(at_us, name)| Some((*at_us?, name)))
+}
+
+/// The ids of the faults that the proxy injected at a frame with this event.
+fn faults_at_frames_of<'a>(history: &'a History, event: &String) -> BTreeSet<&'a String> {
+    let faults = history.global_events().filter_map(|record| {
+        let Event::Fault(step) = record else { return None };
+        let FaultStage::FrameStruck { events, .. } = &step.stage else { return None };
+        events.contains(event).then_some(&step.fault)
+    });
+    faults.collect()
+}
+
+fn describe_distance(window: &FaultWindow, moment_us: u64, moment: &str) -> String {
+    if moment_us < window.from_us {
+        format!("which began {} ms after {moment}", (window.from_us - moment_us) / 1000)
+    } else if moment_us > window.to_us {
+        format!("which ended {} ms before {moment}", (moment_us - window.to_us) / 1000)
+    } else {
+        format!("which was active at {moment}")
+    }
+}
+
+impl CellReport {
+    /// The clause with which a failed chaos cell leads, and its fault. They are read back from the
+    /// reason, because this type is released and cannot gain a field.
+    pub(crate) fn nearest_fault(&self) -> Option<(&str, &FaultReport)> {
+        let (clause, _) = self.reason.split_once("; ")?;
+        let (_, description) = clause.strip_prefix(NEAREST_FAULT)?.split_once(": ")?;
+        let (id, _) = description.split_once(" (")?;
+        let fault = self.faults.iter().find(|fault| fault.id == id)?;
+        Some((clause, fault))
+    }
 }

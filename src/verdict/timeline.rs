@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use self::entries::{frame_entries, lanes_and_entries};
+use self::service::ServiceTimeline;
 use super::{EventAnomalies, SourcedCount};
 use crate::checks::deliveries::count_deliveries;
 use crate::checks::disposition::{
@@ -17,9 +18,10 @@ use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::evidence::source::LoadedHistory;
 use crate::names::{EvidenceSource, Operation, serialized_name};
-use crate::spec::chaos::ChaosSpec;
+use crate::plan::Unit;
 
 mod entries;
+mod service;
 
 const MAX_EVENTS: usize = 32;
 /// Events that are shown as examples if none is notable.
@@ -33,7 +35,7 @@ const MAX_ENTRIES: usize = 56;
 pub struct Timeline {
     /// The participants: the workers that publish, the broker, the other workers, the database.
     pub lanes: Vec<String>,
-    /// The entries, in the order in which the runner recorded them.
+    /// The entries, in the order of their times.
     pub moments: Vec<TimelineEntry>,
     /// The frames between the workers and the broker around the faults, and those faults.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -74,7 +76,7 @@ pub enum TimelineEntryKind {
     Claim,
     /// Observed by the runner.
     Seen,
-    /// Observed at the proxy.
+    /// Observed at the proxy, or a commit in the audit table.
     Frame,
     Fault,
     Heal,
@@ -166,8 +168,9 @@ fn add_count(counts: &mut CountsByState, state: String, events: SourcedCount) {
     counts.entry(state).or_insert(SourcedCount { value: 0, ..events }).value += events.value;
 }
 
-/// Without a scope, the final states of the events are left out.
+/// Without a scope, the counts of final states are left out.
 pub(super) fn build_timeline(
+    unit: &Unit,
     loaded: &LoadedHistory<'_>,
     scope: Option<&Scope>,
     totals: TimelineTotals,
@@ -175,6 +178,11 @@ pub(super) fn build_timeline(
     marks: &EventAnomalies,
 ) -> Result<Timeline, String> {
     let (mut events, notable_count) = notable_events(loaded.global(), &totals, findings, marks);
+    let has_service = unit.programs().next().is_some();
+    if has_service {
+        let featured = service::featured_event(unit, loaded.global(), findings, marks);
+        events = featured.into_iter().chain(events).take(1).collect();
+    }
     let excerpt = loaded.excerpt(&events)?;
     let history: &History = &excerpt;
     let excerpt_accounts =
@@ -184,16 +192,10 @@ pub(super) fn build_timeline(
         let account = totals.key_dependent_accounts.get(key).unwrap_or(account);
         accounts.insert(key.clone(), account.clone());
     }
-    let is_chaos = scope.is_some_and(|scope| ChaosSpec::find(&scope.faults).is_some());
-    let (lanes, entries) = loop {
-        let (lanes, mut entries) = lanes_and_entries(history, &events, &accounts);
-        if is_chaos {
-            entries = keep_near_events(&events, entries);
-        }
-        if entries.len() <= MAX_ENTRIES || events.len() <= 1 {
-            break (lanes, entries);
-        }
-        events.truncate(events.len().div_ceil(2));
+    let (lanes, entries) = if has_service && let [event] = events.as_slice() {
+        ServiceTimeline { unit, history, event, findings, marks }.lanes_and_entries(&accounts)
+    } else {
+        fit_events(unit, history, &mut events, &accounts)
     };
     let balances =
         scope.map_or_else(Vec::new, |_| final_state_counts(totals.states_by_destination));
@@ -208,12 +210,28 @@ pub(super) fn build_timeline(
     })
 }
 
+/// The lanes and entries for protocol workers. Removes events until their entries fit.
+fn fit_events(
+    unit: &Unit,
+    history: &History,
+    events: &mut Vec<String>,
+    accounts: &EventAccounts,
+) -> (Vec<String>, Vec<TimelineEntry>) {
+    loop {
+        let (lanes, mut entries) = lanes_and_entries(history, events, accounts);
+        if unit.chaos().is_some() && entries.len() > MAX_ENTRIES {
+            entries = keep_near_events(events, entries);
+        }
+        if entries.len() <= MAX_ENTRIES || events.len() <= 1 {
+            return (lanes, entries);
+        }
+        events.truncate(events.len().div_ceil(2));
+    }
+}
+
 /// Keeps the entries of these events and their neighbours, which hundreds of faults would displace.
 fn keep_near_events(events: &[String], entries: Vec<TimelineEntry>) -> Vec<TimelineEntry> {
     const NEIGHBOURS: usize = 4;
-    if entries.len() <= MAX_ENTRIES {
-        return entries;
-    }
     let is_near = |index: &usize| {
         let end = entries.len().min(index + NEIGHBOURS + 1);
         let nearby = &entries[index.saturating_sub(NEIGHBOURS)..end];

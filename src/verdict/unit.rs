@@ -56,6 +56,8 @@ pub(super) struct UnitDetails {
     pub counts: Counts,
     pub durations: Durations,
     pub timeline: Timeline,
+    /// For a chaos schedule with a failed event, the start of the cell's reason.
+    pub nearest_fault: Option<String>,
     /// A note on the events that are not known to be in the topic.
     pub unpublished: String,
     pub is_redelivered: bool,
@@ -143,8 +145,10 @@ impl<'a> JudgedUnit<'a> {
             state::replace_counts(attribution, &mut marks, &mut counts);
         }
         let scope = judged.state.is_none().then_some(&unit.scope);
+        let timeline = build_timeline(unit, loaded, scope, facts.totals, &judged.findings, &marks)?;
         judged.details = UnitDetails {
-            timeline: build_timeline(loaded, scope, facts.totals, &judged.findings, &marks)?,
+            nearest_fault: chaos::describe_nearest_fault(&judged, loaded, &timeline, &marks)?,
+            timeline,
             durations: metrics::reported_durations(facts.counters.metrics.longest, facts.outages),
             marks,
             counts,

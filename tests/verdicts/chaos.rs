@@ -1,15 +1,19 @@
 //! Tests the verdicts of chaos schedules: each step's receipt, and how many steps a pass needs.
 
+use std::path::Path;
+
 use ackproof::checks::{CheckSpec, FindingResult, Scope};
 use ackproof::evidence::event::{ContainerState, Event, Exit, FaultStage};
 use ackproof::names::{CallOutcome, Cause, Outcome, ServerKind};
+use ackproof::reports::console::{self, Style};
 use ackproof::spec::FaultSpec;
 use serde_json::json;
 
 use crate::history_builder::*;
 use crate::receipts::judge_fault;
 use crate::run_fixture::assertions::*;
-use crate::run_fixture::{SUBJECT, running_container, set_fault, worker_exit};
+use crate::run_fixture::{RunFixture, SUBJECT, running_container, set_fault, worker_exit};
+use crate::service_timeline::committed_write;
 
 fn schedule(seed: Option<u64>, kinds: &[&str]) -> FaultSpec {
     let steps: Vec<_> = kinds.iter().map(|kind| json!({"fault": kind, "event": 1})).collect();
@@ -55,6 +59,38 @@ fn duplicate_effect_fails_even_without_a_confirmed_step() {
         fixture.edit_history(SUBJECT, add_duplicate_effect);
     });
     assert_outcome(&report, Outcome::Fail, None, "effects");
+}
+
+#[test]
+fn failure_leads_with_the_confirmed_fault_nearest_to_its_event() {
+    // The steps are 5 s apart, and the last one is not confirmed.
+    let judge = |committed_us: u64| {
+        let trigger = || FaultStage::Triggered { process: None, point: None, event: None };
+        let kill = |id: &str| [fault_step(id, trigger()), killed(id, "consumer/1"), healed(id)];
+        let mut fixture = RunFixture::new();
+        set_fault(fixture.unit_mut(SUBJECT), schedule(Some(1), &["kill", "kill", "cut"]));
+        fixture.edit_history(SUBJECT, |history| {
+            add_duplicate_effect(history.without(|event| matches!(event, Event::Fault(_))))
+                .extend(kill("c/kill-1"))
+                .wait_ms(5000)
+                .extend(kill("c/kill-2"))
+                .wait_ms(5000)
+                .extend([fault_step("c/cut-3", trigger()), healed("c/cut-3")])
+                .and(committed_write("consumer/1", "e-0001", committed_us, "INSERT payments"))
+        });
+        fixture.report()
+    };
+    for (committed_us, expected) in [
+        (1_000_000, "c/kill-1 (kill of consumer), which ended"),
+        (4_000_000, "c/kill-2 (kill of consumer), which began"),
+        (10_000_000, "c/kill-2 (kill of consumer), which ended"),
+    ] {
+        let report = judge(committed_us);
+        let reason = &report.cells[0].reason;
+        assert!(reason.starts_with(&format!("nearest fault to e-0001: {expected}")), "{reason}");
+        let text = console::render(&report, Path::new("out"), Style::Plain);
+        assert_eq!(text.matches("injection confirmed").count(), 1, "{text}");
+    }
 }
 
 #[test]

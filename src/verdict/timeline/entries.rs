@@ -14,6 +14,7 @@ use crate::evidence::event::{
 };
 use crate::names::{CallOutcome, Failpoint, Operation, Role};
 use crate::spec::kill::SIGKILL;
+use crate::spec::terminate::SIGTERM;
 
 const BROKER: &str = "broker";
 const DATABASE: &str = "database";
@@ -31,15 +32,11 @@ pub(super) fn lanes_and_entries(
         builder.at_us = record.at_us;
         builder.add_record(&record.event, accounts);
     }
-    let mut lanes = builder.publishers;
-    lanes.push(BROKER.to_owned());
-    lanes.extend(builder.receivers);
-    lanes.push(DATABASE.to_owned());
-    (lanes, builder.entries)
+    (builder.lanes(), builder.entries)
 }
 
 #[derive(Default)]
-struct TimelineBuilder<'a> {
+pub(super) struct TimelineBuilder<'a> {
     selected: BTreeSet<&'a str>,
     /// The workers that are drawn before the broker.
     publishers: Vec<String>,
@@ -54,7 +51,7 @@ struct TimelineBuilder<'a> {
 }
 
 impl<'a> TimelineBuilder<'a> {
-    fn new(history: &'a History, events: &'a [String]) -> Self {
+    pub(super) fn new(history: &'a History, events: &'a [String]) -> Self {
         let selected = events.iter().map(String::as_str).collect();
         let mut builder = Self { selected, ..Self::default() };
         for event in history.events() {
@@ -71,15 +68,35 @@ impl<'a> TimelineBuilder<'a> {
         builder
     }
 
-    fn broker_lane(&self) -> usize {
+    pub(super) fn lanes(&self) -> Vec<String> {
+        let mut lanes = self.publishers.clone();
+        lanes.push(BROKER.to_owned());
+        lanes.extend_from_slice(&self.receivers);
+        lanes.push(DATABASE.to_owned());
+        lanes
+    }
+
+    /// The entries for one record, for a caller that puts them in order itself.
+    pub(super) fn entries_for(
+        &mut self,
+        at_us: u64,
+        event: &'a Event,
+        accounts: &EventAccounts,
+    ) -> Vec<TimelineEntry> {
+        self.at_us = at_us;
+        self.add_record(event, accounts);
+        std::mem::take(&mut self.entries)
+    }
+
+    pub(super) fn broker_lane(&self) -> usize {
         self.publishers.len()
     }
 
-    fn database_lane(&self) -> usize {
+    pub(super) fn database_lane(&self) -> usize {
         self.broker_lane() + 1 + self.receivers.len()
     }
 
-    fn worker_lane(&self, process: &Process) -> Option<usize> {
+    pub(super) fn worker_lane(&self, process: &Process) -> Option<usize> {
         let index_in = |workers: &[String]| workers.iter().position(|name| *name == process.worker);
         index_in(&self.publishers)
             .or_else(|| index_in(&self.receivers).map(|index| self.broker_lane() + 1 + index))
@@ -249,13 +266,14 @@ impl<'a> TimelineBuilder<'a> {
                 (Some(process), events.iter().map(String::as_str).take(MAX_EVENTS).collect())
             }
             FaultStage::Killed { process, .. }
+            | FaultStage::Signalled { process, .. }
             | FaultStage::Frozen { process, .. }
             | FaultStage::Held { process, .. } => (Some(process), Vec::new()),
             _ => (None, Vec::new()),
         };
         let lane = process.and_then(|process| self.worker_lane(process));
         let kind = if matches!(stage, FaultStage::Healed { .. }) { Heal } else { Fault };
-        let text = format!("fault `{fault_id}`: {}", describe_stage(stage));
+        let text = format!("{}: {}", fault_label(fault_id), describe_stage(stage));
         self.push(kind, (lane, None), &events, text);
     }
 
@@ -280,6 +298,11 @@ impl<'a> TimelineBuilder<'a> {
     }
 }
 
+/// Generated scenarios give their fault the id `fault`, which is not worth repeating.
+pub(super) fn fault_label(id: &str) -> String {
+    if id == "fault" { String::from("fault") } else { format!("fault `{id}`") }
+}
+
 fn describe_stage(stage: &FaultStage) -> String {
     match stage {
         FaultStage::Triggered { point, .. } => {
@@ -287,6 +310,7 @@ fn describe_stage(stage: &FaultStage) -> String {
             format!("triggered{}", at_failpoint.unwrap_or_default())
         }
         FaultStage::Killed { process, exit, .. } => format!("{process} {}", describe_exit(*exit)),
+        FaultStage::Signalled { process, signal: SIGTERM } => format!("{process} gets SIGTERM"),
         FaultStage::Signalled { process, signal } => format!("{process} gets signal {signal}"),
         FaultStage::Frozen { process, proof, .. } => format!("{process} is frozen: {proof}"),
         FaultStage::Held { process, held_us, until, .. } => {

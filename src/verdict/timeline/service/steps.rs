@@ -1,0 +1,215 @@
+//! The entries for what a service did with an event: the steps that the proxy saw, and the tables
+//! that its commits wrote according to the audit table.
+
+use std::collections::BTreeMap;
+
+use super::ServiceTimeline;
+use crate::checks::format_count;
+use crate::evidence::History;
+use crate::evidence::event::trace::TracedAction::{
+    Ack, Commit, Nack, OffsetCommit, Publish, Rollback, SqlError, Statement,
+};
+use crate::evidence::event::{CommittedWrite, Event, Process, TracedStep};
+use crate::verdict::timeline::entries::TimelineBuilder;
+use crate::verdict::timeline::{TimelineEntry, TimelineEntryKind};
+
+/// How late the time of a write can be on a busy machine.
+const CLOCK_ERROR_US: u64 = 100_000;
+/// Statements that follow each other within this time share an entry.
+const BURST_US: u64 = 1_000_000;
+
+pub(super) fn of_event<'a>(history: &'a History, event: &str) -> Vec<&'a TracedStep> {
+    history.records_for_event(event).filter_map(|record| as_step(&record.event)).collect()
+}
+
+fn as_step(event: &Event) -> Option<&TracedStep> {
+    if let Event::Traced(step) = event { Some(step) } else { None }
+}
+
+fn writes_of<'a>(history: &'a History, event: &str) -> Vec<&'a CommittedWrite> {
+    let writes = history.records_for_event(event).filter_map(|record| match &record.event {
+        Event::Committed(write) => Some(write),
+        _ => None,
+    });
+    writes.collect()
+}
+
+pub(super) fn entries(
+    timeline: &ServiceTimeline<'_>,
+    builder: &TimelineBuilder<'_>,
+    faults: &[TimelineEntry],
+) -> Vec<TimelineEntry> {
+    let (history, event) = (timeline.history, timeline.event);
+    let all_steps: Vec<&TracedStep> = history.events().filter_map(as_step).collect();
+    let mut steps = of_event(history, event);
+    steps.retain(|step| timeline.is_service(&step.process));
+
+    let mut entries = Vec::new();
+    let mut write_by_step: BTreeMap<usize, &CommittedWrite> = BTreeMap::new();
+    for write in writes_of(history, event).into_iter().chain(writes_of(history, "")) {
+        match commit_index(&steps, write) {
+            Some(index) if !write_by_step.contains_key(&index) => {
+                write_by_step.insert(index, write);
+            }
+            _ if write.event == *event || may_belong_to(event, write, history, &all_steps) => {
+                entries.push(write_entry(write, builder));
+            }
+            _ => {}
+        }
+    }
+    for (index, step) in steps.iter().enumerate() {
+        let write = write_by_step.get(&index).copied();
+        for (at_us, text) in describe_step(step, write, faults) {
+            entries.push(step_entry(step, at_us, &text, builder));
+        }
+    }
+    entries
+}
+
+fn is_writer(process: &Process, write: &CommittedWrite) -> bool {
+    write.process.as_ref().is_none_or(|writer| writer == process)
+}
+
+/// The step that confirmed a write: the commit that follows the last statement before it.
+fn commit_index(steps: &[&TracedStep], write: &CommittedWrite) -> Option<usize> {
+    let statement_index = steps.iter().rposition(|step| {
+        step.action == Statement
+            && step.first_us <= write.committed_us
+            && is_writer(&step.process, write)
+    })?;
+    let end_index = (statement_index..steps.len()).find(|index| {
+        let step = steps[*index];
+        matches!(step.action, Commit | Rollback | SqlError(_)) && is_writer(&step.process, write)
+    })?;
+    let end = steps[end_index];
+    // A later write without an event id is more likely to be the next transaction.
+    let tolerance_us = if write.event.is_empty() { 0 } else { CLOCK_ERROR_US };
+    let is_in_time = write.committed_us <= end.first_us.saturating_add(tolerance_us);
+    (end.action == Commit && is_in_time).then_some(end_index)
+}
+
+/// Whether a write without an event id can be work for this event. Its process must have received
+/// the event, and either handle it just before or after the write, or never get to it.
+fn may_belong_to(
+    event: &str,
+    write: &CommittedWrite,
+    history: &History,
+    all_steps: &[&TracedStep],
+) -> bool {
+    let was_received = history.records_for_event(event).any(|record| {
+        let Event::Delivered { process, .. } = &record.event else { return false };
+        record.at_us <= write.committed_us && is_writer(process, write)
+    });
+    // In a workload that is too large to trace, every later write would qualify.
+    if !was_received || all_steps.is_empty() {
+        return false;
+    }
+    let writer_steps = all_steps.iter().filter(|step| is_writer(&step.process, write));
+    let times = writer_steps.clone().map(|step| step.first_us);
+    let previous_us = times.clone().filter(|at_us| *at_us <= write.committed_us).max();
+    let next_us = times.filter(|at_us| *at_us > write.committed_us).min();
+    let event_times: Vec<u64> =
+        writer_steps.filter(|step| step.event == event).map(|step| step.first_us).collect();
+    if event_times.is_empty() {
+        return next_us.is_none();
+    }
+    previous_us.into_iter().chain(next_us).any(|at_us| event_times.contains(&at_us))
+}
+
+/// The entry for a write whose commit was not traced.
+fn write_entry(write: &CommittedWrite, builder: &TimelineBuilder<'_>) -> TimelineEntry {
+    let writer = write.process.as_ref();
+    let name = writer.map_or_else(|| String::from("the service"), Process::to_string);
+    let mut words = format!("{name} {}", describe_write(write));
+    let mut events = Vec::new();
+    if write.event.is_empty() {
+        words.push_str(", without an event id");
+    } else {
+        events.push(write.event.clone());
+    }
+    TimelineEntry {
+        at_us: write.committed_us,
+        kind: TimelineEntryKind::Frame,
+        lane: writer.and_then(|process| builder.worker_lane(process)),
+        to: Some(builder.database_lane()),
+        events,
+        words,
+    }
+}
+
+fn describe_write(write: &CommittedWrite) -> String {
+    format!("commits {}", write.changes.join(", "))
+}
+
+/// The time and the text of a step, and then those of its repetitions.
+fn describe_step(
+    step: &TracedStep,
+    write: Option<&CommittedWrite>,
+    faults: &[TimelineEntry],
+) -> Vec<(u64, String)> {
+    let period = step.first_us..step.last_us;
+    let is_burst = step.last_us.saturating_sub(step.first_us) < BURST_US
+        && !faults.iter().any(|fault| period.contains(&fault.at_us));
+    let text = match (&step.action, write) {
+        (Statement, _) if is_burst => {
+            let statements = format_count(step.count, "statement");
+            return vec![(step.first_us, format!("sends {statements}"))];
+        }
+        (Statement, _) => String::from("sends 1 statement"),
+        (Commit, Some(write)) => describe_write(write),
+        (Commit, None) => String::from("commits, with no write recorded for it"),
+        (Rollback, _) => String::from("rolls back"),
+        (SqlError(code), _) => format!("fails with SQLSTATE {code}{}", error_name(code)),
+        (Publish, _) => String::from("sends a message with it"),
+        (OffsetCommit, _) => String::from("sends an offset commit"),
+        (Ack, _) => String::from("sends an ACK"),
+        (Nack, _) => String::from("asks for a redelivery"),
+    };
+    if step.count < 2 {
+        return vec![(step.first_us, text)];
+    }
+    let repeats = format_count(step.count - 1, "more time");
+    let repeat_text = match step.action {
+        Statement => format!("sends {}", format_count(step.count - 1, "more statement")),
+        Commit => format!("commits {repeats}"),
+        SqlError(_) => format!("fails {repeats}"),
+        _ => format!("{text} {repeats}"),
+    };
+    vec![(step.first_us, text), (step.last_us, repeat_text)]
+}
+
+/// The names of common errors, in brackets.
+fn error_name(code: &str) -> &'static str {
+    match code {
+        "23505" => " (unique violation)",
+        "25006" => " (read-only transaction)",
+        "25P02" => " (transaction is aborted)",
+        "40001" => " (serialization failure)",
+        "40P01" => " (deadlock)",
+        "57014" => " (statement timeout or cancellation)",
+        _ => "",
+    }
+}
+
+fn step_entry(
+    step: &TracedStep,
+    at_us: u64,
+    text: &str,
+    builder: &TimelineBuilder<'_>,
+) -> TimelineEntry {
+    let worker = builder.worker_lane(&step.process);
+    let database = Some(builder.database_lane());
+    let (lane, to) = match step.action {
+        Statement | Commit | Rollback => (worker, database),
+        SqlError(_) => (database, worker),
+        Publish | OffsetCommit | Ack | Nack => (worker, Some(builder.broker_lane())),
+    };
+    TimelineEntry {
+        at_us,
+        kind: TimelineEntryKind::Frame,
+        lane,
+        to,
+        events: vec![step.event.clone()],
+        words: format!("{} {text}", step.process),
+    }
+}
