@@ -43,13 +43,18 @@ pub(super) fn shard_prefix(cell: &CellReport) -> &str {
     }
 }
 
-fn cell_tails(dir: &Path, cell: &CellReport) -> Vec<LogTail> {
-    let shard = shard_prefix(cell);
+/// The folder with the worker logs of the unit that a cell shows, relative to the output directory.
+pub(super) fn unit_folder(cell: &CellReport) -> Option<String> {
     let repetition = cell.rate.as_ref().map(|rate| rate.shown.as_str());
     let unit = repetition.or_else(|| cell.histories.first().map(|history| history.unit.as_str()));
+    let unit = unit.filter(|unit| is_plain_file_name(unit))?;
+    Some(format!("{}logs/{unit}", shard_prefix(cell)))
+}
+
+fn cell_tails(dir: &Path, cell: &CellReport) -> Vec<LogTail> {
+    let shard = shard_prefix(cell);
     let mut paths = Vec::new();
-    if let Some(unit) = unit.filter(|unit| is_plain_file_name(unit)) {
-        let folder = format!("{shard}logs/{unit}");
+    if let Some(folder) = unit_folder(cell) {
         let names = sorted_file_names(&dir.join(&folder));
         paths.extend(names.iter().map(|name| format!("{folder}/{name}")));
     }
@@ -64,7 +69,8 @@ fn cell_tails(dir: &Path, cell: &CellReport) -> Vec<LogTail> {
         let server_logs = iter::once(format!("{shard}logs/{server}.log")).chain(numbered_logs);
         paths.extend(server_logs.take_while(|path| dir.join(path).is_file()));
     }
-    paths.into_iter().filter_map(|path| read_tail(dir, path)).take(MAX_LOGS_PER_CELL).collect()
+    let tails = paths.into_iter().filter_map(|path| read_tail(dir, path, TAIL_BYTES));
+    tails.take(MAX_LOGS_PER_CELL).collect()
 }
 
 /// Empty if the directory cannot be read.
@@ -85,17 +91,17 @@ pub(super) fn file_inside(dir: &Path, path: &str) -> Option<PathBuf> {
     (is_canonical && full_path.starts_with(dir) && full_path.is_file()).then_some(full_path)
 }
 
-fn read_tail(dir: &Path, path: String) -> Option<LogTail> {
+pub(super) fn read_tail(dir: &Path, path: String, max_bytes: u64) -> Option<LogTail> {
     let full_path = file_inside(dir, &path)?;
     let length = fs::metadata(&full_path).ok()?.len();
     let mut file = File::open(full_path).ok()?;
-    file.seek(SeekFrom::Start(length.saturating_sub(TAIL_BYTES))).ok()?;
+    file.seek(SeekFrom::Start(length.saturating_sub(max_bytes))).ok()?;
     let mut bytes = Vec::new();
-    file.take(TAIL_BYTES).read_to_end(&mut bytes).ok()?;
+    file.take(max_bytes).read_to_end(&mut bytes).ok()?;
     let text = String::from_utf8_lossy(&bytes);
     let lines = match text.split_once('\n') {
         // The first line is incomplete, unless the log starts with it.
-        Some((_, rest)) if length > TAIL_BYTES => rest,
+        Some((_, rest)) if length > max_bytes => rest,
         _ => &*text,
     };
     (!lines.trim().is_empty())

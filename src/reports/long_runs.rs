@@ -76,12 +76,14 @@ pub(super) fn select_faults(faults: &[FaultReport], limit: usize) -> Vec<&FaultR
     faults
 }
 
-/// Confirmed and planned faults by kind, if there are too many to list.
+/// The result of [`count_faults`], if there are too many faults to list.
 pub(super) fn fault_totals(faults: &[FaultReport]) -> Option<String> {
+    (faults.len() > MAX_TEXT_RECEIPTS).then(|| count_faults(faults))
+}
+
+/// Confirmed and planned faults by kind.
+pub(super) fn count_faults(faults: &[FaultReport]) -> String {
     let total = faults.len();
-    if total <= MAX_TEXT_RECEIPTS {
-        return None;
-    }
     let mut counts_by_kind: BTreeMap<&str, (usize, usize)> = BTreeMap::new();
     for fault in faults {
         let (confirmed, planned) = counts_by_kind.entry(&fault.kind).or_default();
@@ -94,7 +96,7 @@ pub(super) fn fault_totals(faults: &[FaultReport]) -> Option<String> {
         .collect();
     let kinds = escape_line(&kinds.join(", "));
     let confirmed = faults.iter().filter(|fault| fault.landed).count();
-    Some(format!("{confirmed} of {total} confirmed ({kinds}); report.json has every receipt"))
+    format!("{confirmed} of {total} confirmed ({kinds}); report.json has every receipt")
 }
 
 /// The length of a list of events, with a `+` if the list may have been truncated.

@@ -24,6 +24,7 @@ pub mod logs;
 mod long_runs;
 pub mod markdown;
 pub mod progress;
+mod service;
 pub(crate) mod status;
 mod text;
 mod wording;
@@ -41,6 +42,7 @@ pub const HTML_FILE: &str = "index.html";
 struct Diagnostics {
     logs: html::Logs,
     series: BTreeMap<String, TimeSeries>,
+    services: BTreeMap<String, service::Service>,
     broker_errors: broker_errors::BrokerErrors,
 }
 
@@ -78,6 +80,7 @@ pub(crate) fn write_all_with(
     let diagnostics = Diagnostics {
         logs: logs::tails(dir, report),
         series: long_runs::read_series(dir, report),
+        services: service::read_all(dir, report),
         broker_errors: broker_errors::BrokerErrors::read(dir, report),
     };
     let mut first_error = None;

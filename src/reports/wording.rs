@@ -339,11 +339,18 @@ pub fn explanation(cell: &CellReport) -> String {
         lines.push(format!("expectation: {}", expectation(expected)));
     }
     if !was_interrupted(cell) {
-        lines.extend(problem_findings(cell).into_iter().flat_map(finding_lines));
-        let totals = long_runs::fault_totals(&cell.faults);
-        lines.extend(totals.map(|totals| format!("faults: {totals}")));
-        for fault in long_runs::select_faults(&cell.faults, long_runs::MAX_TEXT_RECEIPTS) {
-            lines.push(format!("fault: {}", receipt(fault)));
+        let findings = problem_findings(cell).into_iter().flat_map(finding_lines);
+        if let Some((_, nearest)) = cell.nearest_fault() {
+            lines.push(format!("nearest fault: {}", receipt(nearest)));
+            lines.extend(findings);
+            lines.push(format!("all faults: {}", long_runs::count_faults(&cell.faults)));
+        } else {
+            lines.extend(findings);
+            let totals = long_runs::fault_totals(&cell.faults);
+            lines.extend(totals.map(|totals| format!("faults: {totals}")));
+            for fault in long_runs::select_faults(&cell.faults, long_runs::MAX_TEXT_RECEIPTS) {
+                lines.push(format!("fault: {}", receipt(fault)));
+            }
         }
         for control in cell.controls.iter().filter(|control| !control.caught) {
             let kind = control_kinds::label(control);

@@ -9,6 +9,7 @@ use super::{badge, diagram, plots};
 use crate::checks::{Finding, FindingResult, format_count};
 use crate::names::Outcome;
 use crate::reports::logs::LogTail;
+use crate::reports::service::Service;
 use crate::reports::text::{self, escape_line};
 use crate::reports::wording::{self, format_seconds, source_label};
 use crate::reports::{Diagnostics, control_kinds, long_runs};
@@ -21,6 +22,7 @@ const MAX_RECEIPTS: usize = 200;
 /// The section of a failed or inconclusive cell starts expanded.
 pub(super) fn full_section(index: usize, cell: &CellReport, diagnostics: &Diagnostics) -> Markup {
     let findings = wording::problem_findings(cell);
+    let service = diagnostics.services.get(&cell.id);
     html! {
         details.cell open[wording::is_problem(cell)] {
             summary { (badge(cell.outcome, "")) h3 { (escape_line(&cell.id)) } }
@@ -32,12 +34,14 @@ pub(super) fn full_section(index: usize, cell: &CellReport, diagnostics: &Diagno
                     p { (escape_line(wording::reason(cell))) }
                 }
                 (inconclusive_notes(cell))
+                (nearest_fault(cell))
                 (finding_cards(index, cell, &findings))
                 @if let Some(series) = diagnostics.series.get(&cell.id) {
                     (plots::render(cell, series))
                 }
                 (receipts(cell))
                 (diagram::timeline(index, &cell.course))
+                @if let Some(service) = service { (service_output(service)) }
                 (diagram::broker_traffic(&cell.course))
                 (final_states(cell))
                 (delivery_histogram(cell))
@@ -45,7 +49,7 @@ pub(super) fn full_section(index: usize, cell: &CellReport, diagnostics: &Diagno
                 (controls(cell))
                 (metrics(cell))
                 (values_and_deviations(cell))
-                (versions(cell))
+                (versions(cell, service))
                 (log_tails(diagnostics.logs.get(&cell.id)))
                 (evidence(cell))
             }
@@ -76,6 +80,17 @@ fn inconclusive_notes(cell: &CellReport) -> Markup {
         }
         @if wording::was_interrupted(cell) {
             p { "The scenario was interrupted; ignore its findings." }
+        }
+    }
+}
+
+fn nearest_fault(cell: &CellReport) -> Markup {
+    html! {
+        @if let Some((clause, fault)) = cell.nearest_fault() {
+            div.card {
+                h4 { (escape_line(clause)) }
+                p { (wording::receipt(fault)) }
+            }
         }
     }
 }
@@ -131,10 +146,15 @@ fn event_links(index: usize, cell: &CellReport, events: &BTreeSet<String>) -> Ma
 
 fn receipts(cell: &CellReport) -> Markup {
     let faults = long_runs::select_faults(&cell.faults, MAX_RECEIPTS);
+    // After the nearest fault, the others are collapsed however few they are.
+    let totals = match cell.nearest_fault() {
+        Some(_) => Some(long_runs::count_faults(&cell.faults)),
+        None => long_runs::fault_totals(&cell.faults),
+    };
     html! {
         @if !cell.faults.is_empty() {
             h4 { "Injected faults and receipts" }
-            @if let Some(totals) = long_runs::fault_totals(&cell.faults) {
+            @if let Some(totals) = &totals {
                 p { (totals) }
                 details {
                     summary { "Receipts: " (faults.len()) " of " (cell.faults.len()) }
@@ -146,6 +166,18 @@ fn receipts(cell: &CellReport) -> Markup {
                 }
             } @else {
                 ul { @for fault in &faults { li { (wording::receipt(fault)) } } }
+            }
+        }
+    }
+}
+
+fn service_output(service: &Service) -> Markup {
+    html! {
+        @if !service.output.is_empty() {
+            h4 { "Last log lines of the service" }
+            @for output in &service.output {
+                p.soft { (escape_line(&output.process)) ", " (output.stream) }
+                pre tabindex="0" { (output.lines.join("\n")) }
             }
         }
     }
@@ -289,10 +321,14 @@ fn values_and_deviations(cell: &CellReport) -> Markup {
     }
 }
 
-fn versions(cell: &CellReport) -> Markup {
+fn versions(cell: &CellReport, service: Option<&Service>) -> Markup {
     html! {
         p.soft {
-            (wording::broker_version(cell)) " · " (wording::client_version(cell)) " · "
+            (wording::broker_version(cell)) " · "
+            @if let Some(service) = service {
+                "service " code { (escape_line(&service.name)) } " · reference client "
+            }
+            (wording::client_version(cell)) " · "
             (wording::database_version(cell)) " · worker " (escape_line(&cell.worker))
             @if !cell.pattern.is_empty() { " (" (escape_line(&cell.pattern)) ")" }
             @if !cell.clauses.is_empty() { " · clauses " (escape_line(&cell.clauses.join(" "))) }

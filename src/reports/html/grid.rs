@@ -1,5 +1,5 @@
 //! Renders the grid of the HTML report, with a row per scenario and a column per broker and client
-//! version. Each entry links to its cell's section. Cells at the same position are stacked.
+//! version or service. Each entry links to its cell's section. Cells at one position are stacked.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,20 +7,27 @@ use maud::{Markup, html};
 
 use super::{IndexedCell, badge};
 use crate::reports::text::escape_line;
-use crate::reports::{long_runs, wording};
+use crate::reports::{Diagnostics, long_runs, wording};
 use crate::verdict::{CellReport, RunReport};
 
-/// The broker and the client, such as `kafka 4.3.1` and `rdkafka 0.39.0`.
+/// The broker and the client or service, such as `kafka 4.3.1` and `rdkafka 0.39.0`. The
+/// second part is already escaped.
 type Column = (String, String);
 type CellsByScenario<'a> = BTreeMap<&'a str, Vec<IndexedCell<'a>>>;
 
-fn column_of(cell: &CellReport) -> Column {
+fn column_of(cell: &CellReport, diagnostics: &Diagnostics) -> Column {
     let server = format!("{} {}", cell.broker, cell.server_pin);
-    (server, format!("{} {}", cell.client.library, cell.client.version))
+    // With a service, the cell's client is only that of the reference producer.
+    let subject = match diagnostics.services.get(&cell.id) {
+        Some(service) => service.title(),
+        None => escape_line(&format!("{} {}", cell.client.library, cell.client.version)),
+    };
+    (server, subject)
 }
 
-pub(super) fn render(report: &RunReport) -> Markup {
-    let columns: BTreeSet<Column> = report.cells.iter().map(column_of).collect();
+pub(super) fn render(report: &RunReport, diagnostics: &Diagnostics) -> Markup {
+    let columns: BTreeSet<Column> =
+        report.cells.iter().map(|cell| column_of(cell, diagnostics)).collect();
     let mut column_counts: BTreeMap<&str, usize> = BTreeMap::new();
     for (server, _) in &columns {
         *column_counts.entry(server).or_default() += 1;
@@ -48,15 +55,13 @@ pub(super) fn render(report: &RunReport) -> Markup {
                             }
                         }
                         tr {
-                            @for (_, client) in &columns {
-                                th scope="col" { (escape_line(client)) }
-                            }
+                            @for (_, subject) in &columns { th scope="col" { (subject) } }
                         }
                     }
                     @for (property, scenarios) in &properties {
                         tbody {
                             @for (scenario, cells) in scenarios {
-                                (scenario_row(property, scenario, cells, &columns))
+                                (scenario_row(property, scenario, cells, &columns, diagnostics))
                             }
                         }
                     }
@@ -76,6 +81,7 @@ fn scenario_row(
     scenario: &str,
     cells: &[IndexedCell<'_>],
     columns: &BTreeSet<Column>,
+    diagnostics: &Diagnostics,
 ) -> Markup {
     let name = scenario.strip_prefix(property).and_then(|name| name.strip_prefix('/'));
     html! {
@@ -87,7 +93,7 @@ fn scenario_row(
             @for column in columns {
                 td {
                     @for (index, cell) in cells {
-                        @if column_of(cell) == *column { (grid_entry(*index, cell)) }
+                        @if column_of(cell, diagnostics) == *column { (grid_entry(*index, cell)) }
                     }
                 }
             }

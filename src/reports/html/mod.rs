@@ -47,6 +47,7 @@ pub(super) fn render_with(report: &RunReport, diagnostics: &Diagnostics) -> Stri
     let mut cells: Vec<IndexedCell<'_>> = report.cells.iter().enumerate().collect();
     cells.sort_by_key(|(_, cell)| cell.outcome);
     let headline = wording::headline(report);
+    let service = tested_service(report, diagnostics);
     let page = html! {
         (DOCTYPE)
         html lang="en" {
@@ -55,15 +56,17 @@ pub(super) fn render_with(report: &RunReport, diagnostics: &Diagnostics) -> Stri
                 meta http-equiv="Content-Security-Policy" content=(content_security_policy());
                 meta name="viewport" content="width=device-width, initial-scale=1";
                 meta name="color-scheme" content="light dark";
-                title { "ackproof: " (headline) }
+                title {
+                    "ackproof: " @if let Some(service) = &service { (service) ": " } (headline)
+                }
                 style { (PreEscaped(STYLE)) }
             }
             body {
-                (page_header(report, headline))
+                (page_header(report, service.as_deref(), headline))
                 main {
                     (problem_list(&cells))
                     (crash_points(report))
-                    (grid::render(report))
+                    (grid::render(report, diagnostics))
                     section aria-labelledby="cells" {
                         h2 id="cells" { "Cells by severity" }
                         (cell_sections(&cells, diagnostics))
@@ -76,6 +79,15 @@ pub(super) fn render_with(report: &RunReport, diagnostics: &Diagnostics) -> Stri
         }
     };
     page.into_string() + "\n"
+}
+
+/// The name of the service, if every cell tested the same one.
+fn tested_service(report: &RunReport, diagnostics: &Diagnostics) -> Option<String> {
+    let service = diagnostics.services.values().next()?;
+    let tests_it = |cell: &CellReport| {
+        diagnostics.services.get(&cell.id).is_some_and(|other| other.name == service.name)
+    };
+    report.cells.iter().all(tests_it).then(|| service.title())
 }
 
 /// Full sections for the worst cells, and short ones once the page is full.
@@ -115,7 +127,7 @@ fn content_security_policy() -> String {
     format!("default-src 'none'; style-src {}; script-src {}", hash(STYLE), hash(SCRIPT))
 }
 
-fn page_header(report: &RunReport, headline: &str) -> Markup {
+fn page_header(report: &RunReport, service: Option<&str>, headline: &str) -> Markup {
     let RunReport { run, summary, .. } = report;
     let profile = escape_line(&run.profile);
     let started = run.started.split(['.', 'Z']).next().unwrap_or_default().replace('T', " ");
@@ -129,7 +141,11 @@ fn page_header(report: &RunReport, headline: &str) -> Markup {
     html! {
         header {
             p.brand { "ackproof" }
-            h1 { (headline) }
+            @if let Some(service) = service {
+                h1.service { code { (service) } ": " (headline) }
+            } @else {
+                h1 { (headline) }
+            }
             ul.sum aria-label="Cells by outcome" {
                 @for (outcome, count) in counts.into_iter().filter(|(_, count)| *count > 0) {
                     li { (badge(outcome, &count.to_string())) }
@@ -192,6 +208,9 @@ fn problem_list(cells: &[IndexedCell<'_>]) -> Markup {
                             (badge(cell.outcome, "")) " "
                             a href={ "#c" (index) } { (escape_line(&cell.id)) }
                             p { (escape_line(&cell.title)) ": " b { (problem_summary(cell)) } }
+                            @if let Some((clause, _)) = cell.nearest_fault() {
+                                p { (escape_line(clause)) }
+                            }
                         }
                     }
                     @if problems.len() > MAX_PROBLEMS {
