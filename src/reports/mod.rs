@@ -26,6 +26,7 @@ pub mod markdown;
 pub mod progress;
 #[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) mod service;
+mod service_details;
 pub(crate) mod status;
 mod text;
 mod wording;
@@ -43,6 +44,7 @@ pub const HTML_FILE: &str = "index.html";
 struct Diagnostics {
     logs: html::Logs,
     series: BTreeMap<String, TimeSeries>,
+    services: BTreeMap<String, service_details::Service>,
     broker_errors: broker_errors::BrokerErrors,
 }
 
@@ -80,6 +82,7 @@ pub(crate) fn write_all_with(
     let diagnostics = Diagnostics {
         logs: logs::tails(dir, report),
         series: long_runs::read_series(dir, report),
+        services: service_details::read_all(dir, report),
         broker_errors: broker_errors::BrokerErrors::read(dir, report),
     };
     let mut first_error = None;

@@ -171,7 +171,6 @@ impl FaultSpec {
     }
 
     /// The action that the proxy applies to the fault's frames, if the suite chooses it.
-    #[cfg(feature = "servers")]
     pub(crate) fn frame_action(&self) -> Option<frame::FrameAction> {
         match self {
             Self::Frame(spec) => Some(spec.action),

@@ -5,8 +5,9 @@ use std::cmp::Ordering;
 use std::collections::BTreeSet;
 
 use super::comparison::Comparison;
+use super::dead_letters::{diverted_events, redriven_events};
 use super::diff::is_reordering;
-use super::{StateSpec, dlq_events, written_tables};
+use super::{StateSpec, order, recorded_tables, written_tables};
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::evidence::event::table::TableKind;
@@ -69,14 +70,15 @@ impl StateSpec {
         references: [&History; 2],
         is_ordered: bool,
     ) -> StateChanges {
-        let diverted = &dlq_events(history) - &dlq_events(references[0]);
+        let diverted = diverted_events(recorded_tables(history), references[0]);
         let is_polling = |event: &Event| matches!(event, Event::StillPolling { .. });
         let mut changes = StateChanges {
-            dead_lettered: diverted.into_iter().cloned().collect(),
+            dead_lettered: &diverted | &redriven_events(history),
             was_still_polling: history.events().any(is_polling),
             ..StateChanges::default()
         };
         let histories = [history, references[0], references[1]];
+        let is_ordered = order::is_same_order(histories, is_ordered);
         for versions in written_tables(histories) {
             let [table, first, second] = &versions;
             if self.ignores(first) {

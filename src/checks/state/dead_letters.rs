@@ -22,7 +22,7 @@ pub(crate) fn diverted_events<'a>(
 }
 
 /// The dead letters that the runner published again.
-pub(crate) fn redriven_events(history: &History) -> BTreeSet<String> {
+pub(super) fn redriven_events(history: &History) -> BTreeSet<String> {
     let redrives = history.events().filter_map(|event| match event {
         Event::Redriven { events } => Some(events),
         _ => None,

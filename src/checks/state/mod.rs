@@ -191,8 +191,7 @@ impl StateSpec {
             return (tally.finish_undecided(reason), EventAttribution::default());
         }
         let redriven = redriven_events(history);
-        let is_ordered = redriven.is_empty()
-            && (is_ordered || histories.into_iter().all(order::is_in_publish_order));
+        let is_ordered = order::is_same_order(histories, is_ordered);
         let mut notes = Vec::new();
         let mut ignored = Vec::new();
         let mut timed = Vec::new();

@@ -1,12 +1,21 @@
-//! Tells from the audit table whether a service handled its events in publish order.
+//! Decides whether another delivery order could explain a difference in the final state.
 
+use super::dead_letters::redriven_events;
 use crate::evidence::History;
 use crate::evidence::event::{AuditRow, ReadKind};
 use crate::names::event_id::ordinal_of;
 
+/// Whether a run and its two references had to handle their events in the same order, or did.
+/// `is_promised` is whether the broker guarantees that order.
+pub(super) fn is_same_order(histories: [&History; 3], is_promised: bool) -> bool {
+    // A redriven event comes after all others.
+    redriven_events(histories[0]).is_empty()
+        && (is_promised || histories.into_iter().all(is_in_publish_order))
+}
+
 /// Whether the commits show that no event overtook another. A transaction that names no event could
 /// belong to any, so it shows nothing.
-pub(super) fn is_in_publish_order(history: &History) -> bool {
+fn is_in_publish_order(history: &History) -> bool {
     let rows: Vec<&AuditRow> = history.audit_rows(ReadKind::Final).collect();
     let transactions = rows.chunk_by(|row, next| row.transaction == next.transaction);
     let ordinals = |transaction: &[&AuditRow]| {
