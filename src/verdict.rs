@@ -41,9 +41,9 @@ mod timers;
 mod unit;
 mod validity;
 
+pub use run_report::{cell_has_failed, judge};
 #[cfg(feature = "servers")]
 pub(crate) use run_report::{cell_has_failed_from, cell_outcome};
-pub use run_report::{cell_has_failed, judge};
 pub(crate) use run_report::{count_outcomes, judge_from};
 
 /// Version of the report document.

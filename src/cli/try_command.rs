@@ -11,7 +11,7 @@ use clap::Args;
 
 pub(super) use self::service_options::ServiceOptions;
 use super::arguments::{WORKERS_VARIABLE, path_or_built_in};
-use super::output;
+use super::{exit, output};
 use crate::containers::image::ImageChoice;
 use crate::drivers::Error;
 use crate::drivers::generated::Workspace;
@@ -113,6 +113,10 @@ pub(super) async fn run_with(
     // An invalid `--workers` is reported before any file is written.
     worker_dirs::manifests(&arguments.workers, "--workers")?;
     let test = arguments.to_test(service_options).map_err(Error::Usage)?;
+    if service_options.list {
+        let scenarios = test.list().map_err(Error::Usage)?;
+        return Ok(output::print_result(&format_scenarios(&scenarios), exit::OK));
+    }
     let ServiceResults { run: finished, untested } = test.run().await?;
     let code = if progress::is_verbose() {
         output::print_run_summary(&finished.report, &finished.dir)
@@ -125,12 +129,19 @@ pub(super) async fn run_with(
         run: &finished.report,
         changes: &changes,
         untested: untested.as_deref(),
-        has_dlq: test.service.consumer.dlq.is_some(),
+        has_dlq: test.service.has_dlq(),
         output_dir: &finished.dir,
         suite_file: &suite_file,
         secrets: &test.service.secrets,
     };
     Ok(output::print_result(&report.render(Style::for_stream(&stdout())), code))
+}
+
+fn format_scenarios(scenarios: &[(String, String)]) -> String {
+    let width = scenarios.iter().map(|(id, _)| id.len()).max().unwrap_or(0);
+    let lines: Vec<String> =
+        scenarios.iter().map(|(id, title)| format!("{id:width$}  {title}")).collect();
+    lines.join("\n")
 }
 
 /// Asks on the terminal. `None` if there is no terminal or the answer is empty.

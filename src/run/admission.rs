@@ -1,27 +1,41 @@
-//! Decides when a unit may start: after the fault-free runs that it is compared with, and alone if
-//! it would collide with another unit over a fixed name, a port or a restart of the broker.
+//! Decides when a unit may start, and on which broker. It starts after the fault-free runs that it
+//! is compared with, and alone if it would collide with another unit over a port or a database. A
+//! unit with fixed topic names, or one that restarts the broker, needs a broker to itself.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use futures_util::future::select_all;
 use tokio::sync::{OwnedRwLockReadGuard, OwnedRwLockWriteGuard, RwLock, watch};
 
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::evidence::store::history_path;
+use crate::plan::external::cluster_file_of;
 use crate::plan::{LeaseKind, Unit, UnitKind};
 use crate::suite::program::ProgramSpec;
+
+/// Each extra broker must serve about this many units, to be worth its start-up.
+const UNITS_PER_EXTRA_BROKER: usize = 8;
+const MAX_EXTRA_BROKERS: usize = 3;
 
 #[derive(Default)]
 pub(super) struct Admission {
     /// The ids of the units that have not ended.
     pending: watch::Sender<BTreeSet<String>>,
     locks: Mutex<BTreeMap<String, Arc<RwLock<()>>>>,
+    /// How many copies of a shared broker the pending units may use besides it.
+    extra_brokers: AtomicUsize,
+    /// The commands of the services whose fault-free runs showed no fixed listening port.
+    without_fixed_port: Mutex<BTreeSet<String>>,
 }
 
 /// Held while a unit runs.
 pub(super) struct AdmissionGuard<'a> {
+    /// 0 for the broker of the unit's lease, or else the number of an extra copy of it.
+    pub broker_copy: usize,
     admission: &'a Admission,
     unit: String,
     exclusive: Vec<OwnedRwLockWriteGuard<()>>,
@@ -35,18 +49,67 @@ impl Drop for AdmissionGuard<'_> {
 }
 
 impl Admission {
-    pub(super) fn add_pending(&self, units: &[Unit]) {
+    /// Announces the units of a stage. `jobs` is how many may run at once.
+    pub(super) fn add_pending(&self, units: &[Unit], jobs: usize, out: &Path) {
         let ids = units.iter().map(|unit| unit.id.clone());
         self.pending.send_modify(|pending| pending.extend(ids));
+        let claimants = units.iter().filter(|unit| needs_broker_to_itself(unit)).count();
+        let worthwhile = (units.len() / UNITS_PER_EXTRA_BROKER).min(claimants);
+        let extra_brokers = worthwhile.min(MAX_EXTRA_BROKERS).min(jobs.saturating_sub(1));
+        self.extra_brokers.store(extra_brokers, Ordering::Relaxed);
+        // All scenarios of a service have the same ports, so its first one is enough.
+        let mut seen = BTreeSet::new();
+        for unit in units.iter().filter(|unit| unit.kind == UnitKind::Subject) {
+            let Some(command) = command_of(unit).filter(|command| seen.insert(command.clone()))
+            else {
+                continue;
+            };
+            let references = fault_free_runs(unit, out);
+            if references.len() == 2 && fixed_port(&references).is_none() {
+                self.without_fixed_port().insert(command);
+            }
+        }
     }
 
     pub(super) async fn admit(&self, unit: &Unit, out: &Path) -> AdmissionGuard<'_> {
         let mut guard = AdmissionGuard {
+            broker_copy: 0,
             admission: self,
             unit: unit.id.clone(),
             exclusive: Vec::new(),
             shared: Vec::new(),
         };
+        self.wait_for_predecessors(unit).await;
+        let runs_alone = fixed_port(&fault_free_runs(unit, out)).is_some()
+            || unit.programs().any(declares_fixed_resources);
+        // Every unit takes its locks in this order, which prevents deadlocks.
+        if let Some(command) = command_of(unit) {
+            let is_reference = unit.kind == UnitKind::Baseline && unit.state_check().is_some();
+            let may_have_fixed_port = is_reference && !self.without_fixed_port().contains(&command);
+            if runs_alone || may_have_fixed_port {
+                guard.exclusive.push(self.named_lock(command).write_owned().await);
+            }
+        }
+        if runs_alone {
+            guard.exclusive.push(self.named_lock(String::from("fixed")).write_owned().await);
+        }
+        if needs_broker_to_itself(unit) {
+            let (copy, lock) = self.claim_broker(unit, runs_alone).await;
+            guard.broker_copy = copy;
+            guard.exclusive.push(lock);
+        }
+        if unit.lease == LeaseKind::Shared && guard.broker_copy == 0 {
+            let broker_lock = self.named_lock(format!("{:?}", unit.server));
+            if takes_broker_down(unit) {
+                guard.exclusive.push(broker_lock.write_owned().await);
+            } else {
+                guard.shared.push(broker_lock.read_owned().await);
+            }
+        }
+        guard
+    }
+
+    async fn wait_for_predecessors(&self, unit: &Unit) {
         for id in unit.state_check().into_iter().flat_map(|check| &check.references) {
             // This cannot fail, because the sender lives as long as `self`.
             let _ = self.pending.subscribe().wait_for(|pending| !pending.contains(id)).await;
@@ -56,35 +119,48 @@ impl Admission {
             let goes_first = |id: &String| id.contains('~') || id.starts_with("baseline@");
             let _ = self.pending.subscribe().wait_for(|ids| !ids.iter().any(goes_first)).await;
         }
-        let has_fixed_resources = unit.has_fixed_names()
-            || fixed_port(&fault_free_runs(unit, out)).is_some()
-            || unit.programs().any(declares_fixed_resources);
-        // The fault-free runs have yet to show whether the service listens on a fixed port.
-        let may_have_fixed_port = unit.kind == UnitKind::Baseline && unit.state_check().is_some();
-        // Every unit takes its locks in this order, which prevents deadlocks.
-        let program = unit.programs().next().filter(|_| has_fixed_resources || may_have_fixed_port);
-        if let Some(program) = program {
-            let command = format!("{:?} {:?}", program.image, program.command);
-            guard.exclusive.push(self.named_lock(command).write_owned().await);
-        }
-        if has_fixed_resources {
-            guard.exclusive.push(self.named_lock(String::from("fixed")).write_owned().await);
-        }
-        if unit.lease == LeaseKind::Shared {
-            let broker_lock = self.named_lock(format!("{:?}", unit.server));
-            if unit.faults.iter().any(|fault| fault.takes_down(unit.server.kind)) {
-                guard.exclusive.push(broker_lock.write_owned().await);
-            } else {
-                guard.shared.push(broker_lock.read_owned().await);
-            }
-        }
-        guard
+    }
+
+    /// Waits for the first copy of the unit's broker that no other such unit is using.
+    async fn claim_broker(
+        &self,
+        unit: &Unit,
+        runs_alone: bool,
+    ) -> (usize, OwnedRwLockWriteGuard<()>) {
+        let can_be_copied =
+            unit.lease == LeaseKind::Shared && cluster_file_of(&unit.server).is_none();
+        let extra_brokers = self.extra_brokers.load(Ordering::Relaxed);
+        let last = if can_be_copied && !runs_alone { extra_brokers } else { 0 };
+        // A restart of the shared broker would make all other units wait.
+        let first = if unit.has_fixed_names() { 0 } else { last.min(1) };
+        let claims = (first..=last).map(|copy| {
+            let lock = self.named_lock(format!("{} copy {copy}", unit.server.kind));
+            Box::pin(async move { (copy, lock.write_owned().await) })
+        });
+        select_all(claims).await.0
+    }
+
+    fn without_fixed_port(&self) -> MutexGuard<'_, BTreeSet<String>> {
+        self.without_fixed_port.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn named_lock(&self, name: String) -> Arc<RwLock<()>> {
         let mut locks = self.locks.lock().unwrap_or_else(PoisonError::into_inner);
         Arc::clone(locks.entry(name).or_default())
     }
+}
+
+fn takes_broker_down(unit: &Unit) -> bool {
+    unit.faults.iter().any(|fault| fault.takes_down(unit.server.kind))
+}
+
+fn needs_broker_to_itself(unit: &Unit) -> bool {
+    unit.has_fixed_names() || unit.lease == LeaseKind::Shared && takes_broker_down(unit)
+}
+
+/// Identifies the unit's service.
+fn command_of(unit: &Unit) -> Option<String> {
+    unit.programs().next().map(|program| format!("{:?} {:?}", program.image, program.command))
 }
 
 fn declares_fixed_resources(program: &ProgramSpec) -> bool {

@@ -175,7 +175,7 @@ async fn run_in_parallel(
 ) {
     let snapshot = || shared.checkpoint().clone();
     save(snapshot());
-    shared.admission.add_pending(&units[first..]);
+    shared.admission.add_pending(&units[first..], shared.setup.jobs, &shared.setup.out);
     let mut tasks = JoinSet::new();
     for (index, unit) in units.iter().enumerate().skip(first) {
         tasks.spawn(unit_task::run(Arc::clone(shared), unit.clone(), index, units.len()));

@@ -78,6 +78,8 @@ pub struct ServerPool {
     boots: Arc<BTreeMap<Lease, BootTask>>,
     /// Servers for a single unit, which boot when that unit needs them.
     dedicated: Arc<std::sync::Mutex<Vec<BootTask>>>,
+    /// Further copies of shared brokers, by number. Each boots when its first unit needs it.
+    copies: Arc<std::sync::Mutex<BTreeMap<(ServerKey, usize), BootTask>>>,
     /// Admits one unit with dedicated servers per core, which a server needs to start in time.
     dedicated_slots: Arc<Semaphore>,
     launcher: Launcher,
@@ -144,7 +146,8 @@ impl ServerPool {
         }
         let cores = available_parallelism().map_or(1, NonZeroUsize::get);
         let dedicated_slots = Arc::new(Semaphore::new(cores));
-        Self { boots: Arc::new(boots), dedicated: Arc::default(), dedicated_slots, launcher }
+        let boots = Arc::new(boots);
+        Self { boots, dedicated: Arc::default(), copies: Arc::default(), dedicated_slots, launcher }
     }
 
     /// Waits until the unit's exclusive servers are free, and its dedicated servers may boot.
@@ -181,6 +184,21 @@ impl ServerPool {
         self.boots.get(lease).ok_or_else(unknown)?.wait().await
     }
 
+    /// Waits until another server with this key has booted.
+    pub(super) async fn acquire_copy(
+        &self,
+        key: &ServerKey,
+        copy: usize,
+    ) -> BootResult<Arc<Server>> {
+        let task = {
+            let mut copies = self.copies.lock().unwrap_or_else(PoisonError::into_inner);
+            let suffix = format!("copy-{}", copies.len());
+            let boot = || self.launcher.spawn(key.clone(), suffix);
+            copies.entry((key.clone(), copy)).or_insert_with(boot).clone()
+        };
+        task.wait().await
+    }
+
     fn boot_dedicated(&self, key: &ServerKey) -> BootTask {
         let mut dedicated = self.dedicated.lock().unwrap_or_else(PoisonError::into_inner);
         let task = self.launcher.spawn(key.clone(), format!("own-{}", dedicated.len()));
@@ -192,7 +210,8 @@ impl ServerPool {
     pub async fn booted_servers(&self) -> Vec<Arc<Server>> {
         let mut servers = Vec::new();
         let dedicated = self.dedicated.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        for task in self.boots.values().chain(&dedicated) {
+        let copies = self.copies.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        for task in self.boots.values().chain(&dedicated).chain(copies.values()) {
             if let Ok(server) = task.wait().await {
                 servers.push(server);
             }

@@ -17,6 +17,9 @@ use crate::names::encoding::decode;
 use crate::suite::program::{EVENT_ID_PLACEHOLDERS, ProgramSpec, SampleMessage, placeholders};
 
 const SAMPLES_MAX: usize = 500;
+/// Each of the five keys has two events, and the first has a third.
+const TEMPLATE_EVENTS: usize = 11;
+const DEFAULT_OUTAGE_S: u16 = 10;
 
 #[derive(Debug, Default, PartialEq, Eq, Args)]
 pub(crate) struct ServiceOptions {
@@ -59,6 +62,9 @@ pub(crate) struct ServiceOptions {
     /// Create this DLQ topic. `{topic}` and `{group}` are substituted.
     #[arg(long, value_name = "NAME")]
     dlq: Option<String>,
+    /// Treat this table as a DLQ: an event that a fault sends there is redriven, not lost.
+    #[arg(long, value_name = "TABLE", value_delimiter = ',')]
+    dlq_table: Vec<String>,
     /// Create this retry topic, and wait until the service's group has drained it.
     #[arg(long, value_name = "NAME")]
     retry_topic: Option<String>,
@@ -86,12 +92,20 @@ pub(crate) struct ServiceOptions {
     /// Count background work as finished after this long without a write [default: 6].
     #[arg(long, value_name = "SECONDS")]
     settle: Option<NonZeroU16>,
+    /// Keep the database failing or unreachable this long, to outlast the service's retries
+    /// [default: 10].
+    #[arg(long, value_name = "SECONDS")]
+    outage: Option<NonZeroU16>,
     /// Allow this long for each scenario, including start-up [default: 180].
     #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u32).range(10..=3600))]
     pub(crate) timeout: Option<u32>,
     /// Run only the scenarios whose names start with these.
     #[arg(long, value_name = "SCENARIO", value_delimiter = ',')]
     pub(super) only: Vec<String>,
+    /// List the scenarios without running anything. A run repeats some of them for each statement
+    /// or commit of an event.
+    #[arg(long)]
+    pub(super) list: bool,
     /// Override a server version, such as `kafka=4.1.2` (repeatable).
     #[arg(long = "pin", value_name = "NAME=VERSION", value_delimiter = ',')]
     pub(super) pins: Vec<String>,
@@ -124,6 +138,8 @@ impl ServiceOptions {
     pub(crate) fn first_only_for_try(&self) -> Option<&'static str> {
         let options = [
             ("--only", !self.only.is_empty()),
+            ("--list", self.list),
+            ("--outage", self.outage.is_some()),
             ("--redrive", self.redrive.is_some()),
             ("--producer", self.producer.is_some()),
             ("--publish-timeout", self.publish_timeout.is_some()),
@@ -164,7 +180,7 @@ impl ServiceOptions {
             (!command.is_empty()).then(|| ProgramSpec { command, ..shared.clone() })
         });
         let (samples, is_template) = self.sample_messages(message.as_ref())?;
-        let events = samples.len().max(if is_template { 10 } else { 1 }) as u32;
+        let events = samples.len().max(if is_template { TEMPLATE_EVENTS } else { 1 }) as u32;
         let schema = arguments.schema.clone().unwrap_or_default();
         let program = ProgramSpec { command, migrate, schema, message, samples, ..shared };
         let consumer = self.with_consumer_settings(program);
@@ -172,13 +188,16 @@ impl ServiceOptions {
         let state = StateSpec {
             tables: tables.map(|table| table.trim().to_owned()).collect(),
             ignore: self.ignore.clone(),
+            dead_letter_tables: self.dlq_table.clone(),
             settle_s: self.settle.map(Into::into),
             ..StateSpec::default()
         };
         for program in [&consumer].into_iter().chain(&redriver).chain(&relay).chain(&producer) {
             check_program(program, &state.tables)?;
         }
-        let longest_wait_s = u32::from(consumer.publish_timeout_s.max(state.settle_s).unwrap_or(0));
+        let outage_s = self.outage.map_or(DEFAULT_OUTAGE_S, Into::into);
+        let longest_option_s = consumer.publish_timeout_s.max(state.settle_s).unwrap_or(0);
+        let longest_wait_s = u32::from(longest_option_s.max(outage_s));
         Ok(Service {
             broker,
             consumer,
@@ -189,6 +208,7 @@ impl ServiceOptions {
             events,
             is_template,
             deadline_s: self.timeout.unwrap_or((longest_wait_s * 3).clamp(180, 3600)),
+            outage_s,
             secrets: secrets.into_iter().collect(),
         })
     }

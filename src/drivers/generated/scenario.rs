@@ -20,6 +20,9 @@ pub(crate) const PRODUCER: &str = "producer";
 /// The name of the first phase.
 pub(crate) const FLOW: &str = "flow";
 
+/// The number of message keys, unless there are fewer events.
+pub(crate) const KEYS: u32 = 5;
+
 /// The writable counterpart of `suite::model::Scenario`, which needs source positions. A field that
 /// is `None` or empty is not written, so it gets the loader's default.
 #[derive(Debug, Serialize)]
@@ -75,7 +78,7 @@ impl Scenario {
             },
             workload: Workload {
                 events,
-                keys: events.min(5),
+                keys: events.min(KEYS),
                 payload_bytes: 0,
                 amounts: Vec::new(),
                 poison: Vec::new(),

@@ -4,7 +4,9 @@
 use crate::checks::CheckSpec;
 use crate::checks::drained::DrainedSpec;
 use crate::checks::state::StateSpec;
-use crate::drivers::generated::scenario::{CONSUMER, FLOW, PRODUCER, Scenario, phase, worker};
+use crate::drivers::generated::scenario::{
+    CONSUMER, FLOW, KEYS, PRODUCER, Scenario, phase, worker,
+};
 use crate::names::{BrokerKind, Role};
 use crate::suite::model::{PhaseEndCondition, ResourcePresence, SubscriptionType, WorkerSpec};
 use crate::suite::program::ProgramSpec;
@@ -24,6 +26,8 @@ pub(crate) struct Service {
     /// Whether every message has an id placeholder, so that there can be any number of events.
     pub is_template: bool,
     pub deadline_s: u32,
+    /// How long the database stays unavailable in the scenarios of `try`.
+    pub outage_s: u16,
     /// The environment variables from which the suite reads its secrets.
     pub secrets: Vec<String>,
 }
@@ -55,6 +59,10 @@ impl Service {
         scenario
     }
 
+    pub(crate) fn has_dlq(&self) -> bool {
+        self.consumer.dlq.is_some() || !self.state.dead_letter_tables.is_empty()
+    }
+
     pub(super) fn producer_worker(&self) -> WorkerSpec {
         WorkerSpec { program: self.producer.clone(), ..worker(Role::Producer) }
     }
@@ -79,5 +87,10 @@ impl Service {
     /// its key, so no later one hides its loss.
     pub(super) fn target_event(&self) -> u32 {
         self.events.min(7)
+    }
+
+    /// With the default workload, this is the event before the target that has the same key.
+    pub(super) fn earlier_event(&self) -> u32 {
+        self.target_event().saturating_sub(KEYS).max(1)
     }
 }

@@ -1,6 +1,7 @@
 //! `ackproof try`: crash-tests an unmodified service in two stages. The first runs the service
 //! twice without faults. The second runs the scenarios that follow from the recorded traffic.
 
+mod coverage;
 pub(crate) mod description;
 mod scenarios;
 pub(crate) mod state_changes;
@@ -57,16 +58,21 @@ impl ServiceTest {
             .run()
             .await?;
 
-        let untested = traffic.get().map(|traffic| self.untested(traffic));
+        let scenarios = traffic.get().map(|traffic| self.scenarios(traffic));
+        let untested = scenarios.map(|scenarios| coverage::untested(&scenarios, &run.report.cells));
         Ok(ServiceResults { run, untested })
     }
 
-    fn untested(&self, traffic: &Traffic) -> Vec<String> {
-        let mut gaps = self.scenarios(traffic).untested();
-        if !self.only.is_empty() {
-            gaps.push("the scenarios that --only leaves out");
-        }
-        gaps.into_iter().map(str::to_owned).collect()
+    /// The id and title of each selected scenario, for typical traffic.
+    pub(crate) fn list(&self) -> Result<Vec<(String, String)>, String> {
+        let mut scenarios = self.draft_scenarios()?;
+        scenarios.retain(|scenario| self.selects(&scenario.id));
+        let entry = |scenario: Scenario| (scenario.id, scenario.title.unwrap_or_default());
+        Ok(scenarios.into_iter().map(entry).collect())
+    }
+
+    fn selects(&self, scenario_id: &str) -> bool {
+        self.only.is_empty() || self.only.iter().any(|name| scenario_id.starts_with(name))
     }
 
     fn scenarios<'a>(&'a self, traffic: &'a Traffic) -> Scenarios<'a> {
@@ -76,18 +82,23 @@ impl ServiceTest {
     /// Saves and plans the suite for typical traffic. This finds mistakes before any server starts,
     /// and leaves the user a suite even if the fault-free runs fail.
     pub(crate) fn plan_draft(&self) -> Result<RunnablePlan, String> {
-        let mut scenarios = self.scenarios(&Traffic::TYPICAL).all();
-        let ids: Vec<&str> = scenarios.iter().map(|scenario| scenario.id.as_str()).collect();
-        for name in &self.only {
-            // The real traffic can add a commit's number to an id.
-            let stem = name.trim_end_matches(|c: char| c.is_ascii_digit() || c == '-');
-            if !ids.iter().any(|id| id.starts_with(stem)) {
-                return Err(format!("unknown scenario `{name}`: expected {}", ids.join(", ")));
-            }
-        }
+        let mut scenarios = self.draft_scenarios()?;
         // If the run ends after its first stage, its only cell is reproduced from this scenario.
         scenarios.push(self.scenarios(&Traffic::TYPICAL).fault_free());
         self.save_and_plan(&scenarios)
+    }
+
+    /// Fails if `--only` has a name that no traffic would lead to.
+    fn draft_scenarios(&self) -> Result<Vec<Scenario>, String> {
+        let scenarios = self.scenarios(&Traffic::TYPICAL).all();
+        for name in &self.only {
+            // The real traffic can add the number of a statement or commit to an id.
+            let stem = name.trim_end_matches(|c: char| c.is_ascii_digit() || c == '-');
+            if !scenarios.iter().any(|scenario| scenario.id.starts_with(stem)) {
+                return Err(format!("unknown scenario `{name}`: `--list` shows the scenarios"));
+            }
+        }
+        Ok(scenarios)
     }
 
     /// `None` unless both fault-free runs finished in the same state. The fault-free cell then
@@ -108,10 +119,7 @@ impl ServiceTest {
         traffic: &Traffic,
     ) -> Result<Plan, String> {
         let plan = self.save_and_plan(&self.scenarios(traffic).all())?.plan;
-        let is_selected = |id: &String| {
-            self.only.is_empty()
-                || self.only.iter().any(|name| id.starts_with(&format!("try/{name}")))
-        };
+        let is_selected = |id: &String| self.selects(id.trim_start_matches("try/"));
         let selected = plan.cells.iter().map(|cell| cell.id.clone()).filter(is_selected).collect();
         let mut plan = plan.keep_cells(&selected);
         if plan.cells.is_empty() {

@@ -37,7 +37,7 @@ use crate::workers::live::WorkerMessage;
 /// Runs the unit that is at `index` among the `total` units planned so far.
 pub(super) async fn run(shared: Arc<SharedState>, mut unit: Unit, index: usize, total: usize) {
     provision::assign_id_scope(&mut unit, &shared.setup.boot.run, index);
-    let _admission = shared.admission.admit(&unit, &shared.setup.out).await;
+    let admission = shared.admission.admit(&unit, &shared.setup.out).await;
     // This comes before the job slot, so that a unit that waits for a server blocks no other unit.
     let _reservation = shared.servers.reserve(&unit).await;
     let Ok(_job_slot) = shared.job_slots.acquire().await else { return };
@@ -59,7 +59,9 @@ pub(super) async fn run(shared: Arc<SharedState>, mut unit: Unit, index: usize, 
             return;
         }
     };
-    let task = UnitTask { shared: &shared, index, total, recorder, started: OnceLock::new() };
+    let broker_copy = admission.broker_copy;
+    let started = OnceLock::new();
+    let task = UnitTask { shared: &shared, index, total, broker_copy, recorder, started };
     task.record_header(&unit);
     let admitted = Instant::now();
     let steal_ticks_before = health::steal_ticks();
@@ -102,6 +104,8 @@ struct UnitTask<'a> {
     shared: &'a SharedState,
     index: usize,
     total: usize,
+    /// See `AdmissionGuard::broker_copy`.
+    broker_copy: usize,
     recorder: Recorder,
     /// When it had its servers and workers. The wait for them is not part of the unit's duration.
     started: OnceLock<Instant>,
@@ -152,7 +156,10 @@ impl UnitTask<'_> {
     ) -> Result<(), ClassifiedError> {
         let shared = self.shared;
         let [broker_lease, database_lease] = unit.leases();
-        let server = shared.servers.acquire(&broker_lease).await?;
+        let server = match self.broker_copy {
+            0 => shared.servers.acquire(&broker_lease).await?,
+            copy => shared.servers.acquire_copy(&unit.server, copy).await?,
+        };
         if unit.lease == LeaseKind::Own {
             dedicated.push(Arc::clone(&server));
         }

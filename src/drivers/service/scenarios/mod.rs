@@ -1,0 +1,89 @@
+//! Derives the scenarios of `ackproof try` from the service's options and its fault-free traffic.
+//!
+//! Each submodule has the scenarios of one dimension of the fault space. To add one, pass its id,
+//! title and fault to [`Scenarios::with_fault`] there.
+
+mod broker;
+mod builders;
+mod database;
+mod delivery;
+mod ownership;
+mod roles;
+
+use super::description::Service;
+use super::traffic::Traffic;
+use crate::drivers::generated::scenario::Scenario;
+
+pub(super) struct Scenarios<'a> {
+    pub service: &'a Service,
+    pub traffic: &'a Traffic,
+}
+
+/// Related scenarios, or why this service has none of them.
+pub(super) struct Group {
+    pub name: &'static str,
+    pub scenarios: Planned,
+}
+
+type Planned = Result<Vec<Scenario>, &'static str>;
+
+impl Scenarios<'_> {
+    pub(super) fn groups(&self) -> Vec<Group> {
+        // The saved suite writes all scenarios as changes to the first, which must have no fault.
+        let groups = [
+            ("duplicates and replays", Ok(self.duplicates())),
+            ("crashes during database work", self.database_crashes()),
+            ("SQL errors and database outages", self.database_errors()),
+            ("faults at the ACK", self.ack_faults()),
+            ("a broker restart", Ok(vec![self.broker_restart()])),
+            ("a new group", self.new_group()),
+            ("a second instance", self.second_instance()),
+            ("several partitions", self.several_partitions()),
+            ("interrupted retries", self.interrupted_retries()),
+            ("a failing DLQ", self.dlq_faults()),
+            ("published messages", self.output_faults()),
+            ("crashes of the producer", Ok(self.producer_crashes())),
+            ("an interrupted redrive", self.interrupted_redrives()),
+        ];
+        groups.into_iter().map(|(name, scenarios)| Group { name, scenarios }).collect()
+    }
+
+    pub(super) fn all(&self) -> Vec<Scenario> {
+        self.groups().into_iter().flat_map(|group| group.scenarios.unwrap_or_default()).collect()
+    }
+
+    pub(super) fn fault_free(&self) -> Scenario {
+        self.without_fault("fault-free", "The service runs without faults")
+    }
+
+    /// The faults that the groups leave out although they apply to this service.
+    pub(super) fn limits(&self) -> Vec<&'static str> {
+        let Traffic { commits, statements, sql_has_event_id, .. } = *self.traffic;
+        let limits = [
+            (commits > database::MAX_COMMITS, "commits after the eighth of one event"),
+            (statements > database::MAX_STATEMENTS, "statements after the eighth of one event"),
+            (
+                commits > 0 && !sql_has_event_id,
+                "faults at a chosen event: the SQL has no event id, so the first one was used",
+            ),
+            (true, "effects outside PostgreSQL and the broker"),
+        ];
+        limits.into_iter().filter_map(|(applies, limit)| applies.then_some(limit)).collect()
+    }
+
+    fn require_database(&self) -> Result<(), &'static str> {
+        require(self.traffic.commits > 0, "no commit was seen")
+    }
+
+    fn require_acks(&self) -> Result<(), &'static str> {
+        require(self.traffic.acknowledges, "the service acknowledges nothing")
+    }
+
+    fn require_group(&self) -> Result<(), &'static str> {
+        require(self.traffic.has_group, "the service has no group or subscription")
+    }
+}
+
+fn require(is_met: bool, otherwise: &'static str) -> Result<(), &'static str> {
+    if is_met { Ok(()) } else { Err(otherwise) }
+}
