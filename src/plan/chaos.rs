@@ -10,6 +10,7 @@ use crate::names::BrokerKind;
 use crate::spec::FaultSpec;
 use crate::spec::chaos::{ChaosSpec, Environment};
 use crate::suite::effective_scenario::EffectiveScenario;
+use crate::suite::model::Workload;
 use crate::suite::vocabulary::PATTERN_WITHOUT_DATABASE;
 
 const CONTROL_EVENTS: u32 = 20;
@@ -25,13 +26,17 @@ impl Unit {
 }
 
 /// Fills in the steps, so that a saved plan does not depend on the generator.
-pub(super) fn generate_schedules(variant: &mut EffectiveScenario, broker: BrokerKind, events: u32) {
+pub(super) fn generate_schedules(
+    variant: &mut EffectiveScenario,
+    broker: BrokerKind,
+    workload: &Workload,
+) {
     for fault in &mut variant.faults {
         if let FaultSpec::Chaos(spec) = fault
             && let Some(consumer) = variant.workers.get(&spec.worker)
         {
-            spec.steps = spec
-                .schedule(Environment::for_consumer(broker, &variant.topology, consumer), events);
+            let environment = Environment::for_consumer(broker, &variant.topology, consumer);
+            spec.steps = spec.schedule(environment, workload.events, workload.keys);
         }
     }
 }

@@ -105,7 +105,7 @@ pub(super) fn build_unit(
         }
     }
     variant.faults = variant.faults.into_iter().flat_map(FaultSpec::into_injections).collect();
-    super::chaos::generate_schedules(&mut variant, broker, fixed.workload.events);
+    super::chaos::generate_schedules(&mut variant, broker, &fixed.workload);
 
     let server_key = |kind, pin: &str, settings, nodes| {
         let then = target.upgrade_version(kind).cloned();

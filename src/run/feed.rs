@@ -1,6 +1,7 @@
 //! Streams a large or chaos workload to its producers in chunks. Each event is recorded as planned
 //! when it is sent to a producer, so the workload can be paced or ended early.
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -9,7 +10,7 @@ use tokio::sync::Notify;
 use super::context::{UnitContext, abort};
 use super::workload;
 use crate::evidence::Recorder;
-use crate::evidence::event::{Event, PlannedEvent};
+use crate::evidence::event::{Event, PlannedEvent, Process};
 use crate::names::{Cause, Role};
 use crate::plan::Unit;
 use crate::suite::model::WorkerSpec;
@@ -40,6 +41,10 @@ struct State {
     is_fully_sent: bool,
     /// Producers whose stream has not started yet.
     new_producers: Vec<Arc<LiveWorker>>,
+    /// The ordinal of an event that the next chunk publishes again.
+    next_duplicate: Option<u32>,
+    /// How many such duplicates each producer was sent.
+    duplicates_sent: BTreeMap<Process, u64>,
 }
 
 impl WorkloadFeed {
@@ -76,6 +81,31 @@ impl WorkloadFeed {
     pub(super) fn add_producer(&self, producer: Arc<LiveWorker>) {
         self.lock().new_producers.push(producer);
         self.producer_added.notify_one();
+    }
+
+    /// Adds a copy of an event to the next chunk.
+    pub(super) fn request_duplicate(&self, ordinal: u32) {
+        self.lock().next_duplicate = Some(ordinal);
+    }
+
+    /// Withdraws a requested duplicate, unless a producer has been sent it.
+    pub(super) fn cancel_duplicate(&self) {
+        self.lock().next_duplicate = None;
+    }
+
+    pub(super) fn has_sent_duplicates(&self) -> bool {
+        !self.lock().duplicates_sent.is_empty()
+    }
+
+    pub(super) fn duplicates_sent_to(&self, producer: &Process) -> u64 {
+        self.lock().duplicates_sent.get(producer).copied().unwrap_or(0)
+    }
+
+    fn take_duplicate(&self, producer: &Process) -> Option<u32> {
+        let mut state = self.lock();
+        let ordinal = state.next_duplicate.take()?;
+        *state.duplicates_sent.entry(producer.clone()).or_default() += 1;
+        Some(ordinal)
     }
 
     fn holds_back(&self, ordinal: u32) -> bool {
@@ -166,6 +196,11 @@ async fn send_chunks(context: Arc<UnitContext>, producer: Arc<LiveWorker>) {
     while !is_last && progress.exit_status(process).is_none() {
         let has_room = sent + chunk_size <= progress.publish_results(process) + window;
         let mut items = Vec::new();
+        if let Some(ordinal) = progress.feed.take_duplicate(process) {
+            let (planned, item) = workload::generate(unit, ordinal);
+            context.recorder.record(Event::PlannedAgain(planned));
+            items.push(item);
+        }
         while has_room
             && (items.len() as u64) < chunk_size
             && let Some(publish) = next.take_if(|next| !progress.feed.holds_back(next.ordinal))
@@ -238,7 +273,21 @@ pub(super) fn finish(context: &UnitContext) {
 
 #[cfg(test)]
 mod tests {
-    use super::WorkloadFeed;
+    use super::{Process, WorkloadFeed};
+
+    #[test]
+    fn a_duplicate_is_sent_once_unless_it_is_cancelled() {
+        let feed = WorkloadFeed::default();
+        let producer = Process { worker: String::from("producer"), incarnation: 1 };
+        feed.request_duplicate(3);
+        feed.cancel_duplicate();
+        assert_eq!(feed.take_duplicate(&producer), None);
+        assert!(!feed.has_sent_duplicates());
+        feed.request_duplicate(4);
+        assert_eq!(feed.take_duplicate(&producer), Some(4));
+        assert_eq!(feed.take_duplicate(&producer), None);
+        assert_eq!(feed.duplicates_sent_to(&producer), 1);
+    }
 
     #[test]
     fn each_event_is_planned_once_and_none_after_the_end() {

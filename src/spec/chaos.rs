@@ -18,8 +18,9 @@ use crate::wire::{BrokerError, SqlError};
 pub(crate) const DEFAULT_STEPS: u32 = 10;
 /// Enough for every kind of fault, and for kills around the first three commits of an event.
 #[cfg_attr(not(feature = "servers"), allow(dead_code))]
-pub(crate) const COVERING_STEPS: u32 = 24;
+pub(crate) const COVERING_STEPS: u32 = 30;
 pub(crate) const MAX_STEPS: u32 = 1000;
+pub(crate) const DEFAULT_OUTAGE_S: u64 = 10;
 
 /// The frames that the proxy can hold for a generated step.
 const HELD_FRAMES: [StepFrame; 3] =
@@ -30,6 +31,12 @@ const GENERATED_CUTS: [NetworkFault; 5] = [
     NetworkFault::SilentToServer,
     NetworkFault::SilentToWorker,
     NetworkFault::HalfOpen,
+];
+const GENERATED_SQL_ERRORS: [SqlError; 4] = [
+    SqlError::SerializationFailure,
+    SqlError::Deadlock,
+    SqlError::StatementTimeout,
+    SqlError::ReadOnly,
 ];
 
 /// A schedule of faults, generated from `seed` or listed under `steps`.
@@ -53,12 +60,15 @@ pub struct ChaosSpec {
     #[schemars(range(min = 1, max = MAX_STEPS))]
     pub(crate) count: Option<u32>,
     /// The kinds of fault to generate. Default: all that the broker and the topology support,
-    /// except `sql_error`.
+    /// except `sql_error`, `outage`, `refuse` and `duplicate`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) faults: Vec<StepKind>,
     /// Spreads the publishes over this time. Default: as fast as they are consumed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) duration: Option<DurationSpec>,
+    /// The duration of generated `outage` steps. Default: 10 s.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) outage: Option<DurationSpec>,
     /// An explicit schedule, instead of `seed`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) steps: Vec<Step>,
@@ -84,7 +94,8 @@ pub(crate) struct Step {
     /// Without `at`: time between the step becoming due and its injection.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) delay: Option<DurationSpec>,
-    /// Time until the fault is healed. Default: 0 for `kill` and `terminate`, otherwise 2 s.
+    /// Time until the fault is healed. Default: 0 for `kill` and `terminate`, 10 s for `outage`,
+    /// otherwise 2 s. Without it, `sql_error` fails only one request.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) lasts: Option<DurationSpec>,
     /// For `cut`: the server whose connections are affected. Default: `broker`.
@@ -99,6 +110,23 @@ pub(crate) struct Step {
     /// For `error_response`: the error to return.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) error: Option<BrokerError>,
+    /// For `sql_error`: the error to return. Default: `deadlock`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) sql_error: Option<SqlError>,
+    /// For `sql_error`: the type of request that fails. Default: `statement`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) request: Option<SqlRequest>,
+}
+
+/// The type of request that a `sql_error` step fails.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+#[schemars(rename = "ChaosRequest")]
+pub(crate) enum SqlRequest {
+    /// A request that runs a statement.
+    Statement,
+    /// Any commit, including an implicit one.
+    Commit,
 }
 
 /// A kind of fault in a schedule.
@@ -138,8 +166,14 @@ pub(crate) enum StepKind {
     LeaderLoss,
     /// Kafka cluster: disconnect a partition leader from the other brokers.
     Partition,
-    /// Make one SQL statement of any worker fail with a deadlock.
+    /// Make the consumer's next statement or commit fail, or all of them for `lasts`.
     SqlError,
+    /// Make the database unreachable for all workers, for longer than a burst of retries.
+    Outage,
+    /// Refuse the consumer's next publish or Kafka offset commit with an error that is not retried.
+    Refuse,
+    /// Publish an old event again, with the same id and bytes.
+    Duplicate,
 }
 
 /// The frame at which a step is injected.
@@ -164,6 +198,8 @@ pub(crate) struct Environment {
     pub(crate) nodes: u32,
     pub(crate) processes: u32,
     pub(crate) can_scale: bool,
+    /// Whether the consumer is a service with output topics.
+    pub(crate) has_outputs: bool,
 }
 
 impl ChaosSpec {
@@ -183,12 +219,7 @@ impl ChaosSpec {
 
     /// Whether a seed draws steps of this kind, where the environment allows it.
     fn generates(&self, kind: StepKind) -> bool {
-        // A new default kind would change the schedule of every seed.
-        if self.faults.is_empty() {
-            kind != StepKind::SqlError
-        } else {
-            self.faults.contains(&kind)
-        }
+        if self.faults.is_empty() { !kind.is_opt_in() } else { self.faults.contains(&kind) }
     }
 
     /// Each step with the fault id under which it is recorded.
@@ -217,23 +248,28 @@ impl Step {
             cut: None,
             down: None,
             error: None,
+            sql_error: None,
+            request: None,
         }
     }
 
     /// The server whose connections the step affects.
     pub(crate) fn link(&self) -> ServerRole {
         match self.fault {
-            StepKind::SqlError => ServerRole::Database,
+            StepKind::SqlError | StepKind::Outage => ServerRole::Database,
             _ => self.link.unwrap_or(ServerRole::Broker),
         }
     }
 
-    /// The action for the next request that it applies to, if the step [fails a request].
+    /// The proxy's action on a request, if the step [fails a request].
     ///
     /// [fails a request]: StepKind::fails_request
     pub(crate) fn frame_action(&self) -> Option<FrameAction> {
         match self.fault {
-            StepKind::SqlError => Some(FrameAction::SqlError(SqlError::Deadlock)),
+            StepKind::SqlError => {
+                Some(FrameAction::SqlError(self.sql_error.unwrap_or(SqlError::Deadlock)))
+            }
+            StepKind::Refuse => Some(FrameAction::Refuse),
             _ => self.error.map(FrameAction::Error),
         }
     }
@@ -251,7 +287,15 @@ impl Step {
         self.lasts = Some(random.duration(500, 3000));
         match self.fault {
             StepKind::Kill | StepKind::Terminate => self.lasts = None,
-            StepKind::Unload | StepKind::SqlError => self.lasts = None,
+            StepKind::Unload | StepKind::Refuse | StepKind::Duplicate => self.lasts = None,
+            StepKind::Outage => self.lasts = Some(DurationSpec::Ms(DEFAULT_OUTAGE_S * 1000)),
+            StepKind::SqlError => {
+                self.sql_error = random.pick(&GENERATED_SQL_ERRORS);
+                self.request = random.pick(&[SqlRequest::Statement, SqlRequest::Commit]);
+                if random.below(2) == 0 {
+                    self.lasts = None;
+                }
+            }
             StepKind::Freeze => self.lasts = Some(random.duration(1000, 8000)),
             StepKind::Stall => self.lasts = Some(random.duration(3000, 5000)),
             StepKind::Cut => {
@@ -282,7 +326,7 @@ impl Step {
 }
 
 impl StepKind {
-    pub(crate) const ALL: [Self; 16] = [
+    pub(crate) const ALL: [Self; 19] = [
         Self::Kill,
         Self::Terminate,
         Self::Freeze,
@@ -299,7 +343,16 @@ impl StepKind {
         Self::LeaderLoss,
         Self::Partition,
         Self::SqlError,
+        Self::Outage,
+        Self::Refuse,
+        Self::Duplicate,
     ];
+
+    /// Whether a seed draws this kind only if `faults` lists it. Every new kind must be opt-in,
+    /// because a new default kind would change the schedule of every seed.
+    fn is_opt_in(self) -> bool {
+        matches!(self, Self::SqlError | Self::Outage | Self::Refuse | Self::Duplicate)
+    }
 
     /// The server that the fault makes unavailable to every unit.
     pub(crate) fn unavailable_server(self) -> Option<ServerRole> {
@@ -310,10 +363,10 @@ impl StepKind {
         }
     }
 
-    /// Whether the fault is one action of the proxy on one request. Such a fault has no duration,
-    /// and is injected and confirmed through [`Step::frame_action`] alone.
+    /// Whether the fault is an action of the proxy on a request. Such a fault is injected and
+    /// confirmed through [`Step::frame_action`] alone.
     pub(crate) fn fails_request(self) -> bool {
-        matches!(self, Self::ErrorResponse | Self::SqlError)
+        matches!(self, Self::ErrorResponse | Self::SqlError | Self::Refuse)
     }
 
     /// Whether holding a frame is the fault itself.
@@ -331,6 +384,9 @@ impl StepKind {
                 Some("a consumer and a subscription type that allow another instance")
             }
             Self::Unload if environment.broker != BrokerKind::Pulsar => Some("Pulsar"),
+            Self::Refuse if environment.broker != BrokerKind::Kafka && !environment.has_outputs => {
+                Some("Kafka, or a service with output topics")
+            }
             Self::LeaderLoss | Self::Partition if environment.nodes < 3 => {
                 Some("Kafka with 3 or more `nodes`")
             }

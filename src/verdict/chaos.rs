@@ -84,7 +84,7 @@ pub(super) fn verdict_notes(unit: &Unit, faults: &[FaultReport], history: &Histo
 }
 
 /// Names the confirmed fault that is nearest to the first event of the timeline, if that event
-/// failed. A fault at one of the event's frames is nearer than any other.
+/// failed. A fault that was injected at the event itself is nearer than any other.
 pub(super) fn describe_nearest_fault(
     judged: &JudgedUnit<'_>,
     loaded: &LoadedHistory<'_>,
@@ -101,7 +101,7 @@ pub(super) fn describe_nearest_fault(
     let excerpt = loaded.excerpt(std::slice::from_ref(event))?;
     let history: &History = &excerpt;
     let Some((moment_us, moment)) = decisive_moment(history, event, marks) else { return Ok(None) };
-    let at_its_frames = faults_at_frames_of(history, event);
+    let at_the_event = faults_at_event(history, event);
     let windows = fault_windows(history.records());
     let confirmed = windows.iter().filter_map(|window| {
         let fault = judged.faults.iter().find(|fault| fault.landed && fault.id == window.fault)?;
@@ -109,10 +109,10 @@ pub(super) fn describe_nearest_fault(
     });
     let nearest = confirmed.min_by_key(|(fault, window)| {
         let distance_us = moment_us.abs_diff(moment_us.min(window.to_us).max(window.from_us));
-        (!at_its_frames.contains(&fault.id), distance_us, moment_us.abs_diff(window.from_us))
+        (!at_the_event.contains(&fault.id), distance_us, moment_us.abs_diff(window.from_us))
     });
     let Some((fault, window)) = nearest else { return Ok(None) };
-    let relation = if at_its_frames.contains(&fault.id) {
+    let relation = if at_the_event.contains(&fault.id) {
         String::from("injected at that event")
     } else {
         describe_distance(window, moment_us, moment)
@@ -155,12 +155,16 @@ fn decisive_moment(
     moments.into_iter().find_map(|(at_us, name)| Some((*at_us?, name)))
 }
 
-/// The ids of the faults that the proxy injected at a frame with this event.
-fn faults_at_frames_of<'a>(history: &'a History, event: &String) -> BTreeSet<&'a String> {
+/// The ids of the faults that were injected at a frame with this event, or published it again.
+fn faults_at_event<'a>(history: &'a History, event: &String) -> BTreeSet<&'a String> {
     let faults = history.global_events().filter_map(|record| {
         let Event::Fault(step) = record else { return None };
-        let FaultStage::FrameStruck { events, .. } = &step.stage else { return None };
-        events.contains(event).then_some(&step.fault)
+        let is_at_event = match &step.stage {
+            FaultStage::FrameStruck { events, .. } => events.contains(event),
+            FaultStage::Republished { event: republished, .. } => republished == event,
+            _ => false,
+        };
+        is_at_event.then_some(&step.fault)
     });
     faults.collect()
 }

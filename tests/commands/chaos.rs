@@ -34,6 +34,8 @@ fn every_chaos_option_reaches_a_valid_suite() {
              --payload-bytes 300 --subscription key_shared",
             "events: 100|no-inbox|batch_events: 50|[26, 76]|dead_letters|bytes: 300|key_shared",
         ),
+        ("--broker kafka --outage 45", "count: 30|45000 ms"),
+        ("--broker pulsar --outage 45 -- true", "45000 ms"),
         ("--broker kafka --duration 5m", "events: 6000|keys: 160"),
         ("--broker kafka --events 6000", "keys: 1024"),
         ("--broker kafka --pattern announce-without-effect", "events: 600|reads|offsets"),
@@ -53,6 +55,27 @@ fn every_chaos_option_reaches_a_valid_suite() {
         run(&["plan", file.to_str().unwrap()]).expect_exit_code(0);
     }
     assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 0);
+}
+
+#[test]
+fn the_opt_in_faults_are_listed_where_they_apply() {
+    let dir = tempfile::tempdir().unwrap();
+    for (line, expected) in [
+        ("--broker kafka -- true", "sql_error outage refuse duplicate"),
+        ("--broker pulsar --output out -- true", "sql_error outage refuse duplicate"),
+        ("--broker pulsar -- true", "sql_error outage duplicate"),
+        ("--broker kafka", "sql_error outage refuse duplicate"),
+        ("--broker kafka --poison-events 2", "sql_error outage duplicate"),
+        ("--broker kafka --workers java", "sql_error outage refuse"),
+        ("--broker kafka --option inbox_keep_ms=500", "sql_error outage refuse"),
+        ("--broker kafka --pattern announce-without-effect", "refuse duplicate"),
+    ] {
+        let printed = chaos(dir.path(), &format!("--print {line}"));
+        let suite = &printed.expect_exit_code(0).stdout;
+        let mut kinds = vec!["sql_error", "outage", "refuse", "duplicate"];
+        kinds.retain(|kind| suite.contains(kind));
+        assert_eq!(kinds.join(" "), expected, "{line}");
+    }
 }
 
 #[test]
@@ -94,6 +117,7 @@ fn chaos_rejects_options_that_it_would_ignore() {
         ("--print --pattern no-inbx", "did you mean `no-inbox`?"),
         ("--print --faults leader_loss", "`nodes: 3`"),
         ("--faults unload", "requires Pulsar"),
+        ("--faults kill --outage 5", "add `outage` to --faults"),
         ("--poison-events 2 --option stock=2", "cannot be used with a `stock`"),
         ("--pattern lease", "--option lease_ms="),
         ("--workers java --batch 5", "--workers rust"),

@@ -16,7 +16,13 @@ fn a_correct_consumer_passes_a_seed_and_a_faulty_one_fails_a_step() {
         let cell = output.cell(&format!("chaos/duplicate@{broker}"));
         assert_eq!(cell["outcome"], "fail", "{broker}: {}", cell["reason"]);
         assert!(cell["marks"]["doubled"].to_string().contains("e-0007"), "{}", cell["marks"]);
+        let cell = output.cell(&format!("chaos/old-event@{broker}"));
+        assert_eq!(cell["outcome"], "fail", "{broker}: {}", cell["reason"]);
+        assert!(cell["reason"].to_string().contains("duplicate-1"), "{}", cell["reason"]);
     }
+    // An explicit schedule passes only if all of its steps are confirmed.
+    let cell = output.cell("chaos/opt-in@kafka");
+    assert_eq!(cell["outcome"], "pass", "{}", cell["reason"]);
     let cell = output.cell("chaos/last-commit@kafka");
     assert_eq!(cell["outcome"], "pass", "{}", cell["reason"]);
     assert!(cell["reason"].to_string().contains("restarted to commit"), "{}", cell["reason"]);

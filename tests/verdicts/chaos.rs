@@ -118,6 +118,10 @@ fn step_is_confirmed_only_if_it_took_effect() {
         ("terminate", kill_stages(Exit::Signal(9)), false),
         ("cut", cut(1), true),
         ("cut", cut(0), false),
+        ("outage", cut(1), true),
+        ("outage", cut(0), false),
+        ("refuse", Vec::new(), false),
+        ("duplicate", Vec::new(), false),
         ("unload", unload(true), true),
         ("unload", unload(false), false),
         ("broker_restart", outage(false, "later"), true),
@@ -128,6 +132,32 @@ fn step_is_confirmed_only_if_it_took_effect() {
         let report = judge_fault(schedule(None, &[kind]), step_events(kind, stages), None);
         assert_eq!(report.faults[0].landed, is_confirmed, "{kind}: {}", report.faults[0].receipt);
     }
+}
+
+#[test]
+fn receipts_name_the_duplicate_and_the_duration_of_an_error() {
+    let republished = FaultStage::Republished { event: "e-0001".into(), position: None };
+    let events = step_events("duplicate", vec![republished]);
+    let report = judge_fault(schedule(None, &["duplicate"]), events, None);
+    assert_eq!(report.faults[0].receipt, "the broker acknowledged a second copy of e-0001");
+
+    let step = json!({"fault": "sql_error", "event": 1, "sql_error": "read_only", "lasts": "2 s"});
+    let spec = json!({"id": "c", "worker": "consumer", "in_phase": "flow", "steps": [step]});
+    let judge = |stages| {
+        let fault = serde_json::from_value(json!({"chaos": spec})).unwrap();
+        judge_fault(fault, step_events("sql_error", stages), None).faults.remove(0)
+    };
+    let failure = FaultStage::FrameStruck {
+        process: process("consumer/1"),
+        frame: "Execute".into(),
+        id: None,
+        bytes: 10,
+        events: Vec::new(),
+        passed: 0,
+    };
+    assert!(!judge(vec![failure.clone()]).landed);
+    let receipt = judge(vec![failure, FaultStage::OutageEnded { lasted_ms: 2001 }]).receipt;
+    assert!(receipt.contains("25006") && receipt.ends_with("lasted 2001 ms"), "{receipt}");
 }
 
 #[test]

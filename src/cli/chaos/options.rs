@@ -22,6 +22,7 @@ use crate::spec::duration::DurationSpec;
 use crate::suite::handler::MAX_WORKLOAD_EVENTS;
 use crate::suite::manifest::WorkerManifest;
 use crate::suite::model::SubscriptionType;
+use crate::workers::protocol::STREAMED_WORKLOAD;
 
 /// Keeps the generated suite within the size limits of one file.
 const SEEDS_MAX: usize = 100;
@@ -41,11 +42,10 @@ pub(crate) struct ChaosArguments {
     #[arg(long, value_name = "N")]
     #[arg(value_parser = value_parser!(u32).range(1..=i64::from(MAX_WORKLOAD_EVENTS)))]
     events: Option<u32>,
-    /// Inject only these kinds of fault, separated by commas. Defaults to the standard kinds
-    /// that apply.
+    /// Inject only these kinds of fault, separated by commas. Defaults to all that apply.
     #[arg(long, value_name = "KINDS", value_delimiter = ',', value_parser = fault_kind_parser())]
     faults: Vec<StepKind>,
-    /// Schedule this many faults. Defaults to 24, or to more in a long run.
+    /// Schedule this many faults. Defaults to 30, or to more in a long run.
     #[arg(long, value_name = "N")]
     #[arg(value_parser = value_parser!(u32).range(1..=i64::from(MAX_STEPS)))]
     fault_count: Option<u32>,
@@ -143,6 +143,8 @@ impl ChaosArguments {
             duration_ms: is_paced.then_some(duration_ms),
             faults: self.faults.clone(),
             fault_count: self.fault_count,
+            outage_s: service_options.outage.map(Into::into),
+            can_stream: all_clients_have(manifests, broker, STREAMED_WORKLOAD),
             nodes: self.nodes,
             partitions: self.partitions,
             consumers: self.consumers,
@@ -151,6 +153,9 @@ impl ChaosArguments {
             recover_within_ms: self.recover_within,
             deadline_s: service_options.timeout,
         };
+        if suite.outage_s.is_some() && !suite.fault_kinds().contains(&StepKind::Outage) {
+            return Err(String::from("--outage has no effect: add `outage` to --faults"));
+        }
         Ok(ChaosTest {
             suite,
             workspace: shared.workspace(service_options),
@@ -166,10 +171,6 @@ impl ChaosArguments {
         manifests: &[(WorkerManifest, PathBuf)],
     ) -> ReferenceWorkers {
         let worker = &self.worker;
-        let mut clients =
-            manifests.iter().filter_map(|(manifest, _)| manifest.clients.get(&broker));
-        let can_batch =
-            clients.all(|client| client.capabilities.iter().any(|name| name == "batched_handling"));
         ReferenceWorkers {
             broker,
             pattern: worker.pattern.clone().unwrap_or_else(|| String::from("inbox")),
@@ -183,7 +184,7 @@ impl ChaosArguments {
             consumer_options: worker.consumer_options.iter().cloned().collect(),
             producer_options: worker.producer_options.iter().cloned().collect(),
             has_poison: self.poison_events.is_some(),
-            can_batch,
+            can_batch: all_clients_have(manifests, broker, "batched_handling"),
         }
     }
 
@@ -222,6 +223,15 @@ impl ChaosArguments {
             None => Ok(()),
         }
     }
+}
+
+fn all_clients_have(
+    manifests: &[(WorkerManifest, PathBuf)],
+    broker: BrokerKind,
+    capability: &str,
+) -> bool {
+    let mut clients = manifests.iter().filter_map(|(manifest, _)| manifest.clients.get(&broker));
+    clients.all(|client| client.capabilities.iter().any(|name| name == capability))
 }
 
 /// The number of samples, if they have no id placeholder and so limit the number of events.
@@ -264,7 +274,8 @@ fn adapt_try_option(argument: Arg) -> Arg {
         "poison" => argument.help("Build the events that the service must dead-letter from this"),
         "relay" => argument.help("Run this outbox relay beside the consumer"),
         "timeout" => argument.help("Allow this long for each seed. The default grows with the run"),
-        "only" | "redrive" | "producer" | "publish_timeout" => argument.hide(true),
+        "outage" => argument.help("Keep the database unreachable this long [default: 10]"),
+        "only" | "list" | "redrive" | "producer" | "publish_timeout" => argument.hide(true),
         _ => argument,
     }
 }

@@ -95,7 +95,7 @@ pub(crate) struct ServiceOptions {
     /// Keep the database failing or unreachable this long, to outlast the service's retries
     /// [default: 10].
     #[arg(long, value_name = "SECONDS")]
-    outage: Option<NonZeroU16>,
+    pub(crate) outage: Option<NonZeroU16>,
     /// Allow this long for each scenario, including start-up [default: 180].
     #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u32).range(10..=3600))]
     pub(crate) timeout: Option<u32>,
@@ -125,6 +125,7 @@ impl ServiceOptions {
             pins: self.pins.clone(),
             jobs: self.jobs,
             timeout: self.timeout,
+            outage: self.outage,
             ..Self::default()
         };
         let TryArguments { schema, effects, message, env, command, .. } = arguments;
@@ -139,7 +140,6 @@ impl ServiceOptions {
         let options = [
             ("--only", !self.only.is_empty()),
             ("--list", self.list),
-            ("--outage", self.outage.is_some()),
             ("--redrive", self.redrive.is_some()),
             ("--producer", self.producer.is_some()),
             ("--publish-timeout", self.publish_timeout.is_some()),

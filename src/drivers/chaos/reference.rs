@@ -16,6 +16,7 @@ use crate::checks::sums::SumsSpec;
 use crate::checks::{Bound, CheckSpec};
 use crate::drivers::generated::scenario::{CONSUMER, PRODUCER, Scenario, failing_consumer, worker};
 use crate::names::{BrokerKind, EventSet, Role};
+use crate::spec::chaos::StepKind;
 use crate::suite::control_spec::Defect;
 use crate::suite::handler::{EventSelector, HandlerAction};
 use crate::suite::model::{PaymentProviderSpec, ResourcePresence, SubscriptionType, WorkerSpec};
@@ -77,6 +78,18 @@ impl ReferenceWorkers {
             change.checks = vec![self.effects_check(Bound::Exactly(2))];
         }
         scenario
+    }
+
+    /// Whether a schedule has this kind of fault by default. A correct worker must pass it.
+    pub(super) fn allows(&self, kind: StepKind) -> bool {
+        match kind {
+            StepKind::SqlError | StepKind::Outage => self.pattern != PATTERN_WITHOUT_DATABASE,
+            // After a refused dead letter, a client's producer may stay unusable.
+            StepKind::Refuse => !self.has_poison,
+            // A purged inbox has forgotten an old event.
+            StepKind::Duplicate => !self.consumer_options.contains_key("inbox_keep_ms"),
+            _ => true,
+        }
     }
 
     fn set_options(&self, spec: &mut WorkerSpec, defaults: Defaults, given: &Options) {

@@ -69,6 +69,11 @@ impl Failure {
             let distance = self.affected.iter().map(|event| event.abs_diff(step.event)).min();
             (distance, step.at.is_none())
         });
+        // A duplicate affects an event long before its own, so one of them is always a suspect.
+        let is_duplicate = |index: &usize| self.case.steps[*index].fault == StepKind::Duplicate;
+        if let Some(rank) = indexes.iter().position(is_duplicate) {
+            indexes[..=rank].rotate_right(1);
+        }
         indexes
     }
 
@@ -195,9 +200,14 @@ mod tests {
 
     fn scheduled(seed: u64, count: u32, events: u32) -> Case {
         let spec = ChaosSpec { seed: Some(seed), count: Some(count), ..ChaosSpec::default() };
-        let setting =
-            Environment { broker: BrokerKind::Kafka, nodes: 3, processes: 2, can_scale: true };
-        Case { events, steps: spec.schedule(setting, events) }
+        let setting = Environment {
+            broker: BrokerKind::Kafka,
+            nodes: 3,
+            processes: 2,
+            can_scale: true,
+            has_outputs: false,
+        };
+        Case { events, steps: spec.schedule(setting, events, events / 4) }
     }
 
     /// Returns the final state and the number of rounds.
@@ -240,6 +250,15 @@ mod tests {
             |case: &Case| case.steps.iter().any(|step| step.fault == StepKind::DatabaseRestart);
         let (shrinker, _) = shrink(Case { events: 600, steps }, (100..140).collect(), fails);
         assert!(shrinker.tried[..5].iter().any(fails), "{:?}", shrinker.tried);
+    }
+
+    #[test]
+    fn a_duplicate_far_from_its_event_is_isolated_in_one_round() {
+        let mut steps: Vec<Step> = (1..=20).map(|n| Step::new(StepKind::Kill, 90 + n)).collect();
+        steps.push(Step::new(StepKind::Duplicate, 250));
+        let fails = |case: &Case| case.steps.iter().any(|step| step.fault == StepKind::Duplicate);
+        let (shrinker, rounds) = shrink(Case { events: 600, steps }, vec![100], fails);
+        assert_eq!((shrinker.best().case.size(), rounds), ((1, SMALL_WORKLOAD), 1));
     }
 
     proptest! {

@@ -11,8 +11,9 @@ use crate::checks::recovery::RecoverySpec;
 use crate::drivers::generated::scenario::{CONSUMER, FLOW, Limits, Scenario};
 use crate::drivers::generated::yaml;
 use crate::drivers::service::description::Service;
+use crate::names::BrokerKind;
 use crate::spec::FaultSpec;
-use crate::spec::chaos::{COVERING_STEPS, ChaosSpec, MAX_STEPS, StepKind};
+use crate::spec::chaos::{COVERING_STEPS, ChaosSpec, Environment, MAX_STEPS, StepKind};
 use crate::spec::duration::DurationSpec;
 
 const DEFAULT_KEYS: u32 = 1024;
@@ -36,6 +37,9 @@ pub(crate) struct ChaosSuite {
     /// Empty allows every kind that applies.
     pub faults: Vec<StepKind>,
     pub fault_count: Option<u32>,
+    pub outage_s: Option<u16>,
+    /// Whether every selected worker has the `streamed_workload` capability.
+    pub can_stream: bool,
     pub nodes: u32,
     pub partitions: u32,
     pub consumers: Option<u32>,
@@ -57,17 +61,44 @@ impl ChaosSuite {
     pub(super) fn seeded(&self) -> String {
         let scaled = self.duration_ms.map_or(self.events / 16_000, |ms| (ms / 4000) as u32);
         let count = self.fault_count.unwrap_or(scaled.clamp(COVERING_STEPS, MAX_STEPS));
+        let faults = self.fault_kinds();
+        let outage = self.outage_s.map(|seconds| DurationSpec::Ms(u64::from(seconds) * 1000));
         let mut scenarios = Vec::new();
         for seed in &self.seeds {
             let schedule = ChaosSpec {
                 seed: Some(*seed),
                 count: Some(count),
-                faults: self.faults.clone(),
+                faults: faults.clone(),
+                outage,
                 ..empty_schedule(self.duration_ms)
             };
             scenarios.push(self.scenario(&format!("seed-{seed}"), self.events, Some(schedule)));
         }
         yaml::suite("chaos", &scenarios)
+    }
+
+    /// The chosen kinds, or all that apply. A suite must list them, because some are opt-in.
+    pub(crate) fn fault_kinds(&self) -> Vec<StepKind> {
+        if !self.faults.is_empty() {
+            return self.faults.clone();
+        }
+        let Scenario { brokers, topology, workers, .. } = self.scenario("", self.events, None);
+        let environment = Environment::for_consumer(brokers[0], &topology, &workers[CONSUMER]);
+        let mut kinds = StepKind::ALL.to_vec();
+        kinds.retain(|kind| kind.missing_requirement(environment).is_none() && self.allows(*kind));
+        kinds
+    }
+
+    fn allows(&self, kind: StepKind) -> bool {
+        match (&self.subject, kind) {
+            (_, StepKind::Duplicate) if !self.can_stream => false,
+            // On Pulsar only a publish can be refused, and a consumer leaves those to its relay.
+            (Subject::Service(service), StepKind::Refuse) => {
+                service.broker == BrokerKind::Kafka || service.relay.is_none()
+            }
+            (Subject::Service(_), _) => true,
+            (Subject::Reference(workers), _) => workers.allows(kind),
+        }
     }
 
     /// The YAML of one scenario for each id and case, published at the rate of the seeded run.

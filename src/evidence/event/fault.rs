@@ -123,4 +123,6 @@ pub enum FaultStage {
     Signalled { process: Process, signal: i32 },
     /// The proxy stopped failing the requests of an outage.
     OutageEnded { lasted_ms: u64 },
+    /// The broker acknowledged a second publish of an event, at this position.
+    Republished { event: String, position: Option<Position> },
 }

@@ -46,7 +46,7 @@ impl SplitMix64 {
 impl ChaosSpec {
     /// The explicit steps, or those of the seed. Two in five generated steps are kills. The others
     /// are dealt from a deck that has each kind once, and a stall for each of the `STALL_FRAMES`.
-    pub(crate) fn schedule(&self, environment: Environment, events: u32) -> Vec<Step> {
+    pub(crate) fn schedule(&self, environment: Environment, events: u32, keys: u32) -> Vec<Step> {
         let Some(mut random) = self.seed.map(SplitMix64) else { return self.steps.clone() };
         let mut full_deck = [&StepKind::ALL[..], &[StepKind::Stall]].concat();
         full_deck.retain(|kind| {
@@ -79,6 +79,9 @@ impl ChaosSpec {
                 if step.fault == StepKind::Stall {
                     step.at = stall_frames.next();
                 }
+                if step.fault == StepKind::Outage {
+                    step.lasts = self.outage.or(step.lasts);
+                }
             }
             // A step without a frame starts during the previous fault or the recovery from it.
             if let (None, Some(previous)) = (step.at, steps.last()) {
@@ -87,21 +90,40 @@ impl ChaosSpec {
             }
             steps.push(step);
         }
+        if u64::from(keys) < span {
+            postpone_duplicates(&mut steps, keys + 1);
+        }
         steps
     }
+}
+
+/// A duplicate must follow a later event of its key, so it waits until a key has repeated.
+fn postpone_duplicates(steps: &mut [Step], first_repeat: u32) {
+    for step in steps.iter_mut().filter(|step| step.fault == StepKind::Duplicate) {
+        step.event = step.event.max(first_repeat);
+    }
+    steps.sort_by_key(|step| step.event);
 }
 
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeSet;
 
+    use serde_json::json;
+
     use super::*;
     use crate::names::BrokerKind;
     use crate::spec::chaos::COVERING_STEPS;
     use crate::spec::restart::ShutdownMode;
 
-    const CLUSTER: Environment =
-        Environment { broker: BrokerKind::Kafka, nodes: 3, processes: 2, can_scale: true };
+    const CLUSTER: Environment = Environment {
+        broker: BrokerKind::Kafka,
+        nodes: 3,
+        processes: 2,
+        can_scale: true,
+        has_outputs: false,
+    };
+    const KEYS: u32 = 150;
 
     fn seeded(seed: u64, faults: &[StepKind]) -> ChaosSpec {
         let faults = faults.to_vec();
@@ -113,7 +135,7 @@ mod tests {
     }
 
     fn kinds(spec: &ChaosSpec, environment: Environment) -> Vec<StepKind> {
-        let steps = spec.schedule(environment, 100);
+        let steps = spec.schedule(environment, 100, KEYS);
         let distinct: BTreeSet<_> = steps.iter().map(|step| step.fault).collect();
         distinct.into_iter().collect()
     }
@@ -121,15 +143,62 @@ mod tests {
     #[test]
     fn the_seed_alone_decides_the_schedule() {
         assert_eq!(SplitMix64(0).below(u64::MAX), 0xe220_a839_7b1d_cdaf);
-        let schedule = |seed| seeded(seed, &[]).schedule(CLUSTER, 1000);
+        let schedule = |seed| seeded(seed, &[]).schedule(CLUSTER, 1000, KEYS);
         assert_eq!(schedule(1), schedule(1));
         assert_ne!(schedule(1), schedule(2));
     }
 
     #[test]
+    fn a_seed_without_a_list_of_faults_keeps_its_schedule() {
+        let spec = ChaosSpec { seed: Some(1), ..ChaosSpec::default() };
+        let expected = json!([
+            {"fault": "kill", "event": 7, "at": "after_commit"},
+            {"fault": "error_response", "event": 7, "delay": "600 ms",
+             "error": "request_timed_out"},
+            {"fault": "kill", "event": 118, "at": "before_commit"},
+            {"fault": "cut", "event": 118, "delay": "100 ms", "lasts": "900 ms",
+             "link": "broker", "cut": "silent_to_server"},
+            {"fault": "scale_up", "event": 118, "delay": "100 ms", "lasts": "2300 ms"},
+            {"fault": "kill", "event": 257, "at": "before_ack"},
+            {"fault": "scale_down", "event": 333, "at": "before_commit", "lasts": "600 ms"},
+            {"fault": "kill", "event": 383, "at": "after_commit", "skip": 1},
+            {"fault": "freeze", "event": 386, "at": "after_commit", "lasts": "1100 ms"},
+            {"fault": "leader_loss", "event": 480, "at": "before_ack", "lasts": "1200 ms",
+             "down": "killed"},
+        ]);
+        assert_eq!(json!(spec.schedule(CLUSTER, 600, KEYS)), expected);
+    }
+
+    #[test]
+    fn each_sql_error_occurs_at_both_requests_once_and_for_a_time() {
+        let spec = ChaosSpec { count: Some(300), ..seeded(1, &[StepKind::SqlError]) };
+        let variant = |step: &Step| json!([step.sql_error, step.request, step.lasts.is_some()]);
+        let steps = spec.schedule(CLUSTER, 600, KEYS);
+        let variants: BTreeSet<_> = steps.iter().map(|step| variant(step).to_string()).collect();
+        assert_eq!(variants.len(), 4 * 2 * 2, "{variants:?}");
+    }
+
+    #[test]
+    fn an_outage_lasts_as_long_as_the_schedule_says() {
+        for (outage, expected_ms) in [(None, 10_000), (Some(DurationSpec::Ms(45_000)), 45_000)] {
+            let spec = ChaosSpec { outage, ..seeded(1, &[StepKind::Outage]) };
+            let steps = spec.schedule(CLUSTER, 600, KEYS);
+            assert_eq!(steps[0].lasts, Some(DurationSpec::Ms(expected_ms)));
+        }
+    }
+
+    #[test]
+    fn duplicates_wait_until_a_key_has_repeated() {
+        let steps = seeded(1, &[StepKind::Kill, StepKind::Duplicate]).schedule(CLUSTER, 600, KEYS);
+        assert!(steps.is_sorted_by_key(|step| step.event));
+        let first = steps.iter().find(|step| step.fault == StepKind::Duplicate);
+        assert_eq!(first.map(|step| step.event), Some(KEYS + 1));
+    }
+
+    #[test]
     fn steps_are_ordered_inside_the_workload_and_some_overlap() {
         for (seed, events) in (0..40).zip([1, 20, 1000, 9_999_999].into_iter().cycle()) {
-            let steps = seeded(seed, &[]).schedule(CLUSTER, events);
+            let steps = seeded(seed, &[]).schedule(CLUSTER, events, KEYS);
             assert_eq!(steps.len(), 30);
             assert!(steps.is_sorted_by_key(|step| step.event));
             assert!(steps.iter().all(|step| (1..=events).contains(&step.event)));
@@ -141,9 +210,9 @@ mod tests {
     #[test]
     fn every_seed_covers_each_kind_and_three_commits_of_an_event() {
         for seed in 0..40 {
-            let spec = ChaosSpec { count: Some(COVERING_STEPS), ..seeded(seed, &[]) };
-            assert_eq!(kinds(&spec, CLUSTER).len(), default_kinds().len() - 1);
-            let steps = spec.schedule(CLUSTER, 600);
+            let spec = ChaosSpec { count: Some(COVERING_STEPS), ..seeded(seed, &StepKind::ALL) };
+            assert_eq!(kinds(&spec, CLUSTER).len(), StepKind::ALL.len() - 1, "all but `unload`");
+            let steps = spec.schedule(CLUSTER, 600, KEYS);
             let has_step = |kind: StepKind, at: StepFrame, skip: Option<u32>| {
                 steps.iter().any(|step| (step.fault, step.at, step.skip) == (kind, Some(at), skip))
             };
@@ -159,7 +228,7 @@ mod tests {
     #[test]
     fn only_a_lone_kafka_broker_is_never_stopped_gracefully() {
         let is_stopped = |kind, environment| {
-            let steps = seeded(1, &[kind]).schedule(environment, 600);
+            let steps = seeded(1, &[kind]).schedule(environment, 600, KEYS);
             steps.iter().any(|step| step.down == Some(ShutdownMode::Stopped))
         };
         let lone_kafka = Environment { nodes: 1, ..CLUSTER };

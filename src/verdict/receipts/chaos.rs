@@ -51,9 +51,9 @@ fn describe_trigger(step: &Step) -> String {
 fn target(spec: &ChaosSpec, step: &Step) -> String {
     if let Some(server) = step.fault.unavailable_server() {
         serialized_name(&server)
-    } else if step.fault == StepKind::Cut || step.fault.fails_request() {
+    } else if matches!(step.fault, StepKind::Cut | StepKind::Outage) || step.fault.fails_request() {
         cut::target(step.link())
-    } else if step.fault == StepKind::Unload {
+    } else if matches!(step.fault, StepKind::Unload | StepKind::Duplicate) {
         String::from("source")
     } else {
         spec.worker.clone()
@@ -88,7 +88,8 @@ fn confirm_fault(step: &Step, stages: &Stages<'_>) -> Receipt {
         StepKind::Terminate | StepKind::ScaleDown => terminate::confirm_step(stages),
         StepKind::Freeze => freeze::confirm_step(stages),
         StepKind::Stall | StepKind::DropFrame | StepKind::DelayFrame => stall::confirm_step(stages),
-        StepKind::Cut => cut::confirm_step(step, stages),
+        StepKind::Cut | StepKind::Outage => cut::confirm_step(step, stages),
+        StepKind::Duplicate => confirm_duplicate(stages),
         StepKind::BrokerRestart | StepKind::DatabaseRestart => restart::confirm_step(step, stages),
         StepKind::LeaderLoss => {
             let outage = restart::confirm_step(step, stages)?;
@@ -102,4 +103,12 @@ fn confirm_fault(step: &Step, stages: &Stages<'_>) -> Receipt {
         kind if kind.fails_request() => frame::confirm_step(step, stages),
         _ => Err(String::from(NO_EFFECT)),
     }
+}
+
+fn confirm_duplicate(stages: &Stages<'_>) -> Receipt {
+    let Some((_, FaultStage::Republished { event, position })) = stages.first() else {
+        return Err(String::from(NO_EFFECT));
+    };
+    let place = position.as_ref().map(|position| format!(" at {position}")).unwrap_or_default();
+    Ok(format!("the broker acknowledged a second copy of {event}{place}"))
 }

@@ -1,7 +1,7 @@
 //! Confirms that the proxy applied a `frame` fault's action to the frame that the scenario names.
 
 use super::kill::Kill;
-use super::{NO_EFFECT, Receipt, Stages, service_kill, stall, terminate};
+use super::{NO_EFFECT, Receipt, Stages, outage, service_kill, stall, terminate};
 use crate::checks::{format_count, format_ids};
 use crate::evidence::History;
 use crate::evidence::event::FaultStage;
@@ -66,7 +66,12 @@ pub(super) fn confirm_step(step: &Step, stages: &Stages<'_>) -> Receipt {
     };
     let error = step.frame_action().and_then(FrameAction::error_name);
     let error = error.ok_or("the step names no error")?;
-    Ok(format!("{frame} of {process} was answered with {error}"))
+    let first = format!("{frame} of {process} was answered with {error}");
+    if step.lasts.is_none() {
+        return Ok(first);
+    }
+    let lasted_ms = outage::duration_ms(stages).ok_or("the error did not end")?;
+    Ok(format!("{first}; the error lasted {lasted_ms} ms"))
 }
 
 pub(super) struct AffectedFrames {

@@ -272,6 +272,7 @@ impl<'a> TimelineBuilder<'a> {
             | FaultStage::Signalled { process, .. }
             | FaultStage::Frozen { process, .. }
             | FaultStage::Held { process, .. } => (Some(process), Vec::new()),
+            FaultStage::Republished { event, .. } => (None, vec![event.as_str()]),
             _ => (None, Vec::new()),
         };
         let lane = process.and_then(|process| self.worker_lane(process));
@@ -314,6 +315,7 @@ fn describe_stage(stage: &FaultStage) -> String {
         }
         FaultStage::Killed { process, exit, .. } => format!("{process} {}", describe_exit(*exit)),
         FaultStage::OutageEnded { lasted_ms } => format!("the outage ends after {lasted_ms} ms"),
+        FaultStage::Republished { event, .. } => format!("{event} is published again"),
         FaultStage::Signalled { process, signal: SIGTERM } => format!("{process} gets SIGTERM"),
         FaultStage::Signalled { process, signal } => format!("{process} gets signal {signal}"),
         FaultStage::Frozen { process, proof, .. } => format!("{process} is frozen: {proof}"),

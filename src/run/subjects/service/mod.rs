@@ -292,6 +292,7 @@ fn are_requests_failing(context: &UnitContext) -> bool {
     let mut outages =
         context.unit.faults.iter().filter(|fault| matches!(fault, FaultSpec::Outage(_)));
     outages.any(|fault| context.progress().is_frame_held(fault.id()))
+        || context.progress().chaos.disrupts_database()
 }
 
 /// Whether a frame asks for messages, which needs a subscription or a partition.

@@ -104,8 +104,9 @@ async fn wait_until_quiet(
 ) -> Result<QuietPeriod, EnvError> {
     // A duplicate that is processed in the background comes after all the expected writes.
     let is_rewind = |fault: &FaultSpec| matches!(fault, FaultSpec::Admin(spec) if spec.action == AdminAction::Rewind);
-    let has_duplicates =
-        !context.unit.workload.again.is_empty() || context.unit.faults.iter().any(is_rewind);
+    let has_duplicates = !context.unit.workload.again.is_empty()
+        || context.unit.faults.iter().any(is_rewind)
+        || context.progress().feed.has_sent_duplicates();
     let may_shorten = spec.settle_s.is_none() && !has_duplicates;
     let reference = references.first().filter(|_| may_shorten);
     let expected = reference.map(|history| count_writes(spec, recorded_tables(history)));

@@ -99,6 +99,10 @@ impl Subject for ProtocolWorker<'_> {
                 "{confirmed} of {planned} publishes are acknowledged"
             ));
         }
+        // A copy that arrived after the topic had drained would count as backlog.
+        if context.progress().feed.has_sent_duplicates() && !chaos::has_published(context) {
+            return PollOutcome::NotYet(String::from("the producer has not exited"));
+        }
         match unpublished_duplicate(context) {
             Some(event) => {
                 PollOutcome::NotYet(format!("the second publish of {event} is not acknowledged"))

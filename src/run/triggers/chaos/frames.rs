@@ -7,11 +7,10 @@ use super::scheduler::ProgressFrame;
 use super::step;
 use crate::evidence::event::{FaultStage, Process};
 use crate::names::event_id::{event_id, ordinal_of};
-use crate::names::{ServerKind, kind_matches};
+use crate::names::{SQL, ServerKind, kind_matches};
 use crate::proxy::{FrameInjection, ProxyAction};
 use crate::run::context::UnitContext;
-use crate::spec::chaos::{ChaosSpec, Step, StepFrame, StepKind};
-use crate::spec::frame::FrameAction;
+use crate::spec::chaos::{ChaosSpec, SqlRequest, Step, StepFrame, StepKind};
 use crate::wire::{self, Frame};
 
 /// A batch can have thousands of events; a receipt names this many.
@@ -29,8 +28,44 @@ fn classify(server: ServerKind, kind: &str) -> Option<ProgressFrame> {
 
 /// Whether the schedule must see frames of this kind before they are forwarded.
 pub(in crate::run) fn wants(spec: &ChaosSpec, server: ServerKind, kind: &str) -> bool {
-    let mut actions = spec.steps.iter().filter_map(Step::frame_action);
-    classify(server, kind).is_some() || actions.any(|action| action.fails_requests(server, kind))
+    classify(server, kind).is_some()
+        || spec.steps.iter().any(|step| fails_requests(step, server, kind))
+}
+
+/// Whether the step makes requests of this kind fail.
+fn fails_requests(step: &Step, server: ServerKind, kind: &str) -> bool {
+    let is_chosen = match (step.fault, step.request) {
+        (StepKind::SqlError, Some(SqlRequest::Commit)) => kind_matches(kind, "Commit"),
+        (StepKind::SqlError, _) => kind_matches(kind, SQL),
+        _ => true,
+    };
+    is_chosen && step.frame_action().is_some_and(|action| action.fails_requests(server, kind))
+}
+
+/// Returns the proxy's action if an active step makes this request fail.
+fn fail_request(
+    context: &UnitContext,
+    server: ServerKind,
+    frame: &Frame,
+    is_from_consumer: bool,
+) -> Option<FrameInjection> {
+    let mut state = context.progress().chaos.lock();
+    // Health checks and start-up queries keep working, if event ids tell them apart.
+    let handles_event = !frame.events.is_empty() || !state.scheduler.commits_have_ids;
+    let (id, step) = state.awaiting_request.iter().find(|(_, step)| {
+        let is_target = match step.fault {
+            StepKind::SqlError => is_from_consumer && handles_event,
+            StepKind::Refuse => is_from_consumer,
+            _ => true,
+        };
+        is_target && fails_requests(step, server, &frame.kind)
+    })?;
+    let action = step.frame_action().filter(|action| action.applies_to(frame))?;
+    let fault = id.clone();
+    if step.lasts.is_none() {
+        state.awaiting_request.remove(&fault);
+    }
+    Some(FrameInjection { fault, does: ProxyAction::from_frame_action(action, None) })
 }
 
 fn event_ordinals(context: &UnitContext, frame: &Frame) -> Vec<u32> {
@@ -59,20 +94,20 @@ pub(in crate::run) fn on_frame(
 ) -> Option<FrameInjection> {
     let spec = context.unit.chaos()?;
     let progress = context.progress();
-    let fails_request = |(_, action): &mut (String, FrameAction)| {
-        action.fails_requests(server, &frame.kind) && action.applies_to(frame)
-    };
-    if let Some((fault, action)) = progress.chaos.lock().awaiting_request.take_if(fails_request) {
-        return Some(FrameInjection { fault, does: ProxyAction::from_frame_action(action, None) });
-    }
-    let kind = classify(server, &frame.kind)?;
-    let is_target =
-        context.worker_name(process) == spec.worker && progress.exit_status(process).is_none();
+    let is_from_consumer = context.worker_name(process) == spec.worker;
+    let failure = fail_request(context, server, frame, is_from_consumer);
+    let Some(kind) = classify(server, &frame.kind) else { return failure };
+    let is_target = is_from_consumer && progress.exit_status(process).is_none();
     if !is_target || !progress.has_phase_begun(&spec.in_phase) {
-        return None;
+        return failure;
     }
     let ordinals = event_ordinals(context, frame);
     let received = progress.events_received();
+    if failure.is_some() {
+        // A refused offset commit may be the only frame that refers to its events.
+        progress.chaos.lock().scheduler.count_frame(kind, &ordinals, received);
+        return failure;
+    }
     let entry =
         progress.chaos.lock().scheduler.start_at_frame(kind, &ordinals, received, process)?;
     let (action, copies) = match (entry.step.at, entry.step.fault) {
@@ -93,7 +128,8 @@ pub(in crate::run) async fn on_held(context: &UnitContext, injection: &FrameInje
     let _ = released.wait_for(|step_ids| step_ids.contains(&injection.fault)).await;
 }
 
-/// Stores the receipt of the proxy's action, for the step that waits for it.
+/// Stores the receipt of the proxy's action, for the step that waits for it. A lasting error can
+/// fail thousands of requests, so only the first receipt is kept.
 pub(in crate::run) fn on_applied(
     context: &UnitContext,
     injection: FrameInjection,
@@ -109,5 +145,23 @@ pub(in crate::run) fn on_applied(
         }
         _ => &mut state.request_receipts,
     };
-    receipts.insert(injection.fault, receipt);
+    receipts.entry(injection.fault).or_insert(receipt);
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_sql_error_fails_either_statements_or_commits() {
+        for (request, expected) in [
+            (None, [true, false, true, false]),
+            (Some(SqlRequest::Commit), [false, true, true, false]),
+        ] {
+            let step = Step { request, ..Step::new(StepKind::SqlError, 1) };
+            let kinds = ["Execute", "Commit", "Query+Commit", "Rollback"];
+            let fails = kinds.map(|kind| fails_requests(&step, ServerKind::Postgres, kind));
+            assert_eq!(fails, expected, "{request:?}");
+        }
+    }
 }

@@ -1,5 +1,6 @@
 //! Runs a chaos schedule during a phase: paces the workload, starts steps and samples offsets.
 
+mod duplicate;
 pub(in crate::run) mod frames;
 mod scheduler;
 mod server_steps;
@@ -23,7 +24,6 @@ use crate::run::subjects::service::{self, quiescence};
 use crate::run::{feed, monitor, subjects};
 use crate::spec::chaos::{ChaosSpec, Step, StepKind};
 use crate::spec::duration::DurationSpec;
-use crate::spec::frame::FrameAction;
 use crate::wait::{self, PollOutcome};
 use crate::workers::protocol::STREAMED_WORKLOAD;
 
@@ -54,11 +54,11 @@ pub(in crate::run) struct ChaosState {
 #[derive(Debug, Default)]
 struct State {
     scheduler: StepScheduler,
-    /// The step that waits for a request that it can make fail, and the proxy's action on it.
-    awaiting_request: Option<(String, FrameAction)>,
+    /// By id: the steps that wait for a request that they can make fail.
+    awaiting_request: BTreeMap<String, Step>,
     /// By step: the receipt of the frame that triggered it.
     trigger_receipts: BTreeMap<String, FaultStage>,
-    /// By step: the receipt of the request that it made fail.
+    /// By step: the receipt of the first request that it made fail.
     request_receipts: BTreeMap<String, FaultStage>,
     added_instances: u32,
 }
@@ -74,6 +74,10 @@ impl ChaosState {
 
     pub(in crate::run) fn has_started(&self) -> bool {
         self.lock().scheduler.steps_started > 0
+    }
+
+    pub(in crate::run) fn disrupts_database(&self) -> bool {
+        self.lock().scheduler.disrupts_database()
     }
 
     fn next_instance(&self) -> u32 {
@@ -226,12 +230,12 @@ async fn drive(context: &Arc<UnitContext>, spec: &ChaosSpec) {
             let by_time = limit_by_time(spec, events, started.elapsed());
             by_time.min(limit_by_steps(spec, events, reached, next_event, last_change))
         };
-        if chaos.lock().awaiting_request.is_some() && last_nudge.elapsed() > NUDGE_INTERVAL {
+        if !chaos.lock().awaiting_request.is_empty() && last_nudge.elapsed() > NUDGE_INTERVAL {
             allowed = allowed.saturating_add(1);
             last_nudge = Instant::now();
         }
         allowed = limit.max(allowed);
-        progress.feed.allow_up_to(allowed);
+        progress.feed.allow_up_to(allowed.min(limit_by_duplicates(chaos, events, last_change)));
         // A consumer that has not caught up is for the checks to judge.
         let has_caught_up = u64::from(reached - unpublished) >= counters.confirmed;
         if has_caught_up {
@@ -278,7 +282,7 @@ fn give_up_on_stuck_producer(context: &UnitContext, spec: &ChaosSpec, idle_for: 
     let stuck = running.iter().map(|worker| &worker.process).find(|process| {
         context.role(process) == Some(Role::Producer)
             && context.reports_progress(process)
-            && progress.publish_results(process) < u64::from(progress.feed.planned_count())
+            && workload_results(context, process) < u64::from(progress.feed.planned_count())
     });
     if let Some(process) = stuck {
         let seconds = idle_for.as_secs();
@@ -290,12 +294,19 @@ fn give_up_on_stuck_producer(context: &UnitContext, spec: &ChaosSpec, idle_for: 
     }
 }
 
+/// A producer's publish results, without those of `duplicate` steps. A duplicate that has no result
+/// yet makes the count too low by one.
+fn workload_results(context: &UnitContext, producer: &Process) -> u64 {
+    let progress = context.progress();
+    progress.publish_results(producer).saturating_sub(progress.feed.duplicates_sent_to(producer))
+}
+
 /// Counts the events whose publish failed, so that the consumer will not reach them.
 fn count_failed_publishes(context: &UnitContext) -> u32 {
     let progress = context.progress();
     let mut producers = context.started_processes();
     producers.retain(|worker| context.role(&worker.process) == Some(Role::Producer));
-    let results = producers.iter().map(|producer| progress.publish_results(&producer.process));
+    let results = producers.iter().map(|producer| workload_results(context, &producer.process));
     let results = results.max().unwrap_or(0);
     let counters = progress.event_counts();
     let arrived = counters.confirmed.max(counters.received);
@@ -326,6 +337,17 @@ fn limit_by_steps(
     limit.saturating_add(
         margin.min(MAX_PRODUCER_LEAD).saturating_mul(2_u32.saturating_pow(doublings) - 1),
     )
+}
+
+/// The producer exits after its last event, so that is held back for the `duplicate` steps. A step
+/// may never start, so an idle consumer gets the event anyway.
+fn limit_by_duplicates(chaos: &ChaosState, events: u32, last_change: Instant) -> u32 {
+    let needs_producer = chaos.lock().scheduler.needs_producer();
+    if needs_producer && last_change.elapsed() < CONSUMER_IDLE_TIME {
+        events.saturating_sub(1)
+    } else {
+        u32::MAX
+    }
 }
 
 /// Whether the producers have finished. A fault may have made some of their publishes fail.

@@ -22,6 +22,7 @@ enum Resource {
     Instance(String),
     Connections(ServerRole),
     Server(ServerRole),
+    Producer,
 }
 
 #[derive(Debug, Clone)]
@@ -44,7 +45,7 @@ pub(super) struct StepScheduler {
     /// Distinct events that frames have referred to.
     identified_events: u32,
     /// Whether any commit has referred to an event. Until then every commit counts as one.
-    commits_have_ids: bool,
+    pub commits_have_ids: bool,
     anonymous_commits: u32,
     /// Distinct events that the consumer has reached.
     pub events_reached: u32,
@@ -107,7 +108,7 @@ impl StepScheduler {
     }
 
     /// Returns whether a step can start counting here; `None` for a frame that handles no event.
-    fn count_frame(
+    pub fn count_frame(
         &mut self,
         frame: ProgressFrame,
         ordinals: &[u32],
@@ -173,14 +174,15 @@ impl StepScheduler {
         let step = &self.pending[index].step;
         let instance = process.map(|process| Resource::Instance(process.worker.clone()));
         let shared = match step.fault {
-            StepKind::Cut | StepKind::Stall => Some(Resource::Connections(step.link())),
-            // Only one step at a time can wait for a request.
-            kind if kind.fails_request() => Some(Resource::Connections(ServerRole::Broker)),
+            StepKind::Cut | StepKind::Stall | StepKind::Outage => {
+                Some(Resource::Connections(step.link()))
+            }
+            kind if kind.fails_request() => Some(Resource::Connections(step.link())),
+            StepKind::Duplicate => Some(Resource::Producer),
             StepKind::Unload => Some(Resource::Server(ServerRole::Broker)),
             kind => kind.unavailable_server().map(Resource::Server),
         };
-        let mut in_use = self.active.values().flatten();
-        if in_use.any(|resource| [instance.as_ref(), shared.as_ref()].contains(&Some(resource))) {
+        if instance.iter().chain(&shared).any(|resource| self.is_in_use(resource)) {
             return None;
         }
         let instance = instance.filter(|_| needs_process(step.fault));
@@ -206,6 +208,27 @@ impl StepScheduler {
 
     pub fn is_active(&self) -> bool {
         !self.active.is_empty()
+    }
+
+    /// Whether an active step makes database requests or connections fail.
+    pub fn disrupts_database(&self) -> bool {
+        self.is_in_use(&Resource::Connections(ServerRole::Database))
+    }
+
+    /// Whether a `duplicate` step is pending or active.
+    pub fn needs_producer(&self) -> bool {
+        self.is_in_use(&Resource::Producer)
+            || self.pending.iter().any(|entry| entry.step.fault == StepKind::Duplicate)
+    }
+
+    fn is_in_use(&self, resource: &Resource) -> bool {
+        self.active.values().any(|resources| resources.contains(resource))
+    }
+
+    /// Whether the consumer has committed or acknowledged this event.
+    pub fn has_handled(&self, ordinal: u32) -> bool {
+        let handled = ProgressFrame::CommitComplete as u8 | ProgressFrame::Ack as u8;
+        self.frames_seen.get(ordinal as usize).is_some_and(|flags| flags & handled != 0)
     }
 
     /// The event of the next step for which work has to be kept. A step whose frame does not come
@@ -296,6 +319,37 @@ mod tests {
         assert_eq!(start_all(&mut scheduler), ["/freeze-1", "/broker_restart-3", "/cut-5"]);
         scheduler.finish("/freeze-1");
         assert_eq!(start_all(&mut scheduler), ["/kill-2"]);
+    }
+
+    #[test]
+    fn database_faults_take_turns_and_so_do_duplicates() {
+        let kinds = [
+            StepKind::Outage,
+            StepKind::SqlError,
+            StepKind::Refuse,
+            StepKind::Duplicate,
+            StepKind::Duplicate,
+        ];
+        let mut scheduler = scheduler(&kinds.map(|kind| Step::new(kind, 1)));
+        assert!(scheduler.needs_producer() && !scheduler.disrupts_database());
+        scheduler.advance(1, 0);
+        let next = || scheduler.start_at_time(Instant::now(), &[]);
+        let started: Vec<String> = std::iter::from_fn(next).map(|(entry, _)| entry.id).collect();
+        assert_eq!(started, ["/outage-1", "/refuse-3", "/duplicate-4"]);
+        scheduler.close();
+        assert!(scheduler.needs_producer() && scheduler.disrupts_database());
+        scheduler.finish("/duplicate-4");
+        assert!(!scheduler.needs_producer());
+    }
+
+    #[test]
+    fn an_event_is_handled_once_it_is_committed_or_acknowledged() {
+        let mut scheduler = scheduler(&[]);
+        scheduler.count_frame(ProgressFrame::Commit, &[1, 2], 9);
+        scheduler.count_frame(ProgressFrame::CommitComplete, &[2], 9);
+        scheduler.count_frame(ProgressFrame::Ack, &[3], 9);
+        let handled = [1, 2, 3, 4].map(|ordinal| scheduler.has_handled(ordinal));
+        assert_eq!(handled, [false, true, true, false]);
     }
 
     #[test]

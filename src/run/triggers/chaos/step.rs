@@ -16,7 +16,7 @@ use crate::run::context::UnitContext;
 use crate::run::subjects;
 use crate::run::subjects::service::handover;
 use crate::run::triggers::announce;
-use crate::spec::chaos::{Step, StepFrame, StepKind};
+use crate::spec::chaos::{DEFAULT_OUTAGE_S, Step, StepFrame, StepKind};
 use crate::spec::cut::{NetworkFault, ServerRole};
 use crate::wait;
 
@@ -69,7 +69,9 @@ pub(super) fn start(
 impl Drop for ActiveStep {
     fn drop(&mut self) {
         self.release_frame();
-        self.context.progress().chaos.lock().scheduler.finish(&self.id);
+        let mut state = self.context.progress().chaos.lock();
+        state.awaiting_request.remove(&self.id);
+        state.scheduler.finish(&self.id);
     }
 }
 
@@ -91,11 +93,13 @@ impl ActiveStep {
             StepKind::DropFrame | StepKind::DelayFrame => self.hold_frame(target()?).await,
             StepKind::ScaleUp => self.scale_up().await,
             StepKind::Cut => self.cut(process).await,
+            StepKind::Outage => self.cut(None).await,
+            StepKind::Duplicate => self.publish_duplicate().await,
             StepKind::BrokerRestart | StepKind::LeaderLoss => self.restart_broker().await,
             StepKind::DatabaseRestart => self.restart_database().await,
             StepKind::Unload => self.unload().await,
             StepKind::Partition => self.partition().await,
-            // Every other kind is an action of the proxy on one request.
+            // Every other kind is an action of the proxy on a request.
             _ => self.fail_request().await,
         }
     }
@@ -118,8 +122,11 @@ impl ActiveStep {
 
     /// Keeps the fault active for its duration, or until the schedule ends.
     pub async fn stay_active(&self) -> Duration {
-        let is_instant = matches!(self.step.fault, StepKind::Kill | StepKind::Terminate);
-        let default = if is_instant { Duration::ZERO } else { DEFAULT_DURATION };
+        let default = match self.step.fault {
+            StepKind::Kill | StepKind::Terminate => Duration::ZERO,
+            StepKind::Outage => Duration::from_secs(DEFAULT_OUTAGE_S),
+            _ => DEFAULT_DURATION,
+        };
         let started = Instant::now();
         tokio::select! {
             () = wait::sleep_until(started + to_duration(self.step.lasts).unwrap_or(default)) => {}
@@ -128,7 +135,7 @@ impl ActiveStep {
         started.elapsed()
     }
 
-    async fn wait_for_reaction(&self, has_reacted: impl Fn() -> bool) -> bool {
+    pub async fn wait_for_reaction(&self, has_reacted: impl Fn() -> bool) -> bool {
         let chaos = &self.context.progress().chaos;
         wait_at_most(REACTION_TIMEOUT, || has_reacted() || chaos.has_ended()).await;
         has_reacted()
@@ -285,19 +292,22 @@ impl ActiveStep {
             context.cut(ServerRole::Broker, None, NetworkFault::Refused);
             self.wait_for_reaction(|| context.traffic(ServerRole::Broker).met > disrupted).await;
         }
-        chaos.lock().awaiting_request = Some((self.id.clone(), action));
+        chaos.lock().awaiting_request.insert(self.id.clone(), self.step.clone());
         if needs_reconnect {
             context.heal(ServerRole::Broker, None);
         }
         self.release_frame();
         let receipt = || chaos.lock().request_receipts.get(&self.id).cloned();
         self.wait_for_reaction(|| receipt().is_some()).await;
-        chaos.lock().awaiting_request.take_if(|(id, _)| *id == self.id);
         let Some(receipt) = receipt() else {
             let error = action.error_name().unwrap_or_default();
             return self.record_not_injected(&format!("no request could be answered with {error}"));
         };
         self.injection().record(receipt);
+        if self.step.lasts.is_some() {
+            let lasted_ms = wait::millis(self.stay_active().await);
+            self.injection().record(FaultStage::OutageEnded { lasted_ms });
+        }
         Ok(format!("later requests reach the {}", serialized_name(&self.step.link())))
     }
 }

@@ -6,7 +6,7 @@ use super::{
     consumers, entries, entries_mut, faults, has_check, has_service, has_share_group, insert,
     items, merge, pattern_change, text,
 };
-use crate::spec::chaos::DEFAULT_STEPS;
+use crate::spec::chaos::{DEFAULT_OUTAGE_S, DEFAULT_STEPS};
 use crate::spec::duration::DurationSpec;
 use crate::suite::vocabulary::PATTERN_WITHOUT_DATABASE;
 
@@ -70,7 +70,11 @@ fn limits(spec: &Value, events: u64) -> Value {
         listed => listed as u64,
     };
     let times = items(&spec["steps"]).flat_map(|step| [&step["lasts"], &step["delay"]]);
-    let planned_s: u64 = times.chain([&spec["duration"]]).map(seconds).sum();
+    let mut planned_s: u64 = times.chain([&spec["duration"]]).map(seconds).sum();
+    if items(&spec["faults"]).any(|kind| kind == "outage") {
+        let outages = steps.div_ceil(items(&spec["faults"]).len() as u64);
+        planned_s += outages * spec.get("outage").map_or(DEFAULT_OUTAGE_S, seconds);
+    }
     // Each fault can cause a few redeliveries of the whole backlog, and retries while it lasts.
     let deliveries = (events + 1000).saturating_mul(10 + 4 * steps);
     json!({

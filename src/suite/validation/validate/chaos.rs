@@ -21,13 +21,16 @@ impl Environment {
         let group = consumer.destination.as_ref().and_then(|name| topology.destinations.get(name));
         let can_scale = group.is_none_or(|group| group.subscription != SubscriptionType::Exclusive)
             && consumer.program.as_ref().is_none_or(|program| !program.single_instance);
-        Self { broker, nodes: topology.nodes, processes: consumer.count, can_scale }
+        let has_outputs =
+            consumer.program.as_ref().is_some_and(|program| !program.outputs.is_empty());
+        Self { broker, nodes: topology.nodes, processes: consumer.count, can_scale, has_outputs }
     }
 }
 
 pub(super) fn validate(validator: &mut Validator, route: &YamlPath, spec: &ChaosSpec) {
     validator.require_phase(&route.key("in_phase"), &spec.in_phase);
     validate_schedule(validator, route, spec);
+    validate_outage(validator, &route.key("outage"), spec);
     let Some(worker) = validator.require_worker(&route.key("worker"), &spec.worker) else { return };
     if worker.role != Role::Consumer || !validator.is_started(&spec.worker) {
         let message = format!("`{}` must be a consumer that a phase starts", spec.worker);
@@ -89,6 +92,17 @@ fn validate_schedule(validator: &mut Validator, route: &YamlPath, spec: &ChaosSp
     }
 }
 
+fn validate_outage(validator: &mut Validator, route: &YamlPath, spec: &ChaosSpec) {
+    require_absolute_time(validator, route, spec.outage);
+    if spec.outage == Some(DurationSpec::Ms(0)) {
+        validator.report(Rule::OutOfBounds, route, "`outage` must be greater than zero");
+    }
+    if spec.outage.is_some() && !spec.faults.contains(&StepKind::Outage) {
+        let message = "`outage` has no effect unless `faults` lists `outage`: remove it";
+        validator.report(Rule::OutOfBounds, route, message);
+    }
+}
+
 fn validate_supported(
     validator: &mut Validator,
     route: &YamlPath,
@@ -104,6 +118,7 @@ fn validate_supported(
         }
         StepKind::Stall | StepKind::ScaleDown => "set `count: 2` (`chaos --consumers 2`)",
         StepKind::Unload => "use only Pulsar",
+        StepKind::Refuse => "use only Kafka, or list the service's `outputs` (`chaos --output`)",
         _ => "change the consumer or its subscription",
     };
     let message = format!("`{}` requires {requirement}", serialized_name(&kind));
@@ -122,7 +137,10 @@ fn validate_step_keys(validator: &mut Validator, route: &YamlPath, step: &Step) 
     let kind = step.fault;
     let name = serialized_name(&kind);
     let stops_server = kind.unavailable_server().is_some() && kind != StepKind::Partition;
-    let is_instant = kind == StepKind::Unload || kind.fails_request();
+    let is_instant = matches!(
+        kind,
+        StepKind::Unload | StepKind::ErrorResponse | StepKind::Refuse | StepKind::Duplicate
+    );
     for (key, is_unused, condition) in [
         ("skip", step.skip.is_some() && step.at.is_none(), " without `at`"),
         ("delay", step.delay.is_some() && step.at.is_some(), " with `at`"),
@@ -131,6 +149,8 @@ fn validate_step_keys(validator: &mut Validator, route: &YamlPath, step: &Step) 
         ("cut", step.cut.is_some() && kind != StepKind::Cut, ""),
         ("down", step.down.is_some() && !stops_server, ""),
         ("error", step.error.is_some() && kind != StepKind::ErrorResponse, ""),
+        ("sql_error", step.sql_error.is_some() && kind != StepKind::SqlError, ""),
+        ("request", step.request.is_some() && kind != StepKind::SqlError, ""),
     ] {
         if is_unused {
             let message = format!("`{key}` has no effect on `{name}`{condition}: remove it");
