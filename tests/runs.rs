@@ -18,6 +18,7 @@ mod runs {
     mod error_handling;
     mod example_programs;
     mod extended;
+    mod fault_space;
     mod full_disk;
     mod hostile_workers;
     mod lock_file;

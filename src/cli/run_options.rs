@@ -42,8 +42,8 @@ pub struct ExecutionArguments {
 
 #[derive(Debug, Args)]
 pub(super) struct Verbosity {
-    /// Print a line for every build, server, unit, phase and fault. By default, piped progress has
-    /// one line per finished cell.
+    /// Print a line for every build, server, unit, phase and fault. `try` also prints the details
+    /// of every cell.
     #[arg(long, conflicts_with = "quiet")]
     pub(super) verbose: bool,
 }

@@ -119,12 +119,13 @@ fn unreported_publishes<'a>(unit: &Unit, history: &'a History) -> Vec<(&'a Proce
         }
         _ => None,
     });
+    let redriving = redriving_producer(history);
     let unreported = finished.filter_map(|process| {
         let (_, producer) = unit.workers.iter().find(|(name, spec)| {
             process.belongs_to(name) && spec.role == Role::Producer && spec.program.is_none()
         })?;
         // A restarted producer in a chaos unit publishes only the unconfirmed events.
-        if unit.chaos().is_some() && process.incarnation != 1 {
+        if unit.chaos().is_some() && process.incarnation != 1 || Some(process) == redriving {
             return None;
         }
         let share = producer.publishes.as_ref();
@@ -143,6 +144,15 @@ fn unreported_publishes<'a>(unit: &Unit, history: &'a History) -> Vec<(&'a Proce
         Some((process, format!("it finished without a publish result for {}", planned.event)))
     });
     unreported.collect()
+}
+
+/// The producer that the runner started for a service's dead letters, and checked itself.
+fn redriving_producer(history: &History) -> Option<&Process> {
+    let is_before_redrive = |event: &&Event| !matches!(event, Event::Redriven { .. });
+    history.global_events().skip_while(is_before_redrive).find_map(|event| match event {
+        Event::WorkerStarted { process, role: Role::Producer, .. } => Some(process),
+        _ => None,
+    })
 }
 
 type PositionsByTopic = BTreeMap<String, Vec<LogCoordinates>>;

@@ -135,7 +135,10 @@ const TRY: &[Row] = &[
     ("relay", "--output invoices", "--output invoices --relay true"),
     ("producer", "", "--producer true"),
     ("single_instance", "", "--single-instance"),
+    ("dlq_table", "", "--dlq-table failed"),
     ("settle", "", "--settle 11"),
+    ("outage", "", "--outage 33"),
+    ("list", "", "--list"),
     ("timeout", "", "--timeout 77"),
     ("pins", "", "--pin postgres=15"),
 ];
@@ -161,6 +164,7 @@ const CHAOS: &[Row] = &[
     ("consumer_options", "", "--option fetch.min.bytes=2"),
     ("producer_options", "", "--producer-option linger.ms=3"),
     // These are shared with `try`, but also apply to the reference worker or replace it.
+    ("outage", "", "--outage 33"),
     ("command", "", "-- true"),
     ("broker", "", "--broker pulsar"),
     ("workers", "", "--workers python"),

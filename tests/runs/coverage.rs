@@ -119,5 +119,6 @@ fn the_fault_kinds_beyond_core_are_confirmed_in_passing_cells() {
 fn every_other_implemented_fault_kind_is_confirmed_in_a_passing_core_cell() {
     let mut covered = confirmed_kinds(&CORE_CELLS);
     covered.extend(BEYOND_CORE.map(|(kind, _)| kind.to_owned()));
+    covered.extend(super::fault_space::SERVICE_FAULT_KINDS.map(str::to_owned));
     assert_eq!(covered, implemented_fault_kinds(), "add a scenario to BEYOND_CORE");
 }

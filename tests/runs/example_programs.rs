@@ -65,7 +65,7 @@ fn try_judges_a_service_with_text_uuid_or_integer_ids() {
         let (exit_code, printed) =
             try_payments_service("fixtures/programs/payments/payments.js", id_format);
         assert_eq!(exit_code, 0, "{printed}");
-        assert!(printed.contains(" s: 11 passed\n"), "{printed}");
+        assert!(printed.contains("commit-fails, ") && !printed.contains("Skipped"), "{printed}");
         assert!(!printed.contains("the SQL has no event id"), "{printed}");
     }
     let (exit_code, printed) =

@@ -37,11 +37,16 @@ pub(super) async fn republish_dead_letters(
     }
 
     let ordinals = events.iter().filter_map(|event| ordinal_of(event)).collect();
-    context.recorder.record(Event::Redriven { events });
+    let count_publishes = || events.iter().map(|event| context.progress().confirmations(event));
+    let publishes_before: Vec<_> = count_publishes().collect();
+    context.recorder.record(Event::Redriven { events: events.clone() });
     let spec = WorkerSpec { publishes: Some(WorkloadSubset::Events(ordinals)), ..spec.clone() };
     let process = Process { worker: name.clone(), incarnation: context.next_incarnation(name, 1) };
     subjects::of_worker(context, name).start_process(name, &spec, process.clone()).await?;
     context.wait_for_exit(&process, context.deadline().at()).await?;
+    if count_publishes().zip(publishes_before).any(|(after, before)| after == before) {
+        return Err(EnvError::new("redrive", "the broker did not acknowledge every dead letter"));
+    }
     context.deadline.note_progress();
     context.progress().supervisor.note_progress();
     for (destination, group) in &context.names.destinations {

@@ -1,0 +1,57 @@
+//! Runs the scenarios of `try` for errors, outages and ownership. `ci/faults` runs them all, with a
+//! faulty and a correct program for each.
+
+use serde_json::{Value, json};
+
+use super::try_and_chaos::{expect_cell, run_and_verify};
+
+/// The fault kinds that need a service, and that these tests confirm in a passing cell.
+pub(super) const SERVICE_FAULT_KINDS: [&str; 2] = ["outage", "handover"];
+
+fn try_program(options: &str, program: &str, exit_code: i32) -> Vec<Value> {
+    let directory = "fixtures/services/faults";
+    let message = r#"{"id":"{event}","customer":"{key}","cents":{amount},"version":{integer}}"#;
+    let service = format!("--schema {directory}/schema.sql --message {message}");
+    let command = format!("python3 -B {directory}/{program}");
+    run_and_verify(
+        &format!("try {options} --outage 2 --settle 1 {service} -- {command}"),
+        exit_code,
+    )
+}
+
+fn state_observation(cell: &Value) -> &str {
+    let findings = cell["findings"].as_array().expect("findings");
+    let state = findings.iter().find(|finding| finding["check"] == "state").expect("state");
+    state["observed"].as_str().expect("an observation")
+}
+
+#[test]
+#[ignore = "starts containers; ci/test runs it"]
+fn a_service_that_dead_letters_passes_after_a_redrive() {
+    let only = "commit-fails,keeps-failing,ack-refused,replay,rebalance,failing-then-sigterm";
+    let options = format!("--broker kafka --dlq {{topic}}-dlq --only {only}");
+    let cells = try_program(&options, "policies.py dlq-topic fixed", 0);
+    let [outage, handover] = SERVICE_FAULT_KINDS;
+    expect_cell(&cells, "try/commit-fails", "pass", &["frame"]);
+    expect_cell(&cells, "try/ack-refused", "pass", &["frame"]);
+    expect_cell(&cells, "try/replay", "pass", &["admin"]);
+    expect_cell(&cells, "try/rebalance-and-back", "pass", &[handover, handover]);
+    expect_cell(&cells, "try/failing-then-sigterm", "pass", &[outage]);
+    let dead_lettered = expect_cell(&cells, "try/keeps-failing", "pass", &[outage]);
+    assert!(
+        state_observation(dead_lettered).contains("e-0002 went to the DLQ"),
+        "{dead_lettered:#}"
+    );
+}
+
+/// A shared subscription promises no order, so only the order of the commits makes this a failure.
+#[test]
+#[ignore = "starts containers; ci/test runs it"]
+fn a_stale_cache_fails_only_when_the_work_returns() {
+    let options = "--broker pulsar --only rebalance-and-back,killed-after-commit";
+    let cells = try_program(options, "ownership.py cache buggy", 1);
+    expect_cell(&cells, "try/killed-after-commit", "pass", &["frame"]);
+    let stale = expect_cell(&cells, "try/rebalance-and-back", "fail", &["handover", "handover"]);
+    assert!(state_observation(stale).contains("off by the amount of e-0006"), "{stale:#}");
+    assert_eq!(stale["marks"]["doubled"], json!([]));
+}
