@@ -125,6 +125,8 @@ pub enum Event {
     Subscribed { process: Process },
     /// A Kafka coordinator admitted a program to its group.
     Joined { process: Process },
+    /// A program chose a Pulsar subscription type that keeps the order of each key.
+    OrderedSubscription { process: Process, is_exclusive: bool },
     /// Even without faults, the programs of this destination acknowledge nothing. They keep their
     /// offsets elsewhere, or read without a group.
     SelfManaged { destination: String },

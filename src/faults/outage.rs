@@ -144,7 +144,7 @@ mod tests {
 
     async fn calls(action: &str, then: Option<&str>) -> Vec<String> {
         let at = json!({"worker": "consumer", "frame": {"postgres": "Sql"}, "which": {"event": 1}});
-        let spec = json!({"id": "f", "at": at, "action": action, "lasts": {"ms": 1}, "then": then});
+        let spec = json!({"id": "f", "at": at, "action": action, "lasts": "1 ms", "then": then});
         let spec: OutageSpec = serde_json::from_value(spec).expect("a fault");
         let unit = FakeUnit::new(&[], &[]);
         let process = paused(Failpoint::Received, "e-0001").process;

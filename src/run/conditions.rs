@@ -7,6 +7,7 @@ use super::waiting::{self, backlog_is_empty, has_exited};
 use super::{outbox, subjects};
 use crate::env::EnvError;
 use crate::names::{Role, TopicRole};
+use crate::spec::FaultSpec;
 use crate::suite::model::PhaseEndCondition;
 use crate::suite::outbox::applications;
 use crate::wait::{self, PollOutcome};
@@ -50,7 +51,7 @@ async fn evaluate(
                 format!("{elapsed} of {ms} ms have passed")
             })
         }
-        PhaseEndCondition::FaultsDone => faults_done(context),
+        PhaseEndCondition::FaultsDone => faults_done_or_drained(context).await,
         PhaseEndCondition::Triggered(fault) => {
             PollOutcome::when(context.progress().is_triggered(fault), || {
                 format!("{fault} has not been triggered")
@@ -84,6 +85,22 @@ fn faults_done(context: &UnitContext) -> PollOutcome<()> {
     PollOutcome::when(pending.is_empty(), || {
         format!("faults still pending: {}", pending.join(", "))
     })
+}
+
+/// A slow service can seem idle before the ACK that triggers a fault, so it must also be drained.
+async fn faults_done_or_drained(context: &UnitContext) -> PollOutcome<()> {
+    let progress = context.progress();
+    let is_untriggered = |fault: &FaultSpec| {
+        let worker = fault.triggering_worker();
+        worker.is_some_and(|worker| context.was_started(worker))
+            && !progress.is_triggered(fault.id())
+    };
+    match faults_done(context) {
+        PollOutcome::Done(()) if context.unit.faults.iter().any(is_untriggered) => {
+            acknowledged(context, TopicRole::Source).await
+        }
+        outcome => outcome,
+    }
 }
 
 async fn dlq_publish_failed(context: &UnitContext) -> PollOutcome<()> {

@@ -51,7 +51,7 @@ pub enum AdminAction {
     DeleteRecords,
     /// Pulsar: make the topic reject all further writes.
     TerminateTopic,
-    /// Reset every consumer group or subscription to the start of the topic, so that it is replayed.
+    /// Reset every consumer group or subscription to the start of the topic, to replay it.
     /// Stop the consumers first.
     Rewind,
 }

@@ -41,8 +41,8 @@ pub(crate) enum Interruption {
     /// Send SIGTERM after the first failure. The outage ends when the process has exited, or after
     /// `lasts`. The process is then restarted.
     Terminate,
-    /// Send SIGKILL as soon as the broker shows the failing event as acknowledged, or after `lasts`.
-    /// The process is then restarted.
+    /// Send SIGKILL as soon as the broker shows the failing event as acknowledged, or after
+    /// `lasts`. The process is then restarted.
     Kill,
     /// Start a second instance, whose requests succeed. The outage ends `lasts` after it has joined
     /// the Kafka group or taken over the Pulsar subscription.

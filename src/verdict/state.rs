@@ -4,12 +4,13 @@ use std::borrow::Cow;
 
 use super::{Counts, EventAnomalies, SourcedCount};
 use crate::checks::state::EventAttribution;
+use crate::checks::state::order::breaks_key_order;
 use crate::checks::{AlwaysOn, Finding};
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::evidence::source::HistorySource;
 use crate::names::setting_names::SettingNames;
-use crate::names::{EvidenceSource, Role};
+use crate::names::{BrokerKind, EvidenceSource, Role};
 use crate::plan::{Unit, UnitKind};
 use crate::suite::model::SubscriptionType;
 
@@ -44,9 +45,25 @@ pub(super) fn compare(
     };
     let references = [first.as_ref(), second.as_ref()];
     let (comparison, attribution) =
-        spec.compare(history, references, guarantees_order(unit), setting_names);
+        spec.compare(history, references, is_order_binding(unit, history), setting_names);
     *findings.iter_mut().find(|finding| finding.check == "state")? = comparison;
     Some(attribution)
+}
+
+/// Whether the broker's freedom to reorder cannot excuse a difference: it has none, or the service
+/// itself let an event overtake an earlier one of the same key.
+pub(crate) fn is_order_binding(unit: &Unit, history: &History) -> bool {
+    let keeps_key_order = match unit.broker {
+        BrokerKind::Kafka => {
+            let mut destinations = unit.topology.destinations.values();
+            destinations.all(|destination| destination.subscription != SubscriptionType::ShareGroup)
+        }
+        BrokerKind::Pulsar => {
+            history.events().any(|event| matches!(event, Event::OrderedSubscription { .. }))
+        }
+    };
+    // Under chaos, a late publish or a failover can also reorder a key.
+    guarantees_order(unit) || keeps_key_order && unit.chaos().is_none() && breaks_key_order(history)
 }
 
 /// Whether the broker delivers all events of the unit in the order of their publishes.

@@ -79,6 +79,26 @@ mod tests {
     }
 
     #[test]
+    fn truncated_and_corrupted_requests_cause_no_panic() {
+        // An OffsetCommit request, version 2, for partition 0 of the topic `t`.
+        let header = b"\0\0\0\x34\0\x08\0\x02\0\0\0\x01\0\0\0\x01g\0\0\0\x01\0\x01m";
+        let topics = b"\0\0\0\x01\0\x01t\0\0\0\x01";
+        let bytes = [&header[..], &[0; 8], topics, &[0; 14]].concat();
+        let kind = String::from("OffsetCommitRequest");
+        let commit = Frame { kind, id: None, events: Vec::new(), bytes };
+        for request in [commit, command("Send", 6, &[(1, 3), (2, 0)])] {
+            assert!(Refusal::of(&request).is_some(), "{}", request.kind);
+            for index in 0..request.bytes.len() {
+                let mut damaged = request.clone();
+                damaged.bytes[index] ^= 0xff;
+                let _ = Refusal::of(&damaged);
+                damaged.bytes.truncate(index);
+                assert!(Refusal::of(&damaged).is_none(), "{} cut at {index}", request.kind);
+            }
+        }
+    }
+
+    #[test]
     fn a_pulsar_producer_is_closed_and_cannot_reopen() {
         let send = |producer| command("Send", 6, &[(1, producer), (2, 0)]);
         let Some(Refusal::CloseProducer(closed)) = Refusal::of(&send(3)) else { panic!("refused") };

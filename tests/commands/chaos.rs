@@ -67,7 +67,7 @@ fn the_opt_in_faults_are_listed_where_they_apply() {
         ("--broker kafka", "sql_error outage refuse duplicate"),
         ("--broker kafka --poison-events 2", "sql_error outage duplicate"),
         ("--broker kafka --workers java", "sql_error outage refuse"),
-        ("--broker kafka --option inbox_keep_ms=500", "sql_error outage refuse"),
+        ("--broker kafka --option inbox_keep_ms=900000", "sql_error outage refuse"),
         ("--broker kafka --pattern announce-without-effect", "refuse duplicate"),
     ] {
         let printed = chaos(dir.path(), &format!("--print {line}"));

@@ -74,7 +74,7 @@ pub const CONFINED_LIBRARIES: &[(&str, &[&str])] = &[
     ("granit_parser", &["src/suite/loading/expand/"]),
     ("annotate_snippets", &["src/suite/", "src/workers/manifest"]),
     ("quick_junit", &["src/reports/junit.rs"]),
-    ("indicatif", &["src/reports/progress.rs"]),
+    ("indicatif", &["src/reports/progress.rs", "src/reports/progress/tests.rs"]),
     ("maud", &["src/reports/html/"]),
     ("sqlx", &["src/effects/postgres/"]),
     ("testcontainers", &["src/containers/"]),

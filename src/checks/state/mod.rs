@@ -6,7 +6,7 @@ pub(crate) mod changes;
 mod comparison;
 pub(crate) mod dead_letters;
 mod diff;
-mod order;
+pub(crate) mod order;
 pub(crate) mod pending;
 #[cfg(test)]
 mod tests;

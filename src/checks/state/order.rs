@@ -1,5 +1,7 @@
 //! Decides whether another delivery order could explain a difference in the final state.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use super::dead_letters::redriven_events;
 use crate::evidence::History;
 use crate::evidence::event::{AuditRow, ReadKind};
@@ -11,6 +13,23 @@ pub(super) fn is_same_order(histories: [&History; 3], is_promised: bool) -> bool
     // A redriven event comes after all others.
     redriven_events(histories[0]).is_empty()
         && (is_promised || histories.into_iter().all(is_in_publish_order))
+}
+
+/// Whether the first write of some event was committed after that of a later event of its key.
+pub(crate) fn breaks_key_order(history: &History) -> bool {
+    let keys: BTreeMap<&str, &str> =
+        history.planned_events().map(|event| (event.event.as_str(), event.key.as_str())).collect();
+    let written = history
+        .audit_rows(ReadKind::Final)
+        .filter_map(|row| Some((*keys.get(row.event.as_str())?, ordinal_of(&row.event)?)));
+    is_overtaken_within_key(written)
+}
+
+fn is_overtaken_within_key<'a>(writes: impl Iterator<Item = (&'a str, u32)>) -> bool {
+    let mut written = BTreeSet::new();
+    let mut latest_by_key = BTreeMap::new();
+    let mut first_writes = writes.filter(|(_, ordinal)| written.insert(*ordinal));
+    first_writes.any(|(key, ordinal)| latest_by_key.insert(key, ordinal) > Some(ordinal))
 }
 
 /// Whether the commits show that no event overtook another. A transaction that names no event could
@@ -46,7 +65,14 @@ fn is_ascending(transactions: impl Iterator<Item = Vec<u32>>) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::is_ascending;
+    use super::*;
+
+    #[test]
+    fn only_a_first_write_after_a_later_event_of_the_key_is_overtaken() {
+        let is_overtaken = |writes: &[(&str, u32)]| is_overtaken_within_key(writes.iter().copied());
+        assert!(!is_overtaken(&[("b", 2), ("a", 1), ("a", 3), ("a", 1)]));
+        assert!(is_overtaken(&[("a", 3), ("b", 2), ("a", 1)]));
+    }
 
     #[test]
     fn only_commits_that_name_their_events_in_order_are_ordered() {

@@ -92,8 +92,7 @@ pub(crate) struct ServiceOptions {
     /// Count background work as finished after this long without a write [default: 6].
     #[arg(long, value_name = "SECONDS")]
     settle: Option<NonZeroU16>,
-    /// Keep the database failing or unreachable this long, to outlast the service's retries
-    /// [default: 10].
+    /// Let each outage last this long, to outlast the service's retries [default: 10].
     #[arg(long, value_name = "SECONDS")]
     pub(crate) outage: Option<NonZeroU16>,
     /// Allow this long for each scenario, including start-up [default: 180].

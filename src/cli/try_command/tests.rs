@@ -37,12 +37,13 @@ fn every_service_option_reaches_the_plan() {
         let json = serde_json::to_string(&plan).expect("JSON");
         expected.split_whitespace().for_each(|part| assert!(json.contains(part), "{part}"));
         let skipped = plan.cells.iter().filter(|cell| cell.unsupported.is_some());
-        let with_second_instance = ["ack-timeout", "rebalance-and-back", "failing-then-rebalance"];
+        let with_second_instance =
+            ["ack-timeout", "rebalance-and-back", "slow-commit", "failing-then-rebalance"];
         let skipped: Vec<&str> = skipped.map(|cell| &cell.scenario["try/".len()..]).collect();
         assert_eq!(skipped, with_second_instance);
-        // Two fault-free runs and a control, with and without the poison message.
-        let cells = if broker == BrokerKind::Kafka { 21 } else { 20 };
-        assert_eq!((plan.cells.len(), plan.units.len()), (cells, cells - 1 + 6));
+        // The plain, partitioned and poisoned workloads have two fault-free runs and a control.
+        let subjects = 39 - with_second_instance.len();
+        assert_eq!((plan.cells.len(), plan.units.len()), (39, subjects + 3 * 3));
     }
 }
 

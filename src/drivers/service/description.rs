@@ -26,7 +26,7 @@ pub(crate) struct Service {
     /// Whether every message has an id placeholder, so that there can be any number of events.
     pub is_template: bool,
     pub deadline_s: u32,
-    /// How long the database stays unavailable in the scenarios of `try`.
+    /// How long requests keep failing in an outage.
     pub outage_s: u16,
     /// The environment variables from which the suite reads its secrets.
     pub secrets: Vec<String>,

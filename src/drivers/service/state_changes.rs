@@ -7,7 +7,7 @@ use crate::evidence::source::HistorySource;
 use crate::plan::{Cell, Plan};
 use crate::reports::service::ChangesByCell;
 use crate::saved;
-use crate::verdict::state::guarantees_order;
+use crate::verdict::state::is_order_binding;
 
 /// Leaves out a cell whose histories cannot be read. Its verdict reports that.
 pub(crate) fn read(run: &FinishedRun) -> ChangesByCell {
@@ -29,5 +29,9 @@ fn read_cell(plan: &Plan, cell: &Cell, source: HistorySource<'_>) -> Option<Stat
     let history = source.load_whole(&unit.id)?.ok()?;
     let first = source.load_whole(first_id)?.ok()?;
     let second = source.load_whole(second_id)?.ok()?;
-    Some(check.changes(&history, [first.as_ref(), second.as_ref()], guarantees_order(unit)))
+    Some(check.changes(
+        &history,
+        [first.as_ref(), second.as_ref()],
+        is_order_binding(unit, &history),
+    ))
 }

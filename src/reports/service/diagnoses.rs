@@ -28,12 +28,12 @@ const REDELIVERY: &[&str] = &[
     "connection-lost",
     "commit-",
     "statement-",
-    "ack-refused",
     "broker-restart",
     "partitions-",
 ];
 const OLD_EVENTS: &[&str] = &["old-event", "replay"];
-const TWO_INSTANCES: &[&str] = &["ack-timeout", "rebalance-and-back", "failing-then-rebalance"];
+const TWO_INSTANCES: &[&str] =
+    &["ack-timeout", "rebalance-and-back", "slow-commit", "failing-then-rebalance"];
 const LASTING_ERRORS: &[&str] = &["read-only", "keeps-failing", "database-outage"];
 /// Scenarios that include a database error, and so also fail if errors are handled wrongly.
 const WITH_ERRORS: &[&str] = &[
@@ -155,9 +155,17 @@ pub(super) const DIAGNOSES: &[Diagnosis] = &[
     },
     Diagnosis {
         shown_by: &["output-", "producer-", "redrive-"],
+        also_explains: &["broker-restart"],
         cause: "A message counts as published before the broker has acknowledged it.",
         fix: "Wait for the result of each publish, and check it, before you acknowledge the input \
             or mark the outbox row as sent. A retry must publish again.",
+        ..LOST
+    },
+    Diagnosis {
+        shown_by: &["slow-commit"],
+        cause: "A reader assumes that rows become visible in the order of their ids or timestamps.",
+        fix: "Mark or delete each row when it is done, instead of keeping the highest id as a \
+            cursor. An earlier transaction can commit after a later one.",
         ..LOST
     },
     LOST,
@@ -183,6 +191,11 @@ pub(super) const DIAGNOSES: &[Diagnosis] = &[
         cause: "A check-then-insert race: two instances both find that the event is new.",
         fix: "Let a unique constraint on the event id decide, instead of a SELECT: insert the id \
             first, in the same transaction, and skip the writes if it is already there.",
+        ..DUPLICATED
+    },
+    Diagnosis {
+        shown_by: &["ack-refused"],
+        cause: "A failed ACK, or the rebalance after it, makes the service repeat finished work.",
         ..DUPLICATED
     },
     Diagnosis {

@@ -37,7 +37,13 @@ impl ServiceReport<'_> {
         page.field("Also in", &scenario_names(&other_cells), MAX_LIST_LINES);
         page.field("Likely cause", diagnosis.cause, UNLIMITED);
         page.field("Usual fix", diagnosis.fix, UNLIMITED);
-        for hint in [ignore_hint(group), self.dlq_hint(group), self.settle_hint(simplest)] {
+        let hints = [
+            ignore_hint(group),
+            self.dlq_hint(group),
+            self.redrive_hint(simplest),
+            self.settle_hint(simplest),
+        ];
+        for hint in hints {
             page.field("Hint", &hint.unwrap_or_default(), UNLIMITED);
         }
         self.write_rerun(page, cell);
@@ -59,6 +65,17 @@ impl ServiceReport<'_> {
         }
         let hint = "If the service sends such events to a DLQ, pass `--dlq TOPIC`.";
         group.diagnosis.follows_errors.then(|| hint.to_owned())
+    }
+
+    fn redrive_hint(&self, failure: &Failure<'_>) -> Option<String> {
+        let dead_lettered = &self.changes.get(&failure.cell.id)?.dead_lettered;
+        (!dead_lettered.is_empty()).then(|| {
+            format!(
+                "{} went to the DLQ, but a redrive did not give the right state. Roll back all \
+                 writes of an event, including its inbox row, before you dead-letter it.",
+                format_ids(dead_lettered)
+            )
+        })
     }
 
     fn settle_hint(&self, failure: &Failure<'_>) -> Option<String> {

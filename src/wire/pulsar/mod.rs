@@ -258,6 +258,25 @@ fn named_resources(command_type: u64, body: &[Field<'_>]) -> Vec<Resource> {
     }
 }
 
+/// A subscription whose type keeps the order of each key.
+#[cfg(feature = "servers")]
+pub(crate) struct OrderedSubscription {
+    pub name: String,
+    /// Whether the broker refuses a second consumer.
+    pub is_exclusive: bool,
+}
+
+/// Returns `None` unless the request is a `Subscribe` with such a type.
+#[cfg(feature = "servers")]
+pub(crate) fn ordered_subscription(request: &[u8]) -> Option<OrderedSubscription> {
+    const EXCLUSIVE: u64 = 0;
+    const SHARED: u64 = 1;
+    let (SUBSCRIBE, body, _) = parse_command(request)? else { return None };
+    let name = bytes_fields(&body, 2).last().map(lossy_string)?;
+    let subscription_type = varint_field(&body, 3).filter(|number| *number != SHARED)?;
+    Some(OrderedSubscription { name, is_exclusive: subscription_type == EXCLUSIVE })
+}
+
 fn insert_bounded<K: Ord, V>(map: &mut BTreeMap<K, V>, key: K, value: V) {
     map.insert(key, value);
     if map.len() > PENDING_MAX {

@@ -22,6 +22,24 @@ pub(super) const FAULT_ID: &str = "fault";
 /// auto-commit interval of 5 s.
 pub(super) const HANG_DURATION: DurationSpec = DurationSpec::Ms(7000);
 
+/// One of an event's statements or commits.
+pub(super) struct Step {
+    pub nth: u32,
+    /// Makes a scenario's id unique.
+    pub suffix: String,
+    /// Names it in a title.
+    pub name: String,
+}
+
+/// The first `limit` of `count` steps. They are numbered only if there are several.
+pub(super) fn steps(noun: &str, count: u32, limit: u32) -> Vec<Step> {
+    let step = |nth| match count {
+        1 => Step { nth, suffix: String::new(), name: noun.to_owned() },
+        _ => Step { nth, suffix: format!("-{nth}"), name: format!("{noun} {nth} of {count}") },
+    };
+    (1..=count.min(limit)).map(step).collect()
+}
+
 impl Scenarios<'_> {
     pub(super) fn with_fault(&self, id: &str, title: &str, fault: FaultSpec) -> Scenario {
         Scenario { faults: vec![fault], ..self.without_fault(id, title) }
@@ -109,6 +127,10 @@ impl Scenarios<'_> {
     pub(super) fn producer_of(&self, events: impl IntoIterator<Item = u32>) -> WorkerSpec {
         let publishes = Some(WorkloadSubset::Events(events.into_iter().collect()));
         WorkerSpec { publishes, ..self.service.producer_worker() }
+    }
+
+    pub(super) fn outage_duration(&self) -> DurationSpec {
+        DurationSpec::Ms(u64::from(self.service.outage_s) * 1000)
     }
 
     pub(super) fn is_kafka(&self) -> bool {

@@ -1,6 +1,6 @@
 //! Scenarios at the service's statements and commits: crashes, errors, outages, and both at once.
 
-use super::builders::{HANG_DURATION, frame_fault, kill_while_hanging, outage};
+use super::builders::{HANG_DURATION, Step, frame_fault, kill_while_hanging, outage, steps};
 use super::{Planned, Scenarios};
 use crate::drivers::generated::scenario::Scenario;
 use crate::names::{SQL, STATEMENT};
@@ -15,24 +15,6 @@ pub(super) const MAX_COMMITS: u32 = 8;
 pub(super) const MAX_STATEMENTS: u32 = 8;
 /// How long a statement keeps failing after SIGTERM, if the process does not exit.
 const SHUTDOWN_DURATION: DurationSpec = DurationSpec::Ms(5000);
-
-/// One of an event's statements or commits.
-struct Step {
-    nth: u32,
-    /// Makes a scenario's id unique.
-    suffix: String,
-    /// Names it in a title.
-    name: String,
-}
-
-/// The first `limit` of `count` steps. They are numbered only if there are several.
-fn steps(noun: &str, count: u32, limit: u32) -> Vec<Step> {
-    let step = |nth| match count {
-        1 => Step { nth, suffix: String::new(), name: noun.to_owned() },
-        _ => Step { nth, suffix: format!("-{nth}"), name: format!("{noun} {nth} of {count}") },
-    };
-    (1..=count.min(limit)).map(step).collect()
-}
 
 impl Scenarios<'_> {
     pub(super) fn database_crashes(&self) -> Planned {
@@ -96,7 +78,7 @@ impl Scenarios<'_> {
 
     fn lasting_errors(&self) -> [Scenario; 3] {
         let seconds = self.service.outage_s;
-        let lasts = DurationSpec::Ms(u64::from(seconds) * 1000);
+        let lasts = self.outage_duration();
         let from_target = |action| {
             let trigger = self.at_first(SQL, self.service.target_event());
             FaultSpec::Outage(outage(trigger, action, lasts))
@@ -139,7 +121,7 @@ impl Scenarios<'_> {
         Ok(scenarios)
     }
 
-    fn commits(&self) -> Vec<Step> {
+    pub(super) fn commits(&self) -> Vec<Step> {
         steps("COMMIT", self.traffic.commits, MAX_COMMITS)
     }
 

@@ -39,6 +39,7 @@ impl Scenarios<'_> {
             ("a new group", self.new_group()),
             ("a second instance", self.second_instance()),
             ("several partitions", self.several_partitions()),
+            ("instances that work side by side", self.concurrent_instances()),
             ("interrupted retries", self.interrupted_retries()),
             ("a failing DLQ", self.dlq_faults()),
             ("published messages", self.output_faults()),

@@ -1,6 +1,6 @@
 //! Scenarios in which a service has several partitions, or its work moves between instances.
 
-use super::builders::{at_database, frame_fault};
+use super::builders::{Step, at_database, frame_fault};
 use super::{Planned, Scenarios, require};
 use crate::drivers::generated::scenario::{CONSUMER, FLOW, PRODUCER, Scenario, phase};
 use crate::names::{SQL, TopicRole};
@@ -18,6 +18,8 @@ const PARTITIONS: u32 = 3;
 const KEYS_THAT_SPREAD: usize = 5;
 /// Longer than the 3 s between the heartbeats that tell a Kafka consumer of a rebalance.
 const REBALANCE_DURATION: DurationSpec = DurationSpec::Ms(5000);
+/// Longer than the usual polling interval of an outbox relay.
+const COMMIT_DELAY: DurationSpec = DurationSpec::Ms(5000);
 
 impl Scenarios<'_> {
     pub(super) fn second_instance(&self) -> Planned {
@@ -91,6 +93,25 @@ impl Scenarios<'_> {
         }
         require(!scenarios.is_empty(), "no commit or ACK was seen")?;
         Ok(scenarios.into_iter().map(partitioned).collect())
+    }
+
+    /// The other instance overtakes the first event's transaction, so rows become visible in
+    /// another order than that of their ids and timestamps.
+    pub(super) fn concurrent_instances(&self) -> Planned {
+        self.require_database()?;
+        self.can_partition()?;
+        require(!self.traffic.is_exclusive, "the subscription is exclusive")?;
+        let mut scenarios = Vec::new();
+        for Step { nth, suffix, name } in self.commits() {
+            let id = format!("slow-commit{suffix}");
+            let title = format!("Two instances share the partitions, and {name} of one is slow");
+            let delay =
+                frame_fault(self.at_nth("Commit", 1, nth), FrameAction::Delay(COMMIT_DELAY));
+            let mut scenario = self.with_two_instances(self.with_fault(&id, &title, delay));
+            scenario.workers.entry(CONSUMER).and_modify(|consumer| consumer.count = 2);
+            scenarios.push(partitioned(scenario));
+        }
+        Ok(scenarios)
     }
 
     /// An ACK that covers unprocessed records if the service acknowledges its whole poll early. One

@@ -1,7 +1,7 @@
 //! Scenarios at the messages that a service publishes: dead letters, output, and those of its own
 //! producer and redriver.
 
-use super::builders::{FAULT_ID, HANG_DURATION, frame_fault, kill_while_hanging, withhold};
+use super::builders::{FAULT_ID, HANG_DURATION, frame_fault, kill_while_hanging, outage, withhold};
 use super::{Planned, Scenarios, require};
 use crate::drivers::generated::scenario::{
     CONSUMER, FLOW, PRODUCER, Scenario, failing_consumer, phase, worker,
@@ -9,7 +9,7 @@ use crate::drivers::generated::scenario::{
 use crate::drivers::service::description::RELAY;
 use crate::names::{BrokerKind, Role};
 use crate::spec::FaultSpec;
-use crate::spec::frame::{FrameAction, FrameSelector};
+use crate::spec::frame::{FrameAction, FrameSelector, FrameTrigger};
 use crate::spec::withhold::WithheldResource;
 use crate::suite::handler::{EventSelector, HandlerAction};
 use crate::suite::model::{PhaseEndCondition, ResourcePresence, WorkerSpec};
@@ -54,6 +54,12 @@ impl Scenarios<'_> {
         let refusal = self.refuse_publish(publisher, self.service.target_event());
         let title = format!("A publish of the {publisher} is refused");
         scenarios.push(self.with_fault("output-refused", &title, refusal));
+        let first_refused = self.at_publish(publisher, self.service.target_event());
+        let refusals =
+            FaultSpec::Outage(outage(first_refused, FrameAction::Refuse, self.outage_duration()));
+        let title =
+            format!("Publishes of the {publisher} are refused for {} s", self.service.outage_s);
+        scenarios.push(self.with_fault("output-outage", &title, refusals));
         Ok(scenarios)
     }
 
@@ -107,9 +113,12 @@ impl Scenarios<'_> {
     }
 
     fn refuse_publish(&self, publisher: &str, event: u32) -> FaultSpec {
+        frame_fault(self.at_publish(publisher, event), FrameAction::Refuse)
+    }
+
+    fn at_publish(&self, publisher: &str, event: u32) -> FrameTrigger {
         let [request, _] = self.publish_frames();
-        let trigger = self.at_broker(publisher, request, FrameSelector::Event(event));
-        frame_fault(trigger, FrameAction::Refuse)
+        self.at_broker(publisher, request, FrameSelector::Event(event))
     }
 
     /// The request and the response.

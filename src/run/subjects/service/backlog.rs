@@ -14,15 +14,16 @@ use crate::wait::{self, PollOutcome};
 
 /// Longer than the 500 ms for which a Kafka broker usually keeps a fetch waiting.
 const FETCH_TIMEOUT: Duration = Duration::from_secs(2);
+/// How long the other instances may take after the first one has subscribed.
+const INSTANCE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Runs the producers among `workers` while no message is delivered, and removes them.
 pub(super) async fn build_up(
     context: &UnitContext,
     workers: &mut Vec<String>,
 ) -> Result<(), EnvError> {
-    let consumers = workers_in_role(context, Role::Consumer);
-    let consumers: Vec<Process> =
-        consumers.flat_map(|worker| context.running_instances(worker)).collect();
+    wait_for_all_instances(context).await;
+    let consumers = running_consumers(context);
     for consumer in &consumers {
         block_deliveries(context, consumer).await;
     }
@@ -40,6 +41,26 @@ pub(super) async fn build_up(
         context.heal(ServerRole::Broker, Some(consumer));
     }
     Ok(())
+}
+
+fn running_consumers(context: &UnitContext) -> Vec<Process> {
+    let workers = workers_in_role(context, Role::Consumer);
+    workers.flat_map(|worker| context.running_instances(worker)).collect()
+}
+
+/// Each instance must have its share of the partitions before the backlog arrives.
+async fn wait_for_all_instances(context: &UnitContext) {
+    let progress = context.progress();
+    let deadline = Instant::now() + INSTANCE_TIMEOUT;
+    let subscribed = wait::until("every instance", deadline, LOCAL_POLL_INTERVAL, || async {
+        let mut workers = workers_in_role(context, Role::Consumer);
+        let is_restarting = workers.any(|worker| progress.supervisor.is_restarting(worker));
+        let are_ready = running_consumers(context).iter().all(|process| progress.is_ready(process));
+        PollOutcome::when(are_ready && !is_restarting, String::new)
+    });
+    // An instance may stand by on purpose, as with leader election.
+    let _ = subscribed.await;
+    context.deadline.note_progress();
 }
 
 async fn block_deliveries(context: &UnitContext, consumer: &Process) {

@@ -35,6 +35,7 @@ const JOIN_REQUESTS: [&str; 4] = [
     "StreamsGroupHeartbeatRequest",
 ];
 const OFFSET_FETCH: &str = "OffsetFetchRequest";
+const SUBSCRIBE: &str = "Subscribe";
 
 /// Something that a service was seen to do.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -97,7 +98,7 @@ impl Consumption {
 /// Whether [`observe`] needs broker frames of this kind.
 pub(super) fn observes(kind: &str) -> bool {
     let is_join = JOIN_REQUESTS.contains(&kind) || JOIN_RESPONSES.contains(&kind);
-    is_join || kind == OFFSET_FETCH || kind_matches(kind, ACK)
+    is_join || [OFFSET_FETCH, SUBSCRIBE].contains(&kind) || kind_matches(kind, ACK)
 }
 
 pub(super) fn observe(context: &UnitContext, process: &Process, frame: &Frame) {
@@ -113,6 +114,7 @@ pub(super) fn observe(context: &UnitContext, process: &Process, frame: &Frame) {
             consumption.lock().applicants.insert(process.clone());
             return;
         }
+        SUBSCRIBE => return note_subscription_type(context, process, frame),
         OFFSET_FETCH => Activity::FetchesOffsets,
         kind if kind_matches(kind, ACK) => Activity::Acknowledges,
         _ if wire::changes_schema(frame) && context.progress().events_received() == 0 => {
@@ -122,6 +124,16 @@ pub(super) fn observe(context: &UnitContext, process: &Process, frame: &Frame) {
     };
     let worker = context.worker_name(process).to_owned();
     consumption.lock().activities_by_worker.entry(worker).or_default().insert(activity);
+}
+
+/// A service chooses the type itself, whatever the scenario's topology says.
+fn note_subscription_type(context: &UnitContext, process: &Process, subscribe: &Frame) {
+    let Some(subscription) = wire::pulsar::ordered_subscription(&subscribe.bytes) else { return };
+    if context.names.destinations.values().any(|name| *name == subscription.name) {
+        let process = process.clone();
+        let is_exclusive = subscription.is_exclusive;
+        context.recorder.record(Event::OrderedSubscription { process, is_exclusive });
+    }
 }
 
 /// Uses the result of the fault-free runs, because under a fault a missing ACK proves nothing.

@@ -229,7 +229,13 @@ async fn wait_for_takeover(
         let is_starting = receivers.is_empty()
             || runs_ddl && receivers.iter().all(|receiver| !standbys.contains(receiver));
         let received = |then| Ok(format!("a second instance received {event} and {then}"));
-        PollOutcome::Done(if is_blocked && is_starting && is_idle {
+        // A service that stores its own offsets may lock them as soon as it gets its partitions.
+        let mut instances = context.running_instances(context.worker_name(slow)).into_iter();
+        let has_successor =
+            instances.any(|process| process != *slow && consumption.has_joined(&process));
+        PollOutcome::Done(if is_blocked && receivers.is_empty() && has_successor && !runs_ddl {
+            Ok(String::from("a second instance joined the group and waited for a database lock"))
+        } else if is_blocked && is_starting && is_idle {
             Err(String::from("the start-up of a second instance waited for the held transaction"))
         } else if receivers.is_empty() {
             if !is_acknowledged && progress.halt_reason().is_none() {

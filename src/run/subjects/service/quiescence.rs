@@ -67,6 +67,17 @@ impl QuietPeriod {
     }
 }
 
+/// The response to the last ACK can trigger a fault after the broker has shown an empty backlog.
+fn has_active_fault(context: &UnitContext) -> bool {
+    let progress = context.progress();
+    let mut ids = context.unit.faults.iter().map(FaultSpec::id);
+    ids.any(|id| progress.is_triggered(id) && !progress.is_fault_finished(id))
+}
+
+fn is_rewind(fault: &FaultSpec) -> bool {
+    matches!(fault, FaultSpec::Admin(spec) if spec.action == AdminAction::Rewind)
+}
+
 fn count_statements(context: &UnitContext) -> u64 {
     context.progress().statements().values().sum()
 }
@@ -103,7 +114,6 @@ async fn wait_until_quiet(
     references: &[History],
 ) -> Result<QuietPeriod, EnvError> {
     // A duplicate that is processed in the background comes after all the expected writes.
-    let is_rewind = |fault: &FaultSpec| matches!(fault, FaultSpec::Admin(spec) if spec.action == AdminAction::Rewind);
     let has_duplicates = !context.unit.workload.again.is_empty()
         || context.unit.faults.iter().any(is_rewind)
         || context.progress().feed.has_sent_duplicates();
@@ -120,7 +130,7 @@ async fn wait_until_quiet(
         let is_complete = expected.as_ref() == Some(&writes);
         let required = if is_complete { SHORT_SETTLE_TIME } else { settle_time(spec) };
         let mut quiet = quiet.lock().unwrap_or_else(PoisonError::into_inner);
-        if writes != quiet.writes || find_starting(context).is_some() {
+        if writes != quiet.writes || find_starting(context).is_some() || has_active_fault(context) {
             *quiet = QuietPeriod::from_now(context, writes);
         }
         let is_over =

@@ -27,6 +27,9 @@ pub(in crate::suite) const DEFAULTED_KEYS: &[(&str, &[&str])] = &[
     ("AdminSpec", &["id"]),
     ("CutSpec", &["id"]),
     ("FrameSpec", &["id", "worker", "which"]),
+    ("FrameTrigger", &["worker", "which"]),
+    ("OutageSpec", &["id"]),
+    ("HandoverSpec", &["id", "worker"]),
     ("RestartSpec", &["id", "in_phase"]),
     ("ChaosSpec", &["id", "worker", "in_phase"]),
     ("SwapSpec", &["id", "in_phase"]),
@@ -131,14 +134,12 @@ fn complete_faults(scenario: &mut Value, events: u32) {
                 merge(spec, &worker);
                 insert(spec, "which", &json!({"event": event}));
             }
-            "outage" => {
-                if let Some(trigger) = spec.get_mut("at") {
-                    merge(trigger, &worker);
-                    insert(trigger, "which", &json!({"event": event}));
-                }
-            }
             "handover" => merge(spec, &worker),
             _ => {}
+        }
+        if let Some(trigger) = spec.get_mut("at").filter(|trigger| trigger.is_object()) {
+            merge(trigger, &worker);
+            insert(trigger, "which", &json!({"event": event}));
         }
         for pointer in ["/when", "/begins/at"] {
             let Some(trigger) = spec.pointer_mut(pointer) else { continue };
