@@ -26,12 +26,12 @@ async fn evaluate(
     started: Instant,
 ) -> PollOutcome<()> {
     match condition {
-        PhaseEndCondition::Drained => both(faults_done(context), drained(context).await),
+        PhaseEndCondition::Drained => after_faults(context, drained(context)).await,
         PhaseEndCondition::DeadLettered => dead_lettered(context).await,
         PhaseEndCondition::DeadLetterRefused => dlq_publish_failed(context).await,
-        PhaseEndCondition::Redriven => both(faults_done(context), redriven(context).await),
+        PhaseEndCondition::Redriven => after_faults(context, redriven(context)).await,
         PhaseEndCondition::Acknowledged(topic) => {
-            both(faults_done(context), acknowledged(context, *topic).await)
+            after_faults(context, acknowledged(context, *topic)).await
         }
         PhaseEndCondition::Assigned(worker) => {
             subjects::of_worker(context, worker).is_assigned(worker)
@@ -57,6 +57,17 @@ async fn evaluate(
                 format!("{fault} has not been triggered")
             })
         }
+    }
+}
+
+/// Asks the servers only when no fault is pending, because each request costs them CPU time.
+async fn after_faults(
+    context: &UnitContext,
+    condition: impl Future<Output = PollOutcome<()>>,
+) -> PollOutcome<()> {
+    match faults_done(context) {
+        PollOutcome::Done(()) => condition.await,
+        pending => pending,
     }
 }
 

@@ -162,7 +162,7 @@ impl UnitContext {
             return Duration::from_secs(1);
         }
         let is_long = self.unit.state_check().is_some() || feed::is_streamed(&self.unit);
-        Duration::from_millis(if is_long { 200 } else { 20 })
+        Duration::from_millis(if is_long { 200 } else { 100 })
     }
 
     /// Starts a background task, which is aborted when the unit ends.

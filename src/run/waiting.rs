@@ -10,6 +10,13 @@ use crate::wait::{self, PollOutcome};
 
 /// The time for a worker to send `hello`, which includes its start on a busy machine.
 const HELLO_TIMEOUT: Duration = Duration::from_secs(30);
+const LOCAL_CONDITION_INTERVAL: Duration = Duration::from_millis(20);
+
+/// Whether the runner can decide a condition without a request to a server.
+fn is_local(condition: &PhaseEndCondition) -> bool {
+    use PhaseEndCondition::{AfterMs, Assigned, Exited, FaultsDone, Triggered};
+    matches!(condition, AfterMs(_) | Assigned(_) | Exited(_) | FaultsDone | Triggered(_))
+}
 
 /// Polls until the condition is met or the unit is halted, and records the wait. At the deadline it
 /// calls `on_timeout`, and the scenario continues.
@@ -22,22 +29,23 @@ pub(super) async fn record_wait<F: Future<Output = PollOutcome<()>>>(
 ) {
     let label = format!("phase {phase}: {condition:?}");
     let started = Instant::now();
-    let outcome =
-        wait::until(&label, context.deadline.clone(), context.poll_interval(), || async {
-            if let Some(process) = context.progress().overdue_hello(HELLO_TIMEOUT) {
-                let seconds = HELLO_TIMEOUT.as_secs();
-                let detail = format!("{process} did not send `hello` within {seconds} s");
-                abort(context, Cause::RunnerError, "worker protocol", detail);
-            }
-            if let Some(reason) = context.progress().halt_reason() {
-                return PollOutcome::Done(Err(reason));
-            }
-            match poll().await {
-                PollOutcome::Done(()) => PollOutcome::Done(Ok(())),
-                PollOutcome::NotYet(observation) => PollOutcome::NotYet(observation),
-            }
-        })
-        .await;
+    let interval =
+        if is_local(condition) { LOCAL_CONDITION_INTERVAL } else { context.poll_interval() };
+    let outcome = wait::until(&label, context.deadline.clone(), interval, || async {
+        if let Some(process) = context.progress().overdue_hello(HELLO_TIMEOUT) {
+            let seconds = HELLO_TIMEOUT.as_secs();
+            let detail = format!("{process} did not send `hello` within {seconds} s");
+            abort(context, Cause::RunnerError, "worker protocol", detail);
+        }
+        if let Some(reason) = context.progress().halt_reason() {
+            return PollOutcome::Done(Err(reason));
+        }
+        match poll().await {
+            PollOutcome::Done(()) => PollOutcome::Done(Ok(())),
+            PollOutcome::NotYet(observation) => PollOutcome::NotYet(observation),
+        }
+    })
+    .await;
     let waited_us = wait::micros(started.elapsed());
     let (met, last_seen) = match outcome {
         Ok(Ok(())) => (true, String::from("met")),
