@@ -33,6 +33,12 @@ impl Unit {
         })
     }
 
+    /// Whether this is a fault-free run that other units are compared with.
+    #[cfg(feature = "servers")]
+    pub(crate) fn is_reference(&self) -> bool {
+        self.kind == UnitKind::Baseline && self.state_check().is_some()
+    }
+
     pub(crate) fn update_state_check(&mut self, change: impl Fn(&mut StateSpec)) {
         for check in &mut self.checks {
             if let CheckSpec::State(spec) = check {

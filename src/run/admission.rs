@@ -25,6 +25,9 @@ const MAX_EXTRA_BROKERS: usize = 3;
 pub(super) struct Admission {
     /// The ids of the units that have not ended.
     pending: watch::Sender<BTreeSet<String>>,
+    /// The priorities of the service units that wait only for a broker or a job slot. Locks serve
+    /// in order of arrival, so only the first of these may queue for one.
+    ready: watch::Sender<BTreeSet<usize>>,
     locks: Mutex<BTreeMap<String, Arc<RwLock<()>>>>,
     /// How many copies of a shared broker the pending units may use besides it.
     extra_brokers: AtomicUsize,
@@ -38,12 +41,21 @@ pub(super) struct AdmissionGuard<'a> {
     pub broker_copy: usize,
     admission: &'a Admission,
     unit: String,
+    priority: usize,
     exclusive: Vec<OwnedRwLockWriteGuard<()>>,
     shared: Vec<OwnedRwLockReadGuard<()>>,
 }
 
+impl AdmissionGuard<'_> {
+    /// Lets the next unit queue for a broker and a job slot.
+    pub(super) fn note_started(&self) {
+        self.admission.ready.send_if_modified(|ready| ready.remove(&self.priority));
+    }
+}
+
 impl Drop for AdmissionGuard<'_> {
     fn drop(&mut self) {
+        self.note_started();
         self.admission.pending.send_if_modified(|pending| pending.remove(&self.unit));
     }
 }
@@ -71,11 +83,18 @@ impl Admission {
         }
     }
 
-    pub(super) async fn admit(&self, unit: &Unit, out: &Path) -> AdmissionGuard<'_> {
+    /// `priority` is unique in the run, and a lower one starts earlier.
+    pub(super) async fn admit(
+        &self,
+        unit: &Unit,
+        priority: usize,
+        out: &Path,
+    ) -> AdmissionGuard<'_> {
         let mut guard = AdmissionGuard {
             broker_copy: 0,
             admission: self,
             unit: unit.id.clone(),
+            priority,
             exclusive: Vec::new(),
             shared: Vec::new(),
         };
@@ -84,14 +103,17 @@ impl Admission {
             || unit.programs().any(declares_fixed_resources);
         // Every unit takes its locks in this order, which prevents deadlocks.
         if let Some(command) = command_of(unit) {
-            let is_reference = unit.kind == UnitKind::Baseline && unit.state_check().is_some();
-            let may_have_fixed_port = is_reference && !self.without_fixed_port().contains(&command);
+            let may_have_fixed_port =
+                unit.is_reference() && !self.without_fixed_port().contains(&command);
             if runs_alone || may_have_fixed_port {
                 guard.exclusive.push(self.named_lock(command).write_owned().await);
             }
         }
         if runs_alone {
             guard.exclusive.push(self.named_lock(String::from("fixed")).write_owned().await);
+        }
+        if unit.state_check().is_some() && unit.lease == LeaseKind::Shared {
+            self.wait_for_turn(priority).await;
         }
         if needs_broker_to_itself(unit) {
             let (copy, lock) = self.claim_broker(unit, runs_alone).await;
@@ -119,6 +141,11 @@ impl Admission {
             let goes_first = |id: &String| id.contains('~') || id.starts_with("baseline@");
             let _ = self.pending.subscribe().wait_for(|ids| !ids.iter().any(goes_first)).await;
         }
+    }
+
+    async fn wait_for_turn(&self, priority: usize) {
+        self.ready.send_if_modified(|ready| ready.insert(priority));
+        let _ = self.ready.subscribe().wait_for(|ready| ready.first() == Some(&priority)).await;
     }
 
     /// Waits for the first copy of the unit's broker that no other such unit is using.

@@ -159,10 +159,14 @@ fn create_folder(path: &Path) -> Result<(), EnvError> {
         .map_err(|error| EnvError::new(format!("cannot create {}", path.display()), error))
 }
 
-/// Units with long fixed waits start first, so that none of them runs alone at the end.
+/// Units that others wait for start first, and then those with long fixed waits, so that none of
+/// them runs alone at the end.
 fn longest_first(units: &[Unit]) -> Vec<Unit> {
     let mut units = units.to_vec();
-    units.sort_by_key(|unit| std::cmp::Reverse(unit.waits.iter().map(|wait| wait.ms).sum::<u64>()));
+    units.sort_by_key(|unit| {
+        let waits_ms: u64 = unit.waits.iter().map(|wait| wait.ms).sum();
+        std::cmp::Reverse((unit.is_reference(), waits_ms))
+    });
     units
 }
 

@@ -37,10 +37,11 @@ use crate::workers::live::WorkerMessage;
 /// Runs the unit that is at `index` among the `total` units planned so far.
 pub(super) async fn run(shared: Arc<SharedState>, mut unit: Unit, index: usize, total: usize) {
     provision::assign_id_scope(&mut unit, &shared.setup.boot.run, index);
-    let admission = shared.admission.admit(&unit, &shared.setup.out).await;
+    let admission = shared.admission.admit(&unit, index, &shared.setup.out).await;
     // This comes before the job slot, so that a unit that waits for a server blocks no other unit.
     let _reservation = shared.servers.reserve(&unit).await;
     let Ok(_job_slot) = shared.job_slots.acquire().await else { return };
+    admission.note_started();
     if shared.is_cancelled() || shared.start_no_more.load(Ordering::SeqCst) {
         return;
     }

@@ -120,6 +120,8 @@ pub struct ProgramSpec {
     pub publish_timeout_s: Option<u16>,
 }
 
+pub(crate) const DEFAULT_PUBLISH_TIMEOUT_S: u16 = 70;
+
 /// A sample message. Its text fields take the same placeholders as `message`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]

@@ -13,6 +13,7 @@ use crate::suite::effective_scenario::EffectiveScenario;
 use crate::suite::handler::{HandlerAction, HandlerRule, first_rule_per_event};
 use crate::suite::lint::MAX_HANDLER_RULES;
 use crate::suite::model::{Phase, PhaseEndCondition, Topology, WorkerSpec, Workload};
+use crate::suite::program::DEFAULT_PUBLISH_TIMEOUT_S;
 use crate::suite::vocabulary::{RECORD_LOCK_SETTING, ack_timeout_option};
 
 /// A wait that a configured timer forces.
@@ -178,6 +179,12 @@ fn has_other_consumers(scenario: &EffectiveScenario, worker_name: &str) -> bool 
 fn dlq_rejection_wait(scenario: &EffectiveScenario, broker: BrokerKind) -> Option<ComputedWait> {
     if broker != BrokerKind::Kafka {
         return None;
+    }
+    let mut consumers = scenario.workers.values().filter(|worker| worker.role == Role::Consumer);
+    if let Some(service) = consumers.find_map(|worker| worker.program.as_ref()) {
+        let timeout_s = service.publish_timeout_s.unwrap_or(DEFAULT_PUBLISH_TIMEOUT_S);
+        let what = String::from("DLQ publish rejected: publish_timeout_s");
+        return Some(ComputedWait { what, ms: u64::from(timeout_s) * 1000 });
     }
     // librdkafka has two such timeouts, and the Java client and franz-go have one each. kafkajs has
     // only a backoff between retries.

@@ -30,10 +30,9 @@ use crate::run::feed;
 use crate::run::waiting::{self, all_processes_have, backlog_is_empty};
 use crate::spec::FaultSpec;
 use crate::suite::model::{PhaseEndCondition, WorkerSpec};
+use crate::suite::program::DEFAULT_PUBLISH_TIMEOUT_S;
 use crate::wait::{self, PollOutcome};
 use crate::wire::{self, Frame};
-
-const DEFAULT_PUBLISH_TIMEOUT_S: u16 = 70;
 
 pub(super) struct Service<'a> {
     context: &'a UnitContext,
