@@ -13,10 +13,7 @@ fn try_program(options: &str, program: &str, exit_code: i32) -> Vec<Value> {
     let message = r#"{"id":"{event}","customer":"{key}","cents":{amount},"version":{integer}}"#;
     let service = format!("--schema {directory}/schema.sql --message {message}");
     let command = format!("python3 -B {directory}/{program}");
-    run_and_verify(
-        &format!("try {options} --outage 2 --settle 1 {service} -- {command}"),
-        exit_code,
-    )
+    run_and_verify(&format!("try {options} --settle 1 {service} -- {command}"), exit_code)
 }
 
 fn state_observation(cell: &Value) -> &str {
@@ -29,6 +26,7 @@ fn state_observation(cell: &Value) -> &str {
 #[ignore = "starts containers; ci/test runs it"]
 fn a_service_that_dead_letters_passes_after_a_redrive() {
     let only = "commit-fails,keeps-failing,ack-refused,replay,rebalance,failing-then-sigterm";
+    // The default outage outlasts the program's attempts on a busy machine too.
     let options = format!("--broker kafka --dlq {{topic}}-dlq --only {only}");
     let cells = try_program(&options, "policies.py dlq-topic fixed", 0);
     let [outage, handover] = SERVICE_FAULT_KINDS;
