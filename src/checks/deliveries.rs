@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::finding::Tally;
+use super::finding::{Tally, source_label};
 use super::queries::{
     is_consumer, lock_waits, non_consumer_processes, publish_status_by_event, source_positions,
     without_batch_index, writers_of,
@@ -336,7 +336,9 @@ fn summary(
 ) -> String {
     let counts = events_by_count.iter().map(|(count, events)| format!("{events} × {count}"));
     let counts = counts.collect::<Vec<_>>().join(", ");
-    let grades = events_by_grade.iter().map(|(grade, events)| format!("{events} `{grade}`"));
+    let grades = events_by_grade
+        .iter()
+        .map(|(grade, events)| format!("{events} `{}`", source_label(*grade)));
     let grades = grades.collect::<Vec<_>>().join(", ");
     if counts.is_empty() {
         String::from("no events")

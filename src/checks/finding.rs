@@ -180,6 +180,16 @@ pub(crate) fn format_count(number: u64, noun: &str) -> String {
     format!("{number} {}", pluralize(number, noun))
 }
 
+/// `fault kill`. Generated scenarios give their only fault the id `fault`, which is not repeated.
+pub(crate) fn format_fault(id: &str) -> String {
+    if id == "fault" { String::from("the fault") } else { format!("fault {id}") }
+}
+
+/// The name of an evidence source for people. Pulsar users would take `ledger` for BookKeeper's.
+pub(crate) fn source_label(source: EvidenceSource) -> String {
+    if source == EvidenceSource::Ledger { String::from("database") } else { source.to_string() }
+}
+
 /// The singular or plural of a regular noun, to agree with `number`.
 pub(super) fn pluralize(number: u64, noun: &str) -> String {
     match noun.strip_suffix('y') {

@@ -41,7 +41,7 @@ impl Check for LostSpec {
                 EventFate::Lost(_) => lost.push(event),
                 EventFate::Accounted => {
                     let states: Vec<_> = account.dispositions.iter().map(serialized_name).collect();
-                    let reason = format!("{} effects for `{destination}`", states.join(", "));
+                    let reason = format!("not lost for `{destination}`: {}", states.join(", "));
                     tally.fail_with_reason(&event, reason);
                 }
                 EventFate::MayExist => tally.mark_undecided(&event, "possibly never published"),

@@ -69,7 +69,9 @@ pub mod unretained;
 pub mod within_limit;
 
 pub use bound::Bound;
-pub(crate) use finding::{format_count, format_ids, merge_slice_findings};
+pub(crate) use finding::{
+    format_count, format_fault, format_ids, merge_slice_findings, source_label,
+};
 
 /// The result of applying one check to a history.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

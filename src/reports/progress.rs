@@ -16,7 +16,7 @@ use super::console::Style;
 use super::status::UnitStatus;
 use super::text;
 use super::wording::format_seconds;
-use crate::checks::format_count;
+use crate::checks::{format_count, format_fault};
 use crate::evidence::secrets::redact;
 use crate::names::Outcome;
 
@@ -133,7 +133,7 @@ impl ProgressEvent {
             }
             Self::UnitPhase { unit, phase } => format!("{}: phase {}", escape(unit), escape(phase)),
             Self::FaultStruck { unit, fault } => {
-                format!("{}: fault {} injected", escape(unit), escape(fault))
+                format!("{}: {} injected", escape(unit), escape(&format_fault(fault)))
             }
             Self::UnitEnded { unit, ending, took_ms } => {
                 let ending = match ending {

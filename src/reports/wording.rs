@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 
 use super::text::{self, escape_line, escape_short};
 use super::{control_kinds, long_runs};
-use crate::checks::{Finding, FindingResult};
+use crate::checks::{Finding, FindingResult, source_label};
 use crate::names::setting_names::SettingNames;
-use crate::names::{Cause, EvidenceSource, Outcome};
+use crate::names::{Cause, Outcome};
 use crate::verdict::{
     CellReport, Counts, Durations, ExpectationReport, FaultReport, KnownReport, KnownStatus,
     RunReport, SourcedCount,
@@ -111,11 +111,6 @@ pub fn early_end_reason(report: &RunReport) -> Option<String> {
 /// An empty or wholly unsupported run is not a success, although none of its cells failed.
 pub fn has_no_supported_cell(report: &RunReport) -> bool {
     report.summary.cells == report.summary.unsupported
-}
-
-/// The name of an evidence source for people. Pulsar users would take `ledger` for BookKeeper's.
-pub(super) fn source_label(grade: EvidenceSource) -> String {
-    if grade == EvidenceSource::Ledger { String::from("database") } else { grade.to_string() }
 }
 
 /// `10 (ledger)`, or `not observed`. Programs read this value, so the source has its JSON name.

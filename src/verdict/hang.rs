@@ -8,6 +8,7 @@ use super::metrics::EventCounters;
 use super::slowness::load_average;
 use super::validity::EvidenceProblem;
 use super::{FaultReport, timers};
+use crate::checks::format_fault;
 use crate::evidence::History;
 use crate::evidence::event::{AttestedComponent, Event, Process};
 use crate::names::{Cause, Role};
@@ -75,7 +76,9 @@ impl HangEvidence<'_> {
             .triggered_faults()
             .find(|fault| !matches!(fault, FaultSpec::Admin(_)) && !self.is_over(fault));
         Some(match blocking_fault {
-            Some(fault) => Err(format!("{symptom}, which fault {} can explain", fault.id())),
+            Some(fault) => {
+                Err(format!("{symptom}, which {} can explain", format_fault(fault.id())))
+            }
             None => Ok(symptom),
         })
     }

@@ -13,7 +13,7 @@ use super::{
 };
 use crate::checks::queries::settle_step_done;
 use crate::checks::state::EventAttribution;
-use crate::checks::{AlwaysOn, Finding, FindingResult};
+use crate::checks::{AlwaysOn, Finding, FindingResult, format_fault};
 use crate::evidence::History;
 use crate::evidence::event::SettleStep;
 use crate::evidence::source::{HistorySource, LoadedHistory};
@@ -266,7 +266,8 @@ impl<'a> JudgedUnit<'a> {
             return None;
         }
         let fault = self.faults.iter().find(|fault| !fault.landed)?;
-        let mut reason = format!("fault {} was not confirmed: {}", fault.id, fault.receipt);
+        let mut reason =
+            format!("{} was not confirmed: {}", format_fault(&fault.id), fault.receipt);
         if let Some(required) = required {
             reason = format!(
                 "too few faults confirmed ({confirmed}; a pass needs {required}); {reason}"

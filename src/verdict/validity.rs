@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{FaultReport, chaos, self_reports};
 use crate::checks::queries::{role_of, settle_step_done};
-use crate::checks::{Pin, PinSubject};
+use crate::checks::{Pin, PinSubject, format_fault};
 use crate::evidence::History;
 use crate::evidence::event::{
     AttestedComponent, Event, Exit, FaultStage, FaultStep, PlannedEvent, Process, SettleStep,
@@ -319,13 +319,13 @@ fn unhealed_faults(history: &History, faults: &[FaultReport]) -> Vec<EvidencePro
     let mut report =
         |reason: String| problems.push(EvidenceProblem::new(Cause::HealNotVerified, reason));
     for fault in faults.iter().filter(|fault| fault.healed == Some(false)) {
-        report(format!("fault {} was not confirmed healed", fault.id));
+        report(format!("{} was not confirmed healed", format_fault(&fault.id)));
     }
     for event in history.events() {
         if let Event::Fault(step) = event
             && let FaultStage::Healed { proof, verified: false } = &step.stage
         {
-            report(format!("fault {} was not healed: {proof}", step.fault));
+            report(format!("{} was not healed: {proof}", format_fault(&step.fault)));
         }
     }
     if settle_step_done(history, SettleStep::Heal) == Some(false) {

@@ -6,12 +6,12 @@ use std::collections::BTreeSet;
 use maud::{Markup, html};
 
 use super::{badge, diagram, plots};
-use crate::checks::{Finding, FindingResult, format_count};
+use crate::checks::{Finding, FindingResult, format_count, source_label};
 use crate::names::Outcome;
 use crate::reports::logs::LogTail;
 use crate::reports::service_details::Service;
 use crate::reports::text::{self, escape_line};
-use crate::reports::wording::{self, format_seconds, source_label};
+use crate::reports::wording::{self, format_seconds};
 use crate::reports::{Diagnostics, control_kinds, long_runs};
 use crate::verdict::{CellReport, SourcedCount};
 
