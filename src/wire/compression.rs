@@ -2,7 +2,9 @@
 
 use std::io::Read;
 
-use flate2::read::{GzDecoder, ZlibDecoder};
+use flate2::bufread::GzDecoder;
+use flate2::read::ZlibDecoder;
+use zstd::zstd_safe::find_frame_compressed_size;
 
 use super::FRAME_MAX;
 use super::primitives::{take, take_length};
@@ -23,6 +25,7 @@ const XERIAL_MAGIC: &[u8] = b"\x82SNAPPY\0";
 /// Two version numbers follow the magic bytes.
 const XERIAL_VERSION_BYTES: usize = 8;
 
+const GZIP_MAGIC: &[u8] = b"\x1f\x8b";
 const ZSTD_MAGIC: &[u8] = b"\x28\xb5\x2f\xfd";
 /// Limits the decoder's window to 128 MiB.
 const ZSTD_WINDOW_LOG_MAX: u32 = 27;
@@ -30,12 +33,12 @@ const ZSTD_WINDOW_LOG_MAX: u32 = 27;
 /// Returns `None` if the input is damaged or expands to more than `FRAME_MAX` bytes.
 pub fn decompress(codec: Codec, compressed: &[u8]) -> Option<Vec<u8>> {
     match codec {
-        Codec::Gzip => read_limited(GzDecoder::new(compressed)),
+        Codec::Gzip => gzip_members(compressed),
         Codec::Zlib => read_limited(ZlibDecoder::new(compressed)),
         Codec::Lz4Frame => read_limited(lz4_flex::frame::FrameDecoder::new(compressed)),
         Codec::Lz4Block(length) if length > FRAME_MAX => None,
         Codec::Lz4Block(length) => lz4_flex::block::decompress(compressed, length).ok(),
-        Codec::Zstd => zstd_frame(compressed),
+        Codec::Zstd => zstd_frames(compressed),
         Codec::Snappy => snappy(compressed),
     }
 }
@@ -46,13 +49,34 @@ fn read_limited(decoder: impl Read) -> Option<Vec<u8>> {
     (output.len() <= FRAME_MAX).then_some(output)
 }
 
-/// Decompresses the first frame and ignores any bytes after it.
-fn zstd_frame(compressed: &[u8]) -> Option<Vec<u8>> {
+/// Decompresses every member. Like Java's decoder, it ignores other bytes after the last one.
+fn gzip_members(mut compressed: &[u8]) -> Option<Vec<u8>> {
+    let mut output = read_limited(GzDecoder::new(&mut compressed))?;
+    while compressed.starts_with(GZIP_MAGIC) {
+        output.extend(read_limited(GzDecoder::new(&mut compressed))?);
+        if output.len() > FRAME_MAX {
+            return None;
+        }
+    }
+    Some(output)
+}
+
+/// Decompresses every frame, and ignores other bytes after the last one.
+fn zstd_frames(compressed: &[u8]) -> Option<Vec<u8>> {
     // libzstd would also accept a skippable frame, as an empty payload.
     if !compressed.starts_with(ZSTD_MAGIC) {
         return None;
     }
-    let mut decoder = zstd::Decoder::with_buffer(compressed).ok()?.single_frame();
+    let mut rest = compressed;
+    while let Ok(frame_length @ 1..) = find_frame_compressed_size(rest) {
+        rest = rest.get(frame_length..)?;
+    }
+    let is_truncated = rest.starts_with(ZSTD_MAGIC);
+    if is_truncated {
+        return None;
+    }
+    let frames = &compressed[..compressed.len() - rest.len()];
+    let mut decoder = zstd::Decoder::with_buffer(frames).ok()?;
     decoder.window_log_max(ZSTD_WINDOW_LOG_MAX).ok()?;
     read_limited(decoder)
 }
@@ -143,6 +167,8 @@ mod tests {
         for codec in [Codec::Gzip, Codec::Zstd] {
             let bomb = compress(codec, &vec![0; FRAME_MAX + 1]);
             assert!(decompress(codec, &bomb).is_none(), "{codec:?}");
+            let in_pieces = compress(codec, &vec![0; FRAME_MAX / 16]).repeat(17);
+            assert!(decompress(codec, &in_pieces).is_none(), "{codec:?}");
         }
     }
 
@@ -165,6 +191,16 @@ mod tests {
         }
         let skippable = [0x50, 0x2a, 0x4d, 0x18, 0, 0, 0, 0];
         assert!(decompress(Codec::Zstd, &skippable).is_none());
-        assert_eq!(decompress(Codec::Zstd, &frame.repeat(2)).unwrap(), b"x");
+    }
+
+    #[test]
+    fn every_gzip_member_and_zstd_frame_is_decompressed() {
+        for codec in [Codec::Gzip, Codec::Zstd] {
+            let both = [compress(codec, b"e-0001 "), compress(codec, b"e-0002")].concat();
+            assert_eq!(decompress(codec, &both).unwrap(), b"e-0001 e-0002", "{codec:?}");
+            let padded = [both.as_slice(), &[0; 9]].concat();
+            assert_eq!(decompress(codec, &padded).unwrap(), b"e-0001 e-0002", "{codec:?}");
+            assert!(decompress(codec, &both[..both.len() - 1]).is_none(), "{codec:?}");
+        }
     }
 }
