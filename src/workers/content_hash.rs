@@ -15,7 +15,7 @@ pub fn hash_path(path: &Path) -> io::Result<String> {
 pub fn hash_paths(paths: &[PathBuf], base: &Path) -> io::Result<String> {
     let mut files = Vec::new();
     for path in paths {
-        list_files(path, &mut files)?;
+        list_files(path, &mut Vec::new(), &mut files)?;
     }
     files.sort();
     files.dedup();
@@ -44,13 +44,45 @@ fn read_regular_file(file: &Path) -> io::Result<Vec<u8>> {
     result.map_err(|e| io::Error::new(e.kind(), format!("{}: {e}", file.display())))
 }
 
-fn list_files(path: &Path, files: &mut Vec<PathBuf>) -> io::Result<()> {
+/// Follows symbolic links. `parents` has the real paths of the directories that are being listed.
+fn list_files(path: &Path, parents: &mut Vec<PathBuf>, files: &mut Vec<PathBuf>) -> io::Result<()> {
     if !path.is_dir() {
         files.push(path.to_owned());
         return Ok(());
     }
-    for entry in fs::read_dir(path)? {
-        list_files(&entry?.path(), files)?;
+    let real_path = path.canonicalize()?;
+    // The link closes a cycle, and the files behind it are listed anyway.
+    if parents.contains(&real_path) {
+        return Ok(());
     }
+    parents.push(real_path);
+    for entry in fs::read_dir(path)? {
+        list_files(&entry?.path(), parents, files)?;
+    }
+    parents.pop();
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+    use std::os::unix::fs::symlink;
+
+    use super::*;
+
+    #[test]
+    fn links_are_followed_unless_they_close_a_cycle() {
+        let dir = tempfile::tempdir().unwrap();
+        let lib = dir.path().join("lib");
+        fs::create_dir(&lib).unwrap();
+        fs::write(lib.join("main.py"), "pass").unwrap();
+        let without_links = hash_path(dir.path()).unwrap();
+
+        symlink(".", lib.join("itself")).unwrap();
+        symlink("..", lib.join("parent")).unwrap();
+        assert_eq!(hash_path(dir.path()).unwrap(), without_links);
+
+        symlink("lib", dir.path().join("lib64")).unwrap();
+        assert_ne!(hash_path(dir.path()).unwrap(), without_links);
+    }
 }
