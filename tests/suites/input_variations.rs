@@ -124,6 +124,17 @@ fn no_yaml_file_is_skipped_silently() {
 }
 
 #[test]
+fn a_file_with_only_comments_is_skipped_unless_it_is_passed_by_name() {
+    for text in ["# kind: suite\n", "", "\u{feff}---\r\n  # later\r\n...\r\n"] {
+        let project = Project::new(FULL_SUITE).with_file("todo.yaml", text);
+        assert_eq!(project.cell_count(), 1);
+        let (_, notes) = project.run("validate --deny-warnings .");
+        assert!(notes.contains("skipped todo.yaml: it is empty or has only comments"), "{notes}");
+        assert_eq!(ackproof::suite::load(&[project.path("todo.yaml")]).problems.len(), 1);
+    }
+}
+
+#[test]
 fn a_damaged_suite_is_an_error_and_is_not_skipped() {
     for (text, rule) in [
         (edited(FULL_SUITE, "kind: suite\n", ""), Rule::MissingKind),

@@ -63,6 +63,11 @@ fn is_content(line: &str) -> bool {
     line.split('\r').map(str::trim).any(|part| !part.is_empty() && !part.starts_with('#'))
 }
 
+/// Whether a text has nothing but comments, blank lines and document markers.
+pub(super) fn is_empty(text: &str) -> bool {
+    !text.lines().any(|line| is_content(after_marker(line).unwrap_or(line)))
+}
+
 /// Whether a document has keys, but none of ackproof's. It is not parsed, because a template of
 /// another tool need not be valid YAML, and a suite with a syntax error must not be skipped.
 pub(super) fn is_foreign(text: &str) -> bool {

@@ -66,14 +66,18 @@ pub(crate) fn load_with_notes<P: AsRef<Path>>(paths: &[P]) -> (LoadedFiles, Vec<
     // A suite is parsed three times. Only its expansion shares state, so the rest runs in parallel.
     let contents: Vec<_> = files.par_iter().map(read_documents).collect();
     for (file, content) in files.iter().zip(contents) {
-        match content {
-            Ok(documents) if is_foreign(file, &documents) => {
-                let name = display_path(&file.path);
-                notes.push(format!("skipped {}: not an ackproof file", name.escape_debug()));
-                loader.loaded.files -= 1;
+        let documents = match content {
+            Ok(documents) => documents,
+            Err(problem) => {
+                loader.loaded.problems.push(problem);
+                continue;
             }
-            Ok(documents) => documents.into_iter().for_each(|document| loader.add(file, document)),
-            Err(problem) => loader.loaded.problems.push(problem),
+        };
+        if let Some(reason) = reason_to_skip(file, &documents) {
+            notes.push(format!("skipped {}: {reason}", display_path(&file.path).escape_debug()));
+            loader.loaded.files -= 1;
+        } else {
+            documents.into_iter().for_each(|document| loader.add(file, document));
         }
     }
 
@@ -133,14 +137,18 @@ fn read_documents(file: &FoundPath) -> Result<Vec<Document>, Problem> {
     })
 }
 
-/// Whether to skip a file of another tool. A stray `---` must not hide a part of a suite, so a file
-/// is skipped as a whole or not at all, and never if it was passed by name.
-fn is_foreign(file: &FoundPath, file_documents: &[Document]) -> bool {
+/// Skips an empty file and a file of another tool. A stray `---` must not hide a part of a suite,
+/// so a file is skipped as a whole or not at all, and never if it was passed by name.
+fn reason_to_skip(file: &FoundPath, file_documents: &[Document]) -> Option<&'static str> {
+    file.folder.as_ref()?;
+    if file_documents.iter().all(|document| documents::is_empty(&document.text)) {
+        return Some("it is empty or has only comments");
+    }
     let has_known_kind = |raw: &RawDocument| KINDS.iter().any(|kind| raw.is_kind(kind));
     let is_foreign_document = |document: &Document| {
         !document.raw.as_ref().is_some_and(has_known_kind) && documents::is_foreign(&document.text)
     };
-    file.folder.is_some() && file_documents.iter().all(is_foreign_document)
+    file_documents.iter().all(is_foreign_document).then_some("not an ackproof file")
 }
 
 impl Loader {
