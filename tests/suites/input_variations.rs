@@ -81,6 +81,22 @@ fn documents_matrices_and_names_with_underscores_are_planned() {
 }
 
 #[test]
+fn a_scenario_id_may_have_capital_letters_but_must_differ_in_more_than_case() {
+    let suite = edited(FULL_SUITE, "- id: one", "- id: ORD-1234");
+    let plan = Project::new(&suite).plan(". --filter id(*/ORD-1234@*)");
+    assert!(plan["cells"][0]["subject"].as_str().unwrap().contains(".ORD-1234@"), "{plan}");
+
+    let matrix = edited(&suite, "ORD-1234", "ORD-1234\n    matrix: {n: [1, 3]}");
+    assert_eq!(Project::new(edited(&matrix, "partitions: 1", "partitions: ${n}")).cell_count(), 2);
+
+    let lower_case = edited(&suite, "ORD-1234", "ord-1234");
+    let problem = Project::new(&suite).with_file("other.yaml", lower_case).only_problem();
+    assert_eq!(problem.rule, Rule::DuplicateName);
+    assert!(problem.message.ends_with("ord-1234` only in letter case"), "{problem}");
+    assert_eq!(Project::new(edited(&suite, "ORD-", "ORD/")).only_problem().rule, Rule::BadName);
+}
+
+#[test]
 fn errors_keep_their_position_after_markers_respelling_and_defaults() {
     for (line, token, cause) in [
         ("limits: {deadline_s: 2m, deliveries: many}", "many", "expected a non-negative integer"),

@@ -18,7 +18,7 @@ use crate::suite::handler::{EventSelector, HandlerAction, HandlerRule};
 use crate::suite::program::ProgramSpec;
 use crate::suite::repeat::RepeatSpec;
 use crate::suite::schema::{
-    CapabilityName, ClauseId, Id, Keyed, OptionOverride, PatternName, SafeName, Scalar,
+    CapabilityName, ClauseId, Id, Keyed, OptionOverride, PatternName, SafeName, Scalar, ScenarioId,
 };
 use crate::suite::vocabulary::RECORD_LOCK_SETTING;
 pub use crate::suite::workload::{RawPayload, RepeatPayload, RepeatPublish, Workload};
@@ -59,7 +59,7 @@ pub enum SuiteKind {
 #[serde(deny_unknown_fields)]
 pub struct Scenario {
     /// Name of the scenario, unique within the property. The full id is `property/id`.
-    #[schemars(with = "Id")]
+    #[schemars(with = "ScenarioId")]
     pub id: Spanned<String>,
     /// A one-line title, shown in tables.
     #[schemars(length(min = 1))]

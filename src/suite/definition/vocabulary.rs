@@ -204,6 +204,16 @@ pub fn is_id(text: &str) -> bool {
         && text.chars().all(is_id_char)
 }
 
+/// Help text for an id that `is_scenario_id` rejects.
+pub(crate) const SCENARIO_ID_HELP: &str =
+    "use up to 60 characters from A-Z, a-z, 0-9, `-` and `_`, starting with a letter";
+
+/// Like [`is_id`], with capital letters, as in `ORD-1234`. A scenario's id becomes part of file
+/// names only: topics, groups and schemas are named after the run and the unit's number.
+pub(crate) fn is_scenario_id(text: &str) -> bool {
+    is_id(&text.to_ascii_lowercase())
+}
+
 /// Whether the string looks like an HTTP or HTTPS URL.
 pub fn is_url(text: &str) -> bool {
     let after_scheme = text.strip_prefix("https://").or_else(|| text.strip_prefix("http://"));

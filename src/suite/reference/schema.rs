@@ -209,6 +209,12 @@ inline_schemas! {
         "type": "string",
         "pattern": ID_PATTERN,
     });
+    /// The id of a scenario, which may have capital letters.
+    ScenarioId: json_schema!({
+        "title": "name (A-Z, a-z, 0-9, dashes and underscores)",
+        "type": "string",
+        "pattern": "^[A-Za-z][A-Za-z0-9_-]{0,59}$",
+    });
     /// An external name that appears in cell ids, such as that of a client library.
     SafeName: json_schema!({
         "title": "identifier (A-Z, a-z, 0-9, dots, dashes and underscores)",

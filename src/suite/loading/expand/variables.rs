@@ -11,7 +11,7 @@ use super::outline::{Content, Node, is_name_char};
 use super::{Combination, Reporter};
 use crate::suite::problem::suggest;
 use crate::suite::rule::Rule;
-use crate::suite::vocabulary::{ID_HELP, is_id};
+use crate::suite::vocabulary::{SCENARIO_ID_HELP, is_id, is_scenario_id};
 
 /// Per scenario. Each combination runs as a separate scenario, with its own negative controls.
 const MAX_COMBINATIONS: usize = 64;
@@ -291,13 +291,13 @@ fn slug(text: &str) -> String {
 /// Checks only the longest generated id, so that a scenario gets one problem.
 fn reject_long_id(scenario: &Node, combinations: &[Combination], reporter: &mut Reporter<'_>) {
     let Some(id_node) = scenario.get("id") else { return };
-    let Some(id) = id_node.scalar().filter(|id| is_id(id)) else { return };
+    let Some(id) = id_node.scalar().filter(|id| is_scenario_id(id)) else { return };
     let suffixes = combinations.iter().map(|combination| &combination.id_suffix);
     let Some(suffix) = suffixes.max_by_key(|suffix| suffix.len()) else { return };
     let generated_id = format!("{id}{suffix}");
-    if !is_id(&generated_id) {
+    if !is_scenario_id(&generated_id) {
         let message = format!("the generated id `{generated_id}` is too long");
-        reporter.reject(Rule::BadName, &id_node.range, &message, Some(ID_HELP));
+        reporter.reject(Rule::BadName, &id_node.range, &message, Some(SCENARIO_ID_HELP));
     }
 }
 

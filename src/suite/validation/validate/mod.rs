@@ -34,7 +34,7 @@ use crate::suite::model::SuiteFile;
 use crate::suite::problem::{Problem, suggest};
 use crate::suite::rule::Rule;
 use crate::suite::validator::Validator;
-use crate::suite::vocabulary::{CAPABILITIES, CLAUSES};
+use crate::suite::vocabulary::{CAPABILITIES, CLAUSES, SCENARIO_ID_HELP, is_scenario_id};
 use crate::suite::{LoadedFiles, ParsedFile, lint, manifest, pins, scenario_id};
 
 /// Returns the problems of all files, including those found while loading, sorted by position.
@@ -123,7 +123,11 @@ fn validate_scenario(validator: &mut Validator) {
 
 fn validate_metadata(validator: &mut Validator) {
     let scenario = validator.scenario;
-    validator.validate_name(&validator.route_to("id"), &scenario.id.value);
+    if !is_scenario_id(&scenario.id.value) {
+        let message = format!("invalid name `{}`", scenario.id.value);
+        let route = validator.route_to("id");
+        validator.report_with_help(Rule::BadName, &route, message, SCENARIO_ID_HELP);
+    }
     for (key, text) in [("title", &scenario.title), ("about", &scenario.about)] {
         let route = validator.route_to(key);
         if text.trim().is_empty() {
@@ -167,7 +171,7 @@ fn validate_metadata(validator: &mut Validator) {
 }
 
 /// These names are unique across all files. Those of pin sets and profiles become part of ids, so
-/// they follow the same syntax as scenario names.
+/// they follow the syntax of ids.
 fn validate_global_names(loaded: &LoadedFiles, problems: &mut Vec<Problem>) {
     let mut names = DefinedNames::default();
     for (suite, index, scenario) in loaded.scenarios() {
@@ -198,9 +202,10 @@ fn validate_global_names(loaded: &LoadedFiles, problems: &mut Vec<Problem>) {
     }
 }
 
-/// The `file:line` of each name's first definition, by kind and name.
+/// The spelling and `file:line` of each name's first definition, by kind and lower-case name. Names
+/// become file names, and the file systems of macOS and Windows ignore letter case.
 #[derive(Default)]
-struct DefinedNames(BTreeMap<(&'static str, String), String>);
+struct DefinedNames(BTreeMap<(&'static str, String), (String, String)>);
 
 impl DefinedNames {
     fn define(
@@ -210,13 +215,16 @@ impl DefinedNames {
         location: &Location,
         problems: &mut Vec<Problem>,
     ) {
-        let key = (kind, name.to_owned());
-        if let Some(first) = self.0.get(&key) {
-            let message = format!("duplicate {kind} `{name}`");
-            let help = format!("first defined at {first}; rename one of them");
-            problems.push(location.problem_with_help(Rule::DuplicateName, message, help));
-        } else {
-            self.0.insert(key, location.file_and_line());
+        let key = (kind, name.to_ascii_lowercase());
+        let Some((first_name, first_place)) = self.0.get(&key) else {
+            self.0.insert(key, (name.to_owned(), location.file_and_line()));
+            return;
+        };
+        let mut message = format!("duplicate {kind} `{name}`");
+        if first_name != name {
+            message.push_str(&format!(": it differs from `{first_name}` only in letter case"));
         }
+        let help = format!("first defined at {first_place}; rename one of them");
+        problems.push(location.problem_with_help(Rule::DuplicateName, message, help));
     }
 }
