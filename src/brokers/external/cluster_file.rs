@@ -6,15 +6,17 @@ use std::path::{Path, PathBuf};
 use serde::Deserialize;
 use tokio_rustls::TlsConnector;
 
+use super::cluster_spelling::respell;
 use super::scram::KeyCache;
 use super::transport::{self, Address};
 use crate::evidence::secrets;
 use crate::names::BrokerKind;
+use crate::names::encoding::decode;
 use crate::plan::external::BrokerSettings;
 use crate::suite::parse::parse_document_with_line;
 use crate::suite::pins::is_pin;
 
-/// The keys are described in `docs/external-clusters.md`.
+/// The keys are described in `docs/external-clusters.md`, and listed in `cluster_spelling`.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct ClusterFile {
@@ -66,11 +68,12 @@ pub(crate) struct Cluster {
 impl ClusterFile {
     /// Reads no credentials, so that `plan` works without them.
     pub(crate) fn read(path: &Path) -> Result<Self, String> {
-        Self::parse(&std::fs::read_to_string(path).map_err(|error| error.to_string())?)
+        let bytes = std::fs::read(path).map_err(|error| error.to_string())?;
+        Self::parse(&decode(&bytes)?)
     }
 
     pub(super) fn parse(text: &str) -> Result<Self, String> {
-        let file: Self = parse_document_with_line(text)?;
+        let file: Self = parse_document_with_line(&respell(text))?;
         file.parse_bootstrap_addresses()?;
         file.check_broker_keys()?;
         if !is_pin(&file.version) {

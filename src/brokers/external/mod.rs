@@ -1,6 +1,7 @@
 //! Connects a run to an existing cluster, checks its permissions, and removes what the run created.
 
 pub(crate) mod cluster_file;
+mod cluster_spelling;
 pub(crate) mod gateway;
 pub(super) mod kafka;
 mod kafka_addresses;

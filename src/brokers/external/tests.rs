@@ -45,6 +45,29 @@ fn invalid_cluster_files_are_rejected_without_echoing_credentials() {
 }
 
 #[test]
+fn keys_and_keywords_of_a_cluster_file_may_have_any_letter_case() {
+    let parsed = |text: &str| format!("{:?}", ClusterFile::parse(text).unwrap());
+    let kafka = format!("# Café\n{KAFKA}tls: true\nsettings: {{auto.create.topics.enable: false}}");
+    for (file, from, to) in [
+        (kafka.as_str(), "broker: kafka", "Broker: Kafka"),
+        (kafka.as_str(), "broker: kafka", "\"BROKER\": 'KAFKA'"),
+        (kafka.as_str(), "sasl:", "SASL:"),
+        (kafka.as_str(), "SCRAM-SHA-512", "scram_sha_512"),
+        (kafka.as_str(), "ca_file", "caFile"),
+        (kafka.as_str(), "tls: true", "TLS: Yes"),
+        (kafka.as_str(), "enable: false", "Enable: FALSE"),
+        (kafka.as_str(), "4.3.1", "v4.3.1"),
+        (PULSAR, "broker: pulsar", "broker: Pulsar"),
+        (PULSAR, "admin_address", "Admin-Address"),
+    ] {
+        assert_eq!(parsed(&file.replace(from, to)), parsed(file), "{to}");
+    }
+    let named_like_a_keyword = ClusterFile::parse(&KAFKA.replace("tester", "Kafka")).unwrap();
+    assert_eq!(named_like_a_keyword.sasl.unwrap().username, "Kafka");
+    assert!(ClusterFile::parse(&format!("{KAFKA}Broker: pulsar")).is_err(), "a duplicate key");
+}
+
+#[test]
 fn scram_matches_the_rfc_7677_example_and_rejects_weak_challenges() {
     let scram = Scram::new(scram::sha256(), "user", "rOprNGfwEbeRWgbNEkqO");
     let nonce = "r=rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0";

@@ -1,8 +1,8 @@
-//! Converts common spellings of booleans, numbers and durations to their canonical form.
+//! Converts common spellings of keywords, booleans, numbers and durations to their canonical form.
 
 use crate::spec::duration::DurationSpec;
 
-pub(super) fn boolean(text: &str) -> Option<String> {
+pub(crate) fn boolean(text: &str) -> Option<String> {
     match text.to_ascii_lowercase().as_str() {
         "true" | "yes" | "on" => Some("true".to_owned()),
         "false" | "no" | "off" => Some("false".to_owned()),
@@ -39,4 +39,12 @@ pub(super) fn duration(text: &str, unit_ms: Option<u64>) -> Option<String> {
 /// A version without its `v` prefix.
 pub(crate) fn strip_version_prefix(text: &str) -> Option<&str> {
     text.strip_prefix(['v', 'V']).filter(|rest| rest.starts_with(|c: char| c.is_ascii_digit()))
+}
+
+/// Ignores letter case and word separators: `Key_Shared`, `key-shared` and `KeyShared` are equal.
+pub(crate) fn is_same_keyword(keyword: &str, written: &str) -> bool {
+    let letter = |byte: u8| (byte != b'-' && byte != b'_').then_some(byte.to_ascii_lowercase());
+    // `-id` is a list item that lacks its space.
+    !written.starts_with(['-', '_'])
+        && keyword.bytes().filter_map(letter).eq(written.bytes().filter_map(letter))
 }

@@ -6,7 +6,7 @@ use std::sync::OnceLock;
 use serde_json::Value;
 
 use super::{Node, Shape};
-use crate::suite::loading::notation;
+use crate::suite::loading::notation::{self, is_same_keyword};
 use crate::suite::schema::{FileKind, expanded_schema, free_key_schemas, resolve_ref};
 
 /// These are read before this pass. Respelling one would make it valid but ignored.
@@ -91,12 +91,4 @@ fn variants(schema: &Value) -> impl Iterator<Item = &Value> {
 fn find_property<'a>(schema: &'a Value, key: &str) -> Option<(&'a String, &'a Value)> {
     let maps = variants(schema).filter_map(|variant| variant["properties"].as_object());
     maps.flatten().find(|(name, _)| is_same_keyword(name, key))
-}
-
-/// Ignores letter case and word separators: `Key_Shared`, `key-shared` and `KeyShared` are equal.
-fn is_same_keyword(keyword: &str, written: &str) -> bool {
-    let letter = |byte: u8| (byte != b'-' && byte != b'_').then_some(byte.to_ascii_lowercase());
-    // `-id` is a list item that lacks its space.
-    !written.starts_with(['-', '_'])
-        && keyword.bytes().filter_map(letter).eq(written.bytes().filter_map(letter))
 }
