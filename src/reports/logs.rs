@@ -100,10 +100,27 @@ pub(super) fn read_tail(dir: &Path, path: String, max_bytes: u64) -> Option<LogT
     file.take(max_bytes).read_to_end(&mut bytes).ok()?;
     let text = String::from_utf8_lossy(&bytes);
     let lines = match text.split_once('\n') {
-        // The first line is incomplete, unless the log starts with it.
-        Some((_, rest)) if length > max_bytes => rest,
+        // The first line is incomplete, unless the log starts with it. It stays if it is the last.
+        Some((_, rest)) if length > max_bytes && !rest.trim().is_empty() => rest,
         _ => &*text,
     };
     (!lines.trim().is_empty())
         .then(|| LogTail { path, text: redact(lines.trim_end()).into_owned() })
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+    use super::*;
+
+    #[test]
+    fn a_tail_has_whole_lines_or_else_the_end_of_the_last_line() {
+        let dir = tempfile::tempdir().unwrap();
+        for (log, expected) in
+            [("starting\ncrashed\n", "crashed"), ("it has crashed\n", "s crashed")]
+        {
+            fs::write(dir.path().join("log"), log).unwrap();
+            assert_eq!(read_tail(dir.path(), "log".into(), 10).unwrap().text, expected);
+        }
+    }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
-use super::text::escape_line_max;
+use super::text::{escape_line, escape_line_max};
 use super::{logs, wording};
 use crate::evidence::event::Process;
 use crate::evidence::secrets::redact;
@@ -142,7 +142,18 @@ fn last_lines(text: &str) -> Vec<String> {
     let lines: Vec<&str> =
         text.lines().filter(|line| !line.trim().is_empty() && !is_stack_frame(line)).collect();
     let last = &lines[lines.len().saturating_sub(LINES_PER_STREAM)..];
-    last.iter().map(|line| escape_line_max(&line.replace('\t', "    "), MAX_LINE_CHARS)).collect()
+    last.iter().map(|line| escape_line(&without_middle(&line.replace('\t', "    ")))).collect()
+}
+
+/// Shortens a long line. Its end can be the last output before a crash.
+fn without_middle(line: &str) -> String {
+    let chars: Vec<char> = line.chars().collect();
+    if chars.len() <= MAX_LINE_CHARS {
+        return line.to_owned();
+    }
+    let start: String = chars[..MAX_LINE_CHARS / 2].iter().collect();
+    let end: String = chars[chars.len() - MAX_LINE_CHARS / 2..].iter().collect();
+    format!("{start} … {end}")
 }
 
 #[cfg(test)]
@@ -156,6 +167,13 @@ mod tests {
         let lines = last_lines(&format!("{earlier}SQLException: deadlock\n{frames}\nexiting"));
         assert_eq!(lines.len(), LINES_PER_STREAM);
         assert_eq!(lines[5..], ["polling", "SQLException: deadlock", "exiting"]);
+    }
+
+    #[test]
+    fn a_long_last_line_keeps_its_end() {
+        let lines = last_lines(&format!("ERROR {} out of memory", "é".repeat(5000)));
+        assert!(lines[0].starts_with("ERROR é") && lines[0].ends_with("é out of memory"));
+        assert_eq!(lines[0].chars().count(), MAX_LINE_CHARS + " … ".chars().count());
     }
 
     #[test]

@@ -2,10 +2,10 @@
 //! Each pipe has its own thread, so a worker that does not read cannot block the runner.
 
 mod credit;
+mod log_file;
 
 use std::borrow::Cow;
 use std::collections::{BTreeSet, VecDeque};
-use std::fs::File;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::path::Path;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
@@ -16,6 +16,7 @@ use tokio::sync::oneshot;
 
 pub use self::credit::Credit;
 use self::credit::CreditPool;
+use self::log_file::LogFile;
 use super::protocol::{FromWorker, LINE_BYTES_MAX, ToWorker, parse_message};
 use crate::env::EnvError;
 use crate::evidence::event::{Exit, Process};
@@ -29,8 +30,6 @@ use crate::process::tree;
 const PIPE_DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
 /// Lines of the log that are kept in memory for error messages.
 const TAIL_LINES: usize = 20;
-/// Bytes of a log that are kept on disk. The rest is read and discarded.
-const LOG_BYTES_MAX: u64 = 8 * 1024 * 1024;
 /// A message counts once more for each this many bytes, so that the limit on messages also bounds
 /// their total size. Most messages have a few hundred bytes.
 const BYTES_PER_MESSAGE: u64 = 1024;
@@ -92,9 +91,9 @@ impl LiveWorker {
         let OutputConfig { said: sender, claims_max: limit, log } = output;
         let stdout_log = match limit {
             Some(_) => None,
-            None => Some(File::create(log.with_extension("stdout")).map_err(|e| error(&e))?),
+            None => Some(LogFile::create(log.with_extension("stdout")).map_err(|e| error(&e))?),
         };
-        let stderr_log = File::create(log).map_err(|e| error(&e))?;
+        let stderr_log = LogFile::create(log).map_err(|e| error(&e))?;
         let tag = format!("{tag_prefix}/{process}");
         program.env.insert(tree::TAG_VARIABLE.to_owned(), tag.clone());
         let started = spawner.spawn(program).await?;
@@ -309,9 +308,8 @@ fn parse_line(line: &[u8]) -> Result<FromWorker, String> {
 }
 
 /// Copies a pipe to a log file with secrets redacted, and keeps its last lines in `tail`.
-fn copy_log(pipe: impl Read, mut log: File, tail: &Mutex<VecDeque<String>>) {
+fn copy_log(pipe: impl Read, mut log: LogFile, tail: &Mutex<VecDeque<String>>) {
     let mut reader = BufReader::new(pipe);
-    let mut written = 0;
     let mut remainder: Vec<u8> = Vec::new();
     loop {
         let mut line = std::mem::take(&mut remainder);
@@ -327,13 +325,10 @@ fn copy_log(pipe: impl Read, mut log: File, tail: &Mutex<VecDeque<String>>) {
         }
         let text = String::from_utf8_lossy(&line);
         let redacted = redact(&text);
-        if written < LOG_BYTES_MAX {
-            // A line without secrets keeps its original bytes, even if they are not UTF-8.
-            let bytes = if matches!(redacted, Cow::Owned(_)) { redacted.as_bytes() } else { &line };
-            // A full disk must not stop the worker. Writing the history will report it.
-            let _ = log.write_all(bytes);
-            written += line.len() as u64;
-        }
+        // A line without secrets keeps its original bytes, even if they are not UTF-8.
+        let bytes = if matches!(redacted, Cow::Owned(_)) { redacted.as_bytes() } else { &line };
+        // A full disk must not stop the worker. Writing the history will report it.
+        let _ = log.append(bytes);
         let shortened = shorten(redacted.trim_end());
         let mut tail = tail.lock().unwrap_or_else(PoisonError::into_inner);
         tail.push_back(shortened);
@@ -377,7 +372,7 @@ mod tests {
         let file = tempfile::NamedTempFile::new().expect("a file");
         let padding = "x".repeat(LINE_BYTES_MAX - 5);
         let line = format!("{padding} Zq7longLine1");
-        copy_log(line.as_bytes(), file.reopen().expect("a handle"), &Mutex::default());
+        copy_log(line.as_bytes(), LogFile::create(file.path()).expect("a log"), &Mutex::default());
         let log = std::fs::read_to_string(file.path()).expect("the log");
         assert_eq!(log.strip_prefix(padding.as_str()), Some(" ***"));
     }
