@@ -23,6 +23,7 @@ mod commands {
     mod ignored_options;
     mod installed;
     mod list;
+    mod locks;
     mod options;
     mod redaction;
     mod report;

@@ -18,6 +18,7 @@ pub(super) async fn run(arguments: &ChaosArguments) -> Result<u8, Error> {
     if arguments.print {
         return Ok(output::print_result(&test.preview()?, exit::OK));
     }
+    let _lock = test.workspace.lock()?;
     let (plan, finished) = test.run().await?;
     let code = output::print_run_summary(&finished.report, &finished.dir);
     for seed in test.failed_seeds(&plan, &finished.report.cells) {

@@ -6,6 +6,7 @@ use std::path::Path;
 use super::verify::StoredDocument;
 use super::verify::rejudge::RejudgedRun;
 use super::{exit, merge, output};
+use crate::drivers::pipeline::directory_lock::DirectoryLock;
 use crate::drivers::pipeline::output_dir;
 use crate::reports::{self, JSON_FILE};
 use crate::saved::EvidenceError;
@@ -16,6 +17,10 @@ const BACKUP_FILE: &str = "report.json.former";
 
 /// Judges the run in `dir`, prints whether `report.json` changed and returns the exit code.
 pub fn judge(dir: &Path) -> u8 {
+    let _lock = match DirectoryLock::acquire(dir) {
+        Ok(lock) => lock,
+        Err(error) => return output::fail(exit::USAGE, format!("cannot judge: {error}")),
+    };
     let (previous, rejudged) = match load(dir) {
         Ok(loaded) => loaded,
         Err(error) => return output::fail(exit::USAGE, format!("cannot judge: {error}")),

@@ -7,6 +7,7 @@ use clap::Subcommand;
 
 use super::{exit, merge, output};
 use crate::checks::format_count;
+use crate::drivers::pipeline::directory_lock::DirectoryLock;
 use crate::drivers::pipeline::output_files;
 use crate::names::serialized_name;
 use crate::reports::conformance::coverage::Coverage;
@@ -69,6 +70,7 @@ fn write_conformance(dir: &Path, implementation_file: &Path) -> Result<String, S
     let text = SizeLimit::CONFORMANCE.read_text(implementation_file).map_err(|e| e.to_string())?;
     let implementation: Implementation = parse_document(&text).map_err(with_path)?;
     implementation.validate().map_err(with_path)?;
+    let _lock = DirectoryLock::acquire(dir).map_err(|e| format!("cannot judge: {e}"))?;
     let run = SavedRun::load(dir).map_err(|e| format!("cannot judge: {e}"))?;
     let file = conformance_file(&run, &run.report, implementation);
     let yaml = file.to_yaml()?;

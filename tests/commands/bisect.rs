@@ -4,7 +4,8 @@ use super::output_dirs::without_engine;
 use crate::binary::CliOutput;
 
 fn bisect(line: &str) -> CliOutput {
-    let mut arguments = vec!["bisect"];
+    let out = tempfile::tempdir().unwrap();
+    let mut arguments = vec!["bisect", "--out", out.path().to_str().unwrap()];
     arguments.extend(line.split(' '));
     without_engine(&arguments)
 }

@@ -10,6 +10,7 @@ use std::path::PathBuf;
 use self::search::{Mark, Search, VersionResults, release_numbers, versions_between};
 use self::target::Target;
 use super::pipeline::Pipeline;
+use super::pipeline::directory_lock::DirectoryLock;
 use super::pipeline::interrupt::unless_interrupted;
 use super::pipeline::options::{KnownDeviations, ProgressOutput, RunOptions};
 use super::planning::defaults::Suites;
@@ -72,6 +73,9 @@ impl Bisection<'_> {
     async fn run(mut self) -> Result<BisectResult, Error> {
         let BisectRequest { name, good, bad, options, .. } = self.request;
         self.check_request()?;
+        // A run locks only its own subdirectory, and only until the next version is tested.
+        let _lock = DirectoryLock::create_and_acquire(&options.out)
+            .map_err(|error| Error::Usage(format!("cannot use --out: {error}")))?;
         let versions = self.versions().await?;
         self.note(&format!("bisecting {name}: {}", versions.join(", ")));
         let bad_results = self.confirm("--bad", bad, Outcome::Fail).await?;

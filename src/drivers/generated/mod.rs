@@ -6,11 +6,13 @@ pub(super) mod yaml;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
+use super::pipeline::directory_lock::DirectoryLock;
 use super::pipeline::options::RunOptions;
-use super::stderr;
+use super::{Error, stderr};
 use crate::env::checkout::embedded;
 use crate::evidence::hashing::sha256_of;
 use crate::plan::Request;
+use crate::saved::EvidenceError;
 
 pub(super) fn default_pins() -> &'static str {
     embedded::text("suites/pins.yaml")
@@ -27,6 +29,15 @@ pub(crate) struct Workspace {
 }
 
 impl Workspace {
+    /// A command holds this lock from before it saves its suite until after its last run.
+    pub(crate) fn lock(&self) -> Result<DirectoryLock, Error> {
+        let refusal = |error: EvidenceError| Error::Usage(format!("cannot use --dir: {error}"));
+        let lock = DirectoryLock::create_and_acquire(&self.dir).map_err(refusal)?;
+        // `ackproof run` may be running the saved suite, and it locks only its output directory.
+        drop(DirectoryLock::acquire(&self.options.out).map_err(refusal)?);
+        Ok(lock)
+    }
+
     pub(super) fn request(&self) -> Request {
         Request { overrides: self.pins.clone(), ..Request::default() }
     }

@@ -2,6 +2,7 @@
 //! the units, judges them and writes the reports.
 
 pub(crate) mod baseline;
+pub(crate) mod directory_lock;
 pub mod fail_fast;
 pub(crate) mod interrupt;
 mod live_verdicts;

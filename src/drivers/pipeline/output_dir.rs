@@ -4,10 +4,10 @@ use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
 
-use nix::fcntl::{Flock, FlockArg};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+use super::directory_lock::{DirectoryLock, LOCK_FILE};
 use super::{output_files, previous_run};
 use crate::drivers::planning::secrets::redact;
 use crate::drivers::stderr;
@@ -19,9 +19,6 @@ use crate::plan::Plan;
 use crate::reports;
 use crate::saved::{EvidenceError, REVISION_KEY, RUN_FILE, UNFINISHED_KEY, evidence_error};
 use crate::verdict::{REVISION, RunRecord, RunReport};
-
-/// Locked while a run writes into the directory.
-const LOCK: &str = ".ackproof.lock";
 
 /// The files to which the plan's units write their histories.
 pub(crate) fn planned_histories(dir: &Path, plan: &Plan) -> HistoryFiles {
@@ -76,7 +73,7 @@ pub(crate) fn write_reports(dir: &Path, report: &RunReport) -> io::Result<()> {
 #[derive(Debug)]
 pub struct OutputDirectory {
     pub path: PathBuf,
-    _lock: Flock<File>,
+    _lock: DirectoryLock,
 }
 
 /// Creates and locks the output directory, and leaves the files of an earlier run in place. Fails
@@ -98,10 +95,12 @@ pub fn claim(dir: &Path) -> Result<OutputDirectory, EvidenceError> {
 
 /// Locks an existing directory, and restores the output that a killed run had set aside.
 pub(crate) fn lock(dir: PathBuf) -> Result<OutputDirectory, EvidenceError> {
-    let lock = File::create(dir.join(LOCK)).map_err(|e| evidence_error(&dir, e))?;
-    let lock = Flock::lock(lock, FlockArg::LockExclusiveNonblock).map_err(|_| {
-        evidence_error(&dir, "it is in use by another run; use a different directory")
-    })?;
+    if let Err(error) = File::create_new(dir.join(LOCK_FILE))
+        && error.kind() != io::ErrorKind::AlreadyExists
+    {
+        return Err(evidence_error(&dir, error));
+    }
+    let lock = DirectoryLock::acquire(&dir)?;
     previous_run::restore(&dir).map_err(|e| evidence_error(&dir, e))?;
     Ok(OutputDirectory { path: dir, _lock: lock })
 }
@@ -133,14 +132,14 @@ impl Drop for OutputDirectory {
             stderr::message(&format!("cannot restore the previous run: {error}"));
         }
         if is_empty_except_for_lock(&self.path).unwrap_or(false) {
-            let _ = fs::remove_file(self.path.join(LOCK));
+            let _ = fs::remove_file(self.path.join(LOCK_FILE));
             let _ = fs::remove_dir(&self.path);
         }
     }
 }
 
 fn is_empty_except_for_lock(dir: &Path) -> io::Result<bool> {
-    Ok(fs::read_dir(dir)?.filter_map(Result::ok).all(|entry| entry.file_name() == LOCK))
+    Ok(fs::read_dir(dir)?.filter_map(Result::ok).all(|entry| entry.file_name() == LOCK_FILE))
 }
 
 /// The output directory that contains a report.

@@ -43,6 +43,7 @@ pub(crate) struct ServiceResults {
 
 impl ServiceTest {
     pub(crate) async fn run(&self) -> Result<ServiceResults, Error> {
+        let _lock = self.workspace.lock()?;
         let draft = self.plan_draft().map_err(Error::Usage)?;
         let fault_free = fault_free_stage(draft).map_err(Error::Usage)?;
 
