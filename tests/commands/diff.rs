@@ -198,3 +198,17 @@ fn run_is_compared_with_its_baseline() {
     assert!(reseeded.stderr.contains("different seed: was 1, now 2"), "{}", reseeded.stderr);
     assert!(!reseeded.path("plan.json").exists(), "nothing was run");
 }
+
+#[test]
+fn a_baseline_with_an_unreadable_plan_is_a_usage_error() {
+    let dir = passing_run();
+    std::fs::write(dir.path().join("plan.json"), "{").unwrap();
+    let refused = without_engine(&["run", "suites", "--baseline", dir.path().to_str().unwrap()]);
+    refused.expect_exit_code(2);
+    assert!(refused.stderr.contains("cannot read the plan"), "{}", refused.stderr);
+    assert!(!refused.path("plan.json").exists(), "nothing was run");
+
+    let compared = diff(&dir, &dir, &[]);
+    compared.expect_exit_code(0);
+    assert!(compared.stderr.contains("comparing without it"), "{}", compared.stderr);
+}

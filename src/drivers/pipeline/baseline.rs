@@ -11,7 +11,7 @@ use crate::plan::fingerprint::{Fingerprints, ScenarioKey};
 use crate::reports;
 use crate::reports::diff::{Aspect, Diff, DiffOptions, Report};
 use crate::saved::limit::SizeLimit;
-use crate::saved::parts;
+use crate::saved::{PLAN_FILE, parts};
 
 const NEEDS_PLAN: &str =
     "to compare edited suites scenario by scenario, keep plan.json next to each report.json";
@@ -21,6 +21,8 @@ const NEEDS_PLAN: &str =
 pub(crate) struct ComparedRun {
     pub(crate) report: Report,
     fingerprints: Option<Fingerprints>,
+    /// Why the plan next to the report cannot be read. A missing plan is not an error.
+    plan_error: Option<String>,
 }
 
 impl ComparedRun {
@@ -37,7 +39,7 @@ impl ComparedRun {
         } else {
             Fingerprints::from_suite_hash(hash)
         };
-        Self { report, fingerprints }
+        Self { report, fingerprints, plan_error: None }
     }
 
     /// Reads a `report.json`, or the one in an output directory.
@@ -45,11 +47,23 @@ impl ComparedRun {
         let path = if path.is_dir() { path.join(reports::JSON_FILE) } else { path.to_owned() };
         let text = SizeLimit::REPORT.read_text(&path).map_err(|e| e.to_string())?;
         let report = text.parse::<Report>().map_err(|e| format!("{}: {e}", path.display()))?;
-        let plans = parts::read_plans(output_dir::directory_of(&path)).unwrap_or_default();
-        Ok(Self::new(report, &plans))
+        let dir = output_dir::directory_of(&path);
+        let has_plan = dir.join(PLAN_FILE).symlink_metadata().is_ok() || parts::is_merged(dir);
+        // Next to a renamed report, `plan.json` can be the file of another tool.
+        let expects_plan = has_plan && path.ends_with(reports::JSON_FILE);
+        Ok(match parts::read_plans(dir) {
+            Ok(plans) => Self::new(report, &plans),
+            Err(error) => {
+                let plan_error = expects_plan.then(|| format!("cannot read the plan: {error}"));
+                Self { plan_error, ..Self::new(report, &[]) }
+            }
+        })
     }
 
     pub(crate) fn diff(&self, new: &Self, terms: &DiffOptions) -> Diff {
+        for error in [&self.plan_error, &new.plan_error].into_iter().flatten() {
+            stderr::message(&format!("{error}; comparing without it"));
+        }
         let fingerprints = self.fingerprints.as_ref().zip(new.fingerprints.as_ref());
         if fingerprints.is_none() && self.report.run.suite_hash != new.report.run.suite_hash {
             stderr::message(NEEDS_PLAN);
@@ -81,7 +95,11 @@ impl FromStr for BaselineReport {
     type Err = String;
 
     fn from_str(path: &str) -> Result<Self, String> {
-        ComparedRun::read(Path::new(path)).map(|run| Self(Box::new(run)))
+        let run = ComparedRun::read(Path::new(path))?;
+        if let Some(error) = &run.plan_error {
+            return Err(format!("{error}; restore or remove that file"));
+        }
+        Ok(Self(Box::new(run)))
     }
 }
 
