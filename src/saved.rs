@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::path::{Path, PathBuf};
 
+use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 
@@ -16,6 +17,7 @@ use self::limit::SizeLimit;
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::evidence::hashing::{root_hash, sha256_of_file};
+use crate::evidence::limits::checked_file_size;
 use crate::evidence::source::HistoryFiles;
 use crate::evidence::store::history_path;
 use crate::plan::{PLAN_VERSION, Plan};
@@ -93,6 +95,14 @@ fn verify_hashes(dir: &Path) -> Result<VerifiedEvidence, EvidenceError> {
     for (unit_id, unit_run) in &run.units {
         let name = &unit_run.history;
         let path = evidence_path(dir, name);
+        // Hashing a huge file would take long, even if it is sparse.
+        if let Ok(path) = &path
+            && let Err(error) = checked_file_size(path)
+        {
+            hashes.push((name.clone(), String::new()));
+            files.insert(unit_id.clone(), Err(format!("{name} is {error}")));
+            continue;
+        }
         let hash = path.as_ref().ok().and_then(|path| sha256_of_file(path).ok());
         let hash = hash.unwrap_or_default();
         let history = match path {
@@ -190,19 +200,36 @@ fn recover_unit(dir: &Path, run_id: &str, unit_id: &str, events: u32) -> Option<
 
 /// Reads a JSON document, and rejects it unless it has the expected format version.
 pub fn read_versioned<T: DeserializeOwned>(path: &Path, expected: u32) -> Result<T, EvidenceError> {
-    parse_versioned(path, &SizeLimit::EVIDENCE.read_regular_file(path)?, expected)
+    #[derive(Deserialize)]
+    struct Versioned {
+        version: Option<u64>,
+    }
+    // Parsed without a `Value`, which would take many times the size of a large plan.
+    let text = SizeLimit::EVIDENCE.read_json_text(path)?;
+    let version = match serde_json::from_str::<Versioned>(&text) {
+        Ok(document) => document.version,
+        Err(error) if error.is_data() => None,
+        Err(error) => return Err(evidence_error(path, error)),
+    };
+    check_version(path, version, expected)?;
+    serde_json::from_str(&text).map_err(|e| evidence_error(path, e))
 }
 
+/// Unlike [`read_versioned`], it accepts duplicate keys, so that `verify` can report them.
+#[cfg(feature = "servers")]
 pub(crate) fn parse_versioned<T: DeserializeOwned>(
     path: &Path,
     text: &str,
     expected: u32,
 ) -> Result<T, EvidenceError> {
     let value: Value = serde_json::from_str(text).map_err(|e| evidence_error(path, e))?;
-    match value["version"].as_u64() {
-        Some(version) if version == u64::from(expected) => {
-            serde_json::from_value(value).map_err(|e| evidence_error(path, e))
-        }
+    check_version(path, value["version"].as_u64(), expected)?;
+    serde_json::from_value(value).map_err(|e| evidence_error(path, e))
+}
+
+fn check_version(path: &Path, version: Option<u64>, expected: u32) -> Result<(), EvidenceError> {
+    match version {
+        Some(version) if version == u64::from(expected) => Ok(()),
         Some(version) => Err(evidence_error(
             path,
             format!("unsupported format version {version}: expected {expected}"),
@@ -223,7 +250,7 @@ fn mismatch_reason(name: &str, actual_hash: &str) -> String {
 
 #[cfg(feature = "servers")]
 pub(crate) fn read_json<T: DeserializeOwned>(path: &Path) -> Result<T, EvidenceError> {
-    serde_json::from_str(&SizeLimit::EVIDENCE.read_regular_file(path)?)
+    serde_json::from_str(&SizeLimit::EVIDENCE.read_json_text(path)?)
         .map_err(|e| evidence_error(path, e))
 }
 

@@ -22,6 +22,7 @@ mod commands {
     mod help;
     mod ignored_options;
     mod installed;
+    mod limits;
     mod list;
     mod locks;
     mod options;

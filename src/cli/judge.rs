@@ -51,7 +51,6 @@ pub fn judge(dir: &Path) -> u8 {
 /// Reads the previous `report.json`, if there is one, and judges the evidence.
 fn load(dir: &Path) -> Result<(Option<Vec<u8>>, RejudgedRun), EvidenceError> {
     let path = dir.join(JSON_FILE);
-    // Reading a named pipe could block forever.
     let previous = if path.is_file() { Some(SizeLimit::REPORT.read_bytes(&path)?) } else { None };
     Ok((previous, RejudgedRun::load(dir)?))
 }
@@ -84,9 +83,7 @@ fn back_up(dir: &Path, base: &str, report: &[u8]) -> String {
     let is_free = |name: &String| {
         let path = dir.join(name);
         path.symlink_metadata().is_err()
-            || SizeLimit::REPORT
-                .read_regular_file(&path)
-                .is_ok_and(|existing| existing.as_bytes() == report)
+            || SizeLimit::REPORT.read_bytes(&path).is_ok_and(|existing| existing == report)
     };
     let name = names.find(is_free).unwrap_or_else(|| base.to_owned());
     match std::fs::rename(dir.join(JSON_FILE), dir.join(&name)) {

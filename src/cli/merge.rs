@@ -7,6 +7,7 @@ use std::{fs, io};
 
 use super::{exit, output};
 use crate::drivers::pipeline::{output_dir, output_files};
+use crate::evidence::limits::checked_file_size;
 use crate::names::Outcome;
 use crate::plan::Cell;
 use crate::reports::{self, json};
@@ -90,9 +91,15 @@ fn copy_part(part: &RunPart, out: &Path) -> io::Result<()> {
     let staging = out.join(STAGING);
     let target = out.join(part.folder());
     for file in output_files::evidence(&part.dir) {
+        let source = part.dir.join(&file);
+        // A sparse file could fill the disk. Logs get the limit of an uncompressed history.
+        if let Err(error) = checked_file_size(&source) {
+            output::message(&format!("skipped {}: {error}", source.display()));
+            continue;
+        }
         let path = target.join(&file);
         fs::create_dir_all(path.parent().unwrap_or(&target))?;
-        fs::copy(part.dir.join(file), &staging)?;
+        fs::copy(source, &staging)?;
         fs::rename(&staging, path)?;
     }
     Ok(())

@@ -102,8 +102,12 @@ enum Content {
 impl StoredDocument {
     pub(super) fn read(path: &Path) -> Result<Self, String> {
         let is_yaml = path.extension().is_some_and(|suffix| suffix == "yaml");
-        let limit = if is_yaml { SizeLimit::CONFORMANCE } else { SizeLimit::REPORT };
-        let text = limit.read_regular_file(path).map_err(|e| e.to_string())?;
+        let text = if is_yaml {
+            SizeLimit::CONFORMANCE.read_text(path)
+        } else {
+            SizeLimit::REPORT.read_json_text(path)
+        };
+        let text = text.map_err(|e| e.to_string())?;
         let (canonical, content) = if is_yaml {
             let file = ConformanceFile::parse(&text)?;
             (file.to_yaml()?, Content::Conformance(Box::new(file)))

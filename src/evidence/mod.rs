@@ -6,6 +6,7 @@ pub mod event;
 pub mod hashing;
 pub mod history;
 mod index;
+pub(crate) mod limits;
 pub mod recorder;
 pub mod secrets;
 mod slices;

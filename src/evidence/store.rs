@@ -10,14 +10,15 @@ use super::HistoryError;
 use super::event::Record;
 use super::history::{OrderValidator, parse_record};
 use super::index::is_per_event;
+use super::limits::{self, MAX_WINDOW_LOG, ReadTotals};
 
 /// The history of a workload with at least this many events is compressed.
 const COMPRESS_FROM_EVENTS: u32 = 10_000;
 /// For histories, this level is both faster and smaller than the default.
 pub(super) const COMPRESSION_LEVEL: i32 = 1;
 pub(super) const BUFFER_BYTES: usize = 128 * 1024;
-/// The number of blocks that are decompressed while the previous ones are visited.
-const READ_AHEAD_BLOCKS: usize = 32;
+/// About this much is decompressed while the previous lines are visited.
+const READ_AHEAD_BYTES: usize = 32 * BUFFER_BYTES;
 
 /// The path of a unit's history, relative to the output directory.
 pub(crate) fn history_path(unit: &str, events: u32) -> String {
@@ -131,23 +132,28 @@ pub(super) fn read_error(path: &Path, source: io::Error) -> HistoryError {
     HistoryError::Unreadable { path: path.display().to_string(), source }
 }
 
+/// Visits each line of a history. Fails as soon as the file exceeds one of the `limits`.
 pub(super) fn for_each_line<E: From<HistoryError>>(
     path: &Path,
     mut visit: impl FnMut(&str) -> Result<(), E>,
 ) -> Result<(), E> {
     let io_error = |source| read_error(path, source);
+    let file_bytes = limits::checked_file_size(path).map_err(io_error)?;
     let file = File::open(path).map_err(io_error)?;
     let mut visit_block =
         |block: io::Result<String>| lines(&block.map_err(io_error)?).try_for_each(&mut visit);
     if !is_compressed(path) {
-        return read_blocks(file).try_for_each(visit_block);
+        return read_blocks(file, file_bytes).try_for_each(visit_block);
     }
-    let mut blocks = read_blocks(zstd::Decoder::new(file).map_err(io_error)?);
+    let mut decoder = zstd::Decoder::new(file).map_err(io_error)?;
+    decoder.window_log_max(MAX_WINDOW_LOG).map_err(io_error)?;
+    let mut blocks =
+        read_blocks(decoder, file_bytes).map(|block| block.map_err(limits::explain_decoder_error));
     let mut batch = Vec::from_iter(blocks.next());
     while !batch.is_empty() {
         let mut next_batch = Vec::new();
         rayon::in_place_scope(|scope| {
-            scope.spawn(|_| next_batch.extend(blocks.by_ref().take(READ_AHEAD_BLOCKS)));
+            scope.spawn(|_| next_batch = read_ahead(&mut blocks));
             batch.into_iter().try_for_each(&mut visit_block)
         })?;
         batch = next_batch;
@@ -155,19 +161,50 @@ pub(super) fn for_each_line<E: From<HistoryError>>(
     Ok(())
 }
 
-/// Reads blocks of about `BUFFER_BYTES`, each of which ends at the end of a line.
-fn read_blocks(source: impl Read) -> impl Iterator<Item = io::Result<String>> {
+fn read_ahead(blocks: &mut impl Iterator<Item = io::Result<String>>) -> Vec<io::Result<String>> {
+    let mut batch = Vec::new();
+    let mut batch_bytes = 0;
+    while batch_bytes < READ_AHEAD_BYTES
+        && let Some(block) = blocks.next()
+    {
+        batch_bytes += block.as_ref().map_or(0, String::len);
+        batch.push(block);
+    }
+    batch
+}
+
+/// Reads blocks of about `BUFFER_BYTES`, each of which ends at the end of a line. An error is the
+/// last item.
+fn read_blocks(source: impl Read, file_bytes: u64) -> impl Iterator<Item = io::Result<String>> {
     let mut reader = BufReader::new(source);
-    let mut read_block = move || {
-        let mut block = Vec::with_capacity(2 * BUFFER_BYTES);
-        reader.by_ref().take(BUFFER_BYTES as u64).read_to_end(&mut block)?;
-        reader.read_until(b'\n', &mut block)?;
-        let message = "stream did not contain valid UTF-8";
-        String::from_utf8(block).map_err(|_| io::Error::new(io::ErrorKind::InvalidData, message))
-    };
+    let mut totals = ReadTotals::for_file_size(file_bytes);
+    let mut has_failed = false;
     std::iter::from_fn(move || {
-        Some(read_block()).filter(|block| !block.as_ref().is_ok_and(String::is_empty))
+        if has_failed {
+            return None;
+        }
+        let block = read_block(&mut reader, &mut totals);
+        has_failed = block.is_err();
+        Some(block).filter(|block| !block.as_ref().is_ok_and(String::is_empty))
     })
+}
+
+fn read_block(reader: &mut impl BufRead, totals: &mut ReadTotals) -> io::Result<String> {
+    let mut block = Vec::with_capacity(2 * BUFFER_BYTES);
+    reader.by_ref().take(BUFFER_BYTES as u64).read_to_end(&mut block)?;
+    let last_line_start = memchr::memrchr(b'\n', &block).map_or(0, |newline| newline + 1);
+    while !block.ends_with(b"\n") {
+        // `read_until` would abort the process if memory ran out.
+        block.try_reserve(BUFFER_BYTES).map_err(|_| io::Error::from(io::ErrorKind::OutOfMemory))?;
+        if reader.by_ref().take(BUFFER_BYTES as u64).read_until(b'\n', &mut block)? == 0 {
+            break;
+        }
+        limits::check_line(&block[last_line_start..])?;
+        totals.check_expansion(block.len())?;
+    }
+    totals.add(&block)?;
+    let message = "stream did not contain valid UTF-8";
+    String::from_utf8(block).map_err(|_| io::Error::new(io::ErrorKind::InvalidData, message))
 }
 
 /// Like [`str::lines`], with a vectorised search.
@@ -242,7 +279,8 @@ mod tests {
     #[test]
     fn lines_stay_whole_across_blocks() {
         let text = format!("a\r\n\n{}\n{}end", "é".repeat(BUFFER_BYTES), "€uro\n".repeat(99_999));
-        let blocks: Vec<String> = read_blocks(text.as_bytes()).map(Result::unwrap).collect();
+        let blocks: Vec<String> =
+            read_blocks(text.as_bytes(), text.len() as u64).map(Result::unwrap).collect();
         assert!(blocks.len() > 2);
         assert!(blocks.iter().flat_map(|block| lines(block)).eq(text.lines()));
     }

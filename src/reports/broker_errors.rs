@@ -15,6 +15,8 @@ const MAX_LISTED_GROUPS: usize = 20;
 /// Lines of further groups are only counted.
 const MAX_GROUPS: usize = 1000;
 const MAX_LINE_BYTES: u64 = 64 * 1024;
+/// The rest of a log is not searched.
+const MAX_LOG_BYTES: u64 = 256 * 1024 * 1024;
 /// Lines are grouped by this many words without digits, starting at the log level.
 const KEY_WORD_COUNT: usize = 10;
 
@@ -48,7 +50,7 @@ impl BrokerErrors {
                 if is_broker_log
                     && let Some(Ok(file)) = logs::file_inside(dir, &path).map(File::open)
                 {
-                    errors.scan(&path, BufReader::new(file));
+                    errors.scan(&path, BufReader::new(file.take(MAX_LOG_BYTES)));
                 }
             }
         }

@@ -113,7 +113,9 @@ pub fn write_atomically(dir: &Path, name: &str, text: &str) -> io::Result<()> {
 }
 
 fn write_and_sync(path: &Path, text: &str) -> io::Result<()> {
-    let mut file = File::create(path)?;
+    // In a directory from elsewhere, this name could be a pipe or a link to any file.
+    let _ = fs::remove_file(path);
+    let mut file = File::create_new(path)?;
     file.write_all(text.as_bytes())?;
     file.sync_all()
 }

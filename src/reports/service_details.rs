@@ -8,6 +8,7 @@ use std::path::Path;
 use super::text::{escape_line, escape_line_max};
 use super::{logs, wording};
 use crate::evidence::event::Process;
+use crate::evidence::limits::MAX_DOCUMENT_MIB;
 use crate::evidence::secrets::redact;
 use crate::names::Role;
 use crate::plan::{Plan, Unit};
@@ -65,6 +66,10 @@ pub(super) fn read_all(dir: &Path, report: &RunReport) -> BTreeMap<String, Servi
 
 fn plan_with_services(dir: &Path, shard: &str) -> Option<Plan> {
     let path = logs::file_inside(dir, &format!("{shard}plan.json"))?;
+    // `shard` comes from a path in `run.json`, so this need not be the plan that was judged.
+    if path.metadata().ok()?.len() > MAX_DOCUMENT_MIB * 1024 * 1024 {
+        return None;
+    }
     let text = fs::read_to_string(path).ok()?;
     // Most large plans have no service, and need not be parsed again.
     if !text.contains("\"program\"") {

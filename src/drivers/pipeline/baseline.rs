@@ -45,7 +45,7 @@ impl ComparedRun {
     /// Reads a `report.json`, or the one in an output directory.
     pub(crate) fn read(path: &Path) -> Result<Self, String> {
         let path = if path.is_dir() { path.join(reports::JSON_FILE) } else { path.to_owned() };
-        let text = SizeLimit::REPORT.read_text(&path).map_err(|e| e.to_string())?;
+        let text = SizeLimit::REPORT.read_json_text(&path).map_err(|e| e.to_string())?;
         let report = text.parse::<Report>().map_err(|e| format!("{}: {e}", path.display()))?;
         let dir = output_dir::directory_of(&path);
         let has_plan = dir.join(PLAN_FILE).symlink_metadata().is_ok() || parts::is_merged(dir);
