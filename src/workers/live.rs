@@ -91,7 +91,7 @@ impl LiveWorker {
         let OutputConfig { said: sender, claims_max: limit, log } = output;
         let stdout_log = match limit {
             Some(_) => None,
-            None => Some(LogFile::create(log.with_extension("stdout")).map_err(|e| error(&e))?),
+            None => Some(LogFile::create(&log.with_extension("stdout")).map_err(|e| error(&e))?),
         };
         let stderr_log = LogFile::create(log).map_err(|e| error(&e))?;
         let tag = format!("{tag_prefix}/{process}");
