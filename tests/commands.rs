@@ -22,7 +22,9 @@ mod commands {
     mod help;
     mod ignored_options;
     mod installed;
+    mod limits;
     mod list;
+    mod locks;
     mod options;
     mod redaction;
     mod report;
