@@ -7,7 +7,7 @@ use super::{Finding, FindingResult};
 use crate::names::EvidenceSource;
 
 /// How many events or reasons a message lists. `Finding::events` is not truncated.
-const MAX_LISTED: usize = 10;
+pub(super) const MAX_LISTED: usize = 10;
 const NO_ITEMS: &str = "; no items were checked";
 
 /// Collects the failed and undecided items of one check.

@@ -2,12 +2,12 @@
 
 use std::io::{BufWriter, Write};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Instant;
 
 use super::event::{Event, FaultStage, FaultStep, Record};
 use super::index::event_of;
-use super::secrets::redact_record;
+use super::secrets::{RecordFilter, redact_record};
 use super::store::{BUFFER_BYTES, FileWriter};
 
 /// Appends records to one history. Clones write to the same file.
@@ -20,6 +20,7 @@ pub struct Recorder {
 struct Shared {
     path: PathBuf,
     epoch: Instant,
+    filter: OnceLock<RecordFilter>,
     state: Mutex<State>,
 }
 
@@ -45,8 +46,19 @@ impl Recorder {
     pub fn create(path: &Path, epoch: Instant) -> std::io::Result<Self> {
         let writer = BufWriter::with_capacity(BUFFER_BYTES, FileWriter::create(path)?);
         let state = State { writer, next_seq: 0, error: None, sealed: false, triggers: Vec::new() };
-        let shared = Shared { path: path.to_owned(), epoch, state: Mutex::new(state) };
+        let shared = Shared {
+            path: path.to_owned(),
+            epoch,
+            filter: OnceLock::new(),
+            state: Mutex::new(state),
+        };
         Ok(Self { shared: Arc::new(shared) })
+    }
+
+    /// Conceals the user's data in all later records. Only the first call has an effect.
+    #[cfg(feature = "servers")]
+    pub(crate) fn set_filter(&self, filter: RecordFilter) {
+        let _ = self.shared.filter.set(filter);
     }
 
     /// Microseconds since the run started, by the monotonic clock.
@@ -59,7 +71,10 @@ impl Recorder {
     }
 
     /// Appends a record, unless the history is sealed. A write error is reported by `seal`.
-    pub fn record(&self, event: Event) {
+    pub fn record(&self, mut event: Event) {
+        if let Some(filter) = self.shared.filter.get() {
+            filter.apply(&mut event);
+        }
         let mut state = self.lock();
         if state.sealed || state.error.is_some() {
             return;

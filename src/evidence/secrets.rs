@@ -1,11 +1,15 @@
 //! Redacts secrets in text and JSON: known values, values with secret names, passwords in URLs
-//! and matches of the user's patterns.
+//! and matches of the user's patterns. A service's other data is replaced with `digests`, and the
+//! text that must stay readable passes through `user_text`.
 
 #![cfg_attr(not(feature = "servers"), allow(dead_code, unused_imports))]
 
 mod detect;
+mod digests;
 mod known;
 mod references;
+mod shapes;
+mod user_text;
 #[cfg(test)]
 mod value_tests;
 
@@ -16,12 +20,19 @@ use std::sync::OnceLock;
 use regex::{NoExpand, Regex};
 use serde_json::Value;
 
+pub(crate) use self::detect::is_secret_name;
+pub(crate) use self::digests::{
+    RecordFilter, TIME_MARK, digest, digests_in, is_generated, keep_distinct,
+};
 use self::known::Scope;
 pub(crate) use self::known::{protect_identifiers, register};
 pub(crate) use self::references::{
-    externalize, inherit_variable, register_process, resolve_references, unresolved_references,
+    externalize, inherit_variable, literal_parts, register_process, resolve_references,
+    unresolved_references,
 };
-use super::hashing::sha256_of;
+pub(crate) use self::user_text::{
+    redact_log, redact_stored, register_sample, register_variable, show_column,
+};
 
 const MASK: &str = "***";
 /// A pattern must not match this: event ids are not secret, and the checks depend on them.
@@ -138,7 +149,7 @@ pub(super) fn redact_record(line: String) -> String {
     let Ok(original) = serde_json::from_str::<Value>(&line) else { return line };
     let mut record = original.clone();
     replace_strings(&mut record, "", &redact_field);
-    // Database rows are redacted again from their originals, this time with hashes.
+    // Database rows are redacted again from their originals, this time with digests.
     let rows = original.pointer("/event/table/rows").and_then(Value::as_array);
     for (index, row) in rows.into_iter().flatten().enumerate() {
         if let Some(values) = record.pointer_mut(&format!("/event/table/rows/{index}/values")) {
@@ -158,13 +169,19 @@ fn redact_field(name: &str, text: &str) -> String {
     if detect::is_secret_name(name) && !text.is_empty() {
         return MASK.to_owned();
     }
+    // A pattern can match some digests by chance, which would make different values equal.
+    if digests::is_digest(text) {
+        return text.to_owned();
+    }
     redact(text).into_owned()
 }
 
-/// Adds a hash to a redacted value, so that different rows stay different.
+/// Keeps different rows different.
 fn redact_column(name: &str, text: &str) -> String {
-    let masked = redact_field(name, text);
-    if masked == text { masked } else { format!("{masked}#{}", &sha256_of(text.as_bytes())[..16]) }
+    if digests::is_digest(text) {
+        return text.to_owned();
+    }
+    keep_distinct(text, &redact_field(name, text))
 }
 
 /// Checks parse the row, so it must remain valid JSON.
@@ -205,6 +222,7 @@ mod tests {
             ("SMTP_PASSWORD=a&b, next", "SMTP_PASSWORD=***, next"),
             ("{ AWS_SECRET_ACCESS_KEY: 'a b&c' }", "{ AWS_SECRET_ACCESS_KEY: '***' }"),
             ("app --password abc x://u:a&b@h", "app --password *** x://u:***@h"),
+            ("dsn https://5a6b7c8d9e@host/1", "dsn https://***@host/1"),
             ("Invalid token: eyJhbGciOi9", "Invalid token: ***"),
             ("Authorization: Bearer eyJhbGciOi.J9.x end", "Authorization: Bearer *** end"),
         ] {

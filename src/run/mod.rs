@@ -27,6 +27,7 @@ pub mod subjects;
 mod supervisor;
 mod supervisor_state;
 pub mod triggers;
+mod user_data;
 mod waiting;
 pub mod workload;
 

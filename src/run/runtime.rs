@@ -9,8 +9,11 @@ use super::context::{UnitContext, abort};
 use super::lifecycle::{LifeCycle, Runtime};
 use super::subjects::service::provision::is_new_group;
 use super::triggers::chaos;
-use super::{ProgressSender, conditions, feed, monitor, reads, shutdown, subjects, workload};
+use super::{
+    ProgressSender, conditions, feed, monitor, reads, shutdown, subjects, user_data, workload,
+};
 use crate::env::EnvError;
+use crate::evidence::event::table::Table;
 use crate::evidence::event::{AttestedComponent, AttestedVersion, Event};
 use crate::names::{Cause, Role};
 use crate::plan::Unit;
@@ -21,20 +24,26 @@ use crate::suite::model::{Phase, WorkerSpec};
 pub async fn run_unit(context: &Arc<UnitContext>, progress: &ProgressSender) {
     record_server_versions(context);
     feed::start(context);
-    LiveRuntime { context, progress }.life_cycle().run().await;
+    LiveRuntime::new(context, progress).life_cycle().run().await;
 }
 
 /// Runs only the last part of the life cycle: stops the workers and reads the final state.
 pub async fn settle(context: &Arc<UnitContext>) {
-    LiveRuntime { context, progress: &context.notices }.life_cycle().settle().await;
+    LiveRuntime::new(context, &context.notices).life_cycle().settle().await;
 }
 
 struct LiveRuntime<'a> {
     context: &'a Arc<UnitContext>,
     progress: &'a ProgressSender,
+    /// In milliseconds since 1970.
+    start_ms: i64,
 }
 
-impl LiveRuntime<'_> {
+impl<'a> LiveRuntime<'a> {
+    fn new(context: &'a Arc<UnitContext>, progress: &'a ProgressSender) -> Self {
+        Self { context, progress, start_ms: user_data::now_ms() }
+    }
+
     fn life_cycle(&self) -> LifeCycle<'_> {
         let context = self.context.as_ref();
         LifeCycle {
@@ -53,6 +62,10 @@ impl LiveRuntime<'_> {
 impl Runtime for LiveRuntime<'_> {
     fn record(&self, event: Event) {
         self.context.recorder.record(event);
+    }
+
+    fn record_tables(&self, tables: Vec<Table>) {
+        user_data::record_tables(self.context, tables, self.start_ms);
     }
 
     fn abort(&self, error: EnvError) {

@@ -5,6 +5,7 @@ use super::timed_columns::{self, Snapshot};
 use super::times::{RunPeriod, SLACK_MS};
 use crate::evidence::History;
 use crate::evidence::event::table::Table;
+use crate::evidence::secrets::digests_in;
 
 pub(super) struct Comparison {
     /// An error if the fault-free runs do not agree on a state.
@@ -18,12 +19,21 @@ pub(super) struct Comparison {
 impl Comparison {
     /// Both arrays hold the run first, and then its two references.
     pub(super) fn of(tables: &[Table; 3], histories: [&History; 3], ignore: &[String]) -> Self {
+        Self::with_periods(tables, histories.map(RunPeriod::of), histories[0], ignore)
+    }
+
+    /// For a run whose history is not complete. `workload` supplies the amounts of its events.
+    pub(super) fn with_periods(
+        tables: &[Table; 3],
+        periods: [Option<RunPeriod>; 3],
+        workload: &History,
+        ignore: &[String],
+    ) -> Self {
         let [actual, first, second] = tables;
         let mask = ColumnMask::of(first, second, ignore);
-        let mut differences = mask.differences(actual, [first, second], histories[0]);
-        let snapshot = |index: usize| {
-            RunPeriod::of(histories[index]).map(|period| Snapshot { table: &tables[index], period })
-        };
+        let mut differences = mask.differences(actual, [first, second], workload);
+        let snapshot =
+            |index: usize| periods[index].map(|period| Snapshot { table: &tables[index], period });
         let mut timed = Vec::new();
         let mut shifted = Vec::new();
         if differences.is_ok()
@@ -43,6 +53,10 @@ impl Comparison {
             }
             (Ok(untimed), _) => untimed.extend(shifted),
             (Err(_), _) => {}
+        }
+        // Reports list only the first differences, and a history discloses no more than those.
+        if let Ok(differences) = &mut differences {
+            differences.sort_by_key(|difference| digests_in(&difference.text).next().is_some());
         }
         let ignored = mask.columns().map(String::as_str).filter(|column| !timed.contains(column));
         let qualified = |column: &str| format!("{}.{column}", first.label());

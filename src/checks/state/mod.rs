@@ -6,6 +6,9 @@ pub(crate) mod changes;
 mod comparison;
 pub(crate) mod dead_letters;
 mod diff;
+pub(crate) mod disclosure;
+#[cfg(test)]
+mod disclosure_tests;
 pub(crate) mod order;
 pub(crate) mod pending;
 #[cfg(test)]
@@ -248,19 +251,24 @@ impl StateSpec {
     }
 }
 
-/// Each table that any of the runs wrote to, as it is in each run. A missing table counts as empty.
+/// Each table that any of the runs wrote to, as it is in each run, with the values that the first
+/// run discloses.
 fn written_tables(histories: [&History; 3]) -> Vec<[Table; 3]> {
     let mut seen = BTreeSet::new();
     let all_tables = histories.into_iter().flat_map(recorded_tables);
     let written = all_tables.filter(|table| table.writes > 0 && seen.insert(table.label()));
     let versions = |table: &Table| {
-        histories.map(|history| {
-            let version =
-                recorded_tables(history).find(|version| version.label() == table.label()).cloned();
-            version.unwrap_or_else(|| Table { rows: Some(Vec::new()), writes: 0, ..table.clone() })
-        })
+        let mut versions = histories.map(|history| version_in(history, table));
+        disclosure::restore(&mut versions);
+        versions
     };
     written.map(versions).collect()
+}
+
+/// The table as it is in this run. A missing table counts as empty.
+fn version_in(history: &History, table: &Table) -> Table {
+    let version = recorded_tables(history).find(|version| version.label() == table.label());
+    version.cloned().unwrap_or_else(|| Table { rows: Some(Vec::new()), writes: 0, ..table.clone() })
 }
 
 /// An event that a fault `diverted` to the DLQ is not lost. Without a redrive, its effect cannot be

@@ -10,7 +10,7 @@ use crate::checks::FindingResult::{Holds, Indeterminate, Violated};
 use crate::evidence::event::table::Row;
 
 /// A table from rows such as `id=1 order=e-0001`, separated by commas. The first column is its key.
-fn table(name: &str, rows: &str) -> Table {
+pub(super) fn table(name: &str, rows: &str) -> Table {
     let pairs = |row: &str| -> Vec<(String, String)> {
         let pairs = row.split_whitespace().filter_map(|pair| pair.split_once('='));
         pairs.map(|(column, value)| (column.to_owned(), value.to_owned())).collect()
@@ -36,7 +36,11 @@ fn history(tables: &[Table]) -> History {
     history_from(tables, None, &[])
 }
 
-fn history_from(tables: &[Table], began_ms: Option<i64>, extra_events: &[Event]) -> History {
+pub(super) fn history_from(
+    tables: &[Table],
+    began_ms: Option<i64>,
+    extra_events: &[Event],
+) -> History {
     let done = |step| Event::Settle { step, done: true, detail: String::new() };
     let mut events = vec![Event::Unit {
         version: 1,

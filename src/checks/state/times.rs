@@ -10,6 +10,7 @@ use regex::Regex;
 
 use crate::evidence::History;
 use crate::evidence::event::{Event, Record};
+use crate::evidence::secrets::{TIME_MARK, digest};
 
 const SECOND_MS: i64 = 1000;
 const MINUTE_MS: i64 = 60 * SECOND_MS;
@@ -32,6 +33,10 @@ pub(super) struct RunPeriod {
 }
 
 impl RunPeriod {
+    pub(super) fn between(start_ms: i64, end_ms: i64) -> Self {
+        Self { start_ms, end_ms }
+    }
+
     pub(super) fn of(history: &History) -> Option<Self> {
         let records = history.records();
         let first = records.first()?;
@@ -66,9 +71,26 @@ impl<'a> TimedValue<'a> {
         }
     }
 
+    /// Also true for the digest of such a value.
     pub(super) fn has_time(&self) -> bool {
-        !self.times_ms.is_empty()
+        !self.times_ms.is_empty() || self.value.starts_with('#') && self.value.ends_with(TIME_MARK)
     }
+}
+
+/// Replaces the text around the times of a value with digests, which compare in the same way.
+pub(super) fn keep_only_times(value: &str, period: RunPeriod) -> String {
+    if epoch_ms(value, period).is_some() {
+        return value.to_owned();
+    }
+    let mut times = ISO_8601.find_iter(value);
+    let mut kept = String::new();
+    for text in ISO_8601.split(value) {
+        if !text.is_empty() {
+            kept.push_str(&digest("", text));
+        }
+        kept.push_str(times.next().map_or("", |time| time.as_str()));
+    }
+    kept
 }
 
 fn iso_ms(text: &str) -> Option<i64> {

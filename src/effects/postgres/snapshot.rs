@@ -10,8 +10,7 @@ use super::{UnitDatabase, quote_identifier, unsigned};
 use crate::checks::state::StateSpec;
 use crate::env::EnvError;
 use crate::evidence::event::table::{Row, Table, TableKind};
-use crate::evidence::hashing::sha256_of;
-use crate::evidence::secrets::redact;
+use crate::evidence::secrets::{keep_distinct, redact, redact_stored};
 
 /// A larger table is recorded without its rows.
 const MAX_ROWS: usize = 100_000;
@@ -34,7 +33,7 @@ impl UnitDatabase {
                 primary_key: row.get("primary_key"),
                 clocks: row.get("temporal"),
                 writes: unsigned(row.get("writes")),
-                rows: None,
+                ..Table::default()
             }
         };
         Ok(rows.iter().map(to_table).collect())
@@ -137,10 +136,12 @@ fn normalize_text(spec: &StateSpec, text: &str, events: &mut BTreeSet<String>) -
     redact_and_shorten(&normalized)
 }
 
-/// A redacted or shortened value carries a hash, so that different values stay different.
+/// Other credentials are redacted when a value is disclosed, but half of one is not recognised.
 fn redact_and_shorten(value: &str) -> String {
-    let shown: String = redact(value).chars().take(MAX_VALUE_CHARS).collect();
-    if shown == value { shown } else { format!("#{} {shown}", &sha256_of(value.as_bytes())[..8]) }
+    let is_long = value.chars().count() > MAX_VALUE_CHARS;
+    let redacted = if is_long { redact_stored(value) } else { redact(value) };
+    let shown: String = redacted.chars().take(MAX_VALUE_CHARS).collect();
+    keep_distinct(value, &shown)
 }
 
 /// Whether a date or timestamp is today in some time zone.

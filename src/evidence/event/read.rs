@@ -18,7 +18,7 @@ pub struct AuditRow {
     pub application: String,
     pub event: String,
     pub destination: String,
-    /// The row, as JSON.
+    /// The row, as JSON. For a service, only its digest or the columns that checks read.
     pub values: String,
     pub why: ReadKind,
 }

@@ -20,6 +20,9 @@ pub struct Table {
     pub(crate) writes: u64,
     /// `None` if the table is ignored or too large.
     pub(crate) rows: Option<Vec<Row>>,
+    /// The readable values that judging needs, by their digest in this run or the fault-free runs.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) disclosed: BTreeMap<String, String>,
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -35,6 +38,7 @@ pub(crate) enum TableKind {
 #[serde(deny_unknown_fields)]
 pub(crate) struct Row {
     /// Values other than NULL, by column. A field of a JSON document is `column.field`.
+    /// A history has digests instead, except for generated ids and keys.
     pub(crate) values: BTreeMap<String, String>,
     /// The events whose ids it contains.
     pub(crate) events: BTreeSet<String>,

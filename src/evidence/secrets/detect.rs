@@ -33,7 +33,7 @@ pub(super) fn has_hint(text: &str, is_harmless: impl Fn(usize) -> bool) -> bool 
     SEARCH.as_ref().is_none_or(|hints| hints.find_iter(&lower).any(|hit| !is_harmless(hit.start())))
 }
 
-pub(super) fn is_secret_name(name: &str) -> bool {
+pub(crate) fn is_secret_name(name: &str) -> bool {
     let mut name = name.to_ascii_lowercase();
     if name.ends_with("_pass") || name.ends_with("_pwd") {
         return true;
@@ -109,11 +109,16 @@ pub(super) fn find(text: &str) -> Vec<(&str, Range<usize>)> {
     secrets
 }
 
-/// `scheme://user:HERE@host`, where `start` is the offset of `user`.
+/// `scheme://user:HERE@host`, or `scheme://HERE@host` as in a Sentry DSN. `start` is the offset
+/// after `://`.
 fn password_in_url(text: &str, start: usize) -> Option<(&str, Range<usize>)> {
     let is_end = |c: char| c.is_whitespace() || matches!(c, '/' | '"' | '<' | '>');
     let (login, _) = text[start..].split(is_end).next()?.rsplit_once('@')?;
-    let (colon, _) = login.match_indices(':').find(|(i, _)| !login[..*i].ends_with("{env"))?;
+    let colon = login.match_indices(':').find(|(i, _)| !login[..*i].ends_with("{env"));
+    let Some((colon, _)) = colon else {
+        let is_key = is_distinctive(login) && login.bytes().all(|b| b.is_ascii_alphanumeric());
+        return is_key.then_some(("key", start..start + login.len()));
+    };
     (colon + 1 < login.len()).then_some(("password", start + colon + 1..start + login.len()))
 }
 

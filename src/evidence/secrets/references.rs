@@ -43,6 +43,18 @@ fn placeholders(text: &str) -> impl Iterator<Item = (&str, Range<usize>)> {
     })
 }
 
+/// The text before, between and after the placeholders.
+pub(crate) fn literal_parts(text: &str) -> Vec<&str> {
+    let mut parts = Vec::new();
+    let mut from = 0;
+    for (_, placeholder) in placeholders(text) {
+        parts.push(&text[from..placeholder.start]);
+        from = placeholder.end;
+    }
+    parts.push(&text[from..]);
+    parts
+}
+
 pub(super) fn is_placeholder(text: &str) -> bool {
     placeholders(text).next().is_some_and(|(_, range)| range.len() == text.len())
 }

@@ -62,13 +62,20 @@ fn redacted_rows_are_equal_only_if_the_originals_are() {
 }
 
 #[test]
+fn a_digest_in_a_column_with_a_secret_name_is_kept() {
+    let table = json!({"table": {"rows": [{"values": {"token": digest("token", "x")}}]}});
+    assert_eq!(recorded(&table), table);
+}
+
+#[test]
 fn a_redacted_audit_row_is_still_json() {
     register("918273");
     let values = r#"{"amount": 918273, "token": null, "password": "x"}"#;
     let event = recorded(&json!({"audit_row": {"values": values}}));
     let text = event["audit_row"]["values"].as_str().expect("a string");
     let row: Value = serde_json::from_str(text).expect("JSON");
-    assert_eq!(row, json!({"amount": 918_273, "token": null, "password": "***#2d711642b726b044"}));
+    let password = keep_distinct("x", "***");
+    assert_eq!(row, json!({"amount": 918_273, "token": null, "password": password}));
 }
 
 #[test]

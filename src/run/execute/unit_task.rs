@@ -27,7 +27,7 @@ use crate::run::servers::{ClassifiedError, Server};
 use crate::run::subjects::service::provision;
 use crate::run::subjects::worker::messages;
 use crate::run::triggers::chaos;
-use crate::run::{feed, reads, runtime, workload};
+use crate::run::{feed, reads, runtime, user_data, workload};
 use crate::spec::kill::SIGKILL;
 use crate::suite::handler::EventSelector;
 use crate::verdict::UnitRun;
@@ -60,6 +60,9 @@ pub(super) async fn run(shared: Arc<SharedState>, mut unit: Unit, index: usize, 
             return;
         }
     };
+    if let Some(filter) = user_data::record_filter(&unit) {
+        recorder.set_filter(filter);
+    }
     let broker_copy = admission.broker_copy;
     let started = OnceLock::new();
     let task = UnitTask { shared: &shared, index, total, broker_copy, recorder, started };

@@ -14,6 +14,7 @@ use super::subjects::Subject;
 use crate::checks::state::StateSpec;
 use crate::effects::{self, EffectSource};
 use crate::env::EnvError;
+use crate::evidence::event::table::Table;
 use crate::evidence::event::{Event, SettleStep};
 use crate::faults::target::Target;
 use crate::spec::FaultSpec;
@@ -24,6 +25,8 @@ use crate::suite::model::Phase;
 #[async_trait]
 pub(super) trait Runtime: Send + Sync {
     fn record(&self, event: Event);
+    /// Records the final tables, with digests in place of their values.
+    fn record_tables(&self, tables: Vec<Table>);
     /// Records that the evidence is incomplete, and skips the remaining phases.
     fn abort(&self, error: EnvError);
     fn is_halted(&self) -> bool;
@@ -179,9 +182,7 @@ impl LifeCycle<'_> {
     async fn read_final_state(&self, audited: &mut Vec<i64>) -> Result<String, EnvError> {
         self.runtime.read_handler_state().await?;
         if let Some(check) = self.state_check {
-            for table in effects::snapshot(&self.effect_sources, check).await? {
-                self.runtime.record(Event::Table(table));
-            }
+            self.runtime.record_tables(effects::snapshot(&self.effect_sources, check).await?);
         }
         self.runtime.read_final_state(audited).await
     }

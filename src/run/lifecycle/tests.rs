@@ -78,10 +78,14 @@ impl Fake {
 #[async_trait]
 impl Runtime for Fake {
     fn record(&self, event: Event) {
-        match event {
-            Event::Settle { step, done: false, .. } => self.log(&format!("{step:?} failed")),
-            Event::Table(table) => self.log(&format!("record {}", table.name)),
-            _ => {}
+        if let Event::Settle { step, done: false, .. } = event {
+            self.log(&format!("{step:?} failed"));
+        }
+    }
+
+    fn record_tables(&self, tables: Vec<Table>) {
+        for table in tables {
+            self.log(&format!("record {}", table.name));
         }
     }
 

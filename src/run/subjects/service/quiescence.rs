@@ -13,6 +13,7 @@ use crate::evidence::event::Event;
 use crate::evidence::event::table::Table;
 use crate::process::sockets;
 use crate::run::context::UnitContext;
+use crate::run::user_data;
 use crate::spec::FaultSpec;
 use crate::spec::admin::AdminAction;
 use crate::wait::{self, PollOutcome};
@@ -154,7 +155,8 @@ async fn may_have_pending_work(
     }
     // A job table is often ignored, because its attempt counters vary.
     let every_table = StateSpec { ignore: Vec::new(), ..spec.clone() };
-    let tables = effects::snapshot(&context.effect_sources(), &every_table).await?;
+    let mut tables = effects::snapshot(&context.effect_sources(), &every_table).await?;
+    user_data::conceal_tables(&mut tables);
     let Some(missing) = spec.missing_work(&tables, [first, second]) else { return Ok(false) };
     // Without ACKs, nothing shows that the service has finished with a message.
     let consumption = &context.progress().supervisor.consumption;

@@ -1,0 +1,169 @@
+//! Decides which values of a service's tables a history stores in readable form.
+//!
+//! Rows are stored as digests, which is enough to find those that differ. A unit's table then lists
+//! the originals of the digests that its comparison needs, including those in the fault-free runs:
+//! times that vary, and the values that a finding shows. Judging puts them back before it compares.
+
+#![cfg_attr(not(feature = "servers"), allow(dead_code))]
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::changes::RowChange;
+use super::comparison::Comparison;
+use super::diff::{ColumnMask, Difference, rows};
+use super::times::{RunPeriod, TimedValue, keep_only_times};
+use super::{StateSpec, unfinished_reason, version_in};
+use crate::checks::finding::MAX_LISTED;
+use crate::evidence::History;
+use crate::evidence::event::table::{Table, TableKind};
+use crate::evidence::secrets::{
+    TIME_MARK, digest, digests_in, is_generated, is_secret_name, show_column,
+};
+use crate::names::setting_names::SettingNames;
+
+/// The values behind digests. They exist only in the runner's memory.
+pub(crate) type Originals = BTreeMap<String, Original>;
+
+#[derive(Debug)]
+pub(crate) struct Original {
+    column: String,
+    value: String,
+}
+
+/// Replaces the values of rows with digests. `now_ms` decides which numbers are times, so it must
+/// be the same for all units that are compared.
+pub(crate) fn conceal(tables: &mut [Table], now_ms: i64) -> Originals {
+    let period = RunPeriod::between(now_ms, now_ms);
+    let mut originals = Originals::new();
+    // The rows of a topic or DLQ hold only event ids.
+    let databases = tables.iter_mut().filter(|table| table.kind == TableKind::Database);
+    for row in databases.flat_map(|table| table.rows.iter_mut().flatten()) {
+        for (column, stored) in row.values.iter_mut().filter(|(_, value)| !is_generated(value)) {
+            let has_time = !is_secret_name(column) && TimedValue::parse(stored, period).has_time();
+            let mark = if has_time { TIME_MARK } else { "" };
+            let concealed = digest(column, stored) + mark;
+            let value = std::mem::replace(stored, concealed.clone());
+            originals.insert(concealed, Original { column: column.clone(), value });
+        }
+    }
+    originals
+}
+
+/// Puts the values that a unit's table discloses into that table, which is the first, and into its
+/// fault-free versions. All three change alike, so equal values stay equal.
+pub(super) fn restore(versions: &mut [Table; 3]) {
+    let disclosed = std::mem::take(&mut versions[0].disclosed);
+    for row in versions.iter_mut().flat_map(|table| table.rows.iter_mut().flatten()) {
+        for value in row.values.values_mut() {
+            if let Some(readable) = disclosed.get(value.as_str()) {
+                value.clone_from(readable);
+            }
+        }
+    }
+}
+
+/// The comparison that judging will make for one unit.
+pub(crate) struct Disclosure<'a> {
+    pub(crate) spec: &'a StateSpec,
+    pub(crate) references: [&'a History; 2],
+    /// Those of the unit, and those of the fault-free runs.
+    pub(crate) originals: [&'a Originals; 2],
+    /// When the unit ran, in milliseconds since 1970.
+    pub(crate) start_ms: i64,
+    pub(crate) end_ms: i64,
+    /// A negative control differs in every run, so its rows are not shown.
+    pub(crate) is_control: bool,
+}
+
+impl Disclosure<'_> {
+    /// The readable values that the comparison of a concealed table needs, by digest.
+    pub(crate) fn needed_values(&self, table: &Table) -> BTreeMap<String, String> {
+        let [first, second] = self.references.map(|history| version_in(history, table));
+        let is_written = [table, &first, &second].iter().any(|version| version.writes > 0);
+        let is_finished = |run: &History| unfinished_reason(run, SettingNames::KEYS).is_none();
+        if !is_written || self.spec.ignores(table) || !self.references.into_iter().all(is_finished)
+        {
+            return BTreeMap::new();
+        }
+        let mut versions = [table.clone(), first, second];
+        let mut needed = self.varying_times(&versions);
+        versions[0].disclosed.clone_from(&needed);
+        restore(&mut versions);
+        for text in self.shown_texts(&versions) {
+            for concealed in digests_in(&text) {
+                let Some(Original { column, value }) = self.original(concealed) else { continue };
+                needed.insert(concealed.to_owned(), show_column(column, value));
+            }
+        }
+        needed
+    }
+
+    fn original(&self, concealed: &str) -> Option<&Original> {
+        self.originals.iter().find_map(|originals| originals.get(concealed))
+    }
+
+    fn period(&self) -> RunPeriod {
+        RunPeriod::between(self.start_ms, self.end_ms)
+    }
+
+    /// The times that are compared with a tolerance. One that is the same in all runs needs none.
+    fn varying_times(&self, versions: &[Table; 3]) -> BTreeMap<String, String> {
+        let mask = ColumnMask::of(&versions[1], &versions[2], &self.spec.ignore);
+        let mut times = BTreeMap::new();
+        for column in mask.varying_columns() {
+            let by_version = versions.each_ref().map(|table| timed_digests(table, column));
+            for &concealed in by_version.iter().flatten() {
+                let is_constant = by_version.iter().all(|digests| digests.contains(concealed));
+                if !is_constant && let Some(original) = self.original(concealed) {
+                    let readable = keep_only_times(&original.value, self.period());
+                    times.insert(concealed.to_owned(), readable);
+                }
+            }
+        }
+        times
+    }
+
+    /// The sentences, or parts of them, that must be readable.
+    fn shown_texts(&self, versions: &[Table; 3]) -> Vec<String> {
+        let [first, second] = self.references;
+        let periods = [Some(self.period()), RunPeriod::of(first), RunPeriod::of(second)];
+        let comparison = Comparison::with_periods(versions, periods, first, &self.spec.ignore);
+        let mut differences = match comparison.differences {
+            Ok(differences) => differences,
+            Err(_) if self.is_control => return Vec::new(),
+            Err(reason) => return vec![reason],
+        };
+        let mut texts: Vec<String> =
+            differences.iter().filter_map(|difference| self.changed_sum(difference)).collect();
+        if !self.is_control {
+            // The order of digests is random, but a report should list the same rows in every run.
+            differences.sort_by_cached_key(|difference| self.with_originals(&difference.text));
+            texts.extend(differences.into_iter().take(MAX_LISTED).map(|listed| listed.text));
+        }
+        texts
+    }
+
+    fn with_originals(&self, text: &str) -> String {
+        let mut readable = text.to_owned();
+        for concealed in digests_in(text) {
+            if let Some(original) = self.original(concealed) {
+                readable = readable.replace(concealed, &original.value);
+            }
+        }
+        readable
+    }
+
+    /// The two values of a changed number. Their difference identifies the affected event.
+    fn changed_sum(&self, difference: &Difference) -> Option<String> {
+        let RowChange::Value { expected, actual, .. } = &difference.change else { return None };
+        let is_number = |concealed: &str| {
+            self.original(concealed).is_some_and(|original| original.value.parse::<i64>().is_ok())
+        };
+        (is_number(expected) && is_number(actual)).then(|| format!("{expected} {actual}"))
+    }
+}
+
+fn timed_digests<'a>(table: &'a Table, column: &str) -> BTreeSet<&'a str> {
+    let values = rows(table).iter().filter_map(|row| row.values.get(column));
+    values.map(String::as_str).filter(|value| value.ends_with(TIME_MARK)).collect()
+}

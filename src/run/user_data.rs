@@ -1,0 +1,82 @@
+//! Keeps a service's rows and messages out of its history, except for what judging needs.
+
+use std::collections::BTreeSet;
+use std::sync::{LazyLock, PoisonError, RwLock};
+
+use serde_json::Value;
+
+use super::context::UnitContext;
+use crate::checks::state::disclosure::{self, Disclosure, Originals};
+use crate::evidence::event::Event;
+use crate::evidence::event::table::Table;
+use crate::evidence::secrets::RecordFilter;
+use crate::plan::{Unit, UnitKind};
+
+/// The message properties that the runner and its producers set.
+const GENERATED_PROPERTIES: [&str; 5] =
+    ["ce_id", "ce_type", "ce_dataschema", "ce_sequence", "trace"];
+
+/// A finding can show a row that only the fault-free runs have, and their histories have digests.
+static FAULT_FREE_ORIGINALS: RwLock<Originals> = RwLock::new(Originals::new());
+
+pub(super) fn now_ms() -> i64 {
+    jiff::Timestamp::now().as_millisecond()
+}
+
+/// `None` for a unit without a service, which has only generated data.
+pub(super) fn record_filter(unit: &Unit) -> Option<RecordFilter> {
+    unit.programs().next()?;
+    let mut clear_properties = BTreeSet::from(GENERATED_PROPERTIES.map(String::from));
+    for sample in unit.programs().flat_map(|program| &program.samples) {
+        clear_properties.retain(|name| !sample.headers.contains_key(name));
+    }
+    let checks = serde_json::to_value(&unit.checks).unwrap_or_default();
+    add_checked_properties(&checks, &mut clear_properties);
+    Some(RecordFilter { clear_properties })
+}
+
+/// Adds the properties whose values any check reads. All checks list them under `carries`.
+fn add_checked_properties(checks: &Value, names: &mut BTreeSet<String>) {
+    if let Some(required) = checks["carries"].as_object() {
+        names.extend(required.keys().cloned());
+    }
+    match checks {
+        Value::Array(items) => items.iter().for_each(|item| add_checked_properties(item, names)),
+        Value::Object(fields) => {
+            fields.values().for_each(|field| add_checked_properties(field, names));
+        }
+        _ => {}
+    }
+}
+
+/// Gives tables the form that they have in histories, so that they can be compared with those.
+pub(super) fn conceal_tables(tables: &mut [Table]) -> Originals {
+    static FIRST_USE_MS: LazyLock<i64> = LazyLock::new(now_ms);
+    disclosure::conceal(tables, *FIRST_USE_MS)
+}
+
+/// Records the final tables of a unit that started at `start_ms`.
+pub(super) fn record_tables(context: &UnitContext, mut tables: Vec<Table>, start_ms: i64) {
+    let originals = conceal_tables(&mut tables);
+    if context.unit.is_reference() {
+        FAULT_FREE_ORIGINALS.write().unwrap_or_else(PoisonError::into_inner).extend(originals);
+    } else if let Some(spec) = context.unit.state_check()
+        && let [first, second] = context.fault_free_runs().as_slice()
+    {
+        let fault_free = FAULT_FREE_ORIGINALS.read().unwrap_or_else(PoisonError::into_inner);
+        let disclosure = Disclosure {
+            spec,
+            references: [first, second],
+            originals: [&originals, &*fault_free],
+            start_ms,
+            end_ms: now_ms(),
+            is_control: matches!(context.unit.kind, UnitKind::Control(_)),
+        };
+        for table in &mut tables {
+            table.disclosed = disclosure.needed_values(table);
+        }
+    }
+    for table in tables {
+        context.recorder.record(Event::Table(table));
+    }
+}
