@@ -118,6 +118,9 @@ pub struct ProgramSpec {
     /// most this long. Defaults to 70.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub publish_timeout_s: Option<u16>,
+    /// Set by the planner: identifies the messages and `env` as written, with literal secrets.
+    #[serde(skip)]
+    pub written_inputs: Option<String>,
 }
 
 pub(crate) const DEFAULT_PUBLISH_TIMEOUT_S: u16 = 70;
