@@ -8,6 +8,7 @@ use super::run::run_plan;
 use super::{exit, merge, output};
 use crate::checks::format_count;
 use crate::drivers::pipeline::options::{KnownDeviations, RunOptions};
+use crate::drivers::planning::defaults::Suites;
 use crate::drivers::planning::worker_dirs::{self, WorkerManifests};
 use crate::drivers::planning::{RunnablePlan, client_pins, secrets};
 use crate::names::Outcome;
@@ -42,8 +43,8 @@ pub async fn rerun(dir: &Path, workers: &Path, options: RunOptions) -> u8 {
         output::message(&format!("nothing failed or was inconclusive in {path} ({total})"));
         return merge::require_complete(dir, &earlier, exit::OK);
     }
-    let mut plan = match earlier.plan_for(&cells) {
-        Ok(plan) => secrets::externalize(plan),
+    let mut plan = match complete_plan(&earlier, &cells) {
+        Ok(plan) => plan,
         Err(reason) => return output::fail(exit::USAGE, format!("cannot rerun: {reason}")),
     };
     let manifests = match manifests_for(&plan, workers, &report.run.command) {
@@ -68,6 +69,27 @@ pub async fn rerun(dir: &Path, workers: &Path, options: RunOptions) -> u8 {
         output::message(&format!("for one result of all cells: ackproof report merge {dirs}"));
     }
     code
+}
+
+/// The saved plan of these cells, with the messages and variables that only the suites have.
+fn complete_plan(earlier: &SavedRun, cells: &BTreeSet<String>) -> Result<Plan, String> {
+    let mut plan = earlier.plan_for(cells)?;
+    let command = &earlier.report.run.command;
+    if !secrets::restore_inputs(&mut plan, || Suites::load(&suite_paths(command), None).loaded) {
+        return Err(format!(
+            "the service's messages and `env` are not saved with a run, and the suite of `{}` is \
+             missing or has other ones; restore it, and rerun from the same directory",
+            shell_line(command)
+        ));
+    }
+    Ok(secrets::externalize(plan))
+}
+
+/// The existing files and directories among the arguments of a `run` or `sweep` command.
+fn suite_paths(command: &[String]) -> Vec<PathBuf> {
+    let words = without_selection_options(command);
+    let arguments = words.windows(2).filter(|pair| pair[0] != "--workers");
+    arguments.map(|pair| PathBuf::from(&pair[1])).filter(|path| path.exists()).collect()
 }
 
 /// The manifest of every worker in the plan, with the client versions of the earlier run.

@@ -108,6 +108,10 @@ pub(super) struct PassCriteria {
 pub(super) fn unit_hashes(unit: &Unit, criteria: PassCriteria) -> [String; 2] {
     let mut topology = unit.topology.clone();
     let mut workers = unit.workers.clone();
+    // A plan must have the same hashes before and after it is saved.
+    for program in workers.values_mut().filter_map(|worker| worker.program.as_mut()) {
+        program.withhold_inputs();
+    }
     let options = workers.values_mut().map(|worker| &mut worker.options);
     for by_broker in options.chain([&mut topology.server, &mut topology.settings]) {
         by_broker.retain(|broker, settings| *broker == unit.broker && !settings.is_empty());

@@ -19,7 +19,7 @@ mod worker_builds;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, Once};
 use std::time::{Duration, Instant};
 
 use tokio::sync::watch;
@@ -44,7 +44,7 @@ use crate::run::ProgressSender;
 use crate::run::execute::checkpoint::Checkpoint;
 use crate::run::execute::{RunSetup, execute_with_checkpoints};
 use crate::run::servers::BootSetup;
-use crate::saved::{self, PLAN_FILE};
+use crate::saved;
 use crate::verdict::{RunRecord, RunReport};
 
 /// One run of a plan.
@@ -124,7 +124,7 @@ impl<'a> Pipeline<'a> {
 
         previous_run::set_aside(out)
             .map_err(|e| format!("cannot set the previous run aside: {e}"))?;
-        record.plan_sha256 = output_dir::write(out, PLAN_FILE, plan).map_err(|e| e.to_string())?;
+        record.plan_sha256 = output_dir::write_plan(out, plan).map_err(|e| e.to_string())?;
         record.host = record::host(engine.as_ref().ok());
         let first_failure = Arc::new(FirstFailure::new(plan, out, record.clone()));
         let (next, extended_plan_sha256) =
@@ -153,6 +153,9 @@ impl<'a> Pipeline<'a> {
         progress_task.await.map_err(|e| e.to_string())?;
         record_writer.save_final(executed, first_failure.failed_cell())?;
         drop(run_lock);
+        if plan.units.iter().any(|unit| unit.programs().next().is_some()) {
+            describe_user_data();
+        }
         judge_and_report(out)
     }
 
@@ -211,6 +214,18 @@ async fn clean_up_dead_runs(engine: &DockerEngine, notices: &ProgressSender) {
         }
         Err(error) => progress::note(notices, &error),
     }
+}
+
+/// Says what publishing the output would reveal. `chaos` makes many runs, so only the first does.
+fn describe_user_data() {
+    static DESCRIBED: Once = Once::new();
+    DESCRIBED.call_once(|| {
+        stderr::message(
+            "the output directory holds your service's command, redacted logs, table and column \
+             names, and rows that differ;\nits other rows, messages and environment values are \
+             stored only as digests or references",
+        );
+    });
 }
 
 /// Judges only the evidence on disk, so that `ackproof judge` later gives the same verdicts.

@@ -9,7 +9,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::{output_files, previous_run};
-use crate::drivers::planning::secrets::redact;
+use crate::drivers::planning::secrets::{redact, without_inputs};
 use crate::drivers::stderr;
 use crate::env::settings::{JUNIT_NAMES, parse_junit_names};
 use crate::evidence::hashing::sha256_of;
@@ -17,7 +17,9 @@ use crate::evidence::source::HistoryFiles;
 use crate::evidence::store::history_path;
 use crate::plan::Plan;
 use crate::reports;
-use crate::saved::{EvidenceError, REVISION_KEY, RUN_FILE, UNFINISHED_KEY, evidence_error};
+use crate::saved::{
+    EvidenceError, PLAN_FILE, REVISION_KEY, RUN_FILE, UNFINISHED_KEY, evidence_error,
+};
 use crate::verdict::{REVISION, RunRecord, RunReport};
 
 /// Locked while a run writes into the directory.
@@ -40,6 +42,11 @@ pub fn write<T: Serialize + DeserializeOwned>(
 ) -> Result<String, EvidenceError> {
     let redacted = redact(value).map_err(|e| evidence_error(&dir.join(name), e))?;
     write_json(dir, name, redacted.as_ref().unwrap_or(value))
+}
+
+/// Writes `plan.json`, without the messages and variables of services.
+pub(super) fn write_plan(dir: &Path, plan: &Plan) -> Result<String, EvidenceError> {
+    write(dir, PLAN_FILE, &without_inputs(plan))
 }
 
 /// Writes `run.json` with the current report revision.

@@ -10,7 +10,6 @@ use crate::evidence::History;
 use crate::evidence::store::history_path;
 use crate::plan::{Plan, Unit};
 use crate::run::execute::NextStageHook;
-use crate::saved::PLAN_FILE;
 
 /// Extends a run when all units of its initial plan have ended.
 pub struct SecondStage {
@@ -54,7 +53,7 @@ impl Pipeline<'_> {
         let next = Box::new(move || -> Result<Vec<Unit>, EnvError> {
             let planned = plan_both_stages(&first).map_err(|e| EnvError::new(error_context, e))?;
             let Some(plan) = planned else { return Ok(Vec::new()) };
-            let sha256 = output_dir::write(&first.out, PLAN_FILE, &plan)
+            let sha256 = output_dir::write_plan(&first.out, &plan)
                 .map_err(|e| EnvError::new(error_context, e))?;
             let _ = written_sha256.set(sha256);
             Ok(plan.units.into_iter().filter(|unit| !first.has_unit(&unit.id)).collect())

@@ -1,4 +1,5 @@
-//! Keeps secrets out of a plan, and checks its `{env:NAME}` references before a run.
+//! Keeps secrets and a service's inputs out of a saved plan, and resolves the references that
+//! stand for them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,6 +8,8 @@ use serde::de::DeserializeOwned;
 
 use crate::evidence::secrets;
 use crate::plan::Plan;
+use crate::suite::LoadedFiles;
+use crate::suite::program::ProgramSpec;
 
 /// The environment variable that names a file of redaction patterns, one regex per line.
 pub const REDACTION_VARIABLE: &str = "ACKPROOF_HIDE";
@@ -28,12 +31,40 @@ fn for_each_process(
     crate::plan::images::visit_image_commands(plan, visit);
 }
 
+fn programs(plan: &mut Plan) -> impl Iterator<Item = &mut ProgramSpec> {
+    let workers = plan.units.iter_mut().flat_map(|unit| unit.workers.values_mut());
+    workers.filter_map(|worker| worker.program.as_mut())
+}
+
+/// Registers the values of a program's variables and messages, which it may log.
+fn register_inputs(program: &ProgramSpec) {
+    for value in program.env.values() {
+        secrets::register_variable(value);
+    }
+    let samples = program.samples.iter();
+    let keys_and_values = samples.clone().flat_map(|sample| sample.key.iter().chain(&sample.value));
+    for template in keys_and_values.chain(&program.message).chain(&program.poison) {
+        secrets::register_sample("", template);
+    }
+    for (name, template) in samples.flat_map(|sample| &sample.headers) {
+        secrets::register_sample(name, template);
+    }
+}
+
 /// Registers the plan's secrets for redaction, and replaces literal ones with references.
 pub(crate) fn externalize(mut plan: Plan) -> Plan {
     let names = plan.units.iter().flat_map(|unit| {
         unit.workers.keys().chain(unit.topology.destinations.keys()).chain([&unit.id])
     });
     secrets::protect_identifiers(names.chain(plan.cells.iter().map(|cell| &cell.id)).cloned());
+    let mut registered = BTreeSet::new();
+    for program in programs(&mut plan) {
+        let reference = program.inputs_reference();
+        if registered.insert(reference.clone()) {
+            register_inputs(program);
+        }
+        program.written_inputs = Some(reference);
+    }
     // One process can repeat the secret of a later one under a harmless name.
     for_each_process(&mut plan, |command, env| secrets::register_process(command, env));
     for_each_process(&mut plan, |command, env| {
@@ -43,6 +74,37 @@ pub(crate) fn externalize(mut plan: Plan) -> Plan {
         *value = secrets::redact_setting(name, value);
     }
     plan
+}
+
+/// The plan as `plan.json` stores it.
+pub(crate) fn without_inputs(plan: &Plan) -> Plan {
+    let mut plan = plan.clone();
+    programs(&mut plan).for_each(ProgramSpec::withhold_inputs);
+    plan
+}
+
+/// Completes a saved plan from its suites, which are loaded only if it has a service.
+/// Returns false if they no longer have the same inputs.
+pub(crate) fn restore_inputs(plan: &mut Plan, load_suites: impl FnOnce() -> LoadedFiles) -> bool {
+    if programs(plan).all(|program| program.withheld_inputs().is_none()) {
+        return true;
+    }
+    let suites = load_suites();
+    let mut originals = BTreeMap::new();
+    for (_, _, scenario) in suites.scenarios() {
+        let workers = scenario.workers.values().map(|worker| &worker.value.program);
+        let controls = scenario.controls.iter();
+        let overrides = controls.flat_map(|control| control.value.change.workers.values());
+        for program in workers.chain(overrides.map(|worker| &worker.program)).flatten() {
+            originals.insert(program.inputs_reference(), program);
+        }
+    }
+    for program in programs(plan) {
+        let Some(reference) = program.withheld_inputs() else { continue };
+        let Some(&original) = originals.get(reference) else { return false };
+        program.restore_inputs(original);
+    }
+    true
 }
 
 /// A message for each variable that the plan needs and the environment lacks.

@@ -12,6 +12,7 @@ pub mod options;
 pub mod outbox;
 pub mod pins;
 pub mod program;
+mod program_inputs;
 mod releases;
 pub mod repeat;
 mod server_image;

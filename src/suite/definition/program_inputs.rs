@@ -1,0 +1,106 @@
+//! Keeps a service's messages and the values of its variables out of a saved plan. Judging needs
+//! neither, so the plan has `{suite:DIGEST}` in their place, and `rerun` reads them from the suite.
+
+#![cfg_attr(not(feature = "servers"), allow(dead_code))]
+
+use serde_json::json;
+
+use super::program::{ProgramSpec, SampleMessage};
+use crate::evidence::hashing::sha256_of;
+use crate::evidence::secrets::literal_parts;
+
+const REFERENCE_START: &str = "{suite:";
+
+fn is_reference(text: &str) -> bool {
+    text.starts_with(REFERENCE_START)
+}
+
+impl ProgramSpec {
+    /// What a saved plan has in place of each input. The digest has no key, because runs compare
+    /// it. It covers all inputs together, so that none of them can be guessed alone.
+    pub(crate) fn inputs_reference(&self) -> String {
+        self.written_inputs.clone().unwrap_or_else(|| {
+            let inputs = json!([self.env, self.message, self.poison, self.samples]);
+            format!("{REFERENCE_START}{}}}", &sha256_of(inputs.to_string().as_bytes())[..16])
+        })
+    }
+
+    /// The reference in a program from a saved plan. `None` if the program is complete.
+    pub(crate) fn withheld_inputs(&self) -> Option<&String> {
+        let samples = self.samples.iter().filter_map(|sample| sample.value.as_ref());
+        let mut inputs = self.env.values().chain(&self.message).chain(&self.poison).chain(samples);
+        inputs.find(|text| is_reference(text))
+    }
+
+    /// A variable stays if it has only placeholders and punctuation, as `{broker}` does.
+    pub(crate) fn withhold_inputs(&mut self) {
+        if self.withheld_inputs().is_some() {
+            return;
+        }
+        let reference = self.inputs_reference();
+        let has_literal = |value: &str| {
+            literal_parts(value).iter().any(|part| part.contains(char::is_alphanumeric))
+        };
+        let variables = self.env.values_mut().filter(|value| has_literal(value.as_str()));
+        for text in variables.chain(&mut self.message).chain(&mut self.poison) {
+            text.clone_from(&reference);
+        }
+        self.samples.fill(SampleMessage { value: Some(reference), ..SampleMessage::default() });
+    }
+
+    /// Takes the withheld inputs from the program that has the same [`Self::inputs_reference`].
+    pub(crate) fn restore_inputs(&mut self, original: &Self) {
+        for (name, value) in &mut self.env {
+            if is_reference(value)
+                && let Some(original_value) = original.env.get(name)
+            {
+                value.clone_from(original_value);
+            }
+        }
+        self.message.clone_from(&original.message);
+        self.poison.clone_from(&original.poison);
+        self.samples.clone_from(&original.samples);
+        self.written_inputs = Some(original.inputs_reference());
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn program(sample: &str) -> ProgramSpec {
+        let program = json!({
+            "env": {"HOOK": "http://{broker}/PRIVATE", "SERVERS": "{broker_host}:{broker_port}"},
+            "message": "PRIVATE {event}",
+            "poison": "PRIVATE",
+            "samples": [{"key": "PRIVATE", "headers": {"user": "PRIVATE"}, "value": sample}],
+        });
+        serde_json::from_value(program).expect("a program")
+    }
+
+    fn saved(mut program: ProgramSpec) -> String {
+        program.withhold_inputs();
+        serde_json::to_string(&program).expect("JSON")
+    }
+
+    #[test]
+    fn a_saved_program_has_no_inputs_but_shows_that_they_changed() {
+        let text = saved(program("PRIVATE 1"));
+        assert!(
+            !text.contains("PRIVATE") && text.contains("{broker_host}:{broker_port}"),
+            "{text}"
+        );
+        assert_ne!(text, saved(program("PRIVATE 2")));
+        assert_eq!(saved(serde_json::from_str(&text).expect("a program")), text);
+    }
+
+    #[test]
+    fn the_suite_completes_a_saved_program() {
+        let original = program("PRIVATE");
+        let mut restored: ProgramSpec =
+            serde_json::from_str(&saved(original.clone())).expect("a program");
+        assert_eq!(restored.withheld_inputs(), Some(&original.inputs_reference()));
+        restored.restore_inputs(&original);
+        assert_eq!(ProgramSpec { written_inputs: None, ..restored }, original);
+    }
+}
