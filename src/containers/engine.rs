@@ -36,7 +36,7 @@ use crate::env::docker::{DockerConnection, error_chain};
 use crate::env::run_lock::Keep;
 use crate::env::settings::ServerSettings;
 use crate::evidence::event::ContainerState;
-use crate::evidence::secrets::redact;
+use crate::evidence::secrets::redact_log;
 
 /// The length to which a quoted log line is truncated.
 const MAX_LINE_CHARS: usize = 400;
@@ -349,7 +349,7 @@ impl ServerContainer {
         let mut file = std::fs::File::create(path).map_err(|e| failed(&e))?;
         while let Some(chunk) = chunks.next().await {
             let text = log_text(chunk.map_err(|e| failed(&e))?);
-            file.write_all(redact(&text).as_bytes()).map_err(|e| failed(&e))?;
+            file.write_all(redact_log(&text).as_bytes()).map_err(|e| failed(&e))?;
         }
         Ok(())
     }

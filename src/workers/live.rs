@@ -19,7 +19,7 @@ use self::credit::CreditPool;
 use super::protocol::{FromWorker, LINE_BYTES_MAX, ToWorker, parse_message};
 use crate::env::EnvError;
 use crate::evidence::event::{Exit, Process};
-use crate::evidence::secrets::redact;
+use crate::evidence::secrets::redact_log;
 use crate::process::sockets::SocketOwner;
 use crate::process::spawner::{ProcessSpec, SignalHandle, Spawner};
 use crate::process::tag::TaggedGroup;
@@ -326,7 +326,7 @@ fn copy_log(pipe: impl Read, mut log: File, tail: &Mutex<VecDeque<String>>) {
             remainder = line.split_off(separator + 1);
         }
         let text = String::from_utf8_lossy(&line);
-        let redacted = redact(&text);
+        let redacted = redact_log(&text);
         if written < LOG_BYTES_MAX {
             // A line without secrets keeps its original bytes, even if they are not UTF-8.
             let bytes = if matches!(redacted, Cow::Owned(_)) { redacted.as_bytes() } else { &line };

@@ -63,6 +63,9 @@ pub fn server_spec(
         // A backend must notice a killed worker, or the final reads would wait for its statement.
         "client_connection_check_interval=500",
         "shared_buffers=16MB",
+        // The log is saved, and the statement and details of an error quote the user's rows.
+        "log_min_error_statement=panic",
+        "log_error_verbosity=terse",
     ];
     let overrides = settings.iter().map(|(name, value)| format!("{name}={value}"));
     let mut command = vec![String::from("postgres")];
