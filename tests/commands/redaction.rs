@@ -80,14 +80,9 @@ fn a_run_stores_no_secrets_and_rerun_asks_for_them() {
 
     let (mut rerun, out) = crate::binary::ackproof_command(&["rerun", first_dir]);
     rerun.arg("--out").arg(out.path()).envs(variables);
-    let secret_names = [
-        "API_TOKEN",
-        "AWS_SECRET_ACCESS_KEY",
-        "CACHE_URL_PASSWORD",
-        "PASSWORD",
-        "SMTP_PASSWORD",
-        "STRIPE_SECRET_KEY",
-    ];
+    // `CACHE_URL` is more than a secret, so the suite supplies it.
+    let secret_names =
+        ["API_TOKEN", "AWS_SECRET_ACCESS_KEY", "PASSWORD", "SMTP_PASSWORD", "STRIPE_SECRET_KEY"];
     for name in secret_names {
         rerun.env_remove(name);
     }
@@ -100,4 +95,30 @@ fn a_run_stores_no_secrets_and_rerun_asks_for_them() {
     assert!(!refused.path("plan.json").exists());
     let accepted = crate::binary::collect_output(rerun.output().unwrap(), refused.out_dir);
     assert_no_secrets(accepted.expect_exit_code(3));
+}
+
+#[test]
+fn a_run_stores_no_messages_or_variables_and_rerun_reads_them_from_the_suite() {
+    let dir = tempfile::tempdir().unwrap();
+    let dir_name = dir.path().to_str().unwrap();
+    let mut arguments = vec!["try", "--broker", "kafka", "--dir", dir_name];
+    arguments.extend(["--samples", "fixtures/user-data/samples.jsonl"]);
+    arguments.extend(["--env", "HOOK=http://{broker}/CANARYhook7Ui1", "--", "true"]);
+    let first = run_with_env(&arguments, &[NO_ENGINE]);
+    first.expect_exit_code(3);
+    assert_eq!(first.stderr.matches("the output directory holds").count(), 1, "{}", first.stderr);
+    let out = dir.path().join("out");
+    assert!(!text_of_all_files(&out).contains("CANARY"));
+
+    let rerun_dir = tempfile::tempdir().unwrap();
+    let rerun = ["rerun", out.to_str().unwrap(), "--out", rerun_dir.path().to_str().unwrap()];
+    run_with_env(&rerun, &[NO_ENGINE]).expect_exit_code(3);
+    assert!(!text_of_all_files(rerun_dir.path()).contains("CANARY"));
+
+    let suite = dir.path().join("try.yaml");
+    fs::write(&suite, fs::read_to_string(&suite).unwrap().replace("CANARYmail", "other")).unwrap();
+    let refused = run_with_env(&rerun, &[NO_ENGINE]);
+    refused.expect_exit_code(2);
+    assert!(refused.stderr.contains("is missing or has other ones"), "{}", refused.stderr);
+    run(&["verify", out.to_str().unwrap()]).expect_exit_code(0);
 }

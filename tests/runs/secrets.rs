@@ -1,8 +1,10 @@
-//! Checks that a consumer receives its secrets, and that no output of the run contains them.
+//! Checks that a consumer receives its secrets, and that no output of the run contains them or its
+//! other data.
 
 use std::path::Path;
 
-use super::binary::run_with_env;
+use super::binary::{run, run_with_env};
+use super::consumers::run_with_python;
 
 /// The text of a file, or of all files below a directory.
 fn read_recursively(path: &Path) -> String {
@@ -30,4 +32,37 @@ fn secrets_that_a_consumer_prints_are_redacted_everywhere() {
         assert!(all_text.contains(expected), "{expected}");
     }
     output.expect_verified();
+}
+
+#[test]
+#[ignore = "needs a container engine"]
+fn the_output_of_try_has_only_the_rows_that_a_finding_shows() {
+    let directory = tempfile::tempdir().expect("a temporary directory");
+    let mut arguments = vec!["try", "--dir", directory.path().to_str().expect("UTF-8")];
+    let options = "--broker kafka --only published-twice --settle 1 \
+        --schema fixtures/user-data/schema.sql --samples fixtures/user-data/samples.jsonl \
+        --env API_TOKEN=CANARYenv9Lk2Hd5 --env STRIPE_KEY=sk_test_CANARYstripe8Dn4 \
+        --env CACHE_URL=redis://app:CANARYurl3Wm7Tf1@{broker} \
+        --env SENTRY_DSN=http://CANARYdsn5a6b7c8d@{broker}/1 \
+        --env SLACK_WEBHOOK_URL=http://{broker_host}/services/T0/B0/CANARYhook7Ui1 \
+        -- python3 fixtures/user-data/consumer.py --password CANARYarg2Xo6Ev9";
+    arguments.extend(options.split(' '));
+    let output = run_with_python(&arguments, &[("GITHUB_TOKEN", "CANARYinherit0Pz4Qs8")]);
+    output.expect_exit_code(1);
+    let out = directory.path().join("out");
+    let all_text = read_recursively(&out) + &output.stdout + &output.stderr;
+    for private in ["CANARY", "4111111111111111"] {
+        assert_eq!(all_text.lines().find(|line| line.contains(private)), None);
+    }
+    // The duplicated row is shown, and those of the other customers are not.
+    assert!(all_text.contains("customer=Zoë k-2"), "{}", output.stdout);
+    assert!(!all_text.contains("Zoë k-3"));
+    assert_eq!(output.stderr.matches("the output directory holds").count(), 1);
+    assert!(output.stdout.lines().count() <= 38, "{}", output.stdout);
+
+    let published = tempfile::tempdir().expect("a temporary directory");
+    let copy = published.path().join("out");
+    std::fs::rename(&out, &copy).expect("the output is moved");
+    drop(directory);
+    run(&["verify", copy.to_str().expect("UTF-8")]).expect_exit_code(0);
 }
