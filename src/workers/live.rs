@@ -20,7 +20,7 @@ use self::log_file::LogFile;
 use super::protocol::{FromWorker, LINE_BYTES_MAX, ToWorker, parse_message};
 use crate::env::EnvError;
 use crate::evidence::event::{Exit, Process};
-use crate::evidence::secrets::redact;
+use crate::evidence::secrets::redact_log;
 use crate::process::sockets::SocketOwner;
 use crate::process::spawner::{ProcessSpec, SignalHandle, Spawner};
 use crate::process::tag::TaggedGroup;
@@ -324,7 +324,7 @@ fn copy_log(pipe: impl Read, mut log: LogFile, tail: &Mutex<VecDeque<String>>) {
             remainder = line.split_off(separator + 1);
         }
         let text = String::from_utf8_lossy(&line);
-        let redacted = redact(&text);
+        let redacted = redact_log(&text);
         // A line without secrets keeps its original bytes, even if they are not UTF-8.
         let bytes = if matches!(redacted, Cow::Owned(_)) { redacted.as_bytes() } else { &line };
         // A full disk must not stop the worker. Writing the history will report it.
