@@ -168,9 +168,15 @@ pub struct ArmedFailpoint {
 pub struct WorkItem {
     pub event: String,
     pub key: Option<String>,
+    /// A binary key, instead of `key`. Needs the capability `raw_fields`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub key_base64: Option<String>,
     /// Base64.
     pub payload: String,
     pub properties: Properties,
+    /// Names and Base64 values of headers that precede `properties`. Needs `raw_fields` too.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub raw_headers: Vec<(String, String)>,
     /// Omitted unless used, because workers reject unknown fields.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub attributes: Option<ItemAttributes>,

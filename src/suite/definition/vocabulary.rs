@@ -104,6 +104,7 @@ pub const CAPABILITIES: &[(&str, &[BrokerKind])] = &[
     ("null_value", BOTH),
     ("batched_handling", BOTH),
     ("streamed_workload", BOTH),
+    ("raw_fields", BOTH),
 ];
 
 /// Capabilities that a manifest may leave out, in which case its worker lacks them.
@@ -115,6 +116,7 @@ pub(crate) const OPTIONAL_CAPABILITIES: &[&str] = &[
     "null_value",
     "batched_handling",
     "streamed_workload",
+    "raw_fields",
 ];
 
 /// Whether the capability applies to this broker. Its clients never need any other.

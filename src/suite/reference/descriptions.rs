@@ -156,6 +156,7 @@ pub const CAPABILITIES: &[(&str, &str)] = &[
     ("null_value", "The producer can publish a message with a null value (a tombstone)."),
     ("batched_handling", "The consumer takes `report`, and `batch_events` with `inbox`."),
     ("streamed_workload", "The producer takes its workload in chunks, and can be paced."),
+    ("raw_fields", "The producer can publish binary keys, and binary or repeated headers."),
 ];
 
 /// The patterns of the reference workers. `docs/worker-protocol.md` has their steps.
