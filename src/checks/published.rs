@@ -170,7 +170,9 @@ fn check_contents(history: &History, tally: &mut Tally) {
         if !versions.iter().any(|planned| planned.payload_sha256 == entry.payload_sha256) {
             tally.fail_with_reason(id, format!("payload at {position} differs from the workload"));
         }
-        let has_key = |planned: &&PlannedEvent| entry.key.as_ref() == Some(&planned.key);
+        // The workload records a message without a key as one with an empty key.
+        let stored_key = entry.key.as_deref().unwrap_or_default();
+        let has_key = |planned: &&PlannedEvent| planned.key == stored_key;
         if entry.topic == TopicRole::Source && !versions.iter().any(has_key) {
             let key = entry.key.as_ref().map_or("no key".to_owned(), |key| format!("key '{key}'"));
             tally.fail_with_reason(id, format!("key mismatch at {position}: found {key}"));

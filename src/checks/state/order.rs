@@ -22,7 +22,8 @@ pub(crate) fn breaks_key_order(history: &History) -> bool {
     let written = history
         .audit_rows(ReadKind::Final)
         .filter_map(|row| Some((*keys.get(row.event.as_str())?, ordinal_of(&row.event)?)));
-    is_overtaken_within_key(written)
+    // Messages without a key have no order among themselves.
+    is_overtaken_within_key(written.filter(|(key, _)| !key.is_empty()))
 }
 
 fn is_overtaken_within_key<'a>(writes: impl Iterator<Item = (&'a str, u32)>) -> bool {
