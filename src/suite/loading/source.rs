@@ -167,11 +167,14 @@ impl SourceFile {
     /// A problem for each key or value with an unprintable character, up to `MAX_PROBLEMS`.
     pub(crate) fn unprintable_problems(&self) -> Vec<Problem> {
         let mut problems = Vec::new();
-        self.tree.visit_strings(&mut |text, range| {
+        self.tree.visit_strings(false, &mut |text, range, is_message| {
             if problems.len() >= MAX_PROBLEMS {
                 return;
             }
-            if let Some(character) = text.chars().find(|c| is_unprintable(*c)) {
+            // A message can have any character, if the file shows it as an escape.
+            let written = self.mapped.text().get(range.clone()).unwrap_or_default();
+            let is_hidden = |c: &char| is_unprintable(*c) && (!is_message || written.contains(*c));
+            if let Some(character) = text.chars().find(is_hidden) {
                 let escaped = character.escape_unicode();
                 let details = ProblemDetails::new(format!("unprintable character {escaped}"));
                 let range = trim_range(self.mapped.text(), range);
@@ -261,16 +264,21 @@ impl Node {
         }
     }
 
-    fn visit_strings(&self, visit: &mut impl FnMut(&str, Range<usize>)) {
+    /// `is_message` is whether this node is a part of the messages of a `program`.
+    fn visit_strings(&self, is_message: bool, visit: &mut impl FnMut(&str, Range<usize>, bool)) {
         match &self.shape {
             Shape::Map(entries) => {
                 for (key, node) in entries {
-                    visit(&key.value, span(key.defined));
-                    node.visit_strings(visit);
+                    visit(&key.value, span(key.defined), is_message);
+                    let has_messages =
+                        matches!(key.value.as_str(), "message" | "poison" | "samples");
+                    node.visit_strings(is_message || has_messages, visit);
                 }
             }
-            Shape::List(items) => items.iter().for_each(|item| item.visit_strings(visit)),
-            Shape::Scalar(text) => visit(text, self.span.clone()),
+            Shape::List(items) => {
+                items.iter().for_each(|item| item.visit_strings(is_message, visit))
+            }
+            Shape::Scalar(text) => visit(text, self.span.clone(), is_message),
         }
     }
 
