@@ -17,7 +17,7 @@ use crate::suite::rule::Rule;
 use crate::suite::source::{Enclosing, IncompleteMapping, SourceFile, YamlPath, span};
 
 /// The nodes that the aliases of one file may expand to, over all combinations of its matrices.
-const MAX_ALIASED_NODES: usize = 30_000;
+const MAX_ALIASED_NODES: usize = 45_000;
 pub(super) const MAX_NODES: usize = 50_000;
 pub(super) const MAX_DEPTH: usize = 32;
 const MAX_ALIASES: usize = 10_000;
@@ -35,6 +35,8 @@ pub(in crate::suite) fn options() -> Options {
             max_events: MAX_NODES * 4,
             max_aliases: MAX_ALIASES,
             max_recorded_anchor_events: MAX_NODES,
+            // Many scenarios may share one anchor. The limit on aliased nodes bounds their cost.
+            enforce_alias_anchor_ratio: false,
         },
         alias_limits: serde_saphyr::alias_limits! {
             max_total_replayed_events: MAX_ALIASED_NODES,
