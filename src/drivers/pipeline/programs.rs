@@ -5,7 +5,7 @@ use std::path::Path;
 
 use crate::effects::postgres::sql_script;
 use crate::plan::Plan;
-use crate::suite::program::ProgramSpec;
+use crate::suite::program::{ProgramSpec, read_samples_file};
 
 /// Checks every `program` of a plan. The error names the worker and the first missing file or name.
 pub fn check_plan(plan: &Plan) -> Result<(), String> {
@@ -16,6 +16,9 @@ pub fn check_plan(plan: &Plan) -> Result<(), String> {
             && !checked.contains(&program)
         {
             check(program, &program.effects).map_err(|e| format!("worker `{name}`: {e}"))?;
+            if let Some(file) = &program.samples_file {
+                read_samples_file(file).map_err(|e| format!("worker `{name}`: {e}"))?;
+            }
             checked.push(program);
         }
     }
