@@ -1,5 +1,9 @@
 //! `ackproof try`: reads its options, prompts for missing ones and prints its report.
 
+mod export;
+mod messages;
+#[cfg(test)]
+mod sample_tests;
 mod service_options;
 #[cfg(test)]
 mod tests;

@@ -22,8 +22,10 @@ pub(super) fn missing_capability(
         let mut clients = manifests.filter_map(|manifest| manifest.clients.get(&target.broker));
         clients.find(|client| ClientPin::from_manifest(client) == producer.client)
     });
+    let programs = || scenario.workers.values().filter_map(|worker| worker.value.program.as_ref());
     let is_needed = |name: &str| {
         scenario.needs.iter().any(|need| need.value == name)
+            || programs().flat_map(|program| &program.samples).any(|sample| sample.needs(name))
             || scenario
                 .workload
                 .attributes

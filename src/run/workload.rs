@@ -13,9 +13,11 @@ pub use crate::names::event_id::event_id;
 use crate::names::event_id::{event_integer, event_uuid, ordinal_of};
 use crate::plan::Unit;
 use crate::suite::model::{RepeatPayload, WorkloadSubset};
-use crate::suite::program::{MESSAGE_PLACEHOLDERS, SampleMessage, fill_placeholders};
+use crate::suite::program::{SampleMessage, read_samples_file, sample_for_event};
+use crate::suite::template::{self, MESSAGE_PLACEHOLDERS};
 use crate::suite::workload::PublishAttribute;
 use crate::suite::workload_subset::{includes_first_publish, includes_repeat_publishes};
+use crate::wire::EVENT_ID_HEADER;
 use crate::workers::protocol::{ItemAttributes, WorkItem};
 
 /// The id under which a redriver stores its progress. It stays the same across restarts.
@@ -34,6 +36,16 @@ pub(super) struct Publish {
 /// A large unit is polled less often, and does not record the same rows twice.
 pub(super) fn is_large(unit: &Unit) -> bool {
     unit.workload.events > MAX_SMALL_EVENTS
+}
+
+/// Replaces each `samples_file` with its samples. Plans only name the file, so they stay small.
+pub(crate) fn load_samples(unit: &mut Unit) -> Result<(), String> {
+    for program in unit.workers.values_mut().filter_map(|worker| worker.program.as_mut()) {
+        if let Some(file) = program.samples_file.take() {
+            program.samples = read_samples_file(&file)?;
+        }
+    }
+    Ok(())
 }
 
 /// Whether an id belongs to a workload of this many events.
@@ -92,7 +104,12 @@ fn publish_order(unit: &Unit) -> Box<dyn Iterator<Item = u32> + Send> {
         return Box::new(ordinals);
     }
     let mut ordinals: Vec<u32> = ordinals.collect();
-    ordinals.sort_by_cached_key(|ordinal| Reverse(generate(unit, *ordinal).0.key));
+    ordinals.sort_by_cached_key(|ordinal| {
+        let key = generate(unit, *ordinal).0.key;
+        // Messages without a key have no order among themselves.
+        let keyless_ordinal = key.is_empty().then_some(*ordinal);
+        Reverse((key, keyless_ordinal))
+    });
     Box::new(ordinals.into_iter())
 }
 
@@ -103,8 +120,9 @@ pub fn repeat_publishes(unit: &Unit) -> impl Iterator<Item = (PlannedEvent, Work
             RepeatPayload::Same => generate(unit, repeat.event),
             RepeatPayload::Other => generate_conflicting(unit, repeat.event),
         };
-        let key = repeat.key.map_or(planned.key.clone(), nth_key);
-        (PlannedEvent { key: key.clone(), ..planned }, WorkItem { key: Some(key), ..item })
+        let Some(key) = repeat.key.map(nth_key) else { return (planned, item) };
+        let item = WorkItem { key: Some(key.clone()), key_base64: None, ..item };
+        (PlannedEvent { key, ..planned }, item)
     })
 }
 
@@ -115,14 +133,59 @@ pub(super) fn generate(unit: &Unit, ordinal: u32) -> (PlannedEvent, WorkItem) {
     let key = nth_key((ordinal - 1) % workload.keys.max(1) + 1);
     let amount = amount(unit, ordinal);
     let raw_payload = workload.bytes.iter().find(|raw| raw.event == ordinal);
-    let is_null =
-        workload.attributes_of(ordinal).any(|attribute| attribute == PublishAttribute::NullValue);
+    let sample = sample(unit, ordinal);
+    let is_tombstone = raw_payload.is_none()
+        && poison_template(unit, ordinal).is_none()
+        && sample.is_some_and(|sample| sample.null_value);
+    let is_null = is_tombstone
+        || workload
+            .attributes_of(ordinal)
+            .any(|attribute| attribute == PublishAttribute::NullValue);
     let payload = match raw_payload {
         _ if is_null => Vec::new(),
         // Planning has rejected invalid Base64.
         Some(raw) => STANDARD.decode(&raw.base64).unwrap_or_default(),
         None => payload(unit, ordinal, &key, amount),
     };
+    let properties = properties(unit, ordinal, &key, amount);
+    let text_key = match sample {
+        Some(sample) if sample.null_key || sample.key_base64.is_some() => None,
+        Some(SampleMessage { key: Some(template), .. }) => {
+            Some(fill_template(unit, template, id_ordinal(unit, ordinal), &key, amount))
+        }
+        _ => Some(key),
+    };
+    let key_base64 = sample.and_then(|sample| sample.key_base64.clone());
+    let binary_key = key_base64.as_ref().and_then(|encoded| STANDARD.decode(encoded).ok());
+    // The runner reads a binary key back in this form. No key is recorded as an empty one.
+    let binary_key = String::from_utf8_lossy(&binary_key.unwrap_or_default()).into_owned();
+    let planned = PlannedEvent {
+        event: id.clone(),
+        key: text_key.clone().unwrap_or(binary_key),
+        payload_sha256: sha256_of(&payload),
+        properties: properties.clone(),
+        poison: workload.poison.contains(&ordinal),
+        marked: workload.marked.contains(&ordinal),
+        amount: (raw_payload.is_none() && !is_null).then_some(amount),
+    };
+    let null_value = is_tombstone.then_some(PublishAttribute::NullValue);
+    let raw_headers = sample.into_iter().flat_map(|sample| &sample.raw_headers);
+    let item = WorkItem {
+        event: id,
+        key: text_key,
+        key_base64,
+        payload: STANDARD.encode(&payload),
+        properties,
+        raw_headers: raw_headers.map(|raw| (raw.name.clone(), raw.base64.clone())).collect(),
+        attributes: ItemAttributes::from_attributes(
+            workload.attributes_of(ordinal).chain(null_value),
+        ),
+    };
+    (planned, item)
+}
+
+/// The headers of every event, and then those of its sample.
+fn properties(unit: &Unit, ordinal: u32, key: &str, amount: i64) -> Properties {
     let mut properties: Properties = [
         ("ce_type", "order.placed"),
         ("ce_dataschema", "order/1"),
@@ -133,28 +196,16 @@ pub(super) fn generate(unit: &Unit, ordinal: u32) -> (PlannedEvent, WorkItem) {
     .into_iter()
     .map(|(name, value)| (name.to_owned(), value.to_owned()))
     .collect();
-    let fill = |template: &str| fill_template(unit, template, ordinal, &key, amount);
-    let sample = sample(unit, ordinal);
-    let headers = sample.into_iter().flat_map(|sample| &sample.headers);
-    properties.extend(headers.map(|(name, value)| (name.clone(), fill(value))));
-    let key = sample.and_then(|sample| sample.key.as_deref()).map_or_else(|| key.clone(), fill);
-    let planned = PlannedEvent {
-        event: id.clone(),
-        key: key.clone(),
-        payload_sha256: sha256_of(&payload),
-        properties: properties.clone(),
-        poison: workload.poison.contains(&ordinal),
-        marked: workload.marked.contains(&ordinal),
-        amount: (raw_payload.is_none() && !is_null).then_some(amount),
-    };
-    let item = WorkItem {
-        event: id,
-        key: Some(key),
-        payload: STANDARD.encode(&payload),
-        properties,
-        attributes: ItemAttributes::from_attributes(workload.attributes_of(ordinal)),
-    };
-    (planned, item)
+    let Some(sample) = sample(unit, ordinal) else { return properties };
+    for header in &sample.raw_headers {
+        properties.remove(&header.name);
+    }
+    for (name, template) in &sample.headers {
+        // This header tells the runner which event a message is, so it is never shared.
+        let id_ordinal = if name == EVENT_ID_HEADER { ordinal } else { id_ordinal(unit, ordinal) };
+        properties.insert(name.clone(), fill_template(unit, template, id_ordinal, key, amount));
+    }
+    properties
 }
 
 /// The n-th event with the same id but another amount.
@@ -189,15 +240,14 @@ fn amount(unit: &Unit, ordinal: u32) -> i64 {
 /// A service's poison, sample or message template, in that order of preference. The default is the
 /// JSON that protocol workers read, padded to the requested size.
 fn payload(unit: &Unit, ordinal: u32, key: &str, amount: i64) -> Vec<u8> {
-    let poison = unit.programs().find_map(|program| program.poison.as_ref());
-    let poison = poison.filter(|_| unit.workload.poison.contains(&ordinal));
+    let poison = poison_template(unit, ordinal);
     let sample = sample(unit, ordinal).filter(|_| poison.is_none());
     if let Some(base64) = sample.and_then(|sample| sample.base64.as_ref()) {
         return STANDARD.decode(base64).unwrap_or_default();
     }
     let message = unit.programs().find_map(|program| program.message.as_ref());
     if let Some(template) = poison.or(sample.and_then(|sample| sample.value.as_ref())).or(message) {
-        return fill_template(unit, template, ordinal, key, amount).into_bytes();
+        return fill_template(unit, template, id_ordinal(unit, ordinal), key, amount).into_bytes();
     }
     let id = match unit.state_check() {
         Some(_) => fill_template(unit, "{event}", ordinal, key, amount),
@@ -216,10 +266,26 @@ fn payload(unit: &Unit, ordinal: u32, key: &str, amount: i64) -> Vec<u8> {
     json(&"x".repeat(padding_length)).into_bytes()
 }
 
-/// Events cycle through a service's sample messages.
+fn poison_template(unit: &Unit, ordinal: u32) -> Option<&String> {
+    let template = unit.programs().find_map(|program| program.poison.as_ref())?;
+    unit.workload.poison.contains(&ordinal).then_some(template)
+}
+
+fn samples(unit: &Unit) -> &[SampleMessage] {
+    let mut lists = unit.programs().map(|program| program.samples.as_slice());
+    lists.find(|samples| !samples.is_empty()).unwrap_or_default()
+}
+
 fn sample(unit: &Unit, ordinal: u32) -> Option<&SampleMessage> {
-    let samples = &unit.programs().find(|program| !program.samples.is_empty())?.samples;
-    samples.get((ordinal as usize - 1) % samples.len())
+    sample_for_event(samples(unit), ordinal).map(|(sample, _)| sample)
+}
+
+/// The event whose id fills the placeholders of the n-th event. A poison event has its own.
+fn id_ordinal(unit: &Unit, ordinal: u32) -> u32 {
+    match sample_for_event(samples(unit), ordinal) {
+        Some((_, id_ordinal)) if poison_template(unit, ordinal).is_none() => id_ordinal,
+        _ => ordinal,
+    }
 }
 
 fn fill_template(unit: &Unit, template: &str, ordinal: u32, key: &str, amount: i64) -> String {
@@ -228,7 +294,7 @@ fn fill_template(unit: &Unit, template: &str, ordinal: u32, key: &str, amount: i
         None => [event_id(ordinal), event_integer(ordinal), event_uuid(ordinal)],
     };
     let values = [id.as_str(), &integer, &uuid, key, &amount.to_string()];
-    fill_placeholders(template, &MESSAGE_PLACEHOLDERS.into_iter().zip(values).collect::<Vec<_>>())
+    template::fill(template, &MESSAGE_PLACEHOLDERS.into_iter().zip(values).collect::<Vec<_>>())
 }
 
 #[cfg(not(test))]

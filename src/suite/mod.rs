@@ -6,6 +6,8 @@ mod loading;
 mod reference;
 mod validation;
 
+#[cfg(feature = "servers")]
+pub(crate) use definition::template;
 pub use definition::{
     client_libraries, control_spec, deviations, effective_scenario, handler, manifest, model,
     options, outbox, pins, program, repeat, version_range, vocabulary, waits, workload,

@@ -125,6 +125,16 @@ const TRY: &[Row] = &[
     ("key", "", "--key order-{event}"),
     ("header", "", "--header id={event}"),
     ("samples", "", "--samples {inputs}/samples.jsonl"),
+    (
+        "samples_format",
+        "--samples {inputs}/samples.jsonl",
+        "--samples {inputs}/samples.jsonl --samples-format lines",
+    ),
+    (
+        "event_id",
+        "--samples {inputs}/samples.jsonl",
+        "--samples {inputs}/samples.jsonl --event-id order_id",
+    ),
     ("image", "", "--image billing"),
     ("dlq", "", "--dlq dead"),
     ("retry_topic", "", "--retry-topic later"),

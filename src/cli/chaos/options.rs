@@ -15,6 +15,7 @@ use crate::cli::try_command::{ServiceOptions, TryArguments};
 use crate::drivers::chaos::ChaosTest;
 use crate::drivers::chaos::reference::ReferenceWorkers;
 use crate::drivers::chaos::suite::{ChaosSuite, Subject};
+use crate::drivers::planning::worker_dirs::all_clients_have;
 use crate::drivers::service::description::Service;
 use crate::names::{BrokerKind, serialized_name};
 use crate::spec::chaos::{MAX_STEPS, StepKind};
@@ -198,7 +199,7 @@ impl ChaosArguments {
         let conflicts = [
             (
                 fixed_samples(service).is_some_and(|samples| events > samples),
-                "--events exceeds the number of --samples: add an {event} placeholder to them",
+                "--events exceeds the number of --samples: pass --event-id to repeat them",
             ),
             (
                 self.poison_events.is_some() && lacks_poison,
@@ -223,15 +224,6 @@ impl ChaosArguments {
             None => Ok(()),
         }
     }
-}
-
-fn all_clients_have(
-    manifests: &[(WorkerManifest, PathBuf)],
-    broker: BrokerKind,
-    capability: &str,
-) -> bool {
-    let mut clients = manifests.iter().filter_map(|(manifest, _)| manifest.clients.get(&broker));
-    clients.all(|client| client.capabilities.iter().any(|name| name == capability))
 }
 
 /// The number of samples, if they have no id placeholder and so limit the number of events.

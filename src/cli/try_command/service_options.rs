@@ -2,21 +2,24 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::{NonZeroU16, NonZeroUsize};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use clap::Args;
-use serde_json::Value;
 
 use super::TryArguments;
+use super::export::Format;
+use super::export::event_id::IdLocation;
+use super::messages::{MessageOptions, Messages};
 use crate::checks::state::StateSpec;
+use crate::cli::output;
 use crate::drivers::pipeline::programs;
+use crate::drivers::planning::worker_dirs;
 use crate::drivers::service::description::Service;
+use crate::drivers::service::samples::Samples;
 use crate::evidence::secrets::externalize;
 use crate::names::BrokerKind;
-use crate::names::encoding::decode;
-use crate::suite::program::{EVENT_ID_PLACEHOLDERS, ProgramSpec, SampleMessage, placeholders};
+use crate::suite::program::ProgramSpec;
 
-const SAMPLES_MAX: usize = 500;
 /// Each of the five keys has two events, and the first has a third.
 const TEMPLATE_EVENTS: usize = 11;
 const DEFAULT_OUTAGE_S: u16 = 10;
@@ -53,9 +56,17 @@ pub(crate) struct ServiceOptions {
     /// Add a header or property from this template (repeatable).
     #[arg(long, value_name = "NAME=TEXT")]
     header: Vec<String>,
-    /// Publish the messages in this JSON Lines file: `key`, `headers`, and `value` or `base64`.
+    /// Publish the messages in this file: the output of `kcat -J`, `rpk topic consume` or the
+    /// console consumer, one value per line, or objects with `key`, `headers` and `value`.
     #[arg(long, value_name = "FILE")]
     samples: Option<PathBuf>,
+    /// Read the samples in this format, instead of detecting it.
+    #[arg(long, value_name = "FORMAT", value_enum, requires = "samples")]
+    samples_format: Option<Format>,
+    /// Replace each sample's id with a traceable one. The id is at a JSON field such as `order.id`,
+    /// at `header:NAME`, at `key` or at `key:FIELD` (repeatable).
+    #[arg(long, value_name = "FIELD", value_delimiter = ',', requires = "samples")]
+    event_id: Vec<IdLocation>,
     /// Run the service from this container image. Commands become arguments of its entrypoint.
     #[arg(long, value_name = "IMAGE")]
     image: Option<String>,
@@ -178,19 +189,15 @@ impl ServiceOptions {
         let [redriver, relay, producer] = other_commands.map(|command| {
             (!command.is_empty()).then(|| ProgramSpec { command, ..shared.clone() })
         });
-        let (samples, is_template) = self.sample_messages(message.as_ref())?;
+        let Messages { samples, is_template, .. } =
+            self.messages(arguments, broker, message.as_ref())?;
         let events = samples.len().max(if is_template { TEMPLATE_EVENTS } else { 1 }) as u32;
         let schema = arguments.schema.clone().unwrap_or_default();
-        let program = ProgramSpec { command, migrate, schema, message, samples, ..shared };
+        let mut program = ProgramSpec { command, migrate, schema, message, ..shared };
+        let mut samples = Samples::new(samples, events);
+        samples.attach_to(&mut program, &arguments.dir);
         let consumer = self.with_consumer_settings(program);
-        let tables = arguments.effects.iter().flat_map(|list| list.split(','));
-        let state = StateSpec {
-            tables: tables.map(|table| table.trim().to_owned()).collect(),
-            ignore: self.ignore.clone(),
-            dead_letter_tables: self.dlq_table.clone(),
-            settle_s: self.settle.map(Into::into),
-            ..StateSpec::default()
-        };
+        let state = self.state_check(arguments);
         for program in [&consumer].into_iter().chain(&redriver).chain(&relay).chain(&producer) {
             check_program(program, &state.tables)?;
         }
@@ -205,6 +212,7 @@ impl ServiceOptions {
             producer,
             state,
             events,
+            samples,
             is_template,
             deadline_s: self.timeout.unwrap_or((longest_wait_s * 3).clamp(180, 3600)),
             outage_s,
@@ -212,37 +220,42 @@ impl ServiceOptions {
         })
     }
 
-    /// The sample messages, and whether they are templates.
-    fn sample_messages(
+    /// Reads the samples, and prints how they are understood.
+    fn messages(
         &self,
+        arguments: &TryArguments,
+        broker: BrokerKind,
         message: Option<&String>,
-    ) -> Result<(Vec<SampleMessage>, bool), String> {
-        let mut samples = match &self.samples {
-            Some(path) => read_samples(path)?,
-            None => vec![SampleMessage::default()],
+    ) -> Result<Messages, String> {
+        let has_capability = |capability: &str| {
+            let manifests = worker_dirs::manifests(&arguments.workers, "--workers");
+            worker_dirs::all_clients_have(&manifests.unwrap_or_default(), broker, capability)
         };
-        for sample in &mut samples {
-            sample.key = sample.key.take().or_else(|| self.key.clone());
-            sample.headers.extend(parse_pairs("--header", &self.header)?);
-        }
-        let has_id = |sample: &SampleMessage| {
-            let lacks_value = sample.value.is_none() && sample.base64.is_none();
-            let has_default_value = lacks_value && message.is_none();
-            let templates = sample.templates().chain(message.filter(|_| lacks_value));
-            let mut names = templates.flat_map(|template| placeholders(template));
-            has_default_value || names.any(|name| EVENT_ID_PLACEHOLDERS.contains(&name))
+        let options = MessageOptions {
+            file: self.samples.as_deref(),
+            format: self.samples_format,
+            event_id: &self.event_id,
+            message,
+            key: self.key.as_ref(),
+            headers: parse_pairs("--header", &self.header)?,
+            broker,
+            has_own_producer: self.producer.is_some(),
+            has_capability: &has_capability,
         };
-        let is_template = samples.iter().all(has_id);
-        if !is_template && !self.has_samples() {
-            return Err(String::from(
-                "--message has no event id placeholder: add {event}, {integer} or {uuid} to it, \
-                 to --key or to a --header",
-            ));
+        let messages = options.build()?;
+        messages.notes.iter().for_each(|note| output::message(note));
+        Ok(messages)
+    }
+
+    fn state_check(&self, arguments: &TryArguments) -> StateSpec {
+        let tables = arguments.effects.iter().flat_map(|list| list.split(','));
+        StateSpec {
+            tables: tables.map(|table| table.trim().to_owned()).collect(),
+            ignore: self.ignore.clone(),
+            dead_letter_tables: self.dlq_table.clone(),
+            settle_s: self.settle.map(Into::into),
+            ..StateSpec::default()
         }
-        if samples == [SampleMessage::default()] {
-            samples.clear();
-        }
-        Ok((samples, is_template))
     }
 
     fn with_consumer_settings(&self, program: ProgramSpec) -> ProgramSpec {
@@ -284,42 +297,4 @@ fn split_command(option: &str, command: Option<&str>) -> Result<Vec<String>, Str
     let Some(command) = command else { return Ok(Vec::new()) };
     let words = shlex::split(command).filter(|words| !words.is_empty());
     words.ok_or_else(|| format!("invalid {option}: the command is empty or has an unclosed quote"))
-}
-
-/// Reads a sequence of JSON documents, each a message or an array of messages.
-fn read_samples(path: &Path) -> Result<Vec<SampleMessage>, String> {
-    let file = path.display();
-    let text = std::fs::read(path).map_err(|e| e.to_string()).and_then(|bytes| decode(&bytes));
-    let text = text.map_err(|e| format!("cannot read --samples `{file}`: {e}"))?;
-    let mut samples = Vec::new();
-    for document in serde_json::Deserializer::from_str(&text).into_iter::<Value>() {
-        let document = document.map_err(|e| format!("{file}: invalid JSON: {e}"))?;
-        for message in document.as_array().cloned().unwrap_or_else(|| vec![document]) {
-            let number = samples.len() + 1;
-            let sample = parse_sample(message);
-            samples.push(sample.map_err(|e| format!("{file}: message {number}: {e}"))?);
-        }
-    }
-    match samples.len() {
-        1..=SAMPLES_MAX => Ok(samples),
-        count => Err(format!("{file} has {count} messages: expected 1 to {SAMPLES_MAX}")),
-    }
-}
-
-/// A key, value or header that is not a string is published as its JSON text.
-fn parse_sample(mut message: Value) -> Result<SampleMessage, String> {
-    for (name, field) in message.as_object_mut().into_iter().flatten() {
-        let values: Vec<&mut Value> = match field {
-            Value::Object(headers) if name == "headers" => headers.values_mut().collect(),
-            _ => vec![field],
-        };
-        for value in values.into_iter().filter(|value| !value.is_string() && !value.is_null()) {
-            *value = value.to_string().into();
-        }
-    }
-    let sample: SampleMessage = serde_json::from_value(message).map_err(|e| e.to_string())?;
-    match sample.validation_error() {
-        Some(problem) => Err(problem),
-        None => Ok(sample),
-    }
 }

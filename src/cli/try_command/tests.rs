@@ -7,7 +7,7 @@ use clap::{Command, FromArgMatches};
 use super::*;
 use crate::plan::Plan;
 
-fn parse(dir: &Path, line: &str) -> Result<ServiceTest, String> {
+pub(super) fn parse(dir: &Path, line: &str) -> Result<ServiceTest, String> {
     let parser = ServiceOptions::augment_args(TryArguments::augment_args(Command::new("try")));
     let line = format!("try --dir DIR/try {line}").replace("DIR", &dir.to_string_lossy());
     let matches = parser.try_get_matches_from(shlex::split(&line).expect("words")).expect("valid");
@@ -52,7 +52,6 @@ fn mistakes_are_refused_before_anything_is_written() {
     let dir = tempfile::tempdir().expect("a directory");
     for (line, expected) in [
         ("--env URL={jdbc} -- true", "unknown placeholder `{jdbc}`"),
-        ("--header id={id} -- true", "unknown placeholder `{id}`"),
         ("--only nothing -- true", "unknown scenario `nothing`"),
         ("--topic 'a b' -- true", "invalid topic name `a b`"),
         ("--database-name ackproof -- true", "is reserved"),

@@ -43,6 +43,9 @@ impl ChaosTest {
     pub(crate) async fn run(&self) -> Result<(Plan, FinishedRun), Error> {
         let Workspace { dir, workers, options, .. } = &self.workspace;
         let files = generated::write(dir, "chaos", &self.suite.seeded()).map_err(Error::Usage)?;
+        if let Some(service) = self.suite.service() {
+            service.save_samples().map_err(Error::Usage)?;
+        }
         let request = Request { shard: self.shard.clone(), ..self.workspace.request() };
         let command = self.run_command(&files, &request);
         let runnable = planning::plan_files(&files, workers, request)?;

@@ -92,6 +92,8 @@ impl ChaosSuite {
     fn allows(&self, kind: StepKind) -> bool {
         match (&self.subject, kind) {
             (_, StepKind::Duplicate) if !self.can_stream => false,
+            // An old event would bring back the key that a tombstone has deleted.
+            (Subject::Service(service), StepKind::Duplicate) => !service.samples.has_tombstones(),
             // On Pulsar only a publish can be refused, and a consumer leaves those to its relay.
             (Subject::Service(service), StepKind::Refuse) => {
                 service.broker == BrokerKind::Kafka || service.relay.is_none()

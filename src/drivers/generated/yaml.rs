@@ -91,7 +91,7 @@ fn remove_empty_fields(value: &mut Value) {
 }
 
 /// YAML flow style. Text is quoted unless it is a plain word, and is never a suite variable.
-fn flow(value: &Value) -> String {
+pub(crate) fn flow(value: &Value) -> String {
     match value {
         Value::Array(items) => {
             let items: Vec<String> = items.iter().map(flow).collect();
@@ -103,8 +103,26 @@ fn flow(value: &Value) -> String {
             format!("{{{}}}", fields.join(", "))
         }
         Value::String(text) if is_plain_word(text) => text.clone(),
-        scalar => scalar.to_string().replace("${", "$${"),
+        scalar => escape_invisible(&scalar.to_string()).replace("${", "$${"),
     }
+}
+
+/// JSON escapes only ASCII control characters. YAML rejects or folds some others, and a suite must
+/// not contain those that change the direction of text.
+fn escape_invisible(json: &str) -> String {
+    let mut escaped = String::with_capacity(json.len());
+    for character in json.chars() {
+        let is_invisible = matches!(
+            character,
+            '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}' | '\u{feff}' | '\u{fffe}' | '\u{ffff}'
+        );
+        if is_invisible || character.is_control() {
+            escaped += &format!("\\u{:04x}", u32::from(character));
+        } else {
+            escaped.push(character);
+        }
+    }
+    escaped
 }
 
 fn is_plain_word(text: &str) -> bool {

@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 
 use crate::env::checkout::{self, embedded};
 use crate::env::settings;
+use crate::names::BrokerKind;
 use crate::suite::Problem;
 use crate::suite::manifest::{self, WorkerManifest};
 use crate::suite::problem::ProblemDetails;
@@ -101,4 +102,14 @@ pub fn manifests(dir: &Path, option: &str) -> Result<Vec<(WorkerManifest, PathBu
         problems.push(Problem::in_request(Rule::NoWorker, ProblemDetails::new(message).help(help)));
     }
     if problems.is_empty() { Ok(manifests) } else { Err(problems) }
+}
+
+/// Whether every worker that has a client for this broker lists the capability.
+pub(crate) fn all_clients_have(
+    manifests: &[(WorkerManifest, PathBuf)],
+    broker: BrokerKind,
+    capability: &str,
+) -> bool {
+    let mut clients = manifests.iter().filter_map(|(manifest, _)| manifest.clients.get(&broker));
+    clients.all(|client| client.capabilities.iter().any(|name| name == capability))
 }

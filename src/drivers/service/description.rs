@@ -1,12 +1,11 @@
 //! The user's service, as the options of `try` and `chaos` describe it, and its fault-free
 //! scenario.
 
+use super::samples::Samples;
 use crate::checks::CheckSpec;
 use crate::checks::drained::DrainedSpec;
 use crate::checks::state::StateSpec;
-use crate::drivers::generated::scenario::{
-    CONSUMER, FLOW, KEYS, PRODUCER, Scenario, phase, worker,
-};
+use crate::drivers::generated::scenario::{CONSUMER, FLOW, PRODUCER, Scenario, phase, worker};
 use crate::names::{BrokerKind, Role};
 use crate::suite::model::{PhaseEndCondition, ResourcePresence, SubscriptionType, WorkerSpec};
 use crate::suite::program::ProgramSpec;
@@ -23,6 +22,7 @@ pub(crate) struct Service {
     pub producer: Option<ProgramSpec>,
     pub state: StateSpec,
     pub events: u32,
+    pub samples: Samples,
     /// Whether every message has an id placeholder, so that there can be any number of events.
     pub is_template: bool,
     pub deadline_s: u32,
@@ -83,14 +83,16 @@ impl Service {
         }
     }
 
-    /// The event at which faults are injected. With the default workload it is the last event of
-    /// its key, so no later one hides its loss.
-    pub(super) fn target_event(&self) -> u32 {
-        self.events.min(7)
+    /// Writes the file that the suite names for samples that it cannot hold.
+    pub(crate) fn save_samples(&self) -> Result<(), String> {
+        self.samples.save(&self.consumer)
     }
 
-    /// With the default workload, this is the event before the target that has the same key.
+    pub(super) fn target_event(&self) -> u32 {
+        self.samples.target_event
+    }
+
     pub(super) fn earlier_event(&self) -> u32 {
-        self.target_event().saturating_sub(KEYS).max(1)
+        self.samples.earlier_event
     }
 }

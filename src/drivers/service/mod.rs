@@ -3,6 +3,7 @@
 
 mod coverage;
 pub(crate) mod description;
+pub(crate) mod samples;
 mod scenarios;
 pub(crate) mod state_changes;
 mod traffic;
@@ -88,6 +89,13 @@ impl ServiceTest {
         self.save_and_plan(&scenarios)
     }
 
+    /// Saves and plans the suite for the traffic that leads to the most scenarios.
+    #[cfg(test)]
+    pub(crate) fn plan_largest(&self) -> Result<RunnablePlan, String> {
+        let traffic = Traffic { commits: 99, statements: 99, ..Traffic::TYPICAL };
+        self.save_and_plan(&self.scenarios(&traffic).all())
+    }
+
     /// Fails if `--only` has a name that no traffic would lead to.
     fn draft_scenarios(&self) -> Result<Vec<Scenario>, String> {
         let scenarios = self.scenarios(&Traffic::TYPICAL).all();
@@ -134,6 +142,7 @@ impl ServiceTest {
     fn save_and_plan(&self, scenarios: &[Scenario]) -> Result<RunnablePlan, String> {
         let Workspace { dir, workers, .. } = &self.workspace;
         let files = generated::write(dir, "try", &yaml::suite_with_merges("try", scenarios))?;
+        self.service.save_samples()?;
         planning::plan_files(&files, workers, self.workspace.request()).map_err(|problems| {
             let first_error = problems.iter().find(|problem| problem.is_error());
             first_error.map(|problem| problem.rendered.to_string()).unwrap_or_default()

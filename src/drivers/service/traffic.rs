@@ -132,7 +132,7 @@ impl Handling {
 /// The target event's requests that a fault can rely on. One without an event id may be background
 /// work or belong to a concurrent handler, so it counts only if every similar event has it.
 fn reliable_steps(service: &Service, histories: &[History], of_target: &[Handling]) -> Steps {
-    let samples = service.consumer.samples.len().max(1);
+    let samples = service.samples.messages.len().max(1);
     let first_similar = (service.target_event() - 1) % samples as u32 + 1;
     let similar_events = (first_similar..=service.events).step_by(samples);
     let of_similar_events = similar_events.flat_map(|ordinal| {
@@ -169,6 +169,7 @@ mod tests {
 
     use super::*;
     use crate::checks::state::StateSpec;
+    use crate::drivers::service::samples::Samples;
     use crate::names::BrokerKind;
     use crate::suite::program::ProgramSpec;
 
@@ -194,6 +195,7 @@ mod tests {
             producer: None,
             state: StateSpec::default(),
             events: 2,
+            samples: Samples::new(Vec::new(), 2),
             is_template: true,
             deadline_s: 1,
             outage_s: 1,

@@ -63,10 +63,11 @@ pub(super) async fn run(shared: Arc<SharedState>, mut unit: Unit, index: usize, 
     let broker_copy = admission.broker_copy;
     let started = OnceLock::new();
     let task = UnitTask { shared: &shared, index, total, broker_copy, recorder, started };
+    let samples = workload::load_samples(&mut unit);
     task.record_header(&unit);
     let admitted = Instant::now();
     let steal_ticks_before = health::steal_ticks();
-    let outcome = task.run_until_cancelled(unit).await;
+    let outcome = task.run_until_cancelled(unit, samples).await;
     let started = task.started.get();
     let duration_ms = millis(started.map_or(Duration::ZERO, Instant::elapsed));
 
@@ -124,7 +125,16 @@ impl UnitTask<'_> {
         feed::record_workload(unit, &self.recorder);
     }
 
-    async fn run_until_cancelled(&self, unit: Unit) -> Result<(), ClassifiedError> {
+    /// `samples` is the result of loading the unit's sample messages.
+    async fn run_until_cancelled(
+        &self,
+        unit: Unit,
+        samples: Result<(), String>,
+    ) -> Result<(), ClassifiedError> {
+        samples.map_err(|problem| ClassifiedError {
+            cause: Cause::Environment,
+            error: EnvError::new("workload", problem),
+        })?;
         let mut cancel = self.shared.setup.cancel.clone();
         let is_chaos = unit.chaos().is_some();
         let cancelled = async move {

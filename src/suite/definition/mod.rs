@@ -16,6 +16,8 @@ mod releases;
 pub mod repeat;
 mod server_image;
 pub(crate) mod server_pin;
+#[cfg_attr(not(feature = "servers"), allow(dead_code))]
+pub(crate) mod template;
 mod variant;
 pub mod version_range;
 pub mod vocabulary;

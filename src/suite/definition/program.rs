@@ -1,5 +1,5 @@
 //! The `program` key of a worker, which describes an unmodified (black-box) service: its command,
-//! messages, topics and tables. Also validates and fills the `{name}` placeholders in these.
+//! messages, topics and tables. Also validates and fills the placeholders of commands and topics.
 
 use std::collections::BTreeMap;
 
@@ -8,13 +8,9 @@ use base64::engine::general_purpose::STANDARD;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+pub use super::template::EVENT_ID_PLACEHOLDERS;
 use crate::suite::schema::Scalar;
 
-/// The message placeholders for the event id: as a string, an integer and a UUID.
-pub const EVENT_ID_PLACEHOLDERS: [&str; 3] = ["event", "integer", "uuid"];
-
-/// Placeholders of message templates.
-pub(crate) const MESSAGE_PLACEHOLDERS: [&str; 5] = ["event", "integer", "uuid", "key", "amount"];
 /// Placeholders of commands and environment variables.
 pub(crate) const COMMAND_PLACEHOLDERS: [&str; 16] = [
     "broker",
@@ -64,12 +60,17 @@ pub struct ProgramSpec {
     pub effects: BTreeMap<String, String>,
     /// Message payload template. Insert the event id with `{event}` (such as `e-0007`), `{integer}`
     /// or `{uuid}`, to match the column in `effects`. `{key}` and `{amount}` are also available.
-    /// Defaults to the JSON orders that reference workers consume.
+    /// Other braces are text, and `{!key}` is the text `{key}`. Defaults to the JSON orders that
+    /// reference workers consume.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub message: Option<String>,
     /// Messages with their own key, headers or value, used for the events in rotation.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub samples: Vec<SampleMessage>,
+    /// JSON file with a list of `samples` that is too large for a suite, relative to the working
+    /// directory.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub samples_file: Option<String>,
     /// Payload template for the events in `workload.poison`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub poison: Option<String>,
@@ -140,20 +141,109 @@ pub struct SampleMessage {
     /// Binary value in Base64, published unchanged.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) base64: Option<String>,
+    /// Publishes a null value (a tombstone). The producer needs the capability `null_value`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) null_value: bool,
+    /// Publishes no key.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) null_key: bool,
+    /// Binary key in Base64. The producer needs the capability `raw_fields`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) key_base64: Option<String>,
+    /// Binary or repeated headers, published before `headers`. The producer needs the capability
+    /// `raw_fields`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) raw_headers: Vec<RawHeader>,
+    /// Fills the id placeholders with the id of this earlier sample, counted from 1.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) id_of: Option<u32>,
+}
+
+/// A Kafka header that is published unchanged.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct RawHeader {
+    /// Header name, which may repeat.
+    pub(crate) name: String,
+    /// Header value in Base64.
+    pub(crate) base64: String,
 }
 
 impl SampleMessage {
-    pub(crate) fn templates(&self) -> impl Iterator<Item = &String> {
-        self.key.iter().chain(self.headers.values()).chain(&self.value)
+    /// Whether its value comes from the program's `message`.
+    #[cfg(feature = "servers")]
+    pub(crate) fn lacks_value(&self) -> bool {
+        self.value.is_none() && self.base64.is_none() && !self.null_value
     }
 
-    pub(crate) fn validation_error(&self) -> Option<String> {
-        let encoded = self.base64.as_ref()?;
-        if self.value.is_some() {
-            return Some(String::from("set `value` or `base64`, not both"));
-        }
-        STANDARD.decode(encoded).err().map(|error| format!("invalid Base64: {error}"))
+    /// Pulsar's compaction also takes an empty value for a deletion.
+    #[cfg(feature = "servers")]
+    pub(crate) fn is_tombstone(&self) -> bool {
+        self.null_value || self.value.as_deref() == Some("")
     }
+
+    pub(crate) fn has_raw_fields(&self) -> bool {
+        self.key_base64.is_some() || !self.raw_headers.is_empty()
+    }
+
+    /// Whether its producer needs this optional capability.
+    pub(crate) fn needs(&self, capability: &str) -> bool {
+        match capability {
+            "null_value" => self.null_value,
+            "raw_fields" => self.has_raw_fields(),
+            _ => false,
+        }
+    }
+
+    /// `number` is its place among the samples, counted from 1.
+    fn validation_error(&self, number: u32) -> Option<String> {
+        let has_several = |forms: [bool; 3]| forms.into_iter().filter(|is_set| *is_set).count() > 1;
+        if has_several([self.value.is_some(), self.base64.is_some(), self.null_value]) {
+            return Some(String::from("set only one of `value`, `base64` and `null_value`"));
+        }
+        if has_several([self.key.is_some(), self.key_base64.is_some(), self.null_key]) {
+            return Some(String::from("set only one of `key`, `key_base64` and `null_key`"));
+        }
+        if self.id_of.is_some_and(|earlier| !(1..number).contains(&earlier)) {
+            return Some(String::from("`id_of` must be the number of an earlier sample"));
+        }
+        let raw_headers = self.raw_headers.iter().map(|header| &header.base64);
+        let mut encoded = self.base64.iter().chain(&self.key_base64).chain(raw_headers);
+        let error = encoded.find_map(|text| STANDARD.decode(text).err())?;
+        Some(format!("invalid Base64: {error}"))
+    }
+}
+
+fn samples_error(samples: &[SampleMessage]) -> Option<String> {
+    (1..).zip(samples).find_map(|(number, sample)| {
+        sample.validation_error(number).map(|problem| format!("sample {number}: {problem}"))
+    })
+}
+
+/// Reads a program's `samples_file`.
+#[cfg(feature = "servers")]
+pub(crate) fn read_samples_file(file: &str) -> Result<Vec<SampleMessage>, String> {
+    let invalid = |problem: String| format!("cannot read `samples_file` {file}: {problem}");
+    let bytes = std::fs::read(file).map_err(|error| invalid(error.to_string()))?;
+    let samples: Vec<SampleMessage> =
+        serde_json::from_slice(&bytes).map_err(|error| invalid(error.to_string()))?;
+    match samples_error(&samples) {
+        Some(problem) => Err(invalid(problem)),
+        None => Ok(samples),
+    }
+}
+
+/// The sample of the n-th event, and the event whose id it carries. Events cycle through the
+/// samples, and each round has ids of its own.
+#[cfg(feature = "servers")]
+pub(crate) fn sample_for_event(
+    samples: &[SampleMessage],
+    ordinal: u32,
+) -> Option<(&SampleMessage, u32)> {
+    let index = (ordinal - 1).checked_rem(samples.len() as u32)?;
+    let sample = &samples[index as usize];
+    let earlier_rounds = ordinal - 1 - index;
+    Some((sample, sample.id_of.map_or(ordinal, |number| earlier_rounds + number)))
 }
 
 impl ProgramSpec {
@@ -185,7 +275,10 @@ impl ProgramSpec {
         if let Some(name) = self.database_name.iter().chain(&self.database_user).find(is_reserved) {
             return Some(format!("the database or user name `{name}` is reserved"));
         }
-        self.samples.iter().find_map(SampleMessage::validation_error)
+        if self.samples_file.is_some() && !self.samples.is_empty() {
+            return Some(String::from("set `samples` or `samples_file`, not both"));
+        }
+        samples_error(&self.samples)
     }
 
     /// The name of the first unknown placeholder, and the names that are valid in its place.
@@ -193,10 +286,7 @@ impl ProgramSpec {
         // An argument with spaces can be a script, which has braces of its own.
         let arguments = self.command.iter().chain(&self.migrate);
         let arguments = arguments.filter(|argument| !argument.contains(char::is_whitespace));
-        let samples = self.samples.iter().flat_map(SampleMessage::templates);
-        let messages = self.message.iter().chain(&self.poison).chain(samples);
         first_unknown(arguments.chain(self.env.values()), &COMMAND_PLACEHOLDERS)
-            .or_else(|| first_unknown(messages, &MESSAGE_PLACEHOLDERS))
             .or_else(|| first_unknown(self.topic_names(), &["topic", "group"]))
     }
 }
@@ -210,7 +300,7 @@ fn first_unknown<'a>(
 }
 
 /// The names in `{name}`, except in `${name}`, `%{name}` and `{{name}}`, which other tools expand.
-pub(crate) fn placeholders(template: &str) -> impl Iterator<Item = &str> {
+fn placeholders(template: &str) -> impl Iterator<Item = &str> {
     template.match_indices('{').filter_map(|(offset, _)| {
         let (name, _) = template[offset + 1..].split_once('}')?;
         let is_name = name.starts_with(|c: char| c.is_ascii_alphabetic())

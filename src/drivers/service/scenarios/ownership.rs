@@ -10,7 +10,7 @@ use crate::spec::frame::{FrameAction, FramePosition, FrameSelector};
 use crate::spec::handover::HandoverSpec;
 use crate::spec::outage::Interruption;
 use crate::suite::model::PhaseEndCondition;
-use crate::suite::program::ProgramSpec;
+use crate::suite::program::{ProgramSpec, SampleMessage};
 use crate::wire::SqlError;
 
 const PARTITIONS: u32 = 3;
@@ -127,8 +127,12 @@ impl Scenarios<'_> {
     fn can_partition(&self) -> Result<(), &'static str> {
         self.require_group()?;
         // Related samples, such as those of one order, would get different keys and be reordered.
-        let samples = &self.service.consumer.samples;
-        let has_keys = samples.len() < 2 || samples.iter().all(|sample| sample.key.is_some());
+        let samples = &self.service.samples.messages;
+        let has_key = |sample: &SampleMessage| sample.key.is_some() || sample.key_base64.is_some();
+        let has_keys = match samples.as_slice() {
+            [only] => !only.null_key,
+            _ => samples.iter().all(has_key),
+        };
         require(has_keys, "the samples have no keys")?;
         require(self.traffic.keys > 1, "all messages have the same key")
     }

@@ -1,0 +1,196 @@
+//! Reads the formats that wrap each message in a JSON object: ackproof's own, `kcat -J` and
+//! `rpk topic consume`.
+
+use std::collections::BTreeMap;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use serde_json::value::RawValue;
+
+use super::{Content, Format, MAX_MESSAGES, Message, items};
+
+type Fields<'a> = BTreeMap<String, &'a RawValue>;
+
+const OWN_FIELDS: [&str; 4] = ["key", "headers", "value", "base64"];
+/// Both tools write these for every message.
+const POSITION_FIELDS: [&str; 3] = ["topic", "partition", "offset"];
+const KCAT_FIELDS: [&str; 6] = ["tstype", "ts", "broker", "headers", "key", "payload"];
+/// kcat adds these when it decodes Avro, and then no longer shows the message's bytes.
+const KCAT_AVRO_FIELDS: [&str; 4] =
+    ["key_schema_id", "value_schema_id", "key_error", "payload_error"];
+const RPK_FIELDS: [&str; 5] = ["key", "value", "value_size", "headers", "timestamp"];
+
+fn fields(json: &RawValue) -> Option<Fields<'_>> {
+    serde_json::from_str(json.get()).ok()
+}
+
+/// The documents, with the items of each array in its place.
+fn envelopes<'a>(documents: &[&'a RawValue]) -> Vec<&'a RawValue> {
+    let listed = |document: &'a RawValue| items(document.get()).unwrap_or_else(|| vec![document]);
+    documents.iter().copied().flat_map(listed).take(MAX_MESSAGES + 1).collect()
+}
+
+/// The format that has all of these fields and needs no others.
+fn format_of(fields: &Fields<'_>) -> Option<Format> {
+    let has = |name: &str| fields.contains_key(name);
+    let has_only = |lists: &[&[&str]]| {
+        fields.keys().all(|name| lists.iter().any(|list| list.contains(&name.as_str())))
+    };
+    let has_position = POSITION_FIELDS.into_iter().all(has);
+    if has_only(&[&OWN_FIELDS]) {
+        Some(Format::Ackproof)
+    } else if !has_position {
+        None
+    } else if has("payload") && has_only(&[&POSITION_FIELDS, &KCAT_FIELDS, &KCAT_AVRO_FIELDS]) {
+        Some(Format::Kcat)
+    } else {
+        (has("timestamp") && has_only(&[&POSITION_FIELDS, &RPK_FIELDS])).then_some(Format::Rpk)
+    }
+}
+
+/// Whether the object could be a wrapped message, perhaps of an unknown tool.
+fn may_be_envelope(fields: &Fields<'_>) -> bool {
+    let has_any = |names: [&str; 3]| names.iter().any(|name| fields.contains_key(*name));
+    has_any(["value", "payload", "base64"])
+        && (has_any(["headers", "partition", "offset"]) || format_of(fields).is_some())
+}
+
+/// The format of all documents, or `None` if they are plain values. Fails if that is unclear.
+pub(super) fn detect(documents: &[&RawValue]) -> Result<Option<Format>, String> {
+    let objects: Vec<Option<Fields<'_>>> = envelopes(documents).into_iter().map(fields).collect();
+    let mut formats = objects.iter().map(|object| object.as_ref().and_then(format_of));
+    let first = formats.next().flatten();
+    if first.is_some() && formats.all(|format| format == first) {
+        return Ok(first);
+    }
+    match objects.iter().position(|object| object.as_ref().is_some_and(may_be_envelope)) {
+        None => Ok(None),
+        Some(index) => Err(format!(
+            "message {} may be a plain value or wrap one, and no known format fits the whole \
+             file: pass `--samples-format json` to publish each object whole, or `ackproof`, \
+             `kcat` or `rpk` to publish its `value` or `payload`",
+            index + 1
+        )),
+    }
+}
+
+pub(super) struct Reader {
+    pub format: Format,
+    /// Whether each character of the text stands for one byte of the file.
+    pub is_latin1: bool,
+}
+
+impl Reader {
+    pub(super) fn read(&self, documents: &[&RawValue]) -> Result<Vec<Message>, String> {
+        let mut messages = Vec::new();
+        for (index, envelope) in envelopes(documents).into_iter().enumerate() {
+            let message = self.message(envelope);
+            messages.push(message.map_err(|problem| format!("message {}: {problem}", index + 1))?);
+        }
+        Ok(messages)
+    }
+
+    fn message(&self, envelope: &RawValue) -> Result<Message, String> {
+        let fields = fields(envelope).ok_or("expected a JSON object")?;
+        let (key, value) = match self.format {
+            Format::Kcat => (self.nullable(&fields, "key")?, self.kcat_value(&fields)?),
+            Format::Rpk => (self.nullable(&fields, "key")?, self.rpk_value(&fields)?),
+            _ => (self.field(&fields, "key")?, self.own_value(&fields)?),
+        };
+        let headers = match fields.get("headers") {
+            Some(headers) => self.headers(headers)?,
+            None => Vec::new(),
+        };
+        Ok(Message { key, headers, value, id_of: None })
+    }
+
+    fn own_value(&self, fields: &Fields<'_>) -> Result<Content, String> {
+        if let Some(name) = fields.keys().find(|name| !OWN_FIELDS.contains(&name.as_str())) {
+            let name = name.escape_debug();
+            return Err(format!("unknown field `{name}`: expected {}", OWN_FIELDS.join(", ")));
+        }
+        let value = self.field(fields, "value")?;
+        let Content::Text(encoded) = self.field(fields, "base64")? else { return Ok(value) };
+        if matches!(value, Content::Text(_)) {
+            return Err(String::from("set `value` or `base64`, not both"));
+        }
+        let bytes = STANDARD.decode(encoded);
+        bytes.map(Content::Binary).map_err(|error| format!("invalid Base64: {error}"))
+    }
+
+    fn kcat_value(&self, fields: &Fields<'_>) -> Result<Content, String> {
+        if KCAT_AVRO_FIELDS.iter().any(|name| fields.contains_key(*name)) {
+            return Err(String::from("kcat decoded its Avro data: export it without `-s`"));
+        }
+        self.content(fields.get("payload").ok_or("it has no `payload`")?)
+    }
+
+    fn rpk_value(&self, fields: &Fields<'_>) -> Result<Content, String> {
+        if fields.contains_key("value_size") {
+            return Err(String::from("it has no value: export it without `--meta-only`"));
+        }
+        // rpk leaves out a null value, but a file of another format must not become tombstones.
+        if !fields.contains_key("value") && format_of(fields) != Some(Format::Rpk) {
+            return Err(String::from("it has no `value`"));
+        }
+        self.nullable(fields, "value")
+    }
+
+    /// Reads ackproof's object, kcat's flat list of names and values, or rpk's list of objects.
+    fn headers(&self, json: &RawValue) -> Result<Vec<(String, Content)>, String> {
+        const INVALID: &str = "`headers` must be an object, or a list of names and values";
+        let mut headers = Vec::new();
+        if let Some(object) = fields(json) {
+            for (name, value) in object {
+                headers.push((name, self.content(value)?));
+            }
+        } else if json.get() != "null" {
+            let mut list = items(json.get()).ok_or(INVALID)?.into_iter();
+            while let Some(item) = list.next() {
+                let (name, value) = match fields(item) {
+                    Some(pair) => (self.field(&pair, "key")?, self.nullable(&pair, "value")?),
+                    None => (self.content(item)?, self.content(list.next().ok_or(INVALID)?)?),
+                };
+                let Content::Text(name) = name else { return Err(INVALID.to_owned()) };
+                headers.push((name, value));
+            }
+        }
+        Ok(headers)
+    }
+
+    fn field(&self, fields: &Fields<'_>, name: &str) -> Result<Content, String> {
+        fields.get(name).map_or(Ok(Content::Missing), |json| self.content(json))
+    }
+
+    /// A field that is left out when it is null.
+    fn nullable(&self, fields: &Fields<'_>, name: &str) -> Result<Content, String> {
+        fields.get(name).map_or(Ok(Content::Null), |json| self.content(json))
+    }
+
+    /// The characters of a string, or any other value as it is written.
+    fn content(&self, json: &RawValue) -> Result<Content, String> {
+        let written = json.get();
+        if written == "null" {
+            return Ok(Content::Null);
+        }
+        let text: String = if written.starts_with('"') {
+            serde_json::from_str(written).map_err(|_| "a string has an unpaired surrogate")?
+        } else {
+            written.to_owned()
+        };
+        // Go writes this escape for an invalid byte, and a real U+FFFD as it is.
+        let has_lost_bytes = written.contains("\\ufffd") && text.contains('\u{fffd}');
+        if self.format == Format::Rpk && has_lost_bytes {
+            return Err(String::from("rpk replaced its binary data: export it with `kcat -J`"));
+        }
+        if !self.is_latin1 {
+            return Ok(Content::Text(text));
+        }
+        let bytes: Result<Vec<u8>, _> = text.chars().map(u8::try_from).collect();
+        let bytes = bytes.map_err(|_| "it mixes binary data with Unicode escapes")?;
+        Ok(match String::from_utf8(bytes) {
+            Ok(text) => Content::Text(text),
+            Err(error) => Content::Binary(error.into_bytes()),
+        })
+    }
+}

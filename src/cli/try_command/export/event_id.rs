@@ -1,0 +1,182 @@
+//! `--event-id`: replaces the id in each sample with the placeholder of the same shape, so that the
+//! runner recognises the event in SQL and in rows. The bytes around the id do not change.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::str::FromStr;
+
+use serde_json::value::RawValue;
+
+use super::{Content, Message, items, offset_in};
+use crate::suite::template::has_event_id;
+
+const UUID_LENGTH: usize = 36;
+
+/// Where a message has its id. A path names a JSON field; without one, the whole key is the id.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum IdLocation {
+    Value { path: String },
+    Key { path: Option<String> },
+    Header { name: String },
+}
+
+impl FromStr for IdLocation {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        Ok(match text.split_once(':') {
+            _ if text.is_empty() || text.ends_with(':') => {
+                return Err("expected FIELD, header:NAME, key or key:FIELD");
+            }
+            Some(("header", name)) => Self::Header { name: name.to_owned() },
+            Some(("key", path)) => Self::Key { path: Some(path.to_owned()) },
+            Some(("value", path)) => Self::Value { path: path.to_owned() },
+            _ if text == "key" => Self::Key { path: None },
+            _ => Self::Value { path: text.to_owned() },
+        })
+    }
+}
+
+impl IdLocation {
+    /// The value, key or header that has the id.
+    fn text<'a>(&self, message: &'a mut Message) -> Option<&'a mut String> {
+        match self {
+            Self::Value { .. } => message.value.text_mut(),
+            Self::Key { .. } => message.key.text_mut(),
+            Self::Header { name } => message.header_mut(name),
+        }
+    }
+
+    /// The id, and its range in that text.
+    fn find(&self, message: &mut Message) -> Option<(String, Range<usize>)> {
+        let text = self.text(message)?.as_str();
+        let range = match self {
+            Self::Value { path } | Self::Key { path: Some(path) } => id_range(text, path)?,
+            Self::Key { path: None } | Self::Header { .. } => 0..text.len(),
+        };
+        (!range.is_empty()).then(|| (text[range.clone()].to_owned(), range))
+    }
+}
+
+/// The range of an integer field, or of a string field without its quotes.
+fn id_range(json: &str, path: &str) -> Option<Range<usize>> {
+    let field = find_field(json, path)?;
+    let start = offset_in(json, field);
+    let end = start + field.len();
+    if field.starts_with('"') {
+        return Some(start + 1..end - 1);
+    }
+    is_integer(field).then_some(start..end)
+}
+
+/// Dots separate the names of a path, and a name may contain dots. Array items count from 1.
+fn find_field<'a>(json: &'a str, path: &str) -> Option<&'a str> {
+    let children: BTreeMap<String, &RawValue> = match items(json) {
+        Some(items) => (1_usize..).map(|number| number.to_string()).zip(items).collect(),
+        None => serde_json::from_str(json).ok()?,
+    };
+    children.into_iter().find_map(|(name, child)| match path.strip_prefix(name.as_str())? {
+        "" => Some(child.get()),
+        rest => find_field(child.get(), rest.strip_prefix('.')?),
+    })
+}
+
+fn is_integer(id: &str) -> bool {
+    let digits = id.strip_prefix('-').unwrap_or(id);
+    !digits.is_empty() && digits.bytes().all(|byte| byte.is_ascii_digit())
+}
+
+pub(crate) fn is_uuid(id: &str) -> bool {
+    let is_hexadecimal = id.bytes().all(|byte| byte.is_ascii_hexdigit() || byte == b'-');
+    let group_lengths = || id.split('-').map(str::len);
+    is_hexadecimal && (group_lengths().eq([8, 4, 4, 4, 12]) || group_lengths().eq([32]))
+}
+
+/// A UUID keeps a prefix such as `urn:uuid:`.
+fn template_for(id: &str) -> String {
+    let (prefix, suffix) =
+        id.split_at_checked(id.len().saturating_sub(UUID_LENGTH)).unwrap_or(("", id));
+    let is_plain_prefix = prefix.chars().all(|c| c.is_ascii_alphanumeric() || "-_:./".contains(c));
+    if is_integer(id) {
+        String::from("{integer}")
+    } else if is_plain_prefix && is_uuid(suffix) {
+        format!("{prefix}{{uuid}}")
+    } else {
+        String::from("{event}")
+    }
+}
+
+/// What [`replace_ids`] found besides one new id in each message.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(crate) struct IdSummary {
+    /// Messages that were left out, because they repeat the previous message with their id.
+    pub copies: usize,
+    /// Messages that have the id of an earlier message, but other content.
+    pub shared: usize,
+    /// Whether a key equals an id that was replaced, and was not replaced itself.
+    pub has_stale_keys: bool,
+}
+
+/// The messages that have one id.
+struct IdGroup {
+    first_number: u32,
+    latest_key_and_value: (Content, Content),
+}
+
+/// A message's id is at the first of the `locations` that it has. The other locations are replaced
+/// if they have the same id. Only a tombstone may have none.
+pub(crate) fn replace_ids(
+    messages: &mut Vec<Message>,
+    locations: &[IdLocation],
+) -> Result<IdSummary, String> {
+    let mut summary = IdSummary::default();
+    let mut groups: BTreeMap<String, IdGroup> = BTreeMap::new();
+    for (index, mut message) in std::mem::take(messages).into_iter().enumerate() {
+        let id = locations.iter().find_map(|location| Some(location.find(&mut message)?.0));
+        if id.is_none() && message.value != Content::Null {
+            return Err(format!(
+                "message {} has no string or integer at --event-id: name a JSON field of the \
+                 value such as `order.id`, `header:NAME` or `key`",
+                index + 1
+            ));
+        }
+        if let Some(id) = id.filter(|id| !has_event_id(id)) {
+            let key_and_value = (message.key.clone(), message.value.clone());
+            let earlier = groups.get(&id);
+            if earlier.is_some_and(|group| group.latest_key_and_value == key_and_value) {
+                summary.copies += 1;
+                continue;
+            }
+            message.id_of = earlier.map(|group| group.first_number);
+            summary.shared += usize::from(earlier.is_some());
+            replace_id(&mut message, locations, &id);
+            let first_number = message.id_of.unwrap_or(messages.len() as u32 + 1);
+            groups.insert(id, IdGroup { first_number, latest_key_and_value: key_and_value });
+        }
+        messages.push(message);
+    }
+    let is_stale = |key: &Content| matches!(key, Content::Text(key) if groups.contains_key(key));
+    summary.has_stale_keys = messages.iter().any(|message| is_stale(&message.key));
+    Ok(summary)
+}
+
+fn replace_id(message: &mut Message, locations: &[IdLocation], id: &str) {
+    // A value with `{integer}` is no longer JSON, so all ranges are found before any is replaced.
+    let mut matches: Vec<(&IdLocation, Range<usize>)> = Vec::new();
+    for location in locations {
+        if let Some((found, range)) = location.find(message)
+            && found == id
+        {
+            matches.push((location, range));
+        }
+    }
+    matches.sort_by_key(|(_, range)| range.start);
+    for (location, range) in matches.into_iter().rev() {
+        // The same location may be listed twice.
+        if let Some(text) = location.text(message)
+            && text.get(range.clone()) == Some(id)
+        {
+            text.replace_range(range, &template_for(id));
+        }
+    }
+}

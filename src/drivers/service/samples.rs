@@ -1,0 +1,190 @@
+//! A service's sample messages: where a generated suite keeps them, and at which of them the faults
+//! are aimed.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::Path;
+
+use crate::drivers::generated::scenario::KEYS;
+use crate::drivers::generated::yaml;
+use crate::evidence::hashing::sha256_of;
+use crate::suite::program::{ProgramSpec, SampleMessage, sample_for_event};
+use crate::suite::template;
+
+/// In the middle of the default workload, and the last event of its key.
+const PREFERRED_TARGET: u32 = 7;
+/// Up to 100 scenarios repeat the samples, and must stay within the size limits of a suite.
+const MAX_INLINE_NODES: usize = 100;
+const MAX_INLINE_BYTES: usize = 3000;
+
+#[derive(Debug, Clone)]
+pub(crate) struct Samples {
+    /// Empty if every event is built from the program's `message`.
+    pub messages: Vec<SampleMessage>,
+    /// The event at which faults are injected. No later event hides its loss, and publishing it
+    /// again undoes nothing.
+    pub target_event: u32,
+    /// An event before the target, of the same key if possible. Otherwise it is the target.
+    pub earlier_event: u32,
+    /// The content of the program's `samples_file`.
+    file_text: Option<String>,
+}
+
+/// One event of the workload, as far as the choice of a target depends on it.
+struct Candidate {
+    ordinal: u32,
+    key: Option<String>,
+    /// Whether the service's SQL can name it: it has a value and an id of its own.
+    is_traceable: bool,
+    /// Whether a later event has the same key or id.
+    is_superseded: bool,
+    /// Whether a later tombstone deletes its key, which a duplicate would bring back.
+    is_deleted: bool,
+}
+
+impl Samples {
+    pub(crate) fn new(messages: Vec<SampleMessage>, events: u32) -> Self {
+        let candidates = candidates(&messages, events);
+        let latest = candidates.iter().filter(|event| !event.is_superseded);
+        let target = latest
+            .min_by_key(|event| (!event.is_traceable, event.ordinal.abs_diff(PREFERRED_TARGET)));
+        let target_event = target.map_or(1, |event| event.ordinal);
+        let target_key = target.and_then(|event| event.key.as_ref());
+        let preferred = target_event.saturating_sub(KEYS);
+        let earlier = candidates
+            .iter()
+            .filter(|event| event.ordinal < target_event && event.is_traceable && !event.is_deleted)
+            .min_by_key(|event| {
+                (event.key.as_ref() != target_key, event.ordinal.abs_diff(preferred))
+            });
+        let earlier_event = earlier.map_or(target_event, |event| event.ordinal);
+        Self { messages, target_event, earlier_event, file_text: None }
+    }
+
+    pub(crate) fn has_tombstones(&self) -> bool {
+        self.messages.iter().any(SampleMessage::is_tombstone)
+    }
+
+    /// Gives the samples to the program: inline if they are few and small, or else as the name of a
+    /// file in `dir`. A long `message` moves to that file too.
+    pub(crate) fn attach_to(&mut self, program: &mut ProgramSpec, dir: &Path) {
+        if fits_in_suite(&self.messages, program.message.as_deref()) {
+            program.samples.clone_from(&self.messages);
+            return;
+        }
+        if self.messages.is_empty() {
+            self.messages.push(SampleMessage::default());
+        }
+        let message = program.message.take();
+        for sample in self.messages.iter_mut().filter(|sample| sample.lacks_value()) {
+            sample.value.clone_from(&message);
+        }
+        let text = serde_json::to_string_pretty(&self.messages).unwrap_or_default();
+        // The name depends on the content, so suites of earlier runs keep their samples.
+        let name = format!("samples-{}.json", &sha256_of(text.as_bytes())[..12]);
+        program.samples_file = Some(dir.join(name).to_string_lossy().into_owned());
+        self.file_text = Some(text);
+    }
+
+    /// Writes the program's `samples_file`, if it has one. Its directory must exist.
+    pub(crate) fn save(&self, program: &ProgramSpec) -> Result<(), String> {
+        let (Some(file), Some(text)) = (&program.samples_file, &self.file_text) else {
+            return Ok(());
+        };
+        // The units of a first stage may be reading it.
+        if fs::read(file).is_ok_and(|bytes| bytes == text.as_bytes()) {
+            return Ok(());
+        }
+        fs::write(file, text).map_err(|error| format!("cannot write {file}: {error}"))
+    }
+}
+
+fn fits_in_suite(samples: &[SampleMessage], message: Option<&str>) -> bool {
+    let nodes =
+        |sample: &SampleMessage| 12 + 2 * sample.headers.len() + 6 * sample.raw_headers.len();
+    // A YAML key cannot be long, or contain `${`.
+    let is_simple = |name: &String| name.len() <= 100 && !name.contains('$') && name != "<<";
+    samples.iter().map(nodes).sum::<usize>() <= MAX_INLINE_NODES
+        && samples.iter().flat_map(|sample| sample.headers.keys()).all(is_simple)
+        && yaml::flow(&serde_json::json!([samples, message])).len() <= MAX_INLINE_BYTES
+}
+
+/// The events in order.
+fn candidates(samples: &[SampleMessage], events: u32) -> Vec<Candidate> {
+    let default = SampleMessage::default();
+    let mut later_keys = BTreeSet::new();
+    let mut later_ids = BTreeSet::new();
+    let mut deleted_keys = BTreeSet::new();
+    let mut candidates = Vec::new();
+    for ordinal in (1..=events).rev() {
+        let (sample, id_ordinal) =
+            sample_for_event(samples, ordinal).unwrap_or((&default, ordinal));
+        let key = key_of(sample, ordinal, id_ordinal);
+        let is_last_of_key = key.clone().is_none_or(|key| later_keys.insert(key));
+        let is_last_of_id = later_ids.insert(id_ordinal);
+        let is_deleted = key.as_ref().is_some_and(|key| deleted_keys.contains(key));
+        if sample.is_tombstone() {
+            deleted_keys.extend(key.clone());
+        }
+        candidates.push(Candidate {
+            ordinal,
+            key,
+            is_traceable: !sample.is_tombstone() && id_ordinal == ordinal,
+            is_superseded: !(is_last_of_key && is_last_of_id),
+            is_deleted,
+        });
+    }
+    candidates.reverse();
+    candidates
+}
+
+/// A text that is equal for two events if their keys are.
+fn key_of(sample: &SampleMessage, ordinal: u32, id_ordinal: u32) -> Option<String> {
+    if sample.null_key || sample.key_base64.is_some() {
+        return sample.key_base64.clone();
+    }
+    let id = format!("e-{id_ordinal}");
+    let key = format!("k-{}", (ordinal - 1) % KEYS + 1);
+    let amount = ordinal.to_string();
+    let texts = [&id, &id, &id, &key, &amount].map(String::as_str);
+    let values: Vec<_> = template::MESSAGE_PLACEHOLDERS.into_iter().zip(texts).collect();
+    Some(template::fill(sample.key.as_deref().unwrap_or("{key}"), &values))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The target and the earlier event, for keys of which `-` marks a tombstone.
+    fn choice(keys: &str) -> (u32, u32) {
+        let sample = |key: &str| SampleMessage {
+            key: Some(key.trim_start_matches('-').to_owned()),
+            null_value: key.starts_with('-'),
+            ..SampleMessage::default()
+        };
+        let messages: Vec<SampleMessage> = keys.split(' ').map(sample).collect();
+        let events = messages.len() as u32;
+        let samples = Samples::new(messages, events);
+        (samples.target_event, samples.earlier_event)
+    }
+
+    #[test]
+    fn the_default_workload_is_hit_at_its_seventh_event() {
+        let samples = Samples::new(Vec::new(), 11);
+        assert_eq!((samples.target_event, samples.earlier_event), (7, 2));
+    }
+
+    #[test]
+    fn the_target_is_the_last_event_of_its_key() {
+        assert_eq!(choice("a"), (1, 1));
+        assert_eq!(choice("a b c"), (3, 1));
+        assert_eq!(choice("a b a b a b a b a"), (8, 2));
+    }
+
+    #[test]
+    fn no_duplicate_undoes_a_tombstone() {
+        assert_eq!(choice("a -a"), (2, 2));
+        assert_eq!(choice("a b b -a"), (3, 2));
+        assert_eq!(choice("a -a a"), (3, 3));
+    }
+}
