@@ -9,7 +9,7 @@ use serde::de::DeserializeOwned;
 use crate::evidence::secrets;
 use crate::plan::Plan;
 use crate::suite::LoadedFiles;
-use crate::suite::program::ProgramSpec;
+use crate::suite::program::{ProgramSpec, read_samples_file};
 
 /// The environment variable that names a file of redaction patterns, one regex per line.
 pub const REDACTION_VARIABLE: &str = "ACKPROOF_HIDE";
@@ -41,7 +41,10 @@ fn register_inputs(program: &ProgramSpec) {
     for value in program.env.values() {
         secrets::register_variable(value);
     }
-    let samples = program.samples.iter();
+    // An unreadable file is reported before the run starts.
+    let saved_samples = program.samples_file.as_deref().map(read_samples_file);
+    let saved_samples = saved_samples.and_then(Result::ok).unwrap_or_default();
+    let samples = program.samples.iter().chain(&saved_samples);
     let keys_and_values = samples.clone().flat_map(|sample| sample.key.iter().chain(&sample.value));
     for template in keys_and_values.chain(&program.message).chain(&program.poison) {
         secrets::register_sample("", template);
@@ -60,7 +63,7 @@ pub(crate) fn externalize(mut plan: Plan) -> Plan {
     let mut registered = BTreeSet::new();
     for program in programs(&mut plan) {
         let reference = program.inputs_reference();
-        if registered.insert(reference.clone()) {
+        if registered.insert((reference.clone(), program.samples_file.clone())) {
             register_inputs(program);
         }
         program.written_inputs = Some(reference);

@@ -93,7 +93,8 @@ impl RecordFilter {
     }
 
     fn conceal_message(&self, key: Option<&mut String>, properties: &mut Properties) {
-        if let Some(key) = key {
+        // An empty key stands for none, which checks must be able to tell.
+        if let Some(key) = key.filter(|key| !key.is_empty()) {
             conceal(KEY, key);
         }
         for (name, value) in properties {

@@ -60,13 +60,13 @@ pub(super) async fn run(shared: Arc<SharedState>, mut unit: Unit, index: usize, 
             return;
         }
     };
+    let samples = workload::load_samples(&mut unit);
     if let Some(filter) = user_data::record_filter(&unit) {
         recorder.set_filter(filter);
     }
     let broker_copy = admission.broker_copy;
     let started = OnceLock::new();
     let task = UnitTask { shared: &shared, index, total, broker_copy, recorder, started };
-    let samples = workload::load_samples(&mut unit);
     task.record_header(&unit);
     let admitted = Instant::now();
     let steal_ticks_before = health::steal_ticks();
