@@ -1,9 +1,9 @@
 //! Checks that the commands and schema files of a service exist, without starting anything.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use crate::effects::postgres::sql_script;
+use crate::effects::postgres::migrations;
 use crate::plan::Plan;
 use crate::suite::program::ProgramSpec;
 
@@ -20,6 +20,16 @@ pub fn check_plan(plan: &Plan) -> Result<(), String> {
         }
     }
     Ok(())
+}
+
+/// Lines that say which files of each schema are applied, and which are skipped.
+pub(super) fn describe_schemas(plan: &Plan) -> Vec<String> {
+    let programs = plan.units.iter().flat_map(|unit| unit.programs());
+    let paths: BTreeSet<&str> = programs.map(|program| program.schema.as_str()).collect();
+    // `check_plan` reports the schemas that cannot be read.
+    let paths = paths.into_iter().filter(|path| !path.is_empty());
+    let schemas = paths.filter_map(|path| migrations::read(path).ok());
+    schemas.flat_map(|schema| schema.describe()).collect()
 }
 
 /// `effects` maps the tables that the schema must define to their id columns.
@@ -61,7 +71,7 @@ fn check_schema(schema: &str, effects: &BTreeMap<String, String>) -> Result<(), 
     if schema.is_empty() {
         return Ok(());
     }
-    let statements = sql_script::read_scripts(schema)?.into_iter().flat_map(|file| file.statements);
+    let statements = migrations::read(schema)?.scripts.into_iter().flat_map(|file| file.statements);
     let sql: String = statements.map(|statement| statement.sql.to_lowercase()).collect();
     for name in effects.iter().flat_map(|(table, column)| [table, column]) {
         let unqualified = name.rsplit('.').next().unwrap_or(name).trim_matches('"');

@@ -9,7 +9,7 @@ use sqlx::{AssertSqlSafe, Connection, PgConnection};
 use super::sql_script::{SqlScript, Statement};
 use super::{
     CONNECT_TIMEOUT, DATABASE, DedicatedDatabase, EffectsDatabase, UnitDatabase, WORKER_PASSWORD,
-    acquire_with_retry, quote_identifier,
+    acquire_with_retry, migrations, quote_identifier,
 };
 use crate::env::EnvError;
 use crate::evidence::event::Process;
@@ -21,9 +21,6 @@ const SERVICE_AUDIT_SQL: [&str; 4] = [
     include_str!("../../../fixtures/schema/effect_tables.sql"),
     include_str!("../../../fixtures/schema/state.sql"),
 ];
-// SQLSTATE codes.
-const DUPLICATE_OBJECT: &str = "42710";
-const UNIQUE_VIOLATION: &str = "23505";
 
 /// The tables in which one service stores its effects.
 pub(crate) struct EffectTables<'a> {
@@ -50,7 +47,7 @@ impl ServiceLogin {
 
 impl EffectsDatabase {
     /// Like [`Self::create_unit_schema`], in a new database.
-    pub(crate) async fn create_unit_database(
+    pub async fn create_unit_database(
         &self,
         database: &str,
         schema: &str,
@@ -86,6 +83,16 @@ impl UnitDatabase {
         self.run_script(&script).await?;
         self.end_setup().await?;
         self.start_auditing(&[EffectTables { worker: "", effects, destination }], None).await
+    }
+
+    /// Applies a schema file or migrations folder, without auditing its tables.
+    pub async fn create_tables_from(&self, path: &str) -> Result<(), EnvError> {
+        let schema = migrations::read(path).map_err(|e| EnvError::new("schema", e))?;
+        self.begin_setup().await?;
+        for script in &schema.scripts {
+            self.run_script(script).await?;
+        }
+        self.end_setup().await
     }
 
     async fn role_exists(&self, role: &str, purpose: &str) -> Result<bool, EnvError> {
@@ -138,9 +145,7 @@ impl UnitDatabase {
         );
         sqlx::raw_sql(AssertSqlSafe(set_role)).execute(&mut connection).await.map_err(error)?;
         for statement in &script.statements {
-            if let Err(e) = run_statement(&mut connection, statement).await
-                && !is_duplicate_role(statement, &e)
-            {
+            if let Err(e) = run_statement(&mut connection, statement).await {
                 return Err(error_with_line(&script.file, statement, &e));
             }
         }
@@ -247,14 +252,6 @@ async fn run_statement(connection: &mut PgConnection, statement: &Statement) -> 
     let mut copy = connection.copy_in_raw(&statement.sql).await?;
     copy.send(data.as_bytes()).await?;
     copy.finish().await.map(drop)
-}
-
-/// Roles belong to the server, so another unit may have created this one.
-fn is_duplicate_role(statement: &Statement, error: &sqlx::Error) -> bool {
-    let code = error.as_database_error().and_then(|error| error.code());
-    let object = statement.sql.split_whitespace().nth(1).map(str::to_lowercase);
-    matches!(code.as_deref(), Some(DUPLICATE_OBJECT | UNIQUE_VIOLATION))
-        && matches!(object.as_deref(), Some("role" | "user"))
 }
 
 fn error_with_line(file: &str, statement: &Statement, error: &sqlx::Error) -> EnvError {

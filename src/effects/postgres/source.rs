@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use async_trait::async_trait;
 
 use super::services::EffectTables;
-use super::{EffectsDatabase, UnitDatabase, sql_script};
+use super::{EffectsDatabase, UnitDatabase, migrations};
 use crate::checks::state::StateSpec;
 use crate::effects::{EffectSource, Migrator, are_recorded_late};
 use crate::env::EnvError;
@@ -74,8 +74,9 @@ impl PostgresTables<'_> {
         for (worker, spec) in &self.unit.workers {
             let Some(program) = &spec.program else { continue };
             if !program.schema.is_empty() {
-                let scripts = sql_script::read_scripts(&program.schema)
-                    .map_err(|error| EnvError::new("schema", error))?;
+                let scripts = migrations::read(&program.schema)
+                    .map_err(|error| EnvError::new("schema", error))?
+                    .scripts;
                 let statements: Vec<_> =
                     scripts.iter().map(|script| script.statements.clone()).collect();
                 if !applied.contains(&statements) {

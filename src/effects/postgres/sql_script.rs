@@ -1,15 +1,12 @@
-//! Reads SQL files, migration folders and plain `pg_dump` output as single statements.
+//! Splits SQL text into single statements, as psql does.
 
-use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 
 use regex::Regex;
 
-use crate::names::encoding::decode;
+use super::restore;
 
-const MAX_FOLDER_DEPTH: usize = 8;
-
-fn regex(pattern: &str) -> Regex {
+pub(super) fn regex(pattern: &str) -> Regex {
     Regex::new(pattern).expect("a constant pattern")
 }
 
@@ -19,24 +16,12 @@ static TOKEN: LazyLock<Regex> = LazyLock::new(|| {
         \$(?:[^\W\d]\w*)?\$|\w[\w$]*|.)"#,
     )
 });
-/// Statements to skip, like `pg_restore --no-owner --no-acl` into an existing database.
-static SKIPPED: LazyLock<Regex> = LazyLock::new(|| {
-    regex(
-        r#"(?isx)^(?:GRANT\s|REVOKE\s|ALTER\s+DEFAULT\s+PRIVILEGES|SET\s+SESSION\s+AUTHORIZATION
-        |(?:CREATE|DROP|ALTER|COMMENT\s+ON)\s+DATABASE\s|SET\s+transaction_timeout
-        |ALTER\s.*\sOWNER\s+TO\s+(?:\w+|"[^"]+")\s*;?$)"#,
-    )
-});
-/// `RENAME COLUMN owner TO x` matches `SKIPPED`, but must run.
-static RENAME: LazyLock<Regex> = LazyLock::new(|| regex(r"(?i)\sRENAME\s"));
 static COPY: LazyLock<Regex> = LazyLock::new(|| regex(r"(?is)^COPY\s.*\sFROM\s+STDIN\b"));
 static COPY_END: LazyLock<Regex> = LazyLock::new(|| regex(r"(?m)^\\\.\r?$"));
-/// The rollback section of goose, dbmate and sql-migrate.
-static ROLLBACK_MARKER: LazyLock<Regex> =
-    LazyLock::new(|| regex(r"(?i)^--\s*(?:\+goose\s+|migrate:|\+migrate\s+)down"));
-/// The name of a migration that rolls back another one.
-static UNDO_FILE: LazyLock<Regex> =
-    LazyLock::new(|| regex(r"^U\d.*__|(?i)(?:^|[.-])(?:down|undo|rollback)\.sql$"));
+/// The comments that end a statement in Drizzle, Migratus, Bun, goose and sql-migrate.
+static SEPARATOR: LazyLock<Regex> = LazyLock::new(|| {
+    regex(r"(?i)^--(?:> statement-breakpoint|;;|bun:split|\s*\+(?:goose|migrate) StatementEnd)")
+});
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct SqlScript {
@@ -52,119 +37,91 @@ pub(crate) struct Statement {
     pub(crate) data: Option<String>,
 }
 
-/// Reads a file, or the forward migrations of a folder in version order.
-pub(crate) fn read_scripts(path: &str) -> Result<Vec<SqlScript>, String> {
-    let mut files = Vec::new();
-    let root = Path::new(path);
-    collect_files(root, 0, &mut files).map_err(|e| read_error(root, e))?;
-    if files.is_empty() {
-        return Err(format!("schema folder `{path}` has no .sql files; use a migration command"));
-    }
-    files.sort_by_cached_key(|file| version_key(file.strip_prefix(path).unwrap_or(file)));
-    files.iter().map(|file| read_file(file)).collect()
-}
-
-fn read_file(file: &Path) -> Result<SqlScript, String> {
-    let bytes = std::fs::read(file).map_err(|e| read_error(file, e))?;
-    if bytes.starts_with(b"PGDMP") {
-        let fix = "it is a pg_dump archive; convert it with `pg_restore --file schema.sql`";
-        return Err(read_error(file, fix));
-    }
-    let text = decode(&bytes).map_err(|e| read_error(file, e))?;
-    SqlScript::parse(&file.to_string_lossy(), &text)
-}
-
-fn read_error(file: &Path, cause: impl std::fmt::Display) -> String {
-    format!("cannot read schema `{}`: {cause}", file.display())
-}
-
-fn collect_files(path: &Path, depth: usize, files: &mut Vec<PathBuf>) -> std::io::Result<()> {
-    if depth > MAX_FOLDER_DEPTH {
-        return Err(std::io::Error::other(format!("more than {MAX_FOLDER_DEPTH} nested folders")));
-    }
-    if path.is_dir() {
-        for entry in std::fs::read_dir(path)? {
-            collect_files(&entry?.path(), depth + 1, files)?;
-        }
-    } else if depth == 0 || is_forward_migration(path) {
-        files.push(path.to_owned());
-    }
-    Ok(())
-}
-
-fn is_forward_migration(file: &Path) -> bool {
-    let name = file.file_name().unwrap_or_default().to_string_lossy();
-    name.to_lowercase().ends_with(".sql") && !UNDO_FILE.is_match(&name)
-}
-
-/// Sorts by leading version numbers. Files without any, such as Flyway's `R__`, come last.
-fn version_key(file: &Path) -> (bool, Vec<u128>, PathBuf) {
-    let numbers = file.iter().flat_map(|part| {
-        let part = part.to_str().unwrap_or_default().trim_start_matches(['V', 'v']);
-        part.split(['.', '_', '-']).map_while(|number| number.parse().ok())
-    });
-    let numbers: Vec<u128> = numbers.collect();
-    (numbers.is_empty(), numbers, file.to_owned())
-}
-
 impl SqlScript {
     pub(crate) fn parse(file: &str, text: &str) -> Result<Self, String> {
-        let mut statements = Vec::new();
-        let mut rest = text.trim_start_matches('\u{feff}');
-        let mut line = 1;
-        while !rest.is_empty() && !ROLLBACK_MARKER.is_match(rest) {
-            let mut length = token_length(rest);
-            let token = &rest[..length];
-            if let Some(command) = token.strip_prefix('\\') {
-                let harmless = ["restrict", "unrestrict", "c", "connect", "echo", "set"];
-                let name = command.split_whitespace().next().unwrap_or_default();
-                if !harmless.contains(&name) {
-                    return Err(format!(
-                        "{file}:{line}: the psql command \\{name} is not supported; run psql as a \
-                         migration command"
-                    ));
-                }
-            } else if !is_space_or_comment(token) {
-                length = statement_length(rest);
-                let sql = rest[..length].to_owned();
-                let mut data = None;
-                if COPY.is_match(&sql) {
-                    let rows = rest[length..].split_once('\n').map_or("", |(_, rows)| rows);
-                    let end = COPY_END.find(rows).map_or(rows.len()..rows.len(), |end| end.range());
-                    data = Some(rows[..end.start].to_owned());
-                    length = rest.len() - rows.len() + end.end;
-                }
-                if !SKIPPED.is_match(&sql) || RENAME.is_match(&sql) {
-                    statements.push(Statement { line, sql, data });
-                }
-            }
-            line += rest[..length].matches('\n').count();
-            rest = &rest[length..];
-        }
+        let statements = restore::adapt(split(file, text, 1)?, restore::is_dump(text));
         Ok(Self { file: file.to_owned(), statements })
     }
 }
 
+/// Splits the part of a file that starts at `first_line`.
+pub(super) fn split(file: &str, text: &str, first_line: usize) -> Result<Vec<Statement>, String> {
+    let mut statements = Vec::new();
+    let mut rest = text.trim_start_matches('\u{feff}');
+    let mut line = first_line;
+    while !rest.is_empty() {
+        let mut length = token_length(rest);
+        let token = &rest[..length];
+        if let Some(command) = token.strip_prefix('\\') {
+            let harmless = ["restrict", "unrestrict", "c", "connect", "echo", "set", "encoding"];
+            let name = command.split_whitespace().next().unwrap_or_default();
+            if !harmless.contains(&name) {
+                return Err(format!("{file}:{line}: the psql command \\{name} is not supported"));
+            }
+        } else if !is_space_or_comment(token) && token != ";" {
+            length = statement_length(rest);
+            let sql = rest[..length].to_owned();
+            let mut data = None;
+            if COPY.is_match(&sql) {
+                let rows = rest[length..].split_once('\n').map_or("", |(_, rows)| rows);
+                let end = COPY_END.find(rows).map_or(rows.len()..rows.len(), |end| end.range());
+                data = Some(rows[..end.start].to_owned());
+                length = rest.len() - rows.len() + end.end;
+            }
+            statements.push(Statement { line, sql, data });
+        }
+        line += rest[..length].matches('\n').count();
+        rest = &rest[length..];
+    }
+    Ok(statements)
+}
+
+/// The statement without its comments, string literals and quoted function bodies.
+pub(super) fn without_literals(sql: &str) -> String {
+    let is_literal =
+        |token: &str| token.ends_with('\'') || (token.len() > 1 && token.starts_with('$'));
+    let is_code = |token: &str| !is_space_or_comment(token) && !is_literal(token);
+    tokens(sql).map(|token| if is_code(token) { token } else { " " }).collect()
+}
+
 /// The length of the next statement. Rules and `BEGIN ATOMIC` bodies contain semicolons.
 fn statement_length(text: &str) -> usize {
+    let mut offset = 0;
     let mut end = 0;
     let mut depth = 0_u32;
     let mut previous_token = String::new();
-    while end < text.len() && !ROLLBACK_MARKER.is_match(&text[end..]) {
-        let length = token_length(&text[end..]);
-        let token = text[end..end + length].to_ascii_lowercase();
-        end += length;
+    for token in tokens(text) {
+        offset += token.len();
+        if token.starts_with("--") && SEPARATOR.is_match(token) {
+            break;
+        }
+        if is_space_or_comment(token) {
+            continue;
+        }
+        end = offset;
+        let token = token.to_ascii_lowercase();
         match token.as_str() {
             ";" if depth == 0 => break,
             "(" | "case" => depth += 1,
             "atomic" if previous_token == "begin" => depth += 1,
             ")" | "end" => depth = depth.saturating_sub(1),
-            _ if is_space_or_comment(&token) => continue,
             _ => {}
         }
         previous_token = token;
     }
     end
+}
+
+fn tokens(text: &str) -> impl Iterator<Item = &str> {
+    let mut rest = text;
+    std::iter::from_fn(move || {
+        if rest.is_empty() {
+            return None;
+        }
+        let (token, after) = rest.split_at(token_length(rest));
+        rest = after;
+        Some(token)
+    })
 }
 
 /// The length of the next token. Comments and quoted text are single tokens.
@@ -221,7 +178,7 @@ mod tests {
         ];
         let text = format!(
             "\\restrict x\nALTER TABLE t OWNER TO app; -- it's\n{}\n1\t';\n\\.\nSELECT 2\n\
-             -- +goose Down\nDROP TABLE t;",
+             -- the end",
             kept.join("\n")
         );
         let statements = SqlScript::parse("f", &text).expect("valid").statements;
@@ -233,16 +190,11 @@ mod tests {
     }
 
     #[test]
-    fn migrations_run_forward_in_version_order() {
-        let folder = tempfile::tempdir().expect("a folder");
-        let forward = ["V1__a.sql", "V1_1__b.SQL", "V2__c.sql", "V10__d.sql", "R__views.sql"];
-        for name in forward.iter().chain(&["U2__c.sql", "3_x.down.sql", "README.md"]) {
-            std::fs::write(folder.path().join(name), "").expect("a file");
-        }
-        let scripts = read_scripts(&folder.path().to_string_lossy()).expect("readable");
-        let names: Vec<_> =
-            scripts.iter().filter_map(|script| script.file.rsplit('/').next()).collect();
-        assert_eq!(names, forward);
+    fn a_separator_comment_ends_a_statement() {
+        let text = "SELECT 1--> statement-breakpoint\nSELECT 2\n--;;\nSELECT -- two\n3;;";
+        let statements = split("f", text, 1).expect("valid");
+        let actual: Vec<_> = statements.iter().map(|statement| statement.sql.as_str()).collect();
+        assert_eq!(actual, ["SELECT 1", "SELECT 2", "SELECT -- two\n3;"]);
     }
 
     #[test]

@@ -1,0 +1,131 @@
+//! Selects and orders the migrations of tools that keep a plan, a journal or headers in the files.
+
+use std::collections::BTreeSet;
+
+use serde::Deserialize;
+
+use super::files::{Folder, SqlFile, file_name};
+use super::{Selection, order, pattern};
+
+pub(super) const GRAPHILE_HASH: &str = "^--! Hash: ";
+pub(super) const YOYO_HEADER: &str = r"^--\s*(?:depends|transactional)\s*:";
+
+#[derive(Deserialize)]
+struct DrizzleJournal {
+    entries: Vec<DrizzleEntry>,
+}
+
+#[derive(Deserialize)]
+struct DrizzleEntry {
+    tag: String,
+}
+
+/// Drizzle runs only the files in its journal.
+pub(super) fn drizzle(folder: &Folder) -> Selection<'_> {
+    let (prefix, text) = read_manifest(folder, "meta/_journal.json")?;
+    let journal: DrizzleJournal =
+        serde_json::from_str(&text).map_err(|e| format!("Drizzle's journal is invalid: {e}"))?;
+    let paths = journal.entries.iter().map(|entry| format!("{prefix}{}.sql", entry.tag));
+    paths.map(|path| listed_file(folder, &path)).collect()
+}
+
+/// The deploy scripts, in the order of the plan.
+pub(super) fn sqitch(folder: &Folder) -> Selection<'_> {
+    let (prefix, text) = read_manifest(folder, "sqitch.plan")?;
+    let lines = text.lines().map(|line| line.trim_start_matches([' ', '\t', '+']));
+    let first_words = lines.filter_map(|line| line.split_whitespace().next());
+    let entries: Vec<&str> = first_words.filter(|word| !word.starts_with(['%', '#'])).collect();
+    let mut files = Vec::new();
+    for (index, change) in entries.iter().enumerate().filter(|(_, name)| !name.starts_with('@')) {
+        let later = &entries[index + 1..];
+        let script = |tag: &str| format!("{prefix}deploy/{change}{tag}.sql");
+        // The earlier script of a reworked change is named after a tag between the two.
+        let path = match later.iter().position(|name| name == change) {
+            None => script(""),
+            Some(rework) => {
+                let tags = later[..rework].iter().filter(|name| name.starts_with('@'));
+                let found = tags.map(|tag| script(tag)).find(|path| folder.find(path).is_some());
+                found.unwrap_or_else(|| script("@TAG"))
+            }
+        };
+        files.push(listed_file(folder, &path)?);
+    }
+    Ok(files)
+}
+
+/// Only committed migrations have a hash. `graphile-migrate migrate` does not run `current.sql`.
+pub(super) fn graphile(folder: &Folder) -> Selection<'_> {
+    let mut files = order::in_one_directory(folder, |file| file.has_comment(GRAPHILE_HASH))?;
+    order::sort_by_version(&mut files);
+    Ok(files)
+}
+
+/// Atlas runs its files in the order of their names, from the last checkpoint.
+pub(super) fn atlas(folder: &Folder) -> Selection<'_> {
+    let (prefix, _) = read_manifest(folder, "atlas.sum")?;
+    let directory = prefix.trim_end_matches('/');
+    let mut files = order::in_one_directory(folder, |file| file.directory() == directory)?;
+    let checkpoint = files.iter().rposition(|file| file.has_comment("^-- atlas:checkpoint"));
+    Ok(files.split_off(checkpoint.unwrap_or(0)))
+}
+
+/// yoyo always runs the first migration by name whose dependencies have run.
+pub(super) fn yoyo(folder: &Folder) -> Selection<'_> {
+    if let Some(path) = folder.other_paths.iter().find(|path| is_python_migration(path)) {
+        return Err(format!("{path} is a migration in code, which only its tool can run"));
+    }
+    // Any name is allowed, so the directory is found by its typical files.
+    let typical = order::in_one_directory(folder, |file| {
+        let is_numbered = !order::version(file.name()).is_empty();
+        is_numbered || file.path.ends_with(".rollback.sql") || file.has_comment(YOYO_HEADER)
+    })?;
+    let directory = typical.first().map_or("", |file| file.directory());
+    let files = order::in_one_directory(folder, |file| {
+        file.directory() == directory && !order::is_undo(folder, file)
+    })?;
+    let (hooks, mut pending): (Vec<&SqlFile>, Vec<&SqlFile>) =
+        files.into_iter().partition(|file| file.name().starts_with("post-apply"));
+    if pending.iter().all(|file| dependencies(file).is_empty()) {
+        // Other tools use `.rollback.sql` too.
+        pending = order::sort_as_text(pending, |file| file.path.clone())?;
+    }
+    let mut ordered = Vec::new();
+    let mut applied_ids = BTreeSet::new();
+    while !pending.is_empty() {
+        let Some(next) = pending.iter().position(|file| dependencies(file).is_subset(&applied_ids))
+        else {
+            return Err(format!("{} has a missing or cyclic dependency", pending[0].path));
+        };
+        let file = pending.remove(next);
+        applied_ids.insert(file.name().trim_end_matches(".sql"));
+        ordered.push(file);
+    }
+    ordered.extend(hooks);
+    Ok(ordered)
+}
+
+fn is_python_migration(path: &str) -> bool {
+    path.ends_with(".py") && file_name(path) != "__init__.py"
+}
+
+/// The ids in the `-- depends:` comments before the first statement.
+fn dependencies(file: &SqlFile) -> BTreeSet<&str> {
+    let lines = file.text.lines().map(str::trim);
+    let header = lines.take_while(|line| line.is_empty() || line.starts_with("--"));
+    let lists = header.filter_map(|line| pattern(r"^--\s*depends\s*:(.*)").captures(line)?.get(1));
+    lists.flat_map(|list| list.as_str().split_whitespace()).collect()
+}
+
+/// The part of the manifest's path before `name`, and its text.
+fn read_manifest<'a>(folder: &'a Folder, name: &str) -> Result<(&'a str, String), String> {
+    let prefixes = folder.other_paths.iter().filter_map(|path| path.strip_suffix(name));
+    let prefixes: Vec<&str> = prefixes.collect();
+    let &[prefix] = prefixes.as_slice() else {
+        return Err(format!("it has more than one {name}: pass the folder of one project"));
+    };
+    Ok((prefix, folder.read_other(&format!("{prefix}{name}"))?))
+}
+
+fn listed_file<'a>(folder: &'a Folder, path: &str) -> Result<&'a SqlFile, String> {
+    folder.find(path).ok_or_else(|| format!("the tool's plan lists {path}, which is missing"))
+}

@@ -1,0 +1,103 @@
+//! Finds the up sections of a migration file, and splits them into statements.
+
+use super::files::{SqlFile, comments};
+use super::pattern;
+use super::tools::Tool;
+use crate::effects::postgres::sql_script::{Statement, split};
+
+/// A comment that some tool may take as the start of a down section.
+const POSSIBLE_DOWN_MARKER: &str = r"(?ix)^--[\s-]*down\s+migration
+    |^--\W*(?:(?:[+@]\w+|\w+:|migrat\w+)\W*)?(?:downs?|downgrade|undo|rollback|revert)
+    (?:\s+(?:migration|script|section))?\W*$";
+const UNDOES: &str = r"(?is)^(?:DROP|DELETE|TRUNCATE|ALTER\s.*\s(?:DROP|RENAME))\s";
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Kind {
+    /// The text before the first marker.
+    Leading,
+    Up,
+    Down,
+}
+
+struct Section<'a> {
+    kind: Kind,
+    first_line: usize,
+    text: &'a str,
+}
+
+/// The statements of each section that the tool runs when it migrates forward.
+pub(super) fn up_sections(tool: &Tool, file: &SqlFile) -> Result<Vec<Vec<Statement>>, String> {
+    let path = &file.path;
+    let rewritten = tool.rewrite.map(|rewrite| rewrite(&file.text)).transpose();
+    let rewritten = rewritten.map_err(|problem| format!("{path}: {problem}"))?;
+    let text = rewritten.as_deref().unwrap_or(&file.text);
+    for (line, comment) in comments(text) {
+        if let Some(directive) = tool.unsupported.and_then(|source| pattern(source).find(comment)) {
+            let directive = directive.as_str();
+            return Err(format!("{path}:{line} has the {} directive `{directive}`", tool.name));
+        }
+    }
+    let sections = cut_at_markers(tool, text);
+    let has_up_marker = sections.iter().any(|section| section.kind == Kind::Up);
+    let mut forward = Vec::new();
+    for Section { kind, first_line, text } in sections {
+        if kind == Kind::Down && (has_up_marker || tool.up.is_none()) {
+            continue;
+        }
+        let statements = split(path, text, first_line)?;
+        let Some(line) = statements.first().map(|statement| statement.line) else { continue };
+        // Depending on the tool, such statements run, are ignored or are an error.
+        if kind == Kind::Down {
+            return Err(format!("{path}:{line} is in a down section, but there is no up section"));
+        }
+        if kind == Kind::Leading && has_up_marker {
+            return Err(format!("{path}:{line} comes before the first {} section", tool.name));
+        }
+        if tool.is_generic
+            && let Some(line) = unknown_down_marker(text, first_line, &statements)
+        {
+            return Err(format!("{path}:{line} may start the down section of an unknown tool"));
+        }
+        forward.push(statements);
+    }
+    Ok(forward)
+}
+
+/// Like the tools, this goes by lines and ignores quotes.
+fn cut_at_markers<'a>(tool: &Tool, text: &'a str) -> Vec<Section<'a>> {
+    let mut sections = Vec::new();
+    let mut kind = Kind::Leading;
+    let mut first_line = 1;
+    let mut start = 0;
+    let mut offset = 0;
+    for (index, line) in text.split_inclusive('\n').enumerate() {
+        if let Some(next_kind) = marker(tool, line.trim()) {
+            sections.push(Section { kind, first_line, text: &text[start..offset] });
+            kind = next_kind;
+            first_line = index + 2;
+            start = offset + line.len();
+        }
+        offset += line.len();
+    }
+    sections.push(Section { kind, first_line, text: &text[start..] });
+    sections
+}
+
+fn marker(tool: &Tool, line: &str) -> Option<Kind> {
+    let is_match = |source: &'static str| pattern(source).is_match(line);
+    if tool.up.is_some_and(is_match) {
+        return Some(Kind::Up);
+    }
+    tool.down.is_some_and(is_match).then_some(Kind::Down)
+}
+
+/// The line of a comment such as `-- down` between two statements, if the second undoes something.
+fn unknown_down_marker(text: &str, first_line: usize, statements: &[Statement]) -> Option<usize> {
+    let markers = comments(text).filter(|(_, line)| pattern(POSSIBLE_DOWN_MARKER).is_match(line));
+    markers.map(|(line, _)| first_line + line - 1).find(|&line| {
+        let (before, after) = statements.split_at(statements.partition_point(|s| s.line < line));
+        let is_between = before.last().is_some_and(|s| s.line + s.sql.matches('\n').count() < line);
+        let next = after.iter().find(|s| !pattern(r"(?i)^(?:BEGIN|SET)\b").is_match(&s.sql));
+        is_between && next.is_some_and(|statement| pattern(UNDOES).is_match(&statement.sql))
+    })
+}
