@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 
 use ackproof::effects::postgres::{EffectsDatabase, server_spec, worker_url};
 
-use super::{Container, free_addresses, wait_until_ready};
+use super::{Container, docker, free_addresses, wait_until_ready};
 
 pub struct DatabaseServer {
-    _container: Container,
+    container: Container,
     /// The runner's access to the server.
     pub effects_db: EffectsDatabase,
     pub worker_url: String,
@@ -21,6 +21,12 @@ impl DatabaseServer {
         let container = Container::start(&server_spec(pin, &BTreeMap::new(), addresses), port);
         let effects_db = EffectsDatabase::connect_lazy(port);
         wait_until_ready("the database", async || effects_db.probe_ready().await).await;
-        Self { _container: container, effects_db, worker_url: worker_url(port) }
+        Self { container, effects_db, worker_url: worker_url(port) }
+    }
+
+    /// Runs a shell script in the container, with `PGUSER` and `PGDATABASE` set.
+    pub fn run_shell(&self, database: &str, script: &str) -> String {
+        let script = format!("export PGUSER=ackproof PGDATABASE={database}\n{script}");
+        docker(&["exec", &self.container.id, "sh", "-c", &script].map(str::to_owned))
     }
 }

@@ -4,6 +4,7 @@
 mod auditing;
 pub mod database;
 mod kafka;
+mod migrations;
 mod pulsar;
 mod topics;
 mod worker_schema;
