@@ -209,7 +209,8 @@ fn samples_that_cannot_be_published_are_refused() {
 
 #[test]
 fn five_hundred_large_samples_are_planned() {
-    let padding = "x".repeat(4000);
+    // Planning registers the text for redaction, so no other test may log it.
+    let padding = "sample".repeat(700);
     let line = format!(r#"{{"key": "{{key}}", "value": {{"id": "{{event}}", "p": "{padding}"}}}}"#);
     let items = published(format!("{line}\n").repeat(500), "");
     assert_eq!(items.len(), 500);

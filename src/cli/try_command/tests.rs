@@ -22,7 +22,7 @@ fn draft_plan(dir: &Path, line: &str) -> Result<Plan, String> {
 #[test]
 fn every_service_option_reaches_the_plan() {
     let dir = tempfile::tempdir().expect("a directory");
-    std::fs::write(dir.path().join("s"), r#"{"value": {"a": 1}} {"base64": "AP8="}"#)
+    std::fs::write(dir.path().join("s"), r#"{"value": {"a":1}} {"base64": "AP8="}"#)
         .expect("a file");
     let line = "--migrate mig --ignore t.c --topic in,more --group g --broker-port 1234 \
         --database-port 4321 --database-name shop --database-user app --key k{uuid} --header h=no \

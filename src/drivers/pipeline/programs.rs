@@ -3,8 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
+use super::progress;
 use crate::effects::postgres::migrations;
 use crate::plan::Plan;
+use crate::run::ProgressSender;
 use crate::suite::program::{ProgramSpec, read_samples_file};
 
 /// Checks every `program` of a plan. The error names the worker and the first missing file or name.
@@ -25,14 +27,16 @@ pub fn check_plan(plan: &Plan) -> Result<(), String> {
     Ok(())
 }
 
-/// Lines that say which files of each schema are applied, and which are skipped.
-pub(super) fn describe_schemas(plan: &Plan) -> Vec<String> {
+/// Says which files of each schema are applied, and which are skipped.
+pub(super) fn note_schemas(plan: &Plan, notices: &ProgressSender) {
     let programs = plan.units.iter().flat_map(|unit| unit.programs());
     let paths: BTreeSet<&str> = programs.map(|program| program.schema.as_str()).collect();
     // `check_plan` reports the schemas that cannot be read.
     let paths = paths.into_iter().filter(|path| !path.is_empty());
     let schemas = paths.filter_map(|path| migrations::read(path).ok());
-    schemas.flat_map(|schema| schema.describe()).collect()
+    for line in schemas.flat_map(|schema| schema.describe()) {
+        progress::note(notices, &line);
+    }
 }
 
 /// `effects` maps the tables that the schema must define to their id columns.

@@ -16,6 +16,8 @@ use super::{MASK, detect, keep_distinct, mask_ranges, redact, register, shapes};
 
 /// Text of this length does not occur by chance, even if it has only plain words.
 const LONG_BYTES: usize = 16;
+/// The search needs about 50 times the size of its values in memory.
+const MAX_SEARCHED_BYTES: usize = 4 << 20;
 /// A column or JSON field with one of these in its name holds a credential, or else a counter.
 const CREDENTIAL_WORDS: &str = "passw secret token credential cookie webhook dsn signature";
 /// The last words of names whose values are credentials even if they are short numbers.
@@ -27,12 +29,13 @@ static SAMPLE_VALUES: RwLock<PrivateValues> = RwLock::new(PrivateValues::new());
 /// There can be thousands of them, so they are searched for in one pass.
 struct PrivateValues {
     values: BTreeSet<String>,
+    bytes: usize,
     search: OnceLock<Option<AhoCorasick>>,
 }
 
 impl PrivateValues {
     const fn new() -> Self {
-        Self { values: BTreeSet::new(), search: OnceLock::new() }
+        Self { values: BTreeSet::new(), bytes: 0, search: OnceLock::new() }
     }
 }
 
@@ -40,7 +43,9 @@ fn add(list: &RwLock<PrivateValues>, value: &str) {
     let value = value.trim();
     if detect::is_distinctive(value) || value.len() >= LONG_BYTES {
         let mut list = list.write().unwrap_or_else(PoisonError::into_inner);
-        if list.values.insert(value.to_owned()) {
+        let has_room = list.bytes + value.len() <= MAX_SEARCHED_BYTES;
+        if has_room && list.values.insert(value.to_owned()) {
+            list.bytes += value.len();
             list.search = OnceLock::new();
         }
     }
