@@ -23,6 +23,7 @@ use self::files::{Folder, SqlFile};
 use self::tools::Tool;
 use super::restore;
 use super::sql_script::{self, SqlScript, Statement};
+use crate::checks::format_count;
 
 /// A longer list of applied files is shown by its first and last ones.
 const MAX_LISTED_FILES: usize = 8;
@@ -114,7 +115,8 @@ impl Schema {
     /// Short lines that name the applied and the skipped files.
     pub(crate) fn describe(&self) -> Vec<String> {
         let count = self.applied.len();
-        let mut lines = vec![format!("schema {} ({}): {count} file(s)", self.path, self.tool)];
+        let files = format_count(count as u64, "file");
+        let mut lines = vec![format!("schema {} ({}): {files}", self.path, self.tool)];
         let mut applied: Vec<_> =
             self.applied.iter().map(|name| format!("  apply {name}")).collect();
         if count > MAX_LISTED_FILES {
@@ -131,8 +133,8 @@ impl Schema {
             }
         }
         if self.skipped_statements > 0 {
-            let count = self.skipped_statements;
-            lines.push(format!("  skip {count} statement(s): owners, grants, database settings"));
+            let statements = format_count(self.skipped_statements as u64, "statement");
+            lines.push(format!("  skip {statements}: owners, grants, database settings"));
         }
         lines
     }

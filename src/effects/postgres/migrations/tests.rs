@@ -239,7 +239,7 @@ fn the_description_of_a_long_folder_is_short() {
     let mut files: Vec<_> = names.iter().map(|name| (name.as_str(), "")).collect();
     files.extend([("notes.sql", ""), ("R__grants.sql", "GRANT ALL ON t TO app;")]);
     let lines = read_folder(&files).expect("readable").describe();
-    assert!(lines[0].ends_with(" (Flyway): 21 file(s)"), "{lines:?}");
+    assert!(lines[0].ends_with(" (Flyway): 21 files"), "{lines:?}");
     let expected = [
         "  apply V1__a.sql",
         "  apply V2__a.sql",
@@ -254,7 +254,7 @@ fn the_description_of_a_long_folder_is_short() {
         "  skip U12__a.sql (undo)",
         "  skip 17 more (undo)",
         "  skip notes.sql (unused)",
-        "  skip 1 statement(s): owners, grants, database settings",
+        "  skip 1 statement: owners, grants, database settings",
     ];
     assert_eq!(lines[1..], expected);
 }
