@@ -38,6 +38,9 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 
+// The futures of a unit's phases nest deeper than the default allows in a release build.
+#![recursion_limit = "256"]
+
 // The modules, lowest layer first. Each may use only those above it in this list.
 #[doc(hidden)]
 pub mod names;
