@@ -4,11 +4,19 @@ use std::collections::BTreeSet;
 
 use serde::Deserialize;
 
-use super::files::{Folder, SqlFile, file_name};
+use super::files::{Folder, SqlFile, file_name, parent};
 use super::{Selection, order, pattern};
 
 pub(super) const GRAPHILE_HASH: &str = "^--! Hash: ";
 pub(super) const YOYO_HEADER: &str = r"^--\s*(?:depends|transactional)\s*:";
+pub(super) const TEMPORAL_MANIFEST: &str = r"(?:^|/)v[0-9][0-9.]*/manifest\.json$";
+
+#[derive(Deserialize)]
+struct TemporalManifest {
+    /// SQL files too, despite the name.
+    #[serde(rename = "SchemaUpdateCqlFiles")]
+    files: Vec<String>,
+}
 
 #[derive(Deserialize)]
 struct DrizzleJournal {
@@ -27,6 +35,27 @@ pub(super) fn drizzle(folder: &Folder) -> Selection<'_> {
         serde_json::from_str(&text).map_err(|e| format!("Drizzle's journal is invalid: {e}"))?;
     let paths = journal.entries.iter().map(|entry| format!("{prefix}{}.sql", entry.tag));
     paths.map(|path| listed_file(folder, &path)).collect()
+}
+
+/// Each version has a directory, whose manifest lists the files to run.
+pub(super) fn temporal(folder: &Folder) -> Selection<'_> {
+    let paths = folder.other_paths.iter().map(String::as_str);
+    let mut manifests: Vec<&str> =
+        paths.filter(|path| pattern(TEMPORAL_MANIFEST).is_match(path)).collect();
+    let schemas: BTreeSet<&str> = manifests.iter().copied().map(parent).map(parent).collect();
+    if schemas.len() > 1 {
+        return Err(String::from("it has several Temporal schemas: pass the folder of one"));
+    }
+    manifests.sort_by_cached_key(|path| order::version(path));
+    let mut files = Vec::new();
+    for path in manifests {
+        let manifest: TemporalManifest = serde_json::from_str(&folder.read_other(path)?)
+            .map_err(|e| format!("{path} is not a Temporal manifest: {e}"))?;
+        for name in manifest.files {
+            files.push(listed_file(folder, &format!("{}/{name}", parent(path)))?);
+        }
+    }
+    Ok(files)
 }
 
 /// The deploy scripts, in the order of the plan.
@@ -53,10 +82,18 @@ pub(super) fn sqitch(folder: &Folder) -> Selection<'_> {
     Ok(files)
 }
 
-/// Only committed migrations have a hash. `graphile-migrate migrate` does not run `current.sql`.
+/// As `graphile-migrate reset`, which does not run `current.sql`. Only committed migrations have a
+/// hash. Hooks are configured outside the folder, so their files are found by their usual names.
 pub(super) fn graphile(folder: &Folder) -> Selection<'_> {
-    let mut files = order::in_one_directory(folder, |file| file.has_comment(GRAPHILE_HASH))?;
-    order::sort_by_version(&mut files);
+    let mut committed = order::in_one_directory(folder, |file| file.has_comment(GRAPHILE_HASH))?;
+    order::sort_by_version(&mut committed);
+    let hook = |name: &'static str| {
+        order::in_one_directory(folder, |file| pattern(name).is_match(file.name()))
+    };
+    let mut files = hook(r"(?i)^after[-_]?reset\.sql$")?;
+    files.extend(hook(r"(?i)^before[-_]?all[-_]?migrations\.sql$")?);
+    files.extend(committed);
+    files.extend(hook(r"(?i)^after[-_]?all[-_]?migrations\.sql$")?);
     Ok(files)
 }
 

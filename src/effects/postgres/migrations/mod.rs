@@ -73,6 +73,9 @@ impl Schema {
         if files.is_empty() {
             return Err(format!("it has no forward migration ({})", tool.name));
         }
+        if tool.is_generic && !folder.is_single_file {
+            order::refuse_other_databases(&files)?;
+        }
         let mut schema = Self {
             scripts: Vec::new(),
             path: path.to_owned(),
@@ -112,24 +115,26 @@ impl Schema {
         Ok(())
     }
 
-    /// Short lines that name the applied and the skipped files.
-    pub(crate) fn describe(&self) -> Vec<String> {
+    /// Short lines that name the applied and the skipped files. Only `is_verbose` lists them all.
+    pub(crate) fn describe(&self, is_verbose: bool) -> Vec<String> {
         let count = self.applied.len();
         let files = format_count(count as u64, "file");
         let mut lines = vec![format!("schema {} ({}): {files}", self.path, self.tool)];
         let mut applied: Vec<_> =
             self.applied.iter().map(|name| format!("  apply {name}")).collect();
-        if count > MAX_LISTED_FILES {
+        if count > MAX_LISTED_FILES && !is_verbose {
             let omitted = MAX_LISTED_FILES / 2 - 1..count - MAX_LISTED_FILES / 2;
-            applied[omitted.start] = format!("  apply {} more", omitted.len());
+            applied[omitted.start] =
+                format!("  apply {} more (--verbose lists them)", omitted.len());
             applied.drain(omitted.start + 1..omitted.end);
         }
         lines.extend(applied);
+        let max_skips = if is_verbose { usize::MAX } else { MAX_LISTED_SKIPS };
         for (reason, names) in [("undo", &self.skipped_undo), ("unused", &self.skipped_other)] {
-            let listed = names.iter().take(MAX_LISTED_SKIPS);
+            let listed = names.iter().take(max_skips);
             lines.extend(listed.map(|name| format!("  skip {name} ({reason})")));
-            if names.len() > MAX_LISTED_SKIPS {
-                lines.push(format!("  skip {} more ({reason})", names.len() - MAX_LISTED_SKIPS));
+            if names.len() > max_skips {
+                lines.push(format!("  skip {} more ({reason})", names.len() - max_skips));
             }
         }
         if self.skipped_statements > 0 {

@@ -11,6 +11,11 @@ use crate::effects::postgres::sql_script::{split, without_literals};
 
 pub(super) const SQL_MIGRATE_COMMAND: &str = r"^--\s*\+migrate\s";
 pub(super) const PLAY_UPS: &str = r"^(?:#|--).*!Ups";
+pub(super) const POP_DIALECT: &str = r"(?x)(?:^|/)[0-9]+_[^./]+
+    \.(postgres(?:ql)?|pg|mysql|mariadb|sqlite3?|cockroach(?:db)?|crdb)(?:\.autocommit)?\.up\.sql$";
+/// As in `1_init.mysql.sql` and Spring's `schema-h2.sql`.
+const OTHER_DATABASE: &str = r"(?ix)(?:\.|^(?:schema|data)[-_])
+    (mysql|mariadb|sqlite3?|cockroach(?:db)?|mssql|sqlserver|oracle|h2|hsqldb|db2)\.";
 const UNDO_PATH: &str = r"(?ix)(?:^|[/.])(?:down|undo|rollback)\.sql$|(?:^|/)[0-9]+\.undo\.
     |(?:^|/)(?:downs?|undo|rollbacks?|revert)/";
 /// This can also be the end of a description, as in `3_index-after-rollback.sql`.
@@ -39,7 +44,60 @@ pub(super) fn numbered_by_name(folder: &Folder) -> Selection<'_> {
 
 /// sqlx allows `.up.sql` files beside migrations that cannot be reverted.
 pub(super) fn up_files(folder: &Folder) -> Selection<'_> {
-    let files = numbered(folder)?;
+    with_unique_versions(numbered(folder)?)
+}
+
+/// A file for PostgreSQL replaces the file of its version that names no database.
+pub(super) fn pop(folder: &Folder) -> Selection<'_> {
+    let mut files = numbered(folder)?;
+    files.retain(|file| file.path.ends_with(".up.sql"));
+    let is_for_postgres = |file: &SqlFile| {
+        pop_dialect(file).is_some_and(|name| ["postgres", "postgresql", "pg"].contains(&name))
+    };
+    let replaced_versions: BTreeSet<Vec<u128>> =
+        files.iter().filter(|file| is_for_postgres(file)).map(|file| pop_version(file)).collect();
+    files.retain(|file| match pop_dialect(file) {
+        Some(_) => is_for_postgres(file),
+        None => !replaced_versions.contains(&pop_version(file)),
+    });
+    refuse_other_databases(&files)?;
+    with_unique_versions(files)
+}
+
+fn pop_dialect(file: &SqlFile) -> Option<&str> {
+    Some(pattern(POP_DIALECT).captures(&file.path)?.get(1)?.as_str())
+}
+
+fn pop_version(file: &SqlFile) -> Vec<u128> {
+    version(file.name().split('_').next().unwrap_or_default())
+}
+
+/// For layouts without a known rule that selects the files of one database.
+pub(super) fn refuse_other_databases(files: &[&SqlFile]) -> Result<(), String> {
+    for file in files {
+        if let Some(captures) = pattern(OTHER_DATABASE).captures(file.name()) {
+            return Err(format!("{} may be for {}, not for PostgreSQL", file.path, &captures[1]));
+        }
+    }
+    Ok(())
+}
+
+/// `I__` files run before the versioned migrations, and `R__` files after them.
+pub(super) fn ebean(folder: &Folder) -> Selection<'_> {
+    let mut files = in_one_directory(folder, |_| true)?;
+    let is_unknown = |file: &&&SqlFile| {
+        !pattern("^(?:[IR]__|[Vv]?[0-9])").is_match(file.name()) || is_undo(folder, file)
+    };
+    if let Some(file) = files.iter().find(is_unknown) {
+        return Err(format!("{} is not named like an Ebean migration", file.path));
+    }
+    files.sort_by_cached_key(|file| {
+        (!file.name().starts_with("I__"), file.name().starts_with("R__"), version(file.name()))
+    });
+    Ok(files)
+}
+
+fn with_unique_versions(files: Vec<&SqlFile>) -> Selection<'_> {
     for pair in files.windows(2) {
         if version(&pair[0].path) == version(&pair[1].path) {
             return Err(format!("{} and {} have the same version", pair[0].path, pair[1].path));

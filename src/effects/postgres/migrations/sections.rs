@@ -5,10 +5,13 @@ use super::pattern;
 use super::tools::Tool;
 use crate::effects::postgres::sql_script::{Statement, split};
 
-/// A comment that some tool may take as the start of a down section.
+/// A comment that some tool may take as the start of a down section: a few words, one of which
+/// means "down". A remark in parentheses may follow.
 const POSSIBLE_DOWN_MARKER: &str = r"(?ix)^--[\s-]*down\s+migration
-    |^--\W*(?:(?:[+@]\w+|\w+:|migrat\w+)\W*)?(?:downs?|downgrade|undo|rollback|revert)
-    (?:\s+(?:migration|script|section))?\W*$";
+    |^(?:--|/\*)[\W_]*(?:[a-z0-9]+[\W_]+){0,3}(?:[0-9]+|migrat[a-z]+)?
+    (?:downs?|downgrade|undo|rollback|revert)(?:[\W_]+[a-z0-9]+){0,2}[\W_]*(?:\(.*)?$";
+/// Statements that can come before the first `DROP` of a down section.
+const PREPARES: &str = r"(?i)^(?:BEGIN|START|SET|LOCK|SELECT|INSERT|UPDATE|REVOKE|COMMENT|DO)\b";
 const UNDOES: &str = r"(?is)^(?:DROP|DELETE|TRUNCATE|ALTER\s.*\s(?:DROP|RENAME))\s";
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -91,13 +94,27 @@ fn marker(tool: &Tool, line: &str) -> Option<Kind> {
     tool.down.is_some_and(is_match).then_some(Kind::Down)
 }
 
-/// The line of a comment such as `-- down` between two statements, if the second undoes something.
+/// The line of a comment such as `-- down` between statements, if the statements after it undo
+/// something or the text has the same comment with "up".
 fn unknown_down_marker(text: &str, first_line: usize, statements: &[Statement]) -> Option<usize> {
-    let markers = comments(text).filter(|(_, line)| pattern(POSSIBLE_DOWN_MARKER).is_match(line));
-    markers.map(|(line, _)| first_line + line - 1).find(|&line| {
+    let lines = || text.lines().map(str::trim);
+    let has_up_twin = |marker: &str| {
+        let twin = marker.to_ascii_lowercase().replace("down", "up");
+        !twin.eq_ignore_ascii_case(marker) && lines().any(|line| line.eq_ignore_ascii_case(&twin))
+    };
+    let possible_marker = pattern(POSSIBLE_DOWN_MARKER);
+    let markers = (first_line..).zip(lines()).filter(|(_, line)| possible_marker.is_match(line));
+    for (line, marker) in markers {
         let (before, after) = statements.split_at(statements.partition_point(|s| s.line < line));
-        let is_between = before.last().is_some_and(|s| s.line + s.sql.matches('\n').count() < line);
-        let next = after.iter().find(|s| !pattern(r"(?i)^(?:BEGIN|SET)\b").is_match(&s.sql));
-        is_between && next.is_some_and(|statement| pattern(UNDOES).is_match(&statement.sql))
-    })
+        let is_inside = before.last().is_some_and(|s| s.line + s.sql.matches('\n').count() >= line);
+        if is_inside || after.is_empty() {
+            continue;
+        }
+        let next = after.iter().find(|statement| !pattern(PREPARES).is_match(&statement.sql));
+        let undoes = next.is_some_and(|statement| pattern(UNDOES).is_match(&statement.sql));
+        if (undoes && !before.is_empty()) || has_up_twin(marker) {
+            return Some(line);
+        }
+    }
+    None
 }

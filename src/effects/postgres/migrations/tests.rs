@@ -98,6 +98,14 @@ fn files_are_selected_and_ordered_by_the_rules_of_their_tool() {
         ("1-a.js sqls/1-a-up.sql sqls/1-a-down.sql", "sqls/1-a-up.sql"),
         ("10_c.sql 2_b.sql 2_b_down.sql 3_scale-down.sql", "2_b.sql 3_scale-down.sql 10_c.sql"),
         ("1_a.sql 1_rollback.sql archive/0_old.sql views.sql", "1_a.sql views.sql"),
+        (
+            "1.10__c.sql 1.2__b.sql R__views.sql I__procs.sql",
+            "I__procs.sql 1.2__b.sql 1.10__c.sql R__views.sql",
+        ),
+        (
+            "1_a.up.sql 1_a.postgres.up.sql 2_b.mysql.up.sql 3_c.up.sql 3_c.sqlite3.up.sql",
+            "1_a.postgres.up.sql 3_c.up.sql",
+        ),
         ("up/1_a.sql down/1_a.sql", "up/1_a.sql"),
         ("step10.sql step2.sql", "step2.sql step10.sql"),
         ("v1.10/a.sql v1.2/a.sql", "v1.2/a.sql v1.10/a.sql"),
@@ -130,6 +138,8 @@ fn only_up_sections_run_in_a_folder_or_a_single_file() {
         "-- Up Migration\nSELECT 1;\nSELECT 2;\n\n-- Down Migration\nDROP INDEX once;",
         "-- migrate:up\r\nSELECT 1;\r\n-- migrate:down\r\nDROP x;\r\n-- migrate:up\r\nSELECT 2",
         "-- +goose Down\nDROP x;\n-- +goose Up\nSELECT 1\n-- +goose StatementEnd\nSELECT 2;",
+        "-- +micrate Up\nSELECT 1;\nSELECT 2;\n-- +micrate Down\nDROP x;",
+        "-- 1 up\nSELECT 1;\n-- 1 down\nDROP x;\n-- 2 UP (b)\nSELECT 2;\n-- 2 down\nDROP y;",
         "-- +migrate Up notransaction\nSELECT 1;\nSELECT 2;\n-- +migrate Down\nDROP x;",
         "# Users\n# --- !Ups\nSELECT 1;\nSELECT 2;\n# --- !Downs\nDROP x;",
         "SELECT 1;\nSELECT 2;\n-- //@UNDO\nDROP x;",
@@ -213,7 +223,7 @@ fn ambiguous_layouts_are_refused() {
         (&[("mysql/1_a.up.sql", ""), ("pg/1_a.up.sql", "")], "both mysql and pg"),
         (&[("2_a/up.sql", ""), ("10_b/up.sql", "")], "by name, but after it by number"),
         (&[("1_index.sql", ""), ("1_undo_index.sql", "")], "may undo"),
-        (&[("1_a.sql", "SELECT 1;\n-- +micrate Down\nDROP TABLE t;")], "1_a.sql:2 may start"),
+        (&[("1_a.sql", "SELECT 1;\n-- +other Down\nDROP TABLE t;")], "1_a.sql:2 may start"),
         (&[("1_a.sql", "SELECT 1;\n-- Down Migration\nDROP TABLE t;")], "1_a.sql:2 may start"),
         (&[("1_a.sql", "SELECT 1;\n-- migrate:up\nSELECT 2;")], "before the first dbmate section"),
         (&[("create.sql", TABLE), ("drop.sql", DROP)], "drop.sql is not in a numbered series"),
@@ -223,6 +233,68 @@ fn ambiguous_layouts_are_refused() {
     for (files, expected) in cases {
         assert_refused(files, expected);
     }
+}
+
+#[test]
+fn unknown_down_markers_are_refused() {
+    for marker in ["-- 1 down", "--2down", "-- v1.2: DOWN (a b c d)", "/* down */", "-- goto_down"]
+    {
+        let text = format!("{TABLE}\n{marker}\nUPDATE t SET id = 1;\n{DROP}");
+        assert_refused(&[("1.sql", text.as_str())], "1.sql:2 may start");
+    }
+    let recreates = "-- @x up\nDROP VIEW v;\n-- @x down\nCREATE VIEW v AS SELECT 1;";
+    assert_refused(&[("1.sql", recreates)], "1.sql:3 may start");
+    for comment in ["-- downloads", "-- This index slows down all of the inserts", "-- 2 update"] {
+        let text = format!("{TABLE}\n{comment}\n{DROP}");
+        let schema = read_folder(&[("1.sql", text.as_str())]).expect(comment);
+        assert_eq!(statements(&schema), [TABLE, DROP]);
+    }
+}
+
+#[test]
+fn files_that_a_tool_may_not_run_in_this_order_are_refused() {
+    assert_refused(&[("pg.sql", "-- 2 up\n-- 1 up")], "line 2 is not in version order");
+    assert_refused(&[("1_a.sql", ""), ("2_b.mysql.sql", "")], "may be for mysql");
+    assert_refused(&[("schema-h2.sql", ""), ("schema-postgresql.sql", "")], "may be for h2");
+    assert_refused(&[("I__a.sql", ""), ("seed.sql", "")], "not named like an Ebean");
+    assert_refused(&[("1_a/up.sql", ""), ("2_b/up.yaml", "")], "is not a .sql file");
+}
+
+#[test]
+fn temporal_runs_only_the_files_in_its_manifests() {
+    let mut files = vec![
+        ("v1.10/manifest.json", r#"{"SchemaUpdateCqlFiles":["c.sql"]}"#),
+        ("v1.2/manifest.json", r#"{"SchemaUpdateCqlFiles":["b.sql","a.sql"]}"#),
+    ];
+    files.extend(["v1.2/a.sql", "v1.2/b.sql", "v1.10/c.sql", "v1.10/d.sql"].map(|name| (name, "")));
+    let schema = read_folder(&files).expect("readable");
+    assert_eq!(schema.applied, ["v1.2/b.sql", "v1.2/a.sql", "v1.10/c.sql"]);
+    files.push(("visibility/v1.0/manifest.json", ""));
+    assert_refused(&files, "several Temporal schemas");
+}
+
+#[test]
+fn graphile_runs_its_reset_hook_first() {
+    let files = [("committed/1.sql", "--! Hash: x"), ("current.sql", ""), ("afterReset.sql", "")];
+    let schema = read_folder(&files).expect("readable");
+    assert_eq!(schema.applied, ["afterReset.sql", "committed/1.sql"]);
+}
+
+#[test]
+fn hasura_and_diesel_differ_in_their_versions() {
+    for (name, tool) in
+        [("default/1700000000000_a/up.sql", "Hasura"), ("20240101000000_a/up.sql", "Diesel")]
+    {
+        assert_eq!(read_folder(&[(name, "")]).expect("readable").tool, tool);
+    }
+}
+
+#[test]
+fn a_liquibase_changelog_is_refused_with_the_folder_of_its_sql_files() {
+    let changelog = ("master.yaml", "databaseChangeLog:");
+    let files = [changelog, ("changes/a/1.sql", ""), ("changes/b/2.sql", "")];
+    assert_refused(&files, "/changes`, in the order of their names, pass that folder");
+    assert_refused(&[changelog, ("1.sql", "")], "YAML or JSON; create");
 }
 
 #[test]
@@ -238,13 +310,16 @@ fn the_description_of_a_long_folder_is_short() {
         (1..=20).flat_map(|n| [format!("V{n}__a.sql"), format!("U{n}__a.sql")]).collect();
     let mut files: Vec<_> = names.iter().map(|name| (name.as_str(), "")).collect();
     files.extend([("notes.sql", ""), ("R__grants.sql", "GRANT ALL ON t TO app;")]);
-    let lines = read_folder(&files).expect("readable").describe();
+    let schema = read_folder(&files).expect("readable");
+    // The heading, 42 files and the skipped statement.
+    assert_eq!(schema.describe(true).len(), 44);
+    let lines = schema.describe(false);
     assert!(lines[0].ends_with(" (Flyway): 21 files"), "{lines:?}");
     let expected = [
         "  apply V1__a.sql",
         "  apply V2__a.sql",
         "  apply V3__a.sql",
-        "  apply 14 more",
+        "  apply 14 more (--verbose lists them)",
         "  apply V18__a.sql",
         "  apply V19__a.sql",
         "  apply V20__a.sql",

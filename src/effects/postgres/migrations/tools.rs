@@ -1,6 +1,8 @@
 //! The table of migration tools: how to recognise each, and how it reads its files.
 
-use super::files::{Folder, file_name};
+use std::path::Path;
+
+use super::files::{Folder, comments, file_name, parent};
 use super::{Selection, flyway, liquibase, manifests, order, pattern};
 use crate::effects::postgres::restore;
 
@@ -9,8 +11,10 @@ const CODE_MIGRATION: &str = r"(?x)^script\.py\.mako$|^[0-9a-f]{12}_.*\.py$
     |^(?:(?:[VB]|m|Migration|Version)?[0-9]|R__).*
     \.(?:py|[cm]?[jt]s|rb|go|java|kt|scala|groovy|cs|php|exs?|rs|clj|edn|sh|ps1|fizz|j2|tmpl|erb)$";
 /// Migrations with these extensions would be missed.
-const OTHER_SQL_MIGRATION: &str = r"^[VB]?[0-9].*\.(?:psql|pgsql|ddl)$";
+const OTHER_SQL_MIGRATION: &str = r"^[VB]?[0-9].*\.(?:psql|pgsql|ddl)$|(?:^|\.)up\.ya?ml$";
 const DOLLAR_PLACEHOLDER: &str = r"(\$\{[^}\n]{0,60}\}?)";
+const GO_TEMPLATE: &str = r"(\{\{[^}\n]{0,60}\}*)";
+const MOJO_UP: &str = r"(?i)^--\s*([0-9]+)\s*up";
 
 type Rewrite = fn(&str) -> Result<String, String>;
 
@@ -78,6 +82,12 @@ pub(super) static TOOLS: &[Tool] = &[
         ..DEFAULTS
     },
     Tool {
+        name: "Temporal",
+        path: Some(manifests::TEMPORAL_MANIFEST),
+        select: manifests::temporal,
+        ..DEFAULTS
+    },
+    Tool {
         name: "graphile-migrate",
         comment: Some(manifests::GRAPHILE_HASH),
         select: manifests::graphile,
@@ -90,6 +100,13 @@ pub(super) static TOOLS: &[Tool] = &[
         up: Some(r"(?i)^--\s*\+goose\s+up\b"),
         down: Some(r"(?i)^--\s*\+goose\s+down\b"),
         unsupported: Some(r"(?i)^--\s*\+goose\s+ENVSUB\s+ON"),
+        ..DEFAULTS
+    },
+    Tool {
+        name: "micrate",
+        comment: Some(r"(?i)^--\s*\+micrate\s"),
+        up: Some(r"(?i)^--\s*\+micrate\s+up\b"),
+        down: Some(r"(?i)^--\s*\+micrate\s+down\b"),
         ..DEFAULTS
     },
     Tool {
@@ -133,7 +150,14 @@ pub(super) static TOOLS: &[Tool] = &[
         path: Some(r"(?:^|/)tern\.conf$"),
         comment: Some("^---- (?:create above / drop below|tern: disable-tx) ----"),
         down: Some("^---- create above / drop below ----"),
-        placeholder: Some(r"(\{\{[^}\n]{0,60}\}*)"),
+        placeholder: Some(GO_TEMPLATE),
+        ..DEFAULTS
+    },
+    Tool {
+        name: "Ebean",
+        path: Some(r"(?:^|/)I__[^/]*\.sql$"),
+        select: order::ebean,
+        placeholder: Some(DOLLAR_PLACEHOLDER),
         ..DEFAULTS
     },
     Tool {
@@ -150,9 +174,23 @@ pub(super) static TOOLS: &[Tool] = &[
         ..DEFAULTS
     },
     Tool {
+        name: "Hasura",
+        // Its versions are Unix times in milliseconds. Diesel's dates have 14 digits.
+        path: Some(r"(?:^|/)[0-9]{13}_[^/]*/up\.sql$"),
+        select: order::diesel,
+        ..DEFAULTS
+    },
+    Tool {
         name: "Diesel",
         path: Some(r"(?:^|/)[0-9][^/]*/up\.sql$"),
         select: order::diesel,
+        ..DEFAULTS
+    },
+    Tool {
+        name: "Pop",
+        path: Some(order::POP_DIALECT),
+        select: order::pop,
+        placeholder: Some(GO_TEMPLATE),
         ..DEFAULTS
     },
     Tool {
@@ -182,6 +220,16 @@ pub(super) static TOOLS: &[Tool] = &[
         path: Some(r"(?:^|/)yoyo\.ini$|\.rollback\.sql$"),
         comment: Some(manifests::YOYO_HEADER),
         select: manifests::yoyo,
+        ..DEFAULTS
+    },
+    Tool {
+        name: "Mojolicious",
+        comment: Some(r"(?i)^--\s*[0-9]+\s*up\s*(?:\(.*)?$"),
+        select: order::plain,
+        rewrite: Some(check_mojo_order),
+        up: Some(MOJO_UP),
+        down: Some(r"(?i)^--\s*[0-9]+\s*down"),
+        is_generic: true,
         ..DEFAULTS
     },
 ];
@@ -214,16 +262,42 @@ pub(super) fn refuse_other_formats(folder: &Folder) -> Result<(), String> {
         if pattern(r"\.(?:xml|ya?ml|json)$").is_match(name)
             && folder.read_head(path).contains("databaseChangeLog")
         {
-            return Err(format!("{path} is a Liquibase changelog in XML, YAML or JSON"));
+            let advice = subfolder_advice(folder, path).unwrap_or_default();
+            return Err(format!("{path} is a Liquibase changelog in XML, YAML or JSON{advice}"));
         }
     }
     match folder.sql_files.as_slice() {
         [] => Err(String::from("the folder has no .sql files")),
         [file] if folder.is_single_file && is_not_sql(file.name()) => {
-            Err(String::from("it is code or a changelog, not SQL"))
+            let is_changelog = file.text.contains("databaseChangeLog");
+            let advice = if is_changelog {
+                " (if it only includes SQL files, pass their folder)"
+            } else {
+                ""
+            };
+            Err(format!("it is code or a changelog, not SQL{advice}"))
         }
         _ => Ok(()),
     }
+}
+
+/// Names the subfolder that has all SQL files, unless it also has the changelog.
+fn subfolder_advice(folder: &Folder, changelog: &str) -> Option<String> {
+    let mut directory = folder.sql_files.first()?.directory();
+    for file in &folder.sql_files {
+        while !Path::new(&file.path).starts_with(directory) {
+            directory = parent(directory);
+        }
+    }
+    if Path::new(changelog).starts_with(directory) {
+        return None;
+    }
+    let subfolder = folder.root.join(directory);
+    Some(format!(
+        " (if it only includes the SQL files of `{}`, in the order of their names, \
+         pass that folder)",
+        subfolder.display()
+    ))
 }
 
 fn is_not_sql(name: &str) -> bool {
@@ -245,4 +319,18 @@ fn rewrite_play(text: &str) -> Result<String, String> {
 /// The first migration of every MyBatis project creates this table, here with its default name.
 fn rewrite_mybatis(text: &str) -> Result<String, String> {
     Ok(text.replace("${changelog}", "CHANGELOG"))
+}
+
+/// Mojolicious runs up sections by version, from 1. ackproof runs them in the order of the file.
+fn check_mojo_order(text: &str) -> Result<String, String> {
+    let mut previous: u128 = 1;
+    for (line, comment) in comments(text) {
+        let Some(captures) = pattern(MOJO_UP).captures(comment) else { continue };
+        let version: u128 = captures[1].parse().unwrap_or(0);
+        if version < previous {
+            return Err(format!("the up section on line {line} is not in version order"));
+        }
+        previous = version;
+    }
+    Ok(text.to_owned())
 }
