@@ -1,5 +1,5 @@
-//! Reads the formats that wrap each message in a JSON object: ackproof's own, `kcat -J` and
-//! `rpk topic consume`.
+//! Reads the formats that wrap each message in a JSON object: ackproof's own, `kcat -J`,
+//! `rpk topic consume`, and the similar envelopes of other tools.
 
 use std::collections::BTreeMap;
 
@@ -19,9 +19,18 @@ const KCAT_FIELDS: [&str; 6] = ["tstype", "ts", "broker", "headers", "key", "pay
 const KCAT_AVRO_FIELDS: [&str; 4] =
     ["key_schema_id", "value_schema_id", "key_error", "payload_error"];
 const RPK_FIELDS: [&str; 5] = ["key", "value", "value_size", "headers", "timestamp"];
+const KAFKA_UI_FIELDS: [&str; 6] = ["Value", "Offset", "Key", "Partition", "Headers", "Timestamp"];
+/// The names that other tools give to a message's value.
+const VALUE_FIELDS: [&str; 3] = ["value", "payload", "content"];
+/// AKHQ sets these when it has decoded the data.
+const SCHEMA_ID_FIELDS: [&str; 2] = ["keyschemaid", "valueschemaid"];
 
 fn fields(json: &RawValue) -> Option<Fields<'_>> {
     serde_json::from_str(json.get()).ok()
+}
+
+fn with_lowercase_names<'a>(fields: &Fields<'a>) -> Fields<'a> {
+    fields.iter().map(|(name, json)| (name.to_ascii_lowercase(), *json)).collect()
 }
 
 /// The documents, with the items of each array in its place.
@@ -39,6 +48,9 @@ fn format_of(fields: &Fields<'_>) -> Option<Format> {
     let has_position = POSITION_FIELDS.into_iter().all(has);
     if has_only(&[&OWN_FIELDS]) {
         Some(Format::Ackproof)
+    } else if has_only(&[&KAFKA_UI_FIELDS]) && ["Value", "Offset", "Partition"].into_iter().all(has)
+    {
+        Some(Format::Envelope)
     } else if !has_position {
         None
     } else if has("payload") && has_only(&[&POSITION_FIELDS, &KCAT_FIELDS, &KCAT_AVRO_FIELDS]) {
@@ -50,9 +62,23 @@ fn format_of(fields: &Fields<'_>) -> Option<Format> {
 
 /// Whether the object could be a wrapped message, perhaps of an unknown tool.
 fn may_be_envelope(fields: &Fields<'_>) -> bool {
-    let has_any = |names: [&str; 3]| names.iter().any(|name| fields.contains_key(*name));
-    has_any(["value", "payload", "base64"])
-        && (has_any(["headers", "partition", "offset"]) || format_of(fields).is_some())
+    let fields = with_lowercase_names(fields);
+    let has = |name: &str| fields.contains_key(name);
+    let has_value = ["value", "payload", "base64"].into_iter().any(has);
+    let has_metadata = ["headers", "partition", "offset"].into_iter().any(has);
+    // As selected by `jq '{key,payload}'`. Many events have just a payload and a time.
+    let is_selection = (has("key") || has("topic") || fields.len() == 1)
+        && fields.keys().all(|name| {
+            let name = name.as_str();
+            name == "topic" || KCAT_FIELDS.contains(&name) || RPK_FIELDS.contains(&name)
+        });
+    let is_wrapped_content = ["content", "partition", "offset"].into_iter().all(has);
+    is_wrapped_content
+        || (has_value && (has_metadata || is_selection || format_of(&fields).is_some()))
+}
+
+pub(super) fn is_envelope_line(line: &str) -> bool {
+    serde_json::from_str::<Fields<'_>>(line).is_ok_and(|fields| may_be_envelope(&fields))
 }
 
 /// The format of all documents, or `None` if they are plain values. Fails if that is unclear.
@@ -67,11 +93,17 @@ pub(super) fn detect(documents: &[&RawValue]) -> Result<Option<Format>, String> 
         None => Ok(None),
         Some(index) => Err(format!(
             "message {} may be a plain value or wrap one, and no known format fits the whole \
-             file: pass `--samples-format json` to publish each object whole, or `ackproof`, \
-             `kcat` or `rpk` to publish its `value` or `payload`",
+             file: pass `--samples-format json` to publish each object whole, or \
+             `--samples-format envelope` to publish its `value`, `payload` or `content`",
             index + 1
         )),
     }
+}
+
+/// AKHQ writes an object with a `name`.
+fn topic_name(json: &RawValue) -> Option<String> {
+    let name = fields(json).and_then(|topic| topic.get("name").copied()).unwrap_or(json);
+    serde_json::from_str(name.get()).ok()
 }
 
 pub(super) struct Reader {
@@ -91,17 +123,45 @@ impl Reader {
     }
 
     fn message(&self, envelope: &RawValue) -> Result<Message, String> {
-        let fields = fields(envelope).ok_or("expected a JSON object")?;
+        let mut fields = fields(envelope).ok_or("expected a JSON object")?;
+        if self.format == Format::Envelope {
+            fields = with_lowercase_names(&fields);
+        }
         let (key, value) = match self.format {
             Format::Kcat => (self.nullable(&fields, "key")?, self.kcat_value(&fields)?),
             Format::Rpk => (self.nullable(&fields, "key")?, self.rpk_value(&fields)?),
+            Format::Envelope => (self.field(&fields, "key")?, self.wrapped_value(&fields)?),
             _ => (self.field(&fields, "key")?, self.own_value(&fields)?),
         };
-        let headers = match fields.get("headers") {
+        let headers = match fields.get("headers").or_else(|| fields.get("properties")) {
             Some(headers) => self.headers(headers)?,
             None => Vec::new(),
         };
-        Ok(Message { key, headers, value, id_of: None })
+        let topic = fields.get("topic").copied().and_then(topic_name);
+        Ok(Message { topic, key, headers, value, id_of: None })
+    }
+
+    fn wrapped_value(&self, envelope: &Fields<'_>) -> Result<Content, String> {
+        let is_set = |name: &str| envelope.get(name).is_some_and(|json| json.get() != "null");
+        if SCHEMA_ID_FIELDS.into_iter().chain(KCAT_AVRO_FIELDS).any(is_set) {
+            return Err(String::from("the tool decoded its data: export it with `kcat -J`"));
+        }
+        let values: Vec<&RawValue> =
+            VALUE_FIELDS.into_iter().filter_map(|name| envelope.get(name).copied()).collect();
+        let &[value] = values.as_slice() else {
+            return Err(String::from(
+                "it must have exactly one of `value`, `payload` and `content`",
+            ));
+        };
+        // Redpanda Console wraps the value a second time.
+        let is_wrapper =
+            |inner: Fields<'_>| inner.contains_key("payload") && inner.contains_key("encoding");
+        if fields(value).is_some_and(is_wrapper) {
+            return Err(String::from(
+                "its value is in a second envelope: export it with `kcat -J`",
+            ));
+        }
+        self.content(value)
     }
 
     fn own_value(&self, fields: &Fields<'_>) -> Result<Content, String> {

@@ -38,6 +38,26 @@ impl FromStr for IdLocation {
 }
 
 impl IdLocation {
+    /// As `--event-id` takes it.
+    fn to_argument(&self) -> String {
+        match self {
+            Self::Value { path } if path == "key" => String::from("value:key"),
+            Self::Value { path } => path.clone(),
+            Self::Key { path: None } => String::from("key"),
+            Self::Key { path: Some(path) } => format!("key:{path}"),
+            Self::Header { name } => format!("header:{name}"),
+        }
+    }
+
+    /// The location that was probably meant, if this one is written for jq or JSONPath.
+    fn corrected(&self) -> Self {
+        match self {
+            Self::Value { path } => Self::Value { path: from_jq_path(path) },
+            Self::Key { path } => Self::Key { path: path.as_deref().map(from_jq_path) },
+            Self::Header { .. } => self.clone(),
+        }
+    }
+
     /// The value, key or header that has the id.
     fn text<'a>(&self, message: &'a mut Message) -> Option<&'a mut String> {
         match self {
@@ -56,6 +76,40 @@ impl IdLocation {
         };
         (!range.is_empty()).then(|| (text[range.clone()].to_owned(), range))
     }
+}
+
+/// Turns `.items[0].id` or `$.items[0].id` into `items.1.id`.
+fn from_jq_path(path: &str) -> String {
+    let path = path.strip_prefix("$.").unwrap_or(path);
+    let mut names = Vec::new();
+    for part in path.split(['.', '[']).filter(|part| !part.is_empty()) {
+        let name = part.trim_matches([']', '"', '\'']);
+        match name.parse::<u32>() {
+            Ok(index) if part.ends_with(']') || index == 0 => {
+                names.push(index.saturating_add(1).to_string());
+            }
+            _ => names.push(name.to_owned()),
+        }
+    }
+    names.join(".")
+}
+
+fn missing_id_error(number: usize, locations: &[IdLocation]) -> String {
+    let given: Vec<String> = locations.iter().map(IdLocation::to_argument).collect();
+    let corrected: Vec<String> =
+        locations.iter().map(|location| location.corrected().to_argument()).collect();
+    let advice = if corrected == given {
+        String::from(
+            "name a JSON field of the value such as `order.id`, `header:NAME` or `key`, or several \
+             with commas if the messages differ",
+        )
+    } else {
+        format!("write `{}` (dots separate names, and items count from 1)", corrected.join(","))
+    };
+    format!(
+        "message {number} has no string or integer at --event-id `{}`: {advice}",
+        given.join(",")
+    )
 }
 
 /// The range of an integer field, or of a string field without its quotes.
@@ -134,11 +188,7 @@ pub(crate) fn replace_ids(
     for (index, mut message) in std::mem::take(messages).into_iter().enumerate() {
         let id = locations.iter().find_map(|location| Some(location.find(&mut message)?.0));
         if id.is_none() && message.value != Content::Null {
-            return Err(format!(
-                "message {} has no string or integer at --event-id: name a JSON field of the \
-                 value such as `order.id`, `header:NAME` or `key`",
-                index + 1
-            ));
+            return Err(missing_id_error(index + 1, locations));
         }
         if let Some(id) = id.filter(|id| !has_event_id(id)) {
             let key_and_value = (message.key.clone(), message.value.clone());

@@ -1,4 +1,4 @@
-//! Reads a file of sample messages, as kcat, rpk, the console consumer or a person wrote it.
+//! Reads a file of sample messages, as a broker's tools or a person wrote it.
 //! JSON is never parsed into numbers or maps and written again, so every byte is kept.
 //!
 //! An error never quotes the file, which may hold personal data. `ci/fuzz/samples.rs` includes this
@@ -7,12 +7,17 @@
 mod console;
 mod envelope;
 pub(crate) mod event_id;
+mod pulsar_client;
+#[cfg(test)]
+mod tests;
 
 use serde_json::value::RawValue;
 
 use crate::names::encoding::decode;
 
 pub(crate) const MAX_MESSAGES: usize = 500;
+const TRUNCATED: &str = "invalid JSON: the file ends inside a message: remove that incomplete \
+    message, or export the file again";
 
 /// The values of `--samples-format`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -21,6 +26,8 @@ pub(crate) enum Format {
     Ackproof,
     Kcat,
     Rpk,
+    PulsarClient,
+    Envelope,
     Json,
     Lines,
     Console,
@@ -35,6 +42,8 @@ impl Format {
             Self::Ackproof => "objects with `key`, `headers`, and `value` or `base64`",
             Self::Kcat => "`kcat -J` output",
             Self::Rpk => "`rpk topic consume` output",
+            Self::PulsarClient => "`pulsar-client consume` output",
+            Self::Envelope => "objects that wrap a `value`, `payload` or `content`",
             Self::Json => "whole JSON values",
             Self::Lines => "one whole value per line",
             Self::Console => "console consumer output",
@@ -67,6 +76,8 @@ impl Content {
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Message {
+    /// The topic that it was exported from, if the file names one.
+    pub topic: Option<String>,
     pub key: Content,
     /// In the order of the file. A name can repeat.
     pub headers: Vec<(String, Content)>,
@@ -83,6 +94,13 @@ impl Message {
     pub(crate) fn texts_mut(&mut self) -> impl Iterator<Item = &mut String> {
         let headers = self.headers.iter_mut().map(|(_, content)| content);
         [&mut self.key, &mut self.value].into_iter().chain(headers).filter_map(Content::text_mut)
+    }
+
+    /// Tools that print text write U+FFFD in the place of bytes that are not UTF-8.
+    pub(crate) fn may_have_lost_bytes(&self) -> bool {
+        let headers = self.headers.iter().map(|(_, content)| content);
+        let mut contents = [&self.key, &self.value].into_iter().chain(headers);
+        contents.any(|content| matches!(content, Content::Text(text) if text.contains('\u{fffd}')))
     }
 
     /// The text of a header. Clients take the last value of a repeated name.
@@ -118,9 +136,10 @@ pub(crate) fn read(bytes: &[u8], forced: Option<Format>) -> Result<Export, Strin
     let text = without_status_lines(&text);
     let format = forced.map_or_else(|| detect(&text), Ok)?;
     let messages = match format {
-        Format::Ackproof | Format::Kcat | Format::Rpk => {
+        Format::Ackproof | Format::Kcat | Format::Rpk | Format::Envelope => {
             envelope::Reader { format, is_latin1: false }.read(&documents(&text)?)?
         }
+        Format::PulsarClient => pulsar_client::read(&text)?,
         Format::Json => json_values(documents(&text)?),
         Format::Lines => lines(&text).map(Message::with_value).collect(),
         _ => console::read(&text, format)?,
@@ -152,9 +171,12 @@ fn lines(text: &str) -> impl Iterator<Item = &str> {
 
 /// The JSON documents in the text, up to the first that exceeds the limit.
 fn documents(text: &str) -> Result<Vec<&RawValue>, String> {
-    let stream = serde_json::Deserializer::from_str(text).into_iter::<&RawValue>();
+    // Without the last line break, a string that was cut off ends with the file.
+    let stream = serde_json::Deserializer::from_str(text.trim_ascii_end()).into_iter::<&RawValue>();
     let documents: Result<Vec<&RawValue>, _> = stream.take(MAX_MESSAGES + 1).collect();
-    documents.map_err(|error| format!("invalid JSON: {error}"))
+    documents.map_err(|error| {
+        if error.is_eof() { TRUNCATED.to_owned() } else { format!("invalid JSON: {error}") }
+    })
 }
 
 /// The items of an array. `None` for another value.
@@ -179,6 +201,12 @@ fn json_values(documents: Vec<&RawValue>) -> Vec<Message> {
 
 /// Fails if the text can be read in several ways, or looks like a damaged export.
 fn detect(text: &str) -> Result<Format, String> {
+    if text.lines().any(pulsar_client::is_boundary) {
+        return Ok(Format::PulsarClient);
+    }
+    if !text.contains('\n') && text.trim_end().contains('\r') {
+        return Err(String::from("its lines end with CR: save it with LF or CRLF line endings"));
+    }
     let documents = documents(text);
     if let Ok(documents) = &documents {
         // A numeric key and a value on one line are valid JSON documents too.
@@ -210,10 +238,24 @@ fn detect(text: &str) -> Result<Format, String> {
         matches!(start.as_str(), "{\"" | "[{" | "{" | "[")
     };
     if lines(text).any(starts_json) {
-        let problem = documents.err().unwrap_or_else(|| "a line has several JSON values".into());
-        return Err(format!(
-            "{problem}: correct it, or pass `--samples-format lines` if each line is a value"
-        ));
+        return Err(json_advice(text, documents.err()));
     }
     Ok(console::detect_values(text))
+}
+
+/// `lines` is suggested only where it would not publish an envelope or half a message.
+fn json_advice(text: &str, problem: Option<String>) -> String {
+    match problem {
+        None => String::from(
+            "a line has several JSON values: pass `--samples-format json` if each is a message, or \
+             `lines` if each line is one",
+        ),
+        Some(problem) if problem == TRUNCATED => problem,
+        Some(problem) if lines(text).any(envelope::is_envelope_line) => {
+            format!("{problem}: correct or remove that line")
+        }
+        Some(problem) => format!(
+            "{problem}: correct it, or pass `--samples-format lines` if each line is a value"
+        ),
+    }
 }
