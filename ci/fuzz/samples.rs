@@ -28,7 +28,8 @@ use export::event_id::{IdLocation, replace_ids};
 
 const MAX_RSS_KB: u64 = 200 * 1024;
 
-const FILES: [&[u8]; 7] = [
+const FILES: [&[u8]; 8] = [
+    b"----- got message -----\nkey:[k], properties:[id=1, b=2], content:{\"id\":1}\n",
     br#"{"key":"{key}","headers":{"id":2},"value":{"id":"{event}","p":19.90}} {"base64":"AP8="}"#,
     br#"{"topic":"t","partition":0,"offset":5,"headers":["id","1"],"payload":"{\"id\":7}"}"#,
     b"{\"topic\":\"t\",\"partition\":0,\"offset\":5,\"key\":\"\xff\",\"payload\":\"\\u0000\x96\"}",
@@ -38,10 +39,12 @@ const FILES: [&[u8]; 7] = [
     b"[\n  {\"id\": \"0b9e7c1a-52f4-4c0e-9d55-3f1d2a6b7c8d\"},\n  {\"id\": -1}\n]\n",
 ];
 const INSERTIONS: &str = "{ } {{ }} ${ %{ [ ] \" \\ \\ud800 , : ! \t \n é {key} {!event} null";
-const FORMATS: [Format; 9] = [
+const FORMATS: [Format; 11] = [
     Format::Ackproof,
     Format::Kcat,
     Format::Rpk,
+    Format::PulsarClient,
+    Format::Envelope,
     Format::Json,
     Format::Lines,
     Format::Console,

@@ -109,6 +109,12 @@ impl MessageOptions<'_> {
         if is_transcoded {
             notes.push(String::from("the samples are not UTF-8, and are converted to it"));
         }
+        if format != Format::Kcat && messages.iter().any(Message::may_have_lost_bytes) {
+            notes.push(String::from(
+                "the samples contain U+FFFD, which may have replaced binary data: export binary \
+                 messages with `kcat -J`, or write them as `base64`",
+            ));
+        }
         // An export may contain `{key}` by chance, unless it was edited to have event ids.
         let has_id = |message: &mut Message| {
             message.value == Content::Null || message.texts_mut().any(|text| has_event_id(text))
@@ -125,7 +131,8 @@ impl MessageOptions<'_> {
             notes.push(String::from("a sample without a value gets --message, or its default"));
         }
         if !self.event_id.is_empty() {
-            self.apply_event_id(&mut messages, notes)?;
+            self.apply_event_id(&mut messages, notes)
+                .map_err(|problem| format!("read as {}, {problem}", format.description()))?;
         }
         Ok(messages)
     }

@@ -56,8 +56,9 @@ pub(crate) struct ServiceOptions {
     /// Add a header or property from this template (repeatable).
     #[arg(long, value_name = "NAME=TEXT")]
     header: Vec<String>,
-    /// Publish the messages in this file: the output of `kcat -J`, `rpk topic consume` or the
-    /// console consumer, one value per line, or objects with `key`, `headers` and `value`.
+    /// Publish the messages in this file: the output of `kcat -J`, `rpk topic consume`,
+    /// `pulsar-client consume` or the console consumer, one value per line, or objects with `key`,
+    /// `headers` and `value`.
     #[arg(long, value_name = "FILE")]
     samples: Option<PathBuf>,
     /// Read the samples in this format, instead of detecting it.

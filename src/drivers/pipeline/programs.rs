@@ -34,7 +34,7 @@ pub(super) fn note_schemas(plan: &Plan, notices: &ProgressSender) {
     // `check_plan` reports the schemas that cannot be read.
     let paths = paths.into_iter().filter(|path| !path.is_empty());
     let schemas = paths.filter_map(|path| migrations::read(path).ok());
-    for line in schemas.flat_map(|schema| schema.describe()) {
+    for line in schemas.flat_map(|schema| schema.describe(progress::is_verbose())) {
         progress::note(notices, &line);
     }
 }
