@@ -20,8 +20,8 @@ use crate::evidence::secrets::externalize;
 use crate::names::BrokerKind;
 use crate::suite::program::ProgramSpec;
 
-/// Each of the five keys has two events, and the first has a third.
-const TEMPLATE_EVENTS: usize = 11;
+/// Each of the five keys has two events.
+const TEMPLATE_EVENTS: usize = 10;
 const DEFAULT_OUTAGE_S: u16 = 10;
 
 #[derive(Debug, Default, PartialEq, Eq, Args)]

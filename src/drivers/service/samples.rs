@@ -170,7 +170,7 @@ mod tests {
 
     #[test]
     fn the_default_workload_is_hit_at_its_seventh_event() {
-        let samples = Samples::new(Vec::new(), 11);
+        let samples = Samples::new(Vec::new(), 10);
         assert_eq!((samples.target_event, samples.earlier_event), (7, 2));
     }
 

@@ -2,7 +2,7 @@
 
 use super::builders::{Step, at_database, frame_fault};
 use super::{Planned, Scenarios, require};
-use crate::drivers::generated::scenario::{CONSUMER, FLOW, PRODUCER, Scenario, phase};
+use crate::drivers::generated::scenario::{CONSUMER, FLOW, KEYS, PRODUCER, Scenario, phase};
 use crate::names::{SQL, TopicRole};
 use crate::spec::FaultSpec;
 use crate::spec::duration::DurationSpec;
@@ -40,10 +40,13 @@ impl Scenarios<'_> {
 
     /// The first key has an event before each handover and after the last.
     fn rebalance_and_back(&self) -> Scenario {
-        let last = self.service.events;
+        let events = self.service.events;
+        let third_of_first_key = 2 * KEYS + 1;
+        let last = if self.service.is_template { events.max(third_of_first_key) } else { events };
         let first_moved = last.div_ceil(2);
         let title = "The work moves to a second instance and back, while both keep running";
         let mut scenario = self.without_fault("rebalance-and-back", title);
+        scenario.workload.events = last;
         scenario.workers.insert(PRODUCER, self.producer_of(1..first_moved));
         scenario.workers.insert("second-producer", self.producer_of(first_moved..last));
         scenario.workers.insert("third-producer", self.producer_of([last]));
