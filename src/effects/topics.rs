@@ -4,11 +4,10 @@ use std::collections::BTreeSet;
 
 use async_trait::async_trait;
 
-use super::EffectSource;
-use crate::brokers::{Broker, BrokerError, UnitNames};
+use super::{EffectSource, messages, rows};
+use crate::brokers::{Broker, BrokerError, StoredMessage, UnitNames};
 use crate::checks::state::StateSpec;
 use crate::env::EnvError;
-use crate::evidence::event::LogEntry;
 use crate::evidence::event::table::{Row, Table, TableKind};
 use crate::names::{BrokerKind, Role, TopicRole};
 use crate::plan::Unit;
@@ -33,11 +32,19 @@ impl EffectSource for Topics<'_> {
     }
 
     async fn activity(&self) -> Result<Vec<Table>, EnvError> {
-        self.read().await.map_err(|error| EnvError::new("read", error))
+        let topics = self.read().await.map_err(|error| EnvError::new("read", error))?;
+        Ok(topics.into_iter().map(|(table, _)| table).collect())
     }
 
-    async fn snapshot(&self, _check: &StateSpec) -> Result<Vec<Table>, EnvError> {
-        self.activity().await
+    async fn snapshot(&self, check: &StateSpec) -> Result<Vec<Table>, EnvError> {
+        let topics = self.read().await.map_err(|error| EnvError::new("read", error))?;
+        let mut tables = Vec::new();
+        for (table, log) in topics {
+            let rows: Vec<Row> =
+                log.iter().map(|message| messages::to_row(check, message)).collect();
+            tables.push(Table { clocks: rows::clock_columns(&rows), rows: Some(rows), ..table });
+        }
+        Ok(tables)
     }
 
     async fn release(&self) {
@@ -69,25 +76,30 @@ impl Topics<'_> {
         UnitNames { source: resolve(self.unit, self.names, topic), ..self.names.clone() }
     }
 
-    /// Reads the output topics, and what the DLQ retains unless it is being redriven.
-    async fn read(&self) -> Result<Vec<Table>, BrokerError> {
-        let mut tables = Vec::new();
+    /// Reads the output topics, and what the DLQ retains unless it is being redriven. The tables
+    /// have no rows yet.
+    async fn read(&self) -> Result<Vec<(Table, Vec<StoredMessage>)>, BrokerError> {
+        let mut topics = Vec::new();
         let outputs: BTreeSet<_> =
             self.unit.programs().flat_map(|program| &program.outputs).collect();
         for topic in outputs {
-            let log = self.broker.read_log(&self.as_source(topic), TopicRole::Source).await?;
-            tables.push(as_table(TableKind::Output, format!("topic {topic}"), log));
+            let log = self.broker.read_messages(&self.as_source(topic), TopicRole::Source).await?;
+            let name = format!("topic {topic}");
+            topics.push((describe(TableKind::Output, name, vec![topic.clone()], &log), log));
         }
         let is_redriven = self.unit.workers.values().any(|spec| spec.role == Role::Redriver);
         if self.unit.topology.dead_letter.is_some() && !is_redriven {
-            let mut log = self.broker.read_log(self.names, TopicRole::DeadLetter).await?;
+            let mut log = self.broker.read_messages(self.names, TopicRole::DeadLetter).await?;
             let counts = self.broker.counts(self.names, TopicRole::DeadLetter).await?;
             if self.unit.broker.semantics().needs_subscription && counts.subscriptions.is_empty() {
                 log.clear();
             }
-            tables.push(as_table(TableKind::Dlq, String::from("the DLQ backlog"), log));
+            let mut aliases = vec![String::from("dlq")];
+            aliases.extend(self.unit.programs().find_map(|program| program.dlq.clone()));
+            let name = String::from("the DLQ backlog");
+            topics.push((describe(TableKind::Dlq, name, aliases, &log), log));
         }
-        Ok(tables)
+        Ok(topics)
     }
 }
 
@@ -100,12 +112,7 @@ pub(crate) fn resolve(unit: &Unit, names: &UnitNames, template: &str) -> String 
     if is_short { format!("public/default/{name}") } else { name }
 }
 
-fn as_table(kind: TableKind, name: String, log: Vec<LogEntry>) -> Table {
-    let row = |entry: LogEntry| Row {
-        values: entry.event.iter().map(|id| (String::from("event"), id.clone())).collect(),
-        events: entry.event.into_iter().collect(),
-        writer: None,
-    };
-    let rows: Vec<Row> = log.into_iter().filter(|entry| !entry.aborted).map(row).collect();
-    Table { kind, name, writes: rows.len() as u64, rows: Some(rows), ..Table::default() }
+fn describe(kind: TableKind, name: String, aliases: Vec<String>, log: &[StoredMessage]) -> Table {
+    let columns = messages::COLUMNS.map(String::from).into();
+    Table { kind, name, aliases, columns, writes: log.len() as u64, ..Table::default() }
 }

@@ -4,9 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::EventAttribution;
 use super::changes::RowChange;
+use super::metadata::is_delivery_metadata;
 use crate::checks::format_count;
 use crate::evidence::History;
-use crate::evidence::event::table::{Row, Table, TableKind, is_within};
+use crate::evidence::event::table::{EVENT_COLUMN, Row, Table, TableKind, is_within};
 
 /// Stands for an ignored value that must still be present.
 const ANY: &str = "(any value)";
@@ -25,8 +26,12 @@ pub(super) struct Difference {
     pub change: RowChange,
 }
 
-/// The columns whose values are not compared, and whether each must still be set in the same rows.
-pub(super) struct ColumnMask(BTreeMap<String, bool>);
+/// The columns of a table whose values are not compared.
+pub(super) struct ColumnMask {
+    kind: TableKind,
+    /// Whether each must still be set in the same rows.
+    columns: BTreeMap<String, bool>,
+}
 
 pub(super) fn rows(table: &Table) -> &[Row] {
     table.rows.as_deref().unwrap_or_default()
@@ -50,7 +55,7 @@ fn row_ids<'a>(tables: [&'a Table; 2]) -> [Vec<RowId<'a>>; 2] {
         .unwrap_or_else(|| ids_using((false, false)))
 }
 
-/// The values of each column, with the ids of their rows.
+/// The values of each column, with the ids of their rows. Copies of a message count once.
 fn values_by_column<'a>(
     table: &'a Table,
     ids: &'a [RowId<'a>],
@@ -61,8 +66,25 @@ fn values_by_column<'a>(
             columns.entry(column).or_default().push((id, value));
         }
     }
-    columns.values_mut().for_each(|values| values.sort_unstable());
+    for values in columns.values_mut() {
+        values.sort_unstable();
+        if table.kind.is_topic() {
+            values.dedup();
+        }
+    }
     columns
+}
+
+/// The ids of the rows in which a column is set. Copies of a message count once.
+fn ids_with_value<'a>(
+    kind: TableKind,
+    values: &[(&'a RowId<'a>, &'a String)],
+) -> Vec<&'a RowId<'a>> {
+    let mut ids: Vec<_> = values.iter().map(|(id, _)| *id).collect();
+    if kind.is_topic() {
+        ids.dedup();
+    }
+    ids
 }
 
 impl ColumnMask {
@@ -70,18 +92,19 @@ impl ColumnMask {
     /// start at different values in those runs, so that includes generated keys and their uses.
     pub fn of(first: &Table, second: &Table, ignore: &[String]) -> Self {
         let mut mask = BTreeMap::new();
-        if first.kind != TableKind::Database {
-            return Self(mask);
-        }
+        let kind = first.kind;
         let ids = row_ids([first, second]);
         let in_first = values_by_column(first, &ids[0]);
         let in_second = values_by_column(second, &ids[1]);
         for column in in_first.keys().chain(in_second.keys()).copied().chain(&first.clocks) {
             match (in_first.get(column), in_second.get(column)) {
+                _ if kind.is_topic() && column == EVENT_COLUMN => {}
+                _ if is_delivery_metadata(kind, column) => {
+                    mask.insert(column.clone(), false);
+                }
                 (Some(left), Some(right)) if left == right && !first.clocks.contains(column) => {}
                 (Some(left), Some(right)) => {
-                    let same_rows =
-                        left.iter().map(|(id, _)| id).eq(right.iter().map(|(id, _)| id));
+                    let same_rows = ids_with_value(kind, left) == ids_with_value(kind, right);
                     mask.insert(column.clone(), same_rows);
                 }
                 // A JSON document whose field names vary is ignored as a whole.
@@ -92,21 +115,25 @@ impl ColumnMask {
             }
         }
         mask.extend(ignore.iter().filter_map(|name| Some((first.resolve_selector(name)?, false))));
-        Self(mask)
+        Self { kind, columns: mask }
     }
 
     pub fn columns(&self) -> impl Iterator<Item = &String> {
-        self.0.keys()
+        self.columns.keys()
     }
 
     /// The masked columns that are set in the same rows in every run.
     pub(super) fn varying_columns(&self) -> impl Iterator<Item = &str> {
-        self.0.keys().map(String::as_str).filter(|column| self.must_be_set(column) == Some(true))
+        self.columns().map(String::as_str).filter(|column| self.must_be_set(column) == Some(true))
     }
 
     /// `None` if the column is not masked, either itself or as part of a JSON document.
     fn must_be_set(&self, column: &str) -> Option<bool> {
-        let masks = self.0.iter().filter(|(masked, _)| is_within(column, masked));
+        // The fault-free runs do not show a header that only a retry adds.
+        if is_delivery_metadata(self.kind, column) {
+            return Some(false);
+        }
+        let masks = self.columns.iter().filter(|(masked, _)| is_within(column, masked));
         masks.map(|(_, must_be_set)| *must_be_set).min()
     }
 
@@ -131,7 +158,7 @@ impl ColumnMask {
             return None;
         }
         for (group, second_group) in groups.values_mut().zip(second_groups.values()) {
-            if first.kind == TableKind::Database && group.len() != second_group.len() {
+            if !first.kind.is_topic() && group.len() != second_group.len() {
                 return None;
             }
             group.truncate(second_group.len());
@@ -156,14 +183,15 @@ impl ColumnMask {
         let actual = self.group(table);
         let mut extra: BTreeMap<_, _> =
             actual.iter().filter(|&(values, _)| !expected.contains_key(values)).collect();
+        // Topics are at-least-once: further copies of a message are no difference.
+        let is_topic = first.kind.is_topic();
+        let copies = |group: &[&Row]| if is_topic { 1 } else { group.len() };
         let mut extra_by_identity: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for (&values, &group) in extra.iter().rev() {
             if let Some(key) = identity(first, values, group[0]) {
-                extra_by_identity.entry((key, group.len())).or_default().push((values, group));
+                extra_by_identity.entry((key, copies(group))).or_default().push((values, group));
             }
         }
-        // Topics are at-least-once: further copies of a message are no difference.
-        let is_topic = first.kind != TableKind::Database;
         let mut differences = Vec::new();
         for (values, expected_rows) in &expected {
             let actual_rows = actual.get(values).map_or(&[][..], Vec::as_slice);
@@ -173,9 +201,9 @@ impl ColumnMask {
             }
             // A missing row and an extra one with the same identity are one changed row.
             if actual_rows.is_empty()
-                && !is_topic
                 && let Some(key) = identity(first, values, expected_rows[0])
-                && let Some(candidates) = extra_by_identity.get_mut(&(key.clone(), count))
+                && let Some(candidates) =
+                    extra_by_identity.get_mut(&(key.clone(), copies(expected_rows)))
                 && let Some((changed, group)) = candidates.pop()
             {
                 extra.remove(changed);
@@ -190,8 +218,15 @@ impl ColumnMask {
                 differences.push(wrong_count(first, values, actual_rows, expected_rows));
             }
         }
-        let extra = extra.into_iter().filter(|_| first.kind != TableKind::Dlq);
-        differences.extend(extra.map(|(values, group)| wrong_count(first, values, group, &[])));
+        // A fault may send any event to the DLQ, but a copy of an expected dead letter must match.
+        if first.kind == TableKind::Dlq {
+            let expected_events: BTreeSet<&String> =
+                rows(first).iter().flat_map(|row| &row.events).collect();
+            extra.retain(|_, group| group[0].events.iter().any(|id| expected_events.contains(id)));
+        }
+        for (values, group) in extra {
+            differences.push(wrong_count(first, values, group, &[]));
+        }
         Ok(differences)
     }
 }
@@ -224,11 +259,10 @@ fn wrong_count(
 ) -> Difference {
     let unmasked = row.iter().filter(|(_, value)| **value != ANY);
     let fields: Vec<String> = unmasked.map(|(column, value)| format!("{column}={value}")).collect();
-    let noun = if table.kind == TableKind::Database { "row" } else { "message" };
     let text = format!(
         "{} has {} with {{{}}}, expected {}{}",
         table.label(),
-        format_count(actual.len() as u64, noun),
+        format_count(actual.len() as u64, table.kind.row_noun()),
         fields.join(", "),
         expected.len(),
         writers_suffix(actual)
@@ -296,9 +330,29 @@ fn events_by_amount(history: &History) -> BTreeMap<u64, String> {
 /// Whether another order alone explains the differences: the same number of rows, changed the same
 /// number of times.
 pub(super) fn is_reordering(table: &Table, reference: &Table, differences: &[Difference]) -> bool {
-    !differences.is_empty()
-        && table.kind == TableKind::Database
-        && table.writes == reference.writes
+    if differences.is_empty() {
+        return false;
+    }
+    if table.kind.is_topic() {
+        return are_only_replaced(differences);
+    }
+    table.writes == reference.writes
         && rows(table).len() == rows(reference).len()
         && differences.iter().all(|difference| difference.events.duplicated.is_empty())
+}
+
+/// Whether each differing message stands in place of an expected one. Messages without an event id
+/// cannot be paired, so they are only counted.
+fn are_only_replaced(differences: &[Difference]) -> bool {
+    let mut missing = 0;
+    let mut unexpected = 0;
+    for difference in differences {
+        match &difference.change {
+            RowChange::Value { .. } => {}
+            RowChange::Count { events, .. } if !events.is_empty() => return false,
+            RowChange::Count { expected: 0, .. } => unexpected += 1,
+            RowChange::Count { .. } => missing += 1,
+        }
+    }
+    missing == unexpected
 }

@@ -15,7 +15,7 @@ use super::times::{RunPeriod, TimedValue, keep_only_times};
 use super::{StateSpec, unfinished_reason, version_in};
 use crate::checks::finding::MAX_LISTED;
 use crate::evidence::History;
-use crate::evidence::event::table::{Table, TableKind};
+use crate::evidence::event::table::Table;
 use crate::evidence::secrets::{
     TIME_MARK, digest, digests_in, is_generated, is_secret_name, show_column,
 };
@@ -35,9 +35,7 @@ pub(crate) struct Original {
 pub(crate) fn conceal(tables: &mut [Table], now_ms: i64) -> Originals {
     let period = RunPeriod::between(now_ms, now_ms);
     let mut originals = Originals::new();
-    // The rows of a topic or DLQ hold only event ids.
-    let databases = tables.iter_mut().filter(|table| table.kind == TableKind::Database);
-    for row in databases.flat_map(|table| table.rows.iter_mut().flatten()) {
+    for row in tables.iter_mut().flat_map(|table| table.rows.iter_mut().flatten()) {
         for (column, stored) in row.values.iter_mut().filter(|(_, value)| !is_generated(value)) {
             let has_time = !is_secret_name(column) && TimedValue::parse(stored, period).has_time();
             let mark = if has_time { TIME_MARK } else { "" };

@@ -9,6 +9,9 @@ mod diff;
 pub(crate) mod disclosure;
 #[cfg(test)]
 mod disclosure_tests;
+#[cfg(test)]
+mod message_tests;
+mod metadata;
 pub(crate) mod order;
 pub(crate) mod pending;
 #[cfg(test)]

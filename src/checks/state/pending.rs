@@ -66,7 +66,8 @@ impl StateSpec {
             let mut unexpected = mask.group(table);
             let expected = mask.group(first);
             unexpected.retain(|values, _| !expected.contains_key(values));
-            if unexpected.values().flatten().any(|row| !row.events.is_empty() && has_time(row)) {
+            let may_be_lease = |row: &&Row| !row.events.is_empty() && has_time(row);
+            if !table.kind.is_topic() && unexpected.values().flatten().any(may_be_lease) {
                 leasing_table = Some(table.label());
             }
         }

@@ -34,17 +34,27 @@ pub(super) fn shifted_times(
 ) -> Vec<Difference> {
     let tolerance = Tolerance { run: run.period, reference: reference.period, slack_ms };
     let expected_groups = mask.group(reference.table);
+    let is_topic = reference.table.kind.is_topic();
     let mut differences = Vec::new();
     for (values, actual_rows) in mask.group(run.table) {
         // A missing or extra row is a difference already.
+        let expected_rows = expected_groups.get(&values);
         let expected_rows =
-            expected_groups.get(&values).filter(|group| group.len() == actual_rows.len());
+            expected_rows.filter(|group| is_topic || group.len() == actual_rows.len());
         let Some(expected_rows) = expected_rows else { continue };
-        // Rows that are otherwise equal are paired in order of time.
         let actual_times = sorted_times(&actual_rows, column, run.period);
         let expected_times = sorted_times(expected_rows, column, reference.period);
-        let mut pairs = actual_times.iter().zip(&expected_times);
-        let mismatch = pairs.find(|(actual, expected)| !tolerance.allows(actual, expected));
+        let mismatch = if is_topic {
+            // Each message can be a copy of any expected one.
+            let unmatched = actual_times.iter().find(|actual| {
+                !expected_times.iter().any(|expected| tolerance.allows(actual, expected))
+            });
+            unmatched.zip(expected_times.first())
+        } else {
+            // Rows that are otherwise equal are paired in order of time.
+            let mut pairs = actual_times.iter().zip(&expected_times);
+            pairs.find(|(actual, expected)| !tolerance.allows(actual, expected))
+        };
         let Some((actual, expected)) = mismatch else { continue };
         let key = identity(run.table, &values, actual_rows[0]);
         let key = key.unwrap_or_else(|| String::from("a row"));

@@ -1,8 +1,11 @@
-//! The final contents of a service's table or output topic.
+//! The final contents of one of a service's effect sources, such as a table or an output topic.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
+
+/// In the row of a message, the event that it belongs to.
+pub(crate) const EVENT_COLUMN: &str = "event";
 
 /// A table, or a topic with one row per message.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -12,6 +15,10 @@ pub struct Table {
     /// Empty for the default schema.
     pub(crate) schema: String,
     pub(crate) name: String,
+    /// Further names by which a selector can refer to it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) aliases: Vec<String>,
+    /// Empty for a topic in an older history, which has only the event of each message.
     pub(crate) columns: Vec<String>,
     pub(crate) primary_key: Vec<String>,
     /// Date and time columns that are empty or hold the current time.
@@ -32,6 +39,18 @@ pub(crate) enum TableKind {
     Database,
     Output,
     Dlq,
+}
+
+impl TableKind {
+    /// Whether its rows are messages, of which further copies are allowed.
+    pub(crate) fn is_topic(self) -> bool {
+        matches!(self, Self::Output | Self::Dlq)
+    }
+
+    /// What a report calls one of its rows.
+    pub(crate) fn row_noun(self) -> &'static str {
+        if self.is_topic() { "message" } else { "row" }
+    }
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -59,10 +78,13 @@ impl Table {
     pub(crate) fn resolve_selector(&self, selector: &str) -> Option<String> {
         let selector = selector.replace('"', "").to_lowercase();
         let schema = if self.schema.is_empty() { "public" } else { &self.schema };
-        [format!("{schema}.{}", self.name), self.name.clone()].iter().find_map(|name| {
+        let names = [format!("{schema}.{}", self.name), self.name.clone()];
+        names.iter().chain(&self.aliases).find_map(|name| {
             let rest = selector.strip_prefix(&name.to_lowercase())?;
             if rest.is_empty() {
-                return Some(String::new());
+                // A topic often has the name of a table, and the bare name means that table.
+                let means_table = self.kind.is_topic() && self.aliases.contains(name);
+                return (!means_table).then(String::new);
             }
             let path = rest.strip_prefix('.')?;
             let exists = self.columns.iter().any(|column| is_within(path, column));

@@ -213,6 +213,14 @@ pub(super) const DIAGNOSES: &[Diagnosis] = &[
     },
     WRONG_VALUE,
     Diagnosis {
+        headline: "published messages say something else",
+        symptoms: &[Symptom::WrongMessage],
+        cause: "A redelivered or retried event gets another message than its first attempt.",
+        fix: "Store the message with the event's writes, and publish the stored one for a \
+            duplicate. If a retry may change a field, pass `--ignore TOPIC.value.FIELD`.",
+        ..OTHER
+    },
+    Diagnosis {
         shown_by: &["published-twice", "old-event", "replay"],
         also_explains: ALL,
         cause: "A duplicate makes the handler fail every time, often on a unique constraint.",

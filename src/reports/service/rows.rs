@@ -3,7 +3,6 @@
 use super::page::TEXT_COLUMNS;
 use crate::checks::format_count;
 use crate::checks::state::changes::{RowChange, TableChanges};
-use crate::evidence::event::table::TableKind;
 use crate::reports::text::escape_line;
 
 const MAX_DIFF_LINES: usize = 6;
@@ -41,7 +40,7 @@ fn change_lines(table: &TableChanges, change: &RowChange) -> Vec<String> {
             let mut fields = fields.clone();
             fields.sort_by_key(|field| !events.iter().any(|event| field.contains(event.as_str())));
             let sign = if actual < expected { '-' } else { '+' };
-            let noun = if table.kind == TableKind::Database { "row" } else { "message" };
+            let noun = table.kind.row_noun();
             let note = format!(" ({}, expected {expected})", format_count(*actual as u64, noun));
             vec![fit(&format!("{sign} {name}: {}", fields.join(", ")), &note)]
         }

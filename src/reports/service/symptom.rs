@@ -20,6 +20,8 @@ pub(super) enum Symptom {
     Overwritten,
     /// A value differs after the usual number of writes.
     WrongValue,
+    /// A published message says something else than without faults.
+    WrongMessage,
     /// Only a log or a counter of attempts has grown.
     AttemptsOnly,
     /// A check failed that is neither about the final state nor about progress.
@@ -48,6 +50,11 @@ impl Symptom {
     fn of_table(table: &TableChanges, all_tables: &[TableChanges]) -> Self {
         if ignore_selectors(table, all_tables).is_some() {
             return Self::AttemptsOnly;
+        }
+        if table.kind.is_topic() {
+            // Copies are allowed, so the number of messages shows nothing.
+            let is_missing = |change: &RowChange| matches!(change, RowChange::Count { expected, actual, .. } if actual < expected);
+            return if table.rows.iter().any(is_missing) { Self::Lost } else { Self::WrongMessage };
         }
         let mut expected_rows = 0;
         let mut actual_rows = 0;

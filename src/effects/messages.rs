@@ -1,0 +1,82 @@
+//! Turns the messages that a service published into rows with their key, headers and value.
+
+use serde_json::Value;
+
+use super::rows;
+use crate::brokers::StoredMessage;
+use crate::checks::state::StateSpec;
+use crate::evidence::event::table::{EVENT_COLUMN, Row};
+use crate::names::event_id::ordinal_of;
+
+/// The columns of a topic's table. Headers and JSON fields are paths inside them.
+pub(super) const COLUMNS: [&str; 3] = ["key", "headers", "value"];
+
+pub(super) fn to_row(spec: &StateSpec, message: &StoredMessage) -> Row {
+    let mut fields = Vec::new();
+    for (column, bytes) in [("key", &message.key), ("value", &message.value)] {
+        fields.extend(bytes.as_deref().map(|bytes| (column.to_owned(), decode(bytes))));
+    }
+    for (name, bytes) in &message.headers {
+        fields.push((format!("headers.{name}"), decode(bytes)));
+    }
+    let mut row = rows::from_fields(spec, fields);
+    // The id header can be the service's own, and the content can mention related events.
+    let named_event = message.event.as_ref().filter(|event| ordinal_of(event).is_some());
+    if let Some(event) = named_event.or(row.events.first()).cloned() {
+        row.values.insert(EVENT_COLUMN.to_owned(), event.clone());
+        row.events = [event].into();
+    }
+    row
+}
+
+/// The comparable form of a key, header or value. A string that holds JSON is split into its fields
+/// later. Binary data is escaped, so that its event ids can be found and no byte is lost.
+fn decode(bytes: &[u8]) -> Value {
+    match str::from_utf8(bytes) {
+        Ok(text) => Value::String(text.to_owned()),
+        Err(_) => Value::String(bytes.escape_ascii().to_string()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::names::id_scope::IdScope;
+
+    fn row(event: &str, value: Option<&[u8]>) -> Row {
+        let spec = StateSpec { ids: Some(IdScope(1)), ..StateSpec::default() };
+        let message = StoredMessage {
+            event: Some(event.to_owned()),
+            key: Some(b"k-2".to_vec()),
+            headers: [(String::from("type"), b"reply".to_vec())].into(),
+            value: value.map(<[u8]>::to_vec),
+        };
+        to_row(&spec, &message)
+    }
+
+    #[test]
+    fn a_message_has_its_own_event_and_a_column_for_each_field() {
+        let row = row("e-0007", Some(br#"{"after": "e-0002-u0000001", "status": "booked"}"#));
+        let expected = json!({
+            "event": "e-0007", "key": "k-2", "headers.type": "reply", "value.after": "e-0002",
+            "value.status": "booked",
+        });
+        assert_eq!(json!(row.values), expected);
+        assert_eq!(json!(row.events), json!(["e-0007"]));
+    }
+
+    #[test]
+    fn a_binary_value_keeps_its_bytes_and_names_its_event() {
+        let row = row("an id of the service", Some(b"\xffe-0007-u0000001\xfe"));
+        assert_eq!(row.values["value"], r"\xffe-0007\xfe");
+        assert_eq!(row.values["event"], "e-0007");
+    }
+
+    #[test]
+    fn a_tombstone_differs_from_an_empty_value() {
+        assert!(!row("e-0007", None).values.contains_key("value"));
+        assert_eq!(row("e-0007", Some(b"")).values["value"], "");
+    }
+}

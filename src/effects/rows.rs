@@ -1,0 +1,138 @@
+//! Builds rows that can be compared between units, from the values of any effect source.
+
+use std::collections::BTreeSet;
+
+use jiff::civil::Date;
+use serde_json::Value;
+
+use crate::checks::state::StateSpec;
+use crate::evidence::event::table::Row;
+use crate::evidence::secrets::{keep_distinct, redact, redact_stored};
+
+const MAX_VALUE_CHARS: usize = 120;
+
+/// A row with one column for each leaf of these documents, such as `value.items.1.sku`.
+pub(crate) fn from_fields(
+    spec: &StateSpec,
+    fields: impl IntoIterator<Item = (String, Value)>,
+) -> Row {
+    let mut leaves = Vec::new();
+    for (name, document) in fields {
+        add_leaves(name, document, &mut leaves);
+    }
+    normalize_row(spec, leaves.into_iter(), None)
+}
+
+/// Keep in step with `leaves` in `fixtures/schema`, which splits the documents in a table.
+fn add_leaves(path: String, document: Value, leaves: &mut Vec<(String, String)>) {
+    match document {
+        Value::Null => {}
+        Value::Object(fields) if !fields.is_empty() => {
+            for (name, field) in fields {
+                add_leaves(format!("{path}.{name}"), field, leaves);
+            }
+        }
+        Value::Array(items) if !items.is_empty() => {
+            for (index, item) in items.into_iter().enumerate() {
+                add_leaves(format!("{path}.{}", index + 1), item, leaves);
+            }
+        }
+        Value::String(text) => match parse_document(&text) {
+            Some(embedded) => add_leaves(path, embedded, leaves),
+            None => leaves.push((path, text)),
+        },
+        scalar => leaves.push((path, scalar.to_string())),
+    }
+}
+
+/// `None` unless the text is a JSON object or array.
+fn parse_document(text: &str) -> Option<Value> {
+    if !text.trim_start().starts_with(['{', '[']) {
+        return None;
+    }
+    serde_json::from_str(text).ok()
+}
+
+pub(crate) fn normalize_row(
+    spec: &StateSpec,
+    values: impl Iterator<Item = (String, String)>,
+    writer: Option<String>,
+) -> Row {
+    let mut row = Row { writer, ..Row::default() };
+    for (path, value) in values {
+        let path = normalize_text(spec, &path, &mut row.events);
+        let value = normalize_text(spec, &value, &mut row.events);
+        row.values.insert(path, value);
+    }
+    row
+}
+
+/// Replaces the unit's event ids with ones that are the same in every unit, and collects them.
+fn normalize_text(spec: &StateSpec, text: &str, events: &mut BTreeSet<String>) -> String {
+    let Some(id_scope) = spec.ids else { return redact_and_shorten(text) };
+    let (normalized, mentioned_events) = id_scope.normalize(text);
+    events.extend(mentioned_events);
+    redact_and_shorten(&normalized)
+}
+
+/// Other credentials are redacted when a value is disclosed, but half of one is not recognised.
+fn redact_and_shorten(value: &str) -> String {
+    let is_long = value.chars().count() > MAX_VALUE_CHARS;
+    let redacted = if is_long { redact_stored(value) } else { redact(value) };
+    let shown: String = redacted.chars().take(MAX_VALUE_CHARS).collect();
+    keep_distinct(value, &shown)
+}
+
+/// The columns that hold the current date or time. Two fault-free runs can agree on such a value,
+/// for example within one minute, although a later run will not.
+pub(crate) fn clock_columns(rows: &[Row]) -> Vec<String> {
+    let is_time_char = |c: char| c.is_ascii_digit() || "TZ :.+-".contains(c);
+    let mut columns = BTreeSet::new();
+    for (column, value) in rows.iter().flat_map(|row| &row.values) {
+        if !columns.contains(column) && value.chars().all(is_time_char) && is_today(value) {
+            columns.insert(column.clone());
+        }
+    }
+    columns.into_iter().collect()
+}
+
+/// Whether a date or timestamp is today in some time zone.
+pub(crate) fn is_today(value: &str) -> bool {
+    let today = jiff::tz::TimeZone::UTC.to_datetime(jiff::Timestamp::now()).date();
+    let date = value.get(..10).and_then(|date| date.parse::<Date>().ok());
+    date.is_some_and(|date| (date - today).get_days().abs() <= 1)
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::names::id_scope::IdScope;
+
+    fn row(document: Value) -> Row {
+        let spec = StateSpec { ids: Some(IdScope(1)), ..StateSpec::default() };
+        from_fields(&spec, [(String::from("v"), document)])
+    }
+
+    #[test]
+    fn documents_are_split_into_leaves_with_plain_event_ids() {
+        let row = row(json!({
+            "order": "e-0007-u0000001", "items": [{"n": 2}, true], "none": null, "empty": [],
+            "embedded": "{\"a\": 1.5}", "text": "[not JSON",
+        }));
+        let expected = json!({
+            "v.order": "e-0007", "v.items.1.n": "2", "v.items.2": "true", "v.empty": "[]",
+            "v.embedded.a": "1.5", "v.text": "[not JSON",
+        });
+        assert_eq!(json!(row.values), expected);
+        assert_eq!(json!(row.events), json!(["e-0007"]));
+    }
+
+    #[test]
+    fn only_a_current_time_without_other_text_is_a_clock() {
+        let now = jiff::Timestamp::now().to_string();
+        let row = row(json!({"at": now, "note": format!("{now} booked"), "born": "1987-06-05"}));
+        assert_eq!(clock_columns(&[row]), ["v.at"]);
+    }
+}
