@@ -4,6 +4,7 @@
 mod messages;
 pub mod payment_provider;
 pub mod postgres;
+pub(crate) mod probes;
 pub(crate) mod rows;
 pub(crate) mod topics;
 

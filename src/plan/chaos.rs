@@ -8,9 +8,11 @@ use super::{LeaseKind, Plan, Unit, UnitKind};
 use crate::evidence::hashing::sha256_of;
 use crate::names::BrokerKind;
 use crate::spec::FaultSpec;
-use crate::spec::chaos::{ChaosSpec, Environment};
+use crate::spec::chaos::{ChaosSpec, Environment, Step, StepFrame, StepKind};
+use crate::spec::cut::ServerRole;
 use crate::suite::effective_scenario::EffectiveScenario;
-use crate::suite::model::Workload;
+use crate::suite::model::{WorkerSpec, Workload};
+use crate::suite::program::ProgramSpec;
 use crate::suite::vocabulary::PATTERN_WITHOUT_DATABASE;
 
 const CONTROL_EVENTS: u32 = 20;
@@ -22,6 +24,46 @@ type UnitsById<'a> = BTreeMap<&'a str, &'a Unit>;
 impl Unit {
     pub(crate) fn chaos(&self) -> Option<&ChaosSpec> {
         ChaosSpec::find(&self.faults)
+    }
+
+    /// Whether its schedule was generated for a service that seems not to use PostgreSQL.
+    pub(crate) fn chaos_avoids_database(&self) -> bool {
+        let Some(spec) = self.chaos() else { return false };
+        let consumer = self.workers.get(&spec.worker);
+        // A saved plan lacks some `env` values, so its steps must confirm the guess.
+        consumer.is_some_and(|consumer| avoids_database(spec, consumer))
+            && !spec.steps.iter().any(|step| needs_database(step) || is_at_commit(step))
+    }
+}
+
+fn avoids_database(spec: &ChaosSpec, consumer: &WorkerSpec) -> bool {
+    let program = consumer.program.as_ref();
+    spec.seed.is_some() && program.is_some_and(ProgramSpec::has_only_outside_stores)
+}
+
+fn needs_database(step: &Step) -> bool {
+    matches!(step.fault, StepKind::SqlError | StepKind::Outage | StepKind::DatabaseRestart)
+}
+
+fn is_at_commit(step: &Step) -> bool {
+    matches!(step.at, Some(StepFrame::BeforeCommit | StepFrame::AfterCommit))
+}
+
+/// A step at PostgreSQL would never be confirmed, so it moves to the ACK or the broker, or is left
+/// out. If no other step would remain, they all stay, and the cell is inconclusive.
+fn move_off_database(steps: &mut Vec<Step>) {
+    if steps.iter().all(needs_database) {
+        return;
+    }
+    steps.retain(|step| !needs_database(step));
+    for step in steps {
+        if is_at_commit(step) {
+            step.at = Some(StepFrame::BeforeAck);
+            step.skip = None;
+        }
+        if step.link == Some(ServerRole::Database) {
+            step.link = Some(ServerRole::Broker);
+        }
     }
 }
 
@@ -37,6 +79,9 @@ pub(super) fn generate_schedules(
         {
             let environment = Environment::for_consumer(broker, &variant.topology, consumer);
             spec.steps = spec.schedule(environment, workload.events, workload.keys);
+            if avoids_database(spec, consumer) {
+                move_off_database(&mut spec.steps);
+            }
         }
     }
 }
@@ -141,4 +186,31 @@ fn small_version(full: &Unit) -> Unit {
         }
     }
     unit
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn moved(steps: serde_json::Value) -> serde_json::Value {
+        let mut steps: Vec<Step> = serde_json::from_value(steps).expect("steps");
+        move_off_database(&mut steps);
+        json!(steps)
+    }
+
+    #[test]
+    fn steps_at_the_database_move_to_the_broker_unless_none_would_remain() {
+        let outage = json!({"fault": "outage", "event": 2});
+        let steps = json!([
+            {"fault": "kill", "event": 1, "at": "after_commit", "skip": 2},
+            outage,
+            {"fault": "cut", "event": 3, "link": "database"},
+        ]);
+        let expected = json!([
+            {"fault": "kill", "event": 1, "at": "before_ack"},
+            {"fault": "cut", "event": 3, "link": "broker"},
+        ]);
+        assert_eq!(moved(steps), expected);
+        assert_eq!(moved(json!([outage])), json!([outage]));
+    }
 }

@@ -1,6 +1,7 @@
 //! Renders the results of a run for the console: one table row per cell, the details of failed
 //! and inconclusive cells, and a summary.
 
+use std::collections::BTreeSet;
 use std::fmt::Write;
 use std::io::IsTerminal;
 use std::path::Path;
@@ -9,6 +10,7 @@ use super::text::{self, escape_line, escape_short};
 use super::{HTML_FILE, JSON_FILE, JUNIT_FILE, SUMMARY_FILE, control_kinds, crash_map, wording};
 use crate::names::Outcome;
 use crate::verdict::crash_map::CrashMap;
+use crate::verdict::state::caveats;
 use crate::verdict::{CellReport, RunReport};
 
 /// The limit for a reason in the table. The report files have the full text.
@@ -80,8 +82,17 @@ pub fn render(report: &RunReport, output_dir: &Path, style: Style) -> String {
         lines.extend(crash_map::sentences(map));
     }
     lines.push(String::new());
+    for caveat in state_caveats(report) {
+        lines.push(format!("warning: {}", escape_line(caveat)));
+    }
     lines.extend(footer(report, output_dir));
     lines.join("\n") + "\n"
+}
+
+/// The limits of the evidence behind the conclusive cells, such as an unproven effect source.
+pub(super) fn state_caveats(report: &RunReport) -> BTreeSet<&str> {
+    let conclusive = report.cells.iter().filter(|cell| wording::is_conclusive(cell));
+    conclusive.flat_map(|cell| caveats(&cell.findings, &cell.controls)).collect()
 }
 
 /// The deviations of the cells with the outcome `known`. The table has no room for them.

@@ -1,6 +1,6 @@
 //! Decides when a unit may start, and on which broker. It starts after the fault-free runs that it
-//! is compared with, and alone if it would collide with another unit over a port or a database. A
-//! unit with fixed topic names, or one that restarts the broker, needs a broker to itself.
+//! is compared with, and alone if it would collide with another unit over a port or a store. A unit
+//! with fixed topic names, or one that restarts the broker, needs a broker to itself.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -100,7 +100,8 @@ impl Admission {
         };
         self.wait_for_predecessors(unit).await;
         let runs_alone = fixed_port(&fault_free_runs(unit, out)).is_some()
-            || unit.programs().any(declares_fixed_resources);
+            || unit.programs().any(declares_fixed_resources)
+            || unit.programs().any(shares_outside_store);
         // Every unit takes its locks in this order, which prevents deadlocks.
         if let Some(command) = command_of(unit) {
             let may_have_fixed_port =
@@ -195,6 +196,12 @@ fn declares_fixed_resources(program: &ProgramSpec) -> bool {
         || program.broker_port.or(program.database_port).is_some()
         || program.database_name.is_some()
         || program.database_user.is_some()
+}
+
+/// Whether all units of this service use the same store, so that one would reset or read the
+/// effects of another.
+fn shares_outside_store(program: &ProgramSpec) -> bool {
+    program.has_outside_store()
 }
 
 /// The global records of the fault-free runs that a unit is compared with.

@@ -6,7 +6,6 @@ use std::collections::BTreeSet;
 
 use super::comparison::Comparison;
 use super::dead_letters::{diverted_events, redriven_events};
-use super::diff::is_reordering;
 use super::{StateSpec, order, recorded_tables, written_tables};
 use crate::evidence::History;
 use crate::evidence::event::Event;
@@ -93,7 +92,7 @@ impl StateSpec {
                 changes.timed.extend(comparison.timed);
             }
             let mut differences = comparison.differences.unwrap_or_default();
-            if !is_ordered && is_reordering(table, first, &differences) {
+            if !is_ordered && self.may_be_reordering(table, first, &differences) {
                 differences.clear();
             }
             changes.tables.push(TableChanges {

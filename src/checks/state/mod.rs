@@ -15,6 +15,9 @@ mod metadata;
 pub(crate) mod order;
 pub(crate) mod pending;
 #[cfg(test)]
+mod source_tests;
+pub(crate) mod sources;
+#[cfg(test)]
 mod tests;
 mod timed_columns;
 mod times;
@@ -30,7 +33,7 @@ use self::diff::{Difference, rows};
 use self::times::{RunPeriod, TimedValue};
 use super::finding::{Tally, format_count, format_ids};
 use super::queries::final_reads_done;
-use super::{Check, Finding, Scope};
+use super::{Check, Finding, FindingResult, Scope};
 use crate::evidence::History;
 use crate::evidence::event::table::{Table, TableKind};
 use crate::evidence::event::{Event, SettleStep};
@@ -38,7 +41,7 @@ use crate::names::EvidenceSource;
 use crate::names::id_scope::IdScope;
 use crate::names::setting_names::SettingNames;
 
-/// Compares the tables, output topics and DLQ of black-box programs with two fault-free runs.
+/// Compares the effects of black-box programs, such as rows and messages, with two fault-free runs.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct StateSpec {
@@ -166,7 +169,7 @@ impl StateSpec {
                  template, its database settings and its log",
             ));
         }
-        let is_named = |table: &Table| table.kind == TableKind::Output || !self.tables.is_empty();
+        let is_named = |table: &Table| table.kind != TableKind::Database || !self.tables.is_empty();
         if let Some(idle) = judged.iter().find(|table| table.writes == 0 && is_named(table)) {
             return Some(format!("the service wrote nothing to {} without faults", idle.label()));
         }
@@ -190,10 +193,32 @@ impl StateSpec {
         is_ordered: bool,
         names: SettingNames,
     ) -> (Finding, EventAttribution) {
+        let (mut finding, attribution) =
+            self.compare_tables(history, references, is_ordered, names);
+        if finding.result == FindingResult::Indeterminate {
+            return (finding, attribution);
+        }
+        match self.caveats(history, references, is_ordered, names) {
+            Ok(caveats) => {
+                caveats.iter().for_each(|caveat| sources::add_caveat(&mut finding, caveat));
+                (finding, attribution)
+            }
+            Err(reason) => (self.tally().finish_undecided(reason), EventAttribution::default()),
+        }
+    }
+
+    fn compare_tables(
+        &self,
+        history: &History,
+        references: [&History; 2],
+        is_ordered: bool,
+        names: SettingNames,
+    ) -> (Finding, EventAttribution) {
         let mut tally = self.tally();
         let histories = [history, references[0], references[1]];
         let unfinished = histories.into_iter().find_map(|run| unfinished_reason(run, names));
-        if let Some(reason) = unfinished.or_else(|| self.unusable_reason(references[0], names)) {
+        let unusable = unfinished.or_else(|| self.unusable_probe(histories, names));
+        if let Some(reason) = unusable.or_else(|| self.unusable_reason(references[0], names)) {
             return (tally.finish_undecided(reason), EventAttribution::default());
         }
         let redriven = redriven_events(history);
@@ -221,7 +246,7 @@ impl StateSpec {
                 Err(reason) => {
                     tally.mark_check_undecided(format!("{reason}; add it to {}", names.ignore))
                 }
-                Ok(diffs) if !is_ordered && diff::is_reordering(table, reference, &diffs) => {
+                Ok(diffs) if !is_ordered && self.may_be_reordering(table, reference, &diffs) => {
                     let reason = "the state depends on the delivery order, which is not guaranteed";
                     tally.mark_check_undecided(format!("{reason}: {}", diffs[0].text));
                 }

@@ -23,8 +23,11 @@ pub struct Table {
     pub(crate) primary_key: Vec<String>,
     /// Date and time columns that are empty or hold the current time.
     pub(crate) clocks: Vec<String>,
-    /// Row changes since the first event.
+    /// Row changes since the first event. A probe cannot count them, and has its number of rows.
     pub(crate) writes: u64,
+    /// For a probe, a keyed digest of its rows before the service started.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) initial_state: Option<String>,
     /// `None` if the table is ignored or too large.
     pub(crate) rows: Option<Vec<Row>>,
     /// The readable values that judging needs, by their digest in this run or the fault-free runs.
@@ -39,6 +42,7 @@ pub(crate) enum TableKind {
     Database,
     Output,
     Dlq,
+    Probe,
 }
 
 impl TableKind {
@@ -87,7 +91,9 @@ impl Table {
                 return (!means_table).then(String::new);
             }
             let path = rest.strip_prefix('.')?;
-            let exists = self.columns.iter().any(|column| is_within(path, column));
+            // A probe has no schema, and may print a field only after a fault.
+            let exists = self.kind == TableKind::Probe
+                || self.columns.iter().any(|column| is_within(path, column));
             exists.then(|| path.to_owned())
         })
     }

@@ -19,7 +19,7 @@ pub(super) fn ignore_selectors(
     table: &TableChanges,
     all_tables: &[TableChanges],
 ) -> Option<BTreeSet<String>> {
-    if table.kind != TableKind::Database {
+    if table.kind.is_topic() {
         return None;
     }
     // A log that is the service's only effect is what the test is about.

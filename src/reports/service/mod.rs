@@ -15,7 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use self::page::{Page, UNLIMITED};
-use super::console::Style;
+use super::console::{Style, state_caveats};
 use super::{HTML_FILE, wording};
 use crate::checks::state::changes::StateChanges;
 use crate::checks::{format_count, format_ids};
@@ -167,6 +167,9 @@ impl ServiceReport<'_> {
             let Some(missing) = &group[0].unsupported else { continue };
             let text = format!("{}: {}", scenario_names(&group), missing.reason);
             page.field("Skipped", &text, UNLIMITED);
+        }
+        for caveat in state_caveats(self.run) {
+            page.field("Warning", caveat, UNLIMITED);
         }
         let gaps = match self.untested {
             Some(lines) => lines.join("\n"),

@@ -5,6 +5,7 @@ use std::cmp::Ordering;
 use super::hints::ignore_selectors;
 use crate::checks::state::changes::{RowChange, TableChanges};
 use crate::checks::{AlwaysOn, FindingResult};
+use crate::evidence::event::table::TableKind;
 use crate::verdict::CellReport;
 
 /// How a scenario failed. If its tables show several symptoms, the first in this list counts.
@@ -53,7 +54,10 @@ impl Symptom {
         }
         if table.kind.is_topic() {
             // Copies are allowed, so the number of messages shows nothing.
-            let is_missing = |change: &RowChange| matches!(change, RowChange::Count { expected, actual, .. } if actual < expected);
+            let is_missing = |change: &RowChange| match change {
+                RowChange::Count { expected, actual, .. } => actual < expected,
+                RowChange::Value { .. } => false,
+            };
             return if table.rows.iter().any(is_missing) { Self::Lost } else { Self::WrongMessage };
         }
         let mut expected_rows = 0;
@@ -64,7 +68,9 @@ impl Symptom {
                 actual_rows += *actual;
             }
         }
-        match (usize::cmp(&actual_rows, &expected_rows), table.writes) {
+        let is_uncounted = table.kind == TableKind::Probe && table.writes == Ordering::Equal;
+        let writes = if is_uncounted { direction_of_sums(table) } else { table.writes };
+        match (usize::cmp(&actual_rows, &expected_rows), writes) {
             (Ordering::Less, _) | (_, Ordering::Less) => Self::Lost,
             (Ordering::Greater, _) => Self::Duplicated,
             (Ordering::Equal, Ordering::Greater) => Self::Overwritten,
@@ -76,6 +82,17 @@ impl Symptom {
     pub(super) fn is_about_rows(self) -> bool {
         !matches!(self, Self::Stuck | Self::Other)
     }
+}
+
+/// A probe cannot count writes. A sum that is too high or too low suggests an extra or missing one.
+fn direction_of_sums(table: &TableChanges) -> Ordering {
+    let direction = |change: &RowChange| match change {
+        RowChange::Value { expected, actual, .. } => {
+            Some(actual.parse::<i64>().ok()?.cmp(&expected.parse::<i64>().ok()?))
+        }
+        RowChange::Count { .. } => None,
+    };
+    table.rows.iter().find_map(direction).unwrap_or(Ordering::Equal)
 }
 
 /// The judged tables that have changes, in the order of their symptoms.

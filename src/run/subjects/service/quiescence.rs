@@ -10,7 +10,7 @@ use crate::effects;
 use crate::env::EnvError;
 use crate::evidence::History;
 use crate::evidence::event::Event;
-use crate::evidence::event::table::Table;
+use crate::evidence::event::table::{Table, TableKind};
 use crate::process::sockets;
 use crate::run::context::UnitContext;
 use crate::run::user_data;
@@ -26,8 +26,8 @@ const DEFAULT_SETTLE_S: u16 = 6;
 const SHORT_SETTLE_TIME: Duration = Duration::from_secs(1);
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
-/// Row changes by table.
-type Writes = BTreeMap<String, u64>;
+/// By table, a value that each write changes: their count, or else a fingerprint of the rows.
+type Writes = BTreeMap<String, String>;
 
 /// How long a service must be inactive before it counts as finished.
 pub(super) fn settle_time(spec: &StateSpec) -> Duration {
@@ -36,11 +36,18 @@ pub(super) fn settle_time(spec: &StateSpec) -> Duration {
 
 fn count_writes<'a>(spec: &StateSpec, tables: impl Iterator<Item = &'a Table>) -> Writes {
     let judged = tables.filter(|table| table.writes > 0 && spec.judges(table));
-    judged.map(|table| (table.label(), table.writes)).collect()
+    let version = |table: &Table| match table.kind {
+        TableKind::Probe => spec.fingerprint(table),
+        _ => table.writes.to_string(),
+    };
+    judged.map(|table| (table.label(), version(table))).collect()
 }
 
 async fn current_writes(context: &UnitContext, spec: &StateSpec) -> Result<Writes, EnvError> {
-    Ok(count_writes(spec, effects::activity(&context.effect_sources()).await?.iter()))
+    let mut tables = effects::activity(&context.effect_sources()).await?;
+    // The fingerprints of the fault-free runs come from their histories.
+    user_data::conceal_tables(&mut tables);
+    Ok(count_writes(spec, tables.iter()))
 }
 
 /// Whether the service has written as much as in its fault-free runs.
@@ -126,6 +133,7 @@ async fn wait_until_quiet(
     let waited = wait::until("the service to stop writing", deadline, POLL_INTERVAL, || async {
         let writes = match current_writes(context, spec).await {
             Ok(writes) => writes,
+            Err(_) if context.progress().halt_reason().is_some() => return PollOutcome::Done(()),
             Err(error) => return PollOutcome::NotYet(error.to_string()),
         };
         let is_complete = expected.as_ref() == Some(&writes);

@@ -1,0 +1,114 @@
+//! Comparisons of probes, and negative controls with several effect sources.
+
+use super::message_tests::topic;
+use super::sources::caveats_of;
+use super::tests::{history_from, table};
+use super::*;
+use crate::checks::FindingResult::{Holds, Indeterminate, Violated};
+use crate::evidence::event::PlannedEvent;
+
+const BOTH: &str = "o=e-0001,o=e-0007";
+const WITHOUT_SEVENTH: &str = "o=e-0001";
+
+fn probe(rows: &str) -> Table {
+    Table {
+        kind: TableKind::Probe,
+        aliases: vec![String::from("totals")],
+        initial_state: Some(String::from("empty")),
+        ..table("probe totals", rows)
+    }
+}
+
+fn history(tables: &[Table]) -> History {
+    let planned = Event::Planned(PlannedEvent {
+        event: String::from("e-0007"),
+        key: String::from("k-2"),
+        payload_sha256: String::new(),
+        properties: Default::default(),
+        poison: false,
+        marked: false,
+        amount: Some(201),
+    });
+    history_from(tables, None, &[planned])
+}
+
+/// The broker promises no order.
+fn compare(spec: &StateSpec, run: &[Table], reference: &[Table]) -> Finding {
+    let reference = history(reference);
+    spec.compare(&history(run), [&reference; 2], false, SettingNames::FLAGS).0
+}
+
+fn control(run: &[Table], reference: &[Table]) -> Finding {
+    compare(&StateSpec { withheld: Some(7), ..StateSpec::default() }, run, reference)
+}
+
+#[test]
+fn a_probe_is_compared_like_a_table() {
+    let reference = [probe("c=k-2 sum=331")];
+    for (rows, result, text) in [
+        ("c=k-2 sum=331", Holds, "caveat: commits inside the store of probe totals were not"),
+        ("c=k-2 sum=532", Violated, "totals.sum for k-2 is 532, expected 331, off by the amount"),
+        ("c=k-2 sum=331,c=k-2 sum=331", Violated, "probe totals has 2 rows"),
+        ("c=k-2 sum=7", Indeterminate, "depends on the delivery order"),
+    ] {
+        let finding = compare(&StateSpec::default(), &[probe(rows)], &reference);
+        assert!(finding.result == result && finding.observed.contains(text), "{finding:?}");
+    }
+    let ignoring = StateSpec { ignore: vec!["totals.retries".into()], ..StateSpec::default() };
+    assert_eq!(compare(&ignoring, &[probe("c=k-2 sum=331 retries=1")], &reference).result, Holds);
+}
+
+#[test]
+fn a_probe_that_is_empty_or_was_not_reset_gives_no_pass() {
+    let spec = StateSpec::default();
+    let empty = [table("t", BOTH), probe("")];
+    let finding = compare(&spec, &empty, &empty);
+    assert_eq!(finding.result, Indeterminate);
+    assert!(finding.observed.contains("probe totals printed nothing"), "{finding:?}");
+    let not_reset = Table { initial_state: Some(String::from("other")), ..probe(BOTH) };
+    let finding = compare(&spec, &[not_reset], &[probe(BOTH)]);
+    assert_eq!(finding.result, Indeterminate);
+    assert!(finding.observed.contains("empty its store with `--reset`"), "{finding:?}");
+}
+
+#[test]
+fn each_source_must_notice_the_withheld_event_or_be_unaffected_by_it() {
+    let output = |messages: &str| topic(TableKind::Output, messages);
+    let unaffected = |source| format!("{source} is unproven, because e-0007 has no effect on it");
+    for (in_control, in_reference, result, caveat) in [
+        (probe("c=k-2 n=1"), probe("c=k-2 n=2"), Violated, None),
+        (probe("c=k-2 n=2"), probe("c=k-2 n=2"), Indeterminate, None),
+        (probe("o=e-0001"), probe("o=e-0001"), Violated, Some(unaffected("probe totals"))),
+        (output("event=e-0001"), output("event=e-0001,event=e-0007"), Violated, None),
+        (output("n=1"), output("n=1"), Violated, Some(unaffected("topic replies"))),
+    ] {
+        let run = [table("t", WITHOUT_SEVENTH), in_control];
+        let finding = control(&run, &[table("t", BOTH), in_reference]);
+        assert_eq!(finding.result, result, "{finding:?}");
+        assert_eq!(caveats_of(&finding).next(), caveat.as_deref(), "{finding:?}");
+    }
+}
+
+#[test]
+fn a_database_that_hides_a_missing_write_is_unproven_unless_it_is_empty_or_older() {
+    let run = |rows: &str, writes: u64, messages: &str| {
+        [Table { writes, ..table("t", rows) }, topic(TableKind::Output, messages)]
+    };
+    let mut hiding = [run("k=1", 1, WITHOUT_SEVENTH), run("k=1", 2, BOTH)];
+    let finding = control(&hiding[0], &hiding[1]);
+    assert_eq!(finding.result, Indeterminate);
+    assert!(finding.observed.contains("the database is unproven"), "{finding:?}");
+    assert_eq!(control(&run("", 2, WITHOUT_SEVENTH), &run("", 4, BOTH)).result, Violated);
+    for [_, output] in &mut hiding {
+        output.columns.clear();
+    }
+    assert_eq!(control(&hiding[0], &hiding[1]).result, Violated);
+}
+
+#[test]
+fn a_fingerprint_leaves_out_the_order_and_ignored_fields() {
+    let spec = StateSpec { ignore: vec!["totals.ttl".into()], ..StateSpec::default() };
+    let fingerprint = |rows: &str| spec.fingerprint(&probe(rows));
+    assert_eq!(fingerprint("c=a ttl=9,c=b"), fingerprint("c=b,c=a ttl=8"));
+    assert_ne!(fingerprint("c=a n=1"), fingerprint("c=a n=2"));
+}

@@ -1,0 +1,183 @@
+//! Decides whether each effect source is evidence. One source that notices a withheld event says
+//! nothing about another, which may read the wrong store or have all of its columns ignored.
+
+use std::cmp::Ordering;
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::json;
+
+use super::changes::{RowChange, TableChanges};
+use super::diff::{Difference, is_reordering, rows};
+use super::{StateSpec, recorded_tables};
+use crate::checks::Finding;
+use crate::evidence::History;
+use crate::evidence::event::table::{Row, Table, TableKind, is_within};
+use crate::evidence::hashing::sha256_of;
+use crate::names::event_id::event_id;
+use crate::names::setting_names::SettingNames;
+
+/// Starts each limit of the evidence, at the end of a finding's text.
+pub(crate) const CAVEAT: &str = "; caveat: ";
+
+pub(crate) fn add_caveat(finding: &mut Finding, caveat: &str) {
+    finding.observed.push_str(CAVEAT);
+    finding.observed.push_str(caveat);
+}
+
+pub(crate) fn caveats_of(finding: &Finding) -> impl Iterator<Item = &str> {
+    finding.observed.split(CAVEAT).skip(1)
+}
+
+/// Whether the service changed any of its PostgreSQL tables.
+pub(crate) fn uses_database(history: &History) -> bool {
+    recorded_tables(history).any(|table| table.kind == TableKind::Database && table.writes > 0)
+}
+
+/// All PostgreSQL tables are one source, and any other table is a source of its own.
+fn source_of(table: &Table) -> String {
+    if table.kind == TableKind::Database { String::from("the database") } else { table.label() }
+}
+
+impl StateSpec {
+    fn judged_probes<'a>(&self, history: &'a History) -> Vec<&'a Table> {
+        let probes = recorded_tables(history).filter(|table| table.kind == TableKind::Probe);
+        probes.filter(|probe| self.judges(probe)).collect()
+    }
+
+    /// Why a probe's output cannot be compared. The run comes first, and then its references.
+    pub(super) fn unusable_probe(
+        &self,
+        histories: [&History; 3],
+        names: SettingNames,
+    ) -> Option<String> {
+        for probe in self.judged_probes(histories[1]) {
+            let label = probe.label();
+            if probe.writes == 0 {
+                return Some(format!(
+                    "{label} printed nothing after a fault-free run; check that it reads the store \
+                     that the service writes"
+                ));
+            }
+            // Totals that grow from run to run would be ignored as varying.
+            let versions = histories.into_iter().flat_map(recorded_tables);
+            let versions = versions.filter(|version| version.label() == label);
+            let initial_states: BTreeSet<&String> =
+                versions.filter_map(|version| version.initial_state.as_ref()).collect();
+            if initial_states.len() > 1 {
+                return Some(format!(
+                    "the runs do not start with the same rows in {label}; empty its store with {}, \
+                     and add generated fields of seed rows to {}",
+                    names.reset, names.ignore
+                ));
+            }
+        }
+        None
+    }
+
+    /// The limits of the evidence in a run that could be compared. An error if it is a negative
+    /// control, and shows that a source would miss a lost event.
+    pub(super) fn caveats(
+        &self,
+        history: &History,
+        references: [&History; 2],
+        is_ordered: bool,
+        names: SettingNames,
+    ) -> Result<Vec<String>, String> {
+        let Some(withheld) = self.withheld.map(event_id) else {
+            let probes = self.judged_probes(references[0]).into_iter().map(Table::label);
+            let caveat = |probe| format!("commits inside the store of {probe} were not targeted");
+            return Ok(probes.map(caveat).collect());
+        };
+        let sources = self.sources_to_prove(references[0]);
+        if sources.is_empty() {
+            return Ok(Vec::new());
+        }
+        let changes = self.changes(history, references, is_ordered).tables;
+        let mut caveats = Vec::new();
+        for (source, tables) in sources {
+            let mut outcomes = tables.iter().filter_map(|table| changes_of(table, &changes));
+            if outcomes.any(|outcome| !outcome.rows.is_empty()) {
+                continue;
+            }
+            if !tables.iter().all(|table| is_unaffected(table, &withheld, &changes)) {
+                return Err(format!(
+                    "{source} is unproven, because it shows no difference without {withheld}; \
+                     check that it has a value that this event changes and that is not ignored, or \
+                     add it to {}",
+                    names.ignore
+                ));
+            }
+            caveats.push(format!("{source} is unproven, because {withheld} has no effect on it"));
+        }
+        Ok(caveats)
+    }
+
+    /// The judged tables by source. A DLQ has only poison messages without faults, and those are
+    /// checked in the reference itself.
+    fn sources_to_prove<'a>(&self, reference: &'a History) -> BTreeMap<String, Vec<&'a Table>> {
+        let is_source = |table: &&Table| self.judges(table) && table.kind != TableKind::Dlq;
+        let tables: Vec<&Table> = recorded_tables(reference).filter(is_source).collect();
+        let mut sources: BTreeMap<String, Vec<&Table>> = BTreeMap::new();
+        // The result of the control covers a lone database. An older history, whose topics have no
+        // content, keeps the verdict that it had.
+        let is_lone_database = tables.iter().all(|table| table.kind == TableKind::Database);
+        let is_older = tables.iter().any(|table| table.kind.is_topic() && table.columns.is_empty());
+        if is_lone_database || is_older {
+            return sources;
+        }
+        for table in tables {
+            sources.entry(source_of(table)).or_default().push(table);
+        }
+        sources
+    }
+
+    /// Whether another delivery order could explain the differences of a table.
+    pub(super) fn may_be_reordering(
+        &self,
+        table: &Table,
+        reference: &Table,
+        differences: &[Difference],
+    ) -> bool {
+        // A probe cannot count writes, so only a sum or a control shows a missing or extra one.
+        let is_off_by_event = |difference: &Difference| {
+            matches!(difference.change, RowChange::Value { off_by_event: Some(_), .. })
+        };
+        let has_other_writes = table.kind == TableKind::Probe
+            && (self.withheld.is_some() || differences.iter().any(is_off_by_event));
+        !has_other_writes && is_reordering(table, reference, differences)
+    }
+
+    /// A hash of a table's rows in any order, without its clocks and ignored columns.
+    #[cfg_attr(not(feature = "servers"), allow(dead_code))]
+    pub(crate) fn fingerprint(&self, table: &Table) -> String {
+        let mut left_out = table.clocks.clone();
+        left_out.extend(self.ignore.iter().filter_map(|name| table.resolve_selector(name)));
+        let as_line = |row: &Row| {
+            let mut values = row.values.clone();
+            values.retain(|path, _| !left_out.iter().any(|column| is_within(path, column)));
+            json!(values).to_string()
+        };
+        let mut lines: Vec<String> = rows(table).iter().map(as_line).collect();
+        lines.sort_unstable();
+        sha256_of(lines.concat().as_bytes())
+    }
+}
+
+fn changes_of<'a>(table: &Table, changes: &'a [TableChanges]) -> Option<&'a TableChanges> {
+    changes.iter().find(|changed| changed.name == table.label())
+}
+
+/// Whether there is evidence that an event leaves nothing in this table of the reference, as when
+/// only some types of event are published. `changes` are those of the run that withheld it.
+fn is_unaffected(table: &Table, event: &str, changes: &[TableChanges]) -> bool {
+    if table.kind == TableKind::Probe {
+        // Each unit has its own ids, so they show that the probe reads this unit's effects.
+        let events: BTreeSet<&str> =
+            rows(table).iter().flat_map(|row| &row.events).map(String::as_str).collect();
+        return !events.is_empty() && !events.contains(event);
+    }
+    let lacks_writes =
+        changes_of(table, changes).is_some_and(|changed| changed.writes == Ordering::Less);
+    // An outbox can be empty in the end, whatever was written to it.
+    !lacks_writes || rows(table).is_empty()
+}

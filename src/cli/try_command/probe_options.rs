@@ -1,0 +1,78 @@
+//! The options of `try` and `chaos` for a service's stores outside PostgreSQL.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use clap::Args;
+
+use super::service_options::split_command;
+use crate::evidence::secrets::externalize;
+use crate::suite::program::ProgramSpec;
+
+#[derive(Debug, Default, PartialEq, Eq, Args)]
+pub(crate) struct ProbeOptions {
+    /// Compare another store, whose state this command prints as JSON Lines (repeatable).
+    #[arg(long, value_name = "NAME=COMMAND")]
+    probe: Vec<String>,
+    /// Empty the service's other stores with this command before each scenario.
+    #[arg(long, value_name = "COMMAND")]
+    reset: Option<String>,
+}
+
+impl ProbeOptions {
+    /// Adds the commands to a program, and the variables that their secrets need to `secrets`.
+    pub(super) fn attach_to(
+        &self,
+        program: &mut ProgramSpec,
+        secrets: &mut BTreeSet<String>,
+    ) -> Result<(), String> {
+        for probe in &self.probe {
+            // A command without a name may have a `=` and a secret, so neither part is quoted.
+            let pair = probe.split_once('=').filter(|(name, _)| !name.contains(' '));
+            let Some((name, command)) = pair else {
+                return Err(String::from("invalid --probe: expected NAME=COMMAND"));
+            };
+            let command = split_command("--probe", Some(command))?;
+            if program.probes.insert(name.to_owned(), command).is_some() {
+                return Err(format!("two probes are named `{name}`: give each its own name"));
+            }
+        }
+        program.reset = split_command("--reset", self.reset.as_deref())?;
+        for command in program.store_commands_mut() {
+            secrets.extend(externalize(command, &mut BTreeMap::new()));
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn attach(probes: &[&str]) -> Result<ProgramSpec, String> {
+        let probe = probes.iter().copied().map(String::from).collect();
+        let options = ProbeOptions { probe, reset: Some(String::from("rm -f totals.db")) };
+        let mut program = ProgramSpec::default();
+        options.attach_to(&mut program, &mut BTreeSet::new())?;
+        Ok(program)
+    }
+
+    #[test]
+    fn commands_are_split_into_words() {
+        let program = attach(&["totals=dump --where 'a = 1'"]).expect("valid");
+        assert_eq!(program.probes["totals"], ["dump", "--where", "a = 1"]);
+        assert_eq!(program.reset, ["rm", "-f", "totals.db"]);
+    }
+
+    #[test]
+    fn a_probe_needs_a_command_and_a_name_of_its_own() {
+        for (probes, expected) in [
+            (&["dump"][..], "expected NAME=COMMAND"),
+            (&["dump --host=cache"][..], "expected NAME=COMMAND"),
+            (&["totals="][..], "the command is empty"),
+            (&["totals=a", "totals=b"][..], "two probes are named `totals`"),
+        ] {
+            let error = attach(probes).expect_err("invalid");
+            assert!(error.contains(expected), "{error}");
+        }
+    }
+}

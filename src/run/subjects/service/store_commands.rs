@@ -1,0 +1,153 @@
+//! Runs a service's probes and its reset command, with the service's variables and placeholders.
+
+use std::io::{self, Read};
+use std::time::Duration;
+
+use async_trait::async_trait;
+
+use super::command;
+use crate::effects::probes::{CommandError, ERROR_PLACE, StoreCommands};
+use crate::env::EnvError;
+use crate::evidence::event::{Exit, Process};
+use crate::evidence::secrets::redact_log;
+use crate::names::Cause;
+use crate::process::spawner::{ProcessSpec, SpawnedProcess, Spawner};
+use crate::process::tag::TaggedGroup;
+use crate::process::tree::{KillTreeOnDrop, TAG_VARIABLE};
+use crate::run::context::{UnitContext, abort};
+use crate::suite::program::ProgramSpec;
+
+const TIMEOUT: Duration = Duration::from_secs(30);
+const MAX_OUTPUT_MIB: usize = 64;
+const MAX_OUTPUT_BYTES: usize = MAX_OUTPUT_MIB << 20;
+/// How much of a failed command's stderr an error shows.
+const ERROR_LINES: usize = 5;
+const ERROR_LINE_CHARS: usize = 300;
+
+#[async_trait]
+impl StoreCommands for UnitContext {
+    /// The command runs on the host, because the image of a service has no client for its stores.
+    async fn run_store_command(
+        &self,
+        worker: &str,
+        words: &[String],
+    ) -> Result<Vec<u8>, CommandError> {
+        let spec = &self.unit.workers[worker];
+        let service = spec.program.clone().unwrap_or_default();
+        let program = ProgramSpec { command: words.to_vec(), image: None, ..service };
+        let process = Process { worker: format!("{worker}-store"), incarnation: 1 };
+        let built = command::build(self, spec, &program, &process).await;
+        // Building needs PostgreSQL, which a fault may have stopped.
+        let built =
+            built.map_err(|error| CommandError::Failed(format!("cannot start: {error}")))?;
+        run_to_end(&self.spawner, built, format!("{}/{process}", self.mark), TIMEOUT).await
+    }
+
+    fn abort_for_store(&self, error: &EnvError) {
+        abort(self, Cause::Environment, ERROR_PLACE, error.detail.clone());
+    }
+
+    fn is_aborted_for_store(&self) -> bool {
+        self.progress().halt_reason().is_some_and(|reason| reason.starts_with(ERROR_PLACE))
+    }
+}
+
+/// Returns the command's standard output, and kills any process that it leaves behind.
+async fn run_to_end(
+    spawner: &Spawner,
+    mut command: ProcessSpec,
+    tag: String,
+    timeout: Duration,
+) -> Result<Vec<u8>, CommandError> {
+    command.env.insert(TAG_VARIABLE.to_owned(), tag.clone());
+    let SpawnedProcess { process, stdin, stdout, stderr } = match spawner.spawn(command).await {
+        Ok(spawned) => spawned,
+        Err(error) => {
+            return Err(CommandError::Unusable(format!("cannot start: {}", error.detail)));
+        }
+    };
+    let _group = TaggedGroup::new(process.pid(), &tag);
+    let _guard = KillTreeOnDrop(tag);
+    drop(stdin);
+    let ending = async { tokio::try_join!(process.wait(), read_pipe(stdout), read_pipe(stderr)) };
+    let Ok(ended) = tokio::time::timeout(timeout, ending).await else {
+        return Err(CommandError::Unusable(format!("did not end within {} s", timeout.as_secs())));
+    };
+    let (exit, output, errors) =
+        ended.map_err(|error| CommandError::Unusable(format!("cannot be read: {error}")))?;
+    if exit == Exit::Code(0) {
+        return Ok(output);
+    }
+    Err(CommandError::Failed(format!("exited with {exit}{}", describe_stderr(&errors))))
+}
+
+async fn read_pipe(pipe: Box<dyn Read + Send>) -> io::Result<Vec<u8>> {
+    let read = move || -> io::Result<Vec<u8>> {
+        let mut bytes = Vec::new();
+        pipe.take(MAX_OUTPUT_BYTES as u64 + 1).read_to_end(&mut bytes)?;
+        if bytes.len() > MAX_OUTPUT_BYTES {
+            return Err(io::Error::other(format!("it printed more than {MAX_OUTPUT_MIB} MiB")));
+        }
+        Ok(bytes)
+    };
+    tokio::task::spawn_blocking(read).await.map_err(io::Error::other)?
+}
+
+/// Standard output is not shown, because it has the rows of the store.
+fn describe_stderr(bytes: &[u8]) -> String {
+    let text = String::from_utf8_lossy(bytes);
+    let lines: Vec<&str> = text.lines().filter(|line| !line.trim().is_empty()).collect();
+    if lines.is_empty() {
+        return String::new();
+    }
+    let last_lines = &lines[lines.len().saturating_sub(ERROR_LINES)..];
+    let shown: Vec<String> = last_lines
+        .iter()
+        .map(|line| redact_log(line).chars().take(ERROR_LINE_CHARS).collect::<String>())
+        .collect();
+    format!("; its stderr ends with: {}", shown.join("\n"))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use super::*;
+    use crate::process::tree;
+
+    async fn run(name: &str, script: &str, timeout: Duration) -> Result<Vec<u8>, CommandError> {
+        let command = ProcessSpec {
+            command: ["sh", "-c", script].map(String::from).into(),
+            folder: std::env::temp_dir(),
+            env: BTreeMap::new(),
+            image: None,
+        };
+        let tag = format!("test-{}-{name}", std::process::id());
+        let spawner = Spawner::start().expect("a spawner");
+        let outcome = run_to_end(&spawner, command, tag.clone(), timeout).await;
+        assert!(tree::members(&tag).is_empty(), "{script}");
+        outcome
+    }
+
+    #[tokio::test]
+    async fn only_the_output_of_a_command_that_succeeds_is_returned() {
+        let output = run("succeeds", "cat; echo {}; echo note >&2", TIMEOUT).await;
+        assert_eq!(output.expect("output"), b"{}\n");
+        let failed = run("fails", "echo PRIVATE; echo locked >&2; exit 3", TIMEOUT).await;
+        let Err(CommandError::Failed(problem)) = failed else { panic!("{failed:?}") };
+        assert!(problem.ends_with("3; its stderr ends with: locked"), "{problem}");
+        assert!(!problem.contains("PRIVATE"), "{problem}");
+    }
+
+    #[tokio::test]
+    async fn a_command_that_hangs_or_floods_is_killed() {
+        for (script, timeout, expected) in [
+            ("sleep 1000 & wait", Duration::from_secs(1), "did not end within 1 s"),
+            ("yes", TIMEOUT, "cannot be read: it printed more than 64 MiB"),
+        ] {
+            let outcome = run("unusable", script, timeout).await;
+            let Err(CommandError::Unusable(problem)) = outcome else { panic!("{script}") };
+            assert_eq!(problem, expected);
+        }
+    }
+}
