@@ -23,6 +23,7 @@ mod runs {
     mod hostile_workers;
     mod lock_file;
     mod options;
+    mod probes;
     mod scenarios;
     mod secrets;
     mod service_verdicts;

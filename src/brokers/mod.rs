@@ -84,6 +84,19 @@ pub struct BrokerError {
     pub detail: String,
 }
 
+/// The content of a committed message. Unlike a [`LogEntry`], it is never recorded.
+#[derive(Debug, Clone)]
+#[cfg_attr(not(feature = "servers"), allow(dead_code))]
+pub struct StoredMessage {
+    /// As in [`LogEntry::event`].
+    pub(crate) event: Option<String>,
+    pub(crate) key: Option<Vec<u8>>,
+    /// The last value of a repeated name wins.
+    pub(crate) headers: BTreeMap<String, Vec<u8>>,
+    /// `None` for a Kafka tombstone.
+    pub(crate) value: Option<Vec<u8>>,
+}
+
 /// Receives consecutive parts of a log, which can be empty.
 pub type LogSink<'a> = dyn FnMut(Vec<LogEntry>) + Send + 'a;
 
@@ -168,6 +181,16 @@ pub trait Broker: Send + Sync {
         let log = self.read_log(names, topic).await?;
         sink(log);
         Ok(())
+    }
+
+    /// The messages of `read_log` with their content, except those of aborted transactions.
+    async fn read_messages(
+        &self,
+        names: &UnitNames,
+        topic: TopicRole,
+    ) -> Result<Vec<StoredMessage>, BrokerError> {
+        let what = format!("read the messages of {}", names.topic(topic));
+        Err(BrokerError { broker: self.kind(), what, detail: String::from("not supported") })
     }
 
     /// Performs an admin action, such as adding a partition.

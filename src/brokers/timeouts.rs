@@ -7,7 +7,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use tokio::sync::Notify;
 
-use super::{AdminOutcome, Attestation, Broker, BrokerError, LogSink, UnitNames};
+use super::{AdminOutcome, Attestation, Broker, BrokerError, LogSink, StoredMessage, UnitNames};
 use crate::evidence::cursor::Cursor;
 use crate::evidence::event::{LogEntry, TopicCounts};
 use crate::names::{BrokerKind, TopicRole};
@@ -174,6 +174,15 @@ impl<B: Broker> Broker for TimeoutBroker<B> {
         };
         let read = self.inner.stream_log(names, topic, &mut notifying_sink);
         self.with_stall_timeout(&progress, read).await
+    }
+
+    async fn read_messages(
+        &self,
+        names: &UnitNames,
+        topic: TopicRole,
+    ) -> Result<Vec<StoredMessage>, BrokerError> {
+        let timeout = self.timeout * SLOW_CALL_FACTOR;
+        self.with_timeout(timeout, "read the log", self.inner.read_messages(names, topic)).await
     }
 
     async fn administer(

@@ -2,6 +2,7 @@
 
 mod export;
 mod messages;
+mod probe_options;
 #[cfg(test)]
 mod sample_tests;
 mod service_options;

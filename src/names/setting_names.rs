@@ -7,6 +7,7 @@ pub(crate) struct SettingNames {
     pub(crate) ignore: &'static str,
     pub(crate) tables: &'static str,
     pub(crate) dead_letter_tables: &'static str,
+    pub(crate) reset: &'static str,
 }
 
 impl SettingNames {
@@ -16,6 +17,7 @@ impl SettingNames {
         ignore: "`ignore`",
         tables: "`tables`",
         dead_letter_tables: "`dead_letter_tables`",
+        reset: "`reset`",
     };
     pub(crate) const FLAGS: Self = Self {
         deadline: "`--timeout`",
@@ -23,6 +25,7 @@ impl SettingNames {
         ignore: "`--ignore`",
         tables: "`--effects`",
         dead_letter_tables: "`--dlq-table`",
+        reset: "`--reset`",
     };
 
     /// `try` and `chaos` name the property of their suite after themselves.

@@ -20,6 +20,7 @@ use crate::effects::EffectSource;
 use crate::effects::payment_provider::PaymentProvider;
 use crate::effects::postgres::UnitDatabase;
 use crate::effects::postgres::source::PostgresTables;
+use crate::effects::probes::ProbedStores;
 use crate::effects::topics::Topics;
 use crate::env::EnvError;
 use crate::evidence::event::{Event, Exit, Process};
@@ -113,6 +114,7 @@ impl UnitContext {
         vec![
             Box::new(PostgresTables { unit, database: self.postgres(), migrator: self }),
             Box::new(Topics { unit, broker: self.broker.as_ref(), names: &self.names }),
+            Box::new(ProbedStores::new(unit, self)),
         ]
     }
 

@@ -78,6 +78,9 @@ pub(super) fn cell_report(cell: &Cell, units: &JudgedUnits<'_>, run: &RunRecord)
         && verdict.outcome != Outcome::Inconclusive
     {
         verdict.add_notes(cell, subject);
+        if verdict.outcome == Outcome::Pass {
+            verdict.reason.push_str(&state::caveat_notes(&subject.findings, &controls));
+        }
     }
     let rate = known.as_ref().ok().and_then(|known| repetitions.report(&known.excused_checks()));
     let subject_runs = cell.subject_ids().filter_map(|id| run.units.get(id));

@@ -2,9 +2,10 @@
 
 use std::borrow::Cow;
 
-use super::{Counts, EventAnomalies, SourcedCount};
+use super::{ControlReport, Counts, EventAnomalies, SourcedCount};
 use crate::checks::state::EventAttribution;
 use crate::checks::state::order::breaks_key_order;
+use crate::checks::state::sources::{CAVEAT, add_caveat, caveats_of, uses_database};
 use crate::checks::{AlwaysOn, Finding};
 use crate::evidence::History;
 use crate::evidence::event::Event;
@@ -44,10 +45,26 @@ pub(super) fn compare(
         return Some(EventAttribution::default());
     };
     let references = [first.as_ref(), second.as_ref()];
-    let (comparison, attribution) =
+    let (mut comparison, attribution) =
         spec.compare(history, references, is_order_binding(unit, history), setting_names);
+    if unit.chaos_avoids_database() && uses_database(history) {
+        let caveat = "no fault targeted PostgreSQL, although the service wrote to it; pass \
+            `{database}` to the service in a variable";
+        add_caveat(&mut comparison, caveat);
+    }
     *findings.iter_mut().find(|finding| finding.check == "state")? = comparison;
     Some(attribution)
+}
+
+/// The limits of the evidence, in the findings of a cell's subject and of its negative controls.
+pub(crate) fn caveats<'a>(findings: &'a [Finding], controls: &'a [ControlReport]) -> Vec<&'a str> {
+    let of_controls = controls.iter().filter_map(|control| control.finding.as_ref());
+    findings.iter().chain(of_controls).flat_map(caveats_of).collect()
+}
+
+/// The caveats, to append to the reason of a pass.
+pub(super) fn caveat_notes(findings: &[Finding], controls: &[ControlReport]) -> String {
+    caveats(findings, controls).into_iter().flat_map(|caveat| [CAVEAT, caveat]).collect()
 }
 
 /// Whether the broker's freedom to reorder cannot excuse a difference: it has none, or the service

@@ -142,6 +142,8 @@ const TRY: &[Row] = &[
     ("publish_timeout", "--dlq dead --poison bad", "--dlq dead --poison bad --publish-timeout 9"),
     ("redrive", "--dlq dead --poison bad", "--dlq dead --poison bad --redrive true"),
     ("output", "", "--output invoices"),
+    ("probe", "", "--probe totals=true"),
+    ("reset", "", "--reset true"),
     ("relay", "--output invoices", "--output invoices --relay true"),
     ("producer", "", "--producer true"),
     ("single_instance", "", "--single-instance"),

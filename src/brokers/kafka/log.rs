@@ -4,14 +4,14 @@ use std::time::{Duration, Instant};
 
 use rdkafka::consumer::Consumer;
 use rdkafka::error::{KafkaError, KafkaResult, RDKafkaErrorCode};
-use rdkafka::message::Message;
+use rdkafka::message::{BorrowedMessage, Headers, Message};
 use rdkafka::topic_partition_list::{Offset, TopicPartitionList};
 use tokio::sync::mpsc;
 
 use super::client::{self, ObserverConsumer, OffsetRanges};
 use super::failure::RequestFailure;
 use super::{KafkaObserver, run_blocking};
-use crate::brokers::{BrokerError, LogSink};
+use crate::brokers::{BrokerError, LogSink, StoredMessage};
 use crate::evidence::event::LogEntry;
 use crate::names::TopicRole;
 
@@ -46,8 +46,8 @@ impl KafkaObserver {
             ranges.into_iter().try_for_each(|(partition, range)| {
                 merge(
                     range,
-                    |start| committed.next_record(partition, start),
-                    |start| uncommitted.next_record(partition, start),
+                    |start| committed.next_record(partition, start, client::log_entry),
+                    |start| uncommitted.next_record(partition, start, client::log_entry),
                     |entry: LogEntry, aborted| {
                         let sent = sender.blocking_send(LogEntry { aborted, ..entry });
                         sent.map_err(|_| KafkaError::Canceled)
@@ -62,6 +62,49 @@ impl KafkaObserver {
             }
         };
         tokio::join!(reading, forwarding).0
+    }
+
+    /// The content of the topic's committed records. An absent topic has none.
+    pub(super) async fn read_committed(
+        &self,
+        role: TopicRole,
+        topic: &str,
+    ) -> Result<Vec<StoredMessage>, BrokerError> {
+        let Some(ranges) = self.watermarks(topic).await? else { return Ok(Vec::new()) };
+        let mut reader = Reader {
+            create_consumer: client::read_committed_consumer,
+            bootstrap: self.bootstrap.clone(),
+            group: self.reader_group.clone(),
+            topic: topic.to_owned(),
+            role,
+            consumer: None,
+            partition: None,
+        };
+        run_blocking("read the log", move || {
+            let mut messages = Vec::new();
+            for (partition, (mut next, high)) in ranges {
+                while next < high
+                    && let Some((offset, message)) = reader.next_record(partition, next, content)?
+                {
+                    messages.push(message);
+                    next = offset + 1;
+                }
+            }
+            Ok(messages)
+        })
+        .await
+    }
+}
+
+fn content(role: TopicRole, topic: &str, record: &BorrowedMessage<'_>) -> StoredMessage {
+    let headers = record.headers().into_iter().flat_map(|headers| headers.iter());
+    let headers =
+        headers.map(|header| (header.key.to_owned(), header.value.unwrap_or_default().to_vec()));
+    StoredMessage {
+        event: client::log_entry(role, topic, record).event,
+        key: record.key().map(<[u8]>::to_vec),
+        headers: headers.collect(),
+        value: record.payload().map(<[u8]>::to_vec),
     }
 }
 
@@ -104,7 +147,12 @@ struct Reader {
 
 impl Reader {
     /// The next record at or after `start` with its offset, or `None` at the end of the partition.
-    fn next_record(&mut self, partition: i32, start: i64) -> KafkaResult<Option<(i64, LogEntry)>> {
+    fn next_record<T>(
+        &mut self,
+        partition: i32,
+        start: i64,
+        convert: fn(TopicRole, &str, &BorrowedMessage<'_>) -> T,
+    ) -> KafkaResult<Option<(i64, T)>> {
         let consumer = match &mut self.consumer {
             Some(consumer) => consumer,
             empty => empty.insert((self.create_consumer)(&self.bootstrap, &self.group)?),
@@ -118,7 +166,7 @@ impl Reader {
         while last_progress.elapsed() < STALL_TIMEOUT {
             match consumer.poll(POLL_TIMEOUT) {
                 Some(Ok(record)) if record.partition() == partition && record.offset() >= start => {
-                    let entry = client::log_entry(self.role, &self.topic, &record);
+                    let entry = convert(self.role, &self.topic, &record);
                     return Ok(Some((record.offset(), entry)));
                 }
                 Some(Ok(_)) => last_progress = Instant::now(),

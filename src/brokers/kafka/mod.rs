@@ -31,7 +31,7 @@ use self::client::{ADMIN_TIMEOUT, ObserverConsumer, OffsetRanges, REQUEST_TIMEOU
 use self::client_cache::ClientCache;
 pub use self::container::server_spec;
 use self::failure::{RequestFailure, retry};
-use super::{AdminOutcome, Attestation, Broker, BrokerError, LogSink, UnitNames};
+use super::{AdminOutcome, Attestation, Broker, BrokerError, LogSink, StoredMessage, UnitNames};
 use crate::evidence::cursor::Cursor;
 use crate::evidence::event::{LogEntry, ReadKind, TopicCounts};
 use crate::names::{BrokerKind, TopicRole};
@@ -425,6 +425,14 @@ impl Broker for KafkaObserver {
         let name = names.topic(topic);
         let Some(watermarks) = self.watermarks(name).await? else { return Ok(()) };
         self.read_records(topic, name, watermarks, sink).await
+    }
+
+    async fn read_messages(
+        &self,
+        names: &UnitNames,
+        topic: TopicRole,
+    ) -> Result<Vec<StoredMessage>, BrokerError> {
+        self.read_committed(topic, names.topic(topic)).await
     }
 
     async fn administer(

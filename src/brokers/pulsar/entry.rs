@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 use reqwest::header::HeaderMap;
 
+use crate::brokers::StoredMessage;
 use crate::evidence::cursor::EntryId;
 use crate::evidence::event::{LogEntry, ReadKind};
 use crate::evidence::hashing::sha256_of;
@@ -212,6 +213,44 @@ pub(super) fn messages(
         .zip(batch)
         .map(|(index, message)| log_entry(role, topic, id, Some(index), message, aborted));
     Ok(entries.collect())
+}
+
+/// The content of an entry's [`messages`], unless its transaction was aborted.
+pub(super) fn contents(
+    role: TopicRole,
+    topic: &str,
+    id: EntryId,
+    metadata: EntryMetadata,
+    body: &[u8],
+) -> Result<Vec<StoredMessage>, String> {
+    let payloads: Vec<&[u8]> = match metadata.batch_size {
+        Some(count) => {
+            let batch = batch::split_batch(body, count).unwrap_or_default();
+            batch.into_iter().map(|message| message.payload).collect()
+        }
+        None => vec![body],
+    };
+    let mut contents = Vec::new();
+    for (entry, payload) in messages(role, topic, id, metadata, body)?.into_iter().zip(payloads) {
+        if entry.aborted {
+            continue;
+        }
+        let properties = entry.properties.into_iter();
+        contents.push(StoredMessage {
+            event: entry.event,
+            key: entry.key.as_deref().map(as_from_admin_api),
+            headers: properties.map(|(name, value)| (name, as_from_admin_api(&value))).collect(),
+            value: Some(payload.to_vec()),
+        });
+    }
+    Ok(contents)
+}
+
+/// Loses the characters that [Jetty](decode_latin1) does, so that a message has the same content
+/// whichever way it was read.
+fn as_from_admin_api(text: &str) -> Vec<u8> {
+    let to_latin1 = |unit: u16| u8::try_from(unit).map_or(' ', char::from);
+    text.encode_utf16().map(to_latin1).collect::<String>().into_bytes()
 }
 
 fn log_entry(

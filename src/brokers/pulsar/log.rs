@@ -7,10 +7,10 @@ use std::time::{Duration, Instant};
 use futures_util::{StreamExt, TryStreamExt, stream};
 
 use super::admin::broker_error;
-use super::entry::{self, ChunkAssembler};
+use super::entry::{ChunkAssembler, EntryMetadata};
 use super::reader::{EntryContent, Reader};
 use super::topic::Topic;
-use crate::brokers::{BrokerError, LogSink};
+use crate::brokers::BrokerError;
 use crate::evidence::cursor::EntryId;
 use crate::names::TopicRole;
 
@@ -21,18 +21,30 @@ const CONCURRENCY: usize = 4;
 /// How long the request for one entry is repeated.
 pub(super) const RETRY_TIMEOUT: Duration = Duration::from_secs(30);
 
+/// Turns an entry of a topic into its messages.
+type Split<T> = fn(TopicRole, &str, EntryId, EntryMetadata, &[u8]) -> Result<Vec<T>, String>;
+type Sink<'a, T> = dyn FnMut(Vec<T>) + Send + 'a;
+
 /// Reads by partition, and then in log order.
-pub(super) async fn read(
+pub(super) async fn read<T: 'static>(
     topic: &Topic<'_>,
     role: TopicRole,
-    sink: &mut LogSink<'_>,
+    split: Split<T>,
+    sink: &mut Sink<'_, T>,
 ) -> Result<(), BrokerError> {
     for (name, internal) in topic.internal_stats().await? {
         let ids =
             internal.entry_ids().map_err(|error| broker_error("read internalStats", &error))?;
         let chunks = ChunkAssembler::default();
-        let mut partition =
-            PartitionScan { topic, name: &name, role, unread: &ids, chunks, sink: &mut *sink };
+        let mut partition = PartitionScan {
+            topic,
+            name: &name,
+            role,
+            unread: &ids,
+            chunks,
+            split,
+            sink: &mut *sink,
+        };
         while !partition.unread.is_empty() {
             if partition.unread.len() > MAX_ADMIN_READS
                 && let Err(error) = partition.read_in_bulk().await?
@@ -45,16 +57,17 @@ pub(super) async fn read(
     Ok(())
 }
 
-struct PartitionScan<'a, 's> {
+struct PartitionScan<'a, 's, T: 'static> {
     topic: &'a Topic<'a>,
     name: &'a str,
     role: TopicRole,
     unread: &'a [EntryId],
     chunks: ChunkAssembler,
-    sink: &'a mut LogSink<'s>,
+    split: Split<T>,
+    sink: &'a mut Sink<'s, T>,
 }
 
-impl PartitionScan<'_, '_> {
+impl<T: 'static> PartitionScan<'_, '_, T> {
     /// The inner error ends only the reader.
     async fn read_in_bulk(&mut self) -> Result<std::io::Result<()>, BrokerError> {
         let mut reader = match Reader::open(self.topic.admin, self.name, self.unread[0]).await {
@@ -98,7 +111,7 @@ impl PartitionScan<'_, '_> {
         let id = self.unread[0];
         self.unread = &self.unread[1..];
         let messages = match self.chunks.add_entry(&metadata, body) {
-            Some(payload) => entry::messages(self.role, self.topic.name, id, metadata, &payload),
+            Some(payload) => (self.split)(self.role, self.topic.name, id, metadata, &payload),
             None => Ok(Vec::new()),
         };
         (self.sink)(messages.map_err(|detail| broker_error("read an entry", &detail))?);

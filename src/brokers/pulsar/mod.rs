@@ -25,7 +25,7 @@ use reqwest::Method;
 use self::admin::{AdminClient, AdminResponse, broker_error};
 pub use self::container::server_spec;
 use self::topic::{Topic, TopicState};
-use super::{AdminOutcome, Attestation, Broker, BrokerError, LogSink, UnitNames};
+use super::{AdminOutcome, Attestation, Broker, BrokerError, LogSink, StoredMessage, UnitNames};
 use crate::evidence::cursor::Cursor;
 use crate::evidence::event::{LogEntry, ReadKind, TopicCounts};
 use crate::names::{BrokerKind, EvidenceSource, TopicRole};
@@ -361,7 +361,18 @@ impl Broker for PulsarObserver {
         topic: TopicRole,
         sink: &mut LogSink<'_>,
     ) -> Result<(), BrokerError> {
-        self::log::read(&self.topic(names.topic(topic)), topic, sink).await
+        self::log::read(&self.topic(names.topic(topic)), topic, entry::messages, sink).await
+    }
+
+    async fn read_messages(
+        &self,
+        names: &UnitNames,
+        topic: TopicRole,
+    ) -> Result<Vec<StoredMessage>, BrokerError> {
+        let mut messages = Vec::new();
+        let mut sink = |part: Vec<StoredMessage>| messages.extend(part);
+        self::log::read(&self.topic(names.topic(topic)), topic, entry::contents, &mut sink).await?;
+        Ok(messages)
     }
 
     async fn administer(

@@ -10,6 +10,7 @@ use super::TryArguments;
 use super::export::Format;
 use super::export::event_id::IdLocation;
 use super::messages::{MessageOptions, Messages};
+use super::probe_options::ProbeOptions;
 use crate::checks::state::StateSpec;
 use crate::cli::output;
 use crate::drivers::pipeline::programs;
@@ -89,9 +90,11 @@ pub(crate) struct ServiceOptions {
     /// Interrupt this command while it moves messages from the DLQ to the topic.
     #[arg(long, value_name = "COMMAND", requires = "dlq")]
     redrive: Option<String>,
-    /// Compare the events that the service publishes to this topic (repeatable).
+    /// Compare the messages that the service publishes to this topic (repeatable).
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
     output: Vec<String>,
+    #[command(flatten)]
+    probes: ProbeOptions,
     /// Run and crash-test this outbox relay beside the consumer.
     #[arg(long, value_name = "COMMAND", requires = "output")]
     relay: Option<String>,
@@ -197,6 +200,7 @@ impl ServiceOptions {
         let mut program = ProgramSpec { command, migrate, schema, message, ..shared };
         let mut samples = Samples::new(samples, events);
         samples.attach_to(&mut program, &arguments.dir);
+        self.probes.attach_to(&mut program, &mut secrets)?;
         let consumer = self.with_consumer_settings(program);
         let state = self.state_check(arguments);
         for program in [&consumer].into_iter().chain(&redriver).chain(&relay).chain(&producer) {
@@ -294,7 +298,7 @@ fn parse_pairs(option: &str, pairs: &[String]) -> Result<BTreeMap<String, String
     pairs.iter().map(parse).collect()
 }
 
-fn split_command(option: &str, command: Option<&str>) -> Result<Vec<String>, String> {
+pub(super) fn split_command(option: &str, command: Option<&str>) -> Result<Vec<String>, String> {
     let Some(command) = command else { return Ok(Vec::new()) };
     let words = shlex::split(command).filter(|words| !words.is_empty());
     words.ok_or_else(|| format!("invalid {option}: the command is empty or has an unclosed quote"))

@@ -51,7 +51,7 @@ pub(crate) fn check(
         check_command(&program.command)?;
         check_command(&program.migrate)?;
     }
-    Ok(())
+    program.store_commands().try_for_each(|command| check_command(command))
 }
 
 /// Checks one command, and then the schema file. Either can be empty.

@@ -23,6 +23,9 @@ fn for_each_process(
         if let Some(program) = &mut worker.program {
             visit(&mut program.command, &mut program.env);
             visit(&mut program.migrate, &mut BTreeMap::new());
+            for command in program.store_commands_mut() {
+                visit(command.as_mut_slice(), &mut BTreeMap::new());
+            }
         }
         for options in worker.options.values_mut() {
             visit(&mut [], options);

@@ -1,22 +1,20 @@
 //! Reads the final contents of a service's tables, for the `state` check.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
-use jiff::civil::Date;
 use sqlx::postgres::PgRow;
 use sqlx::{AssertSqlSafe, Row as _};
 
 use super::{UnitDatabase, quote_identifier, unsigned};
 use crate::checks::state::StateSpec;
+use crate::effects::rows::{is_today, normalize_row};
 use crate::env::EnvError;
-use crate::evidence::event::table::{Row, Table, TableKind};
-use crate::evidence::secrets::{keep_distinct, redact, redact_stored};
+use crate::evidence::event::table::{Table, TableKind};
 
 /// A larger table is recorded without its rows.
 const MAX_ROWS: usize = 100_000;
 /// The same limit for a table that the service has not written to.
 const MAX_SEED_ROWS: usize = 1_000;
-const MAX_VALUE_CHARS: usize = 120;
 
 impl UnitDatabase {
     /// The service's tables with their write counts, without rows.
@@ -112,43 +110,6 @@ fn add_referenced_events(
             row.values.insert(format!("{column}->event"), event);
         }
     }
-}
-
-fn normalize_row(
-    spec: &StateSpec,
-    values: impl Iterator<Item = (String, String)>,
-    writer: Option<String>,
-) -> Row {
-    let mut row = Row { writer, ..Row::default() };
-    for (path, value) in values {
-        let path = normalize_text(spec, &path, &mut row.events);
-        let value = normalize_text(spec, &value, &mut row.events);
-        row.values.insert(path, value);
-    }
-    row
-}
-
-/// Replaces the unit's event ids with ones that are the same in every unit, and collects them.
-fn normalize_text(spec: &StateSpec, text: &str, events: &mut BTreeSet<String>) -> String {
-    let Some(id_scope) = spec.ids else { return redact_and_shorten(text) };
-    let (normalized, mentioned_events) = id_scope.normalize(text);
-    events.extend(mentioned_events);
-    redact_and_shorten(&normalized)
-}
-
-/// Other credentials are redacted when a value is disclosed, but half of one is not recognised.
-fn redact_and_shorten(value: &str) -> String {
-    let is_long = value.chars().count() > MAX_VALUE_CHARS;
-    let redacted = if is_long { redact_stored(value) } else { redact(value) };
-    let shown: String = redacted.chars().take(MAX_VALUE_CHARS).collect();
-    keep_distinct(value, &shown)
-}
-
-/// Whether a date or timestamp is today in some time zone.
-fn is_today(value: &str) -> bool {
-    let today = jiff::tz::TimeZone::UTC.to_datetime(jiff::Timestamp::now()).date();
-    let date = value.get(..10).and_then(|date| date.parse::<Date>().ok());
-    date.is_some_and(|date| (date - today).get_days().abs() <= 1)
 }
 
 #[cfg(test)]

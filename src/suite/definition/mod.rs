@@ -13,6 +13,7 @@ pub mod outbox;
 pub mod pins;
 pub mod program;
 mod program_inputs;
+mod program_probes;
 mod releases;
 pub mod repeat;
 mod server_image;

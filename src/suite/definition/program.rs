@@ -92,9 +92,16 @@ pub struct ProgramSpec {
     /// Name of a retry topic that the program consumes with the same group or subscription.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub retry_topic: Option<String>,
-    /// Topics that the program publishes to. The `state` check compares their events.
+    /// Topics that the program publishes to. The `state` check compares their messages.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub outputs: Vec<String>,
+    /// Commands that print the state of other stores as JSON Lines, by name. They run on the host,
+    /// and the `state` check compares their rows.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub probes: BTreeMap<String, Vec<String>>,
+    /// Command that empties the stores of the `probes` before each unit, and before `migrate`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub reset: Vec<String>,
     /// Fixed port at which the program expects the broker on localhost.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub broker_port: Option<u16>,
@@ -281,13 +288,14 @@ impl ProgramSpec {
         if self.samples_file.is_some() && !self.samples.is_empty() {
             return Some(String::from("set `samples` or `samples_file`, not both"));
         }
-        samples_error(&self.samples)
+        self.probes_error().or_else(|| samples_error(&self.samples))
     }
 
     /// The name of the first unknown placeholder, and the names that are valid in its place.
     fn first_unknown_placeholder(&self) -> Option<(&str, &'static [&'static str])> {
         // An argument with spaces can be a script, which has braces of its own.
         let arguments = self.command.iter().chain(&self.migrate);
+        let arguments = arguments.chain(self.store_commands().flatten());
         let arguments = arguments.filter(|argument| !argument.contains(char::is_whitespace));
         first_unknown(arguments.chain(self.env.values()), &COMMAND_PLACEHOLDERS)
             .or_else(|| first_unknown(self.topic_names(), &["topic", "group"]))

@@ -50,6 +50,11 @@ pub(super) fn validate(
     if let Some(message) = program.validation_error(has_state_check) {
         validator.report(Rule::OutOfBounds, &route, message);
     }
+    let can_probe = has_state_check && worker.role == Role::Consumer;
+    if program.has_outside_store() && !can_probe {
+        let message = "`probes` and `reset` require a consumer and the `state` check";
+        validator.report(Rule::WrongForRole, &route, message);
+    }
     if program.effects.is_empty() && worker.role == Role::Consumer && !has_state_check {
         let message = "`effects` lists no tables: list them, or use the `state` check";
         validator.report(Rule::NothingToExamine, &route.key("effects"), message);
