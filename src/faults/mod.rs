@@ -13,6 +13,8 @@ pub(crate) mod fake;
 pub mod frame;
 pub mod freeze;
 mod handover;
+#[cfg(feature = "servers")]
+pub(crate) mod http;
 pub(crate) mod injection;
 pub mod kill;
 mod outage;
@@ -30,6 +32,7 @@ use crate::env::EnvError;
 use crate::evidence::event::{FailpointHit, Process};
 pub use crate::spec::FaultSpec;
 use crate::spec::chaos::ChaosSpec;
+use crate::spec::http::HttpFaultSpec;
 use crate::spec::skew::SkewSpec;
 
 /// The occasions on which a fault can act. A fault implements those that concern it.
@@ -90,6 +93,9 @@ pub(crate) trait Injector: Send + Sync {
 /// A schedule has its own trigger, `run::triggers::chaos`.
 impl Injector for ChaosSpec {}
 
+/// `run::triggers::http` calls `http::inject` with the request.
+impl Injector for HttpFaultSpec {}
+
 /// Not implemented. The planner marks its cells as unsupported, so they never run.
 impl Injector for SkewSpec {}
 
@@ -111,6 +117,7 @@ impl FaultSpec {
             Self::Chaos(spec) => spec,
             Self::Outage(spec) => spec,
             Self::Handover(spec) => spec,
+            Self::Http(spec) => spec,
         }
     }
 }

@@ -4,6 +4,7 @@
 use super::FailpointTrigger;
 use super::cut::ServerRole;
 use super::frame::{FrameSpec, FrameTrigger};
+use super::http::HttpFaultSpec;
 
 /// What starts a fault.
 #[derive(Debug, Clone, Copy)]
@@ -16,6 +17,8 @@ pub(crate) enum Trigger<'a> {
     Frame(&'a FrameSpec),
     /// The proxy sees the first of the requests that the fault makes fail.
     Request(&'a FrameTrigger),
+    /// An HTTP endpoint gets a request of a worker.
+    HttpCall(&'a HttpFaultSpec),
     /// A phase reaches its midpoint or, if `frame` is given, that frame.
     InPhase { phase: &'a str, frame: Option<&'a FrameTrigger> },
     /// A phase has ended.

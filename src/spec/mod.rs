@@ -10,6 +10,8 @@ pub mod duration;
 pub mod frame;
 pub mod freeze;
 pub(crate) mod handover;
+#[cfg_attr(not(feature = "servers"), allow(dead_code))]
+pub(crate) mod http;
 pub mod kill;
 pub(crate) mod outage;
 pub mod restart;
@@ -65,6 +67,8 @@ pub enum FaultSpec {
     Outage(outage::OutageSpec),
     /// Move an unmodified consumer's work to another instance, while both keep running.
     Handover(handover::HandoverSpec),
+    /// Fail or withhold the response to a program's HTTP request, or kill the program around it.
+    Http(http::HttpFaultSpec),
 }
 
 impl FaultSpec {
@@ -85,6 +89,7 @@ impl FaultSpec {
             Self::Chaos(spec) => spec.describe(),
             Self::Outage(spec) => spec.describe(),
             Self::Handover(spec) => spec.describe(),
+            Self::Http(spec) => spec.describe(),
         }
     }
 
@@ -140,11 +145,12 @@ impl FaultSpec {
             || self.triggering_worker().is_some()
     }
 
-    /// The worker whose failpoint or frame triggers the fault.
+    /// The worker whose failpoint, frame or HTTP request triggers the fault.
     pub fn triggering_worker(&self) -> Option<&str> {
         match self.describe().trigger {
             Trigger::Failpoint(failpoint) => Some(&failpoint.worker),
             Trigger::Frame(spec) => Some(&spec.worker),
+            Trigger::HttpCall(spec) => Some(&spec.worker),
             Trigger::Request(frame) | Trigger::InPhase { frame: Some(frame), .. } => {
                 Some(&frame.worker)
             }

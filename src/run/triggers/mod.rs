@@ -1,9 +1,11 @@
-//! Decides when faults start: at a worker's failpoint, at a frame in the proxy, or on a chaos
-//! schedule. A trigger injects nothing itself; it calls the injectors in `faults`.
+//! Decides when faults start: at a worker's failpoint, at a frame in the proxy, at an HTTP
+//! request, or on a chaos schedule. A trigger injects nothing itself; it calls the injectors in
+//! `faults`.
 
 pub(super) mod chaos;
 pub(super) mod failpoint;
 pub(super) mod frame;
+pub(super) mod http;
 mod outage;
 
 use super::context::{UnitContext, abort};

@@ -11,6 +11,7 @@ mod cut;
 mod frame;
 mod freeze;
 mod handover;
+mod http;
 mod kill;
 mod outage;
 mod restart;
@@ -78,6 +79,7 @@ fn reports_of(fault: &FaultSpec, history: &History, scope: &Scope) -> Vec<FaultR
             (spec.at.worker.clone(), outage::confirm(spec, &stages, history))
         }
         FaultSpec::Handover(spec) => (spec.worker.clone(), handover::confirm(&stages, history)),
+        FaultSpec::Http(spec) => (spec.worker.clone(), http::confirm(spec, &stages)),
         FaultSpec::Chaos(spec) => return chaos::step_reports(spec, history),
         FaultSpec::Skew(_) => {
             let reason = skew::unsupported_reason(fault).unwrap_or("this fault was never injected");
@@ -120,7 +122,10 @@ fn healed(fault: &FaultSpec, stages: &Stages<'_>, history: &History) -> Option<b
             Some(is_verified)
         }
         FaultSpec::Withhold(spec) => spec.heal_in.is_some().then_some(is_verified),
-        FaultSpec::Outage(_) if stages.is_empty() => None,
+        FaultSpec::Outage(_) | FaultSpec::Http(_) if stages.is_empty() => None,
+        FaultSpec::Http(_) => {
+            Some(is_verified && kill::has_restarted(stages, history).unwrap_or(true))
+        }
         FaultSpec::Outage(_) => {
             let has_ended = outage::duration_ms(stages).is_some();
             Some(has_ended && kill::has_restarted(stages, history).unwrap_or(true))

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{Receipt, Stages, frame};
+use super::{Receipt, Stages, frame, http};
 use crate::evidence::History;
 use crate::evidence::event::{CallResult, Event, FailpointHit, FaultStage, Process};
 use crate::names::{Failpoint, Operation};
@@ -24,6 +24,7 @@ pub(super) fn describe(fault: &Descriptor<'_>) -> String {
             EventRef::Arrival(arrival) => format!("{}, arrival {arrival}", failpoint.point),
         },
         Trigger::Frame(spec) => frame::describe_trigger(spec),
+        Trigger::HttpCall(spec) => http::describe_trigger(spec),
         Trigger::Request(trigger) | Trigger::InPhase { frame: Some(trigger), .. } => {
             frame::describe_trigger(&trigger.as_sever_fault(fault.id))
         }

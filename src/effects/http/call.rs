@@ -1,0 +1,113 @@
+//! One request to an endpoint, from its arrival to its response. A fault can apply the request
+//! without responding, or respond without applying it.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use http_body_util::{BodyExt, LengthLimitError, Limited};
+use hyper::Request;
+use tokio::sync::oneshot;
+
+use super::content::Content;
+use super::server::{Exchange, FullResponse};
+use super::{Endpoint, MAX_BODY_BYTES, Semantics, error_response};
+use crate::env::EnvError;
+use crate::evidence::Recorder;
+use crate::evidence::event::http::HttpCall;
+use crate::evidence::event::{Event, Process};
+
+/// Dropping a call closes its connection without a response.
+#[derive(Debug)]
+pub(crate) struct Call {
+    pub endpoint: Arc<Endpoint>,
+    /// The process that sent it, where that is needed and known.
+    pub process: Option<Process>,
+    /// Set if the call belongs in the history.
+    pub recorder: Option<Recorder>,
+    pub(super) request: Request<Bytes>,
+    pub(super) content: Content,
+    pub(super) semantics: Semantics,
+    responder: oneshot::Sender<FullResponse>,
+}
+
+impl Call {
+    /// Reads the body. Returns `None` if the client did not send all of it.
+    pub async fn read(
+        endpoint: Arc<Endpoint>,
+        exchange: Exchange,
+    ) -> Result<Option<Self>, EnvError> {
+        let Exchange { request, responder, .. } = exchange;
+        let (head, body) = request.into_parts();
+        let body = match Limited::new(body, MAX_BODY_BYTES).collect().await {
+            Ok(collected) => collected.to_bytes(),
+            Err(error) if error.is::<LengthLimitError>() => {
+                let limit_mib = MAX_BODY_BYTES >> 20;
+                return Err(endpoint.error(format!("a request has more than {limit_mib} MiB")));
+            }
+            Err(_) => return Ok(None),
+        };
+        let request = Request::from_parts(head, body);
+        let semantics = endpoint.semantics_of(&request);
+        let content = Content::of(&request, &endpoint);
+        endpoint.note_call(semantics);
+        let (process, recorder) = (None, None);
+        Ok(Some(Self { endpoint, process, recorder, request, content, semantics, responder }))
+    }
+
+    /// The workload events whose ids it contains.
+    pub fn events(&self) -> Vec<String> {
+        self.content.events.iter().cloned().collect()
+    }
+
+    pub fn is_write(&self) -> bool {
+        self.semantics != Semantics::Read
+    }
+
+    /// Names the call in a receipt. A path can hold a credential, so it is left out.
+    pub fn label(&self) -> String {
+        format!("HTTP {} to {}", self.request.method(), self.endpoint.name())
+    }
+
+    pub fn body_bytes(&self) -> u64 {
+        self.request.body().len() as u64
+    }
+
+    /// Handles the request as the API would, but does not send the response yet.
+    pub async fn apply(&self) -> Result<FullResponse, EnvError> {
+        let (response, is_effect) = self.endpoint.apply(self).await?;
+        if let Some(recorder) = &self.recorder {
+            recorder.record(Event::HttpCall(HttpCall {
+                process: self.process.clone(),
+                endpoint: self.endpoint.name().to_owned(),
+                method: self.request.method().to_string(),
+                events: self.events(),
+                is_write: self.is_write(),
+                status: response.status().as_u16(),
+                is_effect,
+            }));
+        }
+        Ok(response)
+    }
+
+    /// Handles the request without a fault.
+    pub async fn complete(self) -> Result<(), EnvError> {
+        let response = self.apply().await?;
+        // The client may have been killed meanwhile.
+        let _ = self.responder.send(response);
+        Ok(())
+    }
+
+    /// Responds with an error. Returns whether the client was still waiting.
+    pub fn reject(self, status: u16) -> bool {
+        self.responder.send(error_response(status)).is_ok()
+    }
+
+    /// Closes the connection without a response. Returns whether the client was still waiting.
+    pub fn disconnect(self) -> bool {
+        !self.responder.is_closed()
+    }
+
+    pub async fn wait_until_abandoned(&mut self) {
+        self.responder.closed().await;
+    }
+}

@@ -1,0 +1,239 @@
+//! Starts a unit's HTTP endpoints, and triggers faults when their requests arrive.
+
+use std::collections::BTreeSet;
+use std::io;
+use std::net::{Ipv4Addr, SocketAddr};
+use std::sync::{Arc, OnceLock, Weak};
+
+use async_trait::async_trait;
+use tokio::net::TcpListener;
+
+use super::{announce, chaos, check_injection};
+use crate::checks::state::StateSpec;
+use crate::effects::EffectSource;
+use crate::effects::http::{self, Call, Endpoint, Exchange};
+use crate::env::EnvError;
+use crate::evidence::event::table::Table;
+use crate::evidence::event::{Event, FaultStage, Process};
+use crate::faults;
+use crate::faults::injection::Injection;
+use crate::faults::target::{Probes, Processes};
+use crate::names::Cause;
+use crate::names::event_id::event_id;
+use crate::process::sockets::SocketOwner;
+use crate::run::context::{UnitContext, abort};
+use crate::run::event_trace;
+use crate::spec::FaultSpec;
+use crate::spec::http::HttpFaultSpec;
+use crate::suite::endpoint::{EndpointSpec, url_placeholder};
+
+/// The running endpoints of a unit.
+#[derive(Debug, Default)]
+pub(in crate::run) struct HttpState {
+    /// The endpoints' tasks need to own the context, which an effect source only borrows.
+    context: OnceLock<Weak<UnitContext>>,
+    endpoints: OnceLock<Vec<Arc<Endpoint>>>,
+}
+
+impl HttpState {
+    fn endpoints(&self) -> &[Arc<Endpoint>] {
+        self.endpoints.get().map(Vec::as_slice).unwrap_or_default()
+    }
+
+    /// Whether a fault makes every request to some endpoint fail.
+    pub(in crate::run) fn has_outage(&self) -> bool {
+        self.endpoints().iter().any(|endpoint| endpoint.outage_status().is_some())
+    }
+
+    /// Replaces each `{http:NAME}`.
+    pub(in crate::run) fn fill_urls(&self, template: &str) -> String {
+        let mut text = template.to_owned();
+        for endpoint in self.endpoints() {
+            text = text.replace(&url_placeholder(endpoint.name()), &endpoint.url());
+        }
+        text
+    }
+}
+
+/// Lets the unit start its endpoints when it is provisioned.
+pub(in crate::run) fn prepare(context: &Arc<UnitContext>) {
+    let _ = context.progress().http.context.set(Arc::downgrade(context));
+}
+
+/// The endpoints of a unit as an effect source.
+pub(in crate::run) struct Endpoints<'a>(pub &'a HttpState);
+
+#[async_trait]
+impl EffectSource for Endpoints<'_> {
+    async fn provision(&self) -> Result<(), EnvError> {
+        let Some(context) = self.0.context.get().and_then(Weak::upgrade) else { return Ok(()) };
+        let endpoints = start(&context).await;
+        let error = |e: io::Error| EnvError::new("cannot start an HTTP endpoint", e);
+        let _ = self.0.endpoints.set(endpoints.map_err(error)?);
+        Ok(())
+    }
+
+    async fn activity(&self) -> Result<Vec<Table>, EnvError> {
+        Ok(self.0.endpoints().iter().filter_map(|endpoint| endpoint.table(false)).collect())
+    }
+
+    async fn snapshot(&self, _check: &StateSpec) -> Result<Vec<Table>, EnvError> {
+        Ok(self.0.endpoints().iter().filter_map(|endpoint| endpoint.table(true)).collect())
+    }
+}
+
+/// Opens a port that the unit's services can reach. Its address is the one in the endpoint's URL.
+async fn listen(_context: &UnitContext) -> io::Result<TcpListener> {
+    TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await
+}
+
+/// The endpoints run until the unit's tasks are aborted.
+async fn start(context: &Arc<UnitContext>) -> io::Result<Vec<Arc<Endpoint>>> {
+    let check = context.unit.state_check().cloned().unwrap_or_default();
+    let mut endpoints = Vec::new();
+    for spec in declared_endpoints(context) {
+        let listener = listen(context).await?;
+        let endpoint = Arc::new(Endpoint::new(spec, check.clone(), listener.local_addr()?));
+        endpoints.push(Arc::clone(&endpoint));
+        context.spawn(move |context| serve(context, endpoint, listener));
+    }
+    Ok(endpoints)
+}
+
+/// Several programs can declare the same endpoint.
+fn declared_endpoints(context: &UnitContext) -> Vec<EndpointSpec> {
+    let mut specs: Vec<EndpointSpec> =
+        context.unit.programs().flat_map(|program| program.http.clone()).collect();
+    let mut names = BTreeSet::new();
+    specs.retain(|spec| names.insert(spec.name.clone()));
+    specs
+}
+
+async fn serve(context: Arc<UnitContext>, endpoint: Arc<Endpoint>, listener: TcpListener) {
+    let handler = move |exchange: Exchange| {
+        on_exchange(Arc::clone(&context), Arc::clone(&endpoint), exchange)
+    };
+    http::serve(listener, handler).await;
+}
+
+/// A request that an endpoint cannot handle leaves its table incomplete, so it aborts the unit.
+async fn on_exchange(context: Arc<UnitContext>, endpoint: Arc<Endpoint>, exchange: Exchange) {
+    if let Err(error) = handle(&context, endpoint, exchange).await
+        && context.progress().halt_reason().is_none()
+    {
+        abort(&context, Cause::Environment, &error.what, error.detail);
+    }
+}
+
+async fn handle(
+    context: &UnitContext,
+    endpoint: Arc<Endpoint>,
+    exchange: Exchange,
+) -> Result<(), EnvError> {
+    let addresses = (exchange.client_address, exchange.server_address);
+    let Some(mut call) = Call::read(endpoint, exchange).await? else { return Ok(()) };
+    if let Some(status) = call.endpoint.outage_status() {
+        call.reject(status);
+        return Ok(());
+    }
+    let is_traced = event_trace::is_traced(&context.unit) || context.unit.records.is_some();
+    call.recorder = is_traced.then(|| context.recorder.clone());
+    let has_fault = http_faults(context).next().is_some();
+    // Finding the process takes milliseconds, which a large workload should not pay for each call.
+    if is_traced || has_fault || chaos::http::awaits_call(context) {
+        call.process = find_caller(context, addresses, &call.events());
+    }
+    if let Some(process) = call.process.clone()
+        && let Some(spec) = triggered_fault(context, &call, &process)
+    {
+        let outcome = run_fault(context, spec, &process, call).await;
+        check_injection(context, &spec.id, outcome);
+        announce(context, &spec.id);
+        context.progress().note_fault_finished(&spec.id);
+        return Ok(());
+    }
+    match chaos::http::offer(context, call) {
+        Some(call) => call.complete().await,
+        None => Ok(()),
+    }
+}
+
+/// The owner of the client's socket. One in another network namespace is not visible, so it is
+/// then the only running service, or the only one that has received the request's event.
+fn find_caller(
+    context: &UnitContext,
+    (client_address, server_address): (SocketAddr, SocketAddr),
+    events: &[String],
+) -> Option<Process> {
+    let mut services = context.running_processes();
+    services.retain(|worker| {
+        context.worker_spec(&worker.process).is_some_and(|spec| spec.program.is_some())
+    });
+    if services.len() > 1
+        && let Some(owner) = SocketOwner::find(client_address, server_address)
+        && let Some(worker) = services.iter().find(|worker| worker.owns_socket(&owner))
+    {
+        return Some(worker.process.clone());
+    }
+    if services.len() > 1 {
+        services.retain(|worker| {
+            events.iter().any(|event| context.progress().has_received(&worker.process, event))
+        });
+    }
+    match services.as_slice() {
+        [only] => Some(only.process.clone()),
+        _ => None,
+    }
+}
+
+fn http_faults(context: &UnitContext) -> impl Iterator<Item = &HttpFaultSpec> {
+    context.unit.faults.iter().filter_map(|fault| match fault {
+        FaultSpec::Http(spec) => Some(spec),
+        _ => None,
+    })
+}
+
+fn triggered_fault<'a>(
+    context: &'a UnitContext,
+    call: &Call,
+    process: &Process,
+) -> Option<&'a HttpFaultSpec> {
+    // Every fault counts the request, even if another one is triggered by it.
+    let due: Vec<_> =
+        http_faults(context).filter(|spec| is_due(context, spec, call, process)).collect();
+    due.into_iter().find(|spec| context.progress().mark_triggered(&spec.id))
+}
+
+/// Counts the request for the fault, and returns whether it is selected.
+fn is_due(context: &UnitContext, spec: &HttpFaultSpec, call: &Call, process: &Process) -> bool {
+    let progress = context.progress();
+    let is_counted = match spec.event {
+        Some(ordinal) => call.events().contains(&event_id(ordinal)),
+        None => progress.events_received() > 0,
+    };
+    is_counted
+        && spec.endpoint == call.endpoint.name()
+        && spec.worker == context.worker_name(process)
+        && progress.count_arrival(&spec.id) >= spec.nth.unwrap_or(1)
+}
+
+async fn run_fault(
+    context: &UnitContext,
+    spec: &HttpFaultSpec,
+    process: &Process,
+    call: Call,
+) -> Result<(), EnvError> {
+    let injection = Injection::new(&spec.id, context);
+    context.recorder.record(Event::Intercepted { fault: spec.id.clone() });
+    // The process may exit in reaction to the fault, so its sockets are sampled now.
+    context.record_sockets(&spec.id);
+    let event = spec.event.map(event_id).or_else(|| call.events().into_iter().next());
+    injection.record(FaultStage::Triggered { process: Some(process.clone()), point: None, event });
+    let lasts = spec.lasts.map(|time| injection.duration(time)).transpose()?;
+    faults::http::inject(injection, spec.action, lasts, process, call).await?;
+    injection.record_healing(Ok::<_, EnvError>(String::from("the endpoint responds again")));
+    if spec.action.kills() {
+        context.restart(process).await?;
+    }
+    Ok(())
+}

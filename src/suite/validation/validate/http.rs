@@ -1,0 +1,77 @@
+//! Validates the HTTP endpoints of a scenario's programs, and the faults at their requests.
+
+use crate::spec::duration::DurationSpec;
+use crate::spec::http::{HttpAction, HttpFaultSpec};
+use crate::suite::endpoint::EndpointSpec;
+use crate::suite::problem::suggest;
+use crate::suite::program::ProgramSpec;
+use crate::suite::rule::Rule;
+use crate::suite::source::YamlPath;
+use crate::suite::validator::Validator;
+
+/// Every program of a scenario can call the endpoints that any of them declares.
+fn declared_endpoints(validator: &Validator) -> Vec<EndpointSpec> {
+    let programs = validator.workers().filter_map(|(_, worker)| worker.program.as_ref());
+    programs.flat_map(|program| program.http.iter().cloned()).collect()
+}
+
+pub(super) fn validate_program(validator: &mut Validator, route: &YamlPath, program: &ProgramSpec) {
+    let endpoints = declared_endpoints(validator);
+    if let Some(name) = program.first_unknown_endpoint(&endpoints) {
+        let message = format!("unknown HTTP endpoint in `{{http:{name}}}`");
+        let help = format!("add `http: [{{name: {name}}}]` to the program");
+        validator.report_with_help(Rule::OutOfBounds, route, message, help);
+    }
+    for (index, endpoint) in program.http.iter().enumerate() {
+        if endpoints.iter().any(|other| other.name == endpoint.name && other != endpoint) {
+            let message = format!("HTTP endpoint `{}` has two definitions", endpoint.name);
+            validator.report(Rule::DuplicateName, &route.key("http").item(index), message);
+        }
+    }
+    if !program.http.is_empty() && validator.checks().all(|check| check.name() != "state") {
+        let message = "only the `state` check compares HTTP requests: add it";
+        validator.report(Rule::NothingToExamine, &route.key("http"), message);
+    }
+}
+
+pub(super) fn validate_fault(validator: &mut Validator, route: &YamlPath, spec: &HttpFaultSpec) {
+    let endpoints = declared_endpoints(validator);
+    if endpoints.iter().all(|endpoint| endpoint.name != spec.endpoint) {
+        let message = format!("no program has the HTTP endpoint `{}`", spec.endpoint);
+        let help = suggest(&spec.endpoint, endpoints.iter().map(|endpoint| endpoint.name.as_str()));
+        validator.report_with_suggestion(Rule::OutOfBounds, &route.key("endpoint"), message, help);
+    }
+    if let Some(event) = spec.event {
+        validator.require_event(&route.key("event"), event);
+    }
+    if spec.nth == Some(0) {
+        validator.report(Rule::OutOfBounds, &route.key("nth"), "`nth` must be at least 1");
+    }
+    validate_duration(validator, route, spec.action, spec.lasts);
+    if spec.lasts.is_some_and(|time| time == DurationSpec::Ms(0) || time.needs_ack_timeout()) {
+        let message = "`lasts` must be a time above zero, such as `2 s`";
+        validator.report(Rule::OutOfBounds, &route.key("lasts"), message);
+    }
+    let name = &spec.worker;
+    let Some(worker) = validator.require_worker(&route.key("worker"), name) else { return };
+    if worker.program.is_none() {
+        let message = format!("worker `{name}` has no `program`, so it calls no HTTP endpoint");
+        validator.report(Rule::WrongForRole, &route.key("worker"), message);
+    } else if !validator.is_started(name) {
+        let message = format!("worker `{name}` is never started, so it sends no requests");
+        validator.report(Rule::NeverStarted, &route.key("worker"), message);
+    }
+}
+
+/// `route` is that of a fault or a chaos step.
+pub(super) fn validate_duration(
+    validator: &mut Validator,
+    route: &YamlPath,
+    action: HttpAction,
+    lasts: Option<DurationSpec>,
+) {
+    if action.is_instant() && lasts.is_some() {
+        let message = "`lasts` has no effect on `drop_request` and `drop_response`: remove it";
+        validator.report(Rule::OutOfBounds, &route.key("lasts"), message);
+    }
+}
