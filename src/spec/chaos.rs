@@ -11,6 +11,7 @@ use super::cut::{NetworkFault, ServerRole};
 use super::descriptor::{Descriptor, Trigger};
 use super::duration::DurationSpec;
 use super::frame::FrameAction;
+use super::http::HttpAction;
 use super::restart::ShutdownMode;
 use crate::names::{BrokerKind, ID_PATTERN, ServerKind, serialized_name};
 use crate::wire::{BrokerError, SqlError};
@@ -19,6 +20,9 @@ pub(crate) const DEFAULT_STEPS: u32 = 10;
 /// Enough for every kind of fault, and for kills around the first three commits of an event.
 #[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) const COVERING_STEPS: u32 = 30;
+/// The same, and also enough for every action on an HTTP request.
+#[cfg_attr(not(feature = "servers"), allow(dead_code))]
+pub(crate) const COVERING_STEPS_WITH_HTTP: u32 = 45;
 pub(crate) const MAX_STEPS: u32 = 1000;
 pub(crate) const DEFAULT_OUTAGE_S: u64 = 10;
 
@@ -60,7 +64,7 @@ pub struct ChaosSpec {
     #[schemars(range(min = 1, max = MAX_STEPS))]
     pub(crate) count: Option<u32>,
     /// The kinds of fault to generate. Default: all that the broker and the topology support,
-    /// except `sql_error`, `outage`, `refuse` and `duplicate`.
+    /// except `sql_error`, `outage`, `refuse`, `duplicate` and `http`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) faults: Vec<StepKind>,
     /// Spreads the publishes over this time. Default: as fast as they are consumed.
@@ -95,7 +99,8 @@ pub(crate) struct Step {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) delay: Option<DurationSpec>,
     /// Time until the fault is healed. Default: 0 for `kill` and `terminate`, 10 s for `outage`,
-    /// otherwise 2 s. Without it, `sql_error` fails only one request.
+    /// otherwise 2 s. Without it, `sql_error` fails only one request. For `http`, it is the
+    /// `lasts` of an `http` fault.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) lasts: Option<DurationSpec>,
     /// For `cut`: the server whose connections are affected. Default: `broker`.
@@ -116,6 +121,9 @@ pub(crate) struct Step {
     /// For `sql_error`: the type of request that fails. Default: `statement`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) request: Option<SqlRequest>,
+    /// For `http`: what happens to the request.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) action: Option<HttpAction>,
 }
 
 /// The type of request that a `sql_error` step fails.
@@ -174,6 +182,8 @@ pub(crate) enum StepKind {
     Refuse,
     /// Publish an old event again, with the same id and bytes.
     Duplicate,
+    /// Disrupt the consumer's next request to an HTTP endpoint.
+    Http,
 }
 
 /// The frame at which a step is injected.
@@ -200,6 +210,8 @@ pub(crate) struct Environment {
     pub(crate) can_scale: bool,
     /// Whether the consumer is a service with output topics.
     pub(crate) has_outputs: bool,
+    /// Whether it is a service with HTTP endpoints.
+    pub(crate) has_endpoints: bool,
 }
 
 impl ChaosSpec {
@@ -250,6 +262,7 @@ impl Step {
             error: None,
             sql_error: None,
             request: None,
+            action: None,
         }
     }
 
@@ -320,13 +333,13 @@ impl Step {
             // Long enough for an election.
             StepKind::Partition => self.lasts = Some(random.duration(6000, 9000)),
             StepKind::ScaleUp | StepKind::ScaleDown => {}
-            StepKind::DropFrame | StepKind::DelayFrame => {}
+            StepKind::DropFrame | StepKind::DelayFrame | StepKind::Http => {}
         }
     }
 }
 
 impl StepKind {
-    pub(crate) const ALL: [Self; 19] = [
+    pub(crate) const ALL: [Self; 20] = [
         Self::Kill,
         Self::Terminate,
         Self::Freeze,
@@ -346,12 +359,13 @@ impl StepKind {
         Self::Outage,
         Self::Refuse,
         Self::Duplicate,
+        Self::Http,
     ];
 
     /// Whether a seed draws this kind only if `faults` lists it. Every new kind must be opt-in,
     /// because a new default kind would change the schedule of every seed.
     fn is_opt_in(self) -> bool {
-        matches!(self, Self::SqlError | Self::Outage | Self::Refuse | Self::Duplicate)
+        matches!(self, Self::SqlError | Self::Outage | Self::Refuse | Self::Duplicate | Self::Http)
     }
 
     /// The server that the fault makes unavailable to every unit.
@@ -387,6 +401,7 @@ impl StepKind {
             Self::Refuse if environment.broker != BrokerKind::Kafka && !environment.has_outputs => {
                 Some("Kafka, or a service with output topics")
             }
+            Self::Http if !environment.has_endpoints => Some("a service with `http` endpoints"),
             Self::LeaderLoss | Self::Partition if environment.nodes < 3 => {
                 Some("Kafka with 3 or more `nodes`")
             }

@@ -85,16 +85,19 @@ impl Failure {
         for step in suspects.iter().take(SUSPECTS).map(|index| &case.steps[*index]) {
             // A timed fault hit some frame by chance. Aiming at that frame makes it repeatable.
             let aims = match (step.at, step.fault) {
-                (Some(at), _) => vec![at],
+                // An `http` step already waits for a request.
+                (Some(_), _) | (None, StepKind::Http) => vec![step.at],
                 (None, StepKind::Kill) => {
-                    vec![StepFrame::AfterCommit, StepFrame::BeforeCommit, StepFrame::AfterAck]
+                    let frames =
+                        [StepFrame::AfterCommit, StepFrame::BeforeCommit, StepFrame::AfterAck];
+                    Vec::from(frames.map(Some))
                 }
-                (None, _) => vec![StepFrame::BeforeCommit],
+                (None, _) => vec![Some(StepFrame::BeforeCommit)],
             };
             for aim in aims {
                 let same_kind = singles.iter().filter(|(_, single)| single.fault == step.fault);
                 let priority = same_kind.count() / VARIANTS;
-                singles.push((priority, Step { at: Some(aim), delay: None, ..step.clone() }));
+                singles.push((priority, Step { at: aim, delay: None, ..step.clone() }));
             }
         }
         singles.sort_by_key(|(priority, _)| *priority);
@@ -206,6 +209,7 @@ mod tests {
             processes: 2,
             can_scale: true,
             has_outputs: false,
+            has_endpoints: false,
         };
         Case { events, steps: spec.schedule(setting, events, events / 4) }
     }

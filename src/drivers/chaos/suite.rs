@@ -13,7 +13,9 @@ use crate::drivers::generated::yaml;
 use crate::drivers::service::description::Service;
 use crate::names::BrokerKind;
 use crate::spec::FaultSpec;
-use crate::spec::chaos::{COVERING_STEPS, ChaosSpec, Environment, MAX_STEPS, StepKind};
+use crate::spec::chaos::{
+    COVERING_STEPS, COVERING_STEPS_WITH_HTTP, ChaosSpec, Environment, MAX_STEPS, StepKind,
+};
 use crate::spec::duration::DurationSpec;
 
 const DEFAULT_KEYS: u32 = 1024;
@@ -60,8 +62,10 @@ impl ChaosSuite {
     /// The YAML of one scenario for each seed.
     pub(super) fn seeded(&self) -> String {
         let scaled = self.duration_ms.map_or(self.events / 16_000, |ms| (ms / 4000) as u32);
-        let count = self.fault_count.unwrap_or(scaled.clamp(COVERING_STEPS, MAX_STEPS));
         let faults = self.fault_kinds();
+        let has_http = faults.contains(&StepKind::Http);
+        let fewest = if has_http { COVERING_STEPS_WITH_HTTP } else { COVERING_STEPS };
+        let count = self.fault_count.unwrap_or(scaled.clamp(fewest, MAX_STEPS));
         let outage = self.outage_s.map(|seconds| DurationSpec::Ms(u64::from(seconds) * 1000));
         let mut scenarios = Vec::new();
         for seed in &self.seeds {

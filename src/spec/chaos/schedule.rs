@@ -2,6 +2,7 @@
 
 use super::{ChaosSpec, DEFAULT_STEPS, Environment, Step, StepFrame, StepKind};
 use crate::spec::duration::DurationSpec;
+use crate::spec::http::HttpAction;
 
 /// Kills take these frames and `skip` values in turn. A handler can commit several times for one
 /// event, and a read-only transaction also ends with a commit.
@@ -44,8 +45,9 @@ impl SplitMix64 {
 }
 
 impl ChaosSpec {
-    /// The explicit steps, or those of the seed. Two in five generated steps are kills. The others
-    /// are dealt from a deck that has each kind once, and a stall for each of the `STALL_FRAMES`.
+    /// The explicit steps, or those of the seed. Two in five generated steps are kills, and one
+    /// in five is `http` where that applies. The others are dealt from a deck that has each kind
+    /// once, and a stall for each of the `STALL_FRAMES`.
     pub(crate) fn schedule(&self, environment: Environment, events: u32, keys: u32) -> Vec<Step> {
         let Some(mut random) = self.seed.map(SplitMix64) else { return self.steps.clone() };
         let mut full_deck = [&StepKind::ALL[..], &[StepKind::Stall]].concat();
@@ -54,6 +56,9 @@ impl ChaosSpec {
                 && *kind != StepKind::Kill
                 && kind.missing_requirement(environment).is_none()
         });
+        let has_http = full_deck.contains(&StepKind::Http);
+        full_deck.retain(|kind| *kind != StepKind::Http);
+        let has_kills = self.generates(StepKind::Kill);
         let count = u64::from(self.count.unwrap_or(DEFAULT_STEPS));
         // The last fifth of the workload is left for late steps and for recovery.
         let span = u64::from(events) * 4 / 5;
@@ -61,12 +66,19 @@ impl ChaosSpec {
         let mut deck = Vec::new();
         let mut kill_triggers = KILL_TRIGGERS.into_iter().cycle();
         let mut stall_frames = STALL_FRAMES.into_iter().cycle();
+        let mut http_actions = HttpAction::ALL.into_iter().cycle();
         for index in 0..count {
             let event = 1 + (span * index + random.below(span)) / count;
             let mut step = Step::new(StepKind::Kill, u32::try_from(event).unwrap_or(events));
-            if self.generates(StepKind::Kill)
-                && (matches!(index % 5, 0 | 2) || full_deck.is_empty())
-            {
+            let is_kill_slot = has_kills && matches!(index % 5, 0 | 2);
+            if has_http && !is_kill_slot && (index % 5 == 1 || full_deck.is_empty()) {
+                step.fault = StepKind::Http;
+                step.action = http_actions.next();
+                // Other actions need no duration, and `timeout` has a default.
+                if step.action == Some(HttpAction::ServerError) {
+                    step.lasts = Some(random.duration(500, 3000));
+                }
+            } else if is_kill_slot || has_kills && full_deck.is_empty() {
                 (step.at, step.skip) = kill_triggers.next().unwrap_or_default();
             } else if full_deck.is_empty() {
                 break;
@@ -83,8 +95,9 @@ impl ChaosSpec {
                     step.lasts = self.outage.or(step.lasts);
                 }
             }
-            // A step without a frame starts during the previous fault or the recovery from it.
-            if let (None, Some(previous)) = (step.at, steps.last()) {
+            // A step without a frame or a request starts during the previous fault or the recovery
+            // from it.
+            if let (None, None, Some(previous)) = (step.at, step.action, steps.last()) {
                 step.event = previous.event;
                 step.delay = Some(random.duration(100, 800));
             }
@@ -113,7 +126,7 @@ mod tests {
 
     use super::*;
     use crate::names::BrokerKind;
-    use crate::spec::chaos::COVERING_STEPS;
+    use crate::spec::chaos::{COVERING_STEPS, COVERING_STEPS_WITH_HTTP};
     use crate::spec::restart::ShutdownMode;
 
     const CLUSTER: Environment = Environment {
@@ -122,6 +135,7 @@ mod tests {
         processes: 2,
         can_scale: true,
         has_outputs: false,
+        has_endpoints: false,
     };
     const KEYS: u32 = 150;
 
@@ -211,7 +225,11 @@ mod tests {
     fn every_seed_covers_each_kind_and_three_commits_of_an_event() {
         for seed in 0..40 {
             let spec = ChaosSpec { count: Some(COVERING_STEPS), ..seeded(seed, &StepKind::ALL) };
-            assert_eq!(kinds(&spec, CLUSTER).len(), StepKind::ALL.len() - 1, "all but `unload`");
+            assert_eq!(
+                kinds(&spec, CLUSTER).len(),
+                StepKind::ALL.len() - 2,
+                "no `unload` or `http`"
+            );
             let steps = spec.schedule(CLUSTER, 600, KEYS);
             let has_step = |kind: StepKind, at: StepFrame, skip: Option<u32>| {
                 steps.iter().any(|step| (step.fault, step.at, step.skip) == (kind, Some(at), skip))
@@ -223,6 +241,17 @@ mod tests {
                 assert!(has_step(StepKind::Stall, at, None));
             }
         }
+    }
+
+    #[test]
+    fn a_service_with_endpoints_gets_each_http_action_and_each_other_kind() {
+        let environment = Environment { nodes: 1, has_endpoints: true, ..CLUSTER };
+        let spec = ChaosSpec { count: Some(COVERING_STEPS_WITH_HTTP), ..seeded(1, &StepKind::ALL) };
+        let steps = spec.schedule(environment, 600, KEYS);
+        let actions: Vec<_> = steps.iter().filter_map(|step| step.action).collect();
+        assert!(HttpAction::ALL.iter().all(|action| actions.contains(action)), "{actions:?}");
+        assert_eq!(kinds(&spec, environment).len(), StepKind::ALL.len() - 3);
+        assert_eq!(kinds(&seeded(1, &[StepKind::Http]), environment), [StepKind::Http]);
     }
 
     #[test]

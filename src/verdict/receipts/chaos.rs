@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use super::{
-    NO_EFFECT, Receipt, Stages, admin, cut, frame, freeze, kill, restart, stall, terminate,
+    NO_EFFECT, Receipt, Stages, admin, cut, frame, freeze, http, kill, restart, stall, terminate,
 };
 use crate::evidence::History;
 use crate::evidence::event::{Event, FaultStage};
@@ -89,6 +89,7 @@ fn confirm_fault(step: &Step, stages: &Stages<'_>) -> Receipt {
         StepKind::Freeze => freeze::confirm_step(stages),
         StepKind::Stall | StepKind::DropFrame | StepKind::DelayFrame => stall::confirm_step(stages),
         StepKind::Cut | StepKind::Outage => cut::confirm_step(step, stages),
+        StepKind::Http => http::confirm_action(step.action.ok_or(NO_EFFECT)?, step.lasts, stages),
         StepKind::Duplicate => confirm_duplicate(stages),
         StepKind::BrokerRestart | StepKind::DatabaseRestart => restart::confirm_step(step, stages),
         StepKind::LeaderLoss => {

@@ -2,6 +2,7 @@
 
 mod duplicate;
 pub(in crate::run) mod frames;
+pub(super) mod http;
 mod scheduler;
 mod server_steps;
 mod step;
@@ -14,6 +15,7 @@ use tokio::sync::watch;
 
 use self::scheduler::{ScheduledStep, StepScheduler};
 use crate::checks::CheckSpec;
+use crate::effects::http::Call;
 use crate::evidence::History;
 use crate::evidence::event::{Event, FaultStage, Process};
 use crate::faults::target::Progress;
@@ -60,6 +62,8 @@ struct State {
     trigger_receipts: BTreeMap<String, FaultStage>,
     /// By step: the receipt of the first request that it made fail.
     request_receipts: BTreeMap<String, FaultStage>,
+    /// By step: the HTTP request that it is about to disrupt, and its sender.
+    taken_calls: BTreeMap<String, (Process, Call)>,
     added_instances: u32,
 }
 

@@ -23,6 +23,7 @@ enum Resource {
     Connections(ServerRole),
     Server(ServerRole),
     Producer,
+    HttpEndpoints,
 }
 
 #[derive(Debug, Clone)]
@@ -179,6 +180,7 @@ impl StepScheduler {
             }
             kind if kind.fails_request() => Some(Resource::Connections(step.link())),
             StepKind::Duplicate => Some(Resource::Producer),
+            StepKind::Http => Some(Resource::HttpEndpoints),
             StepKind::Unload => Some(Resource::Server(ServerRole::Broker)),
             kind => kind.unavailable_server().map(Resource::Server),
         };
@@ -196,6 +198,15 @@ impl StepScheduler {
     pub fn reserve(&mut self, id: &str, process: &Process) {
         let instance = Resource::Instance(process.worker.clone());
         self.active.entry(id.to_owned()).or_default().push(instance);
+    }
+
+    /// Reserves a process, unless another step uses it.
+    pub fn try_reserve(&mut self, id: &str, process: &Process) -> bool {
+        let is_free = !self.is_in_use(&Resource::Instance(process.worker.clone()));
+        if is_free {
+            self.reserve(id, process);
+        }
+        is_free
     }
 
     pub fn finish(&mut self, id: &str) {

@@ -33,7 +33,7 @@ pub(super) type Healing = Result<String, EnvError>;
 /// A step between its trigger and its healing.
 pub(super) struct ActiveStep {
     pub context: Arc<UnitContext>,
-    id: String,
+    pub id: String,
     pub step: Step,
     /// The first event of its frame.
     event: Option<String>,
@@ -98,6 +98,7 @@ impl ActiveStep {
             StepKind::BrokerRestart | StepKind::LeaderLoss => self.restart_broker().await,
             StepKind::DatabaseRestart => self.restart_database().await,
             StepKind::Unload => self.unload().await,
+            StepKind::Http => self.disrupt_call().await,
             StepKind::Partition => self.partition().await,
             // Every other kind is an action of the proxy on a request.
             _ => self.fail_request().await,
@@ -165,7 +166,7 @@ impl ActiveStep {
         Ok(())
     }
 
-    async fn start_process(&self, process: &Process) -> Healing {
+    pub async fn start_process(&self, process: &Process) -> Healing {
         // The lock excludes a restart by the supervisor, and a database outage.
         let _supervised = self.context.progress().supervisor.supervised.lock().await;
         if self.context.started_process(process).is_none() {
