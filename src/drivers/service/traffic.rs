@@ -1,7 +1,10 @@
 //! Learns from the frames of the fault-free runs how a service handles one event.
 
+pub(super) mod http;
+
 use std::collections::BTreeSet;
 
+use self::http::CallTarget;
 use super::description::Service;
 use crate::drivers::generated::scenario::KEYS;
 use crate::evidence::History;
@@ -31,6 +34,8 @@ pub(super) struct Traffic {
     pub has_group: bool,
     /// Whether its Pulsar subscription admits only one consumer at a time.
     pub is_exclusive: bool,
+    /// The HTTP calls for one event. `None` stands for one write to each endpoint.
+    pub http_calls: Option<Vec<CallTarget>>,
 }
 
 impl Traffic {
@@ -45,6 +50,7 @@ impl Traffic {
         acknowledges: true,
         has_group: true,
         is_exclusive: false,
+        http_calls: None,
     };
 
     pub(super) fn of(service: &Service, histories: &[History]) -> Self {
@@ -72,6 +78,7 @@ impl Traffic {
             acknowledges: self_managed.next().is_none(),
             has_group: has_group(histories, service.broker),
             is_exclusive: histories.iter().flat_map(History::events).any(is_exclusive),
+            http_calls: Some(http::targets(histories, target, service.events)),
         }
     }
 }

@@ -7,6 +7,7 @@ mod broker;
 mod builders;
 mod database;
 mod delivery;
+mod http;
 mod ownership;
 mod roles;
 
@@ -34,6 +35,7 @@ impl Scenarios<'_> {
             ("duplicates and replays", Ok(self.duplicates())),
             ("crashes during database work", self.database_crashes()),
             ("SQL errors and database outages", self.database_errors()),
+            ("faults at HTTP calls", self.http_faults()),
             ("faults at the ACK", self.ack_faults()),
             ("a broker restart", Ok(vec![self.broker_restart()])),
             ("a new group", self.new_group()),
@@ -60,14 +62,24 @@ impl Scenarios<'_> {
     /// The faults that the groups leave out although they apply to this service.
     pub(super) fn limits(&self) -> Vec<&'static str> {
         let Traffic { commits, statements, sql_has_event_id, .. } = *self.traffic;
+        let endpoints = &self.service.consumer.http;
+        let most_calls = endpoints.iter().map(|endpoint| self.calls_to(&endpoint.name).len()).max();
         let limits = [
+            (
+                most_calls > Some(http::MAX_CALLS as usize),
+                "HTTP calls after the eighth of one event",
+            ),
             (commits > database::MAX_COMMITS, "commits after the eighth of one event"),
             (statements > database::MAX_STATEMENTS, "statements after the eighth of one event"),
             (
                 commits > 0 && !sql_has_event_id,
                 "faults at a chosen event: the SQL has no event id, so the first one was used",
             ),
-            (true, "effects outside PostgreSQL and the broker"),
+            (endpoints.is_empty(), "effects outside PostgreSQL and the broker"),
+            (
+                !endpoints.is_empty(),
+                "effects outside PostgreSQL, the broker and the --http endpoints",
+            ),
         ];
         limits.into_iter().filter_map(|(applies, limit)| applies.then_some(limit)).collect()
     }
