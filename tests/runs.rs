@@ -21,6 +21,7 @@ mod runs {
     mod fault_space;
     mod full_disk;
     mod hostile_workers;
+    mod http;
     mod lock_file;
     mod options;
     mod probes;

@@ -1,6 +1,7 @@
 //! `ackproof try`: reads its options, prompts for missing ones and prints its report.
 
 mod export;
+mod http_options;
 mod messages;
 mod probe_options;
 #[cfg(test)]

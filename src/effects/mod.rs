@@ -2,6 +2,7 @@
 //! so that one comparison serves all of them.
 
 mod messages;
+pub(crate) mod http;
 pub mod payment_provider;
 pub mod postgres;
 pub(crate) mod probes;

@@ -9,6 +9,7 @@
 //! - A program is an unmodified service, which does not speak the worker protocol.
 
 mod fault;
+pub(crate) mod http;
 mod process;
 mod read;
 pub(crate) mod table;
@@ -134,6 +135,8 @@ pub enum Event {
     Delivered { process: Process, event: String },
     /// The programs' totals of effects and acknowledged messages, recorded when either grows.
     Progressed { effects: u64, acknowledged: u64 },
+    /// One of the unit's HTTP endpoints handled a request.
+    HttpCall(http::HttpCall),
     /// The TCP ports on which the unit's programs listen.
     Listening { ports: Vec<u16> },
     /// The runner removed members from a Kafka group before their sessions expired.

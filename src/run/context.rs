@@ -13,6 +13,7 @@ use tokio::task::JoinSet;
 use super::progress::UnitProgress;
 use super::proxies::UnitProxies;
 use super::servers::Server;
+use super::triggers::http::Endpoints;
 use super::{ProgressSender, admission, feed, workload};
 use crate::brokers::{Broker, UnitNames};
 use crate::checks::Pin;
@@ -113,6 +114,7 @@ impl UnitContext {
         let unit = &self.unit;
         vec![
             Box::new(PostgresTables { unit, database: self.postgres(), migrator: self }),
+            Box::new(Endpoints(&self.progress().http)),
             Box::new(Topics { unit, broker: self.broker.as_ref(), names: &self.names }),
             Box::new(ProbedStores::new(unit, self)),
         ]

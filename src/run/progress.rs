@@ -38,6 +38,7 @@ pub struct UnitProgress {
     state: Mutex<State>,
     pub(super) supervisor: super::supervisor_state::SupervisorState,
     pub(super) chaos: super::triggers::chaos::ChaosState,
+    pub(super) http: super::triggers::http::HttpState,
 }
 
 #[derive(Debug, Default)]

@@ -8,7 +8,7 @@ use tokio::sync::MutexGuard;
 use super::context::{UnitContext, abort};
 use super::lifecycle::{LifeCycle, Runtime};
 use super::subjects::service::provision::is_new_group;
-use super::triggers::chaos;
+use super::triggers::{chaos, http};
 use super::{
     ProgressSender, conditions, feed, monitor, reads, shutdown, subjects, user_data, workload,
 };
@@ -23,6 +23,7 @@ use crate::suite::model::{Phase, WorkerSpec};
 /// Runs a unit from provisioning to release. Errors of the runner are recorded in its history.
 pub async fn run_unit(context: &Arc<UnitContext>, progress: &ProgressSender) {
     record_server_versions(context);
+    http::prepare(context);
     feed::start(context);
     LiveRuntime::new(context, progress).life_cycle().run().await;
 }

@@ -136,6 +136,12 @@ const TRY: &[Row] = &[
         "--samples {inputs}/samples.jsonl --event-id order_id",
     ),
     ("image", "", "--image billing"),
+    ("http", "", "--http pay"),
+    ("http_response", "--http pay", "--http pay --http-response pay=POST{_}/charges{_}201"),
+    ("http_forward", "--http pay", "--http pay --http-forward pay=http://localhost:8089"),
+    ("http_key", "--http pay", "--http pay --http-key pay=order.id"),
+    ("http_read", "--http pay", "--http pay --http-read pay=POST{_}/token"),
+    ("http_write", "--http pay", "--http pay --http-write pay=GET{_}/send"),
     ("dlq", "", "--dlq dead"),
     ("retry_topic", "", "--retry-topic later"),
     ("poison", "--dlq dead", "--dlq dead --poison bad"),
@@ -327,6 +333,7 @@ impl Inputs {
             .replace("{passed}", self.passed_run.path().to_str().unwrap())
             .replace("{inputs}", self.files.path().to_str().unwrap())
             .replace("{new}", new_dir)
+            .replace("{_}", " ")
             .replace("{one_cell}", ONE_CELL)
             .replace("{wrong_hash}", &"0".repeat(64))
     }

@@ -5,8 +5,8 @@ use serde_json::{Value, json};
 
 use super::try_and_chaos::{expect_cell, run_and_verify};
 
-/// The fault kinds that need a service, and that these tests confirm in a passing cell.
-pub(super) const SERVICE_FAULT_KINDS: [&str; 2] = ["outage", "handover"];
+/// The fault kinds that need a service, and that these tests or `http` confirm in a passing cell.
+pub(super) const SERVICE_FAULT_KINDS: [&str; 3] = ["outage", "handover", "http"];
 
 fn try_program(options: &str, program: &str, exit_code: i32) -> Vec<Value> {
     let directory = "fixtures/services/faults";

@@ -79,6 +79,7 @@ pub const CONFINED_LIBRARIES: &[(&str, &[&str])] = &[
     ("sqlx", &["src/effects/postgres/"]),
     ("testcontainers", &["src/containers/"]),
     ("bollard", &["src/containers/", "src/env/docker", "src/process/container.rs"]),
+    ("hyper", &["src/effects/http/"]),
     ("rdkafka", &["src/brokers/kafka"]),
 ];
 

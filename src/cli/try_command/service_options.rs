@@ -9,6 +9,7 @@ use clap::Args;
 use super::TryArguments;
 use super::export::Format;
 use super::export::event_id::IdLocation;
+use super::http_options::{self, HttpOptions};
 use super::messages::{MessageOptions, Messages};
 use super::probe_options::ProbeOptions;
 use crate::checks::state::StateSpec;
@@ -72,6 +73,8 @@ pub(crate) struct ServiceOptions {
     /// Run the service from this container image. Commands become arguments of its entrypoint.
     #[arg(long, value_name = "IMAGE")]
     image: Option<String>,
+    #[command(flatten)]
+    http: HttpOptions,
     /// Create this DLQ topic. `{topic}` and `{group}` are substituted.
     #[arg(long, value_name = "NAME")]
     dlq: Option<String>,
@@ -198,12 +201,14 @@ impl ServiceOptions {
         let events = samples.len().max(if is_template { TEMPLATE_EVENTS } else { 1 }) as u32;
         let schema = arguments.schema.clone().unwrap_or_default();
         let mut program = ProgramSpec { command, migrate, schema, message, ..shared };
+        program.http = self.http.endpoints()?;
         let mut samples = Samples::new(samples, events);
         samples.attach_to(&mut program, &arguments.dir);
         self.probes.attach_to(&mut program, &mut secrets)?;
         let consumer = self.with_consumer_settings(program);
         let state = self.state_check(arguments);
         for program in [&consumer].into_iter().chain(&redriver).chain(&relay).chain(&producer) {
+            http_options::check_placeholders(program, &consumer.http)?;
             check_program(program, &state.tables)?;
         }
         let outage_s = self.outage.map_or(DEFAULT_OUTAGE_S, Into::into);

@@ -40,6 +40,8 @@ pub struct Table {
 pub(crate) enum TableKind {
     #[default]
     Database,
+    /// The effects of the requests to an HTTP endpoint.
+    Http,
     Output,
     Dlq,
     Probe,

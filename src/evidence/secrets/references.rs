@@ -6,6 +6,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use super::known::{self, Scope};
 use super::{detect, merge_ranges, register};
+use crate::names::syntax::is_safe_name;
 
 struct Variables {
     /// The environment at startup.
@@ -31,12 +32,13 @@ pub(crate) fn inherit_variable(name: String, value: String) {
     variables().inherited.insert(name, value);
 }
 
-/// Each `{placeholder}` and `{env:NAME}`, with the text between its braces.
+/// Each `{placeholder}`, `{http:NAME}` and `{env:NAME}`, with the text between its braces.
 fn placeholders(text: &str) -> impl Iterator<Item = (&str, Range<usize>)> {
     text.match_indices('{').filter_map(move |(open, _)| {
         let (inner, _) = text[open + 1..].split_once('}')?;
         let is_valid = match inner.strip_prefix("env:") {
             Some(name) => name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_'),
+            None if inner.starts_with("http:") => is_safe_name(&inner["http:".len()..]),
             None => inner.chars().all(|c| c.is_ascii_lowercase() || c == '_'),
         };
         (is_valid && !matches!(inner, "" | "env:")).then_some((inner, open..open + inner.len() + 2))

@@ -64,6 +64,15 @@ const DUPLICATED: Diagnosis = Diagnosis {
     ..OTHER
 };
 
+const REPEATED_CALL: Diagnosis = Diagnosis {
+    shown_by: &["http-"],
+    cause: "Work is repeated when the outcome of an HTTP call is unknown or a failure.",
+    fix: "Send an idempotency key that is the same in every attempt, such as the event id. If your \
+        API takes it elsewhere than in `Idempotency-Key`, pass --http-key. Make the writes before \
+        the call idempotent too.",
+    ..DUPLICATED
+};
+
 const LOST: Diagnosis = Diagnosis {
     headline: "events are lost",
     symptoms: &[Symptom::Lost],
@@ -119,6 +128,14 @@ pub(super) const DIAGNOSES: &[Diagnosis] = &[
         ..LOST
     },
     Diagnosis {
+        shown_by: &["http-"],
+        follows_errors: true,
+        cause: "The event counts as done although its HTTP call has failed or was never made.",
+        fix: "Check the status of each response, and retry with the same idempotency key or exit. \
+            Record the event as done, and acknowledge it, only after the call has succeeded.",
+        ..LOST
+    },
+    Diagnosis {
         shown_by: LASTING_ERRORS,
         also_explains: WITH_ERRORS,
         follows_errors: true,
@@ -169,6 +186,7 @@ pub(super) const DIAGNOSES: &[Diagnosis] = &[
         ..LOST
     },
     LOST,
+    Diagnosis { also_explains: ALL, needs_pass: Some("published-twice"), ..REPEATED_CALL },
     Diagnosis {
         shown_by: REDELIVERY,
         also_explains: ALL,
@@ -177,6 +195,7 @@ pub(super) const DIAGNOSES: &[Diagnosis] = &[
         ..DUPLICATED
     },
     Diagnosis { shown_by: REDELIVERY, also_explains: ALL, ..DUPLICATED },
+    REPEATED_CALL,
     Diagnosis {
         symptoms: &[Symptom::Overwritten, Symptom::WrongValue],
         shown_by: OLD_EVENTS,

@@ -4,6 +4,7 @@ pub mod client_libraries;
 pub mod control_spec;
 pub mod deviations;
 pub mod effective_scenario;
+pub(crate) mod endpoint;
 pub mod handler;
 pub(crate) mod ignored_options;
 pub mod manifest;

@@ -8,6 +8,7 @@ use base64::engine::general_purpose::STANDARD;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::endpoint::EndpointSpec;
 pub use super::template::EVENT_ID_PLACEHOLDERS;
 use crate::suite::schema::Scalar;
 
@@ -37,7 +38,7 @@ pub(crate) const COMMAND_PLACEHOLDERS: [&str; 16] = [
 /// These placeholders are substituted in `command`, `migrate` and `env`: `{broker}`,
 /// `{broker_host}`, `{broker_port}`, `{topic}`, `{group}`, `{dlq}`, `{output}`, `{worker}`,
 /// `{port}` (a free port), `{database}`, `{jdbc_url}`, `{database_host}`, `{database_port}`,
-/// `{database_name}`, `{database_user}` and `{database_password}`.
+/// `{database_name}`, `{database_user}`, `{database_password}` and `{http:NAME}`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ProgramSpec {
@@ -102,6 +103,10 @@ pub struct ProgramSpec {
     /// Command that empties the stores of the `probes` before each unit, and before `migrate`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub reset: Vec<String>,
+    /// Recording endpoints that replace the HTTP APIs that the program calls. The `state` check
+    /// compares their effects.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub http: Vec<EndpointSpec>,
     /// Fixed port at which the program expects the broker on localhost.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub broker_port: Option<u16>,
@@ -278,6 +283,9 @@ impl ProgramSpec {
             return Some(format!(
                 "invalid topic name `{name}`: use letters, digits, `.`, `_` and `-`"
             ));
+        }
+        if let Some(problem) = self.endpoints_error() {
+            return Some(problem);
         }
         let is_reserved = |name: &&String| {
             ["", "ackproof", "ackproof_worker", "template0", "template1"].contains(&name.as_str())

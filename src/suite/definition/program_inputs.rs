@@ -20,7 +20,10 @@ impl ProgramSpec {
     /// it. It covers all inputs together, so that none of them can be guessed alone.
     pub(crate) fn inputs_reference(&self) -> String {
         self.written_inputs.clone().unwrap_or_else(|| {
-            let inputs = json!([self.env, self.message, self.poison, self.samples]);
+            let mut inputs = json!([self.env, self.message, self.poison, self.samples]);
+            if !self.http.is_empty() {
+                inputs = json!([inputs, self.http]);
+            }
             format!("{REFERENCE_START}{}}}", &sha256_of(inputs.to_string().as_bytes())[..16])
         })
     }
@@ -28,8 +31,10 @@ impl ProgramSpec {
     /// The reference in a program from a saved plan. `None` if the program is complete.
     pub(crate) fn withheld_inputs(&self) -> Option<&String> {
         let samples = self.samples.iter().filter_map(|sample| sample.value.as_ref());
-        let mut inputs = self.env.values().chain(&self.message).chain(&self.poison).chain(samples);
-        inputs.find(|text| is_reference(text))
+        let responses = self.http.iter().flat_map(|endpoint| &endpoint.responses);
+        let bodies = responses.filter_map(|response| response.body.as_ref());
+        let inputs = self.env.values().chain(&self.message).chain(&self.poison).chain(samples);
+        inputs.chain(bodies).find(|text| is_reference(text))
     }
 
     /// A variable stays if it has only placeholders and punctuation, as `{broker}` does.
@@ -42,7 +47,9 @@ impl ProgramSpec {
             literal_parts(value).iter().any(|part| part.contains(char::is_alphanumeric))
         };
         let variables = self.env.values_mut().filter(|value| has_literal(value.as_str()));
-        for text in variables.chain(&mut self.message).chain(&mut self.poison) {
+        let responses = self.http.iter_mut().flat_map(|endpoint| &mut endpoint.responses);
+        let bodies = responses.filter_map(|response| response.body.as_mut());
+        for text in variables.chain(&mut self.message).chain(&mut self.poison).chain(bodies) {
             text.clone_from(&reference);
         }
         self.samples.fill(SampleMessage { value: Some(reference), ..SampleMessage::default() });
@@ -60,6 +67,7 @@ impl ProgramSpec {
         self.message.clone_from(&original.message);
         self.poison.clone_from(&original.poison);
         self.samples.clone_from(&original.samples);
+        self.http.clone_from(&original.http);
         self.written_inputs = Some(original.inputs_reference());
     }
 }
@@ -69,11 +77,13 @@ mod tests {
     use super::*;
 
     fn program(sample: &str) -> ProgramSpec {
+        let response = json!({"route": "GET /", "status": 200, "body": "PRIVATE"});
         let program = json!({
             "env": {"HOOK": "http://{broker}/PRIVATE", "SERVERS": "{broker_host}:{broker_port}"},
             "message": "PRIVATE {event}",
             "poison": "PRIVATE",
             "samples": [{"key": "PRIVATE", "headers": {"user": "PRIVATE"}, "value": sample}],
+            "http": [{"name": "a", "responses": [response]}],
         });
         serde_json::from_value(program).expect("a program")
     }

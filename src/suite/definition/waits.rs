@@ -102,6 +102,7 @@ fn fault_wait(
             outage(spec.lasts, format!("network fault {}: time until it is healed", spec.id))
         }
         FaultSpec::Outage(spec) => outage(spec.lasts, format!("outage {}: its duration", spec.id)),
+        FaultSpec::Http(spec) => outage(spec.lasts?, format!("http {}: its duration", spec.id)),
         FaultSpec::Restart(spec) => {
             outage(spec.down_for, format!("restart {}: server downtime", spec.id))
         }

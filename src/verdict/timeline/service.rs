@@ -111,6 +111,9 @@ impl<'a> ServiceTimeline<'a> {
                     at_us = self.publish_time(&result.process, at_us, is_published);
                     is_published = true;
                 }
+                Event::HttpCall(call) if call.events.contains(self.event) => {
+                    entries.push(steps::call_entry(call, self.event, at_us, builder));
+                }
                 Event::Evicted { .. } if !is_cleaning_up => {
                     entries.push(eviction_entry(at_us, builder));
                 }

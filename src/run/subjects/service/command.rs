@@ -80,7 +80,8 @@ pub(super) async fn build(
     ];
     let values: Vec<_> =
         COMMAND_PLACEHOLDERS.into_iter().zip(values.iter().map(String::as_str)).collect();
-    let fill = |text: &String| resolve(&fill_placeholders(text, &values));
+    let endpoints = &context.progress().http;
+    let fill = |text: &String| resolve(&fill_placeholders(&endpoints.fill_urls(text), &values));
     let mut env = BTreeMap::from(DEFAULT_ENV.map(|(name, value)| (name.into(), value.into())));
     env.extend(program.database_user.clone().map(|user| (String::from("PGUSER"), user)));
     env.extend(program.env.clone());

@@ -293,6 +293,7 @@ fn are_requests_failing(context: &UnitContext) -> bool {
         context.unit.faults.iter().filter(|fault| matches!(fault, FaultSpec::Outage(_)));
     outages.any(|fault| context.progress().is_frame_held(fault.id()))
         || context.progress().chaos.disrupts_database()
+        || context.progress().http.has_outage()
 }
 
 /// Whether a frame asks for messages, which needs a subscription or a partition.

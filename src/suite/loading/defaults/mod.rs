@@ -134,7 +134,7 @@ fn complete_faults(scenario: &mut Value, events: u32) {
                 merge(spec, &worker);
                 insert(spec, "which", &json!({"event": event}));
             }
-            "handover" => merge(spec, &worker),
+            "handover" | "http" => merge(spec, &worker),
             _ => {}
         }
         if let Some(trigger) = spec.get_mut("at").filter(|trigger| trigger.is_object()) {

@@ -23,7 +23,10 @@ impl Environment {
             && consumer.program.as_ref().is_none_or(|program| !program.single_instance);
         let has_outputs =
             consumer.program.as_ref().is_some_and(|program| !program.outputs.is_empty());
-        Self { broker, nodes: topology.nodes, processes: consumer.count, can_scale, has_outputs }
+        let has_endpoints =
+            consumer.program.as_ref().is_some_and(|program| !program.http.is_empty());
+        let (nodes, processes) = (topology.nodes, consumer.count);
+        Self { broker, nodes, processes, can_scale, has_outputs, has_endpoints }
     }
 }
 
@@ -119,6 +122,7 @@ fn validate_supported(
         StepKind::Stall | StepKind::ScaleDown => "set `count: 2` (`chaos --consumers 2`)",
         StepKind::Unload => "use only Pulsar",
         StepKind::Refuse => "use only Kafka, or list the service's `outputs` (`chaos --output`)",
+        StepKind::Http => "list the service's `http` endpoints (`chaos --http`)",
         _ => "change the consumer or its subscription",
     };
     let message = format!("`{}` requires {requirement}", serialized_name(&kind));
@@ -151,6 +155,7 @@ fn validate_step_keys(validator: &mut Validator, route: &YamlPath, step: &Step) 
         ("error", step.error.is_some() && kind != StepKind::ErrorResponse, ""),
         ("sql_error", step.sql_error.is_some() && kind != StepKind::SqlError, ""),
         ("request", step.request.is_some() && kind != StepKind::SqlError, ""),
+        ("action", step.action.is_some() && kind != StepKind::Http, ""),
     ] {
         if is_unused {
             let message = format!("`{key}` has no effect on `{name}`{condition}: remove it");
@@ -164,6 +169,11 @@ fn validate_step_keys(validator: &mut Validator, route: &YamlPath, step: &Step) 
     }
     if kind == StepKind::ErrorResponse && step.error.is_none() {
         validator.report(Rule::OutOfBounds, route, "`error_response` requires `error`");
+    }
+    if let Some(action) = step.action {
+        super::http::validate_duration(validator, route, action, step.lasts);
+    } else if kind == StepKind::Http {
+        validator.report(Rule::OutOfBounds, route, "`http` requires `action`");
     }
 }
 

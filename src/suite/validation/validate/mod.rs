@@ -14,6 +14,7 @@ mod faults;
 mod follow_on_errors;
 mod frames;
 mod handler;
+mod http;
 mod libraries;
 mod matrix;
 mod options;

@@ -18,6 +18,7 @@ pub(super) fn validate(
 ) {
     let route = worker_route.key("program");
     let has_state_check = validator.checks().any(|check| check.name() == "state");
+    super::http::validate_program(validator, &route, program);
     let is_supported = match worker.role {
         Role::Consumer | Role::Redriver => true,
         Role::Producer | Role::Relay => has_state_check,

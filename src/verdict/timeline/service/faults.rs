@@ -97,6 +97,7 @@ fn describe_frame(kind: &str, process: &Process) -> String {
         "AckResponse" => "the response to an ACK",
         "ProduceRequest" | "Send" => "a publish",
         "ProduceResponse" | "SendReceipt" => "the response to a publish",
+        _ if kind.starts_with("HTTP ") => kind,
         _ => return format!("the {kind} frame of {process}"),
     };
     format!("{noun} of {process}")

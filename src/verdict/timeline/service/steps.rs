@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use super::ServiceTimeline;
 use crate::checks::format_count;
 use crate::evidence::History;
+use crate::evidence::event::http::HttpCall;
 use crate::evidence::event::trace::TracedAction::{
     Ack, Commit, Nack, OffsetCommit, Publish, Rollback, SqlError, Statement,
 };
@@ -134,6 +135,25 @@ fn write_entry(write: &CommittedWrite, builder: &TimelineBuilder<'_>) -> Timelin
         to: Some(builder.database_lane()),
         events,
         words,
+    }
+}
+
+pub(super) fn call_entry(
+    call: &HttpCall,
+    event: &str,
+    at_us: u64,
+    builder: &TimelineBuilder<'_>,
+) -> TimelineEntry {
+    let HttpCall { process, endpoint, method, status, .. } = call;
+    let name = process.as_ref().map_or_else(|| String::from("the service"), Process::to_string);
+    let effect = if call.is_effect { "an effect" } else { "no new effect" };
+    TimelineEntry {
+        at_us,
+        kind: TimelineEntryKind::Frame,
+        lane: process.as_ref().and_then(|process| builder.worker_lane(process)),
+        to: None,
+        events: vec![event.to_owned()],
+        words: format!("{name} sends HTTP {method} to {endpoint}: status {status}, {effect}"),
     }
 }
 
