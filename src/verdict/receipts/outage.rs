@@ -8,10 +8,9 @@ use crate::evidence::event::FaultStage;
 use crate::spec::outage::{Interruption, OutageSpec};
 
 pub(super) fn confirm(spec: &OutageSpec, stages: &Stages<'_>, history: &History) -> Receipt {
-    // Later requests may be for other events.
-    let first_index = stages.iter().position(|(_, stage)| is_failed_request(stage));
-    let until_first = first_index.map_or(stages, |index| &stages[..=index]);
-    let first = frame::affected_frames(&spec.first_failure(), until_first, history)?.first;
+    let event = spec.at.which.event().and_then(|ordinal| history.event_id_at(ordinal));
+    let trigger = triggering_request(stages, event);
+    let first = frame::affected_frames(&spec.first_failure(), trigger.as_slice(), history)?.first;
     let failure = match spec.action.error_name() {
         Some(error) => format!("requests failed with {error}"),
         None => String::from("connections were refused"),
@@ -35,8 +34,21 @@ pub(super) fn duration_ms(stages: &Stages<'_>) -> Option<u64> {
     })
 }
 
-fn is_failed_request(stage: &FaultStage) -> bool {
-    matches!(stage, FaultStage::FrameStruck { .. })
+/// The first failed request for the event, or else the first of all. Requests of other events fail
+/// too, and one on another connection can be recorded before the trigger.
+fn triggering_request<'a>(
+    stages: &Stages<'a>,
+    event: Option<&str>,
+) -> Option<(u64, &'a FaultStage)> {
+    let first_for = |wanted: Option<&str>| {
+        stages.iter().copied().find(|(_, stage)| match stage {
+            FaultStage::FrameStruck { events, .. } => {
+                wanted.is_none_or(|wanted| events.iter().any(|id| id == wanted))
+            }
+            _ => false,
+        })
+    };
+    first_for(event).or_else(|| first_for(None))
 }
 
 fn confirm_interruption(interruption: Interruption, stages: &Stages<'_>) -> Receipt {
@@ -51,5 +63,30 @@ fn confirm_interruption(interruption: Interruption, stages: &Stages<'_>) -> Rece
             Ok(format!("{} was killed", kill.process))
         }
         Interruption::Rebalance => Err(String::from("no second instance was started")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    fn failed_request(event: &str) -> FaultStage {
+        let stage = json!({"frame_struck": {
+            "process": {"worker": "consumer", "incarnation": 1},
+            "frame": "Execute", "id": null, "bytes": 10, "events": [event], "passed": 0,
+        }});
+        serde_json::from_value(stage).expect("a stage")
+    }
+
+    #[test]
+    fn a_concurrent_request_can_be_recorded_before_the_trigger() {
+        let (concurrent, trigger) = (failed_request("e-0006"), failed_request("e-0007"));
+        let stages = [(1, &concurrent), (2, &trigger), (3, &trigger)];
+        let seq = |event| triggering_request(&stages, event).map(|(seq, _)| seq);
+        assert_eq!(seq(Some("e-0007")), Some(2));
+        assert_eq!(seq(None), Some(1));
+        assert_eq!(seq(Some("e-0009")), Some(1), "the receipt then rejects its event");
     }
 }
