@@ -7,6 +7,8 @@ mod adapters;
 #[cfg(feature = "servers")]
 pub(crate) mod external;
 #[cfg(feature = "servers")]
+pub(crate) mod input_topics;
+#[cfg(feature = "servers")]
 pub mod kafka;
 #[cfg(feature = "servers")]
 pub mod pulsar;
@@ -138,6 +140,16 @@ pub trait Broker: Send + Sync {
         topic: TopicRole,
         group: &str,
     ) -> Result<Cursor, BrokerError>;
+
+    /// One cursor for the source topics of all `inputs`, as if they were partitions of one topic.
+    #[cfg(feature = "servers")]
+    async fn joint_cursor(&self, inputs: &[UnitNames], group: &str) -> Result<Cursor, BrokerError> {
+        let mut cursors = Vec::new();
+        for names in inputs {
+            cursors.push(self.cursor(names, TopicRole::Source, group).await?);
+        }
+        Ok(input_topics::join_kafka_cursors(cursors))
+    }
 
     /// The exact number of messages in the topic that the group has not acknowledged.
     async fn backlog(

@@ -136,6 +136,11 @@ impl<B: Broker> Broker for TimeoutBroker<B> {
             .await
     }
 
+    async fn joint_cursor(&self, inputs: &[UnitNames], group: &str) -> Result<Cursor, BrokerError> {
+        self.timed("read a committed offset or cursor", self.inner.joint_cursor(inputs, group))
+            .await
+    }
+
     async fn backlog(
         &self,
         names: &UnitNames,

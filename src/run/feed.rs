@@ -1,13 +1,18 @@
 //! Streams a large or chaos workload to its producers in chunks. Each event is recorded as planned
 //! when it is sent to a producer, so the workload can be paced or ended early.
 
+pub(crate) mod inputs;
+
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::atomic::AtomicBool;
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 
 use tokio::sync::Notify;
 
+use self::inputs::Inputs;
 use super::context::{UnitContext, abort};
+use super::subjects::service::provision::setup;
 use super::workload;
 use crate::evidence::Recorder;
 use crate::evidence::event::{Event, PlannedEvent, Process};
@@ -29,6 +34,10 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 pub(super) struct WorkloadFeed {
     state: Mutex<State>,
     producer_added: Notify,
+    /// Set before the first publish, in a unit with a service.
+    pub(super) inputs: OnceLock<Inputs>,
+    /// True until the service has handled its set-up messages. Faults see no frame meanwhile.
+    pub(super) is_setting_up: AtomicBool,
 }
 
 #[derive(Debug, Default)]
@@ -137,7 +146,7 @@ pub(super) fn streams_to(context: &UnitContext, spec: &WorkerSpec) -> bool {
     spec.role == Role::Producer
         && is_planned
         && spec.program.is_none()
-        && is_streamed(&context.unit)
+        && (is_streamed(&context.unit) || workload::goes_topic_by_topic(&context.unit))
         && context.worker_build(spec).capabilities.contains(STREAMED_WORKLOAD)
         && attribute_rules.iter().all(|rule| rule.has != PublishAttribute::AbortedCopy)
 }
@@ -193,22 +202,35 @@ async fn send_chunks(context: Arc<UnitContext>, producer: Arc<LiveWorker>) {
     let mut next = publishes.next();
     let mut sent = 0;
     let mut is_last = false;
+    let goes_by_topic = workload::goes_topic_by_topic(unit);
+    let mut current_topic = next.as_ref().map(|first| first.item.topic.clone());
     while !is_last && progress.exit_status(process).is_none() {
+        let next_topic = next.as_ref().map(|next| next.item.topic.clone());
+        if goes_by_topic && next_topic != current_topic && progress.publish_results(process) >= sent
+        {
+            setup::wait_for_earlier_topics(&context).await;
+            current_topic = next_topic;
+        }
+        let is_due = |next: &mut workload::Publish| {
+            !progress.feed.holds_back(next.ordinal)
+                && (!goes_by_topic || current_topic.as_ref() == Some(&next.item.topic))
+        };
         let has_room = sent + chunk_size <= progress.publish_results(process) + window;
         let mut items = Vec::new();
         if let Some(ordinal) = progress.feed.take_duplicate(process) {
-            let (planned, item) = workload::generate(unit, ordinal);
+            let (planned, item) = generate(&context, ordinal);
             context.recorder.record(Event::PlannedAgain(planned));
             items.push(item);
         }
         while has_room
             && (items.len() as u64) < chunk_size
-            && let Some(publish) = next.take_if(|next| !progress.feed.holds_back(next.ordinal))
+            && let Some(publish) = next.take_if(is_due)
         {
-            if !record_planned(&context, publish.ordinal, Some(publish.planned)) {
+            let (planned, item) = finalize(&context, (publish.planned, publish.item));
+            if !record_planned(&context, publish.ordinal, Some(planned)) {
                 break;
             }
-            items.push(publish.item);
+            items.push(item);
             next = publishes.next();
         }
         is_last = next.as_ref().is_none_or(|next| next.ordinal > progress.feed.last_ordinal(unit));
@@ -221,6 +243,21 @@ async fn send_chunks(context: Arc<UnitContext>, producer: Arc<LiveWorker>) {
         tokio::task::yield_now().await;
     }
     progress.feed.lock().is_fully_sent |= is_last;
+}
+
+fn generate(context: &UnitContext, ordinal: u32) -> (PlannedEvent, WorkItem) {
+    finalize(context, workload::generate(&context.unit, ordinal))
+}
+
+/// Adds to a generated event what is known only when the unit runs.
+fn finalize(
+    context: &UnitContext,
+    (planned, mut item): (PlannedEvent, WorkItem),
+) -> (PlannedEvent, WorkItem) {
+    if let Some(inputs) = context.progress().feed.inputs.get() {
+        inputs.resolve_topic(&mut item);
+    }
+    (planned, item)
 }
 
 /// A paced producer holds about two seconds of events, so that an early end is prompt.
@@ -238,7 +275,7 @@ fn window_size(unit: &Unit, spec: &WorkerSpec) -> u64 {
 fn record_planned(context: &UnitContext, last: u32, mut last_event: Option<PlannedEvent>) -> bool {
     context.progress().feed.plan_up_to(last, |ordinal| {
         let planned = last_event.take_if(|_| ordinal == last);
-        let planned = planned.unwrap_or_else(|| workload::generate(&context.unit, ordinal).0);
+        let planned = planned.unwrap_or_else(|| generate(context, ordinal).0);
         context.recorder.record(Event::Planned(planned));
     })
 }
@@ -255,7 +292,8 @@ fn plan_remaining(context: &UnitContext) -> u32 {
 pub(super) fn all_items(context: &UnitContext, spec: &WorkerSpec) -> Vec<WorkItem> {
     let last = plan_remaining(context);
     let publishes = workload::publishes(&context.unit, spec.publishes.as_ref());
-    publishes.take_while(|publish| publish.ordinal <= last).map(|publish| publish.item).collect()
+    let publishes = publishes.take_while(|publish| publish.ordinal <= last);
+    publishes.map(|publish| finalize(context, (publish.planned, publish.item)).1).collect()
 }
 
 /// Completes the history's list of planned events.

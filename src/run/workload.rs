@@ -2,6 +2,7 @@
 //! its seed, so every call gives the same bytes.
 
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -39,10 +40,15 @@ pub(super) fn is_large(unit: &Unit) -> bool {
 }
 
 /// Replaces each `samples_file` with its samples. Plans only name the file, so they stay small.
+/// Afterwards the set-up messages come last, and no sample names the first topic.
 pub(crate) fn load_samples(unit: &mut Unit) -> Result<(), String> {
     for program in unit.workers.values_mut().filter_map(|worker| worker.program.as_mut()) {
         if let Some(file) = program.samples_file.take() {
             program.samples = read_samples_file(&file)?;
+        }
+        program.samples.sort_by_key(|sample| sample.setup);
+        for sample in &mut program.samples {
+            sample.topic.take_if(|topic| program.topics.first() == Some(&*topic));
         }
     }
     Ok(())
@@ -95,12 +101,34 @@ pub(super) fn publishes<'a>(
     Box::new(messages.map(|(ordinal, (planned, item))| Publish { ordinal, planned, item }))
 }
 
+/// A broker keeps no order across topics. The two fault-free runs therefore handle one topic after
+/// another, in opposite orders, which shows the state that depends on that order.
+pub(super) fn goes_topic_by_topic(unit: &Unit) -> bool {
+    unit.is_reference() && event_topics(unit).len() > 1
+}
+
+fn is_second_reference(unit: &Unit) -> bool {
+    unit.state_check().is_some_and(|check| check.references.len() == 1)
+}
+
+fn publish_order(unit: &Unit) -> Box<dyn Iterator<Item = u32> + Send> {
+    if !goes_topic_by_topic(unit) {
+        return order_of_keys(unit);
+    }
+    let mut ordinals: Vec<u32> = order_of_keys(unit).collect();
+    if is_second_reference(unit) {
+        ordinals.sort_by_cached_key(|ordinal| Reverse(topic_of(unit, *ordinal)));
+    } else {
+        ordinals.sort_by_cached_key(|ordinal| topic_of(unit, *ordinal));
+    }
+    Box::new(ordinals.into_iter())
+}
+
 /// Partitions keep only the order within each key. The second fault-free run of a partitioned topic
 /// therefore reverses the keys, which shows the columns that depend on their order.
-fn publish_order(unit: &Unit) -> Box<dyn Iterator<Item = u32> + Send> {
+fn order_of_keys(unit: &Unit) -> Box<dyn Iterator<Item = u32> + Send> {
     let ordinals = 1..=unit.workload.events;
-    let is_second_reference = unit.state_check().is_some_and(|check| check.references.len() == 1);
-    if !is_second_reference || unit.topology.partitions == 1 || is_large(unit) {
+    if !is_second_reference(unit) || unit.topology.partitions == 1 || is_large(unit) {
         return Box::new(ordinals);
     }
     let mut ordinals: Vec<u32> = ordinals.collect();
@@ -180,6 +208,7 @@ pub(super) fn generate(unit: &Unit, ordinal: u32) -> (PlannedEvent, WorkItem) {
         attributes: ItemAttributes::from_attributes(
             workload.attributes_of(ordinal).chain(null_value),
         ),
+        topic: topic_of(unit, ordinal).map(str::to_owned),
     };
     (planned, item)
 }
@@ -217,7 +246,7 @@ fn generate_conflicting(unit: &Unit, ordinal: u32) -> (PlannedEvent, WorkItem) {
     (planned, item)
 }
 
-fn nth_key(ordinal: u32) -> String {
+pub(super) fn nth_key(ordinal: u32) -> String {
     format!("k-{ordinal}")
 }
 
@@ -271,9 +300,27 @@ fn poison_template(unit: &Unit, ordinal: u32) -> Option<&String> {
     unit.workload.poison.contains(&ordinal).then_some(template)
 }
 
-fn samples(unit: &Unit) -> &[SampleMessage] {
+/// The samples of the events, and the set-up messages.
+pub(super) fn samples_and_setup(unit: &Unit) -> (&[SampleMessage], &[SampleMessage]) {
     let mut lists = unit.programs().map(|program| program.samples.as_slice());
-    lists.find(|samples| !samples.is_empty()).unwrap_or_default()
+    let all = lists.find(|samples| !samples.is_empty()).unwrap_or_default();
+    all.split_at(all.partition_point(|sample| !sample.setup))
+}
+
+fn samples(unit: &Unit) -> &[SampleMessage] {
+    samples_and_setup(unit).0
+}
+
+/// The topic of the n-th event as its program names it, or `None` for the first topic. That is also
+/// the topic of a poison event, because the DLQ is named after it.
+fn topic_of(unit: &Unit, ordinal: u32) -> Option<&str> {
+    let topic = sample(unit, ordinal)?.topic.as_deref();
+    topic.filter(|_| poison_template(unit, ordinal).is_none())
+}
+
+/// The topics of the samples. `None` is the first topic.
+pub(super) fn event_topics(unit: &Unit) -> BTreeSet<Option<&str>> {
+    samples(unit).iter().map(|sample| sample.topic.as_deref()).collect()
 }
 
 fn sample(unit: &Unit, ordinal: u32) -> Option<&SampleMessage> {

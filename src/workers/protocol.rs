@@ -18,6 +18,8 @@ pub const PROTOCOL_VERSION: u32 = 1;
 pub const LINE_BYTES_MAX: usize = 64 * 1024;
 /// The capability of a producer that accepts [`ToWorker::StartStreamed`].
 pub(crate) const STREAMED_WORKLOAD: &str = "streamed_workload";
+/// The capability of a producer whose items can name their topic and its schema.
+pub(crate) const TOPICS_AND_SCHEMAS: &str = "topics_and_schemas";
 
 /// More than the failpoints and call results of one delivery, in any pattern.
 const MESSAGES_PER_DELIVERY: u64 = 16;
@@ -180,6 +182,9 @@ pub struct WorkItem {
     /// Omitted unless used, because workers reject unknown fields.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub attributes: Option<ItemAttributes>,
+    /// Replaces the producer's target topic. Needs the capability `topics_and_schemas`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub topic: Option<String>,
 }
 
 /// How a work item is published. Each field needs a capability.

@@ -55,9 +55,12 @@ pub struct KafkaObserver {
     /// The group id of readers. They never join the group.
     reader_group: String,
     clients: ClientCache,
-    /// Caches `count_tail`: each group's last uncommitted offset ranges, and the messages in them.
-    tail_counts: Mutex<HashMap<String, (OffsetRanges, u64)>>,
+    /// Caches `count_tail`.
+    tail_counts: Mutex<TailCounts>,
 }
+
+/// By group and topic: the last uncommitted offset ranges, and the messages in them.
+type TailCounts = HashMap<(String, String), (OffsetRanges, u64)>;
 
 impl KafkaObserver {
     /// `bootstrap` is the `host:port` of the observer listener of one of the cluster's brokers.
@@ -92,13 +95,13 @@ impl KafkaObserver {
         self.clients.call(&self.reader_group, operation, query).await
     }
 
-    fn lock_tail_counts(&self) -> MutexGuard<'_, HashMap<String, (OffsetRanges, u64)>> {
+    fn lock_tail_counts(&self) -> MutexGuard<'_, TailCounts> {
         self.tail_counts.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn forget_groups(&self, groups: &[&str]) {
         self.clients.forget(groups);
-        self.lock_tail_counts().retain(|group, _| !groups.contains(&group.as_str()));
+        self.lock_tail_counts().retain(|(group, _), _| !groups.contains(&group.as_str()));
     }
 
     /// Counts the messages in these offset ranges, without transaction markers and aborted records.
@@ -108,7 +111,8 @@ impl KafkaObserver {
         group: &str,
         tail: OffsetRanges,
     ) -> Result<u64, BrokerError> {
-        let cached = self.lock_tail_counts().get(group).cloned();
+        let key = (group.to_owned(), topic.to_owned());
+        let cached = self.lock_tail_counts().get(&key).cloned();
         if let Some((cached_tail, count)) = cached
             && cached_tail == tail
         {
@@ -119,7 +123,7 @@ impl KafkaObserver {
             count += part.iter().filter(|entry| !entry.aborted).count() as u64;
         };
         self.read_records(TopicRole::Source, topic, tail.clone(), &mut counter).await?;
-        self.lock_tail_counts().insert(group.to_owned(), (tail, count));
+        self.lock_tail_counts().insert(key, (tail, count));
         Ok(count)
     }
 

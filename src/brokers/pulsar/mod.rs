@@ -305,6 +305,19 @@ impl Broker for PulsarObserver {
         cursor.map_err(|error| broker_error("read internalStats", &error))
     }
 
+    async fn joint_cursor(&self, inputs: &[UnitNames], group: &str) -> Result<Cursor, BrokerError> {
+        let mut partitions = Vec::new();
+        for names in inputs {
+            let of_topic = self.topic(&names.source).internal_stats().await?;
+            if of_topic.is_empty() {
+                return Ok(Cursor::Absent);
+            }
+            partitions.extend(of_topic.into_iter().map(|(_, internal)| internal));
+        }
+        let cursor = stats::partitioned_cursor(&partitions, group);
+        cursor.map_err(|error| broker_error("read internalStats", &error))
+    }
+
     /// Counted in entries: a batch counts once until all of its messages are acknowledged.
     async fn backlog(
         &self,

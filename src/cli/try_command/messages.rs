@@ -1,6 +1,10 @@
 //! Turns the options that describe messages into the samples of a suite. Whatever is not published
 //! exactly as the user gave it is either refused or explained in a note.
 
+pub(super) mod inputs;
+#[cfg(test)]
+mod tests;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io::Read as _;
@@ -9,6 +13,7 @@ use std::path::Path;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
+use self::inputs::InputOptions;
 use super::export::event_id::{IdLocation, is_uuid, replace_ids};
 use super::export::{self, Content, Export, Format, Message};
 use crate::checks::format_count;
@@ -29,7 +34,10 @@ pub(super) struct MessageOptions<'a> {
     pub key: Option<&'a String>,
     pub headers: BTreeMap<String, String>,
     pub broker: BrokerKind,
+    pub topics: &'a [String],
+    pub inputs: &'a InputOptions,
     pub has_own_producer: bool,
+    pub has_redriver: bool,
     /// Whether the reference producer has this capability.
     pub has_capability: &'a dyn Fn(&str) -> bool,
 }
@@ -37,6 +45,7 @@ pub(super) struct MessageOptions<'a> {
 #[derive(Debug)]
 pub(super) struct Messages {
     pub samples: Vec<SampleMessage>,
+    pub setup: Vec<SampleMessage>,
     /// Whether each gets a new id every time that it is published, so that they can be repeated.
     pub is_template: bool,
     pub notes: Vec<String>,
@@ -68,6 +77,8 @@ impl MessageOptions<'_> {
         if !self.headers.contains_key(EVENT_ID_HEADER) {
             replace_id_headers(&mut messages, &mut notes);
         }
+        let sample_count = messages.len();
+        messages.extend(self.read_setup(&mut notes)?);
         self.adapt_tombstones(&mut messages, &mut notes)?;
         if self.has_own_producer && messages.iter().any(|message| message.id_of.is_some()) {
             return Err(String::from("--producer needs a different --event-id in each sample"));
@@ -79,10 +90,13 @@ impl MessageOptions<'_> {
         }
         let mut samples: Vec<SampleMessage> = messages.into_iter().map(to_sample).collect();
         self.adapt_raw_fields(&mut samples, &mut notes)?;
+        let mut setup = samples.split_off(sample_count);
+        setup.iter_mut().for_each(|message| message.setup = true);
+        self.check_topics(&samples, &mut notes)?;
         if samples == [SampleMessage::default()] {
             samples.clear();
         }
-        Ok(Messages { samples, is_template, notes })
+        Ok(Messages { samples, setup, is_template, notes })
     }
 
     /// A name in braces in an option may be a misspelt placeholder.
@@ -95,20 +109,43 @@ impl MessageOptions<'_> {
             .collect()
     }
 
-    /// The file's messages, whose texts are templates.
-    fn read(&self, file: &Path, notes: &mut Vec<String>) -> Result<Vec<Message>, String> {
+    /// The format and the messages of the file that `option` names.
+    fn read_export(
+        &self,
+        option: &str,
+        file: &Path,
+        forced: Option<Format>,
+        notes: &mut Vec<String>,
+    ) -> Result<(Format, Vec<Message>), String> {
         let Export { format, mut messages, is_transcoded } =
-            export::read(&read_file(file)?, self.format)?;
+            export::read(&read_file(file)?, forced)?;
+        self.assign_topics(&mut messages, format, notes)?;
         if let Some(index) = messages.iter().position(|message| size(message) > MAX_MESSAGE_BYTES) {
             let number = index + 1;
             return Err(format!("message {number} exceeds {MAX_MESSAGE_BYTES} bytes: remove it"));
         }
         let count = format_count(messages.len() as u64, "message");
-        let advice = if self.format.is_none() { "; --samples-format overrides this" } else { "" };
-        notes.push(format!("--samples: read {count} as {}{advice}", format.description()));
+        let advice = if forced.is_none() {
+            format!("; {option}-format overrides this")
+        } else {
+            String::new()
+        };
+        notes.push(format!("{option}: read {count} as {}{advice}", format.description()));
         if is_transcoded {
             notes.push(String::from("the samples are not UTF-8, and are converted to it"));
         }
+        if format != Format::Kcat && messages.iter().any(Message::may_have_lost_bytes) {
+            notes.push(String::from(
+                "the samples contain U+FFFD, which may have replaced binary data: export binary \
+                 messages with `kcat -J`, or write them as `base64`",
+            ));
+        }
+        Ok((format, messages))
+    }
+
+    /// The file's messages, whose texts are templates.
+    fn read(&self, file: &Path, notes: &mut Vec<String>) -> Result<Vec<Message>, String> {
+        let (format, mut messages) = self.read_export("--samples", file, self.format, notes)?;
         // An export may contain `{key}` by chance, unless it was edited to have event ids.
         let has_id = |message: &mut Message| {
             message.value == Content::Null || message.texts_mut().any(|text| has_event_id(text))
@@ -117,15 +154,14 @@ impl MessageOptions<'_> {
         if format != Format::Ackproof && is_edited {
             notes.push(String::from("the placeholders in the samples are replaced"));
         } else if format != Format::Ackproof {
-            for text in messages.iter_mut().flat_map(|message| message.texts_mut()) {
-                *text = template::escape(text);
-            }
+            escape_placeholders(&mut messages);
         }
         if messages.iter().any(|message| message.value == Content::Missing) {
             notes.push(String::from("a sample without a value gets --message, or its default"));
         }
         if !self.event_id.is_empty() {
-            self.apply_event_id(&mut messages, notes)?;
+            self.apply_event_id(&mut messages, notes)
+                .map_err(|problem| format!("read as {}, {problem}", format.description()))?;
         }
         Ok(messages)
     }
@@ -240,6 +276,12 @@ impl MessageOptions<'_> {
     }
 }
 
+fn escape_placeholders(messages: &mut [Message]) {
+    for text in messages.iter_mut().flat_map(|message| message.texts_mut()) {
+        *text = template::escape(text);
+    }
+}
+
 fn read_file(path: &Path) -> Result<Vec<u8>, String> {
     let mut bytes = Vec::new();
     File::open(path)
@@ -283,7 +325,8 @@ fn replace_id_headers(messages: &mut [Message], notes: &mut Vec<String>) {
 }
 
 fn to_sample(message: Message) -> SampleMessage {
-    let mut sample = SampleMessage { id_of: message.id_of, ..SampleMessage::default() };
+    let mut sample =
+        SampleMessage { id_of: message.id_of, topic: message.topic, ..SampleMessage::default() };
     match message.key {
         Content::Missing => {}
         Content::Null => sample.null_key = true,

@@ -26,6 +26,8 @@ pub(crate) struct Samples {
     pub target_event: u32,
     /// An event before the target, of the same key if possible. Otherwise it is the target.
     pub earlier_event: u32,
+    /// Messages that the service handles before the events. A suite lists them after the samples.
+    pub setup: Vec<SampleMessage>,
     /// The content of the program's `samples_file`.
     file_text: Option<String>,
 }
@@ -33,6 +35,8 @@ pub(crate) struct Samples {
 /// One event of the workload, as far as the choice of a target depends on it.
 struct Candidate {
     ordinal: u32,
+    /// `None` for the first topic.
+    topic: Option<String>,
     key: Option<String>,
     /// Whether the service's SQL can name it: it has a value and an id of its own.
     is_traceable: bool,
@@ -44,7 +48,24 @@ struct Candidate {
 
 impl Samples {
     pub(crate) fn new(messages: Vec<SampleMessage>, events: u32) -> Self {
-        let candidates = candidates(&messages, events);
+        // `None` is the first topic, and sorts before the others.
+        let topic = messages.iter().map(|sample| sample.topic.clone()).min().flatten();
+        Self::aimed_at(topic.as_ref(), messages, events)
+    }
+
+    /// The same samples for each other topic that has some, with the targets in that topic.
+    pub(super) fn for_other_topics(&self, events: u32) -> Vec<(&String, Self)> {
+        let topics: BTreeSet<_> =
+            self.messages.iter().map(|sample| sample.topic.as_ref()).collect();
+        let others = topics.into_iter().skip(1).flatten();
+        others
+            .map(|topic| (topic, Self::aimed_at(Some(topic), self.messages.clone(), events)))
+            .collect()
+    }
+
+    fn aimed_at(topic: Option<&String>, messages: Vec<SampleMessage>, events: u32) -> Self {
+        let mut candidates = candidates(&messages, events);
+        candidates.retain(|event| event.topic.as_ref() == topic);
         let latest = candidates.iter().filter(|event| !event.is_superseded);
         let target = latest
             .min_by_key(|event| (!event.is_traceable, event.ordinal.abs_diff(PREFERRED_TARGET)));
@@ -58,18 +79,23 @@ impl Samples {
                 (event.key.as_ref() != target_key, event.ordinal.abs_diff(preferred))
             });
         let earlier_event = earlier.map_or(target_event, |event| event.ordinal);
-        Self { messages, target_event, earlier_event, file_text: None }
+        Self { messages, target_event, earlier_event, setup: Vec::new(), file_text: None }
     }
 
     pub(crate) fn has_tombstones(&self) -> bool {
         self.messages.iter().any(SampleMessage::is_tombstone)
     }
 
+    pub(crate) fn with_setup(&self) -> Vec<SampleMessage> {
+        [self.messages.as_slice(), self.setup.as_slice()].concat()
+    }
+
     /// Gives the samples to the program: inline if they are few and small, or else as the name of a
     /// file in `dir`. A long `message` moves to that file too.
     pub(crate) fn attach_to(&mut self, program: &mut ProgramSpec, dir: &Path) {
-        if fits_in_suite(&self.messages, program.message.as_deref()) {
-            program.samples.clone_from(&self.messages);
+        let all = self.with_setup();
+        if fits_in_suite(&all, program.message.as_deref()) {
+            program.samples = all;
             return;
         }
         if self.messages.is_empty() {
@@ -79,7 +105,7 @@ impl Samples {
         for sample in self.messages.iter_mut().filter(|sample| sample.lacks_value()) {
             sample.value.clone_from(&message);
         }
-        let text = serde_json::to_string_pretty(&self.messages).unwrap_or_default();
+        let text = serde_json::to_string_pretty(&self.with_setup()).unwrap_or_default();
         // The name depends on the content, so suites of earlier runs keep their samples.
         let name = format!("samples-{}.json", &sha256_of(text.as_bytes())[..12]);
         program.samples_file = Some(dir.join(name).to_string_lossy().into_owned());
@@ -104,7 +130,9 @@ fn fits_in_suite(samples: &[SampleMessage], message: Option<&str>) -> bool {
         |sample: &SampleMessage| 12 + 2 * sample.headers.len() + 6 * sample.raw_headers.len();
     // A YAML key cannot be long, or contain `${`.
     let is_simple = |name: &String| name.len() <= 100 && !name.contains('$') && name != "<<";
-    samples.iter().map(nodes).sum::<usize>() <= MAX_INLINE_NODES
+    // Each further topic adds scenarios.
+    samples.iter().all(|sample| sample.topic.is_none() && !sample.setup)
+        && samples.iter().map(nodes).sum::<usize>() <= MAX_INLINE_NODES
         && samples.iter().flat_map(|sample| sample.headers.keys()).all(is_simple)
         && yaml::flow(&serde_json::json!([samples, message])).len() <= MAX_INLINE_BYTES
 }
@@ -120,14 +148,17 @@ fn candidates(samples: &[SampleMessage], events: u32) -> Vec<Candidate> {
         let (sample, id_ordinal) =
             sample_for_event(samples, ordinal).unwrap_or((&default, ordinal));
         let key = key_of(sample, ordinal, id_ordinal);
-        let is_last_of_key = key.clone().is_none_or(|key| later_keys.insert(key));
-        let is_last_of_id = later_ids.insert(id_ordinal);
+        // An event of another topic may be handled first, so it does not supersede this one.
+        let topic = sample.topic.clone();
+        let is_last_of_key = key.clone().is_none_or(|key| later_keys.insert((topic.clone(), key)));
+        let is_last_of_id = later_ids.insert((topic.clone(), id_ordinal));
         let is_deleted = key.as_ref().is_some_and(|key| deleted_keys.contains(key));
         if sample.is_tombstone() {
             deleted_keys.extend(key.clone());
         }
         candidates.push(Candidate {
             ordinal,
+            topic,
             key,
             is_traceable: !sample.is_tombstone() && id_ordinal == ordinal,
             is_superseded: !(is_last_of_key && is_last_of_id),
@@ -179,6 +210,17 @@ mod tests {
         assert_eq!(choice("a"), (1, 1));
         assert_eq!(choice("a b c"), (3, 1));
         assert_eq!(choice("a b a b a b a b a"), (8, 2));
+    }
+
+    #[test]
+    fn each_topic_has_a_target_of_its_own() {
+        let refund = SampleMessage { topic: Some("refunds".into()), ..SampleMessage::default() };
+        let samples = Samples::new(vec![refund, SampleMessage::default()], 11);
+        assert_eq!(samples.target_event, 6);
+        let others = samples.for_other_topics(11);
+        let targets: Vec<_> =
+            others.iter().map(|(topic, aimed)| (topic.as_str(), aimed.target_event)).collect();
+        assert_eq!(targets, [("refunds", 7)]);
     }
 
     #[test]

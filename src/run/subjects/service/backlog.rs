@@ -9,6 +9,7 @@ use crate::faults::target::{Proxy, Target};
 use crate::names::{BrokerKind, Role};
 use crate::run::context::{LOCAL_POLL_INTERVAL, UnitContext};
 use crate::run::subjects::start_worker;
+use crate::run::workload;
 use crate::spec::cut::{NetworkFault, ServerRole};
 use crate::wait::{self, PollOutcome};
 
@@ -23,6 +24,10 @@ pub(super) async fn build_up(
     workers: &mut Vec<String>,
 ) -> Result<(), EnvError> {
     wait_for_all_instances(context).await;
+    // In a backlog, the service would choose the order of the topics.
+    if workload::goes_topic_by_topic(&context.unit) {
+        return Ok(());
+    }
     let consumers = running_consumers(context);
     for consumer in &consumers {
         block_deliveries(context, consumer).await;

@@ -6,9 +6,10 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use super::{consumers_of, find_starting};
+use crate::brokers::UnitNames;
 use crate::evidence::History;
 use crate::evidence::event::{Event, Process};
-use crate::names::{ACK, BrokerKind, Cause, kind_matches};
+use crate::names::{ACK, BrokerKind, Cause, TopicRole, kind_matches};
 use crate::run::context::{UnitContext, abort};
 use crate::wait::PollOutcome;
 use crate::wire::{self, Frame};
@@ -17,6 +18,8 @@ use crate::wire::{self, Frame};
 /// usual auto-commit interval.
 const FIRST_ACK_WITHIN: Duration = Duration::from_secs(70);
 const FIRST_ACK_WITHOUT_OFFSET_FETCH: Duration = Duration::from_secs(10);
+/// Longer than the above, so that a service without ACKs is recognised first.
+const UNREAD_AFTER: Duration = Duration::from_secs(75);
 /// Longer than a client's reconnect backoff.
 const DELIVERY_WITHIN: Duration = Duration::from_secs(70);
 
@@ -170,27 +173,58 @@ fn note_self_managed(context: &UnitContext, destination: &str) {
 
 /// In the first fault-free run, notices a service that has done its work without any ACK.
 pub(super) fn detect_self_managed(context: &UnitContext, destination: &str) {
-    let is_first_reference =
-        context.unit.state_check().is_some_and(|spec| spec.references.is_empty());
     let counters = context.progress().event_counts();
     let has_worked = counters.received > 0 && counters.received >= counters.confirmed;
-    let Some(worker) = consumers_of(context, destination).next() else { return };
-    if !is_first_reference || !has_worked {
-        return;
+    let idle_for = context.progress().supervisor.idle_for();
+    if has_worked && first_ack_timeout(context, destination).is_some_and(|time| idle_for >= time) {
+        note_self_managed(context, destination);
+    }
+}
+
+fn is_first_reference(context: &UnitContext) -> bool {
+    context.unit.state_check().is_some_and(|spec| spec.references.is_empty())
+}
+
+/// How long a service may be idle without an ACK before it counts as self-managed. `None` if it
+/// must acknowledge, or an earlier run has decided that.
+pub(super) fn first_ack_timeout(context: &UnitContext, destination: &str) -> Option<Duration> {
+    let worker = consumers_of(context, destination).next()?;
+    if !is_first_reference(context) {
+        return None;
     }
     let programs = &context.progress().supervisor;
     let has_seen = |activity| programs.consumption.has_seen(worker, activity);
-    let required_idle_time = match context.unit.broker {
+    match context.unit.broker {
         // A reader acknowledges on a non-durable subscription. On a durable one, a consumer that
         // never acknowledges makes the backlog grow for ever.
-        BrokerKind::Pulsar if programs.requested_groups(worker).is_empty() => Duration::ZERO,
-        BrokerKind::Pulsar => return,
-        BrokerKind::Kafka if has_seen(Activity::Acknowledges) => return,
-        BrokerKind::Kafka if has_seen(Activity::FetchesOffsets) => FIRST_ACK_WITHIN,
-        BrokerKind::Kafka => FIRST_ACK_WITHOUT_OFFSET_FETCH,
-    };
-    if programs.idle_for() >= required_idle_time {
-        note_self_managed(context, destination);
+        BrokerKind::Pulsar if programs.requested_groups(worker).is_empty() => Some(Duration::ZERO),
+        BrokerKind::Pulsar => None,
+        BrokerKind::Kafka if has_seen(Activity::Acknowledges) => None,
+        BrokerKind::Kafka if has_seen(Activity::FetchesOffsets) => Some(FIRST_ACK_WITHIN),
+        BrokerKind::Kafka => Some(FIRST_ACK_WITHOUT_OFFSET_FETCH),
+    }
+}
+
+/// In the first fault-free run, aborts if the service leaves one of its further input topics
+/// unread. That is a mistake in its settings, which must not be reported as lost events.
+pub(super) async fn detect_unread_topic(context: &UnitContext, destination: &str, group: &str) {
+    let supervisor = &context.progress().supervisor;
+    let Some(inputs) = context.progress().feed.inputs.get() else { return };
+    if !is_first_reference(context)
+        || supervisor.idle_for() < UNREAD_AFTER
+        || supervisor.consumption.is_self_managed(destination)
+    {
+        return;
+    }
+    for topic in inputs.topics.iter().skip(1) {
+        let names = UnitNames { source: topic.clone(), ..context.names.clone() };
+        if let Ok(1..) = context.broker.backlog(&names, TopicRole::Source, group).await {
+            let detail = format!(
+                "without faults, {group} left messages of {topic} unacknowledged: the service must \
+                 read every input topic with that one group or subscription"
+            );
+            return abort(context, Cause::NothingExamined, "program", detail);
+        }
     }
 }
 

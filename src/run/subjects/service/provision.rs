@@ -1,13 +1,18 @@
 //! Provides what a service expects: its names, ports, initial offsets and migrations.
 
+pub(in crate::run) mod setup;
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Instant;
 
 use async_trait::async_trait;
 use tokio::sync::mpsc::unbounded_channel;
 
 use super::{command, consumers_of};
-use crate::brokers::UnitNames;
+use crate::brokers::input_topics::InputTopics;
 use crate::brokers::kafka::offsets;
+use crate::brokers::{Broker, UnitNames};
 use crate::effects::{Migrator, topics};
 use crate::env::EnvError;
 use crate::evidence::event::{Exit, Process};
@@ -18,11 +23,14 @@ use crate::plan::Unit;
 use crate::process::tree::KillTreeOnDrop;
 use crate::proxy::TcpProxy;
 use crate::run::context::UnitContext;
+use crate::run::feed::inputs::{self, Inputs};
+use crate::run::workload;
 use crate::spec::FaultSpec;
 use crate::spec::withhold::WithheldResource;
-use crate::suite::model::WorkerSpec;
+use crate::suite::model::{Topology, WorkerSpec};
 use crate::suite::program::ProgramSpec;
 use crate::workers::live::{LiveWorker, OutputConfig, WorkerMessage};
+use crate::workers::protocol::TOPICS_AND_SCHEMAS;
 
 /// Gives a unit event ids of its own.
 pub(in crate::run) fn assign_id_scope(unit: &mut Unit, run: &str, index: usize) {
@@ -64,6 +72,57 @@ pub(in crate::run) fn apply_service_names(unit: &Unit, mut names: UnitNames) -> 
     names
 }
 
+/// Lets the unit's source topic stand for all topics that get its messages.
+pub(in crate::run) fn with_input_topics(
+    unit: &Unit,
+    names: &UnitNames,
+    broker: Arc<dyn Broker>,
+) -> Arc<dyn Broker> {
+    let topics = Inputs::of(unit, names).topics;
+    let setup_items = inputs::setup_items(unit);
+    if topics.len() == 1 && setup_items.is_empty() {
+        return broker;
+    }
+    let setup_ids = setup_items.iter().map(inputs::header_id).collect();
+    Arc::new(InputTopics { broker, topics, setup_ids })
+}
+
+/// Prepares the workload for the unit's topics. It must precede the first publish.
+pub(super) async fn prepare_inputs(context: &UnitContext) -> Result<(), EnvError> {
+    let inputs = Inputs::of(&context.unit, &context.names);
+    if let Some(problem) = unsupported_inputs(context) {
+        return Err(EnvError::new("workload", problem));
+    }
+    let feed = &context.progress().feed;
+    let has_setup = !workload::samples_and_setup(&context.unit).1.is_empty();
+    feed.is_setting_up.store(has_setup, Ordering::SeqCst);
+    let _ = feed.inputs.set(inputs);
+    Ok(())
+}
+
+/// Why the unit's workers cannot publish or consume its messages. The planner cannot tell, because
+/// it does not read a `samples_file`.
+fn unsupported_inputs(context: &UnitContext) -> Option<String> {
+    let unit = &context.unit;
+    let has_other_topics = workload::event_topics(unit).iter().any(Option::is_some);
+    let has_setup = !workload::samples_and_setup(unit).1.is_empty();
+    if (has_other_topics || has_setup) && unit.state_check().is_none() {
+        return Some(String::from("samples with `topic` or `setup` need the `state` check"));
+    }
+    let is_unable = |spec: &WorkerSpec| match (spec.role, &spec.program) {
+        (Role::Producer, None) => {
+            !context.worker_build(spec).capabilities.contains(TOPICS_AND_SCHEMAS)
+        }
+        (Role::Producer, Some(_)) | (Role::Consumer, None) | (Role::Application, _) => true,
+        _ => false,
+    };
+    let (name, _) = unit.workers.iter().find(|(_, spec)| has_other_topics && is_unable(spec))?;
+    Some(format!(
+        "`{name}` supports only one topic: publish with `--workers rust`, and give each consumer \
+         a `program`"
+    ))
+}
+
 /// Listens on the services' fixed ports. A port in use aborts the unit before a service can connect
 /// to whatever is there.
 pub(super) async fn open_ports(
@@ -84,11 +143,19 @@ pub(super) async fn open_ports(
 }
 
 /// Starts a service's Kafka group in steady state, so that `auto.offset.reset` does not apply.
+/// Kafka accepts offsets only for a topic that exists, so the other input topics are created here.
 pub(super) async fn commit_initial_offsets(context: &UnitContext) -> Result<(), EnvError> {
     if context.unit.broker != BrokerKind::Kafka || is_new_group(&context.unit) {
         return Ok(());
     }
     let bootstrap = context.broker_url();
+    let topics = Inputs::of(&context.unit, &context.names).topics;
+    for topic in topics.iter().skip(1) {
+        let names = UnitNames { source: topic.clone(), ..context.names.clone() };
+        let topology = Topology { dead_letter: None, ..context.unit.topology.clone() };
+        let created = context.broker.provision(&names, &topology).await;
+        created.map_err(|error| EnvError::new("provision", error))?;
+    }
     for (destination, group) in &context.names.destinations {
         let is_service = consumers_of(context, destination).next().is_some();
         // In production, the group of a service that never commits has no offsets either.
@@ -97,10 +164,11 @@ pub(super) async fn commit_initial_offsets(context: &UnitContext) -> Result<(), 
             continue;
         }
         let partitions = context.unit.topology.partitions;
-        let committed =
-            offsets::commit_initial(&bootstrap, group, &context.names.source, partitions);
-        let problem = format!("cannot commit the initial offsets of group {group}");
-        committed.await.map_err(|error| EnvError::new(problem, error))?;
+        for topic in &topics {
+            let committed = offsets::commit_initial(&bootstrap, group, topic, partitions);
+            let problem = format!("cannot commit the initial offsets of group {group}");
+            committed.await.map_err(|error| EnvError::new(problem, error))?;
+        }
     }
     Ok(())
 }

@@ -174,6 +174,12 @@ fn on_message(context: &Arc<UnitContext>, process: Process, message: FromWorker)
         }
         FromWorker::Result { operation, event, outcome, position, error, delivery } => {
             let event = event.unwrap_or_default();
+            let mut position = position;
+            if let Some(position) = &mut position
+                && let Some(inputs) = context.progress().feed.inputs.get()
+            {
+                inputs.renumber(position);
+            }
             let result =
                 CallResult { process, operation, event, outcome, delivery, position, error };
             on_call_result(context, result);

@@ -2,7 +2,7 @@
 //! each publish, failpoint and ACK.
 
 pub mod messages;
-mod start_message;
+pub(super) mod start_message;
 
 use std::collections::BTreeMap;
 

@@ -24,6 +24,16 @@ pub(super) fn build(
     spec: &WorkerSpec,
     process: &Process,
 ) -> StartMessage {
+    with_workload(context, name, spec, process, work_items(context, name, spec, process))
+}
+
+pub(in crate::run) fn with_workload(
+    context: &UnitContext,
+    name: &str,
+    spec: &WorkerSpec,
+    process: &Process,
+    items: Vec<WorkItem>,
+) -> StartMessage {
     let destination = context.destination_or_default(Some(spec));
     // The database shows this name, so it must identify the unit.
     let qualified_name = format!("{}.{}", context.short, process.worker);
@@ -49,7 +59,7 @@ pub(super) fn build(
         options: client_options(context, spec, &qualified_name),
         behaviour: behaviour(context, spec),
         armed: armed_failpoints(context, name),
-        workload: work_items(context, name, spec, process),
+        workload: items,
         redrive: spec.redrive.as_ref().map(|redrive| RedriveConfig {
             id: workload::REDRIVE_ID.to_owned(),
             pilot: redrive.pilot,

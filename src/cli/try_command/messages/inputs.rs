@@ -1,0 +1,109 @@
+//! The options for set-up messages, and the rules for samples that name their topic.
+
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+
+use clap::Args;
+
+use super::MessageOptions;
+use crate::cli::try_command::export::{Content, Format, Message};
+use crate::suite::program::SampleMessage;
+use crate::workers::protocol::TOPICS_AND_SCHEMAS;
+
+#[derive(Debug, Default, PartialEq, Eq, Args)]
+pub(in crate::cli::try_command) struct InputOptions {
+    /// Let the service handle the messages in this file before any event or fault. It has the
+    /// formats of --samples.
+    #[arg(long, value_name = "FILE")]
+    pub setup: Option<PathBuf>,
+    /// Read the set-up messages in this format, instead of detecting it.
+    #[arg(long, value_name = "FORMAT", value_enum, requires = "setup")]
+    pub setup_format: Option<Format>,
+}
+
+impl MessageOptions<'_> {
+    pub(super) fn read_setup(&self, notes: &mut Vec<String>) -> Result<Vec<Message>, String> {
+        let Some(file) = &self.inputs.setup else { return Ok(Vec::new()) };
+        if self.has_own_producer {
+            return Err(String::from("--setup cannot be used with --producer"));
+        }
+        let invalid = |problem: String| {
+            let problem = problem.replace("--samples-format", "--setup-format");
+            format!("--setup `{}`: {problem}", file.display())
+        };
+        let (format, mut messages) =
+            self.read_export("--setup", file, self.inputs.setup_format, notes).map_err(invalid)?;
+        if format != Format::Ackproof {
+            super::escape_placeholders(&mut messages);
+        }
+        match messages.iter().position(|message| message.value == Content::Missing) {
+            Some(index) => Err(invalid(format!("message {} has no value", index + 1))),
+            None => Ok(messages),
+        }
+    }
+
+    /// Gives each message the name that `--topic` has for its topic, or `None` for the first topic.
+    /// An export may come from a topic with another name, and then goes to the first.
+    pub(super) fn assign_topics(
+        &self,
+        messages: &mut [Message],
+        format: Format,
+        notes: &mut Vec<String>,
+    ) -> Result<(), String> {
+        let written: BTreeSet<String> =
+            messages.iter().filter_map(|message| message.topic.clone()).collect();
+        let mut has_unlisted = false;
+        for (index, message) in messages.iter_mut().enumerate() {
+            let Some(name) = message.topic.take() else { continue };
+            // Pulsar's tools write the scheme, tenant and namespace before the name.
+            let is_named = |topic: &String| name == *topic || name.ends_with(&format!("/{topic}"));
+            match self.topics.iter().position(is_named) {
+                Some(0) => {}
+                Some(position) => message.topic = Some(self.topics[position].clone()),
+                None if format == Format::Ackproof => {
+                    let name = name.escape_debug();
+                    let number = index + 1;
+                    return Err(format!(
+                        "message {number} has the topic `{name}`: add it to --topic"
+                    ));
+                }
+                None => has_unlisted = true,
+            }
+        }
+        if has_unlisted && (written.len() > 1 || self.topics.len() > 1) {
+            notes.push(String::from(
+                "messages from a topic that --topic does not list are published to the first topic",
+            ));
+        }
+        Ok(())
+    }
+
+    /// Refuses the options that cannot be used with events in further topics.
+    pub(super) fn check_topics(
+        &self,
+        samples: &[SampleMessage],
+        notes: &mut Vec<String>,
+    ) -> Result<(), String> {
+        let topics: BTreeSet<_> = samples.iter().map(|sample| sample.topic.as_ref()).collect();
+        if topics.iter().all(Option::is_none) {
+            return Ok(());
+        }
+        for (is_given, option) in
+            [(self.has_own_producer, "--producer"), (self.has_redriver, "--redrive")]
+        {
+            if is_given {
+                return Err(format!("{option} needs all samples in the first --topic"));
+            }
+        }
+        if !(self.has_capability)(TOPICS_AND_SCHEMAS) {
+            return Err(String::from("the samples have further topics: pass `--workers rust`"));
+        }
+        if topics.len() > 1 {
+            notes.push(String::from(
+                "the samples have several topics, which have no order among them: pass messages \
+                 that must come first as --setup",
+            ));
+        }
+        Ok(())
+    }
+}

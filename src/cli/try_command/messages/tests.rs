@@ -1,0 +1,76 @@
+//! Follows topics and set-up messages from the options to the items that the producer gets.
+
+use std::path::Path;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+
+use crate::cli::try_command::tests::parse;
+use crate::plan::{Plan, Unit};
+use crate::run::feed::inputs::setup_items;
+use crate::run::workload;
+
+const TWO_TOPICS: &str = r#"{"topic": "orders", "value": "order {event}"}
+    {"topic": "refunds", "value": "refund {event}"}"#;
+
+fn plan(dir: &Path, files: &[(&str, &str)], options: &str) -> Result<Plan, String> {
+    for (name, text) in files {
+        std::fs::write(dir.join(name), text).expect("a file");
+    }
+    Ok(parse(dir, &format!("--broker kafka {options} -- true"))?.plan_draft()?.plan)
+}
+
+fn loaded(unit: &Unit) -> Unit {
+    let mut unit = unit.clone();
+    workload::load_samples(&mut unit).expect("samples");
+    unit
+}
+
+#[test]
+fn the_fault_free_runs_handle_the_topics_in_opposite_orders() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let options = "--topic orders,refunds --samples DIR/s";
+    let plan = plan(dir.path(), &[("s", TWO_TOPICS)], options).expect("a plan");
+    let topics = |reference_count: usize| -> String {
+        let unit = plan.units.iter().find(|unit| {
+            let check = unit.state_check().expect("a check");
+            check.references.len() == reference_count
+                && check.withheld.is_none()
+                && unit.topology.partitions == 1
+        });
+        let items = workload::work_items(&loaded(unit.expect("a unit")), None);
+        items.iter().take(11).map(|item| if item.topic.is_some() { 'r' } else { 'o' }).collect()
+    };
+    assert_eq!([0, 1, 2].map(topics), ["oooooorrrrr", "rrrrroooooo", "orororororo"]);
+    assert!(plan.cells.iter().any(|cell| cell.scenario == "try/killed-before-ack-topic-2"));
+}
+
+#[test]
+fn a_set_up_message_with_a_key_placeholder_is_published_for_each_key() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let setup = r#"{"value": "shop"} {"topic": "customers", "key": "{key}", "value": "c {key}"}"#;
+    let options = "--topic orders,customers --message {event} --setup DIR/s";
+    let unit = loaded(&plan(dir.path(), &[("s", setup)], options).expect("a plan").units[0]);
+    let items = setup_items(&unit);
+    assert_eq!(items.len(), 6);
+    assert_eq!((items[0].topic.as_deref(), items[0].key.as_deref()), (None, None));
+    assert_eq!(items[5].topic.as_deref(), Some("customers"));
+    assert_eq!(items[5].key.as_deref(), Some("k-5"));
+    assert_eq!(items[5].payload, STANDARD.encode("c k-5"));
+    let events = workload::work_items(&unit, None);
+    assert_eq!((events.len(), &events[1].payload), (11, &STANDARD.encode("e-0002")));
+}
+
+#[test]
+fn mistakes_in_topics_and_set_up_messages_are_refused() {
+    let dir = tempfile::tempdir().expect("a directory");
+    for (file, options, expected) in [
+        (TWO_TOPICS, "--topic orders --samples DIR/s", "`refunds`: add it to --topic"),
+        (TWO_TOPICS, "--topic orders,refunds --samples DIR/s --producer true", "--producer needs"),
+        (r#"{"value": "{uuid}"}"#, "--message {event} --setup DIR/s", "cannot have `{uuid}`"),
+        (r#"{"key": "k"}"#, "--message {event} --setup DIR/s", "message 1 has no value"),
+    ] {
+        let error = plan(dir.path(), &[("s", file)], options).expect_err("refused");
+        assert!(error.contains(expected), "{error}");
+    }
+}

@@ -1,0 +1,212 @@
+//! Publishes a service's set-up messages, and waits until it has handled them. They are not events:
+//! their producer is not a worker of the unit, and no fault sees their frames.
+
+use std::sync::atomic::Ordering;
+use std::time::{Duration, Instant};
+
+use tokio::sync::mpsc::unbounded_channel;
+
+use super::is_new_group;
+use crate::checks::state::StateSpec;
+use crate::effects;
+use crate::env::EnvError;
+use crate::evidence::History;
+use crate::evidence::cursor::Cursor;
+use crate::evidence::event::{Event, Process};
+use crate::names::{CallOutcome, Cause, Role, TopicRole};
+use crate::process::tree::KillTreeOnDrop;
+use crate::run::context::{UnitContext, abort};
+use crate::run::feed::inputs::{self, Inputs};
+use crate::run::subjects::service::{consumption, quiescence};
+use crate::run::subjects::worker::start_message;
+use crate::suite::model::WorkerSpec;
+use crate::wait::{self, PollOutcome};
+use crate::workers::live::{LiveWorker, OutputConfig, WorkerMessage};
+use crate::workers::protocol::{FromWorker, TargetConfig, ToWorker, WorkItem};
+
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+/// Runs once the consumers have started. `has_backlog` is whether events were published before.
+pub(in crate::run) async fn run(context: &UnitContext, has_backlog: bool) -> Result<(), EnvError> {
+    let feed = &context.progress().feed;
+    let (Some(inputs), Some(check)) = (feed.inputs.get(), context.unit.state_check()) else {
+        return Ok(());
+    };
+    let items = inputs::setup_items(&context.unit);
+    if has_backlog {
+        let problem = "the consumer must start before the first event is published";
+        return if items.is_empty() { Ok(()) } else { Err(EnvError::new("set-up", problem)) };
+    }
+    if inputs.topics.len() > 1 {
+        wait_for_new_subscription(context).await;
+    }
+    if items.is_empty() {
+        return Ok(());
+    }
+    let references = context.fault_free_runs();
+    let mut expected_writes = references.first().map(setup_writes).unwrap_or_default().into_iter();
+    // A message may depend on an earlier one in another topic.
+    let parts: Vec<Vec<WorkItem>> =
+        items.chunk_by(|item, next| item.topic == next.topic).map(<[_]>::to_vec).collect();
+    for part in parts {
+        publish(context, inputs, part).await?;
+        match wait_until_handled(context, check, expected_writes.next(), wait_without_acks).await {
+            Ok(writes) => context.recorder.record(Event::SetUp { writes }),
+            Err(_) if context.progress().halt_reason().is_some() => break,
+            Err(observation) => {
+                let detail = format!(
+                    "the service did not handle its set-up messages: {observation}; it must read \
+                     every input topic with one group or subscription"
+                );
+                abort(context, Cause::NothingExamined, "program", detail);
+                break;
+            }
+        }
+    }
+    feed.is_setting_up.store(false, Ordering::SeqCst);
+    Ok(())
+}
+
+/// Waits until the events that were published so far are acknowledged. A service may keep one until
+/// an event of a later topic arrives, so the wait also ends when the service is quiet.
+pub(in crate::run) async fn wait_for_earlier_topics(context: &UnitContext) {
+    let Some(check) = context.unit.state_check() else { return };
+    let _ = wait_until_handled(context, check, Some(0), |_| Some(Duration::ZERO)).await;
+}
+
+/// A Pulsar client subscribes to one topic after another, and may start a new subscription at the
+/// end of its topic. Only the first topic has no subscription yet.
+async fn wait_for_new_subscription(context: &UnitContext) {
+    if !context.unit.broker.semantics().needs_subscription || !is_new_group(&context.unit) {
+        return;
+    }
+    for group in context.names.destinations.values() {
+        // If it never appears, the backlog does not drain, which is reported.
+        let _ = wait::until("a subscription", context.deadline.clone(), POLL_INTERVAL, || async {
+            let cursor = context.broker.cursor(&context.names, TopicRole::Source, group).await;
+            let exists = cursor.is_ok_and(|cursor| cursor != Cursor::Absent);
+            PollOutcome::when(exists || context.progress().halt_reason().is_some(), String::new)
+        })
+        .await;
+    }
+}
+
+/// The writes after each part of the set-up, in a fault-free run.
+fn setup_writes(reference: &History) -> Vec<u64> {
+    let writes = reference.events().filter_map(|event| match event {
+        Event::SetUp { writes } => Some(*writes),
+        _ => None,
+    });
+    writes.collect()
+}
+
+/// Publishes messages of one topic with the unit's reference producer.
+async fn publish(
+    context: &UnitContext,
+    inputs: &Inputs,
+    mut items: Vec<WorkItem>,
+) -> Result<(), EnvError> {
+    let failed = |detail: String| EnvError::new("cannot publish the set-up messages", detail);
+    let is_producer = |spec: &&WorkerSpec| spec.role == Role::Producer && spec.program.is_none();
+    let Some(spec) = context.unit.workers.values().find(is_producer) else {
+        return Err(failed(String::from("the scenario has no producer without a `program`")));
+    };
+    // As its target, any producer can publish to the topic.
+    let mut topic = context.names.source.clone();
+    for item in &mut items {
+        inputs.resolve_topic(item);
+        topic = item.topic.take().unwrap_or(topic);
+    }
+    let mut unconfirmed = items.len();
+    let process = Process { worker: String::from("ackproof-setup"), incarnation: 1 };
+    let mut start = start_message::with_workload(context, &process.worker, spec, &process, items);
+    start.target = Some(TargetConfig { topic });
+    // These could pace the producer or make it faulty.
+    start.options.clear();
+    start.pattern = None;
+
+    let (sender, mut messages) = unbounded_channel();
+    let log = context.stderr_path(&process);
+    let output = OutputConfig { said: sender, claims_max: Some(u64::MAX), log: &log };
+    let program = context.worker_build(spec).program.clone();
+    let _guard = KillTreeOnDrop(format!("{}/{process}", context.mark));
+    let producer =
+        LiveWorker::start(&context.spawner, program, process, &context.mark, output, drop).await?;
+    producer.send(&ToWorker::Start(Box::new(start)));
+    while unconfirmed > 0 {
+        let timeout = context.deadline.at().saturating_duration_since(Instant::now());
+        match tokio::time::timeout(timeout, messages.recv()).await {
+            Ok(Some(WorkerMessage::Message(_, FromWorker::Result { outcome, error, .. }))) => {
+                if outcome != CallOutcome::Ok {
+                    return Err(failed(error.unwrap_or_default()));
+                }
+                unconfirmed -= 1;
+                context.deadline.note_progress();
+            }
+            Ok(Some(WorkerMessage::Message(..) | WorkerMessage::Credit(_))) => {}
+            _ => return Err(failed(format!("the producer ended with: {}", producer.log_tail()))),
+        }
+    }
+    Ok(())
+}
+
+/// How long a service with a backlog must be quiet to have finished. `None` if it must acknowledge.
+fn wait_without_acks(context: &UnitContext) -> Option<Duration> {
+    let consumption = &context.progress().supervisor.consumption;
+    let times = context.names.destinations.keys().filter_map(|destination| {
+        let if_self_managed = consumption.is_self_managed(destination).then_some(Duration::ZERO);
+        if_self_managed.or_else(|| consumption::first_ack_timeout(context, destination))
+    });
+    times.max()
+}
+
+/// Waits until the service has acknowledged its messages, and has made `expected_writes` or stopped
+/// writing. Returns its writes so far, or the last observation.
+async fn wait_until_handled(
+    context: &UnitContext,
+    check: &StateSpec,
+    expected_writes: Option<u64>,
+    quiet_time_with_backlog: fn(&UnitContext) -> Option<Duration>,
+) -> Result<u64, String> {
+    let settle_time = quiescence::settle_time(check);
+    let mut last_seen = None;
+    let mut quiet_since = Instant::now();
+    loop {
+        let observed = observe(context, check).await;
+        if last_seen.as_ref() != Some(&observed) {
+            last_seen = Some(observed.clone());
+            quiet_since = Instant::now();
+            context.deadline.note_progress();
+        }
+        if let Ok((backlog, writes)) = observed {
+            let required = match backlog {
+                0 if expected_writes.is_some_and(|count| writes >= count) => Some(Duration::ZERO),
+                0 => Some(settle_time),
+                _ => quiet_time_with_backlog(context).map(|time| time.max(settle_time)),
+            };
+            if required.is_some_and(|time| quiet_since.elapsed() >= time) {
+                // The wait must not count as idle time, after which faults are given up.
+                context.progress().supervisor.note_progress();
+                return Ok(writes);
+            }
+        }
+        if context.progress().halt_reason().is_some() || Instant::now() > context.deadline.at() {
+            let (backlog, writes) = observed?;
+            return Err(format!("the backlog is {backlog} after {writes} writes"));
+        }
+        wait::sleep_until(Instant::now() + POLL_INTERVAL).await;
+    }
+}
+
+/// The backlog of all input topics, and the writes to the judged tables.
+async fn observe(context: &UnitContext, check: &StateSpec) -> Result<(u64, u64), String> {
+    let mut backlog = 0;
+    for group in context.names.destinations.values() {
+        let count = context.broker.backlog(&context.names, TopicRole::Source, group).await;
+        backlog += count.map_err(|error| error.to_string())?;
+    }
+    let tables = effects::activity(&context.effect_sources()).await;
+    let tables = tables.map_err(|error| error.to_string())?;
+    let judged = tables.iter().filter(|table| check.judges(table));
+    Ok((backlog, judged.map(|table| table.writes).sum()))
+}

@@ -1,0 +1,41 @@
+//! Validates the samples of a service that name their topic or are set-up messages.
+
+use super::program::{ProgramSpec, SampleMessage};
+use super::template::{self, MESSAGE_PLACEHOLDERS};
+
+impl SampleMessage {
+    /// The placeholders in its key, value and headers.
+    pub(crate) fn placeholders(&self) -> impl Iterator<Item = &str> {
+        let texts = self.key.iter().chain(&self.value).chain(self.headers.values());
+        let names = texts.flat_map(|text| template::names(text));
+        names.filter(|name| MESSAGE_PLACEHOLDERS.contains(name))
+    }
+
+    fn setup_error(&self) -> Option<String> {
+        if let Some(name) = self.placeholders().find(|name| *name != "key") {
+            return Some(format!(
+                "a set-up message is not an event, and cannot have `{{{name}}}`: use a fixed value \
+                 or `{{key}}`"
+            ));
+        }
+        let has_value = self.value.is_some() || self.base64.is_some() || self.null_value;
+        (!has_value).then(|| String::from("a set-up message needs a value"))
+    }
+}
+
+impl ProgramSpec {
+    /// Describes the first mistake in the `topic` or `setup` of its samples, which may come from
+    /// its `samples_file`.
+    pub(crate) fn topics_error(&self, samples: &[SampleMessage]) -> Option<String> {
+        let mut topics = samples.iter().filter_map(|sample| sample.topic.as_ref());
+        if let Some(topic) = topics.find(|topic| !self.topics.contains(*topic)) {
+            let topic = topic.escape_debug();
+            return Some(format!("a sample has the topic `{topic}`: add it to `topics`"));
+        }
+        let mut after_first_setup = samples.iter().skip_while(|sample| !sample.setup);
+        if after_first_setup.any(|sample| sample.id_of.is_some()) {
+            return Some(String::from("list the set-up messages after the samples with `id_of`"));
+        }
+        samples.iter().filter(|sample| sample.setup).find_map(SampleMessage::setup_error)
+    }
+}
