@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 
-use super::{AdminOutcome, Attestation, Broker, BrokerError, LogSink, UnitNames};
+use super::{AdminOutcome, Attestation, Broker, BrokerError, LogSink, StoredMessage, UnitNames};
 use crate::evidence::cursor::{Cursor, SharePartitionState};
 use crate::evidence::event::{LogEntry, TopicCounts};
 use crate::names::{BrokerKind, LogCoordinates, Position, TopicRole};
@@ -235,6 +235,14 @@ impl Broker for InputTopics {
         piece: WithheldResource,
     ) -> Result<AdminOutcome, BrokerError> {
         self.broker.absent(names, piece).await
+    }
+
+    async fn read_messages(
+        &self,
+        names: &UnitNames,
+        topic: TopicRole,
+    ) -> Result<Vec<StoredMessage>, BrokerError> {
+        self.broker.read_messages(names, topic).await
     }
 
     async fn remove(&self, names: &UnitNames) -> Result<(), BrokerError> {

@@ -13,6 +13,8 @@ pub mod kafka;
 #[cfg(feature = "servers")]
 pub mod pulsar;
 #[cfg(feature = "servers")]
+pub(crate) mod schemas;
+#[cfg(feature = "servers")]
 mod timeouts;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -46,6 +46,8 @@ struct State {
     planned_up_to: u32,
     /// The last ordinal that may be sent for now. `None` means no limit.
     allowed_up_to: Option<u32>,
+    /// Whether [`record_encoded_workload`] has run.
+    has_recorded_encoded: bool,
     ended_early: bool,
     is_fully_sent: bool,
     /// Producers whose stream has not started yet.
@@ -159,16 +161,33 @@ fn plans_lazily(unit: &Unit) -> bool {
         && publishers.all(|spec| spec.publishes.is_none())
 }
 
-/// Records the whole workload at the start of a history, unless it is planned lazily.
+/// Records the whole workload at the start of a history, unless it is planned lazily or encoded.
 pub(super) fn record_workload(unit: &Unit, recorder: &Recorder) {
-    if plans_lazily(unit) {
-        return;
+    if !plans_lazily(unit) && !inputs::has_schemas(unit) {
+        record_all(unit, recorder, |(planned, _)| planned);
     }
+}
+
+/// Records a workload that has schemas, once. Its bytes depend on the ids that a registry assigns.
+pub(super) fn record_encoded_workload(context: &UnitContext) {
+    let unit = &context.unit;
+    let was_recorded =
+        std::mem::replace(&mut context.progress().feed.lock().has_recorded_encoded, true);
+    if !was_recorded && !plans_lazily(unit) && inputs::has_schemas(unit) {
+        record_all(unit, &context.recorder, |event| finalize(context, event).0);
+    }
+}
+
+fn record_all(
+    unit: &Unit,
+    recorder: &Recorder,
+    to_planned: impl Fn((PlannedEvent, WorkItem)) -> PlannedEvent,
+) {
     for ordinal in 1..=unit.workload.events {
-        recorder.record(Event::Planned(workload::generate(unit, ordinal).0));
+        recorder.record(Event::Planned(to_planned(workload::generate(unit, ordinal))));
     }
-    for (planned, _) in workload::repeat_publishes(unit) {
-        recorder.record(Event::PlannedAgain(planned));
+    for repeat in workload::repeat_publishes(unit) {
+        recorder.record(Event::PlannedAgain(to_planned(repeat)));
     }
 }
 
@@ -239,6 +258,7 @@ async fn send_chunks(context: Arc<UnitContext>, producer: Arc<LiveWorker>) {
             continue;
         }
         sent += items.len() as u64;
+        let items = with_schemas(&context, items);
         producer.send(&ToWorker::Work { items, last: is_last });
         tokio::task::yield_now().await;
     }
@@ -252,12 +272,23 @@ fn generate(context: &UnitContext, ordinal: u32) -> (PlannedEvent, WorkItem) {
 /// Adds to a generated event what is known only when the unit runs.
 fn finalize(
     context: &UnitContext,
-    (planned, mut item): (PlannedEvent, WorkItem),
+    (mut planned, mut item): (PlannedEvent, WorkItem),
 ) -> (PlannedEvent, WorkItem) {
-    if let Some(inputs) = context.progress().feed.inputs.get() {
-        inputs.resolve_topic(&mut item);
+    let Some(inputs) = context.progress().feed.inputs.get() else { return (planned, item) };
+    if let Err(problem) = inputs.encode_event(&context.unit, &mut planned, &mut item)
+        && context.progress().halt_reason().is_none()
+    {
+        abort(context, Cause::Environment, "workload", format!("{} {problem}", item.event));
     }
+    inputs.resolve_topic(&mut item);
     (planned, item)
+}
+
+fn with_schemas(context: &UnitContext, mut items: Vec<WorkItem>) -> Vec<WorkItem> {
+    if let Some(inputs) = context.progress().feed.inputs.get() {
+        inputs.attach_pulsar_schemas(&mut items);
+    }
+    items
 }
 
 /// A paced producer holds about two seconds of events, so that an early end is prompt.
@@ -293,11 +324,13 @@ pub(super) fn all_items(context: &UnitContext, spec: &WorkerSpec) -> Vec<WorkIte
     let last = plan_remaining(context);
     let publishes = workload::publishes(&context.unit, spec.publishes.as_ref());
     let publishes = publishes.take_while(|publish| publish.ordinal <= last);
-    publishes.map(|publish| finalize(context, (publish.planned, publish.item)).1).collect()
+    let items = publishes.map(|publish| finalize(context, (publish.planned, publish.item)).1);
+    with_schemas(context, items.collect())
 }
 
 /// Completes the history's list of planned events.
 pub(super) fn finish(context: &UnitContext) {
+    record_encoded_workload(context);
     let events = plan_remaining(context);
     if events == context.unit.workload.events {
         return;

@@ -14,7 +14,9 @@ pub use crate::names::event_id::event_id;
 use crate::names::event_id::{event_integer, event_uuid, ordinal_of};
 use crate::plan::Unit;
 use crate::suite::model::{RepeatPayload, WorkloadSubset};
-use crate::suite::program::{SampleMessage, read_samples_file, sample_for_event};
+use crate::suite::program::{
+    SampleMessage, fill_placeholders, read_samples_file, sample_for_event,
+};
 use crate::suite::template::{self, MESSAGE_PLACEHOLDERS};
 use crate::suite::workload::PublishAttribute;
 use crate::suite::workload_subset::{includes_first_publish, includes_repeat_publishes};
@@ -40,11 +42,18 @@ pub(super) fn is_large(unit: &Unit) -> bool {
 }
 
 /// Replaces each `samples_file` with its samples. Plans only name the file, so they stay small.
-/// Afterwards the set-up messages come last, and no sample names the first topic.
+/// Afterwards the set-up messages come last, no sample names the first topic, and `{registry}` is
+/// replaced. That happens early, because the runner may reach the registry at another address.
 pub(crate) fn load_samples(unit: &mut Unit) -> Result<(), String> {
     for program in unit.workers.values_mut().filter_map(|worker| worker.program.as_mut()) {
         if let Some(file) = program.samples_file.take() {
             program.samples = read_samples_file(&file)?;
+        }
+        if let Some(url) = &program.registry {
+            let arguments = program.command.iter_mut().chain(&mut program.migrate);
+            for text in arguments.chain(program.env.values_mut()) {
+                *text = fill_placeholders(text, &[("registry", url.as_str())]);
+            }
         }
         program.samples.sort_by_key(|sample| sample.setup);
         for sample in &mut program.samples {
@@ -209,6 +218,7 @@ pub(super) fn generate(unit: &Unit, ordinal: u32) -> (PlannedEvent, WorkItem) {
             workload.attributes_of(ordinal).chain(null_value),
         ),
         topic: topic_of(unit, ordinal).map(str::to_owned),
+        schema: None,
     };
     (planned, item)
 }
@@ -293,6 +303,13 @@ fn payload(unit: &Unit, ordinal: u32, key: &str, amount: i64) -> Vec<u8> {
     }
     let padding_length = (size as usize).saturating_sub(json("").len());
     json(&"x".repeat(padding_length)).into_bytes()
+}
+
+/// Whether the n-th event's payload is given as bytes, which no schema changes.
+pub(super) fn has_raw_payload(unit: &Unit, ordinal: u32) -> bool {
+    let is_base64 = sample(unit, ordinal).is_some_and(|sample| sample.base64.is_some());
+    unit.workload.bytes.iter().any(|raw| raw.event == ordinal)
+        || is_base64 && poison_template(unit, ordinal).is_none()
 }
 
 fn poison_template(unit: &Unit, ordinal: u32) -> Option<&String> {

@@ -185,6 +185,17 @@ pub struct WorkItem {
     /// Replaces the producer's target topic. Needs the capability `topics_and_schemas`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub topic: Option<String>,
+    /// The Pulsar schema of its topic, for this item and later ones. Needs that capability too.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub schema: Option<ItemSchema>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct ItemSchema {
+    /// Pulsar's name of the schema type: `AVRO` or `PROTOBUF_NATIVE`.
+    #[serde(rename = "type")]
+    pub(crate) kind: &'static str,
+    pub(crate) definition: String,
 }
 
 /// How a work item is published. Each field needs a capability.

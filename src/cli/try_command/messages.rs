@@ -53,6 +53,7 @@ pub(super) struct Messages {
 
 impl MessageOptions<'_> {
     pub(super) fn build(&self) -> Result<Messages, String> {
+        self.schemas()?;
         let mut notes = self.unknown_placeholder_notes();
         let mut messages = match self.file {
             Some(file) => self
@@ -120,6 +121,7 @@ impl MessageOptions<'_> {
         let Export { format, mut messages, is_transcoded } =
             export::read(&read_file(file)?, forced)?;
         self.assign_topics(&mut messages, format, notes)?;
+        self.decode_values(&mut messages, format)?;
         if let Some(index) = messages.iter().position(|message| size(message) > MAX_MESSAGE_BYTES) {
             let number = index + 1;
             return Err(format!("message {number} exceeds {MAX_MESSAGE_BYTES} bytes: remove it"));

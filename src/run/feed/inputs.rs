@@ -1,20 +1,28 @@
-//! The input topics of a service's unit, and the messages that are published to each.
+//! The input topics of a service's unit, their schemas, and the messages for each.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
+use crate::brokers::schemas::registry::Registry;
+use crate::brokers::schemas::{MessageSchema, TopicSchemas};
 use crate::brokers::{UnitNames, input_topics};
 use crate::effects::topics;
+use crate::evidence::event::PlannedEvent;
+use crate::evidence::hashing::sha256_of;
+use crate::evidence::secrets::resolve_references;
+use crate::names::event_id::ordinal_of;
+use crate::names::id_scope::IdScope;
 use crate::names::{BrokerKind, Position, Properties};
 use crate::plan::Unit;
 use crate::run::workload;
-use crate::suite::program::{ProgramSpec, SampleMessage};
-use crate::suite::template;
+use crate::suite::program::{ProgramSpec, SampleMessage, fill_placeholders};
+use crate::suite::template::{self, MESSAGE_PLACEHOLDERS};
 use crate::suite::workload::PublishAttribute;
 use crate::wire::EVENT_ID_HEADER;
-use crate::workers::protocol::{ItemAttributes, WorkItem};
+use crate::workers::protocol::{ItemAttributes, ItemSchema, WorkItem};
 
 #[derive(Debug)]
 pub(crate) struct Inputs {
@@ -22,6 +30,15 @@ pub(crate) struct Inputs {
     pub topics: Vec<String>,
     /// The same topics as the samples name them. The first has no name.
     written_names: Vec<Option<String>>,
+    /// For each topic, once [`Self::load_schemas`] has run.
+    encodings: Vec<Option<Encoding>>,
+}
+
+#[derive(Debug)]
+struct Encoding {
+    schema: Arc<MessageSchema>,
+    registry_id: Option<u32>,
+    pulsar_schema: Option<ItemSchema>,
 }
 
 impl Inputs {
@@ -29,7 +46,11 @@ impl Inputs {
         let (samples, setup) = workload::samples_and_setup(unit);
         let mut used: BTreeSet<&String> =
             samples.iter().chain(setup).filter_map(|sample| sample.topic.as_ref()).collect();
-        let mut inputs = Self { topics: vec![names.source.clone()], written_names: vec![None] };
+        let mut inputs = Self {
+            topics: vec![names.source.clone()],
+            written_names: vec![None],
+            encodings: Vec::new(),
+        };
         for topic in unit.programs().flat_map(|program| &program.topics) {
             if used.remove(topic) {
                 inputs.topics.push(topics::resolve(unit, names, topic));
@@ -39,6 +60,106 @@ impl Inputs {
         inputs
     }
 
+    /// Reads the unit's schemas, and registers them if it has a registry. That includes those of
+    /// its outputs, for a service that does not register schemas itself.
+    pub(crate) async fn load_schemas(
+        &mut self,
+        unit: &Unit,
+        names: &UnitNames,
+    ) -> Result<(), String> {
+        let schemas = TopicSchemas::of_unit(unit)?;
+        let group = names.destinations.values().next().map_or("", String::as_str);
+        let url = unit.programs().find_map(|program| program.registry.as_deref());
+        // A suite can run one program on both brokers.
+        let url = url.filter(|_| unit.broker == BrokerKind::Kafka);
+        let registry = url.map(|url| registry_at(url, &names.source, group)).transpose()?;
+        for (topic, written_name) in self.topics.iter().zip(&self.written_names) {
+            let Some(schema) = schemas.of_input(written_name.as_deref()) else {
+                self.encodings.push(None);
+                continue;
+            };
+            let registry_id = match &registry {
+                Some(registry) => Some(registry.register(topic, schema).await?),
+                None => None,
+            };
+            let pulsar_schema = (unit.broker == BrokerKind::Pulsar).then(|| {
+                let (kind, definition) = schema.for_pulsar();
+                ItemSchema { kind, definition }
+            });
+            self.encodings.push(Some(Encoding {
+                schema: Arc::clone(schema),
+                registry_id,
+                pulsar_schema,
+            }));
+        }
+        let Some(registry) = registry else { return Ok(()) };
+        let outputs: Vec<&String> = unit.programs().flat_map(|program| &program.outputs).collect();
+        for output in outputs {
+            if let Some(schema) = schemas.named(output) {
+                registry.register(&topics::resolve(unit, names, output), schema).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Encodes an event whose topic has a schema. A poison event that does not fit stays as it is.
+    pub(crate) fn encode_event(
+        &self,
+        unit: &Unit,
+        planned: &mut PlannedEvent,
+        item: &mut WorkItem,
+    ) -> Result<(), String> {
+        let is_raw = |ordinal: u32| workload::has_raw_payload(unit, ordinal);
+        if self.encoding_of(item).is_none() || ordinal_of(&item.event).is_some_and(is_raw) {
+            return Ok(());
+        }
+        match self.encode(item) {
+            Ok(payload) => planned.payload_sha256 = sha256_of(&payload),
+            Err(_) if planned.poison => {}
+            Err(problem) => return Err(problem),
+        }
+        Ok(())
+    }
+
+    /// Replaces a JSON payload with its encoding, which it returns. A tombstone stays empty.
+    fn encode(&self, item: &mut WorkItem) -> Result<Vec<u8>, String> {
+        let mut payload = STANDARD.decode(&item.payload).unwrap_or_default();
+        if let Some(encoding) = self.encoding_of(item).filter(|_| !payload.is_empty()) {
+            payload = encoding.schema.encode(&payload, encoding.registry_id)?;
+            item.payload = STANDARD.encode(&payload);
+        }
+        Ok(payload)
+    }
+
+    /// The set-up messages as they are published.
+    pub(crate) fn encoded_setup(&self, unit: &Unit) -> Result<Vec<WorkItem>, String> {
+        let mut items = Vec::new();
+        for (sample, mut item) in expand_setup(unit) {
+            if sample.base64.is_none() {
+                self.encode(&mut item).map_err(|problem| format!("a message {problem}"))?;
+            }
+            self.resolve_topic(&mut item);
+            items.push(item);
+        }
+        Ok(items)
+    }
+
+    /// Adds each topic's schema to its first item. The topics must be resolved.
+    pub(crate) fn attach_pulsar_schemas(&self, items: &mut [WorkItem]) {
+        for (index, encoding) in self.encodings.iter().enumerate() {
+            let Some(Encoding { pulsar_schema: Some(schema), .. }) = encoding else { continue };
+            let topic = self.topics.get(index).filter(|_| index > 0);
+            if let Some(item) = items.iter_mut().find(|item| item.topic.as_ref() == topic) {
+                item.schema = Some(schema.clone());
+            }
+        }
+    }
+
+    fn encoding_of(&self, item: &WorkItem) -> Option<&Encoding> {
+        self.encodings.get(self.index_of(item))?.as_ref()
+    }
+
+    /// The item's topic must not be resolved yet.
     fn index_of(&self, item: &WorkItem) -> usize {
         self.written_names.iter().position(|name| *name == item.topic).unwrap_or(0)
     }
@@ -58,12 +179,16 @@ impl Inputs {
 
 /// The set-up messages in order. One with `{key}` is repeated for each key of the workload.
 pub(crate) fn setup_items(unit: &Unit) -> Vec<WorkItem> {
+    expand_setup(unit).into_iter().map(|(_, item)| item).collect()
+}
+
+fn expand_setup(unit: &Unit) -> Vec<(&SampleMessage, WorkItem)> {
     let mut items = Vec::new();
     for sample in workload::samples_and_setup(unit).1 {
         let has_key = sample.placeholders().any(|name| name == "key");
         let keys = if has_key { unit.workload.keys } else { 1 };
         for key in (1..=keys).map(workload::nth_key) {
-            items.push(setup_item(sample, items.len() + 1, &key));
+            items.push((sample, setup_item(sample, items.len() + 1, &key)));
         }
     }
     items
@@ -90,15 +215,75 @@ fn setup_item(sample: &SampleMessage, number: usize, key: &str) -> WorkItem {
         raw_headers: raw_headers.map(|raw| (raw.name.clone(), raw.base64.clone())).collect(),
         attributes: ItemAttributes::from_attributes(null_value.into_iter()),
         topic: sample.topic.clone(),
+        schema: None,
     }
 }
 
-/// Finds mistakes in a program's messages before any server starts. `samples` may come from its
-/// `samples_file`.
-pub(crate) fn check(
+pub(crate) fn has_schemas(unit: &Unit) -> bool {
+    unit.programs().any(|program| !program.message_schemas.is_empty())
+}
+
+/// Fills the placeholders of a registry's URL.
+fn registry_at(url: &str, topic: &str, group: &str) -> Result<Registry, String> {
+    let values = [("topic", topic), ("group", group), ("broker_host", "127.0.0.1")];
+    let url = resolve_references(&fill_placeholders(url, &values))?;
+    if url.contains('{') {
+        return Err(String::from(
+            "the registry URL has an unknown placeholder: expected {topic}, {group}, \
+             {broker_host} or {env:NAME}",
+        ));
+    }
+    Registry::new(&url)
+}
+
+/// Finds mistakes in a program's messages and schemas before any server starts. `samples` may come
+/// from its `samples_file`.
+pub(crate) fn check(program: &ProgramSpec, samples: &[SampleMessage]) -> Result<(), String> {
+    if let Some(problem) = program.topics_error(samples) {
+        return Err(problem);
+    }
+    if let Some(url) = &program.registry {
+        registry_at(url, "topic", "group")?;
+    }
+    let schemas = TopicSchemas::load(&program.message_schemas, &program.topics)?;
+    let is_known = |topic: &String| {
+        program.topic_names().any(|name| name == topic)
+            || program.topics.is_empty() && topic == "{topic}"
+    };
+    if let Some(topic) = schemas.named_topics().find(|topic| !is_known(topic)) {
+        return Err(format!(
+            "a message schema names `{topic}`, which is not an input, output or DLQ topic"
+        ));
+    }
+    let (setup, mut events): (Vec<&SampleMessage>, Vec<&SampleMessage>) =
+        samples.iter().partition(|sample| sample.setup);
+    let only_template = SampleMessage::default();
+    if events.is_empty() {
+        events.push(&only_template);
+    }
+    for (noun, list) in [("message", events), ("set-up message", setup)] {
+        for (index, sample) in list.into_iter().enumerate() {
+            check_fit(program, sample, &schemas)
+                .map_err(|problem| format!("{noun} {} {problem}", index + 1))?;
+        }
+    }
+    Ok(())
+}
+
+/// Encodes a sample with typical values for its placeholders.
+fn check_fit(
     program: &ProgramSpec,
-    samples: &[SampleMessage],
-    _broker: BrokerKind,
+    sample: &SampleMessage,
+    schemas: &TopicSchemas,
 ) -> Result<(), String> {
-    program.topics_error(samples).map_or(Ok(()), Err)
+    let Some(schema) = schemas.of_input(sample.topic.as_deref()) else { return Ok(()) };
+    if sample.base64.is_some() || sample.is_tombstone() {
+        return Ok(());
+    }
+    let text = sample.value.as_ref().or(program.message.as_ref());
+    let text = text.ok_or("has a schema but no value: give a message template or samples")?;
+    let [id, integer, uuid] = IdScope(0).ids(1);
+    let values = [id.as_str(), &integer, &uuid, "k-1", "114"];
+    let values: Vec<_> = MESSAGE_PLACEHOLDERS.into_iter().zip(values).collect();
+    schema.encode(template::fill(text, &values).as_bytes(), None).map(drop)
 }

@@ -1,4 +1,5 @@
-//! Validates the samples of a service that name their topic or are set-up messages.
+//! Validates the samples of a service that name their topic or are set-up messages, and its
+//! registry.
 
 use super::program::{ProgramSpec, SampleMessage};
 use super::template::{self, MESSAGE_PLACEHOLDERS};
@@ -24,6 +25,14 @@ impl SampleMessage {
 }
 
 impl ProgramSpec {
+    /// The URL is saved in suites and plans as it is written.
+    pub(crate) fn registry_error(&self) -> Option<String> {
+        let (login, _) = self.registry.as_ref()?.rsplit_once('@')?;
+        let is_reference = login.contains("{env:") && login.ends_with('}');
+        let problem = "the registry URL has a login: write its password as {env:NAME}";
+        (!is_reference).then(|| problem.to_owned())
+    }
+
     /// Describes the first mistake in the `topic` or `setup` of its samples, which may come from
     /// its `samples_file`.
     pub(crate) fn topics_error(&self, samples: &[SampleMessage]) -> Option<String> {

@@ -10,6 +10,7 @@ use crate::plan::{Plan, Unit};
 use crate::run::feed::inputs::setup_items;
 use crate::run::workload;
 
+const AVRO: &str = "fixtures/message-schemas/order.avsc";
 const TWO_TOPICS: &str = r#"{"topic": "orders", "value": "order {event}"}
     {"topic": "refunds", "value": "refund {event}"}"#;
 
@@ -72,5 +73,37 @@ fn mistakes_in_topics_and_set_up_messages_are_refused() {
     ] {
         let error = plan(dir.path(), &[("s", file)], options).expect_err("refused");
         assert!(error.contains(expected), "{error}");
+    }
+}
+
+#[test]
+fn an_encoded_sample_is_decoded_and_gets_a_traceable_id() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let bytes = [vec![0, 0, 0, 0, 99, 2, b'a', 2], vec![0; 15]].concat();
+    let sample = format!(r#"{{"base64": "{}"}}"#, STANDARD.encode(bytes));
+    let options = format!("--samples DIR/s --event-id id --message-schema {AVRO}");
+    let unit =
+        loaded(&plan(dir.path(), &[("s", sample.as_str())], &options).expect("a plan").units[0]);
+    let payload = STANDARD.decode(&workload::work_items(&unit, None)[1].payload).expect("Base64");
+    let value: serde_json::Value = serde_json::from_slice(&payload).expect("JSON");
+    assert_eq!((value["id"].as_str(), value["cents"].as_i64()), (Some("e-0002"), Some(1)));
+}
+
+#[test]
+fn mistakes_with_schemas_are_refused_before_anything_is_written() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let valid = r#"--message '{"id":"{event}","cents":{amount}}'"#;
+    for (options, expected) in [
+        (
+            format!(r#"--message '{{"id":{{integer}}}}' --message-schema {AVRO}"#),
+            "message 1 does not fit fixtures/message-schemas/order.avsc: `id` must be of type",
+        ),
+        (format!("{valid} --message-schema out={AVRO}"), "names `out`, which is not an input"),
+        (format!("{valid} --registry https://localhost"), "without TLS"),
+        (format!("{valid} --registry http://a:PRIVATE@localhost"), "write its password as"),
+        (format!("{valid} --env URL={{registry}}"), "unknown placeholder `{registry}`"),
+    ] {
+        let error = plan(dir.path(), &[], &options).expect_err("refused");
+        assert!(error.contains(expected) && !dir.path().join("try").exists(), "{error}");
     }
 }

@@ -24,6 +24,7 @@ use crate::process::tree::KillTreeOnDrop;
 use crate::proxy::TcpProxy;
 use crate::run::context::UnitContext;
 use crate::run::feed::inputs::{self, Inputs};
+use crate::run::feed::record_encoded_workload;
 use crate::run::workload;
 use crate::spec::FaultSpec;
 use crate::spec::withhold::WithheldResource;
@@ -87,16 +88,23 @@ pub(in crate::run) fn with_input_topics(
     Arc::new(InputTopics { broker, topics, setup_ids })
 }
 
-/// Prepares the workload for the unit's topics. It must precede the first publish.
+/// Prepares the workload for the unit's topics and schemas. It must precede the first publish, and
+/// follow the start of a schema registry.
 pub(super) async fn prepare_inputs(context: &UnitContext) -> Result<(), EnvError> {
-    let inputs = Inputs::of(&context.unit, &context.names);
     if let Some(problem) = unsupported_inputs(context) {
         return Err(EnvError::new("workload", problem));
+    }
+    let mut inputs = Inputs::of(&context.unit, &context.names);
+    if inputs::has_schemas(&context.unit) {
+        let loaded = inputs.load_schemas(&context.unit, &context.names).await;
+        loaded.map_err(|problem| EnvError::new("cannot register the message schemas", problem))?;
+        context.deadline.note_progress();
     }
     let feed = &context.progress().feed;
     let has_setup = !workload::samples_and_setup(&context.unit).1.is_empty();
     feed.is_setting_up.store(has_setup, Ordering::SeqCst);
     let _ = feed.inputs.set(inputs);
+    record_encoded_workload(context);
     Ok(())
 }
 
@@ -109,17 +117,21 @@ fn unsupported_inputs(context: &UnitContext) -> Option<String> {
     if (has_other_topics || has_setup) && unit.state_check().is_none() {
         return Some(String::from("samples with `topic` or `setup` need the `state` check"));
     }
+    let has_schemas = inputs::has_schemas(unit);
+    let needs_capability = has_other_topics || has_schemas && unit.broker == BrokerKind::Pulsar;
     let is_unable = |spec: &WorkerSpec| match (spec.role, &spec.program) {
         (Role::Producer, None) => {
-            !context.worker_build(spec).capabilities.contains(TOPICS_AND_SCHEMAS)
+            needs_capability
+                && !context.worker_build(spec).capabilities.contains(TOPICS_AND_SCHEMAS)
         }
-        (Role::Producer, Some(_)) | (Role::Consumer, None) | (Role::Application, _) => true,
+        (Role::Producer, Some(_)) | (Role::Application, _) => has_other_topics || has_schemas,
+        (Role::Consumer, None) => has_other_topics,
         _ => false,
     };
-    let (name, _) = unit.workers.iter().find(|(_, spec)| has_other_topics && is_unable(spec))?;
+    let (name, _) = unit.workers.iter().find(|(_, spec)| is_unable(spec))?;
     Some(format!(
-        "`{name}` supports only one topic: publish with `--workers rust`, and give each consumer \
-         a `program`"
+        "`{name}` does not support these topics or schemas: publish with `--workers rust`, and \
+         give each consumer a `program`"
     ))
 }
 

@@ -16,7 +16,7 @@ use crate::evidence::event::{Event, Process};
 use crate::names::{CallOutcome, Cause, Role, TopicRole};
 use crate::process::tree::KillTreeOnDrop;
 use crate::run::context::{UnitContext, abort};
-use crate::run::feed::inputs::{self, Inputs};
+use crate::run::feed::inputs::Inputs;
 use crate::run::subjects::service::{consumption, quiescence};
 use crate::run::subjects::worker::start_message;
 use crate::suite::model::WorkerSpec;
@@ -32,7 +32,8 @@ pub(in crate::run) async fn run(context: &UnitContext, has_backlog: bool) -> Res
     let (Some(inputs), Some(check)) = (feed.inputs.get(), context.unit.state_check()) else {
         return Ok(());
     };
-    let items = inputs::setup_items(&context.unit);
+    let items =
+        inputs.encoded_setup(&context.unit).map_err(|error| EnvError::new("set-up", error))?;
     if has_backlog {
         let problem = "the consumer must start before the first event is published";
         return if items.is_empty() { Ok(()) } else { Err(EnvError::new("set-up", problem)) };
@@ -111,10 +112,10 @@ async fn publish(
     let Some(spec) = context.unit.workers.values().find(is_producer) else {
         return Err(failed(String::from("the scenario has no producer without a `program`")));
     };
+    inputs.attach_pulsar_schemas(&mut items);
     // As its target, any producer can publish to the topic.
     let mut topic = context.names.source.clone();
     for item in &mut items {
-        inputs.resolve_topic(item);
         topic = item.topic.take().unwrap_or(topic);
     }
     let mut unconfirmed = items.len();
