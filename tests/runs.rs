@@ -22,6 +22,7 @@ mod runs {
     mod full_disk;
     mod hostile_workers;
     mod http;
+    mod inputs;
     mod lock_file;
     mod options;
     mod probes;

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use async_trait::async_trait;
 
 use super::{EffectSource, messages, rows};
-use crate::brokers::{Broker, BrokerError, StoredMessage, UnitNames};
+use crate::brokers::{Broker, BrokerError, StoredMessage, UnitNames, schemas};
 use crate::checks::state::StateSpec;
 use crate::env::EnvError;
 use crate::evidence::event::table::{Row, Table, TableKind};
@@ -39,7 +39,13 @@ impl EffectSource for Topics<'_> {
     async fn snapshot(&self, check: &StateSpec) -> Result<Vec<Table>, EnvError> {
         let topics = self.read().await.map_err(|error| EnvError::new("read", error))?;
         let mut tables = Vec::new();
-        for (table, log) in topics {
+        for (table, mut log) in topics {
+            // An output's alias is its name in the program's `outputs`.
+            let output = table.aliases.first().filter(|_| table.kind == TableKind::Output);
+            for value in log.iter_mut().filter_map(|message| message.value.as_mut()) {
+                schemas::decode_published(self.unit, output.map(String::as_str), value)
+                    .map_err(|problem| EnvError::new("read", problem))?;
+            }
             let rows: Vec<Row> =
                 log.iter().map(|message| messages::to_row(check, message)).collect();
             tables.push(Table { clocks: rows::clock_columns(&rows), rows: Some(rows), ..table });

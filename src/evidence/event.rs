@@ -144,6 +144,8 @@ pub enum Event {
     /// Writes were missing, and the service kept querying its database for `quiet_s` seconds
     /// without making them.
     StillPolling { quiet_s: u64 },
+    /// The service has handled the set-up messages of one topic, with this many writes so far.
+    SetUp { writes: u64 },
     /// A fault had sent these events to the service's DLQ, and they were published again.
     Redriven { events: Vec<String> },
     /// The final contents of one of a service's tables or output topics.

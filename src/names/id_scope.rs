@@ -76,8 +76,25 @@ pub(crate) fn message_event_id(
     match header {
         Some(header) if header.starts_with("e-") && !header.contains("-u") => Some(header.clone()),
         Some(header) => find(header.as_bytes()).or_else(|| find(value)).or(Some(header.clone())),
-        None => find(value).or_else(|| find(key)),
+        None => find(value).or_else(|| find(key)).or_else(|| find_varint(value)),
     }
+}
+
+/// Finds a scoped integer as Protobuf or Avro writes it: in five groups of seven bits, and doubled
+/// in Avro. The last group is a control character, so text has none.
+fn find_varint(bytes: &[u8]) -> Option<String> {
+    memchr::memchr2_iter(0x07, 0x0f, bytes).find_map(|last| {
+        let first = last.checked_sub(4)?;
+        let continues = |byte: &u8| *byte >= 0x80;
+        if !bytes[first..last].iter().all(continues) || bytes[..first].last().is_some_and(continues)
+        {
+            return None;
+        }
+        let groups = bytes[first..=last].iter().rev();
+        let number = groups.fold(0_u32, |number, byte| (number << 7) | u32::from(byte & 0x7f));
+        let is_doubled = bytes[last] == 0x0f && number.is_multiple_of(2);
+        scoped_integer_ordinal(if is_doubled { number / 2 } else { number }).map(event_id)
+    })
 }
 
 #[cfg(test)]
@@ -93,6 +110,9 @@ mod tests {
             assert_eq!((text, events), (format!("order:e-0007 {foreign_id}"), vec![event_id(7)]));
             assert_eq!(message_event_id(None, b"", id.as_bytes()), Some(event_id(7)));
             assert_eq!(message_event_id(Some(&id), b"", b""), Some(event_id(7)));
+        }
+        for encoded in [b"\x08\xc7\xf5\x91\xf8\x07", b"7\x8e\xeb\xa3\xf0\x0f"] {
+            assert_eq!(message_event_id(None, b"", encoded), Some(event_id(7)));
         }
         assert!(IdScope(15_999).ids(999)[1].parse::<i32>().is_ok());
         assert_eq!(message_event_id(None, b"", br#"{"event_id":"e-0007"}"#), None);

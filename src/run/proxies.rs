@@ -2,6 +2,7 @@
 //! their frames to the triggers and the subjects.
 
 use std::collections::BTreeSet;
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 
 use async_trait::async_trait;
@@ -217,6 +218,10 @@ impl ProxyHooks for UnitHooks {
         let context = self.0.upgrade()?;
         if server == ServerKind::Postgres && is_sql_statement(&frame.kind) {
             context.progress().note_statement(process);
+        }
+        if context.progress().feed.is_setting_up.load(Ordering::SeqCst) {
+            subjects::of_process(&context, process).observe_frame(process, frame);
+            return None;
         }
         if let Some(injection) = chaos::frames::on_frame(&context, server, process, frame) {
             return Some(injection);

@@ -4,8 +4,8 @@ use std::borrow::Cow;
 
 use super::{ControlReport, Counts, EventAnomalies, SourcedCount};
 use crate::checks::state::EventAttribution;
-use crate::checks::state::order::breaks_key_order;
 use crate::checks::state::sources::{CAVEAT, add_caveat, caveats_of, uses_database};
+use crate::checks::state::order::{breaks_key_order, spans_topics};
 use crate::checks::{AlwaysOn, Finding};
 use crate::evidence::History;
 use crate::evidence::event::Event;
@@ -80,7 +80,8 @@ pub(crate) fn is_order_binding(unit: &Unit, history: &History) -> bool {
         }
     };
     // Under chaos, a late publish or a failover can also reorder a key.
-    guarantees_order(unit) || keeps_key_order && unit.chaos().is_none() && breaks_key_order(history)
+    guarantees_order(unit) && !spans_topics(history)
+        || keeps_key_order && unit.chaos().is_none() && breaks_key_order(history)
 }
 
 /// Whether the broker delivers all events of the unit in the order of their publishes.

@@ -135,6 +135,18 @@ const TRY: &[Row] = &[
         "--samples {inputs}/samples.jsonl",
         "--samples {inputs}/samples.jsonl --event-id order_id",
     ),
+    ("setup", "", "--setup {inputs}/samples.jsonl"),
+    (
+        "setup_format",
+        "--setup {inputs}/samples.jsonl",
+        "--setup {inputs}/samples.jsonl --setup-format lines",
+    ),
+    (
+        "message_schema",
+        "--message {integer}",
+        "--message {integer} --message-schema {inputs}/id.avsc",
+    ),
+    ("registry", "", "--registry http://127.0.0.1:8081"),
     ("image", "", "--image billing"),
     ("http", "", "--http pay"),
     ("http_response", "--http pay", "--http pay --http-response pay=POST{_}/charges{_}201"),
@@ -315,6 +327,7 @@ impl Inputs {
         for (name, text) in [
             ("schema.sql", "CREATE TABLE payments (order_id text PRIMARY KEY)"),
             ("samples.jsonl", r#"{"value": {"order_id": 1}}"#),
+            ("id.avsc", r#""long""#),
             ("worker.yaml", STUB_MANIFEST),
             ("worker.sh", STUB_SCRIPT),
         ] {

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::dead_letters::redriven_events;
 use crate::evidence::History;
 use crate::evidence::event::{AuditRow, ReadKind};
+use crate::names::Operation;
 use crate::names::event_id::ordinal_of;
 
 /// Whether a run and its two references had to handle their events in the same order, or did.
@@ -15,18 +16,36 @@ pub(super) fn is_same_order(histories: [&History; 3], is_promised: bool) -> bool
         && (is_promised || histories.into_iter().all(is_in_publish_order))
 }
 
-/// Whether the first write of some event was committed after that of a later event of its key.
+/// The topic of each event whose publish was acknowledged.
+fn topics_by_event(history: &History) -> BTreeMap<&str, &str> {
+    let results = history.call_results(Operation::Publish);
+    results
+        .filter_map(|result| {
+            Some((result.event.as_str(), result.position.as_ref()?.topic.as_str()))
+        })
+        .collect()
+}
+
+/// Whether the events were published to several topics, which have no order among them.
+pub(crate) fn spans_topics(history: &History) -> bool {
+    BTreeSet::from_iter(topics_by_event(history).into_values()).len() > 1
+}
+
+/// Whether the first write of some event was committed after that of a later event of its topic and
+/// key.
 pub(crate) fn breaks_key_order(history: &History) -> bool {
     let keys: BTreeMap<&str, &str> =
         history.planned_events().map(|event| (event.event.as_str(), event.key.as_str())).collect();
-    let written = history
-        .audit_rows(ReadKind::Final)
-        .filter_map(|row| Some((*keys.get(row.event.as_str())?, ordinal_of(&row.event)?)));
+    let topics = if spans_topics(history) { topics_by_event(history) } else { BTreeMap::new() };
+    let written = history.audit_rows(ReadKind::Final).filter_map(|row| {
+        let event = row.event.as_str();
+        Some(((topics.get(event), *keys.get(event)?), ordinal_of(event)?))
+    });
     // Messages without a key have no order among themselves.
-    is_overtaken_within_key(written.filter(|(key, _)| !key.is_empty()))
+    is_overtaken_within_key(written.filter(|((_, key), _)| !key.is_empty()))
 }
 
-fn is_overtaken_within_key<'a>(writes: impl Iterator<Item = (&'a str, u32)>) -> bool {
+fn is_overtaken_within_key<K: Ord>(writes: impl Iterator<Item = (K, u32)>) -> bool {
     let mut written = BTreeSet::new();
     let mut latest_by_key = BTreeMap::new();
     let mut first_writes = writes.filter(|(_, ordinal)| written.insert(*ordinal));

@@ -10,6 +10,7 @@ use super::TryArguments;
 use super::export::Format;
 use super::export::event_id::IdLocation;
 use super::http_options::{self, HttpOptions};
+use super::messages::inputs::InputOptions;
 use super::messages::{MessageOptions, Messages};
 use super::probe_options::ProbeOptions;
 use crate::checks::state::StateSpec;
@@ -20,6 +21,7 @@ use crate::drivers::service::description::Service;
 use crate::drivers::service::samples::Samples;
 use crate::evidence::secrets::externalize;
 use crate::names::BrokerKind;
+use crate::run::feed::inputs;
 use crate::suite::program::ProgramSpec;
 
 /// Each of the five keys has two events.
@@ -34,7 +36,7 @@ pub(crate) struct ServiceOptions {
     /// Leave these tables, columns or JSON fields out of the comparison.
     #[arg(long, value_name = "TABLE[.COLUMN]", value_delimiter = ',')]
     ignore: Vec<String>,
-    /// Create topics with these fixed names, and publish to the first (repeatable).
+    /// Create these input topics. A message goes to the first, unless its sample names another.
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
     topic: Vec<String>,
     /// Expect this fixed consumer group or subscription.
@@ -70,6 +72,8 @@ pub(crate) struct ServiceOptions {
     /// at `header:NAME`, at `key` or at `key:FIELD` (repeatable).
     #[arg(long, value_name = "FIELD", value_delimiter = ',', requires = "samples")]
     event_id: Vec<IdLocation>,
+    #[command(flatten)]
+    inputs: InputOptions,
     /// Run the service from this container image. Commands become arguments of its entrypoint.
     #[arg(long, value_name = "IMAGE")]
     image: Option<String>,
@@ -191,21 +195,24 @@ impl ServiceOptions {
             env,
             image: self.image.clone(),
             database_user: self.database_user.clone(),
+            registry: self.inputs.registry.clone(),
             ..ProgramSpec::default()
         };
         let [redriver, relay, producer] = other_commands.map(|command| {
             (!command.is_empty()).then(|| ProgramSpec { command, ..shared.clone() })
         });
-        let Messages { samples, is_template, .. } =
+        let Messages { samples, setup, is_template, .. } =
             self.messages(arguments, broker, message.as_ref())?;
         let events = samples.len().max(if is_template { TEMPLATE_EVENTS } else { 1 }) as u32;
         let schema = arguments.schema.clone().unwrap_or_default();
         let mut program = ProgramSpec { command, migrate, schema, message, ..shared };
         program.http = self.http.endpoints()?;
         let mut samples = Samples::new(samples, events);
+        samples.setup = setup;
         samples.attach_to(&mut program, &arguments.dir);
         self.probes.attach_to(&mut program, &mut secrets)?;
         let consumer = self.with_consumer_settings(program);
+        inputs::check(&consumer, &samples.with_setup())?;
         let state = self.state_check(arguments);
         for program in [&consumer].into_iter().chain(&redriver).chain(&relay).chain(&producer) {
             http_options::check_placeholders(program, &consumer.http)?;
@@ -249,7 +256,10 @@ impl ServiceOptions {
             key: self.key.as_ref(),
             headers: parse_pairs("--header", &self.header)?,
             broker,
+            topics: &self.topic,
+            inputs: &self.inputs,
             has_own_producer: self.producer.is_some(),
+            has_redriver: self.redrive.is_some(),
             has_capability: &has_capability,
         };
         let messages = options.build()?;
@@ -272,6 +282,7 @@ impl ServiceOptions {
         ProgramSpec {
             poison: self.poison.clone(),
             topics: self.topic.clone(),
+            message_schemas: self.inputs.message_schema.clone(),
             group: self.group.clone(),
             dlq: self.dlq.clone(),
             retry_topic: self.retry_topic.clone(),

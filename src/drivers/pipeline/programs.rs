@@ -7,6 +7,7 @@ use super::progress;
 use crate::effects::postgres::migrations;
 use crate::plan::Plan;
 use crate::run::ProgressSender;
+use crate::run::feed::inputs;
 use crate::suite::program::{ProgramSpec, read_samples_file};
 
 /// Checks every `program` of a plan. The error names the worker and the first missing file or name.
@@ -18,9 +19,10 @@ pub fn check_plan(plan: &Plan) -> Result<(), String> {
             && !checked.contains(&program)
         {
             check(program, &program.effects).map_err(|e| format!("worker `{name}`: {e}"))?;
-            if let Some(file) = &program.samples_file {
-                read_samples_file(file).map_err(|e| format!("worker `{name}`: {e}"))?;
-            }
+            let saved = program.samples_file.as_deref().map(read_samples_file).transpose();
+            let saved = saved.map_err(|e| format!("worker `{name}`: {e}"))?;
+            inputs::check(program, saved.as_ref().unwrap_or(&program.samples))
+                .map_err(|e| format!("worker `{name}`: {e}"))?;
             checked.push(program);
         }
     }

@@ -3,6 +3,7 @@
 
 mod coverage;
 pub(crate) mod description;
+mod other_topics;
 pub(crate) mod samples;
 mod scenarios;
 pub(crate) mod state_changes;
@@ -99,10 +100,12 @@ impl ServiceTest {
 
     /// Fails if `--only` has a name that no traffic would lead to.
     fn draft_scenarios(&self) -> Result<Vec<Scenario>, String> {
-        let scenarios = self.scenarios(&Traffic::TYPICAL).all();
+        let mut scenarios = self.scenarios(&Traffic::TYPICAL).all();
+        scenarios.extend(other_topics::scenarios(&self.service, None));
         for name in &self.only {
             // The real traffic can add the number of a statement or commit to an id.
-            let stem = name.trim_end_matches(|c: char| c.is_ascii_digit() || c == '-');
+            let stem = name.split("-topic-").next().unwrap_or(name);
+            let stem = stem.trim_end_matches(|c: char| c.is_ascii_digit() || c == '-');
             if !scenarios.iter().any(|scenario| scenario.id.starts_with(stem)) {
                 return Err(format!("unknown scenario `{name}`: `--list` shows the scenarios"));
             }
@@ -127,7 +130,11 @@ impl ServiceTest {
         first_stage: &FirstStage,
         traffic: &Traffic,
     ) -> Result<Plan, String> {
-        let plan = self.save_and_plan(&self.scenarios(traffic).all())?.plan;
+        let units = first_stage.plan.units.iter();
+        let histories: Vec<History> = units.filter_map(|unit| first_stage.history(unit)).collect();
+        let mut scenarios = self.scenarios(traffic).all();
+        scenarios.extend(other_topics::scenarios(&self.service, Some(histories.as_slice())));
+        let plan = self.save_and_plan(&scenarios)?.plan;
         let is_selected = |id: &String| self.selects(id.trim_start_matches("try/"));
         let selected = plan.cells.iter().map(|cell| cell.id.clone()).filter(is_selected).collect();
         let mut plan = plan.keep_cells(&selected);

@@ -231,8 +231,10 @@ impl UnitTask<'_> {
         let tag = format!("ap-{}-{short_id}", setup.boot.run);
         let prefix = server.external_prefix(&short_id).unwrap_or_else(|| tag.clone());
         let names = broker.names(&prefix, &unit.topology, unit.retry_topic_destination());
+        let names = provision::apply_service_names(&unit, names);
+        let broker = provision::with_input_topics(&unit, &names, broker);
         Ok(UnitContext {
-            names: provision::apply_service_names(&unit, names),
+            names,
             deadline: Deadline::within(Duration::from_secs(unit.limits.deadline_s.into())),
             provider: start_provider(&unit, &self.recorder).await?,
             unit: chaos::pace_producers(unit, &builds),

@@ -15,6 +15,7 @@ pub mod pins;
 pub mod program;
 mod program_inputs;
 mod program_probes;
+mod program_topics;
 mod releases;
 pub mod repeat;
 mod server_image;

@@ -72,6 +72,14 @@ pub struct ProgramSpec {
     /// directory.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub samples_file: Option<String>,
+    /// Avro or Protobuf schemas, each as `[TOPIC=]FILE[#MESSAGE]`. JSON messages are encoded with
+    /// them, and outputs decoded. One without a topic applies to all other input topics.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub message_schemas: Vec<String>,
+    /// URL of a schema registry for Kafka. Messages then use the Confluent wire format, and
+    /// `{registry}` is substituted in `command`, `migrate` and `env`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub registry: Option<String>,
     /// Payload template for the events in `workload.poison`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub poison: Option<String>,
@@ -81,7 +89,7 @@ pub struct ProgramSpec {
     /// Command that migrates the database, after `schema` and before the program starts.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub migrate: Vec<String>,
-    /// Fixed topic names. Events are published to the first; the others are created empty.
+    /// Names of the input topics. A message goes to the first, unless its sample names another.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub topics: Vec<String>,
     /// Fixed name of the consumer group or subscription.
@@ -172,6 +180,14 @@ pub struct SampleMessage {
     /// Fills the id placeholders with the id of this earlier sample, counted from 1.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) id_of: Option<u32>,
+    /// One of the program's `topics`. Defaults to the first. Any other needs the `state` check, and
+    /// a producer with the capability `topics_and_schemas`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) topic: Option<String>,
+    /// Makes it a set-up message, which the program handles before any event or fault. With
+    /// `{key}`, it is published once for each key. It needs the `state` check.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) setup: bool,
 }
 
 /// A Kafka header that is published unchanged.
@@ -296,7 +312,10 @@ impl ProgramSpec {
         if self.samples_file.is_some() && !self.samples.is_empty() {
             return Some(String::from("set `samples` or `samples_file`, not both"));
         }
-        self.probes_error().or_else(|| samples_error(&self.samples))
+        self.probes_error()
+            .or_else(|| samples_error(&self.samples))
+            .or_else(|| self.topics_error(&self.samples))
+            .or_else(|| self.registry_error())
     }
 
     /// The name of the first unknown placeholder, and the names that are valid in its place.
@@ -305,17 +324,20 @@ impl ProgramSpec {
         let arguments = self.command.iter().chain(&self.migrate);
         let arguments = arguments.chain(self.store_commands().flatten());
         let arguments = arguments.filter(|argument| !argument.contains(char::is_whitespace));
-        first_unknown(arguments.chain(self.env.values()), &COMMAND_PLACEHOLDERS)
-            .or_else(|| first_unknown(self.topic_names(), &["topic", "group"]))
+        // This one is replaced before the others, when a unit starts.
+        let registry = self.registry.as_ref().map(|_| "registry");
+        first_unknown(arguments.chain(self.env.values()), &COMMAND_PLACEHOLDERS, registry)
+            .or_else(|| first_unknown(self.topic_names(), &["topic", "group"], None))
     }
 }
 
 fn first_unknown<'a>(
     templates: impl Iterator<Item = &'a String>,
     known: &'static [&'static str],
+    also_known: Option<&str>,
 ) -> Option<(&'a str, &'static [&'static str])> {
     let mut names = templates.flat_map(|template| placeholders(template));
-    names.find(|name| !known.contains(name)).map(|name| (name, known))
+    names.find(|name| !known.contains(name) && also_known != Some(*name)).map(|name| (name, known))
 }
 
 /// The names in `{name}`, except in `${name}`, `%{name}` and `{{name}}`, which other tools expand.

@@ -105,6 +105,7 @@ pub const CAPABILITIES: &[(&str, &[BrokerKind])] = &[
     ("batched_handling", BOTH),
     ("streamed_workload", BOTH),
     ("raw_fields", BOTH),
+    ("topics_and_schemas", BOTH),
 ];
 
 /// Capabilities that a manifest may leave out, in which case its worker lacks them.
@@ -117,6 +118,7 @@ pub(crate) const OPTIONAL_CAPABILITIES: &[&str] = &[
     "batched_handling",
     "streamed_workload",
     "raw_fields",
+    "topics_and_schemas",
 ];
 
 /// Whether the capability applies to this broker. Its clients never need any other.

@@ -157,6 +157,7 @@ pub const CAPABILITIES: &[(&str, &str)] = &[
     ("batched_handling", "The consumer takes `report`, and `batch_events` with `inbox`."),
     ("streamed_workload", "The producer takes its workload in chunks, and can be paced."),
     ("raw_fields", "The producer can publish binary keys, and binary or repeated headers."),
+    ("topics_and_schemas", "The producer can publish to several topics, with Pulsar schemas."),
 ];
 
 /// The patterns of the reference workers. `docs/worker-protocol.md` has their steps.

@@ -11,7 +11,7 @@ use super::{Content, Format, MAX_MESSAGES, Message, items};
 
 type Fields<'a> = BTreeMap<String, &'a RawValue>;
 
-const OWN_FIELDS: [&str; 4] = ["key", "headers", "value", "base64"];
+const OWN_FIELDS: [&str; 5] = ["key", "headers", "value", "base64", "topic"];
 /// Both tools write these for every message.
 const POSITION_FIELDS: [&str; 3] = ["topic", "partition", "offset"];
 const KCAT_FIELDS: [&str; 6] = ["tstype", "ts", "broker", "headers", "key", "payload"];

@@ -49,7 +49,8 @@ impl Subject for Service<'_> {
         let references = context.fault_free_runs();
         diagnosis::abort_if_known_unusable(context, &references);
         consumption::inherit_self_managed(context, &references);
-        provision::commit_initial_offsets(context).await
+        provision::commit_initial_offsets(context).await?;
+        provision::prepare_inputs(context).await
     }
 
     /// A service may migrate its database at start-up, so it starts before the first publish, and
@@ -81,6 +82,7 @@ impl Subject for Service<'_> {
                 source.start_recording().await?;
             }
         }
+        provision::setup::run(context, has_backlog).await?;
         if needs_backlog && !has_backlog {
             backlog::build_up(context, workers).await?;
         }
@@ -192,6 +194,7 @@ impl Subject for Service<'_> {
     async fn has_consumed(&self, destination: &str, group: &str) -> PollOutcome<()> {
         let context = self.context;
         consumption::detect_self_managed(context, destination);
+        consumption::detect_unread_topic(context, destination, group).await;
         match context.unit.state_check() {
             Some(check)
                 if context.progress().supervisor.consumption.is_self_managed(destination) =>
