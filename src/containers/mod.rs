@@ -3,6 +3,8 @@
 #[cfg(feature = "servers")]
 pub mod cleanup;
 #[cfg(feature = "servers")]
+pub(crate) mod compose;
+#[cfg(feature = "servers")]
 pub mod content_hash;
 #[cfg(feature = "servers")]
 pub mod engine;
