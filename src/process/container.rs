@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use bollard::Docker;
 use bollard::container::{AttachContainerResults, LogOutput};
 use bollard::errors::Error;
-use bollard::models::{ContainerCreateBody, ContainerWaitResponse, HostConfig};
+use bollard::models::{ContainerCreateBody, ContainerWaitResponse};
 use bollard::query_parameters::{
     AttachContainerOptionsBuilder, CreateContainerOptions, RemoveContainerOptionsBuilder,
     StartContainerOptions, WaitContainerOptionsBuilder,
@@ -34,21 +34,26 @@ const OUTPUT_TAIL_BYTES: usize = 2000;
 /// The engine reports death by a signal as this exit code plus the signal's number.
 const SIGNAL_EXIT_BASE: i64 = 128;
 const MAX_SIGNAL: i64 = 64;
-const PID_NAMESPACE_ADVICE: &str = "an image worker needs an engine on this host without \
-    `userns-remap`; if ackproof runs in a container, start it with `--pid host`";
+pub(super) const PID_NAMESPACE_ADVICE: &str = "an image worker needs an engine on this host \
+    without `userns-remap`; if ackproof runs in a container, start it with `--pid host`";
 
-/// Starts the program in a container, on the host's network and as the current user, so that the
-/// runner can see its sockets and signal it. The engine removes the container when the process
-/// exits, even if the runner is gone by then.
+/// The settings of a container that a [`ProcessSpec`] lacks, such as its network and its mounts.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct ContainerTemplate(pub ContainerCreateBody);
+
+/// Starts the program in a container as the current user, so that the runner can see its sockets
+/// and signal it. It is on the host's network, unless the template names another. The engine
+/// removes the container when the process exits, even if the runner is gone by then.
 pub(super) async fn spawn(
     program: &ProcessSpec,
     image: &str,
     labels: &BTreeMap<String, String>,
+    template: ContainerTemplate,
 ) -> Result<SpawnedProcess, EnvError> {
     let context = format!("cannot start a worker from image {image}");
     let failed = |e: Error| EnvError::new(&context, e);
     let docker = DockerConnection::open().await?.docker;
-    let config = container_config(program, image, labels, container_user(&docker).await);
+    let config = container_config(program, image, labels, container_user(&docker).await, template);
     let created = docker.create_container(None::<CreateContainerOptions>, config).await;
     let id = created.map_err(failed)?.id;
     // The engine forgets the exit status with the container, so the wait begins before the start.
@@ -116,7 +121,7 @@ async fn remove_and_read_output(
 }
 
 /// The current user's `UID:GID` inside a container. A rootless engine maps its own user to root.
-async fn container_user(docker: &Docker) -> String {
+pub(crate) async fn container_user(docker: &Docker) -> String {
     static ROOTLESS: OnceCell<bool> = OnceCell::const_new();
     let rootless = ROOTLESS.get_or_init(|| async {
         let options = docker.info().await.ok().and_then(|info| info.security_options);
@@ -133,26 +138,27 @@ fn container_config(
     image: &str,
     labels: &BTreeMap<String, String>,
     user: String,
+    template: ContainerTemplate,
 ) -> ContainerCreateBody {
+    let ContainerTemplate(mut base) = template;
+    let mut host_config = base.host_config.take().unwrap_or_default();
+    host_config.network_mode.get_or_insert_with(|| String::from("host"));
+    host_config.auto_remove = Some(true);
+    base.labels.get_or_insert_default().extend(labels.clone());
     let env = program.env.iter().map(|(name, value)| format!("{name}={value}"));
     ContainerCreateBody {
         image: Some(image.to_owned()),
         cmd: (!program.command.is_empty()).then(|| program.command.clone()),
         env: Some(env.collect()),
         user: Some(user),
-        labels: Some(labels.clone().into_iter().collect()),
         open_stdin: Some(true),
         // Closes the worker's standard input when the runner exits.
         stdin_once: Some(true),
         attach_stdin: Some(true),
         attach_stdout: Some(true),
         attach_stderr: Some(true),
-        host_config: Some(HostConfig {
-            network_mode: Some("host".to_owned()),
-            auto_remove: Some(true),
-            ..HostConfig::default()
-        }),
-        ..ContainerCreateBody::default()
+        host_config: Some(host_config),
+        ..base
     }
 }
 

@@ -1,7 +1,9 @@
 //! Starts, signals and identifies the processes of workers, services and build tools.
 
 #[cfg(feature = "servers")]
-mod container;
+pub(crate) mod container;
+#[cfg(feature = "servers")]
+pub(crate) mod namespace;
 mod sock_diag;
 pub mod sockets;
 #[cfg(feature = "servers")]

@@ -5,7 +5,7 @@ use std::os::fd::{AsFd, OwnedFd};
 use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
-use std::sync::{OnceLock, mpsc};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, mpsc};
 use std::{fmt, io, thread};
 
 use rustix::process::{
@@ -13,7 +13,8 @@ use rustix::process::{
 };
 use tokio::sync::oneshot;
 
-use super::container;
+use super::container::{self, ContainerTemplate};
+use super::tag::TAG_VARIABLE;
 use crate::env::{EnvError, run_lock};
 use crate::evidence::event::Exit;
 
@@ -50,6 +51,8 @@ pub struct Spawner {
     requests: mpsc::Sender<SpawnRequest>,
     /// The run's labels.
     labels: BTreeMap<String, String>,
+    /// For processes that are about to start, by their tag.
+    templates: Arc<Mutex<BTreeMap<String, ContainerTemplate>>>,
 }
 
 #[derive(Debug)]
@@ -111,7 +114,7 @@ impl Spawner {
                 }
             })
             .map_err(|e| EnvError::new("cannot start the spawner thread", e))?;
-        Ok(Self { requests, labels: BTreeMap::new() })
+        Ok(Self { requests, labels: BTreeMap::new(), templates: Arc::default() })
     }
 
     /// Assigns workers to the run with these labels, so that their containers and temporary files
@@ -120,10 +123,21 @@ impl Spawner {
         Self { labels, ..self }
     }
 
+    /// Sets the template for the container of the next process that is spawned with this tag.
+    pub(crate) fn set_template(&self, tag: String, template: ContainerTemplate) {
+        self.templates().insert(tag, template);
+    }
+
+    fn templates(&self) -> MutexGuard<'_, BTreeMap<String, ContainerTemplate>> {
+        self.templates.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     /// Starts the program in a container if it has an image, or else in a new process group.
     pub async fn spawn(&self, program: ProcessSpec) -> Result<SpawnedProcess, EnvError> {
         if let Some(image) = &program.image {
-            return container::spawn(&program, image, &self.labels).await;
+            let tag = program.env.get(TAG_VARIABLE);
+            let template = tag.and_then(|tag| self.templates().remove(tag)).unwrap_or_default();
+            return container::spawn(&program, image, &self.labels, template).await;
         }
         let program = program.with_temporary_files_in(&run_lock::temp_folder_of(&self.labels));
         let context = format!("cannot start {}", program.command.join(" "));
