@@ -168,7 +168,7 @@ impl DockerEngine {
         self.docker.remove_container(id_or_name, Some(options)).await
     }
 
-    async fn remove_volume(&self, name: &str) {
+    pub(super) async fn remove_volume(&self, name: &str) {
         let options = RemoveVolumeOptionsBuilder::new().force(true).build();
         if let Err(error) = self.docker.remove_volume(name, Some(options)).await {
             tracing::warn!(%error, volume = name, "cannot remove a volume; run `ackproof clean`");

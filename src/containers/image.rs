@@ -197,7 +197,7 @@ async fn find(
 
 /// A process tag that differs for each call. Several servers can need one image at once, and the
 /// first tool to finish would otherwise kill the others.
-fn unique_tag(purpose: &str) -> String {
+pub(super) fn unique_tag(purpose: &str) -> String {
     static CALLS: AtomicUsize = AtomicUsize::new(0);
     tool::process_tag(&format!("{purpose}/{}", CALLS.fetch_add(1, Ordering::Relaxed)))
 }

@@ -2,13 +2,14 @@
 //! their frames to the triggers and the subjects.
 
 use std::collections::BTreeSet;
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 
 use async_trait::async_trait;
 
 use super::context::UnitContext;
 use super::event_trace::{self, EventTrace};
 use super::frame_buffer::FrameBuffer;
+use super::subjects::service::compose::ComposeUnit;
 use super::subjects::{self, service};
 use super::triggers::{chaos, frame};
 use super::workload;
@@ -33,6 +34,8 @@ pub struct UnitProxies {
     database: Arc<UnitConnections>,
     frames: FrameBuffer,
     trace: EventTrace,
+    /// The network from which a Compose service reaches the proxies.
+    pub(super) compose: OnceLock<ComposeUnit>,
 }
 
 impl UnitProxies {
@@ -47,7 +50,8 @@ impl UnitProxies {
             let database =
                 context.database.register_unit(Box::new(UnitHooks(Arc::downgrade(context))));
             let (frames, trace) = (FrameBuffer::default(), EventTrace::default());
-            let _ = context.lanes.set(Self { broker, database, frames, trace });
+            let compose = OnceLock::new();
+            let _ = context.lanes.set(Self { broker, database, frames, trace, compose });
         }
     }
 

@@ -2,6 +2,7 @@
 //! versions and leases them to units.
 
 pub(super) mod custom_image;
+mod private_copies;
 
 use std::collections::BTreeMap;
 use std::num::NonZeroUsize;
@@ -78,10 +79,11 @@ pub struct ServerPool {
     boots: Arc<BTreeMap<Lease, BootTask>>,
     /// Servers for a single unit, which boot when that unit needs them.
     dedicated: Arc<std::sync::Mutex<Vec<BootTask>>>,
-    /// Further copies of shared brokers, by number. Each boots when its first unit needs it.
+    /// Further copies of shared servers, by number. Each boots when its first unit needs it.
     copies: Arc<std::sync::Mutex<BTreeMap<(ServerKey, usize), BootTask>>>,
     /// Admits one unit with dedicated servers per core, which a server needs to start in time.
     dedicated_slots: Arc<Semaphore>,
+    private_copies: private_copies::Locks,
     launcher: Launcher,
 }
 
@@ -145,9 +147,14 @@ impl ServerPool {
             boots.insert((key.clone(), kind), launcher.spawn(key, index.to_string()));
         }
         let cores = available_parallelism().map_or(1, NonZeroUsize::get);
-        let dedicated_slots = Arc::new(Semaphore::new(cores));
-        let boots = Arc::new(boots);
-        Self { boots, dedicated: Arc::default(), copies: Arc::default(), dedicated_slots, launcher }
+        Self {
+            boots: Arc::new(boots),
+            dedicated: Arc::default(),
+            copies: Arc::default(),
+            dedicated_slots: Arc::new(Semaphore::new(cores)),
+            private_copies: private_copies::Locks::default(),
+            launcher,
+        }
     }
 
     /// Waits until the unit's exclusive servers are free, and its dedicated servers may boot.

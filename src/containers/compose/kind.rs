@@ -1,6 +1,6 @@
 //! Recognises the brokers and PostgreSQL servers of a Compose project, which ackproof replaces.
 
-use super::project::Service;
+use super::project::{Project, Service};
 use crate::names::BrokerKind;
 
 /// The last segment of an image's name.
@@ -15,15 +15,8 @@ const KAFKA_IMAGES: [&str; 8] = [
     "kafka-kraft",
 ];
 const PULSAR_IMAGES: [&str; 4] = ["pulsar", "pulsar-all", "pulsar-standalone", "sn-pulsar"];
-const POSTGRES_IMAGES: [&str; 7] = [
-    "postgres",
-    "postgresql",
-    "postgis",
-    "pgvector",
-    "timescaledb",
-    "timescaledb-ha",
-    "example-postgres",
-];
+const POSTGRES_IMAGES: [&str; 6] =
+    ["postgres", "postgresql", "postgis", "pgvector", "timescaledb", "timescaledb-ha"];
 const ZOOKEEPER_IMAGES: [&str; 2] = ["zookeeper", "cp-zookeeper"];
 /// A server's image runs a client if its command has one of these.
 const BROKER_CLIENTS: [&str; 6] = [
@@ -54,6 +47,17 @@ pub(crate) enum ServiceKind {
     Other,
 }
 
+impl Project {
+    /// The distinct kinds of its brokers.
+    pub(crate) fn brokers(&self) -> Vec<BrokerKind> {
+        let mut kinds = vec![BrokerKind::Kafka, BrokerKind::Pulsar];
+        kinds.retain(|kind| {
+            self.services.values().any(|service| service.kind() == ServiceKind::Broker(*kind))
+        });
+        kinds
+    }
+}
+
 impl Service {
     /// The last segment of its image's name, without the tag: `cp-kafka` or `valkey`.
     pub(crate) fn image_name(&self) -> &str {
@@ -65,10 +69,7 @@ impl Service {
         let image = self.image_name();
         let command = self.arguments().collect::<Vec<_>>().join(" ");
         let runs = |programs: &[&str]| programs.iter().any(|program| command.contains(program));
-        // An image under another name is recognised by a setting that only a server has.
-        let has_listeners = ["KAFKA_ADVERTISED_LISTENERS", "KAFKA_CFG_ADVERTISED_LISTENERS"]
-            .iter()
-            .any(|name| self.variable(name).is_some());
+        let has_listeners = self.has_kafka_listeners();
         let broker = if KAFKA_IMAGES.contains(&image) || has_listeners {
             Some(BrokerKind::Kafka)
         } else {
@@ -86,11 +87,21 @@ impl Service {
         }
         let has_data_folder =
             self.volumes.iter().any(|volume| volume.target.starts_with("/var/lib/postgresql"));
-        let is_client = runs(&POSTGRES_CLIENTS) || self.variable("PGHOST").is_some();
+        let is_script = !command.is_empty() && self.variable("PGHOST").is_some();
+        let is_client = runs(&POSTGRES_CLIENTS) || is_script;
         if has_data_folder || POSTGRES_IMAGES.contains(&image) && !is_client {
             return ServiceKind::Postgres;
         }
         ServiceKind::Other
+    }
+
+    /// Recognises other Kafka images. The setting alone is not enough, because all services of a
+    /// project can share one `env_file`.
+    fn has_kafka_listeners(&self) -> bool {
+        let is_named_kafka = ["kafka", "broker"].contains(&self.name.as_str())
+            || self.build.is_none() && self.image_name().contains("kafka");
+        let settings = ["KAFKA_ADVERTISED_LISTENERS", "KAFKA_CFG_ADVERTISED_LISTENERS"];
+        is_named_kafka && settings.iter().any(|name| self.variable(name).is_some())
     }
 
     fn has_ports(&self) -> bool {

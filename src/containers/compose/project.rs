@@ -140,7 +140,8 @@ impl Project {
     /// Compose 2 or newer, but no engine.
     pub(crate) fn read(files: &[impl AsRef<Path>]) -> Result<Self, String> {
         let mut command = compose_command()?;
-        for file in files.iter().map(AsRef::as_ref) {
+        for file in files {
+            let file: &Path = file.as_ref();
             if !file.is_file() {
                 return Err(format!("Compose file `{}` not found", file.display()));
             }
@@ -202,6 +203,10 @@ impl Service {
     pub(crate) fn variables(&self) -> impl Iterator<Item = (&str, &str)> {
         let entries = self.environment.iter();
         entries.filter_map(|(name, value)| Some((name.as_str(), value.as_deref()?)))
+    }
+
+    pub(crate) fn owned_variables(&self) -> BTreeMap<String, String> {
+        self.variables().map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
     }
 
     /// The value of a variable, unless it is empty.

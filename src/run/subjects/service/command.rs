@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
+use super::compose;
 use crate::effects::topics;
 use crate::env::EnvError;
 use crate::env::ports::PortAllocator;
@@ -88,14 +89,15 @@ pub(super) async fn build(
         *value = fill(value)?;
     }
     let mut command = Vec::new();
-    if program.image.is_none() {
+    if program.runs_on_host() {
         // The shell also runs a script that has no `#!` line.
         command.extend(["sh", "-c", "exec \"$@\"", "sh"].map(String::from));
     }
     for argument in &program.command {
-        command.push(fill(argument)?);
+        command.push(fill(&compose::fill_containers(context, argument))?);
     }
     let folder = std::env::current_dir()
         .map_err(|error| EnvError::new("cannot read the current directory", error))?;
-    Ok(ProcessSpec { command, folder, env, image: program.image.clone() })
+    let image = program.image.clone();
+    compose::place(context, program, process, ProcessSpec { command, folder, env, image }).await
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::workers_in_role;
+use super::{compose, workers_in_role};
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::names::{Cause, Role};
@@ -25,7 +25,11 @@ pub(super) fn report_unsubscribed(context: &UnitContext, waited: Duration) {
         if !is_consumer || has_subscribed(name) || progress.halt_reason().is_some() {
             continue;
         }
-        let hint = if progress.supervisor.requested_resources(name, Duration::ZERO).is_empty() {
+        let is_silent = progress.supervisor.requested_resources(name, Duration::ZERO).is_empty();
+        let hint = if is_silent && compose::of(context).is_some() {
+            "it sent no request for a topic or group; check that it connects to a broker of the \
+             Compose file, or pass `{broker}` in a variable"
+        } else if is_silent {
             "it sent no request for a topic or group; check that it connects to $BROKER"
         } else {
             "it reached the broker but fetched nothing, so it may hang or lack a topic"

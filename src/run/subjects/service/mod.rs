@@ -3,6 +3,7 @@
 
 mod backlog;
 mod command;
+pub(crate) mod compose;
 pub(crate) mod consumption;
 mod diagnosis;
 pub(in crate::run) mod handover;
@@ -47,6 +48,9 @@ impl Subject for Service<'_> {
         provision::open_ports(context, &mut *self.fixed_ports.lock().await).await?;
         let references = context.fault_free_runs();
         diagnosis::abort_if_known_unusable(context, &references);
+        if let Some(compose) = compose::of(context) {
+            compose.start(context).await?;
+        }
         consumption::inherit_self_managed(context, &references);
         provision::commit_initial_offsets(context).await
     }
@@ -87,8 +91,16 @@ impl Subject for Service<'_> {
     }
 
     async fn wait_until_finished(&self) -> Result<(), EnvError> {
-        redrive::republish_dead_letters(self.context, self).await?;
-        quiescence::wait_until_finished(self.context).await
+        let context = self.context;
+        let finished = async {
+            redrive::republish_dead_letters(context, self).await?;
+            quiescence::wait_until_finished(context).await
+        };
+        let outcome = finished.await;
+        if let Some(compose) = compose::of(context) {
+            compose.finish(context).await;
+        }
+        outcome
     }
 
     async fn release(&self) {
@@ -100,6 +112,9 @@ impl Subject for Service<'_> {
         }
         for listener in self.fixed_ports.lock().await.drain(..) {
             listener.close().await;
+        }
+        if let Some(compose) = compose::of(context) {
+            compose.release(context).await;
         }
     }
 

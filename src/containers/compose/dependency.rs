@@ -1,0 +1,197 @@
+//! Starts a dependency of the service, waits until it is ready, and reads its state and its log.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::time::{Duration, Instant};
+
+use bollard::errors::Error;
+use bollard::exec::{StartExecOptions, StartExecResults};
+use bollard::models::{ContainerCreateBody, ExecConfig};
+use bollard::query_parameters::{KillContainerOptionsBuilder, LogsOptionsBuilder};
+use futures_util::StreamExt;
+
+use super::images::Image;
+use super::network::{Attachment, InternalNetwork};
+use super::project::{Condition, Service};
+use super::stack::Stack;
+use crate::containers::engine::log_text;
+use crate::env::EnvError;
+use crate::env::docker::queries::inspect;
+use crate::evidence::secrets::redact_log;
+use crate::process::container::ContainerTemplate;
+use crate::process::sockets::is_port_open_beside;
+use crate::wait::{self, PollOutcome};
+
+/// Compose does not wait for a port, so a dependency that opens none is used after this time.
+const PORT_TIMEOUT: Duration = Duration::from_secs(30);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+const SAVED_LOG_LINES: usize = 2000;
+const QUOTED_LOG_LINES: usize = 10;
+
+#[derive(Debug)]
+pub(crate) struct RunningDependency {
+    pub name: String,
+    /// The id of its container.
+    pub container: String,
+    pub address: Option<IpAddr>,
+    pid: u32,
+    network: InternalNetwork,
+}
+
+impl RunningDependency {
+    /// `env` overrides variables of the Compose file.
+    pub(crate) async fn start(
+        network: &InternalNetwork,
+        stack: &Stack,
+        service: &Service,
+        image: &Image,
+        attachment: Attachment<'_>,
+        env: BTreeMap<String, String>,
+    ) -> Result<Self, EnvError> {
+        let mut variables = service.owned_variables();
+        variables.extend(env);
+        let ContainerTemplate(template) = network.template(&stack.project, service, attachment);
+        let body = ContainerCreateBody {
+            image: Some(image.id.clone()),
+            cmd: service.command.clone(),
+            env: Some(variables.iter().map(|(name, value)| format!("{name}={value}")).collect()),
+            user: service.user.clone(),
+            ..template
+        };
+        let started = network.start(body).await.map_err(|error| {
+            let context = format!("cannot start Compose service `{}`", service.name);
+            EnvError::new(context, redact_log(&error.to_string()))
+        })?;
+        let address = match attachment {
+            Attachment::Beside(anchor) => Some(anchor.namespace.address),
+            Attachment::Named(_) => started.address,
+        };
+        let name = service.name.clone();
+        Ok(Self {
+            name,
+            container: started.id,
+            address,
+            pid: started.pid,
+            network: network.clone(),
+        })
+    }
+
+    /// Waits for the condition in `depends_on`. Without one, it waits for a port, so that the
+    /// service, a probe or the runner does not come too early.
+    pub(crate) async fn wait_until_ready(
+        &self,
+        stack: &Stack,
+        image: &Image,
+        deadline: Instant,
+    ) -> Result<(), EnvError> {
+        let service = &stack.project.services[&self.name];
+        let condition = stack.condition_of(service);
+        let health_command = health_command(service, image);
+        if condition == Condition::Healthy && health_command.is_none() {
+            return Err(self.error("must be healthy, but has no health check").await);
+        }
+        let ports = stack.project.ports_of(service);
+        let port_deadline = Instant::now() + PORT_TIMEOUT;
+        let goal = match condition {
+            Condition::Started => "it to listen",
+            Condition::Healthy => "its health check to pass",
+            Condition::Completed => "it to exit",
+        };
+        let exit_code = wait::until(goal, deadline, POLL_INTERVAL, || async {
+            if let Some(code) = self.exit_code().await {
+                return PollOutcome::Done(Some(code));
+            }
+            let is_ready = match (condition, &health_command) {
+                (Condition::Completed, _) => false,
+                (Condition::Healthy, Some(command)) => {
+                    self.succeeds(command).await.unwrap_or(false)
+                }
+                _ => {
+                    ports.is_empty()
+                        || ports.iter().any(|port| is_port_open_beside(self.pid, *port))
+                        || Instant::now() > port_deadline
+                }
+            };
+            if is_ready { PollOutcome::Done(None) } else { PollOutcome::NotYet("running".into()) }
+        });
+        match exit_code.await {
+            Ok(None) => Ok(()),
+            Ok(Some(0)) if condition != Condition::Healthy => Ok(()),
+            Ok(Some(code)) => Err(self.error(&format!("exited with code {code}")).await),
+            Err(timeout) => Err(self.error(&timeout.to_string()).await),
+        }
+    }
+
+    /// Fails if it has crashed, because the service must not be blamed for that.
+    pub(crate) async fn check(&self) -> Result<(), EnvError> {
+        match self.exit_code().await {
+            None | Some(0) => Ok(()),
+            Some(code) => Err(self.error(&format!("exited with code {code}")).await),
+        }
+    }
+
+    /// It is not an error if it has exited.
+    pub(crate) async fn kill(&self) {
+        let docker = self.network.engine.docker();
+        let options = KillContainerOptionsBuilder::new().signal("SIGKILL").build();
+        let _ = docker.kill_container(&self.container, Some(options)).await;
+    }
+
+    /// The end of its output, redacted.
+    pub(crate) async fn log(&self) -> String {
+        self.log_tail(SAVED_LOG_LINES).await
+    }
+
+    async fn log_tail(&self, line_count: usize) -> String {
+        let tail = line_count.to_string();
+        let options = LogsOptionsBuilder::new().stdout(true).stderr(true).tail(&tail).build();
+        let mut chunks = self.network.engine.docker().logs(&self.container, Some(options));
+        let mut log = String::new();
+        while let Some(Ok(chunk)) = chunks.next().await {
+            log.push_str(&log_text(chunk));
+        }
+        log.split_inclusive('\n').map(|line| redact_log(line).into_owned()).collect()
+    }
+
+    async fn error(&self, problem: &str) -> EnvError {
+        let output = self.log_tail(QUOTED_LOG_LINES).await;
+        let detail = match output.trim() {
+            "" => problem.to_owned(),
+            output => format!("{problem}; its output ends with: {output}"),
+        };
+        EnvError::new(format!("Compose service `{}`", self.name), detail)
+    }
+
+    async fn exit_code(&self) -> Option<i64> {
+        let state = inspect(self.network.engine.docker(), &self.container).await.ok()?.state?;
+        if state.running == Some(true) { None } else { state.exit_code }
+    }
+
+    async fn succeeds(&self, command: &[String]) -> Result<bool, Error> {
+        let docker = self.network.engine.docker();
+        let config = ExecConfig {
+            cmd: Some(command.to_vec()),
+            attach_stdout: Some(true),
+            attach_stderr: Some(true),
+            ..ExecConfig::default()
+        };
+        let exec = docker.create_exec(&self.container, config).await?;
+        let started = docker.start_exec(&exec.id, None::<StartExecOptions>).await?;
+        if let StartExecResults::Attached { mut output, .. } = started {
+            while let Some(Ok(_)) = output.next().await {}
+        }
+        Ok(docker.inspect_exec(&exec.id).await?.exit_code == Some(0))
+    }
+}
+
+/// The health check of the Compose file, or else that of the image.
+fn health_command(service: &Service, image: &Image) -> Option<Vec<String>> {
+    let declared = service.healthcheck.clone().unwrap_or_default();
+    let test = if declared.test.is_empty() { &image.health_test } else { &declared.test };
+    let (form, words) = test.split_first().filter(|_| !declared.disable)?;
+    match form.as_str() {
+        "CMD" => Some(words.to_vec()),
+        "CMD-SHELL" => Some(vec![String::from("/bin/sh"), String::from("-c"), words.join(" ")]),
+        _ => None,
+    }
+}

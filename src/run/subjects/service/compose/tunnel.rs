@@ -1,0 +1,129 @@
+//! Lets the runner reach a dependency, such as a schema registry or a mock, which publishes no
+//! port. Its URL is replaced with that of a port on the host's loopback.
+
+use std::net::{Ipv4Addr, SocketAddr};
+use std::ops::Range;
+use std::sync::Arc;
+
+use tokio::io::copy_bidirectional;
+use tokio::net::TcpListener;
+use tokio::task::JoinSet;
+
+use crate::containers::compose::dependency::RunningDependency;
+use crate::containers::compose::network::Anchor;
+use crate::containers::compose::project::Service;
+use crate::containers::compose::stack::Stack;
+use crate::env::EnvError;
+use crate::plan::Unit;
+use crate::suite::program::ProgramSpec;
+
+pub(super) struct Tunnel {
+    listener: TcpListener,
+    service: String,
+    port: u16,
+}
+
+/// The host and port of an `http://` URL. A URL parser would escape its placeholders.
+#[derive(Debug, PartialEq, Eq)]
+struct Authority {
+    host: String,
+    port: u16,
+    range: Range<usize>,
+}
+
+impl Authority {
+    fn of(url: &str) -> Option<Self> {
+        const SCHEME: &str = "http://";
+        let login_and_address = url.strip_prefix(SCHEME)?.split('/').next()?;
+        let address = login_and_address.rsplit('@').next()?;
+        let (host, port) = address.split_once(':').unwrap_or((address, "80"));
+        let end = SCHEME.len() + login_and_address.len();
+        Some(Self {
+            host: host.to_owned(),
+            port: port.parse().ok()?,
+            range: end - address.len()..end,
+        })
+    }
+}
+
+/// The URLs that the runner itself connects to.
+fn runner_urls(program: &mut ProgramSpec) -> Vec<&mut String> {
+    let mocks = program.http.iter_mut().filter_map(|endpoint| endpoint.forward.as_mut());
+    mocks.chain(&mut program.registry).collect()
+}
+
+pub(super) fn runner_hosts(unit: &Unit) -> Vec<String> {
+    let mut hosts = Vec::new();
+    for program in unit.programs() {
+        for url in runner_urls(&mut program.clone()) {
+            hosts.extend(Authority::of(url).map(|authority| authority.host));
+        }
+    }
+    hosts
+}
+
+/// Opens a tunnel for each URL whose host is a dependency.
+pub(super) fn replace_urls(unit: &mut Unit, stack: &Stack) -> Result<Vec<Tunnel>, EnvError> {
+    let programs = unit.workers.values_mut().filter_map(|worker| worker.program.as_mut());
+    let mut tunnels = Vec::new();
+    for url in programs.flat_map(runner_urls) {
+        let Some(Authority { host, port, range }) = Authority::of(url) else { continue };
+        let has_host = |service: &&Service| stack.project.host_names(service).contains(&host);
+        let Some(service) = stack.dependencies().find(has_host) else { continue };
+        let (listener, address) = bind().map_err(|e| EnvError::new("cannot open a tunnel", e))?;
+        url.replace_range(range, &address.to_string());
+        tunnels.push(Tunnel { listener, service: service.name.clone(), port });
+    }
+    Ok(tunnels)
+}
+
+fn bind() -> std::io::Result<(TcpListener, SocketAddr)> {
+    let listener = std::net::TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
+    listener.set_nonblocking(true)?;
+    let address = listener.local_addr()?;
+    Ok((TcpListener::from_std(listener)?, address))
+}
+
+impl Tunnel {
+    /// Returns the task that forwards its connections, from the anchor's address.
+    pub(super) fn forward(
+        self,
+        dependencies: &[Arc<RunningDependency>],
+        anchor: Arc<Anchor>,
+    ) -> Result<impl Future<Output = ()> + Send + use<>, EnvError> {
+        let dependency = dependencies.iter().find(|dependency| dependency.name == self.service);
+        let address = dependency.and_then(|dependency| dependency.address).ok_or_else(|| {
+            EnvError::new(format!("Compose service `{}`", self.service), "has exited")
+        })?;
+        Ok(forward_connections(self.listener, anchor, SocketAddr::new(address, self.port)))
+    }
+}
+
+async fn forward_connections(listener: TcpListener, anchor: Arc<Anchor>, target: SocketAddr) {
+    let mut connections = JoinSet::new();
+    while let Ok((mut client, _)) = listener.accept().await {
+        while connections.try_join_next().is_some() {}
+        let anchor = Arc::clone(&anchor);
+        // The client sees a failure as a closed connection, and reports it.
+        connections.spawn(async move {
+            let Ok(mut server) = anchor.namespace.connect(target).await else { return };
+            let _ = client.set_nodelay(true);
+            let _ = server.set_nodelay(true);
+            let _ = copy_bidirectional(&mut client, &mut server).await;
+        });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_authority_excludes_the_login_and_the_path() {
+        let url = "http://me:{env:KEY}@registry:8081/{topic}";
+        let Authority { host, port, range } = Authority::of(url).expect("an authority");
+        assert_eq!((host.as_str(), port, &url[range]), ("registry", 8081, "registry:8081"));
+        assert_eq!(Authority::of("http://mock").map(|authority| authority.port), Some(80));
+        assert_eq!(Authority::of("https://mock"), None);
+    }
+}

@@ -1,0 +1,83 @@
+//! The `compose` key of a program, which takes it from a service of a Compose file.
+
+#![cfg_attr(not(feature = "servers"), allow(dead_code))]
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::program::ProgramSpec;
+
+const CONTAINER_PLACEHOLDER_START: &str = "{container:";
+
+/// A service of a Compose project. It supplies the program's image, command and environment.
+/// Each unit starts its dependencies on an internal network, on which the host names of the
+/// project's broker and PostgreSQL lead to those of the unit. In `probes` and `reset`,
+/// `{container:NAME}` is the id of a dependency's container, for `docker exec`.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "ComposeService")]
+pub struct ComposeSpec {
+    /// Compose files, relative to the working directory. A later one overrides an earlier one.
+    pub(crate) files: Vec<String>,
+    /// The name of the service.
+    pub(crate) service: String,
+}
+
+impl ProgramSpec {
+    /// Whether its commands start on the host, as opposed to in a container.
+    pub(crate) fn runs_on_host(&self) -> bool {
+        self.image.is_none() && self.compose.is_none()
+    }
+
+    /// The services that its probes and its reset command name in `{container:NAME}`.
+    pub(crate) fn probed_services(&self) -> Vec<&str> {
+        let words = self.store_commands().flatten();
+        let after_starts = words.flat_map(|word| word.split(CONTAINER_PLACEHOLDER_START).skip(1));
+        after_starts.filter_map(|rest| Some(rest.split_once('}')?.0)).collect()
+    }
+
+    /// Whether each probe and the reset command address a container, which no other unit shares.
+    pub(crate) fn has_stores_in_containers(&self) -> bool {
+        let names_container = |word: &String| word.contains(CONTAINER_PLACEHOLDER_START);
+        self.store_commands().all(|words| words.is_empty() || words.iter().any(names_container))
+    }
+
+    pub(super) fn compose_error(&self) -> Option<String> {
+        let Some(compose) = &self.compose else {
+            let name = self.probed_services().pop()?;
+            return Some(format!("`{}` needs a Compose service", container_placeholder(name)));
+        };
+        let problem = if compose.files.is_empty() || compose.service.is_empty() {
+            "`compose` needs a file and the name of a service"
+        } else if self.image.is_some() {
+            "set `image` or `compose`, not both"
+        } else if self.broker_port.or(self.database_port).is_some() {
+            "`compose` takes the ports from its file: remove `broker_port` and `database_port`"
+        } else {
+            return None;
+        };
+        Some(problem.to_owned())
+    }
+}
+
+pub(crate) fn container_placeholder(service: &str) -> String {
+    format!("{CONTAINER_PLACEHOLDER_START}{service}}}")
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_probe_of_a_container_needs_compose_and_is_private_to_its_unit() {
+        let keys = json!({"probes": {"cache": ["docker", "exec", "{container:valkey}", "dump"]}});
+        let mut program: ProgramSpec = serde_json::from_value(keys).expect("a program");
+        let error = program.compose_error().expect("an error");
+        assert_eq!(error, "`{container:valkey}` needs a Compose service");
+        assert!(program.has_stores_in_containers());
+        program.reset = vec![String::from("flush")];
+        assert!(!program.has_stores_in_containers());
+    }
+}

@@ -1,0 +1,73 @@
+//! Checks that a Compose service reaches the unit's servers, and no listener on the host.
+//! `ci/services` checks the verdicts on the Compose example.
+
+use std::net::{Ipv4Addr, TcpListener};
+use std::path::Path;
+
+use serde_json::Value;
+
+use super::binary::{CliOutput, run_with_env};
+use super::engine::{docker, resources_of_run};
+
+const NOTE: &str = "zK4q9Xw2Lm7Tp1Vb";
+
+fn text_below(folder: &Path) -> String {
+    let mut text = String::new();
+    for entry in std::fs::read_dir(folder).expect("a folder") {
+        let path = entry.expect("an entry").path();
+        if path.is_dir() {
+            text += &text_below(&path);
+        } else {
+            text += &String::from_utf8_lossy(&std::fs::read(&path).expect("a file"));
+        }
+    }
+    text
+}
+
+/// An image with Bash that needs no registry if the local server images are used.
+fn base_image() -> &'static str {
+    let local = "ackproof/base:bookworm";
+    if docker(&["image", "ls", "--quiet", local]).is_empty() { "postgres:17" } else { local }
+}
+
+#[test]
+#[ignore = "needs a container engine"]
+fn a_compose_service_reaches_its_servers_but_not_the_host() {
+    // The host's address on the unit's network is not known in advance.
+    let listener = TcpListener::bind((Ipv4Addr::UNSPECIFIED, 0)).expect("a port");
+    let port = listener.local_addr().expect("an address").port().to_string();
+    let format = "{{(index .IPAM.Config 0).Gateway}}";
+    let host = docker(&["network", "inspect", "--format", format, "bridge"]);
+    // As a control, an ordinary container reaches the listener.
+    let connect = format!(": >/dev/tcp/{host}/{port}");
+    docker(&["run", "--rm", "--entrypoint", "bash", base_image(), "-c", &connect]);
+    listener.set_nonblocking(true).expect("non-blocking");
+    listener.accept().expect("the control's connection");
+
+    let directory = tempfile::tempdir().expect("a temporary directory");
+    let line = "try --compose fixtures/compose-isolation/compose.yaml --service app --dir";
+    let mut arguments: Vec<&str> = line.split(' ').collect();
+    arguments.push(directory.path().to_str().expect("UTF-8"));
+    let variables = [
+        ("BASE", base_image()),
+        ("LISTENER_HOST", host.as_str()),
+        ("LISTENER_PORT", port.as_str()),
+        ("NOTE", NOTE),
+    ];
+    let output = run_with_env(&arguments, &variables);
+    let output = CliOutput { out_dir: directory, ..output };
+
+    // The service exits without subscribing, which is inconclusive.
+    output.expect_exit_code(3);
+    let logs = text_below(&output.path("out/logs"));
+    for line in ["job done", "broker open", "database open", "note ***"] {
+        assert!(logs.contains(line), "{line}: {logs}");
+    }
+    for address in ["bridge", "gateway", "alias", "loopback"] {
+        assert!(logs.contains(&format!("{address} closed")), "{address}: {logs}");
+    }
+    assert!(listener.accept().is_err(), "the service has reached the host");
+    assert!(!text_below(output.out_dir.path()).contains(NOTE) && !output.stdout.contains(NOTE));
+    let report: Value = serde_json::from_str(&output.read_file("out/report.json")).expect("JSON");
+    assert_eq!(resources_of_run(report["run"]["id"].as_str().expect("an id")), [""; 0]);
+}
