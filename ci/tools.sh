@@ -32,3 +32,15 @@ provide_consumer_python() {
   venv=$(cached python3 install_venv fixtures/consumers/requirements.txt) || return
   export ACKPROOF_TEST_PYTHON_BIN=$venv/bin
 }
+
+install_compose() {
+  micromamba create --yes --quiet --prefix "$1" -c conda-forge docker-compose=5
+}
+
+# Put docker-compose from conda-forge on the PATH, unless Compose is installed.
+provide_compose() {
+  local folder
+  if docker compose version >/dev/null 2>&1 || have docker-compose; then return; fi
+  folder=$(cached micromamba install_compose /dev/null) || return
+  export PATH=$PATH:$folder/bin
+}

@@ -11,6 +11,7 @@ mod runs {
     mod bisect;
     mod chaos;
     mod clients;
+    mod compose;
     mod conformance;
     mod consumers;
     mod container_worker;

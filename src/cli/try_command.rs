@@ -1,5 +1,6 @@
 //! `ackproof try`: reads its options, prompts for missing ones and prints its report.
 
+mod compose_options;
 mod export;
 mod http_options;
 mod messages;
@@ -93,7 +94,7 @@ impl TryArguments {
     }
 
     fn to_test(&self, service_options: &ServiceOptions) -> Result<ServiceTest, String> {
-        let broker = self.broker_kind()?;
+        let broker = service_options.broker_kind(self)?;
         let mut message = self.message.clone();
         if message.is_none() && !service_options.has_samples() {
             message =

@@ -106,8 +106,15 @@ impl TcpProxy {
             let fix = format!("{e}; stop the server that uses this port");
             EnvError::new(format!("cannot listen on the fixed port {port}"), fix)
         })?;
+        Ok(self.serve_also(listener))
+    }
+
+    /// Accepts connections for the same server and units from another listener.
+    #[cfg(feature = "servers")]
+    pub(crate) fn serve_also(&self, listener: TcpListener) -> Self {
+        let port = listener.local_addr().map_or(0, |address| address.port());
         let task = tokio::spawn(accept_connections(listener, Arc::clone(&self.shared)));
-        Ok(Self { port, shared: Arc::clone(&self.shared), task })
+        Self { port, shared: Arc::clone(&self.shared), task }
     }
 
     /// Returns once the port is free.
@@ -152,7 +159,7 @@ impl ProxyState {
         if units.is_empty() {
             return None;
         }
-        let socket_owner = SocketOwner::find(worker.peer_addr().ok()?, worker.local_addr().ok()?)?;
+        let socket_owner = SocketOwner::of_peer(worker)?;
         units.iter().find_map(|unit| unit.control_for(&socket_owner))
     }
 }

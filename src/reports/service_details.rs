@@ -87,7 +87,8 @@ fn subject_of<'a>(plan: &'a Plan, cell: &CellReport) -> Option<&'a Unit> {
 fn service_name(unit: &Unit) -> Option<String> {
     let services = unit.workers.values().filter(|worker| worker.program.is_some());
     let program = services.min_by_key(|worker| worker.role != Role::Consumer)?.program.as_ref()?;
-    let words = program.image.iter().chain(&program.command);
+    let compose_service = program.compose.iter().map(|compose| &compose.service);
+    let words = compose_service.chain(&program.image).chain(&program.command);
     let words: Vec<String> = words.map(|word| without_directory(word).to_owned()).collect();
     Some(redact(&shell_line(&words)).into_owned())
 }

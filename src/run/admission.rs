@@ -104,8 +104,9 @@ impl Admission {
             || unit.programs().any(shares_outside_store);
         // Every unit takes its locks in this order, which prevents deadlocks.
         if let Some(command) = command_of(unit) {
-            let may_have_fixed_port =
-                unit.is_reference() && !self.without_fixed_port().contains(&command);
+            let may_have_fixed_port = unit.is_reference()
+                && unit.programs().any(|program| program.compose.is_none())
+                && !self.without_fixed_port().contains(&command);
             if runs_alone || may_have_fixed_port {
                 guard.exclusive.push(self.named_lock(command).write_owned().await);
             }
@@ -192,16 +193,17 @@ fn command_of(unit: &Unit) -> Option<String> {
 }
 
 fn declares_fixed_resources(program: &ProgramSpec) -> bool {
+    let has_fixed_database = program.database_name.is_some() || program.database_user.is_some();
     program.single_instance
         || program.broker_port.or(program.database_port).is_some()
-        || program.database_name.is_some()
-        || program.database_user.is_some()
+        // A Compose service has a PostgreSQL server to itself.
+        || has_fixed_database && program.compose.is_none()
 }
 
 /// Whether all units of this service use the same store, so that one would reset or read the
 /// effects of another.
 fn shares_outside_store(program: &ProgramSpec) -> bool {
-    program.has_outside_store()
+    program.has_outside_store() && !program.has_stores_in_containers()
 }
 
 /// The global records of the fault-free runs that a unit is compared with.

@@ -14,6 +14,7 @@ use super::progress::UnitProgress;
 use super::proxies::UnitProxies;
 use super::servers::Server;
 use super::triggers::http::Endpoints;
+use super::subjects::service::compose;
 use super::{ProgressSender, admission, feed, workload};
 use crate::brokers::{Broker, UnitNames};
 use crate::checks::Pin;
@@ -198,12 +199,15 @@ impl UnitContext {
         let is_local_port = |remote: &SocketAddr, ports: &[u16]| {
             remote.ip().is_loopback() && ports.contains(&remote.port())
         };
+        let is_proxied = |remote: &SocketAddr| {
+            is_local_port(remote, &proxy_ports) || compose::is_gateway(self, remote)
+        };
         let socket_table = SocketTable::read();
         for worker in workers {
             let sockets = worker.pids().into_iter().flat_map(|pid| socket_table.sockets_of(pid));
             let remotes = sockets.map(|socket| socket.remote);
             let (proxied, mut direct): (Vec<SocketAddr>, Vec<SocketAddr>) =
-                remotes.partition(|remote| is_local_port(remote, &proxy_ports));
+                remotes.partition(is_proxied);
             // A service may also connect to other systems, such as a cache.
             if self.worker_spec(&worker.process).is_some_and(|spec| spec.program.is_some()) {
                 direct.retain(|remote| {

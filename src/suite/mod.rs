@@ -8,6 +8,8 @@ mod validation;
 
 #[cfg(feature = "servers")]
 pub(crate) use definition::template;
+#[cfg(feature = "servers")]
+pub(crate) use definition::compose;
 pub use definition::{
     client_libraries, control_spec, deviations, effective_scenario, handler, manifest, model,
     options, outbox, pins, program, repeat, version_range, vocabulary, waits, workload,

@@ -55,6 +55,8 @@ const NEEDS_SERVERS: &[(&str, &str)] = &[
     ("keep", "run rerun sweep bisect"),
     ("fail_fast", "run rerun"),
     ("only", "try chaos"),
+    ("compose", "try chaos"),
+    ("service", "try chaos"),
     ("cut", "sweep"),
     ("filter", "sweep"),
     ("out", "bisect"),

@@ -124,7 +124,7 @@ impl ChaosArguments {
         if let Some(option) = service_options.first_only_for_try() {
             return Err(format!("`chaos` does not support {option}: remove it, or use `try`"));
         }
-        let broker = shared.broker_kind()?;
+        let broker = service_options.broker_kind(shared)?;
         let describe = || service_options.to_service(shared, broker, shared.message.clone());
         let service = service_options.describes_service(shared).then(describe).transpose()?;
         let duration_ms = self.duration.unwrap_or(DEFAULT_DURATION_MS);

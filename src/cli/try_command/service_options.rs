@@ -7,6 +7,7 @@ use std::path::PathBuf;
 use clap::Args;
 
 use super::TryArguments;
+use super::compose_options::ComposeOptions;
 use super::export::Format;
 use super::export::event_id::IdLocation;
 use super::http_options::{self, HttpOptions};
@@ -30,6 +31,8 @@ const DEFAULT_OUTAGE_S: u16 = 10;
 
 #[derive(Debug, Default, PartialEq, Eq, Args)]
 pub(crate) struct ServiceOptions {
+    #[command(flatten)]
+    compose: ComposeOptions,
     /// Migrate the database with this command before the service starts.
     #[arg(long, value_name = "COMMAND")]
     migrate: Option<String>,
@@ -140,6 +143,16 @@ impl ServiceOptions {
         self.samples.is_some()
     }
 
+    /// Without `--broker`, a Compose file decides.
+    pub(crate) fn broker_kind(&self, arguments: &TryArguments) -> Result<BrokerKind, String> {
+        if arguments.broker.is_none()
+            && let Some(broker) = self.compose.broker()?
+        {
+            return Ok(broker);
+        }
+        arguments.broker_kind()
+    }
+
     /// Whether any option describes a service, as opposed to how it is run.
     pub(crate) fn describes_service(&self, arguments: &TryArguments) -> bool {
         let without_service = Self {
@@ -188,12 +201,14 @@ impl ServiceOptions {
             secrets.extend(externalize(command, &mut env));
         }
         let [command, migrate, other_commands @ ..] = commands;
-        if command.is_empty() && self.image.is_none() {
+        let compose = self.compose.to_spec();
+        if command.is_empty() && self.image.is_none() && compose.is_none() {
             return Err(String::from("no service given: add `-- COMMAND` or `--image IMAGE`"));
         }
         let shared = ProgramSpec {
             env,
             image: self.image.clone(),
+            compose,
             database_user: self.database_user.clone(),
             registry: self.inputs.registry.clone(),
             ..ProgramSpec::default()

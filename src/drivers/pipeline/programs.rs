@@ -8,6 +8,7 @@ use crate::effects::postgres::migrations;
 use crate::plan::Plan;
 use crate::run::ProgressSender;
 use crate::run::feed::inputs;
+use crate::run::subjects::service::compose;
 use crate::suite::program::{ProgramSpec, read_samples_file};
 
 /// Checks every `program` of a plan. The error names the worker and the first missing file or name.
@@ -26,11 +27,16 @@ pub fn check_plan(plan: &Plan) -> Result<(), String> {
             checked.push(program);
         }
     }
-    Ok(())
+    plan.units.iter().try_for_each(|unit| compose::stack_of(unit).map(drop))
 }
 
-/// Says which files of each schema are applied, and which are skipped.
+/// Says which files of each schema are applied, and which are skipped, and what becomes of each
+/// Compose service.
 pub(super) fn note_schemas(plan: &Plan, notices: &ProgressSender) {
+    let stacks = plan.units.iter().filter_map(|unit| compose::stack_of(unit).ok().flatten());
+    for line in stacks.map(|stack| compose::describe(&stack)).collect::<BTreeSet<String>>() {
+        progress::note(notices, &line);
+    }
     let programs = plan.units.iter().flat_map(|unit| unit.programs());
     let paths: BTreeSet<&str> = programs.map(|program| program.schema.as_str()).collect();
     // `check_plan` reports the schemas that cannot be read.
@@ -49,7 +55,7 @@ pub(crate) fn check(
     // A migration can create tables that the schema file does not name.
     let none = BTreeMap::new();
     check_schema(&program.schema, if program.migrate.is_empty() { effects } else { &none })?;
-    if program.image.is_none() {
+    if program.runs_on_host() {
         check_command(&program.command)?;
         check_command(&program.migrate)?;
     }

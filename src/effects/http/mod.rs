@@ -49,7 +49,7 @@ enum Semantics {
 #[derive(Debug)]
 pub(crate) struct Endpoint {
     spec: EndpointSpec,
-    address: SocketAddr,
+    pub address: SocketAddr,
     /// It has the scope of the unit's event ids.
     check: StateSpec,
     /// The start of each generated id. It is random, so that a column that stores such ids differs

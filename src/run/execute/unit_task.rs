@@ -11,6 +11,7 @@ use tokio::task::JoinSet;
 
 use super::checkpoint::longest_waits;
 use super::{NextAction, RunSetup, SharedState, create_folder};
+use crate::containers::compose::network::InternalNetwork;
 use crate::effects::payment_provider::{FirstChargeFaults, PaymentProvider};
 use crate::effects::postgres::source;
 use crate::env::{EnvError, health};
@@ -24,6 +25,7 @@ use crate::reports::progress::{ProgressEvent, UnitEnding};
 use crate::run::context::{UnitContext, WorkerBuild};
 use crate::run::proxies::UnitProxies;
 use crate::run::servers::{ClassifiedError, Server};
+use crate::run::subjects::service::compose::ComposeUnit;
 use crate::run::subjects::service::provision;
 use crate::run::subjects::worker::messages;
 use crate::run::triggers::chaos;
@@ -148,27 +150,35 @@ impl UnitTask<'_> {
             }
         };
         let mut dedicated = Vec::new();
+        let mut network = None;
         let outcome = tokio::select! {
             () = cancelled => {
                 let error = EnvError::new("interrupted", "the run was stopped by a signal");
                 Err(ClassifiedError { cause: Cause::Cancelled, error })
             }
-            outcome = self.run_on_servers(unit, &mut dedicated) => outcome,
+            outcome = self.run_on_servers(unit, &mut dedicated, &mut network) => outcome,
         };
         // They are stopped after an error too, because later units need the memory and networks.
         for server in dedicated {
             server.shut_down().await;
         }
+        if let Some(network) = network {
+            network.remove().await;
+        }
         outcome
     }
 
-    /// Adds the servers that are started for this unit alone to `dedicated`.
+    /// Adds the servers that are started for this unit alone to `dedicated`, and sets `network` if
+    /// the unit has a Compose service.
     async fn run_on_servers(
         &self,
-        unit: Unit,
+        mut unit: Unit,
         dedicated: &mut Vec<Arc<Server>>,
+        network: &mut Option<InternalNetwork>,
     ) -> Result<(), ClassifiedError> {
         let shared = self.shared;
+        let compose = ComposeUnit::prepare(&mut unit, self.index, &shared.setup.boot).await?;
+        *network = compose.as_ref().map(|compose| compose.network.clone());
         let [broker_lease, database_lease] = unit.leases();
         let server = match self.broker_copy {
             0 => shared.servers.acquire(&broker_lease).await?,
@@ -177,7 +187,13 @@ impl UnitTask<'_> {
         if unit.lease == LeaseKind::Own {
             dedicated.push(Arc::clone(&server));
         }
-        let database = shared.servers.acquire(&database_lease).await?;
+        let needs_private_copy = compose.is_some() && unit.database_lease == LeaseKind::Shared;
+        let (database, _private_use) = if needs_private_copy {
+            let (copy, guard) = shared.servers.acquire_private_copy(&unit.database).await?;
+            (copy, Some(guard))
+        } else {
+            (shared.servers.acquire(&database_lease).await?, None)
+        };
         if unit.database_lease == LeaseKind::Own {
             dedicated.push(Arc::clone(&database));
         }
@@ -192,6 +208,9 @@ impl UnitTask<'_> {
         let (sender, receiver) = mpsc::unbounded_channel();
         let context = Arc::new(self.create_context(unit, server, database, builds, sender).await?);
         UnitProxies::open(&context);
+        if let Some(compose) = compose {
+            compose.attach(&context);
+        }
         chaos::prepare(&context, shared.setup.cancel.clone());
         let _kill_workers = KillOnDrop(Arc::clone(&context));
         // It holds the context, so its channel never closes. Dropping the `JoinSet` aborts it.

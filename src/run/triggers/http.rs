@@ -36,7 +36,7 @@ pub(in crate::run) struct HttpState {
 }
 
 impl HttpState {
-    fn endpoints(&self) -> &[Arc<Endpoint>] {
+    pub(in crate::run) fn endpoints(&self) -> &[Arc<Endpoint>] {
         self.endpoints.get().map(Vec::as_slice).unwrap_or_default()
     }
 
@@ -66,6 +66,10 @@ pub(in crate::run) struct Endpoints<'a>(pub &'a HttpState);
 #[async_trait]
 impl EffectSource for Endpoints<'_> {
     async fn provision(&self) -> Result<(), EnvError> {
+        // A unit with a Compose service has started them already.
+        if self.0.endpoints.get().is_some() {
+            return Ok(());
+        }
         let Some(context) = self.0.context.get().and_then(Weak::upgrade) else { return Ok(()) };
         let endpoints = start(&context).await;
         let error = |e: io::Error| EnvError::new("cannot start an HTTP endpoint", e);
@@ -109,7 +113,11 @@ fn declared_endpoints(context: &UnitContext) -> Vec<EndpointSpec> {
     specs
 }
 
-async fn serve(context: Arc<UnitContext>, endpoint: Arc<Endpoint>, listener: TcpListener) {
+pub(in crate::run) async fn serve(
+    context: Arc<UnitContext>,
+    endpoint: Arc<Endpoint>,
+    listener: TcpListener,
+) {
     let handler = move |exchange: Exchange| {
         on_exchange(Arc::clone(&context), Arc::clone(&endpoint), exchange)
     };

@@ -1,6 +1,7 @@
 //! The typed contents of suite, pins, deviations and worker files.
 
 pub mod client_libraries;
+pub mod compose;
 pub mod control_spec;
 pub mod deviations;
 pub mod effective_scenario;

@@ -9,6 +9,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::endpoint::EndpointSpec;
+pub use super::compose::ComposeSpec;
 pub use super::template::EVENT_ID_PLACEHOLDERS;
 use crate::suite::schema::Scalar;
 
@@ -86,6 +87,9 @@ pub struct ProgramSpec {
     /// Container image to run on the host network. It must be present on the engine.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub image: Option<String>,
+    /// Compose service to run. `command` replaces its command, and `env` overrides its variables.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub compose: Option<ComposeSpec>,
     /// Command that migrates the database, after `schema` and before the program starts.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub migrate: Vec<String>,
@@ -300,7 +304,7 @@ impl ProgramSpec {
                 "invalid topic name `{name}`: use letters, digits, `.`, `_` and `-`"
             ));
         }
-        if let Some(problem) = self.endpoints_error() {
+        if let Some(problem) = self.endpoints_error().or_else(|| self.compose_error()) {
             return Some(problem);
         }
         let is_reserved = |name: &&String| {

@@ -22,6 +22,7 @@ impl ProgramSpec {
         let mut texts = self.command.iter().chain(self.env.values());
         let mentions_postgres = !self.schema.is_empty()
             || !self.migrate.is_empty()
+            || self.compose.is_some()
             || self.database_port.is_some()
             || self.database_name.is_some()
             || self.database_user.is_some()

@@ -34,7 +34,8 @@ impl StoreCommands for UnitContext {
     ) -> Result<Vec<u8>, CommandError> {
         let spec = &self.unit.workers[worker];
         let service = spec.program.clone().unwrap_or_default();
-        let program = ProgramSpec { command: words.to_vec(), image: None, ..service };
+        let program =
+            ProgramSpec { command: words.to_vec(), image: None, compose: None, ..service };
         let process = Process { worker: format!("{worker}-store"), incarnation: 1 };
         let built = command::build(self, spec, &program, &process).await;
         // Building needs PostgreSQL, which a fault may have stopped.

@@ -45,7 +45,7 @@ pub(super) fn validate(
         }
     }
     let lacks_command = program.command.first().is_none_or(|name| name.trim().is_empty());
-    if lacks_command && program.image.is_none() {
+    if lacks_command && program.runs_on_host() {
         validator.report(Rule::EmptyCommand, &route.key("command"), "the command is empty");
     }
     if let Some(message) = program.validation_error(has_state_check) {
