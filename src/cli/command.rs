@@ -1,6 +1,7 @@
 //! Defines the command line with clap, and dispatches each subcommand to its module.
 
-use std::path::PathBuf;
+use std::ffi::OsString;
+use std::path::{Path, PathBuf};
 
 use clap::builder::Resettable;
 use clap::{Arg, CommandFactory, FromArgMatches, Parser, Subcommand};
@@ -11,6 +12,7 @@ use super::explain::Explanations;
 use super::redaction::{RedactedStderr, load_redaction_patterns};
 use super::run_options::{RunArguments, Verbosity};
 use super::selection::{PlanArguments, SelectionArguments};
+use super::service_file::{self, FileArguments};
 use super::{
     bisect, chaos, clean, compare, completions, diff, doctor, exit, explain, export, images, init,
     judge, list, man, output, plan, protocol_check, report, rerun, run, schema, sweep, try_command,
@@ -58,7 +60,11 @@ enum Command {
         verbosity: Verbosity,
     },
     /// Crash-test your consumer and report lost or duplicated writes.
+    ///
+    /// Options can also be kept in a service file, ./ackproof.yaml.
     Try {
+        #[command(flatten)]
+        file: FileArguments,
         #[command(flatten)]
         arguments: try_command::TryArguments,
         #[command(flatten)]
@@ -68,9 +74,11 @@ enum Command {
     },
     /// Inject a seeded schedule of overlapping faults, and shrink a failure to a small suite.
     ///
-    /// Tests a reference worker, or your own service if a command or image is given. The seed fixes
-    /// the schedule, not the timing of brokers and clients.
+    /// Tests a reference worker, or your own service if the options or ./ackproof.yaml describe
+    /// one. The seed fixes the schedule, not the timing of brokers and clients.
     Chaos {
+        #[command(flatten)]
+        file: FileArguments,
         #[command(flatten)]
         options: Box<chaos::ChaosArguments>,
         #[command(flatten)]
@@ -127,9 +135,9 @@ enum Command {
     },
     /// List scenarios, delivery contract coverage or client libraries.
     List(list::Arguments),
-    /// Check suite files for errors, or test a worker against the worker protocol.
+    /// Check suites and service files for errors, or test a worker against the worker protocol.
     Validate(validate::Arguments),
-    /// Create a starter suite, version pins and a profile.
+    /// Create a starter suite, version pins and a profile, or draft a service file.
     Init {
         /// Create the files in this directory, which must be new or empty.
         #[arg(default_value = "suites")]
@@ -140,6 +148,8 @@ enum Command {
         /// Set the topic's partition count (1 to 64).
         #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=64))]
         partitions: u16,
+        #[command(flatten)]
+        draft: init::DraftArguments,
     },
     /// Copy the built-in suites, pins or a worker to a directory for editing.
     Export(export::Arguments),
@@ -168,7 +178,7 @@ enum Command {
     Schema {
         /// Select the file type by its `kind:` value.
         #[arg(value_enum, default_value = "suite")]
-        kind: schema::Kind,
+        kind: schema::Document,
     },
     /// Report regressions and improvements between two runs.
     ///
@@ -252,14 +262,25 @@ pub fn definition() -> clap::Command {
 }
 
 /// An empty `ACKPROOF_WORKERS` counts as unset, like every other variable.
-fn parse_arguments() -> Result<Command, clap::Error> {
+pub(super) fn parser() -> clap::Command {
     let is_empty = std::env::var_os(WORKERS_VARIABLE).is_some_and(|value| value.is_empty());
     let ignore_empty_variable = |argument: Arg| match argument.get_env() {
         Some(name) if is_empty && name == WORKERS_VARIABLE => argument.env(Resettable::Reset),
         _ => argument,
     };
-    let parser = definition().mut_subcommands(|command| command.mut_args(ignore_empty_variable));
-    Ok(Cli::from_arg_matches(&parser.try_get_matches()?)?.command)
+    definition().mut_subcommands(|command| command.mut_args(ignore_empty_variable))
+}
+
+fn parse_arguments(parser: clap::Command, arguments: &[OsString]) -> Result<Command, clap::Error> {
+    Ok(Cli::from_arg_matches(&parser.try_get_matches_from(arguments)?)?.command)
+}
+
+/// The problems quote lines of the file, which the user's redaction patterns must cover.
+fn report_service_file(problems: &[Problem]) -> u8 {
+    match load_redaction_patterns() {
+        Ok(()) => output::report_problems(problems),
+        Err(invalid_patterns) => output::report_invalid_variables(&invalid_patterns),
+    }
 }
 
 /// Parses the arguments, runs the subcommand and returns the exit code.
@@ -267,7 +288,14 @@ pub fn main() -> u8 {
     if let Some(is_clean) = reaper::run_if_reaper() {
         return if is_clean { exit::OK } else { exit::INCONCLUSIVE };
     }
-    let command = match parse_arguments() {
+    let parser = parser();
+    let typed: Vec<OsString> = std::env::args_os().collect();
+    let expanded = match service_file::expand(&parser, &typed, Path::new("")) {
+        Ok(expanded) => expanded,
+        Err(problems) => return report_service_file(&problems),
+    };
+    let arguments = expanded.as_ref().map_or(&typed, |expanded| &expanded.arguments);
+    let command = match parse_arguments(parser, arguments) {
         Ok(command) => command,
         Err(error) => {
             // clap also returns `--help` and `--version` as errors, which go to standard output.
@@ -295,8 +323,16 @@ pub fn main() -> u8 {
     {
         return output::report_invalid_variables(&problems);
     }
+    if let Some(expanded) = &expanded {
+        try_command::disable_prompts();
+        expanded.announce();
+    }
+    let report_error = |error: Error| match &expanded {
+        Some(expanded) => output::report_error(expanded.locate(error)),
+        None => output::report_error(error),
+    };
     match tokio::runtime::Builder::new_multi_thread().enable_all().build() {
-        Ok(runtime) => runtime.block_on(dispatch(command)).unwrap_or_else(output::report_error),
+        Ok(runtime) => runtime.block_on(dispatch(command)).unwrap_or_else(report_error),
         Err(error) => {
             output::fail(exit::INCONCLUSIVE, format!("cannot start the runtime: {error}"))
         }
@@ -341,9 +377,9 @@ async fn dispatch(command: Command) -> Result<u8, Error> {
             Some(worker) => protocol_check::check_worker(&worker).await,
             None => validate::run(&arguments, validate::CiSystem::detect()),
         },
-        Command::Init { dir, broker, partitions } => {
+        Command::Init { dir, broker, partitions, draft } => {
             let options = init::InitOptions { broker: broker.into(), partitions };
-            print_text_or_problem(init::init(&dir, options))
+            init::run(&dir, options, &draft).await?
         }
         Command::Export(arguments) => print_text_or_problem(export::export(&arguments)),
         Command::Plan { selection, planning, json } => {
@@ -353,7 +389,7 @@ async fn dispatch(command: Command) -> Result<u8, Error> {
             Some(keyword) => Explanations::open(&suites).explain(&keyword),
             None => Ok(explain::list()),
         }),
-        Command::Schema { kind } => output::print_result(&schema::text(kind.into()), exit::OK),
+        Command::Schema { kind } => output::print_result(&kind.schema_text(), exit::OK),
         Command::Diff(arguments) => diff::diff(&arguments),
         Command::Compare { dirs, json } => {
             let format = if json { compare::Format::Json } else { compare::Format::for_stdout() };
@@ -374,7 +410,7 @@ async fn dispatch(command: Command) -> Result<u8, Error> {
     Ok(code)
 }
 
-fn print_text_or_problem(result: Result<String, Problem>) -> u8 {
+pub(super) fn print_text_or_problem(result: Result<String, Problem>) -> u8 {
     match result {
         Ok(text) => output::print_result(&text, exit::OK),
         Err(problem) => output::fail(exit::USAGE, problem.rendered),

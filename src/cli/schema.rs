@@ -1,7 +1,9 @@
 //! `ackproof schema`: the JSON Schema of each kind of YAML file, for editors and other tools.
 
 use clap::ValueEnum;
+use clap::builder::PossibleValue;
 
+use super::{command, service_file};
 use crate::suite::schema::{self, FileKind};
 
 /// The command-line values of [`FileKind`].
@@ -30,6 +32,45 @@ impl From<Kind> for FileKind {
             Kind::Deviations => Self::Deviations,
             Kind::Fragments => Self::Fragments,
             Kind::Worker => Self::Worker,
+        }
+    }
+}
+
+/// The argument of `ackproof schema`. [`Kind`] is released, so it cannot gain a variant.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Document {
+    SuiteLanguage(Kind),
+    Service,
+}
+
+impl ValueEnum for Document {
+    fn value_variants<'a>() -> &'a [Self] {
+        &[
+            Self::SuiteLanguage(Kind::Suite),
+            Self::SuiteLanguage(Kind::Pins),
+            Self::SuiteLanguage(Kind::Profile),
+            Self::SuiteLanguage(Kind::Deviations),
+            Self::SuiteLanguage(Kind::Fragments),
+            Self::SuiteLanguage(Kind::Worker),
+            Self::Service,
+        ]
+    }
+
+    fn to_possible_value(&self) -> Option<PossibleValue> {
+        match self {
+            Self::SuiteLanguage(kind) => kind.to_possible_value(),
+            Self::Service => {
+                Some(PossibleValue::new("service").help("The options of `try` and `chaos`"))
+            }
+        }
+    }
+}
+
+impl Document {
+    pub(super) fn schema_text(self) -> String {
+        match self {
+            Self::SuiteLanguage(kind) => text(kind.into()),
+            Self::Service => service_file::schema_text(&command::definition()),
         }
     }
 }

@@ -10,6 +10,7 @@ mod tests;
 
 use std::io::{BufRead, IsTerminal, Write, stderr, stdin, stdout};
 use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use clap::Args;
 
@@ -26,6 +27,8 @@ use crate::drivers::service::{ServiceResults, ServiceTest, state_changes};
 use crate::names::BrokerKind;
 use crate::reports::console::Style;
 use crate::reports::service::ServiceReport;
+
+static MAY_PROMPT: AtomicBool = AtomicBool::new(true);
 
 /// Options of `ackproof try`.
 #[derive(Debug, Args)]
@@ -148,9 +151,14 @@ fn format_scenarios(scenarios: &[(String, String)]) -> String {
     lines.join("\n")
 }
 
+/// A service file must behave the same in a terminal as in CI.
+pub(super) fn disable_prompts() {
+    MAY_PROMPT.store(false, Ordering::Relaxed);
+}
+
 /// Asks on the terminal. `None` if there is no terminal or the answer is empty.
 fn prompt(question: &str) -> Option<String> {
-    if !stdin().is_terminal() {
+    if !stdin().is_terminal() || !MAY_PROMPT.load(Ordering::Relaxed) {
         return None;
     }
     let _ = write!(stderr(), "{question} ");

@@ -1,12 +1,18 @@
 # A composite action: one run of ackproof, with caches, annotations, a job summary and the evidence as
 # an artifact. Use it as OWNER/ackproof/ci/pipelines/github@REF, or by its path in a checkout.
 name: ackproof
-description: Runs suites against real brokers and keeps the evidence
+description: Runs suites or tests a service against real brokers and keeps the evidence
 
 inputs:
+  command:
+    description: '`run` for suites, or `try` or `chaos` for the service in ackproof.yaml'
+    default: run
   arguments:
-    description: Arguments of `ackproof run`, one a line, without quotes
+    description: Arguments of that command, one a line, without quotes
     default: ''
+  directory:
+    description: Directory in which the command runs
+    default: .
   name:
     description: Name of the artifact; each job of a matrix needs its own
     default: ackproof
@@ -50,20 +56,28 @@ runs:
       uses: actions/download-artifact@v8
       with:
         pattern: ${{ inputs.merge }}
-        path: ackproof-out/shards
+        path: ${{ inputs.directory }}/ackproof-out/shards
 
     - id: run
       shell: bash
       env:
+        COMMAND: ${{ inputs.command }}
+        DIRECTORY: ${{ inputs.directory }}
         MERGE: ${{ inputs.merge }}
         ROOT: ${{ steps.place.outputs.root }}
         ARGUMENTS: ${{ inputs.arguments }}
       run: |
+        cd "$DIRECTORY" || exit 2
         mapfile -t words < <(grep . <<<"$ARGUMENTS")
         if [ -n "$MERGE" ]; then
           # A single artifact is downloaded without a folder of its own.
           mapfile -t shards < <(find ackproof-out/shards -maxdepth 2 -name plan.json -printf '%h\n' | sort)
           words=(--merge "${shards[@]}" "${words[@]}")
+        elif [[ $COMMAND == try || $COMMAND == chaos ]]; then
+          words=("--$COMMAND" "${words[@]}")
+        elif [ "$COMMAND" != run ]; then
+          echo "invalid command '$COMMAND': expected run, try or chaos" >&2
+          exit 2
         fi
         "$ROOT/ci/pipelines/run" "${words[@]}"
 

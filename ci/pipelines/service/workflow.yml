@@ -1,0 +1,11 @@
+# Copy to .github/workflows/ackproof.yml. Replace OWNER and REF with the location of ackproof.
+on: [push, pull_request]
+permissions: {contents: read}
+jobs:
+  ackproof:
+    runs-on: ubuntu-latest
+    steps:
+      - uses: actions/checkout@v6
+      - uses: OWNER/ackproof/ci/pipelines/github@REF
+        with:
+          command: try
