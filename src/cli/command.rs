@@ -379,7 +379,7 @@ async fn dispatch(command: Command) -> Result<u8, Error> {
         },
         Command::Init { dir, broker, partitions, draft } => {
             let options = init::InitOptions { broker: broker.into(), partitions };
-            init::run(&dir, options, &draft).await?
+            init::run(&dir, options, &draft)
         }
         Command::Export(arguments) => print_text_or_problem(export::export(&arguments)),
         Command::Plan { selection, planning, json } => {
@@ -410,7 +410,7 @@ async fn dispatch(command: Command) -> Result<u8, Error> {
     Ok(code)
 }
 
-pub(super) fn print_text_or_problem(result: Result<String, Problem>) -> u8 {
+fn print_text_or_problem(result: Result<String, Problem>) -> u8 {
     match result {
         Ok(text) => output::print_result(&text, exit::OK),
         Err(problem) => output::fail(exit::USAGE, problem.rendered),

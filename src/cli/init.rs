@@ -1,10 +1,18 @@
-//! `ackproof init`: writes a starter suite, pins and a profile into a new or empty directory.
+//! `ackproof init`: writes a starter suite, pins and a profile into a new or empty directory, or
+//! drafts a service file from a Compose file.
+
+mod draft;
 
 use std::fmt::Write as _;
 use std::path::Path;
 use std::{fs, io};
 
-use super::schema;
+use clap::Args;
+
+use super::service_file::FILE_NAMES;
+use super::{exit, output, schema};
+use crate::checks::format_count;
+use crate::containers::compose::project::Project;
 use crate::env::checkout::embedded;
 use crate::names::BrokerKind;
 use crate::suite::Problem;
@@ -21,11 +29,85 @@ const BROKERS: &str = "    brokers: [kafka]\n";
 const PARTITIONS: &str = "      partitions: 3\n";
 const KAFKA_OPTIONS: &str = "options: {kafka:";
 
+/// In the order in which Compose looks for them.
+const COMPOSE_FILES: [&str; 4] =
+    ["compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml"];
+
+#[derive(Debug, Args)]
+pub(super) struct DraftArguments {
+    /// Draft ./ackproof.yaml from this Compose file, instead of creating a suite (repeatable).
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["dir", "broker", "partitions"])]
+    compose: Vec<String>,
+    /// Draft it for this service of the Compose file, instead of guessing the consumer.
+    #[arg(long, value_name = "NAME", requires = "compose")]
+    service: Option<String>,
+}
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct InitOptions {
     pub broker: BrokerKind,
     /// The topic's partition count, from 1 to 64.
     pub partitions: u16,
+}
+
+/// Creates a suite or a service file, and returns the exit code.
+pub(super) fn run(dir: &Path, options: InitOptions, arguments: &DraftArguments) -> u8 {
+    let result = if arguments.compose.is_empty() {
+        let summary = init(dir, options).map_err(|problem| problem.rendered.to_string());
+        summary.map(|text| text + &compose_hint())
+    } else {
+        write_service_file(arguments)
+    };
+    match result {
+        Ok(text) => output::print_result(&text, exit::OK),
+        Err(message) => output::fail(exit::USAGE, message),
+    }
+}
+
+fn existing_service_file() -> Option<&'static str> {
+    FILE_NAMES.into_iter().find(|name| Path::new(name).symlink_metadata().is_ok())
+}
+
+/// Empty unless the working directory has a Compose file and no service file.
+fn compose_hint() -> String {
+    let compose_file = COMPOSE_FILES.into_iter().find(|name| Path::new(name).is_file());
+    match compose_file.filter(|_| existing_service_file().is_none()) {
+        Some(name) => format!(
+            "To test your own service, draft its options from its Compose file:\n  \
+             ackproof init --compose {name}\n"
+        ),
+        None => String::new(),
+    }
+}
+
+/// Writes the draft and the scripts of its probes, and returns a summary.
+fn write_service_file(arguments: &DraftArguments) -> Result<String, String> {
+    if let Some(name) = existing_service_file() {
+        return Err(format!(
+            "{name} already exists: move it away, as `init` never overwrites files"
+        ));
+    }
+    let DraftArguments { compose, service } = arguments;
+    let project = Project::read(compose.as_slice())?;
+    let drafted = draft::draft(&project, compose, service.as_deref(), Path::new("."))?;
+    let mut summary = String::new();
+    let mut new_files: Vec<(&str, &str)> = drafted.scripts.clone();
+    // The user may have adapted the script of an earlier draft.
+    new_files.retain(|(name, _)| !Path::new(name).exists());
+    new_files.push((FILE_NAMES[0], drafted.text.as_str()));
+    for (name, content) in new_files {
+        let path = Path::new(name);
+        create_file(path, content).map_err(|error| write_problem(path, &error).to_string())?;
+        let _ = writeln!(summary, "wrote {name}");
+    }
+    let task = match drafted.to_dos {
+        0 => String::from("Check its guesses"),
+        count => {
+            format!("Check its guesses and complete its {}", format_count(count as u64, "TODO"))
+        }
+    };
+    let _ = writeln!(summary, "\n{task}, then test the service:\n  ackproof try");
+    Ok(summary)
 }
 
 /// The relative path and content of each file.

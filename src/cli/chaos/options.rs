@@ -93,7 +93,7 @@ pub(crate) struct ChaosArguments {
 }
 
 #[derive(Debug, Args)]
-#[group(conflicts_with_all = ["command", "image"])]
+#[group(conflicts_with_all = ["command", "image", "compose"])]
 struct WorkerOptions {
     /// Give the reference consumer this pattern [default: inbox].
     #[arg(long)]

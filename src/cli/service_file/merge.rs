@@ -134,6 +134,7 @@ fn conflict(definition: &Command, first: &Arg, second: &Arg) -> bool {
 fn summary(error: &clap::Error) -> String {
     let text = error.to_string();
     let first_paragraph = text.split("\n\n").next().unwrap_or_default();
-    let words: Vec<&str> = first_paragraph.trim_start_matches("error:").split_whitespace().collect();
+    let words: Vec<&str> =
+        first_paragraph.trim_start_matches("error:").split_whitespace().collect();
     words.join(" ")
 }

@@ -184,7 +184,8 @@ impl Origin {
         let names_option = words.any(|word| word.strip_prefix("--") == Some(self.name.as_str()));
         let is_own = |quoted: &str| {
             let is_placeholder = quoted.starts_with('{');
-            let matches = |value: &String| value == quoted || is_placeholder && value.contains(quoted);
+            let matches =
+                |value: &String| value == quoted || is_placeholder && value.contains(quoted);
             self.values.iter().any(matches)
         };
         names_option || message.split('`').skip(1).step_by(2).any(is_own)

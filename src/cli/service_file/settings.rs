@@ -94,7 +94,9 @@ impl<'a> Reader<'a, '_> {
     fn help_for_unknown_key(&self, written: &str, keys: &[Key<'a>]) -> String {
         for subcommand in SUBCOMMANDS {
             if keys_of(self.parser, subcommand).iter().any(|key| key.is_written_as(written)) {
-                return format!("only `{subcommand}` has this option: move it under `{subcommand}:`");
+                return format!(
+                    "only `{subcommand}` has this option: move it under `{subcommand}:`"
+                );
             }
         }
         let mut names: Vec<&str> = SUBCOMMANDS.to_vec();
@@ -226,7 +228,12 @@ impl<'a> Reader<'a, '_> {
                 self.report(Rule::UnknownWord, path, format!("unknown keyword `{part}`"), help);
             } else if let Some(reason) = key.rejection(part) {
                 let help = key.argument.get_help().map(ToString::to_string);
-                self.report(Rule::WrongType, path, format!("invalid `{}`: {reason}", key.name), help);
+                self.report(
+                    Rule::WrongType,
+                    path,
+                    format!("invalid `{}`: {reason}", key.name),
+                    help,
+                );
             } else {
                 accepted.push(part.to_owned());
             }

@@ -1,0 +1,109 @@
+//! Drafts a probe for each Valkey, Redis, MySQL or MongoDB dependency. A probe runs a script from
+//! the repository with the client in the dependency's own container.
+
+use reqwest::Url;
+
+use super::{Draft, Subject, has_word};
+use crate::containers::compose::project::Service;
+use crate::verdict::command::shell_quote;
+
+/// The file name and content of a script.
+type Script = (&'static str, &'static str);
+
+const VALKEY: Script =
+    ("ackproof-valkey.lua", include_str!("../../../../fixtures/services/stores/valkey.lua"));
+const MYSQL: Script = ("ackproof-mysql.sh", include_str!("../../../../fixtures/init/mysql.sh"));
+const MONGODB: Script =
+    ("ackproof-mongodb.sh", include_str!("../../../../fixtures/init/mongodb.sh"));
+
+const VALKEY_IMAGES: [&str; 4] = ["valkey", "redis", "redis-stack", "redis-stack-server"];
+const MYSQL_IMAGES: [&str; 3] = ["mysql", "mysql-server", "mariadb"];
+const MONGODB_IMAGES: [&str; 3] = ["mongo", "mongodb", "mongodb-community-server"];
+/// Stores for which the user must write the probe.
+const OTHER_IMAGES: [&str; 8] = [
+    "elasticsearch",
+    "opensearch",
+    "clickhouse-server",
+    "cassandra",
+    "influxdb",
+    "dynamodb-local",
+    "localstack",
+    "minio",
+];
+
+pub(super) fn is_store(service: &Service) -> bool {
+    let images: [&[&str]; 4] = [&VALKEY_IMAGES, &MYSQL_IMAGES, &MONGODB_IMAGES, &OTHER_IMAGES];
+    runs(service, &images.concat())
+}
+
+/// A team's own image often has another name, but its service has the usual one.
+fn runs(service: &Service, images: &[&str]) -> bool {
+    images.contains(&service.image_name()) || images.contains(&service.name.as_str())
+}
+
+pub(super) fn add_probes(draft: &mut Draft, subject: &Subject) {
+    let mut probes = Vec::new();
+    for store in subject.dependencies().filter(|service| is_store(service)) {
+        let name = &store.name;
+        let Some((script, client)) = recipe(draft, subject, store) else {
+            draft.to_do(&format!("add a `probe` for `{name}`, whose content is not compared yet"));
+            continue;
+        };
+        if !draft.scripts.contains(&script) {
+            draft.scripts.push(script);
+        }
+        let line = format!("docker exec {{container:{name}}} {client}");
+        probes.push((name.replace('.', "-"), vec![String::from("sh"), String::from("-c"), line]));
+    }
+    if !probes.is_empty() {
+        draft.guess("the service keeps effects in these stores");
+        draft.comment("Remove the probe of a cache or of locks, which a fault may change.");
+        draft.set_mapping("probe", &probes);
+    }
+}
+
+/// A store's script, and the command that runs it in the store's container.
+fn recipe(draft: &mut Draft, subject: &Subject, store: &Service) -> Option<(Script, String)> {
+    let url = url_of(subject, store);
+    let in_url = url.as_ref().map(|url| url.path().trim_matches('/'));
+    let database = in_url.filter(|name| !name.is_empty());
+    let content_of = |script: Script| format!("\"$(cat {})\"", script.0);
+    if runs(store, &VALKEY_IMAGES) {
+        let has_password = url.as_ref().is_some_and(|url| url.password().is_some())
+            || store.arguments().any(|argument| argument.contains("requirepass"));
+        if has_password {
+            let name = &store.name;
+            draft.to_do(&format!("add `-e REDISCLI_AUTH=PASSWORD` to the probe `{name}`"));
+        }
+        let is_valkey = store.image_name().contains("valkey") || store.name == "valkey";
+        let client = if is_valkey { "valkey-cli" } else { "redis-cli" };
+        let number = database.and_then(|number| number.parse::<u16>().ok()).unwrap_or(0);
+        Some((VALKEY, format!("{client} -e -n {number} --raw EVAL {} 0", content_of(VALKEY))))
+    } else if runs(store, &MYSQL_IMAGES) {
+        Some((MYSQL, format!("sh -c {}", content_of(MYSQL))))
+    } else if runs(store, &MONGODB_IMAGES) {
+        let setting = |wanted: &[&str]| {
+            let found = subject.service.variables().find(|(name, _)| has_word(name, wanted));
+            found.map(|(_, value)| value).filter(|value| !value.contains(['/', ':']))
+        };
+        let database = database.or(store.variable("MONGO_INITDB_DATABASE"));
+        let database = database.or_else(|| setting(&["database", "db"]));
+        let collection = setting(&["collection"]);
+        if database.is_none() || collection.is_none() {
+            let name = &store.name;
+            draft.to_do(&format!("end the probe `{name}` with your database and its collections"));
+        }
+        let database = shell_quote(database.unwrap_or("DATABASE"));
+        let collection = shell_quote(collection.unwrap_or("COLLECTION"));
+        Some((MONGODB, format!("sh -c {} sh {database} {collection}", content_of(MONGODB))))
+    } else {
+        None
+    }
+}
+
+/// The URL with which the service connects to a store.
+fn url_of(subject: &Subject, store: &Service) -> Option<Url> {
+    let hosts = subject.project.host_names(store);
+    let mut urls = subject.service.variables().filter_map(|(_, value)| Url::parse(value).ok());
+    urls.find(|url| url.host_str().is_some_and(|host| hosts.contains(host)))
+}
