@@ -30,6 +30,7 @@ mod commands {
     mod report;
     mod rerun;
     mod saved_runs;
+    mod service_file;
     mod slices;
     mod unused_pins;
     mod verify;

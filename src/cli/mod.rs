@@ -31,6 +31,7 @@ pub mod run;
 pub mod run_options;
 pub mod schema;
 mod selection;
+mod service_file;
 pub mod sweep;
 pub mod try_command;
 pub mod validate;

@@ -7,7 +7,7 @@ use clap::{Args, ValueEnum};
 
 use super::arguments::{WORKERS_VARIABLE, path_or_built_in};
 use super::protocol_check::WorkerUnderTest;
-use super::{exit, output};
+use super::{command, exit, output, service_file};
 use crate::checks::format_count;
 use crate::drivers::planning::worker_dirs::{self, WORKERS_DIR, manifest_paths};
 use crate::drivers::planning::{defaults, load};
@@ -21,7 +21,8 @@ use crate::suite::{self, LoadedFiles, Problem, manifest};
 /// Options of `ackproof validate`.
 #[derive(Debug, Args)]
 pub struct Arguments {
-    /// Load suites from these files or directories. Defaults to ./suites, then ./pins.yaml.
+    /// Check these files or directories. Defaults to ./suites, then ./pins.yaml, and to the service
+    /// file ./ackproof.yaml.
     paths: Vec<PathBuf>,
     /// Check a built-in worker or the manifests in this directory. Defaults to ./fixtures/workers,
     /// then all built-in workers.
@@ -85,9 +86,13 @@ pub fn run(arguments: &Arguments, ci: CiSystem) -> u8 {
     }
     let mut paths = arguments.paths.clone();
     if paths.is_empty() {
-        paths.push(defaults::local_path().unwrap_or_else(|| PathBuf::from(defaults::SUITES)));
+        paths.extend(defaults::local_path());
+        paths.extend(service_file::default_file(Path::new("")));
     }
-    let validation = validate_with_manifests(&paths, arguments.workers.as_deref());
+    if paths.is_empty() {
+        paths.push(PathBuf::from(defaults::SUITES));
+    }
+    let validation = validate_with_service_files(paths, arguments.workers.as_deref());
     if arguments.workers.is_none() && manifest_paths(&worker_dirs::all()).is_empty() {
         output::message(&format!(
             "no workers were validated: none found in {WORKERS_DIR}; pass a directory with \
@@ -127,6 +132,24 @@ impl CiSystem {
 /// Validates all files under `paths`.
 pub fn validate<P: AsRef<Path>>(paths: &[P]) -> Validation {
     validate_suites(paths, &worker_dirs::all())
+}
+
+/// Also validates the service files, which the suite loader does not read.
+fn validate_with_service_files(mut paths: Vec<PathBuf>, workers: Option<&Path>) -> Validation {
+    let service_files = suite::service_file::find(&paths);
+    paths.retain(|path| !service_files.contains(path));
+    let mut validation = validate_with_manifests(&paths, workers);
+    for file in &service_files {
+        // A directory may have a service file and no suite.
+        let is_its_directory = |problem: &Problem| {
+            let directory = Path::new(".").join(&problem.file);
+            problem.rule == Rule::NoSuiteFile && Path::new(".").join(file).starts_with(directory)
+        };
+        validation.problems.retain(|problem| !is_its_directory(problem));
+        validation.problems.extend(service_file::validate(&command::parser(), file));
+        validation.files += 1;
+    }
+    validation
 }
 
 /// Also validates the manifests in `workers`, or those of the default workers.

@@ -1,8 +1,8 @@
 //! The places where a service's effects are observed. Each source presents them as tables of rows,
 //! so that one comparison serves all of them.
 
-mod messages;
 pub(crate) mod http;
+mod messages;
 pub mod payment_provider;
 pub mod postgres;
 pub(crate) mod probes;

@@ -7,9 +7,9 @@ mod reference;
 mod validation;
 
 #[cfg(feature = "servers")]
-pub(crate) use definition::template;
-#[cfg(feature = "servers")]
 pub(crate) use definition::compose;
+#[cfg(feature = "servers")]
+pub(crate) use definition::template;
 pub use definition::{
     client_libraries, control_spec, deviations, effective_scenario, handler, manifest, model,
     options, outbox, pins, program, repeat, version_range, vocabulary, waits, workload,
@@ -21,7 +21,7 @@ pub(crate) use loading::load::load_source;
 #[cfg(feature = "servers")]
 pub(crate) use loading::{
     discover::nearest_pins, load::load_texts, load::load_with_notes, notation,
-    option_values::respell_options,
+    option_values::respell_options, service_file,
 };
 pub(crate) use loading::{expand, parse};
 pub use loading::{problem, source};

@@ -4,8 +4,8 @@ use std::borrow::Cow;
 
 use super::{ControlReport, Counts, EventAnomalies, SourcedCount};
 use crate::checks::state::EventAttribution;
-use crate::checks::state::sources::{CAVEAT, add_caveat, caveats_of, uses_database};
 use crate::checks::state::order::{breaks_key_order, spans_topics};
+use crate::checks::state::sources::{CAVEAT, add_caveat, caveats_of, uses_database};
 use crate::checks::{AlwaysOn, Finding};
 use crate::evidence::History;
 use crate::evidence::event::Event;

@@ -64,6 +64,9 @@ const NEEDS_SERVERS: &[(&str, &str)] = &[
     ("no_shrink", "chaos"),
     ("replays", "chaos"),
     ("all", "clean"),
+    ("service", "init"),
+    // It needs a working directory with a service file, as in `service_file.rs`.
+    ("no_file", "try chaos"),
 ];
 
 const SELECTION: &[Row] = &[
@@ -108,6 +111,7 @@ const RERUN: &[Row] = &[
 
 const TRY: &[Row] = &[
     ("command", "", "-- false"),
+    ("file", "", "--file {inputs}/service.yaml"),
     ("broker", "", "--broker pulsar"),
     ("schema", "", "--schema {inputs}/schema.sql"),
     ("effects", "", "--effects payments"),
@@ -270,6 +274,7 @@ const INIT: &[Row] = &[
     ("dir", "{new}", "src"),
     ("broker", "{new}", "{new} --broker pulsar"),
     ("partitions", "{new}", "{new} --partitions 5"),
+    ("compose", "{new}", "--compose missing.yaml"),
 ];
 
 const VERIFY: &[Row] = &[
@@ -330,6 +335,7 @@ impl Inputs {
             ("schema.sql", "CREATE TABLE payments (order_id text PRIMARY KEY)"),
             ("samples.jsonl", r#"{"value": {"order_id": 1}}"#),
             ("id.avsc", r#""long""#),
+            ("service.yaml", "kind: service\ngroup: billing"),
             ("worker.yaml", STUB_MANIFEST),
             ("worker.sh", STUB_SCRIPT),
         ] {

@@ -350,7 +350,7 @@ fn decimal_bytes(value: &Value, decimal: &DecimalSchema) -> Option<Vec<u8>> {
     let fraction = fraction.trim_end_matches('0');
     let zeros = "0".repeat(decimal.scale.checked_sub(fraction.len())?);
     let unscaled: i128 = format!("{whole}{fraction}{zeros}").parse().ok()?;
-    if text.is_empty() || unscaled.unsigned_abs().to_string().len() > decimal.precision {
+    if text.is_empty() || unscaled.unsigned_abs().to_string().len() > decimal.precision.get() {
         return None;
     }
     let bytes = unscaled.to_be_bytes();

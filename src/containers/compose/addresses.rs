@@ -10,7 +10,7 @@ const HOST_WORDS: [&str; 4] = ["HOST", "ADDR", "SERVER", "BROKER"];
 
 impl Project {
     /// Whether `client` declares that it needs `server`, or has its address.
-    pub(super) fn uses(&self, client: &Service, server: &Service) -> bool {
+    pub(crate) fn uses(&self, client: &Service, server: &Service) -> bool {
         let is_linked = |link: &String| link.split(':').next() == Some(server.name.as_str());
         let hosts = self.host_names(server);
         let is_host_variable = |(name, value): (&str, &str)| {

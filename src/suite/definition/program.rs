@@ -8,8 +8,8 @@ use base64::engine::general_purpose::STANDARD;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::endpoint::EndpointSpec;
 pub use super::compose::ComposeSpec;
+use super::endpoint::EndpointSpec;
 pub use super::template::EVENT_ID_PLACEHOLDERS;
 use crate::suite::schema::Scalar;
 

@@ -10,6 +10,7 @@ use serde::de::DeserializeOwned;
 use super::discover::{self, FoundPath, Search, canonical_path, nearest_pins};
 use super::documents::{self, MAX_PADDING};
 use super::option_values::respell_options;
+use super::service_file;
 use crate::names::encoding::decode;
 use crate::suite::expand::{
     self, ExpandedSuite, FileLocation, IncludeCache, MappedText, RawDocument,
@@ -73,7 +74,11 @@ pub(crate) fn load_with_notes<P: AsRef<Path>>(paths: &[P]) -> (LoadedFiles, Vec<
                 continue;
             }
         };
-        if let Some(reason) = reason_to_skip(file, &documents) {
+        let is_service = |document: &Document| service_file::is_service(&document.text);
+        if file.folder.is_some() && documents.iter().all(is_service) {
+            // It is for `try` and `chaos`, and may lie beside suites.
+            loader.loaded.files -= 1;
+        } else if let Some(reason) = reason_to_skip(file, &documents) {
             notes.push(format!("skipped {}: {reason}", display_path(&file.path).escape_debug()));
             loader.loaded.files -= 1;
         } else {
@@ -202,6 +207,11 @@ fn add_by_kind(source: SourceFile, loaded: &mut LoadedFiles) -> Result<(), Vec<P
         Some("profile") => loaded.profiles.push(deserialize(source)?),
         Some("deviations") => loaded.deviations.push(deserialize(source)?),
         Some("worker") => loaded.manifests.push(deserialize(source)?),
+        Some(service_file::KIND) => {
+            let message = "expected a suite, found a service file";
+            let help = Some(format!("run it with `ackproof try --file {}`", source.display));
+            return Err(vec![source.problem_with_help(Rule::UnknownKind, &path, message, help)]);
+        }
         Some(kind) => {
             let message = format!("unknown kind `{kind}`");
             let help = suggest(kind, KINDS.iter().copied());

@@ -11,4 +11,5 @@ pub(super) mod option_values;
 pub(crate) mod parse;
 pub mod problem;
 mod recovery;
+pub(crate) mod service_file;
 pub mod source;

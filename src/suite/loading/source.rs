@@ -5,6 +5,8 @@ mod enclosing;
 mod normalize;
 mod render;
 mod spelling;
+#[cfg(feature = "servers")]
+mod untyped;
 
 use std::fmt;
 use std::ops::Range;
@@ -12,6 +14,8 @@ use std::ops::Range;
 pub(in crate::suite) use enclosing::{Enclosing, Entry, IncompleteMapping};
 use serde::de::{Deserialize, Deserializer, MapAccess, SeqAccess, Visitor};
 use serde_saphyr::Spanned;
+#[cfg(feature = "servers")]
+pub(crate) use untyped::YamlValue;
 
 use crate::suite::expand::MappedText;
 use crate::suite::parse;
