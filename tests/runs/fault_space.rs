@@ -29,7 +29,7 @@ fn a_service_that_dead_letters_passes_after_a_redrive() {
     // The default outage outlasts the program's attempts on a busy machine too.
     let options = format!("--broker kafka --dlq {{topic}}-dlq --only {only}");
     let cells = try_program(&options, "policies.py dlq-topic fixed", 0);
-    let [outage, handover] = SERVICE_FAULT_KINDS;
+    let [outage, handover, _] = SERVICE_FAULT_KINDS;
     expect_cell(&cells, "try/commit-fails", "pass", &["frame"]);
     expect_cell(&cells, "try/ack-refused", "pass", &["frame"]);
     expect_cell(&cells, "try/replay", "pass", &["admin"]);
