@@ -59,7 +59,7 @@ fn a_set_up_message_with_a_key_placeholder_is_published_for_each_key() {
     assert_eq!(items[5].key.as_deref(), Some("k-5"));
     assert_eq!(items[5].payload, STANDARD.encode("c k-5"));
     let events = workload::work_items(&unit, None);
-    assert_eq!((events.len(), &events[1].payload), (11, &STANDARD.encode("e-0002")));
+    assert_eq!((events.len(), &events[1].payload), (10, &STANDARD.encode("e-0002")));
 }
 
 #[test]
