@@ -50,19 +50,25 @@ impl ServiceTest {
         let fault_free = fault_free_stage(draft).map_err(Error::Usage)?;
 
         let test = self.clone();
-        let traffic = Arc::new(OnceLock::<Traffic>::new());
-        let shared_traffic = Arc::clone(&traffic);
+        // The traffic, and the ids of the scenarios for further input topics.
+        let observed = Arc::new(OnceLock::<(Traffic, Vec<String>)>::new());
+        let shared = Arc::clone(&observed);
         let run = Pipeline::new(&fault_free, &self.workspace.options, self.run_command())
             .with_second_stage("cannot plan the scenarios", move |first_stage| {
-                let Some(observed) = test.observe_traffic(first_stage) else { return Ok(None) };
-                test.plan_both_stages(first_stage, shared_traffic.get_or_init(|| observed))
-                    .map(Some)
+                let units = first_stage.plan.units.iter();
+                let histories: Vec<History> =
+                    units.filter_map(|unit| first_stage.history(unit)).collect();
+                let Some(traffic) = test.observe_traffic(&histories) else { return Ok(None) };
+                let repeated = other_topics::scenarios(&test.service, Some(histories.as_slice()));
+                let (traffic, _) = shared.get_or_init(|| (traffic, coverage::ids_of(&repeated)));
+                test.plan_both_stages(first_stage, traffic, repeated).map(Some)
             })
             .run()
             .await?;
 
-        let scenarios = traffic.get().map(|traffic| self.scenarios(traffic));
-        let untested = scenarios.map(|scenarios| coverage::untested(&scenarios, &run.report.cells));
+        let untested = observed.get().map(|(traffic, repeated_ids)| {
+            coverage::untested(&self.scenarios(traffic), repeated_ids, &run.report.cells)
+        });
         Ok(ServiceResults { run, untested })
     }
 
@@ -115,13 +121,11 @@ impl ServiceTest {
 
     /// `None` unless both fault-free runs finished in the same state. The fault-free cell then
     /// reports the reason.
-    fn observe_traffic(&self, first_stage: &FirstStage) -> Option<Traffic> {
-        let units = first_stage.plan.units.iter();
-        let histories: Vec<History> = units.filter_map(|unit| first_stage.history(unit)).collect();
-        let [first, second] = histories.as_slice() else { return None };
+    fn observe_traffic(&self, histories: &[History]) -> Option<Traffic> {
+        let [first, second] = histories else { return None };
         let state = &self.service.state;
         let (finding, _) = state.compare(second, [first, second], true, SettingNames::FLAGS);
-        (finding.result == FindingResult::Holds).then(|| Traffic::of(&self.service, &histories))
+        (finding.result == FindingResult::Holds).then(|| Traffic::of(&self.service, histories))
     }
 
     /// The selected scenarios for this traffic, after the fault-free units that have already run.
@@ -129,11 +133,10 @@ impl ServiceTest {
         &self,
         first_stage: &FirstStage,
         traffic: &Traffic,
+        for_other_topics: Vec<Scenario>,
     ) -> Result<Plan, String> {
-        let units = first_stage.plan.units.iter();
-        let histories: Vec<History> = units.filter_map(|unit| first_stage.history(unit)).collect();
         let mut scenarios = self.scenarios(traffic).all();
-        scenarios.extend(other_topics::scenarios(&self.service, Some(histories.as_slice())));
+        scenarios.extend(for_other_topics);
         let plan = self.save_and_plan(&scenarios)?.plan;
         let is_selected = |id: &String| self.selects(id.trim_start_matches("try/"));
         let selected = plan.cells.iter().map(|cell| cell.id.clone()).filter(is_selected).collect();

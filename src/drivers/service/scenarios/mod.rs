@@ -64,6 +64,7 @@ impl Scenarios<'_> {
         let Traffic { commits, statements, sql_has_event_id, .. } = *self.traffic;
         let endpoints = &self.service.consumer.http;
         let most_calls = endpoints.iter().map(|endpoint| self.calls_to(&endpoint.name).len()).max();
+        let has_probes = !self.service.consumer.probes.is_empty();
         let limits = [
             (
                 most_calls > Some(http::MAX_CALLS as usize),
@@ -75,11 +76,7 @@ impl Scenarios<'_> {
                 commits > 0 && !sql_has_event_id,
                 "faults at a chosen event: the SQL has no event id, so the first one was used",
             ),
-            (endpoints.is_empty(), "effects outside PostgreSQL and the broker"),
-            (
-                !endpoints.is_empty(),
-                "effects outside PostgreSQL, the broker and the --http endpoints",
-            ),
+            (true, unseen_effects(!endpoints.is_empty(), has_probes)),
         ];
         limits.into_iter().filter_map(|(applies, limit)| applies.then_some(limit)).collect()
     }
@@ -99,4 +96,29 @@ impl Scenarios<'_> {
 
 fn require(is_met: bool, otherwise: &'static str) -> Result<(), &'static str> {
     if is_met { Ok(()) } else { Err(otherwise) }
+}
+
+/// The effects that no effect source of the service shows.
+fn unseen_effects(has_endpoints: bool, has_probes: bool) -> &'static str {
+    match (has_endpoints, has_probes) {
+        (false, false) => "effects outside PostgreSQL and the broker",
+        (true, false) => "effects outside PostgreSQL, the broker and the --http endpoints",
+        (false, true) => "effects outside PostgreSQL and the broker that no --probe prints",
+        (true, true) => {
+            "effects outside PostgreSQL, the broker and the --http endpoints that no --probe prints"
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::unseen_effects;
+
+    #[test]
+    fn a_declared_effect_source_is_not_listed_as_untested() {
+        for declared in [(false, false), (true, false), (false, true), (true, true)] {
+            let line = unseen_effects(declared.0, declared.1);
+            assert_eq!((line.contains("--http"), line.contains("--probe")), declared);
+        }
+    }
 }
