@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::io;
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::{Arc, OnceLock, Weak};
 
 use async_trait::async_trait;
@@ -23,6 +23,7 @@ use crate::names::event_id::event_id;
 use crate::process::sockets::SocketOwner;
 use crate::run::context::{UnitContext, abort};
 use crate::run::event_trace;
+use crate::run::subjects::service::compose;
 use crate::spec::FaultSpec;
 use crate::spec::http::HttpFaultSpec;
 use crate::suite::endpoint::{EndpointSpec, url_placeholder};
@@ -99,7 +100,7 @@ async fn start(context: &Arc<UnitContext>) -> io::Result<Vec<Arc<Endpoint>>> {
         let listener = listen(context).await?;
         let endpoint = Arc::new(Endpoint::new(spec, check.clone(), listener.local_addr()?));
         endpoints.push(Arc::clone(&endpoint));
-        context.spawn(move |context| serve(context, endpoint, listener));
+        context.spawn(move |context| serve(context, endpoint, listener, None));
     }
     Ok(endpoints)
 }
@@ -113,20 +114,33 @@ fn declared_endpoints(context: &UnitContext) -> Vec<EndpointSpec> {
     specs
 }
 
+/// `anchor` is the address of the anchor that has the listener, if that is in a Compose network.
 pub(in crate::run) async fn serve(
     context: Arc<UnitContext>,
     endpoint: Arc<Endpoint>,
     listener: TcpListener,
+    anchor: Option<IpAddr>,
 ) {
     let handler = move |exchange: Exchange| {
-        on_exchange(Arc::clone(&context), Arc::clone(&endpoint), exchange)
+        let container = anchor.map(|anchor| container_address(exchange.client_address, anchor));
+        on_exchange(Arc::clone(&context), Arc::clone(&endpoint), exchange, container)
     };
     http::serve(listener, handler).await;
 }
 
+/// The address of a client in a Compose network. One on an anchor's loopback shares its address.
+fn container_address(client: SocketAddr, anchor: IpAddr) -> IpAddr {
+    if client.ip().is_loopback() { anchor } else { client.ip() }
+}
+
 /// A request that an endpoint cannot handle leaves its table incomplete, so it aborts the unit.
-async fn on_exchange(context: Arc<UnitContext>, endpoint: Arc<Endpoint>, exchange: Exchange) {
-    if let Err(error) = handle(&context, endpoint, exchange).await
+async fn on_exchange(
+    context: Arc<UnitContext>,
+    endpoint: Arc<Endpoint>,
+    exchange: Exchange,
+    container: Option<IpAddr>,
+) {
+    if let Err(error) = handle(&context, endpoint, exchange, container).await
         && context.progress().halt_reason().is_none()
     {
         abort(&context, Cause::Environment, &error.what, error.detail);
@@ -137,6 +151,7 @@ async fn handle(
     context: &UnitContext,
     endpoint: Arc<Endpoint>,
     exchange: Exchange,
+    container: Option<IpAddr>,
 ) -> Result<(), EnvError> {
     let addresses = (exchange.client_address, exchange.server_address);
     let Some(mut call) = Call::read(endpoint, exchange).await? else { return Ok(()) };
@@ -149,7 +164,10 @@ async fn handle(
     let has_fault = http_faults(context).next().is_some();
     // Finding the process takes milliseconds, which a large workload should not pay for each call.
     if is_traced || has_fault || chaos::http::awaits_call(context) {
-        call.process = find_caller(context, addresses, &call.events());
+        call.process = match container {
+            Some(address) => compose::process_at(context, address).await,
+            None => find_caller(context, addresses, &call.events()),
+        };
     }
     if let Some(process) = call.process.clone()
         && let Some(spec) = triggered_fault(context, &call, &process)
@@ -166,8 +184,8 @@ async fn handle(
     }
 }
 
-/// The owner of the client's socket. One in another network namespace is not visible, so it is
-/// then the only running service, or the only one that has received the request's event.
+/// The service on the host's network that owns the client's socket. If no owner is found, it is the
+/// only one that is running, or that has received the request's event.
 fn find_caller(
     context: &UnitContext,
     (client_address, server_address): (SocketAddr, SocketAddr),
@@ -175,7 +193,8 @@ fn find_caller(
 ) -> Option<Process> {
     let mut services = context.running_processes();
     services.retain(|worker| {
-        context.worker_spec(&worker.process).is_some_and(|spec| spec.program.is_some())
+        let program = context.worker_spec(&worker.process).and_then(|spec| spec.program.as_ref());
+        program.is_some_and(|program| program.compose.is_none())
     });
     if services.len() > 1
         && let Some(owner) = SocketOwner::find(client_address, server_address)
@@ -244,4 +263,17 @@ async fn run_fault(
         context.restart(process).await?;
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_client_has_the_address_of_the_anchor_only_on_its_loopback() {
+        let (anchor, other) = (IpAddr::from([10, 0, 0, 2]), IpAddr::from([10, 0, 0, 3]));
+        let on_loopback = SocketAddr::from((Ipv4Addr::LOCALHOST, 40000));
+        assert_eq!(container_address(on_loopback, anchor), anchor);
+        assert_eq!(container_address(SocketAddr::new(other, 40000), anchor), other);
+    }
 }

@@ -36,7 +36,7 @@ impl Listeners {
             match replacement {
                 Replacement::Broker(_) => self.serve(&context.server.first_node().link, listener),
                 Replacement::Database => self.serve(&context.database.first_node().link, listener),
-                Replacement::Endpoint(name) => self.serve_endpoint(name, listener),
+                Replacement::Endpoint(name) => self.serve_endpoint(name, anchor, listener),
             }
         }
         Ok(())
@@ -56,7 +56,7 @@ impl Listeners {
         }
         for endpoint in context.progress().http.endpoints() {
             let listener = listen(anchor, Ipv4Addr::LOCALHOST, endpoint.address.port()).await?;
-            self.serve_endpoint(endpoint.name(), listener);
+            self.serve_endpoint(endpoint.name(), anchor, listener);
         }
         Ok(())
     }
@@ -76,11 +76,12 @@ impl Listeners {
         self.proxies().push(proxy.serve_also(listener));
     }
 
-    fn serve_endpoint(&self, name: &str, listener: TcpListener) {
+    fn serve_endpoint(&self, name: &str, anchor: &Anchor, listener: TcpListener) {
         let Some(context) = self.context() else { return };
         let endpoints = context.progress().http.endpoints();
         if let Some(endpoint) = endpoints.iter().find(|endpoint| endpoint.name() == name) {
-            context.spawn(|context| http::serve(context, Arc::clone(endpoint), listener));
+            let address = Some(anchor.namespace.address);
+            context.spawn(|context| http::serve(context, Arc::clone(endpoint), listener, address));
         }
     }
 

@@ -79,6 +79,14 @@ pub(in crate::run) fn is_gateway(context: &UnitContext, remote: &SocketAddr) -> 
     addresses.is_some_and(|addresses| addresses.contains(&remote.ip()))
 }
 
+/// The running process of the service that has this address. A dependency has none.
+pub(in crate::run) async fn process_at(context: &UnitContext, address: IpAddr) -> Option<Process> {
+    let instances = of(context)?.instances.lock().await;
+    let instance =
+        instances.iter().find(|instance| instance.anchor.namespace.address == address)?;
+    instance.process.clone().filter(|process| context.progress().exit_status(process).is_none())
+}
+
 /// Replaces each `{container:NAME}` with the id of that dependency's container.
 pub(super) fn fill_containers(context: &UnitContext, template: &str) -> String {
     let mut text = template.to_owned();
