@@ -151,12 +151,19 @@ impl Stack {
         self.project.host_names(service)
     }
 
-    /// Keeps the values of all variables out of logs and reports.
-    fn register_secrets(&self) {
+    /// Keeps the values of all variables and build arguments out of logs and reports.
+    pub(super) fn register_secrets(&self) {
         for service in self.started() {
-            service.variables().for_each(|(_, value)| register_variable(value));
             let command: Vec<String> = service.arguments().map(String::from).collect();
-            register_process(&command, &service.owned_variables());
+            // The error of a failed build quotes its steps, with the arguments substituted.
+            let mut build_arguments = BTreeMap::new();
+            for (name, value) in service.build.iter().flat_map(|build| &build.args) {
+                build_arguments.extend(value.clone().map(|value| (name.clone(), value)));
+            }
+            for settings in [service.owned_variables(), build_arguments] {
+                settings.values().for_each(|value| register_variable(value));
+                register_process(&command, &settings);
+            }
         }
         for password in self.database.iter().flat_map(|database| database.logins.values()) {
             register(password);

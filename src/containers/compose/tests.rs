@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 use super::mounts;
 use super::project::{Project, Service};
 use super::stack::{Replacement, Selection, Stack};
+use crate::evidence::secrets::redact_log;
 use crate::names::BrokerKind;
 
 fn select(services: Value, endpoints: &[&str]) -> Result<Stack, String> {
@@ -109,4 +110,14 @@ fn a_container_cannot_write_to_the_files_or_volumes_of_the_user() {
         assert_eq!(mount.typ, Some(MountType::VOLUME));
         assert!(mount.source.as_ref().is_some_and(|name| name.starts_with("unit-")), "{mount:?}");
     }
+}
+
+#[test]
+fn variables_and_build_arguments_are_redacted_in_logs() {
+    let build =
+        json!({"context": "/app", "args": {"LICENCE": "build-7Hq2vX9kLm4p", "UNSET": null}});
+    let app = json!({"build": build, "environment": {"ACCOUNT": "run-5Tz8wR3nBc6d"}});
+    select(json!({"app": app}), &[]).expect("a stack").register_secrets();
+    let log = redact_log("RUN activate build-7Hq2vX9kLm4p for run-5Tz8wR3nBc6d");
+    assert_eq!(log, "RUN activate *** for ***");
 }
