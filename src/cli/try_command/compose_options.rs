@@ -2,6 +2,7 @@
 
 use clap::Args;
 
+use crate::containers::compose::kind::ServiceKind;
 use crate::containers::compose::stack;
 use crate::names::BrokerKind;
 use crate::suite::compose::ComposeSpec;
@@ -19,7 +20,12 @@ pub(crate) struct ComposeOptions {
 
 impl ComposeOptions {
     pub(super) fn to_spec(&self) -> Option<ComposeSpec> {
-        Some(ComposeSpec { files: self.compose.clone(), service: self.service.clone()? })
+        let service = self.service.clone()?;
+        // A file that cannot be read is reported before the run starts.
+        let without_postgres = stack::load_project(&self.compose).is_ok_and(|project| {
+            project.services.values().all(|other| other.kind() != ServiceKind::Postgres)
+        });
+        Some(ComposeSpec { files: self.compose.clone(), service, without_postgres })
     }
 
     /// The kind of the project's brokers, if it has exactly one kind.

@@ -21,6 +21,9 @@ pub struct ComposeSpec {
     pub(crate) files: Vec<String>,
     /// The name of the service.
     pub(crate) service: String,
+    /// The project has no PostgreSQL, so a seeded `chaos` schedule aims at the broker instead.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) without_postgres: bool,
 }
 
 impl ProgramSpec {

@@ -17,17 +17,20 @@ impl ProgramSpec {
         self.probes.values_mut().chain([&mut self.reset])
     }
 
-    /// Whether it has a probe, and no setting that mentions PostgreSQL.
+    /// Whether no setting mentions PostgreSQL, and its Compose file or else a probe confirms that.
     pub(crate) fn has_only_outside_stores(&self) -> bool {
         let mut texts = self.command.iter().chain(self.env.values());
         let mentions_postgres = !self.schema.is_empty()
             || !self.migrate.is_empty()
-            || self.compose.is_some()
             || self.database_port.is_some()
             || self.database_name.is_some()
             || self.database_user.is_some()
             || texts.any(|text| text.contains("{database") || text.contains("{jdbc_url}"));
-        !self.probes.is_empty() && !mentions_postgres
+        let is_confirmed = match &self.compose {
+            Some(compose) => compose.without_postgres,
+            None => !self.probes.is_empty(),
+        };
+        is_confirmed && !mentions_postgres
     }
 
     /// Describes the first invalid probe. Its name is the first part of a selector in `ignore`.
@@ -73,8 +76,12 @@ mod tests {
     fn any_mention_of_postgres_counts_as_its_use() {
         let probes = json!({"totals": ["cat"]});
         assert!(program(json!({"probes": probes})).has_only_outside_stores());
+        let compose = json!({"files": [], "service": "app", "without_postgres": true});
+        assert!(program(json!({"compose": compose})).has_only_outside_stores());
         for keys in [
             json!({}),
+            json!({"probes": probes, "compose": {"files": [], "service": "app"}}),
+            json!({"compose": compose, "env": {"DB": "{database}"}}),
             json!({"probes": probes, "schema": "schema.sql"}),
             json!({"probes": probes, "env": {"DB": "{database}"}}),
         ] {
