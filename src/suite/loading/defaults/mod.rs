@@ -28,6 +28,7 @@ pub(in crate::suite) const DEFAULTED_KEYS: &[(&str, &[&str])] = &[
     ("CutSpec", &["id"]),
     ("FrameSpec", &["id", "worker", "which"]),
     ("FrameTrigger", &["worker", "which"]),
+    ("HttpFaultSpec", &["id", "worker"]),
     ("OutageSpec", &["id"]),
     ("HandoverSpec", &["id", "worker"]),
     ("RestartSpec", &["id", "in_phase"]),
