@@ -25,6 +25,7 @@ mod commands {
     mod limits;
     mod list;
     mod locks;
+    mod option_rows;
     mod options;
     mod redaction;
     mod report;
