@@ -132,8 +132,12 @@ impl Subject for Service<'_> {
             return Err(EnvError::new(format!("worker {worker}"), "has no `program`"));
         };
         // A killed instance would keep its partitions until its session expires.
+        let is_active_peer = |other: &Process| {
+            context.role(other) == Some(spec.role)
+                && !context.progress().supervisor.is_retired(other)
+        };
         let running = context.running_processes();
-        let is_alone = running.iter().all(|other| context.role(&other.process) != Some(spec.role));
+        let is_alone = !running.iter().any(|other| is_active_peer(&other.process));
         if context.unit.state_check().is_some() && is_alone {
             handover::evict(context, worker).await;
         }
