@@ -98,6 +98,20 @@ fn hard_coded_names_and_sample_files_are_found() {
 }
 
 #[test]
+fn names_in_a_constructor_or_in_default_settings_are_found() {
+    let constructor = "c = KafkaConsumer('orders',\n    group_id='shop')\n";
+    let settings = "class Settings(BaseSettings):\n    topic_orders: str = 'orders'\n    \
+        topic_prefix: str = 'dev'\n    group_workers: str = Field(default='shop')\n";
+    for source in [constructor, settings] {
+        let (keys, _) = drafted(&project(json!({})), &[("app.py", source)]).expect("a draft");
+        assert_eq!((&keys["topic"], &keys["group"]), (&json!("orders"), &json!("shop")));
+    }
+    let options = "new KafkaConsumer({'group.id': 'shop'})";
+    let (keys, _) = drafted(&project(json!({})), &[("app.js", options)]).expect("a draft");
+    assert_eq!(keys["topic"], Value::Null);
+}
+
+#[test]
 fn neither_a_secret_nor_an_outside_registry_is_drafted() {
     let services = project(json!({
         "TOPIC": "orders",

@@ -19,14 +19,21 @@ const SETTING_WORDS: [&str; 8] =
 /// Topics with such a name usually have the data that the events of another topic refer to.
 const REFERENCE_WORDS: [&str; 6] = ["customer", "user", "account", "product", "profile", "catalog"];
 
-/// The quoted names after `subscribe(` or `topics =`, as most clients write them.
+/// The quoted names after `subscribe(`, `topics =` or `KafkaConsumer(`, as most clients write them.
 static SUBSCRIPTION: LazyLock<Regex> = LazyLock::new(|| {
-    let start = r"(?i)(?:subscribe\w*\s*\(|\btopics\s*[=:])[\w\s.:({\[\]]*?";
-    Regex::new(&format!(r#"{start}((?:["'][\w./:-]+["'][\s,]*)+)"#)).expect("a constant pattern")
+    let start = r"(?:subscribe\w*\s*\(|\btopics\s*[=:])[\w\s.:({\[\]]*?|KafkaConsumer\(\s*";
+    let names = r#"((?:["'][\w./:-]+["'][\s,]*)+)"#;
+    Regex::new(&format!("(?i)(?:{start}){names}")).expect("a constant pattern")
 });
 static GROUP: LazyLock<Regex> = LazyLock::new(|| {
     let name = r"(?i)(?:group[._-]?id(?:_config)?|subscription_?name)";
     Regex::new(&format!(r#"{name}["']?\s*[:=,(]\s*["']([\w.-]+)["']"#)).expect("a constant pattern")
+});
+/// A setting's default such as `topic_orders: str = "orders"`, without its closing quote.
+static DEFAULT: LazyLock<Regex> = LazyLock::new(|| {
+    let name = r"\w*(?:topic|group|subscription)\w*";
+    let value = r#"(?:Field\(\s*(?:default\s*=\s*)?)?["'][\w./:-]+"#;
+    Regex::new(&format!(r#"(?im)^\s*({name}: *str *= *{value})["']"#)).expect("a constant pattern")
 });
 
 /// A guessed name, and the variable or file that has it.
@@ -61,7 +68,32 @@ impl Topics {
                 add_names(names, &lists.join(","), file);
             }
         }
+        topics.fill_from_defaults(subject);
         topics
+    }
+
+    /// Fills the empty lists. A settings class names its fields like the variables that it reads.
+    fn fill_from_defaults(&mut self, subject: &Subject) {
+        let Some((file, settings)) = subject.repository.search(&DEFAULT) else { return };
+        let mut defaults = Self::default();
+        for setting in &settings {
+            let variable = setting.split(':').next().unwrap_or_default();
+            let value = setting.rsplit(['"', '\'']).next().unwrap_or_default();
+            if let Some(names) = defaults.names_for(variable, value) {
+                add_names(names, value, file);
+            }
+        }
+        for (names, default_names) in [
+            (&mut self.inputs, defaults.inputs),
+            (&mut self.outputs, defaults.outputs),
+            (&mut self.dead_letters, defaults.dead_letters),
+            (&mut self.retries, defaults.retries),
+            (&mut self.groups, defaults.groups),
+        ] {
+            if names.is_empty() {
+                *names = default_names;
+            }
+        }
     }
 
     /// The list to which the value of a variable belongs.
