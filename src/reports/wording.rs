@@ -406,6 +406,10 @@ pub(super) fn next_step_for_cell(cell: &CellReport) -> Option<&'static str> {
             "the fault injection was not confirmed; read its receipt, then repeat the scenario \
              with --only"
         }
+        Cause::Environment if cell.reason.contains("`docker build ") => {
+            "an image could not be built; run the `docker build` command in the reason, and fix \
+             the error that it prints"
+        }
         Cause::Environment if !servers_started => {
             "the servers could not be set up; run `ackproof doctor`, then read the server logs \
              under logs/ in the output directory"

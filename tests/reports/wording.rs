@@ -209,3 +209,16 @@ fn failed_fetch_shows_the_tool_output_and_specific_advice() {
     assert!(text.contains("\n  |    no such version\n"), "{text}");
     assert!(text.contains("pin a published") && !text.contains("ackproof doctor"), "{text}");
 }
+
+#[test]
+fn failed_image_build_points_to_its_command() {
+    let mut report = sample("fail-with-lost-event");
+    let mut cell = report.cells.remove(0);
+    make_inconclusive(&mut cell, Cause::Environment);
+    cell.server_attested = None;
+    cell.database_attested = None;
+    cell.reason = String::from("image of Compose service `app`: build: `docker build .` failed");
+    report.cells = vec![cell];
+    let [text, ..] = every_format(&report);
+    assert!(text.contains("could not be built") && !text.contains("ackproof doctor"), "{text}");
+}

@@ -59,8 +59,8 @@ const DUPLICATED: Diagnosis = Diagnosis {
     headline: "events are processed twice",
     symptoms: &[Symptom::Duplicated, Symptom::Overwritten],
     cause: "The handler is not idempotent, and delivery is at-least-once.",
-    fix: "Insert the event id under a unique constraint in the same transaction as the writes, \
-        and skip the writes if the id is already there (ON CONFLICT DO NOTHING).",
+    fix: "Record the event id atomically with the writes, and skip an id that is already there: in \
+        SQL, with a unique constraint. In an HTTP call, send the id as the idempotency key.",
     ..OTHER
 };
 
@@ -243,8 +243,7 @@ pub(super) const DIAGNOSES: &[Diagnosis] = &[
         shown_by: &["published-twice", "old-event", "replay"],
         also_explains: ALL,
         cause: "A duplicate makes the handler fail every time, often on a unique constraint.",
-        fix: "Treat an event that is already processed as a success (ON CONFLICT DO NOTHING), and \
-            acknowledge it.",
+        fix: "Treat an event that is already processed as a success, and acknowledge it.",
         ..STUCK
     },
     STUCK,

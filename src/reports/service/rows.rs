@@ -42,7 +42,13 @@ fn change_lines(table: &TableChanges, change: &RowChange) -> Vec<String> {
             let sign = if actual < expected { '-' } else { '+' };
             let noun = table.kind.row_noun();
             let note = format!(" ({}, expected {expected})", format_count(*actual as u64, noun));
-            vec![fit(&format!("{sign} {name}: {}", fields.join(", ")), &note)]
+            let row = format!("{sign} {name}: {}", fields.join(", "));
+            let width = escape_line(&row).chars().count();
+            if width <= TEXT_COLUMNS && width + note.len() > TEXT_COLUMNS {
+                // The row is complete if its note moves to the next line.
+                return vec![fit(&row, ""), format!(" {note}")];
+            }
+            vec![fit(&row, &note)]
         }
         RowChange::Value { key, column, expected, actual, off_by_event } => {
             let note = match off_by_event {

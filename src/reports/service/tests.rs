@@ -172,8 +172,8 @@ Likely cause: The handler is not idempotent, and delivery is at-least-once.
        Suite: try/try.yaml
 ";
     let text = run.render();
-    let (start, rest) = text.split_once("   Usual fix: Insert the event id").expect("a fix");
-    let (_, end) = rest.split_once("(ON CONFLICT DO NOTHING).\n").expect("a fix");
+    let (start, rest) = text.split_once("   Usual fix: Record the event id").expect("a fix");
+    let (_, end) = rest.split_once("key.\n").expect("a fix");
     assert_eq!(format!("{start}{end}"), expected);
 }
 
@@ -188,6 +188,16 @@ fn one_bug_that_fails_every_scenario_fits_in_40_lines() {
     assert_eq!(text.matches("FAIL: ").count(), 1, "{text}");
     assert!(text.contains("xx… (2 rows, expected 1)\n"), "{text}");
     assert!(text.contains("+ ledger: ") && text.contains("and 6 more differences"), "{text}");
+}
+
+#[test]
+fn a_row_is_not_cut_to_make_room_for_its_note() {
+    let mut wide = copies("payments", 2, 1);
+    let RowChange::Count { fields, .. } = &mut wide.rows[0] else { panic!("a count") };
+    let path = format!("path=/{}", "x".repeat(50));
+    fields.push(path.clone());
+    let row = format!("+ payments: order_id=e-0007, cents=57, {path}");
+    assert_eq!(super::rows::diff_lines(&[&wide]), [row.as_str(), "  (2 rows, expected 1)"]);
 }
 
 #[test]
