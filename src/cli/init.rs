@@ -100,7 +100,7 @@ fn write_service_file(arguments: &DraftArguments) -> Result<String, String> {
         create_file(path, content).map_err(|error| write_problem(path, &error).to_string())?;
         let _ = writeln!(summary, "wrote {name}");
     }
-    let task = match drafted.to_dos {
+    let task = match drafted.tasks {
         0 => String::from("Check its guesses"),
         count => {
             format!("Check its guesses and complete its {}", format_count(count as u64, "TODO"))

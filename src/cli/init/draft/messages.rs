@@ -68,7 +68,8 @@ pub(super) fn add_schemas(draft: &mut Draft, subject: &Subject, schemas: &[Topic
     if schemas.is_empty() {
         let avro_file = subject.repository.with_extension(&["avsc"]).next();
         if avro_file.is_some() || registry.is_some() {
-            draft.to_do("if a topic has Avro or Protobuf messages, name its schema and registry");
+            draft
+                .add_task("if a topic has Avro or Protobuf messages, name its schema and registry");
             draft.suggest("message-schema", avro_file.unwrap_or("order.avsc"));
             draft.suggest("registry", registry.as_deref().unwrap_or("http://registry:8081"));
         }
@@ -81,7 +82,7 @@ pub(super) fn add_schemas(draft: &mut Draft, subject: &Subject, schemas: &[Topic
         draft.guess("the schema registry of the project");
         draft.set("registry", &[url]);
     } else if subject.service.variables().any(|(name, _)| has_word(name, &["registry"])) {
-        draft.to_do("add a schema registry to the Compose file, and point the service at it");
+        draft.add_task("add a schema registry to the Compose file, and point the service at it");
         draft.suggest("registry", "http://registry:8081");
     }
 }
@@ -109,7 +110,7 @@ pub(super) fn add_messages(
         draft.guess(&format!("a message with the fields of {file}"));
         draft.set("message", &[message]);
     } else {
-        draft.to_do("write a message that the service accepts, or set `samples` to an export");
+        draft.add_task("write a message that the service accepts, or set `samples` to an export");
         draft.set("message", &[DEFAULT_TEMPLATE]);
     }
 
@@ -118,7 +119,7 @@ pub(super) fn add_messages(
         draft.set("setup", &[file]);
     } else if let Some(other) = topics.inputs.get(1) {
         let topic = &other.value;
-        draft.to_do(&format!(
+        draft.add_task(&format!(
             "if the events need data from `{topic}`, put lines like this in a file"
         ));
         draft.comment(&format!(

@@ -107,7 +107,7 @@ fn add_broker(draft: &mut Draft, subject: &Subject) {
         return;
     }
     let mentions_pulsar = subject.service.variables().any(|(_, value)| value.starts_with("pulsar"));
-    draft.to_do("the project has no broker, or both kinds. Write kafka or pulsar");
+    draft.add_task("the project has no broker, or both kinds. Write kafka or pulsar");
     draft.set("broker", &[if mentions_pulsar { "pulsar" } else { "kafka" }]);
 }
 

@@ -46,7 +46,9 @@ pub(super) fn add_probes(draft: &mut Draft, subject: &Subject) {
     for store in subject.dependencies().filter(|service| is_store(service)) {
         let name = &store.name;
         let Some((script, client)) = recipe(draft, subject, store) else {
-            draft.to_do(&format!("add a `probe` for `{name}`, whose content is not compared yet"));
+            draft.add_task(&format!(
+                "add a `probe` for `{name}`, whose content is not compared yet"
+            ));
             continue;
         };
         if !draft.scripts.contains(&script) {
@@ -73,7 +75,7 @@ fn recipe(draft: &mut Draft, subject: &Subject, store: &Service) -> Option<(Scri
             || store.arguments().any(|argument| argument.contains("requirepass"));
         if has_password {
             let name = &store.name;
-            draft.to_do(&format!("add `-e REDISCLI_AUTH=PASSWORD` to the probe `{name}`"));
+            draft.add_task(&format!("add `-e REDISCLI_AUTH=PASSWORD` to the probe `{name}`"));
         }
         let is_valkey = store.image_name().contains("valkey") || store.name == "valkey";
         let client = if is_valkey { "valkey-cli" } else { "redis-cli" };
@@ -91,7 +93,9 @@ fn recipe(draft: &mut Draft, subject: &Subject, store: &Service) -> Option<(Scri
         let collection = setting(&["collection"]);
         if database.is_none() || collection.is_none() {
             let name = &store.name;
-            draft.to_do(&format!("end the probe `{name}` with your database and its collections"));
+            draft.add_task(&format!(
+                "end the probe `{name}` with your database and its collections"
+            ));
         }
         let database = shell_quote(database.unwrap_or("DATABASE"));
         let collection = shell_quote(collection.unwrap_or("COLLECTION"));

@@ -77,7 +77,7 @@ fn a_typical_project_lacks_only_its_set_up_messages() {
         "probe": {"cache": ["sh", "-c", probe]},
     });
     assert_eq!(keys, expected);
-    assert_eq!((result.to_dos, result.scripts.len()), (1, 1), "{}", result.text);
+    assert_eq!((result.tasks, result.scripts.len()), (1, 1), "{}", result.text);
     assert!(result.text.contains("\n# setup: setup.jsonl\n"), "{}", result.text);
 }
 
@@ -94,7 +94,7 @@ fn hard_coded_names_and_sample_files_are_found() {
     assert_eq!(keys["samples"], "samples/orders.jsonl");
     assert_eq!(keys["event-id"], "order_id");
     assert_eq!(keys["setup"], "samples/users.jsonl");
-    assert_eq!(result.to_dos, 0, "{}", result.text);
+    assert_eq!(result.tasks, 0, "{}", result.text);
 }
 
 #[test]

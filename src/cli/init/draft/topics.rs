@@ -125,12 +125,12 @@ impl Topics {
 
     pub(super) fn add_to(&self, draft: &mut Draft) {
         if self.inputs.is_empty() {
-            draft.to_do("name the input topics, unless the service reads the variable TOPIC");
+            draft.add_task("name the input topics, unless the service reads the variable TOPIC");
             draft.suggest("topic", "orders");
         }
         add_key(draft, "topic", &self.inputs, "the service consumes these, events first");
         if self.groups.is_empty() {
-            draft.to_do("name the group or subscription, unless the service reads GROUP");
+            draft.add_task("name the group or subscription, unless the service reads GROUP");
             draft.suggest("group", "billing");
         }
         add_key(draft, "group", first(&self.groups), "its group or subscription");

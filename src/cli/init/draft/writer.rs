@@ -13,12 +13,12 @@ pub(in crate::cli::init) struct Draft {
     /// The name and content of each script that a probe runs.
     pub scripts: Vec<(&'static str, &'static str)>,
     /// How many settings could not be guessed.
-    pub to_dos: usize,
+    pub tasks: usize,
 }
 
 impl Draft {
     pub(super) fn new() -> Self {
-        Self { text: format!("{HEADER}kind: {KIND}\n"), scripts: Vec::new(), to_dos: 0 }
+        Self { text: format!("{HEADER}kind: {KIND}\n"), scripts: Vec::new(), tasks: 0 }
     }
 
     /// Starts a paragraph that says why the next key has its value.
@@ -28,8 +28,8 @@ impl Draft {
     }
 
     /// Starts a paragraph that the user must complete.
-    pub(super) fn to_do(&mut self, task: &str) {
-        self.to_dos += 1;
+    pub(super) fn add_task(&mut self, task: &str) {
+        self.tasks += 1;
         self.text.push('\n');
         self.comment(&format!("TODO: {task}."));
     }
