@@ -113,8 +113,9 @@ pub(super) const DIAGNOSES: &[Diagnosis] = &[
     Diagnosis {
         shown_by: &["killed-"],
         also_explains: ALL,
-        cause: "The event is acknowledged, or its offset is committed, before its writes are.",
-        fix: "Acknowledge only after the database commit. Turn auto-commit off, or store an \
+        cause: "The event is acknowledged, or marked as seen in another store, before its writes \
+            are committed.",
+        fix: "Do both only after the database commit. Turn auto-commit off, or store an \
             offset only when its handler has finished, also if handlers run in the background.",
         ..LOST
     },

@@ -211,7 +211,7 @@ fn the_failed_scenarios_decide_between_the_causes_of_a_symptom() {
         ("ack-timeout", &duplicate, "A check-then-insert race"),
         ("old-event replay", &value("price", "7", Ordering::Greater), "An old event is applied"),
         ("rebalance-and-back", &value("balance", "43", Ordering::Equal), "An instance writes"),
-        ("killed-at-work new-group read-only", &loss, "The event is acknowledged, or its offset"),
+        ("killed-at-work new-group read-only", &loss, "The event is acknowledged, or marked as"),
         ("killed-after-commit connection-lost", &loss, "The event counts as done"),
         ("statement-fails read-only failing-then-killed", &loss, "A database error is swallowed"),
         ("database-outage", &value("balance", "43", Ordering::Less), "The retries run out"),
