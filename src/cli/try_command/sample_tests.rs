@@ -29,7 +29,8 @@ fn describe(dir: &Path, file: &[u8], options: &str) -> Result<ServiceTest, Strin
 }
 
 fn work_items(plan: &Plan) -> Vec<WorkItem> {
-    let mut unit = plan.units[0].clone();
+    let first_baseline = plan.units.iter().find(|unit| unit.id == plan.cells[0].baseline);
+    let mut unit = first_baseline.expect("a fault-free unit").clone();
     workload::load_samples(&mut unit).expect("samples");
     workload::events(&unit).into_iter().map(|(_, item)| item).collect()
 }

@@ -18,7 +18,11 @@ fn plan(dir: &Path, files: &[(&str, &str)], options: &str) -> Result<Plan, Strin
     for (name, text) in files {
         std::fs::write(dir.join(name), text).expect("a file");
     }
-    Ok(parse(dir, &format!("--broker kafka {options} -- true"))?.plan_draft()?.plan)
+    let test = parse(dir, &format!("--broker kafka {options} -- true"))?;
+    let mut plan = test.plan_draft()?.plan;
+    // One scenario adds an event, and its fault-free units can come first.
+    plan.units.retain(|unit| unit.workload.events == test.service.events);
+    Ok(plan)
 }
 
 fn loaded(unit: &Unit) -> Unit {
@@ -40,9 +44,9 @@ fn the_fault_free_runs_handle_the_topics_in_opposite_orders() {
                 && unit.topology.partitions == 1
         });
         let items = workload::work_items(&loaded(unit.expect("a unit")), None);
-        items.iter().take(11).map(|item| if item.topic.is_some() { 'r' } else { 'o' }).collect()
+        items.iter().take(10).map(|item| if item.topic.is_some() { 'r' } else { 'o' }).collect()
     };
-    assert_eq!([0, 1, 2].map(topics), ["oooooorrrrr", "rrrrroooooo", "orororororo"]);
+    assert_eq!([0, 1, 2].map(topics), ["ooooorrrrr", "rrrrrooooo", "ororororor"]);
     assert!(plan.cells.iter().any(|cell| cell.scenario == "try/killed-before-ack-topic-2"));
 }
 
