@@ -12,6 +12,7 @@ mod fault;
 pub(crate) mod http;
 mod process;
 mod read;
+pub(crate) mod script;
 pub(crate) mod table;
 pub(crate) mod trace;
 
@@ -158,6 +159,9 @@ pub enum Event {
     Committed(CommittedWrite),
     /// The proxy intercepted the first frame for this fault. Its receipt can follow much later.
     Intercepted { fault: String },
+
+    /// A call, result or frame in a unit that runs a script.
+    Script(script::ScriptRecord),
 
     // Faults.
     /// The state of one event in the database and the broker, just before or after a fault.

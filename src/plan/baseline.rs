@@ -83,6 +83,7 @@ pub(super) fn fixed_parts() -> FixedParts {
             bytes: Vec::new(),
             again: Vec::new(),
             attributes: Vec::new(),
+            script: None,
         },
         phases: vec![Phase {
             name: "flow".to_owned(),

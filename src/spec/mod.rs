@@ -15,6 +15,8 @@ pub(crate) mod http;
 pub mod kill;
 pub(crate) mod outage;
 pub mod restart;
+#[cfg_attr(not(feature = "servers"), allow(dead_code))]
+pub(crate) mod script;
 pub mod skew;
 pub mod stall;
 pub mod swap;

@@ -264,6 +264,7 @@ fn planned_unit(id: &str, kind: UnitKind, faults: Vec<FaultSpec>) -> Unit {
             bytes: Vec::new(),
             again: Vec::new(),
             attributes: Vec::new(),
+            script: None,
         },
         workers: BTreeMap::new(),
         phases: Vec::new(),

@@ -86,6 +86,7 @@ impl Scenario {
                 bytes: Vec::new(),
                 again: Vec::new(),
                 attributes: Vec::new(),
+                script: None,
             },
             workers: BTreeMap::new(),
             phases: Vec::new(),

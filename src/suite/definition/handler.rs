@@ -225,6 +225,7 @@ mod tests {
             bytes: Vec::new(),
             again: Vec::new(),
             attributes: Vec::new(),
+            script: None,
         }
     }
 

@@ -4,6 +4,7 @@
 use schemars::JsonSchema;
 use serde::Deserialize;
 
+use crate::spec::script::Script;
 use crate::suite::handler::EventSelector;
 
 /// The events to publish.
@@ -43,6 +44,9 @@ pub struct Workload {
     /// Publishing attributes of selected events. An event gets those of every rule that matches.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub attributes: Vec<AttributeRule>,
+    /// Client calls and faults that publish and consume the events, without a database.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub script: Option<Script>,
 }
 
 #[cfg(feature = "servers")]

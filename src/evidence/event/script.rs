@@ -1,0 +1,85 @@
+//! The records of a unit that runs a script. A call starts after its `Invoked` record and ends
+//! before its `Returned` record, so comparing the times of two records can prove an order.
+
+use serde::{Deserialize, Serialize};
+
+use crate::names::{CallOutcome, Position, Properties};
+use crate::spec::script::Action;
+
+/// One observation of a unit that runs a script.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case", deny_unknown_fields)]
+pub enum ScriptRecord {
+    Invoked(Invocation),
+    /// The call or fault with this id has ended. Opening a client gives its `effective` options.
+    Returned {
+        id: u32,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        error: Option<String>,
+        #[serde(default, skip_serializing_if = "Properties::is_empty")]
+        effective: Properties,
+    },
+    /// The client reported the result of an asynchronous publish.
+    Sent {
+        event: String,
+        outcome: CallOutcome,
+        position: Option<Position>,
+        error: Option<String>,
+    },
+    Delivered(Delivery),
+    /// The partitions of a Kafka consumer changed.
+    Rebalanced {
+        client: String,
+    },
+    /// The proxy saw a frame with events, before it forwarded that frame.
+    Frame {
+        kind: String,
+        events: Vec<String>,
+    },
+    /// The runner stopped waiting for a call, or for the result of a publish. The worker and the
+    /// broker had answered other requests throughout that time.
+    GaveUp {
+        id: u32,
+        waited_ms: u64,
+    },
+    /// The script's steps have ended, and the runner receives the remaining messages.
+    DrainStarted,
+    /// The drain has ended with this backlog. `is_stalled` means that nothing was delivered for a
+    /// long time, although the worker and the broker answered.
+    DrainEnded {
+        backlog: u64,
+        is_stalled: bool,
+    },
+}
+
+/// A call that the runner sent to the worker, or a fault that it began to inject.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Invocation {
+    pub(crate) id: u32,
+    pub(crate) action: Action,
+    /// Such as `consumer-1`. Empty for a fault.
+    pub(crate) client: String,
+    pub(crate) thread: String,
+    /// The events that it sends.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) events: Vec<String>,
+    /// The numbers of the deliveries that it acts on.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) deliveries: Vec<u32>,
+}
+
+/// A message that a consumer received.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Delivery {
+    pub(crate) client: String,
+    /// Unique in the worker process.
+    pub(crate) delivery: u32,
+    pub(crate) event: String,
+    pub(crate) position: Position,
+    pub(crate) partition: u32,
+    pub(crate) redelivery_count: Option<u32>,
+    /// The SHA-256 of the payload.
+    pub(crate) fingerprint: String,
+}
