@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::releases;
 pub use super::releases::ClientReleases;
 use super::variant::version_placeholder;
+use super::vary::{self, VarySpec};
 use crate::names::{BrokerKind, Role};
 use crate::spec::version::Version;
 use crate::suite::options::ClientOptions;
@@ -187,6 +188,9 @@ pub struct ClientManifest {
     /// Lets `--pin` select any published version in a range, or a local build.
     #[serde(default)]
     pub releases: Option<ClientReleases>,
+    /// The calls and option values that `chaos --vary` draws from.
+    #[serde(default)]
+    pub vary: Option<VarySpec>,
 }
 
 /// An alternative version of a client library.
@@ -239,6 +243,7 @@ pub(crate) fn validate(read: &ParsedFile<WorkerManifest>, problems: &mut Vec<Pro
     for (broker, client) in &file.clients {
         validate_client(source, *broker, client, problems);
         releases::validate(source, *broker, client, problems);
+        vary::validate(source, *broker, client, problems);
         let placeholder = version_placeholder(client);
         let is_used = file.templates().any(|template| template.contains(&placeholder));
         if !client.others.is_empty() && !is_used {

@@ -1,0 +1,269 @@
+//! The `vary` section of a worker manifest: the calls and option values that `chaos --vary` draws.
+
+use std::collections::BTreeMap;
+
+use schemars::JsonSchema;
+use serde::Deserialize;
+
+use crate::names::{BrokerKind, Role};
+use crate::spec::script::Action;
+use crate::suite::manifest::ClientManifest;
+use crate::suite::problem::{Problem, suggest};
+use crate::suite::rule::Rule;
+use crate::suite::schema::{CapabilityName, Scalar};
+use crate::suite::source::{SourceFile, YamlPath};
+use crate::suite::vocabulary::{CAPABILITIES, capability_applies_to};
+
+const VALUE_HELP: &str =
+    "write a constant, alternatives such as `lz4 | zstd`, or a range such as `1..100 messages`";
+
+/// The calls and client options that `chaos --vary` draws from. An option's value is a constant,
+/// alternatives such as `lz4 | zstd`, or an integer range with an optional unit: `ms`, `messages`
+/// or `bytes`.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "Vary")]
+pub struct VarySpec {
+    /// The client's calls, besides opening, closing, `send`, `receive`, and `ack` or `commit`.
+    #[serde(default)]
+    pub(crate) calls: Vec<Action>,
+    /// The calls that several threads can make on one client.
+    #[serde(default)]
+    pub(crate) thread_safe: Vec<Action>,
+    /// The producer options of every seed. A feature overrides them.
+    #[serde(default)]
+    #[schemars(with = "BTreeMap<String, Scalar>")]
+    pub(crate) producer: BTreeMap<String, String>,
+    /// The consumer options of every seed. A feature overrides them.
+    #[serde(default)]
+    #[schemars(with = "BTreeMap<String, Scalar>")]
+    pub(crate) consumer: BTreeMap<String, String>,
+    /// Groups of options that are valid together, by name. Each seed turns on a random subset.
+    #[serde(default)]
+    pub(crate) features: BTreeMap<String, Feature>,
+}
+
+/// Client options that a seed turns on together.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "VaryFeature")]
+pub(crate) struct Feature {
+    /// The producer options of this feature.
+    #[serde(default)]
+    #[schemars(with = "BTreeMap<String, Scalar>")]
+    pub(crate) producer: BTreeMap<String, String>,
+    /// The consumer options of this feature.
+    #[serde(default)]
+    #[schemars(with = "BTreeMap<String, Scalar>")]
+    pub(crate) consumer: BTreeMap<String, String>,
+    /// Features that cannot be on at the same time. Naming the conflict on one side is enough.
+    #[serde(default)]
+    pub(crate) excludes: Vec<String>,
+    /// Capabilities without which a client version lacks this feature.
+    #[serde(default)]
+    #[schemars(with = "Vec<CapabilityName>")]
+    pub(crate) needs: Vec<String>,
+}
+
+/// What a numeric limit measures.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum LimitUnit {
+    Milliseconds,
+    Messages,
+    Bytes,
+}
+
+/// One alternative for the value of an option.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Choice<'a> {
+    Constant(&'a str),
+    Range { min: u32, max: u32, unit: Option<LimitUnit> },
+}
+
+impl<'a> Choice<'a> {
+    /// Parses alternatives with `|` between them.
+    pub(crate) fn parse_all(text: &'a str) -> Result<Vec<Self>, String> {
+        text.split('|').map(|alternative| Self::parse(alternative.trim())).collect()
+    }
+
+    fn parse(text: &'a str) -> Result<Self, String> {
+        if text.is_empty() {
+            return Err(String::from("empty value"));
+        }
+        let Some((min, rest)) = text.split_once("..") else { return Ok(Self::Constant(text)) };
+        let (max, unit) = rest.split_once(' ').unwrap_or((rest, ""));
+        let unit = match unit.trim() {
+            "" => None,
+            "ms" => Some(LimitUnit::Milliseconds),
+            "messages" => Some(LimitUnit::Messages),
+            "bytes" => Some(LimitUnit::Bytes),
+            other => return Err(format!("unknown unit `{other}`: expected ms, messages or bytes")),
+        };
+        match (min.parse::<u32>(), max.parse::<u32>()) {
+            (Ok(min), Ok(max)) if min <= max => Ok(Self::Range { min, max, unit }),
+            _ => Err(format!("invalid range `{text}`: expected two ascending integers from 0")),
+        }
+    }
+
+    /// The constant, or both ends of the range.
+    fn extremes(self) -> Vec<String> {
+        match self {
+            Self::Constant(value) => vec![value.to_owned()],
+            Self::Range { min, max, .. } => vec![min.to_string(), max.to_string()],
+        }
+    }
+}
+
+pub(super) fn validate(
+    source: &SourceFile,
+    broker: BrokerKind,
+    client: &ClientManifest,
+    problems: &mut Vec<Problem>,
+) {
+    let Some(vary) = &client.vary else { return };
+    let path = YamlPath::default().key("clients").key(&broker.to_string()).key("vary");
+    let mut validator = Validator { source, broker, client, problems };
+    validator.check_calls(&path.key("calls"), &vary.calls);
+    validator.check_calls(&path.key("thread_safe"), &vary.thread_safe);
+    validator.check_options(&path.key("producer"), Role::Producer, &vary.producer);
+    validator.check_options(&path.key("consumer"), Role::Consumer, &vary.consumer);
+    for (name, feature) in &vary.features {
+        let path = path.key("features").key(name);
+        validator.check_options(&path.key("producer"), Role::Producer, &feature.producer);
+        validator.check_options(&path.key("consumer"), Role::Consumer, &feature.consumer);
+        validator.check_excludes(&path.key("excludes"), &feature.excludes, vary);
+        validator.check_needs(&path.key("needs"), &feature.needs);
+    }
+}
+
+struct Validator<'a> {
+    source: &'a SourceFile,
+    broker: BrokerKind,
+    client: &'a ClientManifest,
+    problems: &'a mut Vec<Problem>,
+}
+
+impl Validator<'_> {
+    fn report(&mut self, rule: Rule, path: &YamlPath, message: String, help: Option<String>) {
+        self.problems.push(self.source.problem_with_help(rule, path, message, help));
+    }
+
+    fn check_calls(&mut self, path: &YamlPath, calls: &[Action]) {
+        for (index, call) in calls.iter().enumerate() {
+            if call.is_by_runner() || !call.applies_to(self.broker) {
+                let message = format!("`{call}` is not a call of a {} client", self.broker);
+                let help = Some(String::from("remove it"));
+                self.report(Rule::UnknownWord, &path.item(index), message, help);
+            }
+        }
+    }
+
+    fn check_options(&mut self, path: &YamlPath, role: Role, options: &BTreeMap<String, String>) {
+        for (name, text) in options {
+            match Choice::parse_all(text) {
+                Ok(choices) => self.check_allowed(path, role, name, &choices),
+                Err(message) => {
+                    let help = Some(VALUE_HELP.to_owned());
+                    self.report(Rule::OptionValue, &path.key(name), message, help);
+                }
+            }
+        }
+    }
+
+    /// A manifest without `options` allows everything.
+    fn check_allowed(&mut self, path: &YamlPath, role: Role, name: &str, choices: &[Choice<'_>]) {
+        let client = self.client;
+        let Some(declared) = &client.options else { return };
+        let Some(allowed) = declared.allowed_values(self.broker, role, name) else {
+            let known: Vec<String> = declared.names(self.broker, role).collect();
+            let message = format!("`options` lists no {role} option `{name}`");
+            let help = suggest(name, known.iter().map(String::as_str));
+            self.report(Rule::UnknownOption, &path.key_itself(name), message, help);
+            return;
+        };
+        let mut values = choices.iter().copied().flat_map(Choice::extremes);
+        if let Some(value) = values.find(|value| !allowed.allows(value)) {
+            let message = format!("`options` does not allow the value `{value}` for `{name}`");
+            let help = Some(format!("allowed values: {}", allowed.describe()));
+            self.report(Rule::OptionValue, &path.key(name), message, help);
+        }
+    }
+
+    fn check_excludes(&mut self, path: &YamlPath, excludes: &[String], vary: &VarySpec) {
+        for (index, name) in excludes.iter().enumerate() {
+            if !vary.features.contains_key(name) {
+                let message = format!("unknown feature `{name}`");
+                let help = suggest(name, vary.features.keys().map(String::as_str));
+                self.report(Rule::UnknownWord, &path.item(index), message, help);
+            }
+        }
+    }
+
+    fn check_needs(&mut self, path: &YamlPath, needs: &[String]) {
+        let broker = self.broker;
+        let names = CAPABILITIES.iter().map(|(name, _)| *name);
+        let known: Vec<&str> = names.filter(|name| capability_applies_to(name, broker)).collect();
+        for (index, name) in needs.iter().enumerate() {
+            if !known.contains(&name.as_str()) {
+                let message = format!("unknown {broker} client capability `{name}`");
+                let help = suggest(name, known.iter().copied());
+                self.report(Rule::UnknownCapability, &path.item(index), message, help);
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::suite::manifest;
+
+    /// The section under test is on line 12.
+    const MANIFEST: &str = "kind: worker
+name: example
+language: shell
+image: example/worker:1.0
+clients:
+  pulsar:
+    library: example
+    version: 1.0.0
+    capabilities: [shared]
+    options:
+      producer: {batch_size: 1..100, compression: lz4 | zstd}
+    vary: ";
+
+    fn problems(section: &str) -> Vec<(Rule, usize)> {
+        let dir = tempfile::tempdir().expect("a directory");
+        let file = dir.path().join("worker.yaml");
+        std::fs::write(&file, format!("{MANIFEST}{section}\n")).expect("a file");
+        let problems = manifest::load(&file).err().unwrap_or_default();
+        problems.iter().map(|problem| (problem.rule, problem.line)).collect()
+    }
+
+    #[test]
+    fn a_value_has_constants_and_ranges() {
+        let range = Choice::Range { min: 5, max: 300, unit: Some(LimitUnit::Milliseconds) };
+        assert_eq!(Choice::parse_all("0 | 5..300 ms"), Ok(vec![Choice::Constant("0"), range]));
+        for invalid in ["", "a |", "5..", "5..1", "-1..1", "1..5 s"] {
+            assert!(Choice::parse_all(invalid).is_err(), "{invalid}");
+        }
+    }
+
+    #[test]
+    fn mistakes_are_located() {
+        let valid = "{calls: [nack], features: {a: {producer: {batch_size: 1..100 messages}}}}";
+        assert!(problems(valid).is_empty());
+        for (section, rule) in [
+            ("{calls: [commit]}", Rule::UnknownWord),
+            ("{thread_safe: [unload]}", Rule::UnknownWord),
+            ("{producer: {batch_size: 1..5 s}}", Rule::OptionValue),
+            ("{producer: {batch_size: 1..101}}", Rule::OptionValue),
+            ("{producer: {compression: lz4 | gzip}}", Rule::OptionValue),
+            ("{features: {a: {consumer: {queue: 1}}}}", Rule::UnknownOption),
+            ("{features: {a: {excludes: [b]}}}", Rule::UnknownWord),
+            ("{features: {a: {needs: [auto_commit]}}}", Rule::UnknownCapability),
+        ] {
+            assert_eq!(problems(section), [(rule, 12)], "{section}");
+        }
+    }
+}
