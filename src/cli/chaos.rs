@@ -1,4 +1,4 @@
-//! `ackproof chaos`: prints the results of the seeds, and then each shrunk failure.
+//! `ackproof chaos`: prints the results of the seeds and each shrunk failure.
 
 mod options;
 
@@ -6,11 +6,15 @@ pub(super) use self::options::ChaosArguments;
 use super::{exit, output};
 use crate::drivers::Error;
 use crate::drivers::pipeline::interrupt::is_interrupted;
-use crate::drivers::planning::worker_dirs;
+use crate::drivers::planning::worker_dirs::{self, WorkerManifests};
+use crate::drivers::vary::Search;
 use crate::evidence::secrets::redact;
 
 pub(super) async fn run(arguments: &ChaosArguments) -> Result<u8, Error> {
     let manifests = worker_dirs::manifests(&arguments.shared.workers, "--workers")?;
+    if arguments.is_vary() {
+        return vary(arguments, &manifests).await;
+    }
     let test = arguments.to_test(&manifests).map_err(Error::Usage)?;
     if let Some(service) = test.suite.service().filter(|service| !service.secrets.is_empty()) {
         output::message(&format!("to run the suite yourself, set {}", service.secrets.join(", ")));
@@ -37,4 +41,23 @@ pub(super) async fn run(arguments: &ChaosArguments) -> Result<u8, Error> {
         }
     }
     Ok(if is_interrupted() { exit::INTERRUPTED } else { code })
+}
+
+async fn vary(arguments: &ChaosArguments, manifests: &WorkerManifests) -> Result<u8, Error> {
+    let request = arguments.to_vary_request(manifests).map_err(Error::Usage)?;
+    let search = Search::new(&request, manifests)?;
+    if arguments.print {
+        return Ok(output::print_result(&search.preview()?, exit::OK));
+    }
+    let summary = search.run().await?;
+    let code = if is_interrupted() {
+        exit::INTERRUPTED
+    } else if summary.has_failure() {
+        exit::FAILED
+    } else if summary.is_inconclusive() {
+        exit::INCONCLUSIVE
+    } else {
+        exit::OK
+    };
+    Ok(output::print_result(&output::printable(&redact(&summary.to_text())), code))
 }

@@ -1,4 +1,4 @@
-//! The drivers of the subcommands `try` (in `service`), `chaos`, `sweep` and `bisect`. Each chooses
+//! The drivers of `try` (in `service`), `chaos`, `chaos --vary`, `sweep` and `bisect`. Each chooses
 //! what to run, plans it with `planning` and runs it with `pipeline`, as `ackproof run` does.
 
 pub(crate) mod bisect;
@@ -10,6 +10,7 @@ mod run_command;
 pub(crate) mod service;
 pub(crate) mod stderr;
 pub(crate) mod sweep;
+pub(crate) mod vary;
 
 use crate::checks::format_count;
 use crate::suite::Problem;

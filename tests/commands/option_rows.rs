@@ -170,6 +170,9 @@ const TRY: &[Row] = &[
 
 const CHAOS: &[Row] = &[
     ("seeds", "", "--seed 2"),
+    ("vary", "", "--vary"),
+    ("search_for", "--vary", "--vary --for 1m"),
+    ("against", "--vary", "--vary --against kafka=4.1.2"),
     ("duration", "", "--duration 1m"),
     ("events", "--events 100", "--events 200"),
     ("faults", "", "--faults kill"),

@@ -1,15 +1,18 @@
 //! The options of `ackproof chaos`, with their defaults and conflicts. Those that describe a
 //! service are shared with `try`.
 
+mod vary;
+
 use std::collections::BTreeSet;
 use std::num::NonZeroU32;
 use std::path::PathBuf;
 use std::sync::LazyLock;
 use std::time::Duration;
 
-use clap::builder::{PossibleValuesParser, TypedValueParser};
+use clap::builder::{ArgPredicate, PossibleValuesParser, TypedValueParser};
 use clap::{Arg, Args, value_parser};
 
+use self::vary::VaryOptions;
 use crate::cli::arguments::one_or_more;
 use crate::cli::try_command::{ServiceOptions, TryArguments};
 use crate::drivers::chaos::ChaosTest;
@@ -35,7 +38,11 @@ const DEFAULT_INTERVAL_MS: u64 = 50;
 pub(crate) struct ChaosArguments {
     /// Run one schedule for each of these seeds, such as `7`, `1,5,9` or `1..10` (at most 100).
     #[arg(long = "seed", visible_alias = "seeds", default_value = "1", value_parser = parse_seeds)]
+    #[arg(default_value_if("search_for", ArgPredicate::IsPresent, "1"))]
+    #[arg(default_value_if("vary", "true", "1..20"))]
     seeds: BTreeSet<u64>,
+    #[command(flatten)]
+    vary: VaryOptions,
     /// Spread the events over this time, up to 1h. Defaults to 30s, or to full speed with --events.
     #[arg(long, value_name = "TIME", value_parser = parse_milliseconds)]
     duration: Option<u64>,
@@ -260,8 +267,15 @@ impl WorkerOptions {
 /// Changes the options of `try` where they differ here.
 fn adapt_try_option(argument: Arg) -> Arg {
     match argument.get_id().as_str() {
-        "dir" => argument.default_value("ackproof-chaos"),
-        "workers" => argument.help("Test this built-in worker or worker directory"),
+        "dir" => argument.default_value("ackproof-chaos").default_value_if(
+            "vary",
+            "true",
+            "ackproof-vary",
+        ),
+        // From several workers, `--vary` takes the one with the pinned library, or else Rust's.
+        "workers" => argument
+            .help("Test this built-in worker or worker directory")
+            .default_value_if("vary", "true", "all"),
         "pins" => argument.help("Override a server or client library version (repeatable)"),
         "poison" => argument.help("Build the events that the service must dead-letter from this"),
         "relay" => argument.help("Run this outbox relay beside the consumer"),

@@ -55,17 +55,26 @@ fn to_value(scenario: &Scenario) -> Value {
         if worker["count"] == 1 {
             worker["count"] = Value::Null;
         }
-        // Client options are stored as strings, but their numbers need no quotes.
-        for option in values_mut(&mut worker["options"]).flat_map(values_mut) {
-            if let Some(number) = option.as_str().and_then(|text| text.parse::<u32>().ok())
-                && option.as_str() == Some(number.to_string().as_str())
-            {
-                *option = json!(number);
-            }
+        values_mut(&mut worker["options"]).for_each(unquote_numbers);
+    }
+    for pointer in ["/workload/script/producer", "/workload/script/consumer"] {
+        if let Some(options) = value.pointer_mut(pointer) {
+            unquote_numbers(options);
         }
     }
     remove_empty_fields(&mut value);
     value
+}
+
+/// Client options are stored as strings, but their numbers need no quotes.
+fn unquote_numbers(options: &mut Value) {
+    for option in values_mut(options) {
+        if let Some(number) = option.as_str().and_then(|text| text.parse::<u32>().ok())
+            && option.as_str() == Some(number.to_string().as_str())
+        {
+            *option = json!(number);
+        }
+    }
 }
 
 fn values_mut(object: &mut Value) -> impl Iterator<Item = &mut Value> {
@@ -99,7 +108,9 @@ pub(crate) fn flow(value: &Value) -> String {
         }
         Value::Object(fields) => {
             let field = |(key, value)| format!("{}: {}", flow(&json!(key)), flow(value));
-            let fields: Vec<String> = fields.iter().map(field).collect();
+            let mut fields: Vec<String> = fields.iter().map(field).collect();
+            // A step of a script starts with its action.
+            fields.sort_by_key(|field| !field.starts_with("do: "));
             format!("{{{}}}", fields.join(", "))
         }
         Value::String(text) if is_plain_word(text) => text.clone(),

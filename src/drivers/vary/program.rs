@@ -1,0 +1,445 @@
+//! Draws the steps of a seed: rounds that send, receive, settle parts of what is held in different
+//! ways, and receive again. Counts, sizes and waits are drawn around the seed's limits.
+
+use std::collections::BTreeSet;
+
+use super::random::Random;
+use crate::names::BrokerKind;
+use crate::spec::script::{Action, Step};
+use crate::suite::vary::LimitUnit;
+
+pub(super) const MAX_EVENTS: u32 = 300;
+const MAX_EVENTS_PER_SEND: u32 = 120;
+const MAX_BYTES_PER_SEND: u32 = 500_000;
+const MAX_PAYLOAD_BYTES: u32 = 400_000;
+/// Room for a message's key, properties and headers within the broker's size limit.
+const OVERHEAD_BYTES: u32 = 1024;
+/// Longer timers do not expire within a seed.
+const MAX_WAIT_MS: u32 = 4000;
+/// After this much waiting, a script goes on to its last round.
+const EARLY_ROUNDS_MS: u32 = 3000;
+/// No optional step is added after this much waiting, or to a script of this length.
+const BUDGET_MS: u32 = 7000;
+const BUDGET_STEPS: usize = 40;
+
+const RECEIVES: &[Action] = &[Action::Receive, Action::ReceiveAsync, Action::ReceiveBatch];
+const ACKNOWLEDGMENTS: &[Action] = &[
+    Action::Ack,
+    Action::AckId,
+    Action::AckList,
+    Action::AckAsync,
+    Action::AckCumulative,
+    Action::AckCumulative,
+    Action::Commit,
+    Action::CommitAsync,
+    Action::CommitPosition,
+];
+/// The ways to have some held messages redelivered. An entry that is repeated is drawn more often.
+const PARTIAL_RELEASES: &[Action] =
+    &[Action::Nack, Action::NackId, Action::Retry, Action::Retry, Action::Seek];
+/// The ways to have all held messages redelivered.
+const RELEASES: &[Action] =
+    &[Action::Nack, Action::NackId, Action::Retry, Action::Seek, Action::RedeliverAll];
+const DISRUPTIONS: &[Action] = &[
+    Action::Disconnect,
+    Action::Disconnect,
+    Action::Unload,
+    Action::Unload,
+    Action::CloseConsumer,
+    Action::Rewind,
+];
+/// The steps that can come at any point, also without their usual partner.
+const INTERJECTIONS: &[Action] = &[
+    Action::Resume,
+    Action::Pause,
+    Action::Flush,
+    Action::RedeliverAll,
+    Action::OpenConsumer,
+    Action::Wait,
+];
+
+/// Whose option a limit is.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Owner {
+    Producer,
+    Consumer,
+    Broker,
+}
+
+#[derive(Debug, Clone)]
+pub(super) struct Limit {
+    pub(super) owner: Owner,
+    pub(super) name: String,
+    pub(super) unit: LimitUnit,
+    pub(super) value: u32,
+}
+
+/// What a seed has turned on.
+pub(super) struct Swarm {
+    pub(super) broker: BrokerKind,
+    pub(super) enabled: BTreeSet<Action>,
+    /// The calls that are spread over threads.
+    pub(super) threaded: Vec<Action>,
+    pub(super) limits: Vec<Limit>,
+    pub(super) max_deliveries: Option<u32>,
+    pub(super) has_chunking: bool,
+}
+
+impl Swarm {
+    fn limits_in(&self, unit: LimitUnit) -> impl Iterator<Item = &Limit> {
+        self.limits.iter().filter(move |limit| limit.unit == unit && limit.value > 0)
+    }
+
+    fn values_in(&self, unit: LimitUnit) -> Vec<u32> {
+        self.limits_in(unit).map(|limit| limit.value).collect()
+    }
+
+    fn timers_of(&self, owner: Owner) -> Vec<u32> {
+        let timers = self.limits_in(LimitUnit::Milliseconds).filter(|limit| limit.owner == owner);
+        timers.map(|limit| limit.value).filter(|ms| *ms <= MAX_WAIT_MS).collect()
+    }
+
+    fn longest_timer_of(&self, owner: Owner) -> u32 {
+        self.timers_of(owner).into_iter().max().unwrap_or(0)
+    }
+
+    fn may_reject(&self, payload_bytes: u32) -> bool {
+        let is_exceeded = |limit: &Limit| {
+            limit.owner == Owner::Broker && payload_bytes + OVERHEAD_BYTES > limit.value
+        };
+        !self.has_chunking && self.limits_in(LimitUnit::Bytes).any(is_exceeded)
+    }
+
+    /// The acknowledgment that every client has.
+    fn basic_acknowledgment(&self) -> Action {
+        match self.broker {
+            BrokerKind::Kafka => Action::Commit,
+            BrokerKind::Pulsar => Action::Ack,
+        }
+    }
+}
+
+pub(super) fn draw(swarm: Swarm, random: &mut Random) -> Vec<Step> {
+    let mut program = Program {
+        swarm,
+        random,
+        steps: Vec::new(),
+        is_calm: true,
+        sent: 0,
+        held: 0,
+        expected: 0,
+        waited_ms: 0,
+    };
+    if program.random.chance(40) {
+        program.add(Action::OpenConsumer);
+    }
+    let rounds: u32 = program.random.one_of([1, 2, 2, 3, 3, 3]);
+    for round in 1..=rounds {
+        let is_last = round == rounds;
+        // The model excuses much after a disruption, so those come mostly in the last round.
+        program.is_calm = program.random.chance(if is_last { 15 } else { 85 });
+        let has_time = is_last || program.waited_ms < EARLY_ROUNDS_MS;
+        if has_time && program.sent < MAX_EVENTS - 20 && program.has_room() {
+            program.round();
+        }
+    }
+    program.steps
+}
+
+fn is_disruptive(action: Action) -> bool {
+    action.is_fault() || action == Action::OpenConsumer || DISRUPTIONS.contains(&action)
+}
+
+/// The steps so far, with an estimate of their effect. A wrong estimate costs only a timeout or a
+/// step that does nothing.
+struct Program<'a> {
+    swarm: Swarm,
+    random: &'a mut Random,
+    steps: Vec<Step>,
+    /// Whether the current round has no disruptive step.
+    is_calm: bool,
+    sent: u32,
+    held: u32,
+    /// The messages that were released, or left out of a receive.
+    expected: u32,
+    waited_ms: u32,
+}
+
+impl Program<'_> {
+    fn round(&mut self) {
+        let count = self.send();
+        self.interject();
+        self.receive_new(count);
+        if let Some(fault) = self.maybe(70, &[Action::TerminateDeadLetterTopics]) {
+            self.add_once(fault);
+        }
+        self.interject();
+        for _ in 0..self.random.one_of([1, 1, 1, 2]) {
+            if self.held > 0 && self.has_room() {
+                self.settle_and_receive_again();
+            }
+        }
+        if self.held > 0 && self.random.chance(85) {
+            let acknowledgment = self.acknowledgment();
+            self.settle_rest(acknowledgment);
+        }
+        self.interject();
+        self.look_for_duplicates();
+    }
+
+    fn has_room(&self) -> bool {
+        self.waited_ms < BUDGET_MS && self.steps.len() < BUDGET_STEPS
+    }
+
+    fn add(&mut self, action: Action) {
+        self.steps.push(action.into());
+    }
+
+    fn add_once(&mut self, action: Action) {
+        self.swarm.enabled.remove(&action);
+        self.add(action);
+    }
+
+    /// With this chance, one of the actions that the seed has turned on and the round allows.
+    fn maybe(&mut self, percent: u32, actions: &[Action]) -> Option<Action> {
+        let mut enabled = actions.to_vec();
+        enabled.retain(|action| self.swarm.enabled.contains(action));
+        if self.is_calm {
+            enabled.retain(|action| !is_disruptive(*action));
+        }
+        self.random.pick(&enabled).filter(|_| self.random.chance(percent))
+    }
+
+    fn acknowledgment(&mut self) -> Action {
+        self.maybe(100, ACKNOWLEDGMENTS).unwrap_or(self.swarm.basic_acknowledgment())
+    }
+
+    /// A step with its threads and its delay, if it has those.
+    fn call(&mut self, action: Action) -> Step {
+        let is_for_each_message =
+            action.takes_messages() && self.swarm.broker == BrokerKind::Pulsar;
+        let can_spread = action == Action::Send || is_for_each_message;
+        let is_threaded = can_spread && self.swarm.threaded.contains(&action);
+        Step {
+            threads: is_threaded.then(|| self.random.between(2, 4)),
+            ms: (action == Action::Retry).then(|| self.random.one_of([1, 100, 500])),
+            ..Step::from(action)
+        }
+    }
+
+    /// Returns the number of messages that should arrive.
+    fn send(&mut self) -> u32 {
+        let mut bytes = self.payload_bytes();
+        if bytes.is_some_and(|bytes| self.swarm.may_reject(bytes)) {
+            self.steps.push(Step { bytes: bytes.take(), ..Step::from(Action::Send) });
+            self.sent += 1;
+        }
+        let most = (MAX_BYTES_PER_SEND / bytes.unwrap_or(1)).clamp(2, MAX_EVENTS_PER_SEND);
+        let count = self.message_count().min(most).min(MAX_EVENTS - self.sent);
+        let step = self.call(Action::Send);
+        self.steps.push(Step { count: Some(count), bytes, ..step });
+        self.sent += count;
+
+        if let Some(fault) = self.maybe(15, &[Action::Disconnect, Action::Unload]) {
+            self.add(fault);
+        }
+        if let Some(call) = self.maybe(65, &[Action::Flush, Action::Flush, Action::CloseProducer]) {
+            self.add(call);
+        } else if self.random.chance(25) {
+            self.wait(Owner::Producer);
+        }
+        count
+    }
+
+    /// `None` is the workload's small size.
+    fn payload_bytes(&mut self) -> Option<u32> {
+        let percent = if self.swarm.has_chunking { 80 } else { 25 };
+        let limits = self.swarm.values_in(LimitUnit::Bytes);
+        let limit = self.random.pick(&limits).filter(|_| self.random.chance(percent))?;
+        let bytes = self.random.around(limit).min(MAX_PAYLOAD_BYTES);
+        let is_worthwhile = !self.swarm.may_reject(bytes) || self.random.chance(30);
+        is_worthwhile.then_some(bytes)
+    }
+
+    fn message_count(&mut self) -> u32 {
+        let limits = self.swarm.values_in(LimitUnit::Messages);
+        let limit = self.random.pick(&limits).filter(|_| self.random.chance(75));
+        let count = limit.map(|limit| self.random.around(limit));
+        // One or two messages cannot be settled in different ways.
+        let count = count.filter(|count| *count > 2 || self.random.chance(25));
+        count.unwrap_or_else(|| self.random.between(4, 24))
+    }
+
+    fn time_around_timer(&mut self, owner: Owner) -> u32 {
+        match self.random.pick(&self.swarm.timers_of(owner)) {
+            Some(timer_ms) => self.random.around(timer_ms).min(MAX_WAIT_MS),
+            None => self.random.between(50, 500),
+        }
+    }
+
+    fn wait(&mut self, owner: Owner) {
+        let ms = self.time_around_timer(owner);
+        self.waited_ms += ms;
+        self.steps.push(Step { ms: Some(ms), ..Step::from(Action::Wait) });
+    }
+
+    fn receive(&mut self, count: u32, timeout_ms: u32) {
+        let action = self.maybe(100, RECEIVES).unwrap_or(Action::Receive);
+        self.steps.push(Step { count: Some(count), ms: Some(timeout_ms), ..Step::from(action) });
+    }
+
+    /// Usually receives everything, because the model excuses more while messages are outstanding.
+    fn receive_new(&mut self, sent_count: u32) {
+        let is_partial = self.random.chance(20);
+        let count = if is_partial { self.random.between(1, sent_count) } else { sent_count };
+        let linger_ms = self.swarm.longest_timer_of(Owner::Producer);
+        // The timeout is generous, because the step returns as soon as it has the messages.
+        self.receive(count, linger_ms + 4000);
+        self.waited_ms += linger_ms / 2;
+        self.held += count;
+        self.expected += sent_count - count;
+    }
+
+    fn receive_expected(&mut self) {
+        if self.expected == 0 {
+            return;
+        }
+        let longest_ms = self.swarm.longest_timer_of(Owner::Consumer);
+        if self.random.chance(20) {
+            self.listen(longest_ms + 700);
+        } else {
+            self.receive(self.expected.min(self.sent), longest_ms + 1500);
+            self.waited_ms += longest_ms / 2 + 100;
+            self.held += std::mem::take(&mut self.expected);
+        }
+    }
+
+    /// Receives whatever arrives in this time, so that unexpected deliveries are seen too.
+    fn listen(&mut self, ms: u32) {
+        self.receive(self.sent, ms);
+        self.waited_ms += ms;
+        self.held += std::mem::take(&mut self.expected);
+    }
+
+    fn settle_and_receive_again(&mut self) {
+        let release = self.settle();
+        self.receive_expected();
+        let Some(release) = release else { return };
+        let counts_as_delivery = release.nacks() || release == Action::Retry;
+        let limit = self.swarm.max_deliveries.filter(|_| counts_as_delivery);
+        // With the first one, the releases are one below, at or one above the limit.
+        let repetitions = match limit.filter(|_| self.random.chance(60)) {
+            Some(limit) => self.random.between(limit - 2, limit),
+            None => u32::from(self.random.chance(15)),
+        };
+        for _ in 0..repetitions {
+            if self.has_room() {
+                self.settle_rest(release);
+                self.receive_expected();
+            }
+        }
+    }
+
+    /// Settles parts of what is held, and usually the rest in the opposite way. Returns the last
+    /// action that causes a redelivery.
+    fn settle(&mut self) -> Option<Action> {
+        let mut release = None;
+        for _ in 0..self.random.one_of([0, 1, 1, 1, 1, 1, 1, 2]) {
+            if self.held < 2 {
+                break;
+            }
+            let partial_release = self.maybe(if self.is_calm { 60 } else { 20 }, PARTIAL_RELEASES);
+            let action = partial_release.unwrap_or_else(|| self.acknowledgment());
+            self.settle_part(action);
+            release = partial_release.or(release);
+        }
+        if self.random.chance(10) {
+            return release;
+        }
+        let percent = if release.is_some() { 15 } else { 85 };
+        let final_release = self.maybe(75, DISRUPTIONS).or_else(|| self.maybe(percent, RELEASES));
+        let action = final_release.unwrap_or_else(|| self.acknowledgment());
+        self.settle_rest(action);
+        final_release.or(release)
+    }
+
+    /// Takes one message, every other one, a prefix or a suffix. At least two must be held.
+    fn settle_part(&mut self, action: Action) {
+        let action =
+            if action.takes_messages() { action } else { self.swarm.basic_acknowledgment() };
+        let step = self.call(action);
+        let boundary = self.message_count();
+        let split =
+            if boundary < self.held { boundary } else { self.random.between(1, self.held - 1) };
+        let skip = Some(split - 1).filter(|skip| *skip > 0);
+        let single = Step { count: Some(1), skip, threads: None, ..step };
+        let prefix = Step { count: Some(split), ..step };
+        let (step, taken) = if action == Action::Seek {
+            (single, self.held - split + 1)
+        } else if action.is_cumulative() {
+            (self.random.one_of([single, prefix]), split)
+        } else {
+            let every_other = (Step { every: Some(2), ..step }, self.held.div_ceil(2));
+            let suffix = (Step { skip: Some(split), ..step }, self.held - split);
+            self.random.one_of([(single, 1), (prefix, split), every_other, suffix])
+        };
+        self.steps.push(step);
+        self.held -= taken;
+        if !action.acknowledges() {
+            self.expected += taken;
+        }
+    }
+
+    fn settle_rest(&mut self, action: Action) {
+        // Lets the client send the acknowledgments that it has grouped.
+        if DISRUPTIONS.contains(&action) && self.random.chance(40) {
+            self.wait(Owner::Consumer);
+        }
+        let step = self.call(action);
+        self.steps.push(step);
+        let settled = std::mem::take(&mut self.held);
+        if action == Action::Rewind {
+            self.expected = self.sent;
+        } else if !ACKNOWLEDGMENTS.contains(&action) {
+            self.expected += settled;
+        }
+    }
+
+    /// Gives the client and the broker a reason, and the time, to redeliver settled messages.
+    fn look_for_duplicates(&mut self) {
+        if !self.has_room() {
+            return;
+        }
+        if let Some(disruption) = self.maybe(45, DISRUPTIONS) {
+            self.settle_rest(disruption);
+            self.listen(1000);
+        } else if self.random.chance(25) {
+            let ms = self.time_around_timer(Owner::Consumer);
+            self.listen(ms + 200);
+        }
+    }
+
+    fn interject(&mut self) {
+        let Some(action) = self.maybe(30, INTERJECTIONS).filter(|_| self.has_room()) else {
+            return;
+        };
+        match action {
+            Action::Wait => self.wait(Owner::Consumer),
+            Action::Pause => {
+                self.add(Action::Pause);
+                // A Kafka consumer must keep polling while it is paused.
+                if self.random.chance(50) {
+                    self.receive(1, 200);
+                    self.waited_ms += 200;
+                }
+                self.add(Action::Resume);
+            }
+            Action::RedeliverAll => {
+                self.settle_rest(action);
+                self.receive_expected();
+            }
+            Action::OpenConsumer => self.add_once(action),
+            _ => self.add(action),
+        }
+    }
+}

@@ -1,0 +1,279 @@
+//! Chooses smaller scenarios to try. A round boots servers, so one round tries many single edits,
+//! and the next combines those that kept the violation.
+
+use std::collections::BTreeSet;
+
+use super::broker_options::{BATCH_INDEX_ACK, MAX_MESSAGE_SIZE};
+use super::case::Case;
+use crate::spec::script::{Action, Step};
+
+const MAX_CANDIDATES: usize = 40;
+const MAX_COMBINATIONS: usize = 8;
+/// Each such candidate boots a server of its own.
+const MAX_SERVER_EDITS: usize = 2;
+
+/// One way to make a case smaller.
+#[derive(Debug, Clone, PartialEq, Eq)]
+enum Edit {
+    RemoveFeature(String),
+    RemoveSetting(String),
+    RemoveServerOptions(Vec<String>),
+    RemoveDeadLetterPolicy,
+    OnePartition,
+    OneKey,
+    OneThread,
+    CapCounts(u32),
+    CapSizes(u32),
+    DefaultSizes,
+    /// By index.
+    RemoveSteps(BTreeSet<usize>),
+}
+
+impl Edit {
+    fn removes_steps(&self) -> bool {
+        matches!(self, Self::RemoveSteps(_))
+    }
+}
+
+pub(super) struct Shrinker {
+    original: Case,
+    /// The cases that showed the violation, each smaller than the one before.
+    accepted: Vec<Case>,
+    tried: Vec<Case>,
+    /// The edits that lost the violation, except those that remove steps.
+    rejected: Vec<Edit>,
+    /// The candidates of the next round, if it combines edits.
+    combinations: Vec<Case>,
+    /// The single edit of each candidate in the current round. Empty for combinations.
+    edits: Vec<Edit>,
+}
+
+impl Shrinker {
+    pub(super) fn new(original: Case) -> Self {
+        Self {
+            original,
+            accepted: Vec::new(),
+            tried: Vec::new(),
+            rejected: Vec::new(),
+            combinations: Vec::new(),
+            edits: Vec::new(),
+        }
+    }
+
+    pub(super) fn best(&self) -> &Case {
+        self.accepted.last().unwrap_or(&self.original)
+    }
+
+    /// The smallest case, and larger ones in case it does not fail again. Not the original.
+    pub(super) fn finalists(&self) -> Vec<Case> {
+        let count = self.accepted.len();
+        let indexes = BTreeSet::from([0, count / 2, count.saturating_sub(1)]);
+        indexes.into_iter().rev().filter_map(|index| self.accepted.get(index).cloned()).collect()
+    }
+
+    pub(super) fn is_combining(&self) -> bool {
+        !self.combinations.is_empty()
+    }
+
+    /// Empty when nothing is left to try.
+    pub(super) fn next_round(&mut self) -> Vec<Case> {
+        self.edits.clear();
+        if self.is_combining() {
+            return std::mem::take(&mut self.combinations);
+        }
+        let best = self.best().clone();
+        let mut server_edits = server_edits(&best);
+        server_edits.retain(|edit| !self.rejected.contains(edit));
+        server_edits.truncate(MAX_SERVER_EDITS);
+        let mut candidates = Vec::new();
+        for edit in [server_edits, option_edits(&best), step_edits(&best.steps)].concat() {
+            let Some(candidate) = apply(&best, std::slice::from_ref(&edit)) else { continue };
+            let is_new = !self.rejected.contains(&edit) && !self.tried.contains(&candidate);
+            if is_new && candidate != best && candidates.len() < MAX_CANDIDATES {
+                self.tried.push(candidate.clone());
+                self.edits.push(edit);
+                candidates.push(candidate);
+            }
+        }
+        candidates
+    }
+
+    /// Takes each candidate of the last round, with whether it showed the violation.
+    pub(super) fn record(&mut self, results: Vec<(Case, bool)>) {
+        let mut successes = Vec::new();
+        for (edit, (candidate, is_reproduced)) in self.edits.drain(..).zip(&results) {
+            if *is_reproduced {
+                successes.push((weight(candidate), edit));
+            } else if !edit.removes_steps() {
+                self.rejected.push(edit);
+            }
+        }
+        self.combinations = combine(self.best(), successes);
+        let reproduced = results.into_iter().filter(|(_, is_reproduced)| *is_reproduced);
+        let smallest = reproduced.map(|(candidate, _)| candidate).min_by_key(weight);
+        if let Some(smallest) = smallest.filter(|smallest| smallest != self.best()) {
+            self.accepted.push(smallest);
+        }
+    }
+}
+
+/// Orders cases by how much a reader has to understand.
+pub(super) fn weight(case: &Case) -> u32 {
+    let options = case.features.len() + case.settings.len() + case.server.len();
+    let parts = (case.steps.len() + options) as u32 + u32::from(case.max_deliveries.is_some());
+    let details = case.steps.iter().map(|step| {
+        step.count.unwrap_or(0) / 4 + step.threads.unwrap_or(0) + step.bytes.unwrap_or(0) / 10_000
+    });
+    10 * parts + case.partitions + case.keys + details.sum::<u32>()
+}
+
+/// Applies ever more of the edits. Removals of steps often depend on each other, so all but the
+/// best come last.
+fn combine(base: &Case, mut successes: Vec<(u32, Edit)>) -> Vec<Case> {
+    if successes.len() < 2 {
+        return Vec::new();
+    }
+    successes.sort_by_key(|(candidate_weight, _)| *candidate_weight);
+    let mut edits: Vec<Edit> = successes.into_iter().map(|(_, edit)| edit).collect();
+    edits[1..].sort_by_key(Edit::removes_steps);
+    let stride = (edits.len() - 1).div_ceil(MAX_COMBINATIONS);
+    let lengths = (2..=edits.len()).rev().step_by(stride);
+    let mut cases: Vec<Case> = lengths.filter_map(|length| apply(base, &edits[..length])).collect();
+    cases.dedup();
+    cases
+}
+
+fn server_edits(case: &Case) -> Vec<Edit> {
+    let all: Vec<String> =
+        case.server.keys().filter(|name| *name != BATCH_INDEX_ACK).cloned().collect();
+    let mut all_but_size = all.clone();
+    all_but_size.retain(|name| name != MAX_MESSAGE_SIZE);
+    let singles: Vec<Vec<String>> = all.iter().map(|name| vec![name.clone()]).collect();
+    let mut groups = [vec![all, all_but_size], singles].concat();
+    groups.retain(|names| !names.is_empty());
+    groups.dedup();
+    groups.into_iter().map(Edit::RemoveServerOptions).collect()
+}
+
+fn option_edits(case: &Case) -> Vec<Edit> {
+    let largest_count = case.steps.iter().filter_map(|step| step.count).max().unwrap_or(0);
+    let largest_size = case.steps.iter().filter_map(|step| step.bytes).max().unwrap_or(0);
+    let mut edits = vec![
+        Edit::RemoveDeadLetterPolicy,
+        Edit::OnePartition,
+        Edit::OneKey,
+        Edit::OneThread,
+        Edit::DefaultSizes,
+        Edit::CapSizes((largest_size / 2).max(1024)),
+    ];
+    let caps = [2, 5, largest_count / 2].into_iter().filter(|cap| (2..largest_count).contains(cap));
+    edits.extend(caps.map(Edit::CapCounts));
+    edits.extend(case.features.keys().cloned().map(Edit::RemoveFeature));
+    edits.extend(case.settings.keys().cloned().map(Edit::RemoveSetting));
+    edits
+}
+
+/// Everything before or from a `send`, all steps with one action, and ever shorter ranges.
+fn step_edits(steps: &[Step]) -> Vec<Edit> {
+    let count = steps.len();
+    let indexes_of =
+        |action: Action| (0..count).filter(move |index| steps[*index].action == action);
+    let mut removals: Vec<BTreeSet<usize>> = Vec::new();
+    for send in indexes_of(Action::Send) {
+        removals.push((0..send).collect());
+        removals.push((send..count).collect());
+    }
+    let actions: BTreeSet<Action> = steps.iter().map(|step| step.action).collect();
+    removals.extend(actions.into_iter().map(|action| indexes_of(action).collect::<BTreeSet<_>>()));
+    for length in [8, 3, 1] {
+        for start in (0..count).step_by(length).rev() {
+            removals.push((start..count.min(start + length)).collect());
+        }
+    }
+    removals.into_iter().map(Edit::RemoveSteps).collect()
+}
+
+/// `None` if the result sends nothing, and so is no valid scenario.
+fn apply(base: &Case, edits: &[Edit]) -> Option<Case> {
+    let mut case = base.clone();
+    let mut removed: BTreeSet<usize> = BTreeSet::new();
+    for edit in edits {
+        match edit {
+            Edit::RemoveFeature(name) => case.features.retain(|other, _| other != name),
+            Edit::RemoveSetting(name) => case.settings.retain(|other, _| other != name),
+            Edit::RemoveServerOptions(names) => case.server.retain(|name, _| !names.contains(name)),
+            Edit::RemoveDeadLetterPolicy => case.max_deliveries = None,
+            Edit::OnePartition => case.partitions = 1,
+            Edit::OneKey => case.keys = 1,
+            Edit::RemoveSteps(indexes) => removed.extend(indexes),
+            _ => case.steps.iter_mut().for_each(|step| reduce(step, edit)),
+        }
+    }
+    let mut sent = 0_u32;
+    for (index, mut step) in std::mem::take(&mut case.steps).into_iter().enumerate() {
+        let lacks_policy = step.action.needs_dead_letter_policy() && case.max_deliveries.is_none();
+        if removed.contains(&index) || lacks_policy {
+            continue;
+        }
+        if step.action.sends() {
+            sent += step.count.unwrap_or(1);
+        } else if step.action.receives() {
+            // It would otherwise wait for messages that are no longer sent.
+            step.count = step.count.map(|count| count.min(sent.max(1)));
+        }
+        case.steps.push(step);
+    }
+    (sent > 0).then_some(case)
+}
+
+fn reduce(step: &mut Step, edit: &Edit) {
+    match edit {
+        Edit::OneThread => step.threads = None,
+        Edit::DefaultSizes => step.bytes = None,
+        Edit::CapSizes(cap) => step.bytes = step.bytes.map(|bytes| bytes.min(*cap)),
+        Edit::CapCounts(cap) => {
+            step.count = step.count.map(|count| count.min(*cap));
+            step.skip = step.skip.map(|skip| skip.min(cap / 2));
+        }
+        _ => {}
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::drivers::vary::generate::{self, tests::pulsar_space};
+
+    /// Needs batching, and a nack after a send of at least two events.
+    fn has_bug(case: &Case) -> bool {
+        let is_batch = |step: &Step| step.action == Action::Send && step.count > Some(1);
+        let mut from_batch = case.steps.iter().skip_while(|step| !is_batch(step));
+        case.features.contains_key("batching") && from_batch.any(|step| step.action == Action::Nack)
+    }
+
+    #[test]
+    fn everything_that_the_violation_does_not_need_is_removed() {
+        let space = pulsar_space();
+        let cases = (61..).map(|seed| generate::case(&space, seed));
+        for original in cases.filter(has_bug).take(10) {
+            let mut shrinker = Shrinker::new(original);
+            let mut rounds = 0;
+            loop {
+                let candidates = shrinker.next_round();
+                if candidates.is_empty() {
+                    break;
+                }
+                assert!(candidates.len() <= MAX_CANDIDATES);
+                let verdicts: Vec<bool> = candidates.iter().map(has_bug).collect();
+                shrinker.record(candidates.into_iter().zip(verdicts).collect());
+                rounds += 1;
+            }
+            let best = shrinker.best();
+            assert_eq!(best.describe(), "2 steps, 2 events, features: batching");
+            assert_eq!((best.partitions, best.max_deliveries), (1, None));
+            assert!(best.settings.is_empty() && best.server.keys().eq([BATCH_INDEX_ACK]));
+            assert_eq!(shrinker.finalists().first(), Some(best));
+            assert!(rounds <= 20, "{rounds} rounds");
+        }
+    }
+}
