@@ -46,6 +46,15 @@ impl Tally {
         self.item_count += 1;
     }
 
+    pub(super) fn item_count(&self) -> u64 {
+        self.item_count
+    }
+
+    /// Whether it has neither examined nor reported anything.
+    pub(super) fn is_empty(&self) -> bool {
+        self.item_count == 0 && self.reasons.is_empty()
+    }
+
     /// Notes an evidence source that the check used. The finding reports the weakest one.
     pub(super) fn limit_grade(&mut self, grade: EvidenceSource) {
         self.grade = self.grade.min(grade);

@@ -50,6 +50,7 @@ pub mod outbox_status;
 pub mod overlap;
 pub mod preserved_fields;
 pub mod progress;
+pub(crate) mod promises;
 pub mod published;
 pub mod queries;
 pub mod reads;

@@ -27,7 +27,7 @@ use crate::effects::topics::Topics;
 use crate::env::EnvError;
 use crate::evidence::event::{Event, Exit, Process};
 use crate::evidence::{History, Recorder};
-use crate::names::{BrokerKind, Cause, Role, TopicRole};
+use crate::names::{Cause, Role, TopicRole};
 use crate::plan::Unit;
 use crate::process::sockets::SocketTable;
 use crate::process::spawner::{ProcessSpec, Spawner};
@@ -129,11 +129,7 @@ impl UnitContext {
 
     /// The address of the broker's proxy.
     pub(super) fn broker_url(&self) -> String {
-        let port = self.server.first_node().link.port();
-        match self.unit.broker {
-            BrokerKind::Kafka => format!("127.0.0.1:{port}"),
-            BrokerKind::Pulsar => format!("pulsar://127.0.0.1:{port}"),
-        }
+        self.server.broker_url(self.unit.broker)
     }
 
     /// The file with the redacted stderr of a process.

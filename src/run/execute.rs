@@ -16,6 +16,7 @@ use tokio::task::JoinSet;
 use self::checkpoint::{Checkpoint, server_run};
 use super::ProgressSender;
 use super::admission::Admission;
+use super::script::pool::WorkerPool;
 use super::servers::{BootSetup, Lease, ServerPool};
 use crate::containers::server_logs::ServerLogs;
 use crate::env::EnvError;
@@ -80,6 +81,7 @@ struct SharedState {
     servers: ServerPool,
     admission: Admission,
     spawner: Spawner,
+    call_workers: WorkerPool,
     health: HealthMonitor,
     job_slots: Semaphore,
     setup: RunSetup,
@@ -118,14 +120,16 @@ pub(crate) async fn execute_with_checkpoints(
 ) -> Result<ExecutedRun, EnvError> {
     create_folder(&setup.out.join("histories"))?;
     create_folder(&setup.out.join("logs"))?;
-    let leases: BTreeSet<Lease> = plan.units.iter().flat_map(Unit::leases).collect();
+    let leases: BTreeSet<Lease> = plan.units.iter().flat_map(used_leases).collect();
     let logs = ServerLogs::in_folder(setup.out.join("logs"));
     let servers = ServerPool::boot_with_logs(leases, &setup.boot, &progress, logs.clone());
     let next_stage = setup.next.take();
+    let spawner = Spawner::start()?.with_labels(setup.boot.labels.clone());
     let shared = Arc::new(SharedState {
         servers: servers.clone(),
         admission: Admission::default(),
-        spawner: Spawner::start()?.with_labels(setup.boot.labels.clone()),
+        call_workers: WorkerPool::new(spawner.clone(), &setup.boot.run, setup.out.join("logs")),
+        spawner,
         health: HealthMonitor::start(),
         job_slots: Semaphore::new(setup.jobs.max(1)),
         setup,
@@ -145,6 +149,7 @@ pub(crate) async fn execute_with_checkpoints(
         run_in_parallel(&shared, &units, first, save).await;
     }
 
+    shared.call_workers.clear();
     let server_runs = shut_down(&servers, &logs).await;
     let unit_runs = std::mem::take(&mut shared.checkpoint().units);
     let workers = worker_runs(&shared, &units, &unit_runs);
@@ -152,6 +157,12 @@ pub(crate) async fn execute_with_checkpoints(
     added_units?;
     let cancelled = shared.is_cancelled();
     Ok(ExecutedRun { servers: server_runs, workers, units: unit_runs, cancelled })
+}
+
+/// A script uses no database.
+fn used_leases(unit: &Unit) -> Vec<Lease> {
+    let [broker, database] = unit.leases();
+    if unit.script().is_some() { vec![broker] } else { vec![broker, database] }
 }
 
 fn create_folder(path: &Path) -> Result<(), EnvError> {

@@ -20,6 +20,7 @@ pub mod progress;
 pub mod proxies;
 pub mod reads;
 pub mod runtime;
+mod script;
 mod server_control;
 pub mod servers;
 pub mod shutdown;

@@ -13,8 +13,8 @@ use super::{
     ProgressSender, conditions, feed, monitor, reads, shutdown, subjects, user_data, workload,
 };
 use crate::env::EnvError;
+use crate::evidence::event::Event;
 use crate::evidence::event::table::Table;
-use crate::evidence::event::{AttestedComponent, AttestedVersion, Event};
 use crate::names::{Cause, Role};
 use crate::plan::Unit;
 use crate::reports::progress::ProgressEvent;
@@ -22,7 +22,8 @@ use crate::suite::model::{Phase, WorkerSpec};
 
 /// Runs a unit from provisioning to release. Errors of the runner are recorded in its history.
 pub async fn run_unit(context: &Arc<UnitContext>, progress: &ProgressSender) {
-    record_server_versions(context);
+    context.recorder.record(context.server.attestation_record());
+    context.recorder.record(context.database.attestation_record());
     http::prepare(context);
     feed::start(context);
     LiveRuntime::new(context, progress).life_cycle().run().await;
@@ -161,19 +162,6 @@ impl Runtime for LiveRuntime<'_> {
 
     async fn inspect_servers(&self) {
         reads::inspect_servers(self.context).await;
-    }
-}
-
-fn record_server_versions(context: &UnitContext) {
-    for server in [&context.server, &context.database] {
-        context.recorder.record(Event::Attested(AttestedVersion {
-            subject: AttestedComponent::Server(server.key.kind),
-            pin: server.key.pin.clone(),
-            version: server.attested.version.clone(),
-            grade: server.attested.grade,
-            artifact: server.first_node().append_image_digest(server.attested.artifact.clone()),
-            plausibility: server.attested.plausibility.clone(),
-        }));
     }
 }
 

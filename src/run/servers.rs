@@ -2,6 +2,7 @@
 //! versions and leases them to units.
 
 pub(super) mod custom_image;
+mod description;
 mod private_copies;
 
 use std::collections::BTreeMap;

@@ -295,7 +295,8 @@ fn payload(unit: &Unit, ordinal: u32, key: &str, amount: i64) -> Vec<u8> {
     let json = |padding: &str| {
         format!(r#"{{"event_id":"{id}","entity":"{key}","amount":{amount},"pad":"{padding}"}}"#)
     };
-    let mut size = unit.workload.payload_bytes;
+    let scripted_size = unit.script().and_then(|script| script.payload_bytes(ordinal));
+    let mut size = scripted_size.unwrap_or(unit.workload.payload_bytes);
     for attribute in unit.workload.attributes_of(ordinal) {
         if let PublishAttribute::PayloadBytes(bytes) = attribute {
             size = bytes;

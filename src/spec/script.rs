@@ -39,6 +39,18 @@ impl Script {
         let sends = self.steps.iter().filter(|step| step.action.sends());
         sends.map(|step| step.count.unwrap_or(1)).fold(0, u32::saturating_add)
     }
+
+    /// The size that the step which sends the nth event gives it.
+    pub(crate) fn payload_bytes(&self, ordinal: u32) -> Option<u32> {
+        let mut sent = 0;
+        for step in self.steps.iter().filter(|step| step.action.sends()) {
+            sent += step.count.unwrap_or(1);
+            if ordinal <= sent {
+                return step.bytes;
+            }
+        }
+        None
+    }
 }
 
 /// One step of a script. A step that has nothing to act on does nothing.

@@ -17,6 +17,7 @@ use tokio::sync::oneshot;
 pub use self::credit::Credit;
 use self::credit::CreditPool;
 use self::log_file::LogFile;
+use super::calls::{Reply, parse_reply};
 use super::protocol::{FromWorker, LINE_BYTES_MAX, ToWorker, parse_message};
 use crate::env::EnvError;
 use crate::evidence::event::{Exit, Process};
@@ -47,6 +48,8 @@ pub enum WorkerMessage {
     Ended(Process, Exit),
     /// Drop this after handling the earlier messages, so that more can be read.
     Credit(Credit),
+    /// A message of the call protocol.
+    Reply(Process, Reply),
 }
 
 /// Where a worker's output goes.
@@ -279,14 +282,14 @@ impl MessageReader {
                 Ok(_) => {}
             }
             count += 1 + line.len() as u64 / BYTES_PER_MESSAGE;
-            let item = match parse_line(&line) {
+            let item = match parse_line(&line, &self.process) {
                 Ok(_) if count > self.limit => {
                     WorkerMessage::TooMuch(self.process.clone(), self.limit)
                 }
-                Ok(message) => WorkerMessage::Message(self.process.clone(), message),
+                Ok(message) => message,
                 Err(error) => WorkerMessage::Garbage(self.process.clone(), error),
             };
-            let is_last = !matches!(item, WorkerMessage::Message(..));
+            let is_last = matches!(item, WorkerMessage::TooMuch(..) | WorkerMessage::Garbage(..));
             if self.sender.send(item).is_err() {
                 return;
             }
@@ -299,12 +302,18 @@ impl MessageReader {
     }
 }
 
-fn parse_line(line: &[u8]) -> Result<FromWorker, String> {
+fn parse_line(line: &[u8], process: &Process) -> Result<WorkerMessage, String> {
     if line.len() > LINE_BYTES_MAX {
         return Err(format!("stdout line is longer than {LINE_BYTES_MAX} bytes"));
     }
     let text = std::str::from_utf8(line).map_err(|e| format!("stdout line is not UTF-8: {e}"))?;
-    parse_message(text.trim_end_matches(['\n', '\r']))
+    match parse_message(text.trim_end_matches(['\n', '\r'])) {
+        Ok(message) => Ok(WorkerMessage::Message(process.clone(), message)),
+        Err(error) => match parse_reply(text) {
+            Some(reply) => Ok(WorkerMessage::Reply(process.clone(), reply?)),
+            None => Err(error),
+        },
+    }
 }
 
 /// Copies a pipe to a log file with secrets redacted, and keeps its last lines in `tail`.

@@ -3,6 +3,7 @@
 
 pub mod build;
 pub mod cache;
+pub(crate) mod calls;
 mod content_hash;
 pub mod live;
 pub mod probe;

@@ -31,9 +31,9 @@ pub enum ScriptRecord {
     Rebalanced {
         client: String,
     },
-    /// The proxy saw a frame with events, before it forwarded that frame.
+    /// The proxy saw a frame, and has yet to forward it.
     Frame {
-        kind: String,
+        kind: FrameKind,
         events: Vec<String>,
     },
     /// The runner stopped waiting for a call, or for the result of a publish. The worker and the
@@ -44,7 +44,7 @@ pub enum ScriptRecord {
     },
     /// The script's steps have ended, and the runner receives the remaining messages.
     DrainStarted,
-    /// The drain has ended with this backlog. `is_stalled` means that nothing was delivered for a
+    /// A pass of the drain has ended with this backlog. `is_stalled` means that nothing was delivered for a
     /// long time, although the worker and the broker answered.
     DrainEnded {
         backlog: u64,
@@ -67,6 +67,9 @@ pub struct Invocation {
     /// The numbers of the deliveries that it acts on.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) deliveries: Vec<u32>,
+    /// The number of messages after which a receive returns.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) count: Option<u32>,
 }
 
 /// A message that a consumer received.
@@ -82,4 +85,26 @@ pub struct Delivery {
     pub(crate) redelivery_count: Option<u32>,
     /// The SHA-256 of the payload.
     pub(crate) fingerprint: String,
+}
+
+impl Delivery {
+    pub(crate) fn is_in_partition_of(&self, other: &Self) -> bool {
+        self.partition == other.partition && self.position.topic == other.position.topic
+    }
+}
+
+/// What a frame of either broker's protocol does.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum FrameKind {
+    Publish,
+    PublishResponse,
+    /// Pulsar: a consumer subscribes, perhaps after it lost its connection.
+    Subscribe,
+    /// Pulsar: the broker sends one entry, which is a message, a batch or a chunk.
+    Dispatch,
+    /// An ACK or an offset commit.
+    Ack,
+    /// Pulsar: the broker confirms an ACK.
+    AckResponse,
 }

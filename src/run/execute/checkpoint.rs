@@ -18,7 +18,7 @@ pub(crate) struct Checkpoint {
 }
 
 impl Checkpoint {
-    pub(super) fn add_servers(&mut self, servers: [&Server; 2]) {
+    pub(super) fn add_servers<const N: usize>(&mut self, servers: [&Server; N]) {
         for server in servers.map(server_run) {
             if !self.servers.contains(&server) {
                 self.servers.push(server);

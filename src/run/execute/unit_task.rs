@@ -11,6 +11,7 @@ use tokio::task::JoinSet;
 
 use super::checkpoint::longest_waits;
 use super::{NextAction, RunSetup, SharedState, create_folder};
+use crate::brokers::{Broker, UnitNames};
 use crate::containers::compose::network::InternalNetwork;
 use crate::effects::payment_provider::{FirstChargeFaults, PaymentProvider};
 use crate::effects::postgres::source;
@@ -24,6 +25,8 @@ use crate::plan::{LeaseKind, Unit};
 use crate::reports::progress::{ProgressEvent, UnitEnding};
 use crate::run::context::{UnitContext, WorkerBuild};
 use crate::run::proxies::UnitProxies;
+use crate::run::script::ScriptUnit;
+use crate::run::script::pool::WorkerKey;
 use crate::run::servers::{ClassifiedError, Server};
 use crate::run::subjects::service::compose::ComposeUnit;
 use crate::run::subjects::service::provision;
@@ -31,6 +34,7 @@ use crate::run::subjects::worker::messages;
 use crate::run::triggers::chaos;
 use crate::run::{feed, reads, runtime, user_data, workload};
 use crate::spec::kill::SIGKILL;
+use crate::spec::script::Script;
 use crate::suite::handler::EventSelector;
 use crate::verdict::UnitRun;
 use crate::wait::{Deadline, micros, millis};
@@ -187,6 +191,9 @@ impl UnitTask<'_> {
         if unit.lease == LeaseKind::Own {
             dedicated.push(Arc::clone(&server));
         }
+        if let Some(script) = unit.script() {
+            return self.run_script(&unit, script, &server).await;
+        }
         let needs_private_copy = compose.is_some() && unit.database_lease == LeaseKind::Shared;
         let (database, _private_use) = if needs_private_copy {
             let (copy, guard) = shared.servers.acquire_private_copy(&unit.database).await?;
@@ -201,10 +208,7 @@ impl UnitTask<'_> {
         let builds = worker_builds(&shared.setup, &unit)
             .map_err(|error| ClassifiedError { cause: Cause::Toolchain, error })?;
 
-        let _ = self.started.set(Instant::now());
-        let ordinal = self.index + 1;
-        let event = ProgressEvent::UnitStarted { unit: unit.id.clone(), ordinal, of: self.total };
-        let _ = shared.progress.send(event);
+        self.note_started(&unit);
         let (sender, receiver) = mpsc::unbounded_channel();
         let context = Arc::new(self.create_context(unit, server, database, builds, sender).await?);
         UnitProxies::open(&context);
@@ -224,6 +228,51 @@ impl UnitTask<'_> {
         Ok(())
     }
 
+    async fn run_script(
+        &self,
+        unit: &Unit,
+        script: &Script,
+        server: &Server,
+    ) -> Result<(), ClassifiedError> {
+        let shared = self.shared;
+        shared.checkpoint().add_servers([server]);
+        let builds = worker_builds(&shared.setup, unit)
+            .map_err(|error| ClassifiedError { cause: Cause::Toolchain, error })?;
+        self.note_started(unit);
+        let key = WorkerKey {
+            manifest: unit.worker_manifest.clone(),
+            broker: unit.broker,
+            broker_url: server.broker_url(unit.broker),
+        };
+        let worker = shared.call_workers.take(key, &builds[&unit.worker_manifest].program).await?;
+        let broker = server.broker()?;
+        let names = self.topic_names(unit, server, broker.as_ref());
+        let script_unit =
+            ScriptUnit { unit, script, server, broker, names, recorder: &self.recorder };
+        script_unit.run(worker, &shared.call_workers).await
+    }
+
+    fn note_started(&self, unit: &Unit) {
+        let _ = self.started.set(Instant::now());
+        let ordinal = self.index + 1;
+        let event = ProgressEvent::UnitStarted { unit: unit.id.clone(), ordinal, of: self.total };
+        let _ = self.shared.progress.send(event);
+    }
+
+    fn short_id(&self) -> String {
+        format!("u{:03}", self.index)
+    }
+
+    /// Identifies the unit's processes and topics.
+    fn tag(&self) -> String {
+        format!("ap-{}-{}", self.shared.setup.boot.run, self.short_id())
+    }
+
+    fn topic_names(&self, unit: &Unit, server: &Server, broker: &dyn Broker) -> UnitNames {
+        let prefix = server.external_prefix(&self.short_id()).unwrap_or_else(|| self.tag());
+        broker.names(&prefix, &unit.topology, unit.retry_topic_destination())
+    }
+
     /// Also creates the unit's schema and log folder, and starts its payment provider.
     async fn create_context(
         &self,
@@ -235,7 +284,7 @@ impl UnitTask<'_> {
     ) -> Result<UnitContext, EnvError> {
         let setup = &self.shared.setup;
         let broker = Arc::clone(server.broker()?);
-        let short_id = format!("u{:03}", self.index);
+        let short_id = self.short_id();
         let schema = format!("{short_id}_{}", setup.boot.run.replace('-', "_"));
         let postgres = database.effects_database()?;
         let created =
@@ -247,9 +296,7 @@ impl UnitTask<'_> {
         let unit_database = created?;
         let logs = setup.out.join("logs").join(&unit.id);
         create_folder(&logs)?;
-        let tag = format!("ap-{}-{short_id}", setup.boot.run);
-        let prefix = server.external_prefix(&short_id).unwrap_or_else(|| tag.clone());
-        let names = broker.names(&prefix, &unit.topology, unit.retry_topic_destination());
+        let names = self.topic_names(&unit, &server, broker.as_ref());
         let names = provision::apply_service_names(&unit, names);
         let broker = provision::with_input_topics(&unit, &names, broker);
         Ok(UnitContext {
@@ -257,7 +304,7 @@ impl UnitTask<'_> {
             deadline: Deadline::within(Duration::from_secs(unit.limits.deadline_s.into())),
             provider: start_provider(&unit, &self.recorder).await?,
             unit: chaos::pace_producers(unit, &builds),
-            mark: tag,
+            mark: self.tag(),
             short: short_id,
             recorder: self.recorder.clone(),
             server,

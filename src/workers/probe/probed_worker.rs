@@ -70,6 +70,7 @@ impl ProbedWorker {
                 let stderr = stderr_clause(&self.worker.log_tail());
                 Err(format!("the worker ended with {exit} before `hello`{stderr}"))
             }
+            Ok(Some(WorkerMessage::Reply(..))) => Err("the worker replied, but got no call".into()),
             Ok(Some(WorkerMessage::TooMuch(..) | WorkerMessage::Credit(_)) | None) => {
                 Err("no message was received from the worker".into())
             }
@@ -98,6 +99,7 @@ impl ProbedWorker {
                     WorkerMessage::Message(_, FromWorker::Bye { reason, .. }) => bye = Some(reason),
                     WorkerMessage::Garbage(_, error) => return Err(error),
                     WorkerMessage::Message(..)
+                    | WorkerMessage::Reply(..)
                     | WorkerMessage::TooMuch(..)
                     | WorkerMessage::Credit(_) => {}
                 }

@@ -25,6 +25,9 @@ pub async fn dispatch(context: Arc<UnitContext>, mut messages: UnboundedReceiver
             WorkerMessage::Garbage(process, error) => on_invalid_line(&context, process, error),
             WorkerMessage::TooMuch(process, limit) => on_message_limit(&context, process, limit),
             WorkerMessage::Credit(credit) => drop(credit),
+            WorkerMessage::Reply(process, _) => {
+                on_invalid_line(&context, process, String::from("replied, but got no call"));
+            }
             WorkerMessage::Ended(process, exit) => on_exit(&context, process, exit),
         }
     }

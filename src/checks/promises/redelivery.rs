@@ -1,0 +1,97 @@
+//! The promises that a message is not delivered again without a reason, or too early.
+
+use super::order::{Jump, kafka_jumps};
+use super::trace::{MS, Message, Received, Trace};
+use super::triggers::{Trigger, TriggerKind, Triggers};
+use crate::checks::finding::Tally;
+use crate::evidence::event::script::FrameKind;
+
+/// An ACK and a dispatch that pass the proxy within this time may have crossed.
+const CROSSING_WINDOW: u64 = 300 * MS;
+
+pub(super) fn no_needless_redelivery(trace: &Trace<'_>, tally: &mut Tally) {
+    for _ in trace.messages.values().filter(|message| !message.received.is_empty()) {
+        tally.count_item();
+    }
+    if trace.is_kafka() {
+        return check_kafka(trace, tally);
+    }
+    let triggers = Triggers::of(trace);
+    for (event, message) in redelivered_messages(trace) {
+        let affecting = triggers.affecting(trace, event, message);
+        let again = message.received[1];
+        if !affecting.iter().any(|trigger| trigger.started <= again.at) {
+            tally.fail_with_reason(event, "redelivered without a nack, a timeout or a fault");
+        } else if follows_its_neighbour(trace, message, again, &affecting) {
+            tally.fail_with_reason(event, "acknowledged, but redelivered with its batch");
+        }
+    }
+}
+
+pub(super) fn nack_delay(trace: &Trace<'_>, tally: &mut Tally) {
+    if trace.is_kafka() {
+        return;
+    }
+    let triggers = Triggers::of(trace);
+    for (event, message) in redelivered_messages(trace) {
+        let again = message.received[1];
+        let mut nacks = trace.settlements(message).filter(|call| call.action.nacks());
+        let Some(nack) = nacks.find(|call| call.invoked <= again.at) else { continue };
+        tally.count_item();
+        let affecting = triggers.affecting(trace, event, message);
+        if affecting.iter().all(|trigger| again.at < trigger.due) {
+            let after_ms = (again.at - nack.invoked) / MS;
+            let delay_ms = trace.consumer_timer("nack_delay_ms") / MS;
+            let reason = format!("redelivered {after_ms} ms after `{}`", nack.action);
+            tally.fail_with_reason(event, format!("{reason}, with a delay of {delay_ms} ms"));
+        }
+    }
+}
+
+/// The messages that are stored once, and were received more than once.
+fn redelivered_messages<'t, 'a>(
+    trace: &'t Trace<'a>,
+) -> impl Iterator<Item = (&'a str, &'t Message<'a>)> {
+    let messages = trace.messages.iter().map(|(event, message)| (*event, message));
+    messages.filter(|(_, message)| message.received.len() > 1 && !trace.has_copies(message))
+}
+
+/// Whether the message was acknowledged before anything in its batch became due. The broker must
+/// then leave it out, or the client must if it has yet to send the ACK.
+fn follows_its_neighbour(
+    trace: &Trace<'_>,
+    message: &Message<'_>,
+    again: Received<'_>,
+    affecting: &[&Trigger<'_>],
+) -> bool {
+    if !trace.setup.is_shared || !trace.is_acknowledged_singly(message) {
+        return false;
+    }
+    let Some(acknowledged) = trace.acks(message).find_map(|call| call.succeeded()) else {
+        return false;
+    };
+    let is_after_ack = |trigger: &&Trigger<'_>| match trigger.kind {
+        TriggerKind::Disruption => trigger.due > again.at,
+        TriggerKind::Nack | TriggerKind::Timeout => trigger.due > acknowledged,
+    };
+    let has_crossed = trace.frames_of(message, FrameKind::Dispatch).skip(1).any(|dispatch| {
+        let mut acks = trace.frames_of(message, FrameKind::Ack);
+        acks.any(|ack| ack.at.abs_diff(dispatch.at) <= CROSSING_WINDOW && ack.at <= again.at)
+    });
+    acknowledged < again.at && affecting.iter().all(is_after_ack) && !has_crossed
+}
+
+fn check_kafka(trace: &Trace<'_>, tally: &mut Tally) {
+    for Jump { delivery, offset, expected } in kafka_jumps(trace) {
+        if offset < expected {
+            let reason =
+                format!("the consumer went back to offset {offset}, instead of {expected}");
+            tally.fail_with_reason(&delivery.event, reason);
+        }
+    }
+    if trace.producer_has("enable.idempotence") {
+        for (event, _) in trace.messages.iter().filter(|(_, message)| trace.has_copies(message)) {
+            tally.fail_with_reason(event, "an idempotent producer stored it twice");
+        }
+    }
+}

@@ -1,0 +1,196 @@
+//! The worker processes that serve calls. One whose script ended cleanly runs the next script too,
+//! because starting a JVM costs more than a script does.
+
+use std::path::PathBuf;
+use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use tokio::sync::mpsc::{self, UnboundedReceiver};
+
+use crate::env::EnvError;
+use crate::evidence::event::{Exit, Process};
+use crate::names::{BrokerKind, Cause};
+use crate::process::spawner::{ProcessSpec, Spawner};
+use crate::run::servers::ClassifiedError;
+use crate::workers::calls::{Reply, Request};
+use crate::workers::live::{LiveWorker, OutputConfig, WorkerMessage};
+use crate::workers::protocol::{BrokerAddress, FromWorker, LoadedClient, PROTOCOL_VERSION};
+
+const HELLO_TIMEOUT: Duration = Duration::from_secs(90);
+
+/// Workers are interchangeable if these are equal.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(in crate::run) struct WorkerKey {
+    pub(in crate::run) manifest: String,
+    pub(in crate::run) broker: BrokerKind,
+    pub(in crate::run) broker_url: String,
+}
+
+pub(in crate::run) struct WorkerPool {
+    spawner: Spawner,
+    run_id: String,
+    logs: PathBuf,
+    started: AtomicU32,
+    idle: Mutex<Vec<CallWorker>>,
+}
+
+impl WorkerPool {
+    pub(in crate::run) fn new(spawner: Spawner, run_id: &str, logs: PathBuf) -> Self {
+        let run_id = run_id.to_owned();
+        Self { spawner, run_id, logs, started: AtomicU32::new(0), idle: Mutex::default() }
+    }
+
+    /// Takes an idle worker, or starts one.
+    pub(in crate::run) async fn take(
+        &self,
+        key: WorkerKey,
+        program: &ProcessSpec,
+    ) -> Result<CallWorker, ClassifiedError> {
+        let reused = {
+            let mut idle = self.idle.lock().unwrap_or_else(PoisonError::into_inner);
+            // A worker with no client open has nothing to say, unless it has exited.
+            idle.retain(|worker| worker.process.messages.is_empty());
+            let index = idle.iter().position(|worker| worker.key == key);
+            index.map(|index| idle.swap_remove(index))
+        };
+        match reused {
+            Some(worker) => Ok(worker),
+            None => self.start(key, program).await,
+        }
+    }
+
+    pub(super) fn put_back(&self, worker: CallWorker) {
+        self.idle.lock().unwrap_or_else(PoisonError::into_inner).push(worker);
+    }
+
+    /// Kills the idle workers.
+    pub(in crate::run) fn clear(&self) {
+        self.idle.lock().unwrap_or_else(PoisonError::into_inner).clear();
+    }
+
+    async fn start(
+        &self,
+        key: WorkerKey,
+        program: &ProcessSpec,
+    ) -> Result<CallWorker, ClassifiedError> {
+        let number = self.started.fetch_add(1, Ordering::Relaxed) + 1;
+        let name = Process { worker: String::from("client"), incarnation: 1 };
+        let tag = format!("ap-{}-w{number:03}", self.run_id);
+        let log = self.logs.join(format!("client-{number}.stderr"));
+        let (sender, messages) = mpsc::unbounded_channel();
+        // The deadline of each script limits the output.
+        let output = OutputConfig { said: sender, claims_max: Some(u64::MAX), log: &log };
+        let live = LiveWorker::start(&self.spawner, program.clone(), name, &tag, output, drop);
+        let mut process = WorkerProcess { live: Arc::new(live.await?), messages };
+        let client = process.read_hello(key.broker).await?;
+        let broker = BrokerAddress { kind: key.broker, url: key.broker_url.clone() };
+        let worker = CallWorker { key, client, process, next_number: 0 };
+        worker.send(&Request::StartCalls { broker });
+        Ok(worker)
+    }
+}
+
+/// A process that is killed when this is dropped.
+struct WorkerProcess {
+    live: Arc<LiveWorker>,
+    messages: UnboundedReceiver<WorkerMessage>,
+}
+
+impl Drop for WorkerProcess {
+    fn drop(&mut self) {
+        // It may have exited already.
+        let _ = self.live.kill();
+    }
+}
+
+impl WorkerProcess {
+    async fn read_hello(&mut self, broker: BrokerKind) -> Result<LoadedClient, ClassifiedError> {
+        let first = tokio::time::timeout(HELLO_TIMEOUT, self.messages.recv()).await;
+        let problem = match first {
+            Ok(Some(WorkerMessage::Message(
+                _,
+                FromWorker::Hello { protocol, mut clients, .. },
+            ))) => match clients.remove(&broker) {
+                Some(client) if protocol == PROTOCOL_VERSION => return Ok(client),
+                Some(_) => format!("uses protocol version {protocol}, not {PROTOCOL_VERSION}"),
+                None => format!("has no client for {broker}"),
+            },
+            Ok(Some(WorkerMessage::Ended(_, exit))) => format!("exited with {exit}"),
+            Ok(Some(WorkerMessage::Garbage(_, error))) => error,
+            Ok(_) => String::from("sent a message before `hello`"),
+            Err(_) => format!("sent no `hello` in {} s", HELLO_TIMEOUT.as_secs()),
+        };
+        Err(self.protocol_error(&problem))
+    }
+
+    fn protocol_error(&self, problem: &str) -> ClassifiedError {
+        let detail = format!("{problem}; its stderr ends with: {}", self.live.log_tail());
+        ClassifiedError { cause: Cause::RunnerError, error: EnvError::new("worker", detail) }
+    }
+}
+
+/// A worker process that has been told to serve calls.
+pub(in crate::run) struct CallWorker {
+    key: WorkerKey,
+    client: LoadedClient,
+    process: WorkerProcess,
+    next_number: u32,
+}
+
+pub(super) enum WorkerOutput {
+    Reply(Reply),
+    Exit(Exit),
+    Invalid(String),
+}
+
+impl CallWorker {
+    pub(super) fn live(&self) -> &Arc<LiveWorker> {
+        &self.process.live
+    }
+
+    pub(super) fn process(&self) -> &Process {
+        &self.live().process
+    }
+
+    pub(super) fn pid(&self) -> u32 {
+        self.live().pid
+    }
+
+    pub(super) fn client(&self) -> &LoadedClient {
+        &self.client
+    }
+
+    /// A number for a client's name, which no earlier script of this process has used.
+    pub(super) fn new_client_number(&mut self) -> u32 {
+        self.next_number += 1;
+        self.next_number
+    }
+
+    pub(super) fn send(&self, request: &Request<'_>) {
+        match serde_json::to_string(request) {
+            Ok(line) => self.live().write_line(line),
+            Err(error) => tracing::error!(%error, "cannot encode a call as JSON"),
+        }
+    }
+
+    /// Cancelling this loses no output.
+    pub(super) async fn next_output(&mut self) -> WorkerOutput {
+        loop {
+            return match self.process.messages.recv().await {
+                Some(WorkerMessage::Credit(_)) => continue,
+                Some(WorkerMessage::Reply(_, reply)) => WorkerOutput::Reply(reply),
+                Some(WorkerMessage::Ended(_, exit)) => WorkerOutput::Exit(exit),
+                Some(WorkerMessage::Garbage(_, error)) => WorkerOutput::Invalid(error),
+                Some(WorkerMessage::Message(_, FromWorker::Bye { error: Some(error), .. })) => {
+                    WorkerOutput::Invalid(format!("reported a fatal error: {error}"))
+                }
+                _ => WorkerOutput::Invalid(String::from("left the call protocol")),
+            };
+        }
+    }
+
+    pub(super) fn protocol_error(&self, problem: &str) -> ClassifiedError {
+        self.process.protocol_error(problem)
+    }
+}

@@ -1,0 +1,27 @@
+//! What a unit tells its workers and its history about a server.
+
+use super::Server;
+use crate::evidence::event::{AttestedComponent, AttestedVersion, Event};
+use crate::names::BrokerKind;
+
+impl Server {
+    /// The address of the broker's proxy.
+    pub(in crate::run) fn broker_url(&self, broker: BrokerKind) -> String {
+        let port = self.first_node().link.port();
+        match broker {
+            BrokerKind::Kafka => format!("127.0.0.1:{port}"),
+            BrokerKind::Pulsar => format!("pulsar://127.0.0.1:{port}"),
+        }
+    }
+
+    pub(in crate::run) fn attestation_record(&self) -> Event {
+        Event::Attested(AttestedVersion {
+            subject: AttestedComponent::Server(self.key.kind),
+            pin: self.key.pin.clone(),
+            version: self.attested.version.clone(),
+            grade: self.attested.grade,
+            artifact: self.first_node().append_image_digest(self.attested.artifact.clone()),
+            plausibility: self.attested.plausibility.clone(),
+        })
+    }
+}
