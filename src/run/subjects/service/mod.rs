@@ -131,10 +131,13 @@ impl Subject for Service<'_> {
         let Some(program) = &spec.program else {
             return Err(EnvError::new(format!("worker {worker}"), "has no `program`"));
         };
-        // A killed instance would keep its partitions until its session expires.
+        // A killed instance would keep its partitions until its session expires. A peer that has
+        // yet to join is waiting for that too, and loses nothing if the group is emptied.
+        let supervisor = &context.progress().supervisor;
+        let is_restart = process.incarnation > 1;
         let is_active_peer = |other: &Process| {
-            context.role(other) == Some(spec.role)
-                && !context.progress().supervisor.is_retired(other)
+            let is_waiting = is_restart && !supervisor.consumption.has_joined(other);
+            context.role(other) == Some(spec.role) && !supervisor.is_retired(other) && !is_waiting
         };
         let running = context.running_processes();
         let is_alone = !running.iter().any(|other| is_active_peer(&other.process));
