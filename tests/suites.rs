@@ -260,6 +260,7 @@ fn damaged_file() -> impl Strategy<Value = String> {
         "fixtures/suites/valid/every-word.yaml",
         "fixtures/suites/valid/matrix.yaml",
         "fixtures/suites/valid/pins.yaml",
+        "fixtures/suites/valid/script.yaml",
         "fixtures/suites/valid/worker.yaml",
     ]
     .iter()

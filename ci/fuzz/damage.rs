@@ -104,6 +104,8 @@ const TOKENS: &[&[u8]] = &[
     b"18446744073709551616",
     b"-1",
     b"4294967295",
+    b"{do: send, count: 4294967295}",
+    b"script: {steps: [{do: send}]}, ",
     b"1e309",
     b".inf",
     b".nan",

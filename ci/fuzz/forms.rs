@@ -7,10 +7,11 @@ use ackproof::suite::{load, validate};
 
 use crate::chance::Rng;
 
-pub const SAMPLES: [&str; 3] = [
+pub const SAMPLES: [&str; 4] = [
     "fixtures/suites/short/sigkill.yaml",
     "fixtures/suites/short/faults.yaml",
     "fixtures/suites/valid/smallest.yaml",
+    "fixtures/suites/valid/script.yaml",
 ];
 
 const SPELLINGS: &[(&str, &[&str])] = &[
@@ -20,6 +21,7 @@ const SPELLINGS: &[(&str, &[&str])] = &[
     ("- kill:", &["- Kill:", "- # crash\n        kill:"]),
     ("lasts: 2s", &["lasts: 2000 ms", "lasts: 2 Seconds", "lasts: PT2S", "lasts: 1s1000ms"]),
     ("deadline_s: 60", &["deadline_s: 60s", "deadline_s: 1 min"]),
+    ("do: nack_id", &["do: Nack-Id", "Do: nackId"]),
     ("1500", &["1_500"]),
     ("\n    brokers:", &["\n    hazard: No\n    brokers:", "\n\n# café\n    brokers:"]),
 ];

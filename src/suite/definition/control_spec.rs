@@ -67,7 +67,7 @@ pub enum Defect {
 }
 
 /// The overrides of a negative control.
-#[derive(Debug, Clone, Deserialize, serde::Serialize, JsonSchema)]
+#[derive(Debug, Clone, Default, Deserialize, serde::Serialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "Change")]
 pub struct ControlOverrides {

@@ -19,6 +19,7 @@ mod program_probes;
 mod program_topics;
 mod releases;
 pub mod repeat;
+pub(super) mod script;
 mod server_image;
 pub(crate) mod server_pin;
 #[cfg_attr(not(feature = "servers"), allow(dead_code))]

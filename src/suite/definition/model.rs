@@ -261,6 +261,13 @@ pub enum SubscriptionType {
     ShareGroup,
 }
 
+impl SubscriptionType {
+    /// Whether a Pulsar subscription of this type has several active consumers.
+    pub(crate) fn is_shared(self) -> bool {
+        matches!(self, Self::Shared | Self::KeyShared)
+    }
+}
+
 /// The DLQ resources that exist before the first message is published.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize, serde::Serialize, JsonSchema)]
 #[serde(deny_unknown_fields)]

@@ -5,6 +5,8 @@ use crate::checks::CheckSpec;
 use crate::names::syntax::MAX_NAME_LENGTH;
 pub use crate::names::syntax::{is_image_reference, is_safe_name};
 use crate::names::{BrokerKind, EventSet, Role};
+use crate::spec::script;
+use crate::suite::model::SubscriptionType;
 
 /// The consumer pattern that uses no database, and so is not given one.
 pub const PATTERN_WITHOUT_DATABASE: &str = "announce-without-effect";
@@ -106,6 +108,7 @@ pub const CAPABILITIES: &[(&str, &[BrokerKind])] = &[
     ("streamed_workload", BOTH),
     ("raw_fields", BOTH),
     ("topics_and_schemas", BOTH),
+    (script::CAPABILITY, BOTH),
 ];
 
 /// Capabilities that a manifest may leave out, in which case its worker lacks them.
@@ -119,7 +122,21 @@ pub(crate) const OPTIONAL_CAPABILITIES: &[&str] = &[
     "streamed_workload",
     "raw_fields",
     "topics_and_schemas",
+    script::CAPABILITY,
 ];
+
+impl SubscriptionType {
+    /// The capability of a client that supports this type.
+    pub(crate) fn capability(self) -> &'static str {
+        match self {
+            Self::Exclusive => "exclusive",
+            Self::Failover => "failover",
+            Self::Shared => "shared",
+            Self::KeyShared => "key_shared",
+            Self::ShareGroup => "share_groups",
+        }
+    }
+}
 
 /// Whether the capability applies to this broker. Its clients never need any other.
 pub fn capability_applies_to(capability: &str, broker: BrokerKind) -> bool {

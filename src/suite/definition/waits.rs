@@ -8,6 +8,7 @@ use crate::spec::FaultSpec;
 use crate::spec::duration::DurationSpec;
 use crate::spec::freeze::FreezeSpec;
 use crate::spec::kill::{AfterKill, KillSpec};
+use crate::spec::script::Script;
 use crate::spec::stall::{StallEnd, StallSpec};
 use crate::suite::effective_scenario::EffectiveScenario;
 use crate::suite::handler::{HandlerAction, HandlerRule, first_rule_per_event};
@@ -85,6 +86,10 @@ pub(crate) fn compute_waits(
         let ack_timeout_ms =
             redelivery_timeout_of(&scenario.topology, worker, broker).map(|(_, ms)| ms);
         waits.extend(slow_handler_wait(name, worker, ack_timeout_ms, workload));
+    }
+    let script_ms = workload.script.as_ref().map_or(0, Script::wait_steps_ms);
+    if script_ms > 0 {
+        waits.push(ComputedWait { what: String::from("script: its `wait` steps"), ms: script_ms });
     }
     waits
 }

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use super::notation;
 use crate::names::{BrokerKind, Role};
+use crate::spec::script::Script;
 use crate::suite::client_libraries::ClientLibraries;
 use crate::suite::options::ClientOptions;
 use crate::suite::{LoadedFiles, options};
@@ -23,6 +24,11 @@ pub(crate) fn respell_options(loaded: &mut LoadedFiles) {
                 let Some(change) = control.value.change.workers.get_mut(name) else { continue };
                 respell_worker(libraries, role, &mut change.options, &mut change.client_options);
             }
+        }
+        if let Some(script) = &mut scenario.workload.script
+            && let Some(&broker) = scenario.brokers.first()
+        {
+            respell_script(libraries, broker, script);
         }
         let topology = &mut scenario.topology;
         let controls = scenario.controls.iter_mut();
@@ -54,6 +60,15 @@ fn respell_worker(
         for (name, value) in values {
             let Some(value) = value else { continue };
             respell_value(&clients, library.broker, role, name, value);
+        }
+    }
+}
+
+fn respell_script(libraries: &ClientLibraries, broker: BrokerKind, script: &mut Script) {
+    let clients = libraries.options(broker).unwrap_or_default();
+    for (role, values) in script.options_by_role_mut() {
+        for (name, value) in values {
+            respell_value(&clients, broker, role, name, value);
         }
     }
 }

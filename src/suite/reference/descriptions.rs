@@ -158,6 +158,24 @@ pub const CAPABILITIES: &[(&str, &str)] = &[
     ("streamed_workload", "The producer takes its workload in chunks, and can be paced."),
     ("raw_fields", "The producer can publish binary keys, and binary or repeated headers."),
     ("topics_and_schemas", "The producer can publish to several topics, with Pulsar schemas."),
+    ("scripted_calls", "The worker makes single client calls on request, so it can run scripts."),
+];
+
+/// The promises that a script is judged by.
+pub(crate) const PROMISES: &[(&str, &str)] = &[
+    ("delivered", "In a script, every confirmed publish is delivered."),
+    ("redelivered", "In a script, a message that is nacked or not acknowledged is redelivered."),
+    (
+        "stays_acknowledged",
+        "In a script, a message is not redelivered after a confirmed ACK or offset commit.",
+    ),
+    ("no_needless_redelivery", "In a script, a message is redelivered only for a reason."),
+    ("nack_delay", "In a script, a nacked message is not redelivered before its delay."),
+    ("ordered", "In a script, messages arrive in order wherever the broker promises one."),
+    ("flushed", "In a script, no earlier publish is pending after a flush."),
+    ("backlog_cleared", "In a script, no backlog remains once every message is acknowledged."),
+    ("calls_return", "In a script, every client call returns."),
+    ("calls_succeed", "In a script, no client call fails without a reason."),
 ];
 
 /// The patterns of the reference workers. `docs/worker-protocol.md` has their steps.
@@ -241,5 +259,6 @@ mod tests {
         assert_eq!(names(CAPABILITIES), names(vocabulary::CAPABILITIES));
         let patterns: Vec<&str> = vocabulary::patterns().map(|(name, _)| name).collect();
         assert_eq!(names(PATTERNS), patterns);
+        assert_eq!(names(PROMISES), crate::checks::promises::NAMES);
     }
 }

@@ -106,6 +106,7 @@ const GROUPS: &[(&str, &str)] = &[
     ("RuleName", "checks"),
     ("AlwaysOn", ALWAYS_ON),
     ("FaultSpec", "faults"),
+    ("ScriptAction", "script steps"),
     ("Point", "failpoints"),
     ("EventSet", "event sets"),
     ("Selection", "event selectors"),

@@ -10,7 +10,8 @@ use serde_json::{Map, Value, json};
 
 use crate::checks::{AlwaysOn, CheckSpec};
 use crate::names::ID_PATTERN;
-use crate::suite::descriptions::{CAPABILITIES, CLAUSES, PATTERNS};
+pub(crate) use crate::spec::scalar::Scalar;
+use crate::suite::descriptions::{CAPABILITIES, CLAUSES, PATTERNS, PROMISES};
 use crate::suite::deviations::DeviationsFile;
 use crate::suite::expand::FragmentsFile;
 use crate::suite::loading::defaults::DEFAULTED_KEYS;
@@ -223,11 +224,6 @@ inline_schemas! {
     });
     /// Any YAML value.
     AnyFragment: json_schema!({"title": "YAML fragment"});
-    /// A scalar of any type, which is read as a string.
-    Scalar: json_schema!({
-        "title": "string, number or boolean",
-        "type": ["string", "number", "boolean"],
-    });
     /// An override of an option: a scalar, or `null` to remove the option.
     OptionOverride: json_schema!({
         "title": "string, number or boolean; null removes the option",
@@ -258,7 +254,7 @@ keyword_schemas! {
     CapabilityName: "A client capability.", |_| keywords(CAPABILITIES);
     PatternName: "The pattern that a worker uses to process events.", |_| keywords(PATTERNS);
     CheckName: "One of the scenario's checks.", check_names;
-    RuleName: "One of the scenario's checks, or an always-on check.", rule_names;
+    RuleName: "One of the scenario's checks, an always-on check or a promise.", rule_names;
 }
 
 fn keywords(descriptions: &[(&str, &str)]) -> Vec<Value> {
@@ -283,7 +279,7 @@ fn check_names(generator: &mut SchemaGenerator) -> Vec<Value> {
 fn rule_names(generator: &mut SchemaGenerator) -> Vec<Value> {
     let schema = AlwaysOn::json_schema(generator).to_value();
     let always_on = schema["oneOf"].as_array().cloned().unwrap_or_default();
-    check_names(generator).into_iter().chain(always_on).collect()
+    check_names(generator).into_iter().chain(always_on).chain(keywords(PROMISES)).collect()
 }
 
 /// The schema of a map whose keys are the variants of an enum, each with its description.

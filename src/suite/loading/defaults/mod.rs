@@ -2,6 +2,7 @@
 //! scalars are strings. A scenario with all `DEFAULTED_KEYS` and valid workers is unchanged.
 
 mod chaos;
+mod script;
 mod standard;
 
 use serde_json::{Value, json};
@@ -40,11 +41,13 @@ pub(super) fn apply(mut scenario: Value) -> Value {
     let written = |key: &str| scenario[key].as_str().filter(|text| !text.trim().is_empty());
     let title = json!(written("title").or(written("id")).unwrap_or("scenario"));
     let has_midway_fault = faults(&scenario).any(|(_, spec)| starts_midway(spec));
-    let default_events: u32 = if has_midway_fault { 60 } else { 20 };
+    let usual_events = if has_midway_fault { 60 } else { 20 };
+    let default_events = script::sent_events(&scenario).unwrap_or(usual_events);
     let events = text(&scenario["workload"]["events"]).parse().unwrap_or(default_events).max(1);
     let workload = json!({"events": events, "keys": events.min(5), "payload_bytes": 256});
     let header = json!({"title": title, "about": title, "level": "core", "workload": workload});
     merge(&mut scenario, &header);
+    script::complete(&mut scenario);
     complete_workers(&mut scenario);
     complete_topology(&mut scenario);
     complete_faults(&mut scenario, events);

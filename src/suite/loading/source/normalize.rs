@@ -52,6 +52,11 @@ impl SourceFile {
         defaults
     }
 
+    /// Whether the author omitted the value at this path, so that it is a default.
+    pub(in crate::suite) fn is_default(&self, path: &YamlPath) -> bool {
+        self.default_note(path).is_some()
+    }
+
     /// Explains a problem in a value that the author did not write.
     pub(super) fn default_note(&self, path: &YamlPath) -> Option<String> {
         let mut node = &self.tree;

@@ -21,7 +21,7 @@ pub(super) const ONE_MACHINE_HELP: &str = "use fewer: they all run on one machin
 pub(super) const NOT_LOAD_HELP: &str = "use a smaller value: scenarios test correctness, not load";
 
 /// The maximum leaves room for the envelope and the message properties.
-const PAYLOAD_BYTES: Bounds = Bounds {
+pub(super) const PAYLOAD_BYTES: Bounds = Bounds {
     label: "payload bytes",
     min: 0,
     max: 900_000,

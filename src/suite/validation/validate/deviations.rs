@@ -5,7 +5,7 @@
 use jiff::ToSpan;
 use jiff::civil::Date;
 
-use crate::checks::{CHECKS, CheckSpec, PinSubject, check_names};
+use crate::checks::{CHECKS, CheckSpec, PinSubject, check_names, promises};
 use crate::names::ServerKind;
 use crate::suite::deviations::{DeviationSpec, ScenarioDeviationSpec};
 use crate::suite::model::Scenario;
@@ -38,7 +38,10 @@ pub(super) fn validate_known(validator: &mut Validator) {
         let location = list.item(index);
         validate_entry(&location, known, problems);
         if is_guarantee_check(&known.check) && !runs_check(scenario, &known.check) {
-            let names: Vec<&str> = scenario.checks.iter().map(|check| check.value.name()).collect();
+            let names: Vec<&str> = match scenario.workload.script {
+                Some(_) => promises::NAMES.to_vec(),
+                None => scenario.checks.iter().map(|check| check.value.name()).collect(),
+            };
             let message = format!("this scenario does not run the check `{}`", known.check);
             let help = format!("use one of its checks: {}", names.join(", "));
             let field = location.key("check");
@@ -134,7 +137,7 @@ fn validate_entry(location: &Location, known: &ScenarioDeviationSpec, problems: 
         problems.push(check.problem_with_help(Rule::KnownEvidence, message, help));
     } else if !is_guarantee_check(&known.check) {
         let message = format!("unknown check `{}`", known.check);
-        let help = suggest(&known.check, check_names());
+        let help = suggest(&known.check, check_names().into_iter().chain(promises::NAMES));
         problems.push(check.problem_with_suggestion(Rule::UnknownCheck, message, help));
     }
     let affected = &known.versions_of;
@@ -299,18 +302,22 @@ fn parse_date(text: &str) -> Option<Date> {
 
 /// Whether a failure of this check can be a known deviation.
 fn is_guarantee_check(name: &str) -> bool {
-    name != EVIDENCE_CHECK && check_names().contains(&name)
+    promises::NAMES.contains(&name) || (name != EVIDENCE_CHECK && check_names().contains(&name))
 }
 
 fn runs_check(scenario: &Scenario, name: &str) -> bool {
-    let is_always_on = !CHECKS.contains(&name);
+    let is_promise = promises::NAMES.contains(&name);
+    if scenario.workload.script.is_some() {
+        return is_promise;
+    }
+    let is_always_on = !is_promise && !CHECKS.contains(&name);
     let version_specific = scenario.expect_for.iter().flat_map(|entry| &entry.checks);
     let checks = scenario.checks.iter().map(|check| &check.value).chain(version_specific);
     is_always_on || checks.map(CheckSpec::name).any(|check_name| check_name == name)
 }
 
-/// Every scenario uses PostgreSQL, in addition to the brokers that it lists.
+/// Every scenario without a script uses PostgreSQL, in addition to the brokers that it lists.
 pub(super) fn uses_server(scenario: &Scenario, server: ServerKind) -> bool {
-    server == ServerKind::Postgres
+    (server == ServerKind::Postgres && scenario.workload.script.is_none())
         || scenario.brokers.iter().any(|broker| ServerKind::from(*broker) == server)
 }

@@ -21,6 +21,7 @@ mod options;
 mod outbox;
 mod phases;
 mod program;
+mod script;
 mod stalls;
 mod workers;
 
@@ -103,21 +104,26 @@ fn validate_scenario(validator: &mut Validator) {
     }
     validate_metadata(validator);
     bounds::validate(validator);
-    attributes::validate(validator);
-    workers::validate(validator);
-    phases::validate(validator);
-    faults::validate(validator);
-    checks::validate(validator);
-    controls::validate(validator);
-    expectations::validate(validator);
+    let scenario = validator.scenario;
+    if let Some(calls) = &scenario.workload.script {
+        script::validate(validator, calls);
+    } else {
+        attributes::validate(validator);
+        workers::validate(validator);
+        phases::validate(validator);
+        faults::validate(validator);
+        checks::validate(validator);
+        controls::validate(validator);
+        expectations::validate(validator);
+    }
     deviations::validate_known(validator);
     matrix::validate_variables(validator);
-    let follow_on_rules = follow_on_errors::follow_on_rules(validator.scenario);
+    let follow_on_rules = follow_on_errors::follow_on_rules(scenario);
     validator.problems.retain(|problem| !follow_on_rules.contains(&problem.rule));
     // After an empty section or a misspelt name, the lint would report problems that do not exist.
     let has_unknown_name =
         validator.problems.iter().any(|problem| problem.rule.is_unknown_reference());
-    if follow_on_rules.is_empty() && !has_unknown_name {
+    if follow_on_rules.is_empty() && !has_unknown_name && scenario.workload.script.is_none() {
         lint::lint(validator);
     }
 }

@@ -1,10 +1,11 @@
-//! Validates a worker's `options` and `client_options` against the worker manifests. If a manifest
+//! Validates the client options of workers and scripts against the worker manifests. If a manifest
 //! does not list its client's options, any client option is accepted.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::names::{BrokerKind, Role};
-use crate::suite::client_libraries::ClientLibrary;
+use crate::spec::script::Script;
+use crate::suite::client_libraries::{ClientLibraries, ClientLibrary};
 use crate::suite::ignored_options;
 use crate::suite::options::{self, AllowedValues, ClientOptions, WORKER_OPTIONS};
 use crate::suite::problem::{ProblemDetails, closest_match};
@@ -28,6 +29,24 @@ pub(super) fn validate(validator: &mut Validator, worker_route: &YamlPath, worke
     validate_by_library(validator, &worker_route.key("client_options"), worker);
 }
 
+pub(super) fn validate_script(
+    validator: &mut Validator,
+    script_route: &YamlPath,
+    broker: BrokerKind,
+    script: &Script,
+) {
+    let libraries = validator.libraries;
+    let recipients = libraries.selected_names(broker);
+    for (role, client_options) in script.options_by_role() {
+        let clients = TargetClients::of_broker(libraries, broker, role);
+        let route = script_route.key(&role.to_string());
+        for (name, value) in client_options {
+            clients.validate_option(validator, &route, name, Some(value));
+            clients.warn_if_ignored(validator, &route, &recipients, name, value);
+        }
+    }
+}
+
 fn validate_by_broker(validator: &mut Validator, route: &YamlPath, worker: &WorkerOptions) {
     let libraries = validator.libraries;
     for (&broker, broker_options) in worker.by_broker {
@@ -35,13 +54,7 @@ fn validate_by_broker(validator: &mut Validator, route: &YamlPath, worker: &Work
             let message = format!("options for {broker}, which is not in the scenario's `brokers`");
             validator.report(Rule::OtherBroker, &route.key_itself(&broker.to_string()), message);
         }
-        let clients = TargetClients {
-            broker,
-            role: worker.role,
-            option_lists: libraries.options(broker),
-            libraries: libraries.names_for_broker(broker),
-            description: format!("{broker} clients"),
-        };
+        let clients = TargetClients::of_broker(libraries, broker, worker.role);
         let route = route.key(&broker.to_string());
         for (name, value) in broker_options {
             clients.validate_option(validator, &route, name, Some(value));
@@ -98,7 +111,17 @@ struct TargetClients<'a> {
     description: String,
 }
 
-impl TargetClients<'_> {
+impl<'a> TargetClients<'a> {
+    fn of_broker(libraries: &'a ClientLibraries, broker: BrokerKind, role: Role) -> Self {
+        Self {
+            broker,
+            role,
+            option_lists: libraries.options(broker),
+            libraries: libraries.names_for_broker(broker),
+            description: format!("{broker} clients"),
+        }
+    }
+
     fn validate_option(
         &self,
         validator: &mut Validator,

@@ -23,6 +23,18 @@ pub(super) fn validate(validator: &mut Validator) {
         validate_worker(validator, name, spec);
     }
     validate_publishers(validator);
+    validate_topology(validator);
+    let destinations_route = validator.route_to("topology").key("destinations");
+    for name in validator.scenario.topology.destinations.keys() {
+        if validator.consumer_processes(Some(name)) == 0 {
+            let message = format!("consumer group or subscription `{name}` has no consumer");
+            validator.report(Rule::Unserved, &destinations_route.key_itself(name), message);
+        }
+    }
+}
+
+/// Validates the parts of the topology that do not depend on workers.
+pub(super) fn validate_topology(validator: &mut Validator) {
     let topology = &validator.scenario.topology;
     let route = validator.route_to("topology");
     if topology.nodes > 1 && validator.runs_on(BrokerKind::Pulsar) {
@@ -272,9 +284,5 @@ fn validate_destination(validator: &mut Validator, name: &str, destination: &Des
     if !destination.group.is_empty() && !validator.runs_on(BrokerKind::Kafka) {
         let message = "`group` settings are Kafka-only, but the scenario does not run on Kafka";
         validator.report(Rule::OtherBroker, &destinations.key(name).key("group"), message);
-    }
-    if validator.consumer_processes(Some(name)) == 0 {
-        let message = format!("consumer group or subscription `{name}` has no consumer");
-        validator.report(Rule::Unserved, &destinations.key_itself(name), message);
     }
 }
