@@ -53,7 +53,7 @@ pub(super) fn scenario(scenario_topology: &Topology) -> EffectiveScenario {
     }
 }
 
-fn worker(role: Role) -> WorkerSpec {
+pub(super) fn worker(role: Role) -> WorkerSpec {
     WorkerSpec {
         role,
         pattern: None,

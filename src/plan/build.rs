@@ -13,7 +13,7 @@ use super::selection::Selection;
 use super::unit::{FixedParts, UnitTarget, build_unit};
 use super::{
     ControlRef, PLAN_VERSION, Plan, RepeatedRuns, UnitKind, baseline, chaos, optional_capabilities,
-    reference, server_features,
+    reference, script, server_features,
 };
 use crate::evidence::hashing::sha256_of;
 use crate::names::{BrokerKind, Role};
@@ -34,7 +34,12 @@ pub(super) fn build_plan(loaded: &LoadedFiles, request: &Request) -> Result<Plan
     let (images, request) = &Images::read(loaded, request)?;
     let selection = Selection::read(loaded, request)?;
     let scenarios = candidates::loaded_scenarios(loaded);
-    let candidates = candidates::all_candidates(&scenarios, request, &selection);
+    let mut candidates = candidates::all_candidates(&scenarios, request, &selection);
+    // Pin sets that differ only in the database are the same to a script.
+    candidates.retain(|candidate| {
+        candidate.scenario.spec.workload.script.is_none()
+            || candidate.resolved.target.database_suffix.is_empty()
+    });
     selection.check_candidates(&scenarios, &candidates, request)?;
     let (selected, left_out) = selection.select(candidates, request)?;
 
@@ -69,6 +74,9 @@ impl PlanBuilder {
         if candidate.cell.server_pin.is_empty() {
             return self.report(request::unpinned_broker(candidate.cell.broker));
         }
+        if let Some(calls) = &candidate.scenario.spec.workload.script {
+            script::describe_cell(&mut candidate.cell, calls);
+        }
         match self.unsupported_reason(&candidate, request) {
             Some(reason) => candidate.cell.unsupported = Some(reason),
             None => self.add_units(&mut candidate),
@@ -93,7 +101,10 @@ impl PlanBuilder {
         let spec = scenario.spec;
         let target = &resolved.target;
         let current = client.current;
-        let variant = |control| scenario_variant(spec, resolved, control);
+        let variant = |control| {
+            let variant = scenario_variant(spec, resolved, control);
+            script::with_clients_as_workers(variant, spec, target.broker)
+        };
         let all_variants = controls(spec, target.broker).map(Some).chain([None]).map(variant);
         let lacks_old_client = uses_old_client(spec) && client.old.is_none();
         unsupported::first_unsupported_feature(spec, candidate.unsupported_role)
@@ -101,6 +112,7 @@ impl PlanBuilder {
             .or_else(|| {
                 optional_capabilities::missing_capability(spec, target, current.client, request)
             })
+            .or_else(|| script::missing_call(spec, target, current.client))
             .or_else(|| client.missing_option(&variant(None), target, request))
             .or_else(|| self.missing_client_capability(candidate))
             .or_else(|| server_features::missing_feature(target, all_variants))
@@ -157,20 +169,25 @@ impl PlanBuilder {
             cell.expectations.retain(|expectation| {
                 control.change.checks.iter().all(|check| check.name() != expectation.check)
             });
-            cell.baseline =
-                self.add_baseline(target, &variant.with_overrides(&control.change).topology);
+            let topology = variant.with_overrides(&control.change).topology;
+            cell.baseline = self.add_baseline(scenario.spec, target, &topology);
             cell.subject = self.add_control(scenario, control, resolved, suffix);
             return;
         }
         cell.known = deviation::applicable_issues(&scenario.known_issues, target, &variant.checks);
-        cell.baseline = self.add_baseline(target, &variant.topology);
+        script::drop_inapplicable_issues(cell, scenario.spec);
+        cell.baseline = self.add_baseline(scenario.spec, target, &variant.topology);
         cell.subject = format!("{}{suffix}", base_unit_id(scenario, target));
         cell.rate = self.add_subjects(scenario, target, &cell.subject, &variant);
-        for control in controls(scenario.spec, target.broker) {
+        let script_control = script::control(scenario.spec);
+        // The control of scripts is so small that it can run on every server.
+        let control_target =
+            if script_control.is_some() { resolved } else { &candidate.control_target };
+        for control in controls(scenario.spec, target.broker).chain(script_control) {
             cell.controls.push(ControlRef {
                 id: control.id.clone(),
                 defect: control.defect,
-                unit: self.add_control(scenario, control, &candidate.control_target, ""),
+                unit: self.add_control(scenario, control, control_target, ""),
                 caught_by: control.caught_by.clone(),
                 strikes: control.strikes,
             });
@@ -188,14 +205,22 @@ impl PlanBuilder {
                 sources.push((yaml_path, Some(&control.value)));
             }
         }
+        let is_script = scenario.spec.workload.script.is_some();
         // An option that a control inherits is reported only for the scenario.
         let mut seen = BTreeSet::new();
         for (yaml_path, control) in sources {
             let variant = scenario_variant(scenario.spec, resolved, control);
-            let rejected = rejected_options(&variant, &resolved.target, client.current.client);
+            let variant = script::with_clients_as_workers(variant, scenario.spec, broker);
+            let rejected =
+                rejected_options(&variant, &resolved.target, client.current.client, is_script);
             for (option, diagnostic) in rejected {
-                let options_path = yaml_path.key("workers").key(&option.worker).key("options");
-                let option_path = options_path.key(&broker.to_string()).key(&option.name);
+                let options_path = if is_script {
+                    yaml_path.key("workload").key("script").key(&option.worker)
+                } else {
+                    let worker_path = yaml_path.key("workers").key(&option.worker);
+                    worker_path.key("options").key(&broker.to_string())
+                };
+                let option_path = options_path.key(&option.name);
                 if seen.insert(option) {
                     self.report(scenario.source.problem_with_details(
                         Rule::OptionValue,
@@ -236,28 +261,34 @@ impl PlanBuilder {
         repetition_suffix: &str,
     ) -> String {
         let target = &resolved.target;
-        let id = format!("{}~{}{repetition_suffix}", base_unit_id(scenario, target), control.id);
-        let variant = scenario_variant(scenario.spec, resolved, Some(control));
+        let spec = scenario.spec;
+        let suffix = format!("~{}{repetition_suffix}", control.id);
         let kind = UnitKind::Control(control.id.clone());
+        if spec.workload.script.is_some() {
+            let id = baseline_id(spec, target, &spec.topology) + &suffix;
+            let (variant, fixed) = script::control_unit(&spec.topology);
+            self.add_unit(&id, kind, target, self.plan.seed, variant, &fixed);
+            return id;
+        }
+        let id = base_unit_id(scenario, target) + &suffix;
+        let variant = scenario_variant(spec, resolved, Some(control));
         self.add_unit(&id, kind, target, self.plan.seed, variant, &scenario.fixed_parts);
         id
     }
 
-    /// Returns the unit's id. Scenarios with the same server settings share a baseline.
-    fn add_baseline(&mut self, target: &UnitTarget, topology: &Topology) -> String {
-        let all_settings =
-            topology.server.get(&target.broker).into_iter().chain([&topology.database]);
-        let mut suffix: String = all_settings
-            .filter(|settings| !settings.is_empty())
-            .map(|settings| format!("+{}", settings_hash(settings)))
-            .collect();
-        if topology.nodes > 1 {
-            suffix = format!("{suffix}+{}-nodes", topology.nodes);
-        }
+    /// Returns the unit's id.
+    fn add_baseline(
+        &mut self,
+        spec: &Scenario,
+        target: &UnitTarget,
+        topology: &Topology,
+    ) -> String {
         let target = target.without_upgrades();
-        let id = format!("baseline@{}{suffix}", target.unit_id_part());
-        let variant = baseline::scenario(topology);
-        let fixed = baseline::fixed_parts();
+        let id = baseline_id(spec, &target, topology);
+        let (variant, fixed) = match spec.workload.script {
+            Some(_) => script::baseline_unit(topology),
+            None => (baseline::scenario(topology), baseline::fixed_parts()),
+        };
         self.add_unit(&id, UnitKind::Baseline, &target, self.plan.seed, variant, &fixed);
         id
     }
@@ -304,13 +335,14 @@ fn all_patterns(spec: &Scenario) -> impl Iterator<Item = &String> {
     patterns.chain(changes.filter_map(|worker| worker.pattern.as_ref()))
 }
 
-/// The client capabilities that the scenario's workers use or its `needs` lists, with locations.
+/// The client capabilities that the scenario uses or lists in `needs`, with locations.
 fn required_capabilities<'a>(
     scenario: &LoadedScenario<'a>,
     broker: BrokerKind,
 ) -> Vec<(YamlPath, &'a str)> {
     let spec = scenario.spec;
-    let mut required = Vec::new();
+    let mut required: Vec<(YamlPath, &'a str)> =
+        script::implied_capabilities(spec, &scenario.yaml_path);
     for (name, worker) in &spec.workers {
         let worker_path = scenario.yaml_path.key("workers").key(name);
         let is_in_share_group = spec.topology.uses_share_group(&worker.value);
@@ -329,6 +361,20 @@ fn required_capabilities<'a>(
         required.push((scenario.yaml_path.key("needs").item(index), need.value.as_str()));
     }
     required
+}
+
+/// Scenarios of one kind with the same server settings share a baseline.
+fn baseline_id(spec: &Scenario, target: &UnitTarget, topology: &Topology) -> String {
+    let all_settings = topology.server.get(&target.broker).into_iter().chain([&topology.database]);
+    let mut suffix: String = all_settings
+        .filter(|settings| !settings.is_empty())
+        .map(|settings| format!("+{}", settings_hash(settings)))
+        .collect();
+    if topology.nodes > 1 {
+        suffix = format!("{suffix}+{}-nodes", topology.nodes);
+    }
+    let name = if spec.workload.script.is_some() { "script-baseline" } else { "baseline" };
+    format!("{name}@{}{suffix}", target.unit_id_part())
 }
 
 fn settings_hash(settings: &BTreeMap<String, String>) -> String {

@@ -22,6 +22,7 @@ mod optional_capabilities;
 mod reference;
 mod rejected_options;
 mod request;
+mod script;
 mod selection;
 mod server_features;
 mod shard;
@@ -42,6 +43,7 @@ use serde::{Deserialize, Serialize};
 use crate::checks::{CheckSpec, ExtraEvidence, PinSubject, Scope};
 use crate::names::{BrokerKind, EventSet, Level, ServerKind};
 use crate::spec::FaultSpec;
+use crate::spec::script::Action;
 use crate::spec::swap::UpgradeSide;
 use crate::suite::control_spec::Defect;
 use crate::suite::deviations::DeviationFrequency;
@@ -145,6 +147,7 @@ pub struct Cell {
     pub hazard: bool,
     pub broker: BrokerKind,
     pub server_pin: String,
+    /// Empty for a script, which uses no database.
     pub database_pin: String,
     pub client: ClientPin,
     /// The producer's client, if its library differs from `client`.
@@ -340,6 +343,9 @@ impl Unit {
 
     /// The subscription whose consumers send events to their client's retry topic.
     pub fn retry_topic_destination(&self) -> Option<&str> {
+        if self.script().is_some_and(|script| script.uses(Action::Retry)) {
+            return self.topology.destinations.keys().next().map(String::as_str);
+        }
         let uses_retry_topic = |worker: &&WorkerSpec| {
             worker.uses_retry_topic()
                 || worker.program.as_ref().is_some_and(|program| program.retry_topic.is_some())

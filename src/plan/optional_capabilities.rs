@@ -3,13 +3,15 @@
 use super::ClientPin;
 use super::request::Request;
 use super::unit::UnitTarget;
+use crate::spec::script;
 use crate::suite::manifest::{ClientManifest, MissingCapability};
 use crate::suite::model::Scenario;
 use crate::suite::vocabulary::{OPTIONAL_CAPABILITIES, capability_applies_to};
 
 /// The optional capabilities that are looked up in the consumer's client. All others are looked up
 /// in the producer's client, if the unit has a separate one.
-const CONSUMER_CAPABILITIES: [&str; 2] = ["batched_handling", "handler_threads"];
+const CONSUMER_CAPABILITIES: [&str; 3] =
+    ["batched_handling", "handler_threads", script::CAPABILITY];
 
 pub(super) fn missing_capability(
     scenario: &Scenario,
@@ -25,6 +27,7 @@ pub(super) fn missing_capability(
     let programs = || scenario.workers.values().filter_map(|worker| worker.value.program.as_ref());
     let is_needed = |name: &str| {
         scenario.needs.iter().any(|need| need.value == name)
+            || (name == script::CAPABILITY && scenario.workload.script.is_some())
             || programs().flat_map(|program| &program.samples).any(|sample| sample.needs(name))
             || scenario
                 .workload

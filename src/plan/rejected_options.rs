@@ -9,6 +9,9 @@ use crate::suite::manifest::ClientManifest;
 use crate::suite::options;
 use crate::suite::problem::ProblemDetails;
 
+/// A script has no `client_options`.
+const SCRIPT_FIX: &str = "change the script, or select another client with --workers";
+
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct RejectedOption {
     pub(super) worker: String,
@@ -22,6 +25,7 @@ pub(super) fn rejected_options(
     variant: &EffectiveScenario,
     target: &UnitTarget,
     client: &ClientManifest,
+    is_script: bool,
 ) -> Vec<(RejectedOption, ProblemDetails)> {
     let mut rejected = Vec::new();
     for (worker, spec) in &variant.workers {
@@ -30,7 +34,8 @@ pub(super) fn rejected_options(
             continue;
         }
         for (name, value) in spec.options.get(&target.broker).into_iter().flatten() {
-            if let Some(diagnostic) = rejection(client, target.broker, spec.role, name, value) {
+            let diagnostic = rejection(client, target.broker, spec.role, name, value, is_script);
+            if let Some(diagnostic) = diagnostic {
                 let option = RejectedOption {
                     worker: worker.clone(),
                     name: name.clone(),
@@ -50,6 +55,7 @@ fn rejection(
     role: Role,
     option: &str,
     value: &str,
+    is_script: bool,
 ) -> Option<ProblemDetails> {
     let listed = client.options.as_ref()?;
     if options::find_worker_option(option).is_some()
@@ -58,19 +64,17 @@ fn rejection(
         return None;
     }
     let library = &client.library;
+    let fix = |for_worker: String| if is_script { SCRIPT_FIX.to_owned() } else { for_worker };
     let Some(allowed) = listed.allowed_values(broker, role, option) else {
         let message = format!("the client `{library}` has no option `{option}`");
         let help = format!("unset it with `client_options: {{{library}: {{{option}: null}}}}`");
-        return Some(ProblemDetails::new(message).help(help));
+        return Some(ProblemDetails::new(message).help(fix(help)));
     };
     if allowed.allows(value) {
         return None;
     }
     let message = format!("client `{library}` does not support the value `{value}` for `{option}`");
-    let help = format!(
-        "supported values: {}; override the value for `{library}` in this worker's \
-         `client_options`",
-        allowed.describe()
-    );
+    let advice = format!("override the value for `{library}` in this worker's `client_options`");
+    let help = format!("supported values: {}; {}", allowed.describe(), fix(advice));
     Some(ProblemDetails::new(message).help(help))
 }

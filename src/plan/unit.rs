@@ -173,19 +173,19 @@ fn check_scope(variant: &EffectiveScenario, fixed: &FixedParts, target: &UnitTar
             Some(PhaseEndCondition::Drained | PhaseEndCondition::Redriven)
         ),
         faults: variant.faults.clone(),
-        pins: version_pins(variant, target),
+        pins: version_pins(variant, &fixed.workload, target),
         path: target.upgrade_path.clone(),
         delivery_cap: fixed.limits.deliveries,
     }
 }
 
-fn version_pins(variant: &EffectiveScenario, target: &UnitTarget) -> Vec<Pin> {
+fn version_pins(variant: &EffectiveScenario, workload: &Workload, target: &UnitTarget) -> Vec<Pin> {
     let pin = |subject, version: &str| Pin { subject, version: version.to_owned() };
-    let mut pins = vec![
-        pin(PinSubject::Server(target.broker.into()), &target.server_pin),
-        pin(PinSubject::Server(ServerKind::Postgres), &target.database_pin),
-        pin(PinSubject::Client(target.client.library.clone()), &target.client.version),
-    ];
+    let mut pins = vec![pin(PinSubject::Server(target.broker.into()), &target.server_pin)];
+    if workload.script.is_none() {
+        pins.push(pin(PinSubject::Server(ServerKind::Postgres), &target.database_pin));
+    }
+    pins.push(pin(PinSubject::Client(target.client.library.clone()), &target.client.version));
     if let Some(OtherClient { client, .. }) = &target.producer {
         pins.push(pin(PinSubject::Producer(client.library.clone()), &client.version));
     }
