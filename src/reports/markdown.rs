@@ -247,7 +247,9 @@ fn versions(report: &RunReport) -> Vec<String> {
     for cell in &report.cells {
         lines.insert(format!("- broker: {}", escape(&wording::broker_version(cell))));
         lines.insert(format!("- client: {}", escape(&wording::client_version(cell))));
-        lines.insert(format!("- database: {}", escape(&wording::database_version(cell))));
+        if !cell.database_pin.is_empty() {
+            lines.insert(format!("- database: {}", escape(&wording::database_version(cell))));
+        }
     }
     for server in &report.run.servers {
         let image = code_span(&server.image);

@@ -191,8 +191,11 @@ pub fn client_version(cell: &CellReport) -> String {
     format!("{} {versions}", escape_short(&cell.client.library))
 }
 
-/// `postgres 17, attested 17.5`.
+/// `postgres 17, attested 17.5`, or `no database` for a script.
 pub fn database_version(cell: &CellReport) -> String {
+    if cell.database_pin.is_empty() {
+        return String::from("no database");
+    }
     format!("postgres {}", describe_pin(&cell.database_pin, cell.database_attested.as_deref()))
 }
 

@@ -42,7 +42,8 @@ const SLICED: [&str; 14] = [
 ];
 
 pub(super) fn can_slice(unit: &Unit) -> bool {
-    unit.checks.iter().all(|check| SLICED.contains(&check.name()))
+    unit.script().is_none()
+        && unit.checks.iter().all(|check| SLICED.contains(&check.name()))
         && !unit.scope.faults.iter().any(|fault| fault.describe().receipt_needs_all_events)
 }
 

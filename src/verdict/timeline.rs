@@ -21,6 +21,7 @@ use crate::names::{EvidenceSource, Operation, serialized_name};
 use crate::plan::Unit;
 
 mod entries;
+pub(super) mod script;
 mod service;
 
 const MAX_EVENTS: usize = 32;

@@ -9,7 +9,7 @@ use super::metrics::{self, EventCounters};
 use super::timeline::{Timeline, build_timeline};
 use super::validity::EvidenceProblem;
 use super::{
-    Counts, Durations, EventAnomalies, FaultReport, RunRecord, chaos, hang, slowness, state,
+    Counts, Durations, EventAnomalies, FaultReport, RunRecord, chaos, hang, script, slowness, state,
 };
 use crate::checks::queries::settle_step_done;
 use crate::checks::state::EventAttribution;
@@ -45,8 +45,8 @@ pub(super) struct JudgedUnit<'a> {
     stalled: Option<UnfinishedWork>,
     /// How a protocol worker's client hung.
     pub hang: Option<String>,
-    /// Prevents a pass, but not a failure.
-    too_few_events: Option<EvidenceProblem>,
+    /// Set if too little of the workload ran. It prevents a pass, but not a failure.
+    pub incomplete: Option<EvidenceProblem>,
 }
 
 /// What reports show of a unit besides its findings.
@@ -91,7 +91,7 @@ impl<'a> JudgedUnit<'a> {
             })
     }
 
-    fn with_problems(unit: &'a Unit, problems: Vec<EvidenceProblem>) -> Self {
+    pub(super) fn with_problems(unit: &'a Unit, problems: Vec<EvidenceProblem>) -> Self {
         Self {
             unit,
             history: None,
@@ -104,7 +104,7 @@ impl<'a> JudgedUnit<'a> {
             too_slow: None,
             stalled: None,
             hang: None,
-            too_few_events: None,
+            incomplete: None,
         }
     }
 
@@ -115,6 +115,9 @@ impl<'a> JudgedUnit<'a> {
         loaded: &LoadedHistory<'_>,
         source: HistorySource<'_>,
     ) -> Result<Self, String> {
+        if let Some(calls) = unit.script() {
+            return Ok(script::judge(unit, calls, &run.id, loaded.global()));
+        }
         let controls = plan.cells.iter().flat_map(|cell| &cell.controls);
         let controls = controls.filter(|control| control.unit == unit.id);
         let affected_sets = controls.map(|control| control.strikes).collect();
@@ -129,7 +132,7 @@ impl<'a> JudgedUnit<'a> {
             findings: facts.findings,
             faults: facts.faults,
             state: attribution,
-            too_few_events: chaos::too_few_events(unit, &facts.counters),
+            incomplete: chaos::too_few_events(unit, &facts.counters),
             ..Self::with_problems(unit, facts.problems)
         };
         judged.adjust_problems(&facts.counters.marks);
@@ -312,7 +315,7 @@ impl<'a> JudgedUnit<'a> {
         if let Some(problem) = self.too_slow.clone().or_else(|| self.unconfirmed_fault()) {
             return Some(problem);
         }
-        if let Some(problem) = self.problems.first().or(self.too_few_events.as_ref()) {
+        if let Some(problem) = self.problems.first().or(self.incomplete.as_ref()) {
             return Some(problem.clone());
         }
         let undecided =

@@ -14,6 +14,9 @@ use crate::names::Cause;
 use crate::plan::Unit;
 use crate::suite::server_pin;
 
+/// The exit of a worker that finds the runner's request invalid.
+const REQUEST_REFUSED: Exit = Exit::Code(64);
+
 /// A reason why a unit is inconclusive.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct EvidenceProblem {
@@ -42,13 +45,7 @@ pub(super) fn find_problems(
     history: &History,
     faults: &[FaultReport],
 ) -> Vec<EvidenceProblem> {
-    let mut problems = plan_mismatches(unit, run_id, history);
-    problems.extend(wrong_versions(&unit.scope.pins, history));
-    problems.extend(history.events().filter_map(out_of_memory));
-    problems.extend(full_disks(history));
-    problems.extend(history.events().filter_map(recorded_error));
-    problems.extend(container_failures(history));
-    problems.extend(history.events().filter_map(|event| worker_failure(unit, history, event)));
+    let mut problems = recorded_problems(unit, run_id, history);
     problems.extend(self_reports::inconsistent_reports(unit, history));
     let mut missing_evidence = unhealed_faults(history, faults);
     missing_evidence.extend(unverified_versions(&unit.scope.pins, history));
@@ -56,6 +53,29 @@ pub(super) fn find_problems(
         problems.push(EvidenceProblem { is_missing_evidence: true, ..problem });
     }
     problems.extend(incomplete_settle_steps(history));
+    problems
+}
+
+/// Like [`find_problems`], for a script, which has no settle steps and heals no faults.
+pub(super) fn find_script_problems(
+    unit: &Unit,
+    run_id: &str,
+    history: &History,
+) -> Vec<EvidenceProblem> {
+    let mut problems = recorded_problems(unit, run_id, history);
+    problems.extend(unverified_versions(&unit.scope.pins, history));
+    problems
+}
+
+/// What the records of any kind of unit can show to have gone wrong.
+fn recorded_problems(unit: &Unit, run_id: &str, history: &History) -> Vec<EvidenceProblem> {
+    let mut problems = plan_mismatches(unit, run_id, history);
+    problems.extend(wrong_versions(&unit.scope.pins, history));
+    problems.extend(history.events().filter_map(out_of_memory));
+    problems.extend(full_disks(history));
+    problems.extend(history.events().filter_map(recorded_error));
+    problems.extend(container_failures(history));
+    problems.extend(history.events().filter_map(|event| worker_failure(unit, history, event)));
     problems
 }
 
@@ -296,9 +316,10 @@ fn worker_failure(unit: &Unit, history: &History, event: &Event) -> Option<Evide
         }
         Event::WorkerExited { process, exit, signalled_by_us: None } => {
             // Signal 9 is reported as a lack of memory. A service that exits is restarted, and
-            // `liveness` judges what follows.
+            // `liveness` judges what follows. A crash during a script is a broken promise.
             let is_explained = matches!(exit, Exit::Code(0) | Exit::Signal(9))
                 || is_allowed_exit(unit, process, *exit)
+                || (unit.script().is_some() && *exit != REQUEST_REFUSED)
                 || is_service(unit, process)
                 || chaos::was_supervised(unit, history, process);
             if is_explained {

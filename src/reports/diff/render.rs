@@ -175,8 +175,12 @@ impl CellChange {
         };
         let client = versions(&old.client, &new.client);
         let server = versions(&old.server, &new.server);
-        let database = versions(&old.database, &new.database);
-        escape_line(&format!("{scenario}{variant}, {client} on {server}, {database}"))
+        let mut title = format!("{scenario}{variant}, {client} on {server}");
+        // A script has no database.
+        if !new.database.version.is_empty() {
+            title = format!("{title}, {}", versions(&old.database, &new.database));
+        }
+        escape_line(&title)
     }
 
     fn outcomes(&self) -> String {
