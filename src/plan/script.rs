@@ -35,6 +35,13 @@ impl Unit {
     pub(crate) fn script(&self) -> Option<&Script> {
         self.workload.script.as_ref()
     }
+
+    /// The broker and, unless the unit runs a script, the database.
+    #[cfg(feature = "servers")]
+    pub(crate) fn used_servers(&self) -> impl Iterator<Item = &super::ServerKey> {
+        let database = self.script().is_none().then_some(&self.database);
+        std::iter::once(&self.server).chain(database)
+    }
 }
 
 /// The negative control of a scenario, if it has a script.
