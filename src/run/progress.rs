@@ -39,6 +39,7 @@ pub struct UnitProgress {
     pub(super) supervisor: super::supervisor_state::SupervisorState,
     pub(super) chaos: super::triggers::chaos::ChaosState,
     pub(super) http: super::triggers::http::HttpState,
+    pub(super) store_commands: super::subjects::service::store_commands::BuiltCommands,
 }
 
 #[derive(Debug, Default)]

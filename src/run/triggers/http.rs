@@ -67,7 +67,7 @@ pub(in crate::run) struct Endpoints<'a>(pub &'a HttpState);
 #[async_trait]
 impl EffectSource for Endpoints<'_> {
     async fn provision(&self) -> Result<(), EnvError> {
-        // A unit with a Compose service has started them already.
+        // A unit with a Compose service, a probe or a reset command has started them already.
         if self.0.endpoints.get().is_some() {
             return Ok(());
         }

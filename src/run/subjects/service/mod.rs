@@ -10,7 +10,7 @@ pub(in crate::run) mod handover;
 pub(in crate::run) mod provision;
 pub(in crate::run) mod quiescence;
 mod redrive;
-mod store_commands;
+pub(in crate::run) mod store_commands;
 
 use std::time::{Duration, Instant};
 

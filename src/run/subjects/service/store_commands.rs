@@ -1,11 +1,14 @@
 //! Runs a service's probes and its reset command, with the service's variables and placeholders.
 
+use std::collections::BTreeMap;
 use std::io::{self, Read};
 use std::time::Duration;
 
 use async_trait::async_trait;
+use tokio::sync::Mutex;
 
 use super::command;
+use crate::effects::EffectSource;
 use crate::effects::probes::{CommandError, ERROR_PLACE, StoreCommands};
 use crate::env::EnvError;
 use crate::evidence::event::{Exit, Process};
@@ -15,6 +18,7 @@ use crate::process::spawner::{ProcessSpec, SpawnedProcess, Spawner};
 use crate::process::tag::TaggedGroup;
 use crate::process::tree::{KillTreeOnDrop, TAG_VARIABLE};
 use crate::run::context::{UnitContext, abort};
+use crate::run::triggers::http::Endpoints;
 use crate::suite::program::ProgramSpec;
 
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -24,21 +28,19 @@ const MAX_OUTPUT_BYTES: usize = MAX_OUTPUT_MIB << 20;
 const ERROR_LINES: usize = 5;
 const ERROR_LINE_CHARS: usize = 300;
 
+/// The commands that a unit has built, by worker and command line.
+#[derive(Debug, Default)]
+pub(in crate::run) struct BuiltCommands(Mutex<BTreeMap<(String, Vec<String>), ProcessSpec>>);
+
 #[async_trait]
 impl StoreCommands for UnitContext {
-    /// The command runs on the host, because the image of a service has no client for its stores.
     async fn run_store_command(
         &self,
         worker: &str,
         words: &[String],
     ) -> Result<Vec<u8>, CommandError> {
-        let spec = &self.unit.workers[worker];
-        let service = spec.program.clone().unwrap_or_default();
-        let program =
-            ProgramSpec { command: words.to_vec(), image: None, compose: None, ..service };
         let process = Process { worker: format!("{worker}-store"), incarnation: 1 };
-        let built = command::build(self, spec, &program, &process).await;
-        // Building needs PostgreSQL, which a fault may have stopped.
+        let built = build_once(self, worker, words, &process).await;
         let built =
             built.map_err(|error| CommandError::Failed(format!("cannot start: {error}")))?;
         run_to_end(&self.spawner, built, format!("{}/{process}", self.mark), TIMEOUT).await
@@ -51,6 +53,30 @@ impl StoreCommands for UnitContext {
     fn is_aborted_for_store(&self) -> bool {
         self.progress().halt_reason().is_some_and(|reason| reason.starts_with(ERROR_PLACE))
     }
+}
+
+/// Building needs PostgreSQL, which a fault can stop. Each command first runs while the unit is
+/// provisioned, before any fault.
+async fn build_once(
+    context: &UnitContext,
+    worker: &str,
+    words: &[String],
+    process: &Process,
+) -> Result<ProcessSpec, EnvError> {
+    let mut commands = context.progress().store_commands.0.lock().await;
+    let key = (worker.to_owned(), words.to_vec());
+    if let Some(built) = commands.get(&key) {
+        return Ok(built.clone());
+    }
+    // The command can contain the URLs of endpoints, which would be provisioned after the probes.
+    Endpoints(&context.progress().http).provision().await?;
+    let spec = &context.unit.workers[worker];
+    let service = spec.program.clone().unwrap_or_default();
+    // The command runs on the host, because the image of a service has no client for its stores.
+    let program = ProgramSpec { command: words.to_vec(), image: None, compose: None, ..service };
+    let built = command::build(context, spec, &program, process).await?;
+    commands.insert(key, built.clone());
+    Ok(built)
 }
 
 /// Returns the command's standard output, and kills any process that it leaves behind.
@@ -111,8 +137,6 @@ fn describe_stderr(bytes: &[u8]) -> String {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeMap;
-
     use super::*;
     use crate::process::tree;
 
