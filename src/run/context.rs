@@ -314,7 +314,7 @@ impl UnitContext {
 
 /// Ends the scenario early, and records why its evidence is incomplete.
 pub fn abort(context: &UnitContext, cause: Cause, place: &str, detail: String) {
-    context.progress().halt(format!("{place}: {detail}"));
+    context.progress().abort_at(place, &detail);
     context.recorder.record(Event::Trouble { cause, place: place.to_owned(), detail });
 }
 

@@ -51,6 +51,8 @@ struct State {
     sampled_acks: u64,
     begun_phases: BTreeSet<String>,
     halt_reason: Option<String>,
+    /// The places of the errors that aborted the unit.
+    abort_places: BTreeSet<String>,
 }
 
 impl UnitProgress {
@@ -91,5 +93,30 @@ impl UnitProgress {
 
     pub fn halt_reason(&self) -> Option<String> {
         self.lock().halt_reason.clone()
+    }
+
+    /// Halts the unit because of an error at `place`.
+    pub(super) fn abort_at(&self, place: &str, detail: &str) {
+        self.lock().abort_places.insert(place.to_owned());
+        self.halt(format!("{place}: {detail}"));
+    }
+
+    pub(super) fn is_aborted_at(&self, place: &str) -> bool {
+        self.lock().abort_places.contains(place)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_abort_is_known_by_its_place_and_the_first_gives_the_reason() {
+        let progress = UnitProgress::default();
+        progress.abort_at("program", "exited");
+        assert!(!progress.is_aborted_at("store"));
+        progress.abort_at("store", "hangs");
+        assert!(progress.is_aborted_at("program") && progress.is_aborted_at("store"));
+        assert_eq!(progress.halt_reason().as_deref(), Some("program: exited"));
     }
 }

@@ -51,7 +51,7 @@ impl StoreCommands for UnitContext {
     }
 
     fn is_aborted_for_store(&self) -> bool {
-        self.progress().halt_reason().is_some_and(|reason| reason.starts_with(ERROR_PLACE))
+        self.progress().is_aborted_at(ERROR_PLACE)
     }
 }
 
