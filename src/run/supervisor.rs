@@ -19,6 +19,9 @@ const EXITS_MAX: u32 = 10;
 const FAILED_STARTS_MAX: u32 = 5;
 /// The delay before a restart grows by this much with each exit.
 const BACKOFF: Duration = Duration::from_millis(300);
+/// How much of the stderr of a process an error shows.
+const ERROR_LINES: usize = 4;
+const ERROR_LINE_CHARS: usize = 300;
 
 /// Records that a process has exited by itself, and restarts it unless it has done so too often.
 pub(super) fn on_exit(context: &Arc<UnitContext>, process: Process, exit: Exit) {
@@ -72,14 +75,21 @@ pub(super) fn on_exit(context: &Arc<UnitContext>, process: Process, exit: Exit) 
 /// The last lines of a process's stderr, without the indented lines of a stack trace.
 pub(super) fn error_output(context: &UnitContext, worker: &LiveWorker) -> String {
     let log = std::fs::read(context.stderr_path(&worker.process)).unwrap_or_default();
-    String::from_utf8_lossy(&log)
-        .lines()
+    let text = String::from_utf8_lossy(&log);
+    let lines = text.lines().filter(|line| line.starts_with(|first: char| !first.is_whitespace()));
+    last_lines(lines, ERROR_LINES).unwrap_or_else(|| worker.log_tail())
+}
+
+/// Joins the last `count` lines, and shortens each. `None` if there are no lines.
+pub(super) fn last_lines(
+    lines: impl DoubleEndedIterator<Item = impl AsRef<str>>,
+    count: usize,
+) -> Option<String> {
+    lines
         .rev()
-        .filter(|line| line.starts_with(|first: char| !first.is_whitespace()))
-        .take(4)
-        .map(|line| line.chars().take(300).collect::<String>())
+        .take(count)
+        .map(|line| line.as_ref().chars().take(ERROR_LINE_CHARS).collect::<String>())
         .reduce(|later, earlier| format!("{earlier}\n{later}"))
-        .unwrap_or_else(|| worker.log_tail())
 }
 
 /// Whether a fault is making a server or topic unavailable.
@@ -98,4 +108,16 @@ fn is_outage(context: &UnitContext) -> bool {
         _ => false,
     };
     progress.supervisor.outage.try_lock().is_err() || context.unit.faults.iter().any(is_active)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_last_lines_are_shortened_and_keep_their_order() {
+        let text = format!("first\n{}\nlast", "ä".repeat(301));
+        assert_eq!(last_lines(text.lines(), 2), Some(format!("{}\nlast", "ä".repeat(300))));
+        assert_eq!(last_lines("".lines(), 2), None);
+    }
 }

@@ -18,6 +18,7 @@ use crate::process::spawner::{ProcessSpec, SpawnedProcess, Spawner};
 use crate::process::tag::TaggedGroup;
 use crate::process::tree::{KillTreeOnDrop, TAG_VARIABLE};
 use crate::run::context::{UnitContext, abort};
+use crate::run::supervisor::last_lines;
 use crate::run::triggers::http::Endpoints;
 use crate::suite::program::ProgramSpec;
 
@@ -26,7 +27,6 @@ const MAX_OUTPUT_MIB: usize = 64;
 const MAX_OUTPUT_BYTES: usize = MAX_OUTPUT_MIB << 20;
 /// How much of a failed command's stderr an error shows.
 const ERROR_LINES: usize = 5;
-const ERROR_LINE_CHARS: usize = 300;
 
 /// The commands that a unit has built, by worker and command line.
 #[derive(Debug, Default)]
@@ -123,16 +123,12 @@ async fn read_pipe(pipe: Box<dyn Read + Send>) -> io::Result<Vec<u8>> {
 /// Standard output is not shown, because it has the rows of the store.
 fn describe_stderr(bytes: &[u8]) -> String {
     let text = String::from_utf8_lossy(bytes);
-    let lines: Vec<&str> = text.lines().filter(|line| !line.trim().is_empty()).collect();
-    if lines.is_empty() {
-        return String::new();
+    // Redacting comes before shortening, which could leave half of a secret.
+    let lines = text.lines().filter(|line| !line.trim().is_empty()).map(redact_log);
+    match last_lines(lines, ERROR_LINES) {
+        Some(tail) => format!("; its stderr ends with: {tail}"),
+        None => String::new(),
     }
-    let last_lines = &lines[lines.len().saturating_sub(ERROR_LINES)..];
-    let shown: Vec<String> = last_lines
-        .iter()
-        .map(|line| redact_log(line).chars().take(ERROR_LINE_CHARS).collect::<String>())
-        .collect();
-    format!("; its stderr ends with: {}", shown.join("\n"))
 }
 
 #[cfg(test)]
