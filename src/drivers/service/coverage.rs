@@ -9,17 +9,12 @@ use crate::verdict::CellReport;
 /// The name of a group, and the ids of its scenarios or why it has none.
 type GroupIds = (&'static str, Result<Vec<String>, &'static str>);
 
-pub(super) fn ids_of(scenarios: &[Scenario]) -> Vec<String> {
+fn ids_of(scenarios: &[Scenario]) -> Vec<String> {
     scenarios.iter().map(|scenario| scenario.id.clone()).collect()
 }
 
 /// One line for each gap. Skipped cells are left out, because the report lists them with reasons.
-/// `repeated_ids` are those of the scenarios for further input topics.
-pub(super) fn untested(
-    scenarios: &Scenarios<'_>,
-    repeated_ids: &[String],
-    cells: &[CellReport],
-) -> Vec<String> {
+pub(super) fn untested(scenarios: &Scenarios<'_>, cells: &[CellReport]) -> Vec<String> {
     let outcome_of = |id: &str| {
         let cell = cells.iter().find(|cell| cell.scenario == format!("try/{id}"))?;
         Some(cell.outcome)
@@ -28,22 +23,13 @@ pub(super) fn untested(
     for Group { name, scenarios } in scenarios.groups() {
         groups.push((name, scenarios.map(|scenarios| ids_of(&scenarios))));
     }
-    let mut gaps = gaps_in(groups, repeated_ids, outcome_of);
+    let mut gaps = gaps_in(groups, outcome_of);
     gaps.extend(scenarios.limits().into_iter().map(str::to_owned));
     gaps
 }
 
 /// `outcome_of` returns `None` for a scenario that was not selected.
-fn gaps_in(
-    mut groups: Vec<GroupIds>,
-    repeated_ids: &[String],
-    outcome_of: impl Fn(&str) -> Option<Outcome>,
-) -> Vec<String> {
-    if !repeated_ids.is_empty() {
-        groups.push(("further input topics", Ok(repeated_ids.to_vec())));
-        let reason = "only duplicates, crashes and failed statements are repeated";
-        groups.push(("other faults on further input topics", Err(reason)));
-    }
+fn gaps_in(groups: Vec<GroupIds>, outcome_of: impl Fn(&str) -> Option<Outcome>) -> Vec<String> {
     let mut gaps = Vec::new();
     let mut unselected = 0;
     for (name, ids) in groups {
@@ -80,7 +66,7 @@ mod tests {
         match id {
             "passed" => Some(Outcome::Pass),
             "failed" => Some(Outcome::Fail),
-            "unclear" | "unclear-topic-2" => Some(Outcome::Inconclusive),
+            "unclear" => Some(Outcome::Inconclusive),
             _ => None,
         }
     }
@@ -89,17 +75,8 @@ mod tests {
     fn gaps_are_the_scenarios_without_a_verdict() {
         let crashes = ["passed", "failed", "unclear", "unselected"].map(String::from).to_vec();
         let groups = vec![("crashes", Ok(crashes)), ("a DLQ", Err("add --dlq"))];
-        let gaps = gaps_in(groups, &[], outcome_of);
+        let gaps = gaps_in(groups, outcome_of);
         let unselected = "1 scenario that --only leaves out";
         assert_eq!(gaps, [unselected, "crashes (no verdict for unclear)", "a DLQ (add --dlq)"]);
-    }
-
-    #[test]
-    fn the_scenarios_for_further_topics_count_too() {
-        let repeated_ids = ["unclear-topic-2", "unselected-topic-2"].map(String::from);
-        let gaps = gaps_in(Vec::new(), &repeated_ids, outcome_of);
-        assert_eq!(gaps[0], "1 scenario that --only leaves out");
-        assert_eq!(gaps[1], "further input topics (no verdict for unclear-topic-2)");
-        assert!(gaps[2].starts_with("other faults on further input topics"), "{gaps:?}");
     }
 }

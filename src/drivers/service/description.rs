@@ -88,6 +88,12 @@ impl Service {
         self.samples.save(&self.consumer)
     }
 
+    /// The same service for each further input topic, with its target events in that topic.
+    pub(super) fn for_other_topics(&self) -> Vec<(&String, Self)> {
+        let by_topic = self.samples.for_other_topics(self.events).into_iter();
+        by_topic.map(|(topic, samples)| (topic, Self { samples, ..self.clone() })).collect()
+    }
+
     pub(super) fn target_event(&self) -> u32 {
         self.samples.target_event
     }

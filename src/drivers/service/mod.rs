@@ -3,7 +3,6 @@
 
 mod coverage;
 pub(crate) mod description;
-mod other_topics;
 pub(crate) mod samples;
 mod scenarios;
 pub(crate) mod state_changes;
@@ -13,7 +12,7 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
 
 use self::description::Service;
-use self::scenarios::Scenarios;
+use self::scenarios::{Scenarios, without_topic};
 use self::traffic::Traffic;
 use super::Error;
 use super::generated::scenario::Scenario;
@@ -50,8 +49,7 @@ impl ServiceTest {
         let fault_free = fault_free_stage(draft).map_err(Error::Usage)?;
 
         let test = self.clone();
-        // The traffic, and the ids of the scenarios for further input topics.
-        let observed = Arc::new(OnceLock::<(Traffic, Vec<String>)>::new());
+        let observed = Arc::new(OnceLock::<Traffic>::new());
         let shared = Arc::clone(&observed);
         let run = Pipeline::new(&fault_free, &self.workspace.options, self.run_command())
             .with_second_stage("cannot plan the scenarios", move |first_stage| {
@@ -59,16 +57,15 @@ impl ServiceTest {
                 let histories: Vec<History> =
                     units.filter_map(|unit| first_stage.history(unit)).collect();
                 let Some(traffic) = test.observe_traffic(&histories) else { return Ok(None) };
-                let repeated = other_topics::scenarios(&test.service, Some(histories.as_slice()));
-                let (traffic, _) = shared.get_or_init(|| (traffic, coverage::ids_of(&repeated)));
-                test.plan_both_stages(first_stage, traffic, repeated).map(Some)
+                let traffic = shared.get_or_init(|| traffic);
+                test.plan_both_stages(first_stage, traffic).map(Some)
             })
             .run()
             .await?;
 
-        let untested = observed.get().map(|(traffic, repeated_ids)| {
-            coverage::untested(&self.scenarios(traffic), repeated_ids, &run.report.cells)
-        });
+        let untested = observed
+            .get()
+            .map(|traffic| coverage::untested(&self.scenarios(traffic), &run.report.cells));
         Ok(ServiceResults { run, untested })
     }
 
@@ -106,12 +103,11 @@ impl ServiceTest {
 
     /// Fails if `--only` has a name that no traffic would lead to.
     fn draft_scenarios(&self) -> Result<Vec<Scenario>, String> {
-        let mut scenarios = self.scenarios(&Traffic::TYPICAL).all();
-        scenarios.extend(other_topics::scenarios(&self.service, None));
+        let scenarios = self.scenarios(&Traffic::TYPICAL).all();
         for name in &self.only {
             // The real traffic can add the number of a statement or commit to an id.
-            let stem = name.split("-topic-").next().unwrap_or(name);
-            let stem = stem.trim_end_matches(|c: char| c.is_ascii_digit() || c == '-');
+            let stem =
+                without_topic(name).trim_end_matches(|c: char| c.is_ascii_digit() || c == '-');
             if !scenarios.iter().any(|scenario| scenario.id.starts_with(stem)) {
                 return Err(format!("unknown scenario `{name}`: `--list` shows the scenarios"));
             }
@@ -133,10 +129,8 @@ impl ServiceTest {
         &self,
         first_stage: &FirstStage,
         traffic: &Traffic,
-        for_other_topics: Vec<Scenario>,
     ) -> Result<Plan, String> {
-        let mut scenarios = self.scenarios(traffic).all();
-        scenarios.extend(for_other_topics);
+        let scenarios = self.scenarios(traffic).all();
         let plan = self.save_and_plan(&scenarios)?.plan;
         let is_selected = |id: &String| self.selects(id.trim_start_matches("try/"));
         let selected = plan.cells.iter().map(|cell| cell.id.clone()).filter(is_selected).collect();

@@ -2,7 +2,7 @@
 
 pub(super) mod http;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use self::http::CallTarget;
 use super::description::Service;
@@ -36,6 +36,8 @@ pub(super) struct Traffic {
     pub is_exclusive: bool,
     /// The HTTP calls for one event. `None` stands for one write to each endpoint.
     pub http_calls: Option<Vec<CallTarget>>,
+    /// By further input topic. For a topic without an entry, this traffic is assumed.
+    pub other_topics: BTreeMap<String, Traffic>,
 }
 
 impl Traffic {
@@ -51,9 +53,18 @@ impl Traffic {
         has_group: true,
         is_exclusive: false,
         http_calls: None,
+        other_topics: BTreeMap::new(),
     };
 
     pub(super) fn of(service: &Service, histories: &[History]) -> Self {
+        let mut traffic = Self::of_target_event(service, histories);
+        for (topic, service) in service.for_other_topics() {
+            traffic.other_topics.insert(topic.clone(), Self::of_target_event(&service, histories));
+        }
+        traffic
+    }
+
+    fn of_target_event(service: &Service, histories: &[History]) -> Self {
         let target = service.target_event();
         let handlings: Vec<Handling> =
             histories.iter().map(|history| Handling::of(history, target)).collect();
@@ -79,6 +90,7 @@ impl Traffic {
             has_group: has_group(histories, service.broker),
             is_exclusive: histories.iter().flat_map(History::events).any(is_exclusive),
             http_calls: Some(http::targets(histories, target, service.events)),
+            other_topics: BTreeMap::new(),
         }
     }
 }

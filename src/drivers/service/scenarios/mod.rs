@@ -8,9 +8,11 @@ mod builders;
 mod database;
 mod delivery;
 mod http;
+mod other_topics;
 mod ownership;
 mod roles;
 
+pub(super) use self::other_topics::without_topic;
 use super::description::Service;
 use super::traffic::Traffic;
 use crate::drivers::generated::scenario::Scenario;
@@ -26,10 +28,23 @@ pub(super) struct Group {
     pub scenarios: Planned,
 }
 
+impl Group {
+    fn scenarios_of(groups: Vec<Self>) -> Vec<Scenario> {
+        groups.into_iter().flat_map(|group| group.scenarios.unwrap_or_default()).collect()
+    }
+}
+
 type Planned = Result<Vec<Scenario>, &'static str>;
 
 impl Scenarios<'_> {
     pub(super) fn groups(&self) -> Vec<Group> {
+        let mut groups = self.target_topic_groups();
+        groups.extend(self.other_topic_groups());
+        groups
+    }
+
+    /// The groups for the topic that has the service's target event.
+    fn target_topic_groups(&self) -> Vec<Group> {
         // The saved suite writes all scenarios as changes to the first, which must have no fault.
         let groups = [
             ("duplicates and replays", Ok(self.duplicates())),
@@ -52,7 +67,7 @@ impl Scenarios<'_> {
     }
 
     pub(super) fn all(&self) -> Vec<Scenario> {
-        self.groups().into_iter().flat_map(|group| group.scenarios.unwrap_or_default()).collect()
+        Group::scenarios_of(self.groups())
     }
 
     pub(super) fn fault_free(&self) -> Scenario {
