@@ -27,19 +27,19 @@ pub fn check_plan(plan: &Plan) -> Result<(), String> {
             checked.push(program);
         }
     }
-    plan.units.iter().try_for_each(|unit| compose::stack_of(unit).map(drop))
+    compose::stacks_of(&plan.units).map(drop)
 }
 
 /// Says which files of each schema are applied, and which are skipped, and what becomes of each
 /// Compose service.
-pub(super) fn note_schemas(plan: &Plan, notices: &ProgressSender) {
-    let stacks = plan.units.iter().filter_map(|unit| compose::stack_of(unit).ok().flatten());
-    for line in stacks.map(|stack| compose::describe(&stack)).collect::<BTreeSet<String>>() {
+pub(super) fn note_programs(plan: &Plan, notices: &ProgressSender) {
+    // `check_plan` reports the Compose files and schemas that cannot be read.
+    let stacks = compose::stacks_of(&plan.units).unwrap_or_default();
+    for line in stacks.iter().map(compose::describe).collect::<BTreeSet<String>>() {
         progress::note(notices, &line);
     }
     let programs = plan.units.iter().flat_map(|unit| unit.programs());
     let paths: BTreeSet<&str> = programs.map(|program| program.schema.as_str()).collect();
-    // `check_plan` reports the schemas that cannot be read.
     let paths = paths.into_iter().filter(|path| !path.is_empty());
     let schemas = paths.filter_map(|path| migrations::read(path).ok());
     for line in schemas.flat_map(|schema| schema.describe(progress::is_verbose())) {

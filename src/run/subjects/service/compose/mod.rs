@@ -18,7 +18,8 @@ use futures_util::future::try_join_all;
 use tokio::sync::Mutex;
 
 use self::listeners::Listeners;
-pub(crate) use self::selection::{describe, stack_of};
+use self::selection::stack_of;
+pub(crate) use self::selection::{describe, stacks_of};
 use self::tunnel::Tunnel;
 use crate::containers::compose::dependency::RunningDependency;
 use crate::containers::compose::images::{self, Images};

@@ -9,8 +9,29 @@ use crate::plan::external::cluster_file_of;
 use crate::suite::compose::container_placeholder;
 use crate::suite::program::ProgramSpec;
 
+/// The stacks of these units. Units that are alike, as most are, read their files only once.
+pub(crate) fn stacks_of(units: &[Unit]) -> Result<Vec<Stack>, String> {
+    let mut checked: Vec<&Unit> = Vec::new();
+    let mut stacks = Vec::new();
+    for unit in units {
+        if !checked.iter().any(|other| has_same_stack(unit, other)) {
+            stacks.extend(stack_of(unit)?);
+            checked.push(unit);
+        }
+    }
+    Ok(stacks)
+}
+
+/// Compares everything that [`stack_of`] reads from a unit.
+fn has_same_stack(unit: &Unit, other: &Unit) -> bool {
+    unit.broker == other.broker
+        && cluster_file_of(&unit.server) == cluster_file_of(&other.server)
+        && unit.database.then.is_some() == other.database.then.is_some()
+        && unit.programs().eq(other.programs())
+}
+
 /// `None` if the unit has no Compose service. The error names what is unsupported.
-pub(crate) fn stack_of(unit: &Unit) -> Result<Option<Stack>, String> {
+pub(super) fn stack_of(unit: &Unit) -> Result<Option<Stack>, String> {
     let mut specs = unit.programs().filter_map(|program| program.compose.as_ref());
     let Some(spec) = specs.next() else { return Ok(None) };
     if specs.any(|other| other != spec) {
