@@ -1,26 +1,16 @@
 //! Concealed tables must give the findings of readable ones, and reveal no more than those do.
 
 use super::disclosure::{Disclosure, conceal};
-use super::tests::{history_from, table};
+use super::tests::{history_from, planned_seventh_event, table};
 use super::*;
 use crate::checks::FindingResult::{Holds, Violated};
-use crate::evidence::event::PlannedEvent;
 
 /// 2026-12-26T12:00:00Z, when a run and its first reference start.
 const START_MS: i64 = 1_798_286_400_000;
 const SECOND_START_MS: i64 = START_MS + 1000;
 
 fn history(table: &Table, start_ms: i64) -> History {
-    let planned = Event::Planned(PlannedEvent {
-        event: String::from("e-0007"),
-        key: String::from("k-2"),
-        payload_sha256: String::new(),
-        properties: Default::default(),
-        poison: false,
-        marked: false,
-        amount: Some(201),
-    });
-    history_from(std::slice::from_ref(table), Some(start_ms), &[planned])
+    history_from(std::slice::from_ref(table), Some(start_ms), &[planned_seventh_event()])
 }
 
 /// Compares a run with the two references that follow it.

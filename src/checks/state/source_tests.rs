@@ -2,10 +2,9 @@
 
 use super::message_tests::topic;
 use super::sources::caveats_of;
-use super::tests::{history_from, table};
+use super::tests::{history_from, planned_seventh_event, table};
 use super::*;
 use crate::checks::FindingResult::{Holds, Indeterminate, Violated};
-use crate::evidence::event::PlannedEvent;
 
 const BOTH: &str = "o=e-0001,o=e-0007";
 const WITHOUT_SEVENTH: &str = "o=e-0001";
@@ -20,16 +19,7 @@ fn probe(rows: &str) -> Table {
 }
 
 fn history(tables: &[Table]) -> History {
-    let planned = Event::Planned(PlannedEvent {
-        event: String::from("e-0007"),
-        key: String::from("k-2"),
-        payload_sha256: String::new(),
-        properties: Default::default(),
-        poison: false,
-        marked: false,
-        amount: Some(201),
-    });
-    history_from(tables, None, &[planned])
+    history_from(tables, None, &[planned_seventh_event()])
 }
 
 /// The broker promises no order.

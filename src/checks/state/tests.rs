@@ -7,6 +7,7 @@ use serde_json::json;
 use super::changes::RowChange;
 use super::*;
 use crate::checks::FindingResult::{Holds, Indeterminate, Violated};
+use crate::evidence::event::PlannedEvent;
 use crate::evidence::event::table::Row;
 
 /// A table from rows such as `id=1 order=e-0001`, separated by commas. The first column is its key.
@@ -55,6 +56,18 @@ pub(super) fn history_from(
     events.push(Event::Sealed { records: events.len() as u64 });
     let line = |(seq, event)| json!({"seq": seq, "at_us": seq, "event": event}).to_string() + "\n";
     History::parse(&events.iter().enumerate().map(line).collect::<String>()).expect("a history")
+}
+
+pub(super) fn planned_seventh_event() -> Event {
+    Event::Planned(PlannedEvent {
+        event: String::from("e-0007"),
+        key: String::from("k-2"),
+        payload_sha256: String::new(),
+        properties: Default::default(),
+        poison: false,
+        marked: false,
+        amount: Some(201),
+    })
 }
 
 fn compare(spec: &StateSpec, runs: [&[Table]; 3], is_ordered: bool) -> Finding {
