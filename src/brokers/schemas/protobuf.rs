@@ -80,7 +80,11 @@ impl ProtobufSchema {
             name: file.name().to_owned(),
             kind: "PROTOBUF",
             text: STANDARD.encode(file.encode_to_vec()),
-            imports: file.dependencies().filter(is_own).map(|own| own.name().to_owned()).collect(),
+            imports: file
+                .dependencies()
+                .filter(is_own)
+                .map(|import| import.name().to_owned())
+                .collect(),
         };
         self.0.parent_pool().files().filter(is_own).map(describe).collect()
     }

@@ -26,12 +26,12 @@ fn compare(tables: &[Table; 3]) -> (Finding, EventAttribution) {
 
 /// The tables as their histories store them.
 fn store(mut tables: [Table; 3], is_control: bool) -> [Table; 3] {
-    let own = conceal(&mut tables[..1], START_MS);
+    let run_originals = conceal(&mut tables[..1], START_MS);
     let fault_free = conceal(&mut tables[1..], START_MS);
     let disclosure = Disclosure {
         spec: &StateSpec::default(),
         references: [&history(&tables[1], START_MS), &history(&tables[2], SECOND_START_MS)],
-        originals: [&own, &fault_free],
+        originals: [&run_originals, &fault_free],
         start_ms: START_MS,
         end_ms: START_MS,
         is_control,

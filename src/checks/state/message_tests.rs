@@ -116,13 +116,13 @@ fn the_time_in_each_copy_is_compared() {
 fn a_history_shows_only_the_fields_that_differ() {
     let reply = |status: &str| format!("event=e-1 key=PRIVATE value.a=PRIVATE value.is={status}");
     let mut topics = outputs([&reply("rejected"), &reply("booked"), &reply("booked")]);
-    let own = conceal(&mut topics[..1], START_MS);
+    let run_originals = conceal(&mut topics[..1], START_MS);
     let fault_free = conceal(&mut topics[1..], START_MS);
     let spec = StateSpec::default();
     let disclosure = Disclosure {
         spec: &spec,
         references: [&history(&topics[1]), &history(&topics[2])],
-        originals: [&own, &fault_free],
+        originals: [&run_originals, &fault_free],
         start_ms: START_MS,
         end_ms: START_MS,
         is_control: false,

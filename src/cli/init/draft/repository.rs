@@ -42,12 +42,15 @@ impl Repository {
         let own_context = context_of(service);
         let mut other_contexts: Vec<PathBuf> =
             project.services.values().filter_map(context_of).collect();
-        let contains_own =
-            |context: &Path| own_context.as_ref().is_some_and(|own| own.starts_with(context));
+        let contains_own = |context: &Path| {
+            own_context.as_ref().is_some_and(|directory| directory.starts_with(context))
+        };
         other_contexts.retain(|context| *context != root && !contains_own(context));
 
         let mut paths = list_files(&root, &other_contexts);
-        paths.sort_by_key(|path| own_context.as_ref().is_some_and(|own| !path.starts_with(own)));
+        paths.sort_by_key(|path| {
+            own_context.as_ref().is_some_and(|directory| !path.starts_with(directory))
+        });
         let relative = paths.iter().filter_map(|path| path.strip_prefix(&root).ok()?.to_str());
         let files: Vec<String> = relative.map(str::to_owned).collect();
         Self { root, files }
