@@ -1,11 +1,14 @@
 //! Runs a service's probes and its reset command, with the service's variables and placeholders.
 
+use std::collections::BTreeMap;
 use std::io::{self, Read};
 use std::time::Duration;
 
 use async_trait::async_trait;
+use tokio::sync::Mutex;
 
 use super::command;
+use crate::effects::EffectSource;
 use crate::effects::probes::{CommandError, ERROR_PLACE, StoreCommands};
 use crate::env::EnvError;
 use crate::evidence::event::{Exit, Process};
@@ -15,6 +18,8 @@ use crate::process::spawner::{ProcessSpec, SpawnedProcess, Spawner};
 use crate::process::tag::TaggedGroup;
 use crate::process::tree::{KillTreeOnDrop, TAG_VARIABLE};
 use crate::run::context::{UnitContext, abort};
+use crate::run::supervisor::last_lines;
+use crate::run::triggers::http::Endpoints;
 use crate::suite::program::ProgramSpec;
 
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -22,23 +27,20 @@ const MAX_OUTPUT_MIB: usize = 64;
 const MAX_OUTPUT_BYTES: usize = MAX_OUTPUT_MIB << 20;
 /// How much of a failed command's stderr an error shows.
 const ERROR_LINES: usize = 5;
-const ERROR_LINE_CHARS: usize = 300;
+
+/// The commands that a unit has built, by worker and command line.
+#[derive(Debug, Default)]
+pub(in crate::run) struct BuiltCommands(Mutex<BTreeMap<(String, Vec<String>), ProcessSpec>>);
 
 #[async_trait]
 impl StoreCommands for UnitContext {
-    /// The command runs on the host, because the image of a service has no client for its stores.
     async fn run_store_command(
         &self,
         worker: &str,
         words: &[String],
     ) -> Result<Vec<u8>, CommandError> {
-        let spec = &self.unit.workers[worker];
-        let service = spec.program.clone().unwrap_or_default();
-        let program =
-            ProgramSpec { command: words.to_vec(), image: None, compose: None, ..service };
         let process = Process { worker: format!("{worker}-store"), incarnation: 1 };
-        let built = command::build(self, spec, &program, &process).await;
-        // Building needs PostgreSQL, which a fault may have stopped.
+        let built = build_once(self, worker, words, &process).await;
         let built =
             built.map_err(|error| CommandError::Failed(format!("cannot start: {error}")))?;
         run_to_end(&self.spawner, built, format!("{}/{process}", self.mark), TIMEOUT).await
@@ -49,8 +51,32 @@ impl StoreCommands for UnitContext {
     }
 
     fn is_aborted_for_store(&self) -> bool {
-        self.progress().halt_reason().is_some_and(|reason| reason.starts_with(ERROR_PLACE))
+        self.progress().is_aborted_at(ERROR_PLACE)
     }
+}
+
+/// Building needs PostgreSQL, which a fault can stop. Each command first runs while the unit is
+/// provisioned, before any fault.
+async fn build_once(
+    context: &UnitContext,
+    worker: &str,
+    words: &[String],
+    process: &Process,
+) -> Result<ProcessSpec, EnvError> {
+    let mut commands = context.progress().store_commands.0.lock().await;
+    let key = (worker.to_owned(), words.to_vec());
+    if let Some(built) = commands.get(&key) {
+        return Ok(built.clone());
+    }
+    // The command can contain the URLs of endpoints, which would be provisioned after the probes.
+    Endpoints(&context.progress().http).provision().await?;
+    let spec = &context.unit.workers[worker];
+    let service = spec.program.clone().unwrap_or_default();
+    // The command runs on the host, because the image of a service has no client for its stores.
+    let program = ProgramSpec { command: words.to_vec(), image: None, compose: None, ..service };
+    let built = command::build(context, spec, &program, process).await?;
+    commands.insert(key, built.clone());
+    Ok(built)
 }
 
 /// Returns the command's standard output, and kills any process that it leaves behind.
@@ -97,22 +123,16 @@ async fn read_pipe(pipe: Box<dyn Read + Send>) -> io::Result<Vec<u8>> {
 /// Standard output is not shown, because it has the rows of the store.
 fn describe_stderr(bytes: &[u8]) -> String {
     let text = String::from_utf8_lossy(bytes);
-    let lines: Vec<&str> = text.lines().filter(|line| !line.trim().is_empty()).collect();
-    if lines.is_empty() {
-        return String::new();
+    // Redacting comes before shortening, which could leave half of a secret.
+    let lines = text.lines().filter(|line| !line.trim().is_empty()).map(redact_log);
+    match last_lines(lines, ERROR_LINES) {
+        Some(tail) => format!("; its stderr ends with: {tail}"),
+        None => String::new(),
     }
-    let last_lines = &lines[lines.len().saturating_sub(ERROR_LINES)..];
-    let shown: Vec<String> = last_lines
-        .iter()
-        .map(|line| redact_log(line).chars().take(ERROR_LINE_CHARS).collect::<String>())
-        .collect();
-    format!("; its stderr ends with: {}", shown.join("\n"))
 }
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeMap;
-
     use super::*;
     use crate::process::tree;
 
