@@ -31,6 +31,7 @@ mod metrics;
 mod pass_rate;
 mod receipts;
 mod run_report;
+mod script;
 mod self_reports;
 pub(crate) mod series;
 mod slowness;

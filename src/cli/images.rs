@@ -167,7 +167,7 @@ pub async fn boot(plan: &Plan, choice: ImageChoice) -> u8 {
 }
 
 fn server_keys(plan: &Plan) -> BTreeSet<ServerKey> {
-    let servers = plan.units.iter().flat_map(|unit| [&unit.server, &unit.database]);
+    let servers = plan.units.iter().flat_map(crate::plan::Unit::used_servers);
     servers.flat_map(ServerKey::versions).collect()
 }
 

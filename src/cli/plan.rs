@@ -76,7 +76,10 @@ fn write_cells(plan: &Plan, text: &mut String) {
         } else if cell.only_control {
             notes.push("expected to fail".to_owned());
         } else {
-            let setup = format!("{}, postgres {}", cell.pattern, cell.database_pin);
+            let setup = match cell.database_pin.as_str() {
+                "" => cell.pattern.clone(),
+                pin => format!("{}, postgres {pin}", cell.pattern),
+            };
             notes.push(setup.trim_start_matches(", ").to_owned());
             notes.extend(cell.values.iter().map(|(name, value)| format!("{name}: {value}")));
             let ids: Vec<&str> = cell.controls.iter().map(|control| control.id.as_str()).collect();

@@ -135,7 +135,9 @@ fn client_candidates<'a>(
         let subject_controls: Vec<Option<&ControlSpec>> = match request.subjects {
             SubjectMode::Scenarios => vec![None],
             SubjectMode::OnlyControls if control_index != index => continue,
-            SubjectMode::OnlyControls => controls(spec, broker).map(Some).collect(),
+            SubjectMode::OnlyControls => {
+                controls(spec, broker).chain(super::script::control(spec)).map(Some).collect()
+            }
         };
         for control in subject_controls {
             for repetition in 1..=selection.repetitions {

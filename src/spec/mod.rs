@@ -15,6 +15,7 @@ pub(crate) mod http;
 pub mod kill;
 pub(crate) mod outage;
 pub mod restart;
+pub(crate) mod scalar;
 #[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) mod script;
 pub mod skew;

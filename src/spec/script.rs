@@ -7,6 +7,7 @@ use std::fmt;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::scalar::Scalar;
 use crate::names::{BrokerKind, serialized_name};
 
 /// The capability of a worker that implements the call protocol.
@@ -18,9 +19,11 @@ pub(crate) const CAPABILITY: &str = "scripted_calls";
 pub struct Script {
     /// The producer's client options.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schemars(with = "BTreeMap<String, Scalar>")]
     pub(crate) producer: BTreeMap<String, String>,
     /// The client options of each consumer.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schemars(with = "BTreeMap<String, Scalar>")]
     pub(crate) consumer: BTreeMap<String, String>,
     /// Pulsar: turns on the client's DLQ policy, with this many deliveries before a dead letter.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -167,7 +167,7 @@ async fn inspect_with_images(
 
 /// The servers of a plan, without the settings that do not affect their images.
 fn distinct_servers(plan: &Plan) -> BTreeSet<ServerKey> {
-    let keys = plan.units.iter().flat_map(|unit| [&unit.server, &unit.database]);
+    let keys = plan.units.iter().flat_map(crate::plan::Unit::used_servers);
     let without_settings = keys.flat_map(ServerKey::versions).map(|mut key| {
         key.settings.retain(|name, _| crate::plan::images::is_image_setting(name));
         ServerKey { nodes: 1, ..key }

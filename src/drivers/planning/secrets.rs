@@ -31,6 +31,11 @@ fn for_each_process(
             visit(&mut [], options);
         }
     }
+    for script in plan.units.iter_mut().filter_map(|unit| unit.workload.script.as_mut()) {
+        for (_, options) in script.options_by_role_mut() {
+            visit(&mut [], options);
+        }
+    }
     crate::plan::images::visit_image_commands(plan, visit);
 }
 
