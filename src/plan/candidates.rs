@@ -5,7 +5,7 @@ use std::rc::Rc;
 
 use super::clients::{CellClient, WorkerClient};
 use super::deviation::{self, ResolvedTarget};
-use super::request::{Request, SubjectMode};
+use super::request::{PinSet, Request, SubjectMode};
 use super::selection::Selection;
 use super::unit::{FixedParts, UnitTarget};
 use super::{Cell, ClientPin, KnownIssue};
@@ -87,6 +87,32 @@ pub(super) fn all_candidates<'a>(
         }
     }
     candidates
+}
+
+/// The cells that the brokers without a client would have, with an empty client. They never run,
+/// but tell a selection that needs another worker from a misspelt one.
+pub(super) fn cells_without_client<'a>(
+    scenarios: &'a [LoadedScenario<'a>],
+    request: &Request,
+    selection: &Selection,
+) -> Vec<(&'a LoadedScenario<'a>, Cell)> {
+    let mut cells = Vec::new();
+    for scenario in scenarios {
+        for broker in scenario.spec.brokers.iter().copied() {
+            if request.has_client_for(broker) {
+                continue;
+            }
+            for set in &selection.pin_sets {
+                let resolved = ResolvedTarget {
+                    target: server_target(set, broker),
+                    checks: Vec::new(),
+                    expectations: Vec::new(),
+                };
+                cells.push((scenario, cell_without_units(scenario, &resolved, None, "")));
+            }
+        }
+    }
+    cells
 }
 
 fn cell_clients<'a>(
@@ -180,16 +206,12 @@ fn unit_targets(
     let mut targets = Vec::new();
     for set in &selection.pin_sets {
         let pinned = UnitTarget {
-            broker,
-            server_pin: server_pin::version(set.broker(broker)).to_owned(),
-            database_pin: server_pin::version(set.database()).to_owned(),
-            database_suffix: String::new(),
             client: ClientPin::from_manifest(current.client),
             manifest: current.manifest.name.clone(),
             is_default_version: current.manifest.is_usual,
             producer: producer.map(WorkerClient::to_other_client),
             old_client: client.old.map(WorkerClient::to_other_client),
-            upgrade_path: None,
+            ..server_target(set, broker)
         };
         let Some(server) = upgraded_server(spec, broker) else {
             add_unique_target(&mut targets, pinned);
@@ -205,6 +227,22 @@ fn unit_targets(
         }
     }
     targets
+}
+
+/// The servers of a pin set, without a client.
+fn server_target(set: &PinSet, broker: BrokerKind) -> UnitTarget {
+    UnitTarget {
+        broker,
+        server_pin: server_pin::version(set.broker(broker)).to_owned(),
+        database_pin: server_pin::version(set.database()).to_owned(),
+        database_suffix: String::new(),
+        client: ClientPin { library: String::new(), version: String::new() },
+        manifest: String::new(),
+        is_default_version: true,
+        producer: None,
+        old_client: None,
+        upgrade_path: None,
+    }
 }
 
 /// Skips a duplicate, and gives a suffix to a target that differs only in the database.

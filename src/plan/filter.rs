@@ -113,6 +113,8 @@ impl Field {
         if self != Self::Clause {
             values.truncate(1);
         }
+        // A broker without a client has cells with an empty library name.
+        values.retain(|value| !value.is_empty());
         values
     }
 }

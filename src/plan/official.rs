@@ -1,8 +1,9 @@
 //! The official scenario sets: the level and fingerprint of every shipped scenario and control.
 //! A fingerprint is a hash of the definition, so it shows whether a run used a modified scenario.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
+use super::conformance::ConformanceProfile;
 use super::fingerprint::ScenarioKey;
 use crate::names::{BrokerKind, Level};
 
@@ -15,11 +16,19 @@ const SETS: [&str; 3] = [
 ];
 /// Stands for every client library without `client_options` of its own.
 const ANY_LIBRARY: &str = "*";
+/// Stands for an empty list of features.
+const NO_FEATURES: &str = "-";
 
-/// One set. Its file has a header, then lines of
-/// `name library level main_hash publishers_hash`.
+/// By `property/scenario@broker`, the optional features that the scenario needs.
+pub(crate) type ProfileScenarios = BTreeMap<&'static str, BTreeSet<&'static str>>;
+
+/// One set. Its file has a header, then lines of `name library level main_hash publishers_hash`
+/// and, for the conformance profiles, of `name profile feature,feature`.
 #[derive(Debug, Clone)]
-pub(crate) struct OfficialSet(BTreeMap<&'static str, Entry>);
+pub(crate) struct OfficialSet {
+    entries: BTreeMap<&'static str, Entry>,
+    profiles: BTreeMap<&'static str, ProfileScenarios>,
+}
 
 #[derive(Debug, Clone, Default)]
 struct Entry {
@@ -44,19 +53,31 @@ impl OfficialSet {
 
     fn parse(text: &'static str) -> Self {
         let mut entries: BTreeMap<&'static str, Entry> = BTreeMap::new();
+        let mut profiles: BTreeMap<&'static str, ProfileScenarios> = BTreeMap::new();
         for line in text.lines() {
             let columns: Vec<&'static str> = line.split(' ').collect();
             if let [name, library, level, main_hash, publishers_hash] = columns[..] {
                 let entry = entries.entry(name).or_default();
                 entry.level = level;
                 entry.by_library.insert(library, [main_hash, publishers_hash]);
+            } else if let [name, profile, features] = columns[..] {
+                let features = features.split(',').filter(|feature| *feature != NO_FEATURES);
+                profiles.entry(profile).or_default().insert(name, features.collect());
             }
         }
-        Self(entries)
+        Self { entries, profiles }
+    }
+
+    /// `None` if the set is older than the profile.
+    pub(crate) fn profile_scenarios(
+        &self,
+        profile: ConformanceProfile,
+    ) -> Option<&ProfileScenarios> {
+        self.profiles.get(profile.name)
     }
 
     pub(crate) fn fingerprint(&self, key: &ScenarioKey) -> Option<String> {
-        let by_library = &self.0.get(key.name.as_str())?.by_library;
+        let by_library = &self.entries.get(key.name.as_str())?.by_library;
         let hashes = |library: &str| by_library.get(library).or(by_library.get(ANY_LIBRARY));
         let [main_hash, _] = *hashes(&key.client)?;
         let [_, publishers_hash] = *hashes(&key.producer)?;
@@ -67,14 +88,14 @@ impl OfficialSet {
     pub(crate) fn scenarios(&self, level: Level, broker: BrokerKind) -> Vec<&'static str> {
         let level = level.to_string();
         let suffix = format!("@{broker}");
-        let of_level = self.0.iter().filter(|(_, entry)| entry.level == level);
+        let of_level = self.entries.iter().filter(|(_, entry)| entry.level == level);
         of_level.map(|(name, _)| *name).filter(|name| name.ends_with(&suffix)).collect()
     }
 
     /// The controls of a scenario.
     pub(crate) fn controls(&self, scenario: &ScenarioKey) -> Vec<ScenarioKey> {
         let prefix = format!("{}~", scenario.name);
-        let ids = self.0.keys().filter_map(|name| name.strip_prefix(&prefix));
+        let ids = self.entries.keys().filter_map(|name| name.strip_prefix(&prefix));
         ids.map(|id| scenario.for_control(id)).collect()
     }
 }
@@ -83,9 +104,10 @@ impl OfficialSet {
 mod tests {
     use std::collections::BTreeSet;
 
-    use super::{ANY_LIBRARY, SETS};
+    use super::{ANY_LIBRARY, NO_FEATURES, SETS};
     use crate::names::BrokerKind;
     use crate::plan::candidates::{LoadedScenario, controls, loaded_scenarios};
+    use crate::plan::conformance::{ConformanceProfile, optional_features};
     use crate::plan::fingerprint::{PassCriteria, unit_hashes};
     use crate::plan::unit::{UnitTarget, build_unit};
     use crate::plan::{ClientPin, UnitKind};
@@ -162,6 +184,20 @@ mod tests {
         lines
     }
 
+    fn profile_lines(scenario: &LoadedScenario<'_>) -> Vec<String> {
+        let mut lines = Vec::new();
+        for profile in ConformanceProfile::ALL {
+            if !profile.includes(scenario) {
+                continue;
+            }
+            let ConformanceProfile { name, broker, .. } = profile;
+            let features = Vec::from_iter(optional_features(scenario, broker)).join(",");
+            let features = if features.is_empty() { NO_FEATURES } else { features.as_str() };
+            lines.push(format!("{}@{broker} {name} {features}", scenario.id));
+        }
+        lines
+    }
+
     #[test]
     fn the_newest_set_matches_the_shipped_suites() {
         assert_eq!(SETS.len(), crate::verdict::REVISION as usize);
@@ -182,6 +218,7 @@ mod tests {
             for broker in &scenario.spec.brokers {
                 all_lines.extend(lines(scenario, *broker, &loaded.libraries));
             }
+            all_lines.extend(profile_lines(scenario));
         }
         all_lines.sort();
         let hash = loaded.hash();

@@ -4,11 +4,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU32;
 
+use super::candidates::loaded_scenarios;
+use super::conformance::ConformanceProfile;
 use super::shard::Shard;
 use super::{Plan, clients};
 use crate::names::{BrokerKind, Level, ServerKind};
 use crate::suite::manifest::WorkerManifest;
-use crate::suite::pins::{Globs, compile_glob, is_pin};
+use crate::suite::pins::{Globs, ProfileFile, compile_glob, is_pin};
 use crate::suite::problem::{Problem, ProblemDetails, suggest};
 use crate::suite::rule::Rule;
 use crate::suite::source::YamlPath;
@@ -51,6 +53,15 @@ pub struct Request {
 impl Request {
     pub(super) fn all_manifests(&self) -> impl Iterator<Item = &WorkerManifest> {
         self.manifests.iter().chain(&self.publisher)
+    }
+
+    pub(crate) fn has_client_for(&self, broker: BrokerKind) -> bool {
+        self.manifests.iter().any(|manifest| manifest.clients.contains_key(&broker))
+    }
+
+    /// Whether `--without` names this broker.
+    pub(crate) fn excludes(&self, broker: BrokerKind) -> bool {
+        self.without.contains(&broker.to_string())
     }
 }
 
@@ -216,16 +227,16 @@ fn unknown_pin_name(name: &str, request: &Request) -> ProblemDetails {
     ProblemDetails::new(format!("unknown server or client library `{name}`")).help(help)
 }
 
-/// Selects scenarios by id and level.
+/// The scenarios that `--profile` selects.
 pub(super) struct Profile {
     pub(super) name: String,
-    globs: Globs,
-    /// Empty means every level.
-    levels: Vec<Level>,
+    scenario_ids: BTreeSet<String>,
+    /// Set for a conformance profile, which also selects one broker.
+    conformance: Option<ConformanceProfile>,
 }
 
 impl Profile {
-    /// Reports each glob of the profile that matches no scenario.
+    /// Reports an unknown name, and each glob of a profile file that matches no scenario.
     pub(super) fn read(
         loaded: &LoadedFiles,
         name: Option<&str>,
@@ -234,39 +245,76 @@ impl Profile {
         let profile_file =
             loaded.profiles.iter().find(|read| name == Some(read.file.name.value.as_str()));
         let name = name.unwrap_or(ALL_PROFILE);
-        // A profile file can redefine `all`.
-        let Some(ParsedFile { source, file }) = profile_file else {
+        let conformance = ConformanceProfile::named(name);
+        let scenario_ids: BTreeSet<String> = if let Some(profile) = conformance {
+            let scenarios = loaded_scenarios(loaded).into_iter();
+            scenarios
+                .filter(|scenario| profile.includes(scenario))
+                .map(|scenario| scenario.id)
+                .collect()
+        } else if let Some(profile_file) = profile_file {
+            // A profile file can redefine `all`.
+            read_profile_file(loaded, profile_file, problems)
+        } else {
             if name != ALL_PROFILE {
-                let known_names = loaded.profiles.iter().map(|read| read.file.name.value.as_str());
-                let help = suggest(name, known_names);
-                let diagnostic =
-                    ProblemDetails::new(format!("unknown profile `{name}`")).help(help);
-                problems.push(Problem::in_request(Rule::UnknownProfile, diagnostic));
+                problems.push(unknown_profile(loaded, name));
             }
-            return Self { name: name.to_owned(), globs: Globs::new(["*"]), levels: Vec::new() };
+            loaded.scenarios().map(|(suite, _, spec)| scenario_id(&suite.file, spec)).collect()
         };
-        let scenario_ids: Vec<String> =
-            loaded.scenarios().map(|(suite, _, spec)| scenario_id(&suite.file, spec)).collect();
-        for (index, pattern) in file.scenarios.iter().enumerate() {
-            let Ok(glob) = compile_glob(&pattern.value) else { continue };
-            if !scenario_ids.iter().any(|id| glob.is_match(id)) {
-                let message = format!("no scenario matches `{}`", pattern.value);
-                let help = suggest(&pattern.value, scenario_ids.iter().map(String::as_str));
-                let path = YamlPath::default().key("scenarios").item(index);
-                problems.push(source.problem_with_help(Rule::UnmatchedGlob, &path, message, help));
-            }
-        }
-        Self {
-            name: name.to_owned(),
-            globs: Globs::new(file.scenarios.iter().map(|pattern| pattern.value.as_str())),
-            levels: file.levels.iter().flatten().map(|level| level.value).collect(),
-        }
+        Self { name: name.to_owned(), scenario_ids, conformance }
     }
 
-    pub(super) fn includes(&self, scenario_id: &str, level: Level) -> bool {
-        let has_level = self.levels.is_empty() || self.levels.contains(&level);
-        has_level && self.globs.is_match(scenario_id)
+    pub(super) fn includes(&self, scenario_id: &str, broker: BrokerKind) -> bool {
+        self.scenario_ids.contains(scenario_id)
+            && self.conformance.is_none_or(|profile| profile.broker == broker)
     }
+
+    pub(super) fn tests_broker(&self) -> bool {
+        self.conformance.is_some_and(ConformanceProfile::tests_broker)
+    }
+}
+
+/// Ids of the scenarios that match the file's globs and levels.
+fn read_profile_file(
+    loaded: &LoadedFiles,
+    profile_file: &ParsedFile<ProfileFile>,
+    problems: &mut Vec<Problem>,
+) -> BTreeSet<String> {
+    let ParsedFile { source, file } = profile_file;
+    let scenarios: Vec<(String, Level)> = loaded
+        .scenarios()
+        .map(|(suite, _, spec)| (scenario_id(&suite.file, spec), spec.level))
+        .collect();
+    for (index, pattern) in file.scenarios.iter().enumerate() {
+        let Ok(glob) = compile_glob(&pattern.value) else { continue };
+        if !scenarios.iter().any(|(id, _)| glob.is_match(id)) {
+            let message = format!("no scenario matches `{}`", pattern.value);
+            let help = suggest(&pattern.value, scenarios.iter().map(|(id, _)| id.as_str()));
+            let path = YamlPath::default().key("scenarios").item(index);
+            problems.push(source.problem_with_help(Rule::UnmatchedGlob, &path, message, help));
+        }
+    }
+    let globs = Globs::new(file.scenarios.iter().map(|pattern| pattern.value.as_str()));
+    let levels: Vec<Level> = file.levels.iter().flatten().map(|level| level.value).collect();
+    let mut ids = BTreeSet::new();
+    for (id, level) in scenarios {
+        let has_level = levels.is_empty() || levels.contains(&level);
+        if has_level && globs.is_match(&id) {
+            ids.insert(id);
+        }
+    }
+    ids
+}
+
+fn unknown_profile(loaded: &LoadedFiles, name: &str) -> Problem {
+    let mut known_names: Vec<&str> =
+        loaded.profiles.iter().map(|read| read.file.name.value.as_str()).collect();
+    for profile in ConformanceProfile::ALL {
+        known_names.push(profile.name);
+    }
+    let help = suggest(name, known_names);
+    let diagnostic = ProblemDetails::new(format!("unknown profile `{name}`")).help(help);
+    Problem::in_request(Rule::UnknownProfile, diagnostic)
 }
 
 /// Ids of the scenarios in the profile with this name, or of all scenarios without a name.
@@ -276,14 +324,7 @@ pub fn profile_scenario_ids(
 ) -> Result<BTreeSet<String>, Vec<Problem>> {
     let mut problems = Vec::new();
     let profile = Profile::read(loaded, name, &mut problems);
-    let mut ids = BTreeSet::new();
-    for (suite, _, spec) in loaded.scenarios() {
-        let id = scenario_id(&suite.file, spec);
-        if profile.includes(&id, spec.level) {
-            ids.insert(id);
-        }
-    }
-    if problems.is_empty() { Ok(ids) } else { Err(problems) }
+    if problems.is_empty() { Ok(profile.scenario_ids) } else { Err(problems) }
 }
 
 /// The values of `--without`. Cells that need one of them are excluded, and the report lists them.

@@ -3,12 +3,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::ExcludedCells;
-use super::candidates::{Candidate, LoadedScenario, upgraded_server};
+use super::candidates::{Candidate, LoadedScenario, cells_without_client, upgraded_server};
 use super::clients::ClientSets;
 use super::filter::Filter;
 use super::request::{self, Exclusions, PinOverrides, PinSet, Profile, Request};
 use super::shard::{self, Shard};
+use super::{Cell, ExcludedCells, client_choice};
+use crate::names::BrokerKind;
 use crate::spec::swap::ServerUpgradePath;
 use crate::suite::LoadedFiles;
 use crate::suite::manifest::ClientManifest;
@@ -50,35 +51,52 @@ impl Selection {
         if problems.is_empty() { Ok(selection) } else { Err(problems) }
     }
 
-    /// Fails if a scenario of the profile has no cells for a broker, or a predicate matches none.
-    pub(super) fn check_candidates(
+    /// Fails if an upgrade path is missing, a predicate matches no cell, or the selection needs
+    /// only brokers without a client. In any other selection, such a broker just gets no cells.
+    pub(super) fn check_candidates<'a>(
         &self,
-        scenarios: &[LoadedScenario<'_>],
+        scenarios: &'a [LoadedScenario<'a>],
         candidates: &[Candidate<'_>],
         request: &Request,
     ) -> Result<(), Vec<Problem>> {
         let mut problems = Vec::new();
-        let in_profile = || scenarios.iter().filter(|scenario| self.is_in_profile(scenario));
-        for scenario in in_profile() {
-            self.check_upgrade_paths(scenario, &mut problems);
+        for scenario in scenarios {
+            self.check_upgrade_paths(scenario, request, &mut problems);
         }
-        let cells = candidates.iter().map(|candidate| &candidate.cell);
-        problems.extend(self.filter.unmatched_predicates(cells));
-        // With a filter, the user does not expect every scenario to run.
-        if request.filters.is_empty() {
-            for scenario in in_profile() {
-                check_has_clients(scenario, request, &mut problems);
-            }
+        let without_client = cells_without_client(scenarios, request, self);
+        let mut cells: Vec<&Cell> = candidates.iter().map(|candidate| &candidate.cell).collect();
+        let selects_any = cells.iter().any(|cell| self.selects(cell));
+        cells.extend(without_client.iter().map(|(_, cell)| cell));
+        problems.extend(self.filter.unmatched_predicates(cells.iter().copied()));
+        if !selects_any {
+            let first_selected = without_client.iter().find(|(_, cell)| self.selects(cell));
+            problems
+                .extend(first_selected.map(|(scenario, cell)| no_client(scenario, cell.broker)));
         }
         if problems.is_empty() { Ok(()) } else { Err(problems) }
     }
 
-    fn is_in_profile(&self, scenario: &LoadedScenario<'_>) -> bool {
-        self.profile.includes(&scenario.id, scenario.spec.level)
+    fn selects(&self, cell: &Cell) -> bool {
+        self.is_in_profile(cell) && self.filter.matches(cell)
     }
 
-    fn check_upgrade_paths(&self, scenario: &LoadedScenario<'_>, problems: &mut Vec<Problem>) {
+    fn is_in_profile(&self, cell: &Cell) -> bool {
+        self.profile.includes(&cell.scenario, cell.broker)
+    }
+
+    fn check_upgrade_paths(
+        &self,
+        scenario: &LoadedScenario<'_>,
+        request: &Request,
+        problems: &mut Vec<Problem>,
+    ) {
         for broker in &scenario.spec.brokers {
+            let is_planned = self.profile.includes(&scenario.id, *broker)
+                && request.has_client_for(*broker)
+                && !request.excludes(*broker);
+            if !is_planned {
+                continue;
+            }
             let Some(server) = upgraded_server(scenario.spec, *broker) else { continue };
             if !self.server_paths.iter().any(|path| path.server == server) {
                 let diagnostic =
@@ -94,14 +112,17 @@ impl Selection {
         }
     }
 
-    /// Returns the selected candidates, and the cells that `--without` excluded. Fails if no
-    /// candidate remains.
+    /// Returns the selected candidates, and the excluded cells. Fails if no candidate remains.
     pub(super) fn select<'a>(
         &self,
         candidates: Vec<Candidate<'a>>,
         request: &Request,
     ) -> Result<(Vec<Candidate<'a>>, Vec<ExcludedCells>), Vec<Problem>> {
         let mut selected = self.apply_profile_and_filter(candidates)?;
+        // Before sharding, so that all shards make the same choice.
+        if self.profile.tests_broker() {
+            client_choice::keep_best_clients(&mut selected, request, &self.exclusions);
+        }
         if let Some((shard, text)) = self.shard.zip(request.shard.as_deref()) {
             let total = selected.len();
             selected.retain(|candidate| shard.contains(&candidate.cell.id));
@@ -114,12 +135,10 @@ impl Selection {
             }
         }
         let mut excluded: BTreeMap<String, Vec<String>> = BTreeMap::new();
-        selected.retain(|Candidate { client, cell, .. }| {
-            let exclusion = self.exclusions.matching(client.current.manifest, cell.broker);
-            if let Some(name) = exclusion {
-                excluded.entry(name.to_owned()).or_default().push(cell.id.clone());
-            }
-            exclusion.is_none()
+        selected.retain(|candidate| {
+            let Some(name) = self.exclusion(candidate, request) else { return true };
+            excluded.entry(name).or_default().push(candidate.cell.id.clone());
+            false
         });
         if selected.is_empty() {
             let names: Vec<String> = excluded.into_keys().collect();
@@ -130,6 +149,20 @@ impl Selection {
         Ok((selected, left_out.collect()))
     }
 
+    /// What the run does without, if that excludes this candidate.
+    fn exclusion(&self, candidate: &Candidate<'_>, request: &Request) -> Option<String> {
+        let worker = candidate.client.current.manifest;
+        if let Some(name) = self.exclusions.matching(worker, candidate.cell.broker) {
+            return Some(name.to_owned());
+        }
+        if !self.profile.tests_broker() {
+            return None;
+        }
+        // An unsupported cell would attribute the client's gap to the broker.
+        let capability = client_choice::missing_in_client(candidate, request)?;
+        Some(format!("a client with {capability}"))
+    }
+
     fn apply_profile_and_filter<'a>(
         &self,
         mut candidates: Vec<Candidate<'a>>,
@@ -138,7 +171,7 @@ impl Selection {
             candidates.iter().map(|candidate| candidate.scenario.id.clone()).collect();
         candidates.retain(|candidate| self.filter.matches(&candidate.cell));
         let filter_matches_any = !candidates.is_empty();
-        candidates.retain(|candidate| self.is_in_profile(candidate.scenario));
+        candidates.retain(|candidate| self.is_in_profile(&candidate.cell));
         if !candidates.is_empty() {
             return Ok(candidates);
         }
@@ -169,16 +202,7 @@ fn check_unique_clients(request: &Request, problems: &mut Vec<Problem>) {
     }
 }
 
-fn check_has_clients(
-    scenario: &LoadedScenario<'_>,
-    request: &Request,
-    problems: &mut Vec<Problem>,
-) {
-    for broker in &scenario.spec.brokers {
-        if !request.manifests.iter().any(|manifest| manifest.clients.contains_key(broker)) {
-            let message = format!("no worker has a {broker} client for `{}`", scenario.id);
-            let yaml_path = scenario.yaml_path.key("brokers");
-            problems.push(scenario.source.problem(Rule::NoWorker, &yaml_path, message));
-        }
-    }
+fn no_client(scenario: &LoadedScenario<'_>, broker: BrokerKind) -> Problem {
+    let message = format!("no worker has a {broker} client for `{}`", scenario.id);
+    scenario.source.problem(Rule::NoWorker, &scenario.yaml_path.key("brokers"), message)
 }

@@ -9,6 +9,7 @@ use crate::drivers::{planning, stderr};
 use crate::env::checkout;
 use crate::names::{BrokerKind, ServerKind};
 use crate::plan::Request;
+use crate::plan::conformance::ConformanceProfile;
 use crate::spec::FaultSpec;
 use crate::suite::problem::{ProblemDetails, fail_on_errors};
 use crate::suite::rule::Rule;
@@ -69,7 +70,8 @@ impl Suites {
     }
 
     /// Builds the plan. The default is the Rust worker and the workers of pinned libraries, or all
-    /// built-in workers if the request needs more, as with `--filter 'client(kafkajs)'`.
+    /// built-in workers if the request needs more, as with `--filter 'client(kafkajs)'` or a
+    /// broker's conformance profile.
     pub(super) fn plan(
         &self,
         workers: Option<&Path>,
@@ -79,6 +81,10 @@ impl Suites {
         let plan_with = |dir: &Path| planning::plan_validated(&self.loaded, dir, request.clone());
         if let Some(dir) = workers.map(Path::to_path_buf).or_else(worker_dirs::in_checkout) {
             return plan_with(&dir);
+        }
+        let conformance = request.profile.as_deref().and_then(ConformanceProfile::named);
+        if conformance.is_some_and(ConformanceProfile::tests_broker) {
+            return plan_with(&worker_dirs::all());
         }
         let pinned = self.pinned_libraries(request);
         let rust_dir = worker_dirs::default_dir();
@@ -221,11 +227,29 @@ pub(super) fn complete_versions(loaded: &LoadedFiles, request: &mut Request) {
         let name = broker.to_string();
         let is_pinned = selected.iter().any(|(_, set)| set.contains_key(&ServerKind::from(broker)))
             || request.overrides.iter().any(|pin| pin.starts_with(&format!("{name}=")));
-        let is_needed = !request.without.contains(&name)
+        let is_needed = !request.excludes(broker)
             && loaded.scenarios().any(|(.., scenario)| scenario.brokers.contains(&broker));
         if !selected.is_empty() && is_needed && !is_pinned {
             stderr::message(&format!("leaving out {name}: the pins have no version for it"));
             request.without.push(name);
+        }
+    }
+}
+
+/// Names each broker whose scenarios are not planned because no worker has a client for it.
+pub(super) fn report_brokers_without_client(loaded: &LoadedFiles, request: &Request) {
+    // These selections may never have included the broker.
+    let conformance = request.profile.as_deref().and_then(ConformanceProfile::named);
+    if conformance.is_some() || !request.filters.is_empty() {
+        return;
+    }
+    for broker in BrokerKind::ALL {
+        let is_needed = !request.excludes(broker)
+            && loaded.scenarios().any(|(.., scenario)| scenario.brokers.contains(&broker));
+        if is_needed && !request.has_client_for(broker) {
+            stderr::message(&format!(
+                "leaving out {broker}: no selected worker has a client for it"
+            ));
         }
     }
 }

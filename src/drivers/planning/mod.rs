@@ -155,6 +155,7 @@ fn plan_with_manifests(
         manifests.push((manifest, dir));
     }
     let (plan, warnings) = plan::build_with_warnings(loaded, &request)?;
+    defaults::report_brokers_without_client(loaded, &request);
     for warning in warnings {
         stderr::message(&warning);
     }
