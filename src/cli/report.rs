@@ -11,10 +11,9 @@ use crate::drivers::pipeline::directory_lock::DirectoryLock;
 use crate::drivers::pipeline::output_files;
 use crate::names::serialized_name;
 use crate::reports::conformance::coverage::Coverage;
-use crate::reports::conformance::file::ConformanceFile;
-use crate::reports::conformance::{
-    CONFORMANCE_FILE, Conformance, Implementation, LevelCounts, comparison_table,
-};
+use crate::reports::conformance::file::{ConformanceFile, comparison_table};
+use crate::reports::conformance::profile_result::ProfileResult;
+use crate::reports::conformance::{CONFORMANCE_FILE, Conformance, Implementation, LevelCounts};
 use crate::reports::write_atomically;
 use crate::saved::limit::SizeLimit;
 use crate::saved::parts::{SavedRun, fingerprints};
@@ -77,6 +76,32 @@ fn write_conformance(dir: &Path, implementation_file: &Path) -> Result<String, S
     output_files::check_writable(dir, CONFORMANCE_FILE)
         .and_then(|()| write_atomically(dir, CONFORMANCE_FILE, &yaml))
         .map_err(|e| format!("cannot write {CONFORMANCE_FILE}: {e}"))?;
+    // A conformance profile covers only a part of each level, so their results say nothing new.
+    let mut lines = if file.profile_results.is_empty() { level_summary(&file) } else { Vec::new() };
+    for (subject, result) in &file.profile_results {
+        lines.extend(profile_summary(&file.results.run.profile, subject, result));
+    }
+    lines.push(format!("wrote {}", dir.join(CONFORMANCE_FILE).display()));
+    Ok(lines.join("\n"))
+}
+
+fn profile_summary(profile: &str, subject: &str, result: &ProfileResult) -> Vec<String> {
+    let mut lines = vec![format!("{profile}, {}", one_line(subject))];
+    for (name, value) in result.rows() {
+        lines.push(format!("  {name}: {}", one_line(&value)));
+    }
+    for reason in &result.partial {
+        lines.push(format!("  partial: {}", one_line(reason)));
+    }
+    lines
+}
+
+/// Names come from the run's plan, and could contain control characters.
+fn one_line(text: &str) -> String {
+    text.escape_debug().to_string()
+}
+
+fn level_summary(file: &ConformanceFile) -> Vec<String> {
     let mut lines = Vec::new();
     for (name, level) in &file.results.levels {
         let LevelCounts { passed, failed, skipped, unsupported } = level.counts;
@@ -86,8 +111,7 @@ fn write_conformance(dir: &Path, implementation_file: &Path) -> Result<String, S
     }
     lines.extend(file.results.run.partial.iter().map(|reason| format!("partial: {reason}")));
     lines.extend(file.coverage.iter().flat_map(coverage_gaps));
-    lines.push(format!("wrote {}", dir.join(CONFORMANCE_FILE).display()));
-    Ok(lines.join("\n"))
+    lines
 }
 
 /// Lists the missing scenarios and the cells that do not count.
@@ -133,7 +157,7 @@ fn compare_documents(paths: &[PathBuf]) -> Result<String, String> {
     for path in paths {
         let text = SizeLimit::CONFORMANCE.read_text(path).map_err(|e| e.to_string())?;
         let file = ConformanceFile::parse(&text).map_err(|e| format!("{}: {e}", path.display()))?;
-        documents.push(file.results);
+        documents.push(file);
     }
     Ok(comparison_table(&documents))
 }

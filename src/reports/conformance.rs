@@ -4,6 +4,8 @@
 pub(crate) mod coverage;
 #[cfg(feature = "servers")]
 pub(crate) mod file;
+#[cfg_attr(not(feature = "servers"), allow(dead_code))]
+pub(crate) mod profile_result;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -198,20 +200,29 @@ impl Conformance {
 }
 
 fn partial_reasons(report: &RunReport) -> Vec<String> {
-    let run = &report.run;
+    let profile = &report.run.profile;
+    let mut reasons = subset_options(report);
+    if !FULL_PROFILES.contains(&profile.as_str()) {
+        reasons.push(format!("profile {profile} has only some core scenarios"));
+    }
+    reasons.extend(early_end(report));
+    reasons
+}
+
+/// A reason for each option of the run that skipped scenarios.
+fn subset_options(report: &RunReport) -> Vec<String> {
     let mut reasons = Vec::new();
     for option in SUBSET_OPTIONS {
-        if run.command.iter().any(|argument| argument.split('=').next() == Some(option)) {
+        if report.run.command.iter().any(|argument| argument.split('=').next() == Some(option)) {
             reasons.push(format!("{option} selected a subset"));
         }
     }
-    if !FULL_PROFILES.contains(&run.profile.as_str()) {
-        reasons.push(format!("profile {} has only some core scenarios", run.profile));
-    }
-    if run.cancelled || run.stopped_after.is_some() {
-        reasons.push("the run ended early".to_owned());
-    }
     reasons
+}
+
+fn early_end(report: &RunReport) -> Option<String> {
+    let ended_early = report.run.cancelled || report.run.stopped_after.is_some();
+    ended_early.then(|| "the run ended early".to_owned())
 }
 
 fn tested_versions(report: &RunReport) -> BTreeMap<String, BTreeSet<String>> {
@@ -285,6 +296,11 @@ impl LevelReport {
 
 /// A Markdown table with one column per report, in the given order. It does not rank them.
 pub fn comparison_table(reports: &[Conformance]) -> String {
+    table_with_rows(reports, Vec::new())
+}
+
+/// `extra_rows` come before the levels. Each has a name, and a value for every report.
+fn table_with_rows(reports: &[Conformance], extra_rows: Vec<(&str, Vec<String>)>) -> String {
     let row = |name: &str, values: Vec<String>| format!("| {name} | {} |\n", values.join(" | "));
     let per_report =
         |value: &dyn Fn(&Conformance) -> String| reports.iter().map(value).collect::<Vec<_>>();
@@ -301,6 +317,9 @@ pub fn comparison_table(reports: &[Conformance]) -> String {
     page.push_str(&format!("{}\n", markdown::table_rule(1 + reports.len())));
     page.push_str(&row("suites", per_report(&|report| short_hash(&report.run.suite_hash))));
     page.push_str(&row("evidence", per_report(&|report| short_hash(&report.evidence.root_hash))));
+    for (name, values) in extra_rows {
+        page.push_str(&row(name, values));
+    }
     page.push_str(&row("partial", partial));
     let levels: BTreeSet<&Level> = reports.iter().flat_map(|report| report.levels.keys()).collect();
     for level in levels {

@@ -24,7 +24,12 @@ pub(super) const REPORT: ProseFields = ProseFields {
 };
 
 pub(super) const CONFORMANCE: ProseFields = ProseFields {
-    sentences: &["run.partial.*", "levels.*.failed|skipped|unsupported.*", "known.*.of|versions"],
+    sentences: &[
+        "run.partial.*",
+        "levels.*.failed|skipped|unsupported.*",
+        "known.*.of|versions",
+        "profile_results.*.partial|unsupported|unsupported_features.*",
+    ],
     counts: "hazards.*",
 };
 

@@ -137,7 +137,8 @@ impl RejudgedRun {
                     ));
                 }
             }
-            expected = ConformanceFile { results, coverage: None };
+            expected.results = results;
+            expected.coverage = None;
         }
         let stored_json = self.comparable(stored.to_json(), &fields::CONFORMANCE);
         let expected_json = self.comparable(expected.to_json(), &fields::CONFORMANCE);

@@ -6,6 +6,7 @@ use schemars::generate::SchemaSettings;
 use schemars::{JsonSchema, Schema};
 use serde::{Deserialize, Serialize};
 
+use super::profile_result::ProfileResults;
 use super::{Conformance, LevelResult};
 use crate::names::{Level, Outcome};
 use crate::plan::fingerprint::{Fingerprints, ScenarioKey};
@@ -110,11 +111,12 @@ fn is_official(
             || (is_unchanged(key) && official.controls(key).iter().all(is_unchanged)))
 }
 
-/// Adds the optional `coverage` section to the schema of the document.
+/// Adds the optional sections to the schema of the document.
 pub(super) fn add_to_schema(schema: &mut Schema) {
     let settings = SchemaSettings::default().with(|settings| settings.inline_subschemas = true);
-    let section = settings.into_generator().subschema_for::<Coverage>().to_value();
+    let mut generator = settings.into_generator();
     if let Some(properties) = schema.get_mut("properties") {
-        properties["coverage"] = section;
+        properties["coverage"] = generator.subschema_for::<Coverage>().to_value();
+        properties["profile_results"] = generator.subschema_for::<ProfileResults>().to_value();
     }
 }

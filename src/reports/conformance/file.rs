@@ -1,4 +1,4 @@
-//! Reads and writes `conformance.yaml`: the results, followed by the `coverage` section.
+//! Reads and writes `conformance.yaml`: the results, followed by the optional sections.
 
 use std::collections::BTreeMap;
 
@@ -7,8 +7,10 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::coverage::Coverage;
-use super::{Conformance, Implementation};
+use super::profile_result::{self, ProfileResults};
+use super::{Conformance, Implementation, table_with_rows};
 use crate::plan::fingerprint::Fingerprints;
+use crate::reports::markdown;
 use crate::suite::parse::{parse_document, to_yaml};
 use crate::verdict::RunReport;
 
@@ -16,11 +18,19 @@ pub(crate) struct ConformanceFile {
     pub(crate) results: Conformance,
     /// Absent in documents of revision 1.
     pub(crate) coverage: Option<Coverage>,
+    /// Empty, and absent in the file, unless the run used a conformance profile.
+    pub(crate) profile_results: ProfileResults,
 }
 
 #[derive(Serialize, Deserialize)]
 struct CoverageSection {
     coverage: Option<Coverage>,
+}
+
+#[derive(Serialize, Deserialize)]
+struct ProfileSection {
+    #[serde(default)]
+    profile_results: ProfileResults,
 }
 
 impl ConformanceFile {
@@ -34,13 +44,15 @@ impl ConformanceFile {
         let coverage = Coverage::measure(report, Some(tested), revision);
         let results = coverage
             .apply(report, Conformance::without_coverage(report, plan_sha256, implementation));
-        Self { results, coverage: Some(coverage) }
+        let profile_results = profile_result::judge(report, &coverage.unofficial, revision);
+        Self { results, coverage: Some(coverage), profile_results }
     }
 
     pub(crate) fn parse(text: &str) -> Result<Self, String> {
         let results = parse_document(text)?;
         let CoverageSection { coverage } = parse_document(text)?;
-        let file = Self { results, coverage };
+        let ProfileSection { profile_results } = parse_document(text)?;
+        let file = Self { results, coverage, profile_results };
         let keys: BTreeMap<String, IgnoredAny> = parse_document(text)?;
         let known_fields = file.to_json();
         if let Some(key) = keys.keys().find(|key| known_fields.get(key.as_str()).is_none()) {
@@ -54,12 +66,29 @@ impl ConformanceFile {
         if self.coverage.is_some() {
             text.push_str(&to_yaml(&CoverageSection { coverage: self.coverage.clone() })?);
         }
+        if !self.profile_results.is_empty() {
+            let section = ProfileSection { profile_results: self.profile_results.clone() };
+            text.push_str(&to_yaml(&section)?);
+        }
         Ok(text)
     }
 
     pub(crate) fn to_json(&self) -> Value {
         let mut value = json!(self.results);
         value["coverage"] = json!(self.coverage);
+        value["profile_results"] = json!(self.profile_results);
         value
     }
+}
+
+/// A Markdown table with one column for each file, in the given order.
+pub(crate) fn comparison_table(files: &[ConformanceFile]) -> String {
+    let reports: Vec<Conformance> = files.iter().map(|file| file.results.clone()).collect();
+    let profiles: Vec<&ProfileResults> = files.iter().map(|file| &file.profile_results).collect();
+    let mut rows = profile_result::comparison_rows(&profiles);
+    if !rows.is_empty() {
+        let names = reports.iter().map(|report| markdown::escape(&report.run.profile));
+        rows.insert(0, ("profile", names.collect()));
+    }
+    table_with_rows(&reports, rows)
 }

@@ -1,0 +1,241 @@
+//! Judges each client or broker in a run of a conformance profile against the profile's official
+//! scenarios.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::{LevelCounts, LevelReport, LevelResult, early_end, subset_options};
+use crate::checks::format_count;
+use crate::names::{Level, Outcome, ServerKind, serialized_name};
+use crate::plan::conformance::{ConformanceProfile, ImplementationKind};
+use crate::plan::fingerprint::ScenarioKey;
+use crate::plan::official::{OfficialSet, ProfileScenarios};
+use crate::reports::{markdown, text, wording};
+use crate::verdict::{CellReport, RunReport};
+
+/// By the name and version of the client library or broker, such as `kafka-clients 4.3.1`.
+pub(crate) type ProfileResults = BTreeMap<String, ProfileResult>;
+
+/// The result of one client or broker in a conformance profile.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct ProfileResult {
+    result: LevelResult,
+    counts: LevelCounts,
+    /// The gaps that rule out `success`.
+    pub(crate) partial: Vec<String>,
+    /// Optional features for which a scenario passed, and none failed, was skipped or is missing.
+    supported_features: BTreeSet<String>,
+    /// Features that the implementation lacks or that could not be tested, with a reason.
+    unsupported_features: BTreeMap<String, String>,
+    /// Official scenarios that were not run unchanged, as `scenario@broker`.
+    missing: BTreeSet<String>,
+    /// The cells that could not run, with a reason.
+    unsupported: BTreeMap<String, String>,
+}
+
+/// Empty unless the run used a conformance profile. `unofficial` has the ids of the cells whose
+/// scenario differs from the official one.
+pub(super) fn judge(
+    report: &RunReport,
+    unofficial: &BTreeSet<String>,
+    revision: u32,
+) -> ProfileResults {
+    let Some(profile) = ConformanceProfile::named(&report.run.profile) else {
+        return ProfileResults::new();
+    };
+    let official = OfficialSet::for_run(&report.run.suite_hash, revision);
+    let Some(scenarios) = official.profile_scenarios(profile) else {
+        return ProfileResults::new();
+    };
+    let mut cells_by_subject: BTreeMap<String, Vec<&CellReport>> = BTreeMap::new();
+    for cell in &report.cells {
+        let subject = match profile.kind {
+            ImplementationKind::Client => {
+                format!("{} {}", cell.client.library, cell.client.version)
+            }
+            ImplementationKind::Broker => format!("{} {}", cell.broker, cell.server_pin),
+        };
+        cells_by_subject.entry(subject).or_default().push(cell);
+    }
+    let run = ProfileRun { report, profile, scenarios, unofficial };
+    cells_by_subject.into_iter().map(|(subject, cells)| (subject, run.judge(&cells))).collect()
+}
+
+struct ProfileRun<'a> {
+    report: &'a RunReport,
+    profile: ConformanceProfile,
+    scenarios: &'a ProfileScenarios,
+    unofficial: &'a BTreeSet<String>,
+}
+
+impl ProfileRun<'_> {
+    fn judge(&self, cells: &[&CellReport]) -> ProfileResult {
+        let mut missing: BTreeSet<String> =
+            self.scenarios.keys().map(|name| (*name).to_owned()).collect();
+        for cell in cells.iter().filter(|cell| self.official_features(cell).is_some()) {
+            missing.remove(&scenario_key(cell).name);
+        }
+        let mut unsupported_features = BTreeMap::new();
+        for lack in cells.iter().filter_map(|cell| cell.unsupported.as_ref()) {
+            let reason = text::escape_line_max(&lack.reason, 300);
+            unsupported_features.entry(lack.capability.clone()).or_insert(reason);
+        }
+        let mut supported_features = self.proven_features(cells, &missing);
+        supported_features.retain(|feature| !unsupported_features.contains_key(feature));
+        let partial = self.gaps(cells, &missing);
+        // The rules of the extended level allow unsupported cells. `gaps` has the forbidden ones.
+        let LevelReport { result, counts, unsupported, .. } =
+            LevelReport::new(Level::Extended, cells, &partial);
+        ProfileResult {
+            result,
+            counts,
+            partial,
+            supported_features,
+            unsupported_features,
+            missing,
+            unsupported,
+        }
+    }
+
+    /// The optional features of the cell's scenario, or `None` if the cell does not count.
+    fn official_features(&self, cell: &CellReport) -> Option<&BTreeSet<&'static str>> {
+        if self.unofficial.contains(&cell.id) || self.uses_other_producer(cell) {
+            return None;
+        }
+        self.scenarios.get(scenario_key(cell).name.as_str())
+    }
+
+    /// A client is judged as a producer too, so it must publish its own messages.
+    fn uses_other_producer(&self, cell: &CellReport) -> bool {
+        !self.profile.tests_broker() && scenario_key(cell).has_other_producer()
+    }
+
+    /// Whether the cell is unsupported although the profile does not allow that.
+    fn is_forbidden_gap(&self, cell: &CellReport) -> bool {
+        if cell.outcome != Outcome::Unsupported {
+            return false;
+        }
+        let (Some(features), Some(lack)) = (self.official_features(cell), &cell.unsupported) else {
+            return true;
+        };
+        match self.profile.kind {
+            ImplementationKind::Client => !features.contains(lack.capability.as_str()),
+            // The plan has no cell for a client's gap, so this one is the server's.
+            ImplementationKind::Broker => cell.level == Level::Core,
+        }
+    }
+
+    fn proven_features(
+        &self,
+        cells: &[&CellReport],
+        missing: &BTreeSet<String>,
+    ) -> BTreeSet<String> {
+        let mut passed: BTreeSet<&str> = BTreeSet::new();
+        let mut unproven: BTreeSet<&str> = BTreeSet::new();
+        for cell in cells {
+            let features = self.official_features(cell).into_iter().flatten().copied();
+            match cell.outcome {
+                Outcome::Pass => passed.extend(features),
+                Outcome::Unsupported => {}
+                Outcome::Fail | Outcome::Inconclusive | Outcome::Known => unproven.extend(features),
+            }
+        }
+        for (name, features) in self.scenarios {
+            if missing.contains(*name) {
+                unproven.extend(features.iter().copied());
+            }
+        }
+        passed.difference(&unproven).map(|feature| (*feature).to_owned()).collect()
+    }
+
+    fn gaps(&self, cells: &[&CellReport], missing: &BTreeSet<String>) -> Vec<String> {
+        let mut gaps = subset_options(self.report);
+        gaps.extend(early_end(self.report));
+        gaps.extend(wording::skipped_cells(self.report));
+        if !missing.is_empty() {
+            gaps.push(format!("official scenarios missing or changed: {}", missing.len()));
+        }
+        if cells.iter().any(|cell| self.uses_other_producer(cell)) {
+            gaps.push("another library published the messages".to_owned());
+        }
+        if self.profile.tests_broker() && self.mixes_servers(cells) {
+            gaps.push("the merged runs used different servers".to_owned());
+        }
+        for cell in cells {
+            if self.is_forbidden_gap(cell) {
+                gaps.push(format!("{} is required but unsupported", cell.id));
+            } else if matches!(cell.outcome, Outcome::Inconclusive | Outcome::Known) {
+                gaps.push(format!("{} is {}", cell.id, serialized_name(&cell.outcome)));
+            }
+        }
+        gaps
+    }
+
+    /// Cell ids have only a version, so the shards of two products can be merged.
+    fn mixes_servers(&self, cells: &[&CellReport]) -> bool {
+        let kind = ServerKind::from(self.profile.broker);
+        let mut images = BTreeSet::new();
+        for server in &self.report.run.servers {
+            if server.kind == kind && cells.iter().any(|cell| cell.server_pin == server.pin) {
+                images.insert(&server.image);
+            }
+        }
+        images.len() > 1
+    }
+}
+
+fn scenario_key(cell: &CellReport) -> ScenarioKey {
+    ScenarioKey::from_cell_id(&cell.id, &cell.broker.to_string(), &cell.client.library)
+}
+
+impl ProfileResult {
+    /// For example `success, 27 of 36 cells passed`.
+    fn summary(&self) -> String {
+        let LevelCounts { passed, failed, skipped, unsupported } = self.counts;
+        let cells = format_count((passed + failed + skipped + unsupported) as u64, "cell");
+        format!("{}, {passed} of {cells} passed", serialized_name(&self.result))
+    }
+
+    /// The names and values of the rows that show this result.
+    pub(crate) fn rows(&self) -> [(&'static str, String); 3] {
+        [
+            ("result", self.summary()),
+            ("supported features", feature_list(self.supported_features.iter())),
+            ("unsupported features", feature_list(self.unsupported_features.keys())),
+        ]
+    }
+}
+
+fn feature_list<'a>(features: impl Iterator<Item = &'a String>) -> String {
+    let names: Vec<&str> = features.map(String::as_str).collect();
+    if names.is_empty() { "none".to_owned() } else { names.join(", ") }
+}
+
+/// The rows of a Markdown table with one column for each document: a name, then its values.
+pub(super) fn comparison_rows(columns: &[&ProfileResults]) -> Vec<(&'static str, Vec<String>)> {
+    let Some(example) = columns.iter().find_map(|results| results.values().next()) else {
+        return Vec::new();
+    };
+    let mut rows = Vec::new();
+    for (index, (name, _)) in example.rows().into_iter().enumerate() {
+        let values = columns.iter().map(|results| table_cell(results, index));
+        rows.push((name, values.collect()));
+    }
+    rows
+}
+
+fn table_cell(results: &ProfileResults, row_index: usize) -> String {
+    let mut entries = Vec::new();
+    for (subject, result) in results {
+        let rows = result.rows();
+        let (_, value) = &rows[row_index];
+        entries.push(markdown::escape(&format!("{subject}: {value}")));
+    }
+    if entries.is_empty() { "–".to_owned() } else { entries.join("; ") }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,164 @@
+//! Tests which runs of a conformance profile earn `success`, on plans of the shipped suites.
+
+#![allow(clippy::unwrap_used)]
+
+use serde_json::json;
+
+use super::*;
+use crate::plan::conformance::tests::{plan, request};
+use crate::plan::fingerprint::Fingerprints;
+use crate::plan::{Plan, Request};
+use crate::reports::conformance::coverage::Coverage;
+use crate::suite::manifest::MissingCapability;
+use crate::verdict::{self, REVISION, RunRecord, ServerRun};
+
+const MANDATORY: &str = "at-least-once/ack-lost";
+const OPTIONAL: &str = "share-groups/lock-expires";
+
+/// A report in which every supported cell passed.
+fn passing_report(plan: &Plan) -> RunReport {
+    let run: RunRecord = serde_json::from_value(json!({
+        "version": 3, "id": "run", "started": "2026-01-01T00:00:00Z", "ackproof": "0.1.0",
+        "command": ["ackproof", "run"], "duration_ms": 0, "cancelled": false, "strict": false,
+        "host": {"os": "", "kernel": "", "cpus": 1, "memory_mb": 1, "engine": ""},
+        "servers": [], "plan_sha256": "", "units": {},
+    }))
+    .unwrap();
+    let mut report = verdict::judge(plan, &run, &BTreeMap::new(), "");
+    for cell in report.cells.iter_mut().filter(|cell| cell.unsupported.is_none()) {
+        cell.outcome = Outcome::Pass;
+    }
+    report
+}
+
+/// The result of the plan's only client or broker, after an edit of its passing report.
+fn result_after(plan: &Plan, edit: impl FnOnce(&mut RunReport)) -> ProfileResult {
+    let mut report = passing_report(plan);
+    edit(&mut report);
+    let coverage = Coverage::measure(&report, Some(&Fingerprints::from_plan(plan)), REVISION);
+    let mut results = judge(&report, &coverage.unofficial, REVISION);
+    assert_eq!(results.len(), 1);
+    results.pop_first().unwrap().1
+}
+
+fn cell_mut<'a>(report: &'a mut RunReport, scenario: &str) -> &'a mut CellReport {
+    report.cells.iter_mut().find(|cell| cell.scenario == scenario).unwrap()
+}
+
+fn result_with_gap(plan: &Plan, scenario: &str, capability: &str) -> ProfileResult {
+    result_after(plan, |report| {
+        let cell = cell_mut(report, scenario);
+        cell.outcome = Outcome::Unsupported;
+        cell.unsupported = Some(MissingCapability {
+            capability: capability.to_owned(),
+            reason: "an example".to_owned(),
+            url: String::new(),
+        });
+    })
+}
+
+#[test]
+fn a_client_succeeds_without_the_features_that_it_declares_missing() {
+    let result = result_after(&plan(&request("kafka.client", &["node"])), |_| {});
+    assert_eq!(result.result, LevelResult::Success, "{result:?}");
+    assert_eq!(Vec::from_iter(&result.supported_features), ["auto_commit", "idempotent_producer"]);
+    let unsupported = Vec::from_iter(result.unsupported_features.keys());
+    assert_eq!(
+        unsupported,
+        ["consumer_protocol", "max_poll_interval", "share_groups", "transactions"]
+    );
+}
+
+#[test]
+fn a_client_may_lack_only_a_feature_of_the_official_scenario() {
+    let plan = plan(&request("kafka.client", &["java"]));
+    for (scenario, capability, expected) in [
+        (OPTIONAL, "share_groups", LevelResult::Success),
+        (OPTIONAL, "transactions", LevelResult::Partial),
+        (OPTIONAL, "broker control", LevelResult::Partial),
+        (MANDATORY, "share_groups", LevelResult::Partial),
+        (MANDATORY, "manual_commit", LevelResult::Partial),
+    ] {
+        let result = result_with_gap(&plan, scenario, capability);
+        assert_eq!(result.result, expected, "{scenario} without {capability}");
+        assert!(!result.supported_features.contains(capability));
+    }
+}
+
+#[test]
+fn an_incomplete_run_is_partial_and_a_failure_is_a_failure() {
+    let plan = plan(&request("kafka.client", &["java"]));
+    let edits: [fn(&mut RunReport); 5] = [
+        |report| report.run.command.push("--filter=all()".to_owned()),
+        |report| report.run.cancelled = true,
+        |report| report.cells.retain(|cell| cell.scenario != OPTIONAL),
+        |report| cell_mut(report, OPTIONAL).outcome = Outcome::Inconclusive,
+        |report| cell_mut(report, OPTIONAL).outcome = Outcome::Known,
+    ];
+    for edit in edits {
+        let result = result_after(&plan, edit);
+        assert_eq!((result.result, result.partial.len()), (LevelResult::Partial, 1), "{result:?}");
+    }
+    let result = result_after(&plan, |report| cell_mut(report, OPTIONAL).outcome = Outcome::Fail);
+    assert_eq!(result.result, LevelResult::Failure);
+    assert!(!result.supported_features.contains("share_groups"));
+}
+
+#[test]
+fn a_changed_scenario_is_missing() {
+    let mut plan = plan(&request("kafka.client", &["java"]));
+    let cell = plan.cells.iter().find(|cell| cell.scenario == OPTIONAL).unwrap();
+    let subject = plan.units.iter_mut().find(|unit| unit.id == cell.subject).unwrap();
+    subject.checks.pop();
+    let result = result_after(&plan, |_| {});
+    assert_eq!(result.result, LevelResult::Partial);
+    assert_eq!(result.missing, BTreeSet::from([format!("{OPTIONAL}@kafka")]));
+    assert!(!result.supported_features.contains("share_groups"));
+}
+
+#[test]
+fn a_client_must_publish_its_own_messages() {
+    let request = Request {
+        producer: Some("rdkafka".to_owned()),
+        publisher: request("all", &["rust"]).manifests.into_iter().next(),
+        ..request("kafka.client", &["java"])
+    };
+    let result = result_after(&plan(&request), |_| {});
+    assert_eq!(result.result, LevelResult::Partial);
+    assert!(result.partial.iter().any(|reason| reason.contains("another library")));
+}
+
+#[test]
+fn a_broker_may_be_unable_to_run_only_extended_scenarios() {
+    let plan = plan(&request("kafka.broker", &["java", "rust"]));
+    assert_eq!(result_after(&plan, |_| {}).result, LevelResult::Success);
+    let result = result_with_gap(&plan, "at-least-once/broker-killed", "broker control");
+    assert_eq!(result.result, LevelResult::Success);
+    assert_eq!(result.unsupported_features["broker control"], "an example");
+    assert_eq!(result_with_gap(&plan, MANDATORY, "broker control").result, LevelResult::Partial);
+}
+
+#[test]
+fn a_broker_is_partial_if_no_client_could_run_a_scenario() {
+    let result = result_after(&plan(&request("kafka.broker", &["rust"])), |_| {});
+    assert_eq!(result.result, LevelResult::Partial);
+    assert!(result.missing.contains(&format!("{OPTIONAL}@kafka")));
+    assert!(result.unsupported_features.is_empty());
+}
+
+#[test]
+fn the_shards_of_two_products_do_not_add_up() {
+    let result = result_after(&plan(&request("kafka.broker", &["java"])), |report| {
+        for image in ["one", "other"] {
+            report.run.servers.push(ServerRun {
+                kind: ServerKind::Kafka,
+                pin: report.cells[0].server_pin.clone(),
+                image: image.to_owned(),
+                digest: image.to_owned(),
+                source: "local".to_owned(),
+                boot_ms: 0,
+            });
+        }
+    });
+    assert_eq!(result.partial, ["the merged runs used different servers"]);
+}
