@@ -27,6 +27,7 @@ mod commands {
     mod locks;
     mod option_rows;
     mod options;
+    mod profiles;
     mod redaction;
     mod report;
     mod rerun;

@@ -308,8 +308,24 @@ impl PlanBuilder {
     }
 }
 
+/// The capabilities that the scenario needs from a client of this broker.
+pub(super) fn needed_capabilities<'a>(
+    scenario: &LoadedScenario<'a>,
+    broker: BrokerKind,
+) -> BTreeSet<&'a str> {
+    let mut names: BTreeSet<&'a str> =
+        required_capabilities(scenario, broker).into_iter().map(|(_, name)| name).collect();
+    for rule in &scenario.spec.workload.attributes {
+        if let Some(name) = rule.has.required_capability() {
+            names.insert(name);
+        }
+    }
+    names.retain(|name| capability_applies_to(name, broker));
+    names
+}
+
 /// The scenario with the target's client options and expectations, and with a control's defect.
-fn scenario_variant(
+pub(super) fn scenario_variant(
     spec: &Scenario,
     resolved: &ResolvedTarget,
     control: Option<&ControlSpec>,
@@ -329,7 +345,7 @@ fn scenario_variant(
 }
 
 /// Every pattern that a worker has in the scenario or in one of its controls.
-fn all_patterns(spec: &Scenario) -> impl Iterator<Item = &String> {
+pub(super) fn all_patterns(spec: &Scenario) -> impl Iterator<Item = &String> {
     let patterns = spec.workers.values().filter_map(|worker| worker.value.pattern.as_ref());
     let changes = spec.controls.iter().flat_map(|control| control.value.change.workers.values());
     patterns.chain(changes.filter_map(|worker| worker.pattern.as_ref()))

@@ -6,7 +6,10 @@ mod baseline;
 mod build;
 mod candidates;
 mod chaos;
+mod client_choice;
 mod clients;
+#[cfg_attr(not(feature = "servers"), allow(dead_code))]
+pub(crate) mod conformance;
 mod deviation;
 #[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) mod external;
