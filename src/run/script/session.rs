@@ -252,6 +252,12 @@ impl<'a> Session<'a> {
                 self.awaited.remove(&delivery.event);
                 self.delivery_count += 1;
                 self.held.push(delivery);
+                let limit = self.unit.unit.limits.deliveries;
+                if u64::from(self.delivery_count) > limit {
+                    let problem =
+                        format!("more than {limit} deliveries; raise `limits.deliveries`");
+                    return Err(EnvError::new("script", problem).into());
+                }
             }
             Reply::Rebalanced { client } => self.record(ScriptRecord::Rebalanced { client }),
             Reply::Pong {} => self.awaits_pong = false,

@@ -4,8 +4,10 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use super::session::{Halt, Session};
+use crate::env::EnvError;
 use crate::evidence::event::script::Delivery;
-use crate::names::BrokerKind;
+use crate::evidence::secrets::resolve_references;
+use crate::names::{BrokerKind, Properties};
 use crate::run::workload;
 use crate::spec::script::{Action, Step};
 use crate::wait;
@@ -50,7 +52,7 @@ impl Session<'_> {
             let name = format!("producer-{}", self.worker.new_client_number());
             let arguments = Arguments::OpenProducer {
                 topic: self.unit.names.source.clone(),
-                options: self.unit.script.producer.clone(),
+                options: resolve_secrets(&self.unit.script.producer)?,
             };
             let is_open = self.call(Action::OpenProducer, &name, &arguments).await?;
             self.producer = is_open.then_some(name);
@@ -89,7 +91,7 @@ impl Session<'_> {
             topic: unit.names.source.clone(),
             subscription: unit.subscription().to_owned(),
             subscription_type: pulsar_destination.map(|destination| destination.subscription),
-            options: unit.script.consumer.clone(),
+            options: resolve_secrets(&unit.script.consumer)?,
             dead_letter: unit.script.max_deliveries.map(|max_deliveries| DeadLetterPolicy {
                 topic: unit.names.dead_letter.clone(),
                 retry_topic: unit.script.uses(Action::Retry).then(|| unit.names.retry.clone()),
@@ -199,6 +201,14 @@ impl Session<'_> {
         }
         Ok(())
     }
+}
+
+fn resolve_secrets(options: &Properties) -> Result<Properties, EnvError> {
+    let mut resolved = options.clone();
+    for value in resolved.values_mut() {
+        *value = resolve_references(value).map_err(|error| EnvError::new("script", error))?;
+    }
+    Ok(resolved)
 }
 
 /// 0 is the client's main thread, which keeps the order of its calls.
