@@ -7,6 +7,7 @@ use std::fmt;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::scalar::Scalar;
 use crate::names::{BrokerKind, serialized_name};
 
 /// The capability of a worker that implements the call protocol.
@@ -18,9 +19,11 @@ pub(crate) const CAPABILITY: &str = "scripted_calls";
 pub struct Script {
     /// The producer's client options.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schemars(with = "BTreeMap<String, Scalar>")]
     pub(crate) producer: BTreeMap<String, String>,
     /// The client options of each consumer.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schemars(with = "BTreeMap<String, Scalar>")]
     pub(crate) consumer: BTreeMap<String, String>,
     /// Pulsar: turns on the client's DLQ policy, with this many deliveries before a dead letter.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -38,6 +41,18 @@ impl Script {
     pub(crate) fn sent_events(&self) -> u32 {
         let sends = self.steps.iter().filter(|step| step.action.sends());
         sends.map(|step| step.count.unwrap_or(1)).fold(0, u32::saturating_add)
+    }
+
+    /// The size that the step which sends the nth event gives it.
+    pub(crate) fn payload_bytes(&self, ordinal: u32) -> Option<u32> {
+        let mut sent = 0;
+        for step in self.steps.iter().filter(|step| step.action.sends()) {
+            sent += step.count.unwrap_or(1);
+            if ordinal <= sent {
+                return step.bytes;
+            }
+        }
+        None
     }
 }
 
