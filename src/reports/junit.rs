@@ -215,13 +215,13 @@ fn escaped_property(name: &str, value: &str) -> Property {
 }
 
 /// A test case of a report other than a run's, such as the output of `diff`.
-pub(super) struct SimpleCase {
+pub(crate) struct SimpleCase {
     pub name: String,
     pub result: CaseResult,
 }
 
 /// The strings are descriptions. The first line of each is also the message.
-pub(super) enum CaseResult {
+pub(crate) enum CaseResult {
     Success,
     Skipped(String),
     Error(String),
@@ -229,7 +229,7 @@ pub(super) enum CaseResult {
 }
 
 /// Renders test cases that are grouped by suite name.
-pub(super) fn render_cases(
+pub(crate) fn render_cases(
     title: &str,
     suites: BTreeMap<String, Vec<SimpleCase>>,
 ) -> io::Result<String> {

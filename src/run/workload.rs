@@ -13,6 +13,7 @@ use crate::names::Properties;
 pub use crate::names::event_id::event_id;
 use crate::names::event_id::{event_integer, event_uuid, ordinal_of};
 use crate::plan::Unit;
+use crate::spec::chaos::schedule::SplitMix64;
 use crate::suite::model::{RepeatPayload, WorkloadSubset};
 use crate::suite::program::{
     SampleMessage, fill_placeholders, read_samples_file, sample_for_event,
@@ -303,7 +304,13 @@ fn payload(unit: &Unit, ordinal: u32, key: &str, amount: i64) -> Vec<u8> {
         }
     }
     let padding_length = (size as usize).saturating_sub(json("").len());
-    json(&"x".repeat(padding_length)).into_bytes()
+    if unit.script().is_none() {
+        return json(&"x".repeat(padding_length)).into_bytes();
+    }
+    // Compression would otherwise keep a script's payloads far below every size limit.
+    let mut random = SplitMix64(ordinal.into());
+    let letters = (0..padding_length).map(|_| char::from(b'a' + random.below(26) as u8));
+    json(&letters.collect::<String>()).into_bytes()
 }
 
 /// Whether the n-th event's payload is given as bytes, which no schema changes.

@@ -1,6 +1,6 @@
 //! The `chaos` fault: a schedule of faults that overlap and repeat.
 
-mod schedule;
+pub(crate) mod schedule;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

@@ -10,6 +10,8 @@ mod validation;
 pub(crate) use definition::compose;
 #[cfg(feature = "servers")]
 pub(crate) use definition::template;
+#[cfg(feature = "servers")]
+pub(crate) use definition::vary;
 pub use definition::{
     client_libraries, control_spec, deviations, effective_scenario, handler, manifest, model,
     options, outbox, pins, program, repeat, version_range, vocabulary, waits, workload,

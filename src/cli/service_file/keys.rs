@@ -10,8 +10,9 @@ use crate::suite::notation::is_same_keyword;
 
 /// The subcommands that read the file. Each has a section of its name.
 pub(super) const SUBCOMMANDS: [&str; 2] = ["try", "chaos"];
-/// These select the file, or make the subcommand run nothing.
-const ONLY_FLAGS: [&str; 6] = ["file", "no-file", "list", "print", "help", "version"];
+/// These select the file, or make the subcommand test no service.
+const ONLY_FLAGS: [&str; 9] =
+    ["file", "no-file", "list", "print", "help", "version", "vary", "for", "against"];
 /// clap sees one value, which the option splits at commas itself.
 const COMMA_SEPARATED: [&str; 2] = ["effects", "seed"];
 

@@ -101,7 +101,9 @@ fn parse_flags(parser: &Command, subcommand: &str, flags: &[OsString]) -> Option
 }
 
 fn select_file(flags: &ArgMatches, dir: &Path) -> Option<PathBuf> {
-    if flags.get_flag("no_file") {
+    // `chaos --vary` tests no service, and `try` has no such flag.
+    let is_vary = matches!(flags.try_get_one::<bool>("vary"), Ok(Some(true)));
+    if is_vary || flags.get_flag("no_file") {
         return None;
     }
     if let Some(path) = flags.get_one::<PathBuf>("file").cloned().or_else(|| default_file(dir)) {

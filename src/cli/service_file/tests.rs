@@ -118,6 +118,7 @@ fn other_files_and_subcommands_are_left_alone() {
         ("kind: suite\nproperty: [", "try"),
         ("name: of another tool", "try --broker kafka -- true"),
         (BASE, "chaos --no-file"),
+        (BASE, "chaos --vary"),
         (BASE, "run"),
         ("kind: service\nwrong: 1", "try --help"),
     ] {

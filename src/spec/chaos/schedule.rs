@@ -24,10 +24,10 @@ const KILL_TRIGGERS: [(Option<StepFrame>, Option<u32>); 12] = [
 const STALL_FRAMES: [StepFrame; 2] = [StepFrame::BeforeCommit, StepFrame::AfterCommit];
 
 /// A random number generator. A library's could change the schedule of a seed with an upgrade.
-pub(super) struct SplitMix64(u64);
+pub(crate) struct SplitMix64(pub(crate) u64);
 
 impl SplitMix64 {
-    pub(super) fn below(&mut self, bound: u64) -> u64 {
+    pub(crate) fn below(&mut self, bound: u64) -> u64 {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mixed = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
         let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);

@@ -25,6 +25,8 @@ pub(crate) mod server_pin;
 #[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) mod template;
 mod variant;
+#[cfg_attr(not(feature = "servers"), allow(dead_code))]
+pub(crate) mod vary;
 pub mod version_range;
 pub mod vocabulary;
 pub mod waits;
