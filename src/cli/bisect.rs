@@ -25,6 +25,10 @@ pub(super) struct BisectArguments {
     /// Search these versions, separated by commas. Defaults to the published releases.
     #[arg(long, value_name = "LIST", value_delimiter = ',', value_parser = parse_version)]
     versions: Vec<String>,
+    /// Require at most N passing runs of a scenario before a version counts as good. The number
+    /// follows from the failure rate at the bad end; `--repeat` sets its minimum.
+    #[arg(long, value_name = "N", default_value = "30", value_parser = parse_max_runs)]
+    max_runs: u32,
     #[command(flatten)]
     selection: SelectionArguments,
     #[command(flatten)]
@@ -43,12 +47,27 @@ fn parse_version(text: &str) -> Result<String, &'static str> {
     }
 }
 
+/// With as many replacements for inconclusive runs, the limit stays within that of `--repeat`.
+fn parse_max_runs(text: &str) -> Result<u32, &'static str> {
+    let runs = text.parse::<u32>().ok().filter(|runs| (1..=500).contains(runs));
+    runs.ok_or("expected an integer from 1 to 500")
+}
+
 pub(super) async fn run(arguments: BisectArguments) -> Result<u8, Error> {
-    let BisectArguments { name, good, bad, versions, selection, planning, out, execution } =
-        arguments;
+    let BisectArguments {
+        name,
+        good,
+        bad,
+        versions,
+        max_runs,
+        selection,
+        planning,
+        out,
+        execution,
+    } = arguments;
     let selection = selection.into_selection(planning);
     let options = execution.into_run_options(out);
-    let request = BisectRequest { name, good, bad, versions, selection, options };
+    let request = BisectRequest { name, good, bad, versions, max_runs, selection, options };
     let result = bisect::run(&request).await?;
     let code = match result.error {
         Some(error) => output::report_error(error),

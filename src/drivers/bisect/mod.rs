@@ -1,13 +1,20 @@
 //! `ackproof bisect`: finds the first release of a server or client library that fails a scenario.
 
+mod rates;
+mod results;
 mod search;
+mod statistics;
 mod target;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
+use std::num::NonZeroU32;
 use std::path::PathBuf;
 
-use self::search::{Mark, Search, VersionResults, release_numbers, versions_between};
+use self::rates::FailureRates;
+use self::results::{RunsByScenario, VersionResults, first_sample, split_repetition};
+use self::search::{Mark, Search, release_numbers, versions_between};
+use self::statistics::RunLimits;
 use self::target::Target;
 use super::pipeline::Pipeline;
 use super::pipeline::directory_lock::DirectoryLock;
@@ -18,7 +25,7 @@ use super::planning::selection::Selection;
 use super::planning::{RunnablePlan, worker_dirs};
 use super::{Error, stderr};
 use crate::evidence::hashing::sha256_of;
-use crate::names::Outcome;
+use crate::plan::Cell;
 use crate::plan::fingerprint::ScenarioKey;
 use crate::suite::Problem;
 use crate::suite::pins::is_pin;
@@ -33,6 +40,8 @@ pub(crate) struct BisectRequest {
     pub(crate) bad: String,
     /// Empty searches the published releases.
     pub(crate) versions: Vec<String>,
+    /// The most runs that one scenario must pass with one version.
+    pub(crate) max_runs: u32,
     pub(crate) selection: Selection,
     /// Each version's run gets a subdirectory of `out`.
     pub(crate) options: RunOptions,
@@ -54,23 +63,40 @@ enum Untested {
     Fatal(Error),
 }
 
+impl Untested {
+    fn from_problems(problems: Vec<Problem>) -> Self {
+        let messages: Vec<_> = problems.into_iter().map(|problem| problem.message).collect();
+        Self::Skipped(messages.join("; "))
+    }
+
+    /// The search cannot skip one of its ends.
+    fn into_error(self, option: &str, version: &str) -> Error {
+        match self {
+            Self::Skipped(reason) => {
+                Error::Inconclusive(format!("cannot confirm {option} {version}: {reason}"))
+            }
+            Self::Fatal(error) => error,
+        }
+    }
+}
+
 struct Bisection<'a> {
     request: &'a BisectRequest,
     target: Target,
     suites: Suites,
-    /// The scenarios that fail only at the bad end. `None` until that end has run.
-    watched: Option<BTreeSet<ScenarioKey>>,
+    limits: RunLimits,
 }
 
 pub(crate) async fn run(request: &BisectRequest) -> Result<BisectResult, Error> {
     let workers = request.selection.workers.clone().unwrap_or_else(worker_dirs::all);
     let target = Target::named(&request.name, &workers)?;
     let suites = request.selection.load_suites();
-    Bisection { request, target, suites, watched: None }.run().await
+    let limits = RunLimits { min: request.selection.request.repeat.get(), max: request.max_runs };
+    Bisection { request, target, suites, limits }.run().await
 }
 
 impl Bisection<'_> {
-    async fn run(mut self) -> Result<BisectResult, Error> {
+    async fn run(self) -> Result<BisectResult, Error> {
         let BisectRequest { name, good, bad, options, .. } = self.request;
         self.check_request()?;
         // A run locks only its own subdirectory, and only until the next version is tested.
@@ -78,25 +104,31 @@ impl Bisection<'_> {
             .map_err(|error| Error::Usage(format!("cannot use --out: {error}")))?;
         let versions = self.versions().await?;
         self.note(&format!("bisecting {name}: {}", versions.join(", ")));
-        let bad_results = self.confirm("--bad", bad, Outcome::Fail).await?;
-        let failed = bad_results.scenarios_with(Outcome::Fail);
-        self.watched = Some(failed.clone());
-        let good_results = self.confirm("--good", good, Outcome::Pass).await?;
-        let watched = good_results.scenarios_with(Outcome::Pass);
-        for key in failed.difference(&watched) {
-            stderr::message(&format!("ignoring {}: it does not pass with {good}", key.name));
-        }
-        self.watched = Some(watched.clone());
+        let bad_results =
+            self.measure_bad_end().await.map_err(|untested| untested.into_error("--bad", bad))?;
+        let mut rates = FailureRates::new(&bad_results, versions.len(), self.limits);
+        let confirmed = self.confirm_good_end(&mut rates).await;
+        let mut last_good_results =
+            confirmed.map_err(|untested| untested.into_error("--good", good))?;
 
         let mut search = Search::over(versions.len());
         let mut marks = BTreeMap::from([
             (search.last_good, (Mark::Good, String::new())),
-            (search.first_bad, bad_results.mark(&watched)),
+            (search.first_bad, bad_results.mark(&rates.required_runs())),
         ]);
         let mut error = None;
         while let Some(index) = search.candidate() {
-            let (mark, reason) = match self.test(&versions[index]).await {
-                Ok(results) => results.mark(&watched),
+            let required = rates.required_runs();
+            let (mark, reason) = match self.test(&versions[index], &required).await {
+                Ok(results) => {
+                    let (mark, reason) = results.mark(&required);
+                    match mark {
+                        Mark::Good => last_good_results = results,
+                        Mark::Bad => rates.add_bad_version(&results),
+                        Mark::Skipped => {}
+                    }
+                    (mark, reason)
+                }
                 Err(Untested::Skipped(reason)) => (Mark::Skipped, reason),
                 Err(Untested::Fatal(fatal)) => {
                     error = Some(fatal);
@@ -113,7 +145,8 @@ impl Bisection<'_> {
             let _ = writeln!(summary, "{}", text.lines().next().unwrap_or_default());
         }
         let (sentence, is_exact) = conclusion(name, &versions, &search);
-        let _ = write!(summary, "\n{sentence}\nreports: {}", options.out.display());
+        let confidence = rates.describe_confidence(&versions[search.last_good], &last_good_results);
+        let _ = write!(summary, "\n{sentence}\n{confidence}reports: {}", options.out.display());
         Ok(BisectResult { summary, is_exact, error })
     }
 
@@ -125,7 +158,7 @@ impl Bisection<'_> {
             return Err(Error::Usage(message));
         }
         for (option, version) in [("--bad", bad), ("--good", good)] {
-            let runnable = self.plan(version).map_err(|mut problems| {
+            let runnable = self.plan(&self.selection_at(version)).map_err(|mut problems| {
                 attribute_to_option(option, name, version, &mut problems);
                 Error::Problems(problems)
             })?;
@@ -164,24 +197,59 @@ impl Bisection<'_> {
         Ok(versions_between(good, bad, &releases))
     }
 
-    /// Fails unless some scenario has the expected outcome with this version.
-    async fn confirm(
+    /// Finds the scenarios that fail with the bad version, and how often they do.
+    async fn measure_bad_end(&self) -> Result<VersionResults, Untested> {
+        let bad = &self.request.bad;
+        let selected = self.plan(&self.selection_at(bad)).map_err(Untested::from_problems)?;
+        let mut runs = first_sample(selected.plan.cells.iter().map(key_of).collect(), self.limits);
+        let mut results = VersionResults::default();
+        while !runs.is_empty() {
+            self.run_round(bad, &runs, &mut results).await?;
+            runs = results.next_sample(self.limits);
+        }
+        if results.failures().is_empty() {
+            return Err(self.unconfirmed_end(bad, &results));
+        }
+        Ok(results)
+    }
+
+    /// Keeps the scenarios that pass with the good version as often as any other version must.
+    async fn confirm_good_end(&self, rates: &mut FailureRates) -> Result<VersionResults, Untested> {
+        let good = &self.request.good;
+        let required = rates.required_runs();
+        let mut results = VersionResults::default();
+        self.run_round(good, &required, &mut results).await?;
+        self.run_round(good, &results.replacement_runs(&required), &mut results).await?;
+        rates.by_scenario.retain(|key, _| results.has_passed(key, required[key]));
+        if rates.by_scenario.is_empty() {
+            return Err(self.unconfirmed_end(good, &results));
+        }
+        for key in required.keys().filter(|key| !rates.by_scenario.contains_key(*key)) {
+            stderr::message(&format!("ignoring {}: it does not pass with {good}", key.name));
+        }
+        Ok(results)
+    }
+
+    fn unconfirmed_end(&self, version: &str, results: &VersionResults) -> Untested {
+        Untested::Skipped(format!(
+            "{}\nsee {}; choose another version, or use --repeat for an intermittent failure",
+            results.worst_reason(),
+            self.out_dir(version, 1).display()
+        ))
+    }
+
+    /// Tests a version between the two ends.
+    async fn test(
         &self,
-        option: &str,
         version: &str,
-        expected: Outcome,
-    ) -> Result<VersionResults, Error> {
-        let reason = match self.test(version).await {
-            Ok(results) if !results.scenarios_with(expected).is_empty() => return Ok(results),
-            Ok(results) => format!(
-                "{}\nsee {}; choose another version, or use --repeat for an intermittent failure",
-                results.worst_reason(),
-                self.out_dir(version).display()
-            ),
-            Err(Untested::Skipped(reason)) => reason,
-            Err(Untested::Fatal(error)) => return Err(error),
-        };
-        Err(Error::Inconclusive(format!("cannot confirm {option} {version}: {reason}")))
+        required: &RunsByScenario,
+    ) -> Result<VersionResults, Untested> {
+        let mut results = VersionResults::default();
+        self.run_round(version, required, &mut results).await?;
+        if results.failures().is_empty() {
+            self.run_round(version, &results.replacement_runs(required), &mut results).await?;
+        }
+        Ok(results)
     }
 
     fn selection_at(&self, version: &str) -> Selection {
@@ -190,37 +258,72 @@ impl Bisection<'_> {
         selection
     }
 
-    /// Plans the watched cells that use the bisected server or library.
-    fn plan(&self, version: &str) -> Result<RunnablePlan, Vec<Problem>> {
-        let RunnablePlan { mut plan, manifests } =
-            self.selection_at(version).plan_unchecked(&self.suites)?;
+    /// Plans the selected cells that use the bisected server or library.
+    fn plan(&self, selection: &Selection) -> Result<RunnablePlan, Vec<Problem>> {
+        let RunnablePlan { mut plan, manifests } = selection.plan_unchecked(&self.suites)?;
         let affected = plan.units.iter().filter(|unit| self.target.is_used_by(unit));
         let affected_units: BTreeSet<String> = affected.map(|unit| unit.id.clone()).collect();
         let mut cells = BTreeSet::new();
         for cell in &mut plan.cells {
             // A declared range of versions must not decide the search for that range.
             cell.known.clear();
-            let key =
-                ScenarioKey::from_cell_id(&cell.id, &cell.broker.to_string(), &cell.client.library);
-            let is_watched = self.watched.as_ref().is_none_or(|keys| keys.contains(&key));
-            if is_watched && affected_units.contains(&cell.subject) {
+            if affected_units.contains(&cell.subject) {
                 cells.insert(cell.id.clone());
             }
         }
         Ok(RunnablePlan { plan: plan.keep_cells(&cells), manifests })
     }
 
-    async fn test(&self, version: &str) -> Result<VersionResults, Untested> {
-        self.note(&format!("testing {} {version}", self.request.name));
-        let runnable = self.plan(version).map_err(|problems| {
-            let messages: Vec<_> = problems.into_iter().map(|problem| problem.message).collect();
-            Untested::Skipped(messages.join("; "))
-        })?;
-        if runnable.plan.cells.is_empty() {
+    /// Plans the repetitions that follow those in `earlier`, so that each has its own seed.
+    fn plan_round(
+        &self,
+        version: &str,
+        runs: &RunsByScenario,
+        earlier: &VersionResults,
+    ) -> Result<(Selection, RunnablePlan), Untested> {
+        let mut selection = self.selection_at(version);
+        let selected = self.plan(&selection).map_err(Untested::from_problems)?;
+        let mut cell_ids = BTreeSet::new();
+        let mut filters = BTreeSet::new();
+        let mut repeat = selection.request.repeat.get();
+        for cell in &selected.plan.cells {
+            let key = key_of(cell);
+            let Some(count) = runs.get(&key) else { continue };
+            let done = earlier.last_repetition(&key);
+            let (first_id, _) = split_repetition(&cell.id);
+            cell_ids.extend((done + 1..=done + count).map(|number| match number {
+                1 => first_id.to_owned(),
+                _ => format!("{first_id}#{number}"),
+            }));
+            filters.insert(format!("id({first_id}*)"));
+            repeat = repeat.max(done + count);
+        }
+        if cell_ids.is_empty() {
             return Err(Untested::Skipped("the failing scenarios do not support it".to_owned()));
         }
+        // A shard, or a filter on whole cell ids, would leave out the added repetitions.
+        selection.request.shard = None;
+        selection.request.filters = filters.into_iter().collect();
+        selection.request.repeat = NonZeroU32::new(repeat).unwrap_or(NonZeroU32::MIN);
+        let RunnablePlan { plan, manifests } =
+            self.plan(&selection).map_err(Untested::from_problems)?;
+        Ok((selection, RunnablePlan { plan: plan.keep_cells(&cell_ids), manifests }))
+    }
+
+    /// Adds these runs, if there are any, to `results`. They share one start of the servers.
+    async fn run_round(
+        &self,
+        version: &str,
+        runs: &RunsByScenario,
+        results: &mut VersionResults,
+    ) -> Result<(), Untested> {
+        if runs.is_empty() {
+            return Ok(());
+        }
+        self.note(&format!("testing {} {version}", self.request.name));
+        let (selection, runnable) = self.plan_round(version, runs, results)?;
         let options = RunOptions {
-            out: self.out_dir(version),
+            out: self.out_dir(version, results.rounds + 1),
             known: KnownDeviations::Failure,
             ..self.request.options.clone()
         };
@@ -233,22 +336,24 @@ impl Bisection<'_> {
             None => return Err(Untested::Fatal(Error::Interrupted)),
         }
         let cells: BTreeSet<_> = runnable.plan.cells.iter().map(|cell| cell.id.clone()).collect();
-        let command = self.selection_at(version).run_command(&cells);
+        let command = selection.run_command(&cells);
         let command = command.flag("--strict", true).images(options.images).into_words();
         let run = Pipeline::new(&runnable, &options, command).run().await;
         let report = run.map_err(Untested::Fatal)?.report;
         if report.run.cancelled {
             return Err(Untested::Fatal(Error::Interrupted));
         }
-        Ok(VersionResults::of(&report.cells))
+        results.add_round(&report.cells);
+        Ok(())
     }
 
-    fn out_dir(&self, version: &str) -> PathBuf {
+    fn out_dir(&self, version: &str, round: u32) -> PathBuf {
         let BisectRequest { name, options, .. } = self.request;
         // A path or an image reference is not a valid directory name.
         let hash = sha256_of(version.as_bytes());
         let label = if is_pin(version) { version } else { &hash[..8] };
-        options.out.join(format!("{}-{label}", name.replace('/', "-")))
+        let suffix = if round == 1 { String::new() } else { format!("-round-{round}") };
+        options.out.join(format!("{}-{label}{suffix}", name.replace('/', "-")))
     }
 
     fn note(&self, text: &str) {
@@ -256,6 +361,10 @@ impl Bisection<'_> {
             stderr::message(text);
         }
     }
+}
+
+fn key_of(cell: &Cell) -> ScenarioKey {
+    ScenarioKey::from_cell_id(&cell.id, &cell.broker.to_string(), &cell.client.library)
 }
 
 /// The planner gets each end as a pin. Moves that pin's problems to the option that was typed.
