@@ -30,6 +30,7 @@ pub mod disposition;
 pub mod drained;
 pub mod effects;
 pub mod envelope;
+pub(crate) mod exercised;
 pub(crate) mod fault_windows;
 mod finding;
 pub mod gaps;
@@ -318,6 +319,8 @@ checks! {
     offsets: Offsets(OffsetsSpec),
     /// Acknowledgments resume within a time limit after each fault.
     recovery: Recovery(RecoverySpec),
+    /// The traffic shows a batch, chunks, compression or a rebalance, or the run is inconclusive.
+    exercised: Exercised(ExercisedSpec),
 }
 
 /// The names of all checks, followed by the always-on ones. A control's `caught_by` must be one.
@@ -347,6 +350,7 @@ impl CheckSpec {
             Self::Survives(_) => Some(ExtraEvidence::Settings),
             Self::Offsets(_) | Self::Recovery(_) => Some(ExtraEvidence::Samples),
             Self::GivesUp(spec) => Some(ExtraEvidence::End(&spec.worker)),
+            Self::Exercised(spec) => Some(spec.extra_evidence()),
             _ => None,
         }
     }
@@ -369,6 +373,10 @@ pub enum ExtraEvidence<'a> {
     Samples,
     /// Every inbox row, even of a large workload.
     Inbox,
+    /// The batches that producers send.
+    Batches,
+    /// The events that Kafka consumers fetch.
+    Fetches,
 }
 
 /// Checks that apply to every unit, without being listed in the scenario.
@@ -467,7 +475,8 @@ mod tests {
             {"state": {}},
             {"reads": {}},
             {"offsets": {}},
-            {"recovery": {"within": "1 s"}}
+            {"recovery": {"within": "1 s"}},
+            {"exercised": {"feature": "batching", "of": "all"}}
         ]"#;
         let specs: Vec<CheckSpec> = serde_json::from_str(specs).expect("specs");
         let names: Vec<_> = specs.iter().map(CheckSpec::name).collect();

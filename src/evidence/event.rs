@@ -214,6 +214,11 @@ pub enum Event {
     /// The proxy forwarded a frame, in a unit that records its traffic. `frame` is the frame's
     /// kind, and `events` are the workload events that it concerns.
     FramePassed { process: Process, server: ServerKind, frame: String, events: Vec<String> },
+    /// The proxy saw a producer send a Kafka record batch or a Pulsar entry with these events.
+    /// `chunk` is true if it is one of several chunks of a message.
+    BatchSent { process: Process, events: Vec<String>, compressed: bool, chunk: bool },
+    /// The proxy saw Kafka respond to a fetch of a group's member with these events.
+    Fetched { process: Process, destination: String, events: Vec<String> },
     /// The number of SQL statements that a process sent through the proxy.
     Statements { process: Process, sent: u64 },
     /// A frame from around the time of a fault. It is recorded at the end, so it has its own time.

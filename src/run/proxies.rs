@@ -1,6 +1,8 @@
 //! Connects a unit to the proxies in front of its servers: identifies its connections, and passes
 //! their frames to the triggers and the subjects.
 
+mod feature_evidence;
+
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, OnceLock, Weak};
@@ -45,6 +47,7 @@ impl UnitProxies {
         let unit = &context.unit;
         let is_observed = unit.workers.values().any(|spec| spec.program.is_some())
             || unit.records.is_some()
+            || feature_evidence::is_needed(unit)
             || unit.needs_evidence(ExtraEvidence::Statements);
         if is_observed || !unit.faults.is_empty() {
             let broker = context.server.register_unit(Box::new(UnitHooks(Arc::downgrade(context))));
@@ -159,6 +162,7 @@ impl ProxyHooks for UnitHooks {
         let subjects = subjects::of_unit(&context);
         kinds.extend(wire::frame_kinds(server).into_iter().filter(|kind| {
             unit.records.is_some()
+                || feature_evidence::wants(unit, kind)
                 || counts_statements && is_sql_statement(kind)
                 || unit.chaos().is_some_and(|spec| chaos::frames::wants(spec, server, kind))
                 || subjects.iter().any(|subject| subject.observes(kind))
@@ -227,6 +231,7 @@ impl ProxyHooks for UnitHooks {
             subjects::of_process(&context, process).observe_frame(process, frame);
             return None;
         }
+        feature_evidence::record(&context, process, frame);
         if let Some(injection) = chaos::frames::on_frame(&context, server, process, frame) {
             return Some(injection);
         }

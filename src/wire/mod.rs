@@ -9,6 +9,8 @@ mod event_index;
 mod kafka;
 mod postgres;
 mod primitives;
+#[cfg(feature = "servers")]
+pub(crate) mod publish;
 pub(crate) mod pulsar;
 pub(crate) mod refusal;
 

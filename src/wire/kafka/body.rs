@@ -11,20 +11,26 @@ use crate::wire::primitives::{lossy_string, take, take_array, take_varint};
 
 /// The events in a `Produce` request.
 pub fn produced_events(api: Api, rest: &[u8]) -> Option<Vec<String>> {
+    let records = produced_records(api, rest)?.into_iter().flat_map(record_events);
+    Some(records.map(|(_, event)| event).collect())
+}
+
+/// The encoded records for each partition in a `Produce` request.
+pub(super) fn produced_records(api: Api, rest: &[u8]) -> Option<Vec<&[u8]>> {
     let mut body = BodyReader::of_request(api.if_version(3..=13)?, rest)?;
     body.string()?; // transactional id
     body.skip(2 + 4)?; // acks, timeout
-    let mut events = Vec::new();
+    let mut records = Vec::new();
     for _ in 0..body.array_length()? {
         body.topic(&EventIndex::default())?;
         for _ in 0..body.array_length()? {
             body.skip(4)?; // partition
-            events.extend(record_events(body.bytes()?).into_iter().map(|(_, event)| event));
+            records.push(body.bytes()?);
             body.skip_tags()?;
         }
         body.skip_tags()?;
     }
-    Some(events)
+    Some(records)
 }
 
 /// The offset from which a `Fetch` request reads each partition.

@@ -3,6 +3,8 @@
 mod acks;
 mod api;
 mod body;
+#[cfg(feature = "servers")]
+pub(super) mod publish;
 mod record;
 mod response;
 #[cfg(all(test, feature = "servers"))]

@@ -4,6 +4,8 @@
 pub mod batch;
 mod command;
 pub(crate) mod protobuf;
+#[cfg(feature = "servers")]
+pub(super) mod publish;
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
