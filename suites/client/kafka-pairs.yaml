@@ -40,7 +40,8 @@ scenarios:
       destination: billing, client_options: {kafka-clients: {max.poll.records: 5,
       partition.assignment.strategy: org.apache.kafka.clients.consumer.CooperativeStickyAssignor}},
       options: {kafka: {session.timeout.ms: 6000, partition.assignment.strategy: cooperative-sticky}}}}
-    checks: [{effects: {of: all, count: {exactly: 1}}}, {order: {by: effect}}, {conserved: {}}, {drained: {}}]
+    checks: [{effects: {of: all, count: {exactly: 1}}}, {order: {by: effect}}, {exercised: {feature: compression,
+      of: all, producers: [kafka-clients, rdkafka, confluent-kafka]}}, {conserved: {}}, {drained: {}}]
     faults: [{kill: {id: stop, when: {worker: consumer, point: in_transaction, event: {arrival: 7}}, then: restart}}]
     phases: [{name: flow, start: [consumer, producer], until: drained}]
     about: Combines commit=sync, protocol=cooperative, stop=sigkill, codec=gzip, poll=5, partitions=3, finish=flush. A
@@ -56,18 +57,28 @@ scenarios:
     needs: [manual_commit, consumer_protocol]
     topology: {partitions: 3, destinations: {billing: {subscription: shared}},
       server: {kafka: {group.consumer.session.timeout.ms: 6000, group.consumer.heartbeat.interval.ms: 500}}}
-    workload: {events: 18, keys: 6, payload_bytes: 1024}
+    workload: {events: 26, keys: 7, payload_bytes: 1024}
     workers: {producer: {role: producer, client_options: {kafka-clients: {compression.type: snappy, linger.ms: 200,
       finish_call: close}, rdkafka: {compression.type: snappy, linger.ms: 200, finish_call: close},
-      confluent-kafka: {compression.type: snappy, linger.ms: 200}}}, consumer: {role: consumer, pattern: inbox,
-      destination: billing, client_options: {kafka-clients: {max.poll.records: 1, commit: async},
-      rdkafka: {commit: async}}, options: {kafka: {group.protocol: consumer}}, handler: [{of: all, does: {slow: 500
-      ms}}]}, second: {role: consumer, pattern: inbox, destination: billing,
+      confluent-kafka: {compression.type: snappy, linger.ms: 200}}, publishes: {events: [1, 2, 3, 4, 5, 6, 7]}},
+      backlog: {role: producer, client_options: {kafka-clients: {compression.type: snappy, linger.ms: 200,
+      finish_call: close}, rdkafka: {compression.type: snappy, linger.ms: 200, finish_call: close},
+      confluent-kafka: {compression.type: snappy, linger.ms: 200}}, publishes: {events: [8, 9, 10, 11, 12, 13, 14, 15,
+      16, 17, 18, 19]}}, later: {role: producer, client_options: {kafka-clients: {compression.type: snappy,
+      linger.ms: 200, finish_call: close}, rdkafka: {compression.type: snappy, linger.ms: 200, finish_call: close},
+      confluent-kafka: {compression.type: snappy, linger.ms: 200}}, publishes: {events: [20, 21, 22, 23, 24, 25, 26]}},
+      consumer: {role: consumer, pattern: inbox, destination: billing,
+      client_options: {kafka-clients: {max.poll.records: 1, commit: async}, rdkafka: {commit: async}},
+      options: {kafka: {group.protocol: consumer}}, handler: [{of: all, does: {slow: 500 ms}}]},
+      second: {role: consumer, pattern: inbox, destination: billing,
       client_options: {kafka-clients: {max.poll.records: 1, commit: async}, rdkafka: {commit: async}},
       options: {kafka: {group.protocol: consumer}}, handler: [{of: all, does: {slow: 500 ms}}]}}
-    checks: [{effects: {of: all, count: {exactly: 1}}}, {order: {by: effect}}, {conserved: {}}, {drained: {}}]
-    phases: [{name: alone, start: [consumer, producer], until: {assigned: consumer}}, {name: join, start: [second],
-      until: {assigned: second}}, {name: end, until: drained}]
+    checks: [{effects: {of: all, count: {exactly: 1}}}, {order: {by: effect}}, {exercised: {feature: compression,
+      of: all, producers: [kafka-clients, rdkafka, confluent-kafka]}}, {exercised: {feature: rebalance, of: all,
+      at_least: 1}}, {conserved: {}}, {drained: {}}]
+    phases: [{name: publish, start: [producer], until: {exited: producer}}, {name: alone, start: [consumer],
+      until: {acknowledged: source}}, {name: join, start: [backlog, second], until: {assigned: second}},
+      {name: published, until: {exited: backlog}}, {name: end, until: drained, start: [later]}]
     about: Combines commit=async, protocol=consumer, stop=rebalance, codec=snappy, poll=1, partitions=3, finish=close. A
       worker without one of these options uses its default.
     level: informational
@@ -89,7 +100,8 @@ scenarios:
       destination: billing, client_options: {kafka-clients: {max.poll.records: 5},
       rdkafka: {enable.auto.offset.store: false}, confluent-kafka: {enable.auto.offset.store: false}},
       options: {kafka: {session.timeout.ms: 6000, enable.auto.commit: true, auto.commit.interval.ms: 200}}}}
-    checks: [{effects: {of: all, count: {exactly: 1}}}, {order: {by: effect}}, {conserved: {}}, {drained: {}}]
+    checks: [{effects: {of: all, count: {exactly: 1}}}, {order: {by: effect}}, {exercised: {feature: compression,
+      of: all, producers: [kafka-clients, rdkafka, confluent-kafka]}}, {conserved: {}}, {drained: {}}]
     faults: [{kill: {id: stop, when: {worker: consumer, point: in_transaction, event: {arrival: 7}}, then: restart}}]
     phases: [{name: flow, start: [consumer, producer], until: drained}]
     about: Combines commit=auto, protocol=classic, stop=sigkill, codec=lz4, poll=5, partitions=1, finish=close. A worker
@@ -111,8 +123,9 @@ scenarios:
       confluent-kafka: {compression.type: snappy, linger.ms: 200}}}, consumer: {role: consumer, pattern: inbox,
       destination: billing, client_options: {kafka-clients: {max.poll.records: 5, handler_threads: 4},
       rdkafka: {handler_threads: 4}}, options: {kafka: {group.protocol: consumer}}}}
-    checks: [{effects: {of: all, count: {exactly: 1}}}, {deliveries: {of: all, count: {exactly: 1}}}, {conserved: {}},
-      {drained: {}}]
+    checks: [{effects: {of: all, count: {exactly: 1}}}, {deliveries: {of: all, count: {exactly: 1}}},
+      {exercised: {feature: compression, of: all, producers: [kafka-clients, rdkafka, confluent-kafka]}},
+      {conserved: {}}, {drained: {}}]
     faults: [{terminate: {id: stop, when: {worker: consumer, point: in_transaction, event: {arrival: 7}},
       then: restart}}]
     phases: [{name: flow, start: [consumer, producer], until: drained}]
@@ -129,11 +142,18 @@ scenarios:
     needs: [manual_commit, cooperative_rebalance]
     topology: {partitions: 3, destinations: {billing: {subscription: shared}},
       server: {kafka: {group.consumer.session.timeout.ms: 6000, group.consumer.heartbeat.interval.ms: 500}}}
-    workload: {events: 18, keys: 6, payload_bytes: 1024}
+    workload: {events: 26, keys: 7, payload_bytes: 1024}
     workers: {producer: {role: producer, client_options: {kafka-clients: {compression.type: lz4, linger.ms: 200,
       finish_call: none}, rdkafka: {compression.type: lz4, linger.ms: 200, finish_call: none},
-      confluent-kafka: {compression.type: lz4, linger.ms: 200}}}, consumer: {role: consumer, pattern: inbox,
-      destination: billing, client_options: {kafka-clients: {max.poll.records: 1, handler_threads: 4,
+      confluent-kafka: {compression.type: lz4, linger.ms: 200}}, publishes: {events: [1, 2, 3, 4, 5, 6, 7]}},
+      backlog: {role: producer, client_options: {kafka-clients: {compression.type: lz4, linger.ms: 200,
+      finish_call: none}, rdkafka: {compression.type: lz4, linger.ms: 200, finish_call: none},
+      confluent-kafka: {compression.type: lz4, linger.ms: 200}}, publishes: {events: [8, 9, 10, 11, 12, 13, 14, 15, 16,
+      17, 18, 19]}}, later: {role: producer, client_options: {kafka-clients: {compression.type: lz4, linger.ms: 200,
+      finish_call: none}, rdkafka: {compression.type: lz4, linger.ms: 200, finish_call: none},
+      confluent-kafka: {compression.type: lz4, linger.ms: 200}}, publishes: {events: [20, 21, 22, 23, 24, 25, 26]}},
+      consumer: {role: consumer, pattern: inbox, destination: billing,
+      client_options: {kafka-clients: {max.poll.records: 1, handler_threads: 4,
       partition.assignment.strategy: org.apache.kafka.clients.consumer.CooperativeStickyAssignor},
       rdkafka: {handler_threads: 4}}, options: {kafka: {session.timeout.ms: 6000,
       partition.assignment.strategy: cooperative-sticky}}, handler: [{of: all, does: {slow: 2 s}}]},
@@ -142,9 +162,12 @@ scenarios:
       partition.assignment.strategy: org.apache.kafka.clients.consumer.CooperativeStickyAssignor},
       rdkafka: {handler_threads: 4}}, options: {kafka: {session.timeout.ms: 6000,
       partition.assignment.strategy: cooperative-sticky}}, handler: [{of: all, does: {slow: 2 s}}]}}
-    checks: [{effects: {of: all, count: {exactly: 1}}}, {conserved: {}}, {drained: {}}]
-    phases: [{name: alone, start: [consumer, producer], until: {assigned: consumer}}, {name: join, start: [second],
-      until: {assigned: second}}, {name: end, until: drained}]
+    checks: [{effects: {of: all, count: {exactly: 1}}}, {exercised: {feature: compression, of: all,
+      producers: [kafka-clients, rdkafka, confluent-kafka]}}, {exercised: {feature: rebalance, of: all, at_least: 1}},
+      {conserved: {}}, {drained: {}}]
+    phases: [{name: publish, start: [producer], until: {exited: producer}}, {name: alone, start: [consumer],
+      until: {acknowledged: source}}, {name: join, start: [backlog, second], until: {assigned: second}},
+      {name: published, until: {exited: backlog}}, {name: end, until: drained, start: [later]}]
     about: Combines commit=threads, protocol=cooperative, stop=rebalance, codec=lz4, poll=1, partitions=3, finish=none.
       A worker without one of these options uses its default.
     level: informational
@@ -159,18 +182,27 @@ scenarios:
     needs: [manual_commit]
     topology: {partitions: 3, destinations: {billing: {subscription: shared}},
       server: {kafka: {group.consumer.session.timeout.ms: 6000, group.consumer.heartbeat.interval.ms: 500}}}
-    workload: {events: 18, keys: 6, payload_bytes: 1024}
+    workload: {events: 26, keys: 7, payload_bytes: 1024}
     workers: {producer: {role: producer, client_options: {kafka-clients: {compression.type: none, linger.ms: 200,
       finish_call: flush}, rdkafka: {compression.type: none, linger.ms: 200, finish_call: flush},
-      confluent-kafka: {compression.type: none, linger.ms: 200}}}, consumer: {role: consumer, pattern: inbox,
-      destination: billing, client_options: {kafka-clients: {max.poll.records: 5, commit: async},
-      rdkafka: {commit: async}}, options: {kafka: {session.timeout.ms: 6000}}, handler: [{of: all, does: {slow: 500
-      ms}}]}, second: {role: consumer, pattern: inbox, destination: billing,
+      confluent-kafka: {compression.type: none, linger.ms: 200}}, publishes: {events: [1, 2, 3, 4, 5, 6, 7]}},
+      backlog: {role: producer, client_options: {kafka-clients: {compression.type: none, linger.ms: 200,
+      finish_call: flush}, rdkafka: {compression.type: none, linger.ms: 200, finish_call: flush},
+      confluent-kafka: {compression.type: none, linger.ms: 200}}, publishes: {events: [8, 9, 10, 11, 12, 13, 14, 15, 16,
+      17, 18, 19]}}, later: {role: producer, client_options: {kafka-clients: {compression.type: none, linger.ms: 200,
+      finish_call: flush}, rdkafka: {compression.type: none, linger.ms: 200, finish_call: flush},
+      confluent-kafka: {compression.type: none, linger.ms: 200}}, publishes: {events: [20, 21, 22, 23, 24, 25, 26]}},
+      consumer: {role: consumer, pattern: inbox, destination: billing,
+      client_options: {kafka-clients: {max.poll.records: 5, commit: async}, rdkafka: {commit: async}},
+      options: {kafka: {session.timeout.ms: 6000}}, handler: [{of: all, does: {slow: 500 ms}}]},
+      second: {role: consumer, pattern: inbox, destination: billing,
       client_options: {kafka-clients: {max.poll.records: 5, commit: async}, rdkafka: {commit: async}},
       options: {kafka: {session.timeout.ms: 6000}}, handler: [{of: all, does: {slow: 500 ms}}]}}
-    checks: [{effects: {of: all, count: {exactly: 1}}}, {order: {by: effect}}, {conserved: {}}, {drained: {}}]
-    phases: [{name: alone, start: [consumer, producer], until: {assigned: consumer}}, {name: join, start: [second],
-      until: {assigned: second}}, {name: end, until: drained}]
+    checks: [{effects: {of: all, count: {exactly: 1}}}, {order: {by: effect}}, {exercised: {feature: rebalance, of: all,
+      at_least: 1}}, {conserved: {}}, {drained: {}}]
+    phases: [{name: publish, start: [producer], until: {exited: producer}}, {name: alone, start: [consumer],
+      until: {acknowledged: source}}, {name: join, start: [backlog, second], until: {assigned: second}},
+      {name: published, until: {exited: backlog}}, {name: end, until: drained, start: [later]}]
     about: Combines commit=async, protocol=classic, stop=rebalance, codec=none, poll=5, partitions=3, finish=flush. A
       worker without one of these options uses its default.
     level: informational
@@ -194,7 +226,8 @@ scenarios:
       rdkafka: {commit: async}}, options: {kafka: {session.timeout.ms: 6000,
       partition.assignment.strategy: cooperative-sticky}}}}
     checks: [{effects: {of: all, count: {exactly: 1}}}, {deliveries: {of: all, count: {exactly: 1}}},
-      {order: {by: effect}}, {conserved: {}}, {drained: {}}]
+      {order: {by: effect}}, {exercised: {feature: compression, of: all, producers: [kafka-clients, rdkafka,
+      confluent-kafka]}}, {conserved: {}}, {drained: {}}]
     faults: [{terminate: {id: stop, when: {worker: consumer, point: in_transaction, event: {arrival: 7}},
       then: restart}}]
     phases: [{name: flow, start: [consumer, producer], until: drained}]
@@ -241,7 +274,8 @@ scenarios:
       destination: billing, client_options: {kafka-clients: {max.poll.records: 1}},
       options: {kafka: {group.protocol: consumer}}}}
     checks: [{effects: {of: all, count: {exactly: 1}}}, {deliveries: {of: all, count: {exactly: 1}}},
-      {order: {by: effect}}, {conserved: {}}, {drained: {}}]
+      {order: {by: effect}}, {exercised: {feature: compression, of: all, producers: [kafka-clients, rdkafka,
+      confluent-kafka]}}, {conserved: {}}, {drained: {}}]
     faults: [{terminate: {id: stop, when: {worker: consumer, point: in_transaction, event: {arrival: 7}},
       then: restart}}]
     phases: [{name: flow, start: [consumer, producer], until: drained}]
@@ -264,7 +298,8 @@ scenarios:
       confluent-kafka: {compression.type: snappy, linger.ms: 200}}}, consumer: {role: consumer, pattern: inbox,
       destination: billing, client_options: {kafka-clients: {max.poll.records: 5, commit: async},
       rdkafka: {commit: async}}, options: {kafka: {session.timeout.ms: 6000}}}}
-    checks: [{effects: {of: all, count: {exactly: 1}}}, {order: {by: effect}}, {conserved: {}}, {drained: {}}]
+    checks: [{effects: {of: all, count: {exactly: 1}}}, {order: {by: effect}}, {exercised: {feature: compression,
+      of: all, producers: [kafka-clients, rdkafka, confluent-kafka]}}, {conserved: {}}, {drained: {}}]
     faults: [{kill: {id: stop, when: {worker: consumer, point: in_transaction, event: {arrival: 7}}, then: restart}}]
     phases: [{name: flow, start: [consumer, producer], until: drained}]
     about: Combines commit=async, protocol=classic, stop=sigkill, codec=snappy, poll=5, partitions=1, finish=none. A
@@ -280,20 +315,30 @@ scenarios:
     needs: [auto_commit]
     topology: {partitions: 3, destinations: {billing: {subscription: shared}},
       server: {kafka: {group.consumer.session.timeout.ms: 6000, group.consumer.heartbeat.interval.ms: 500}}}
-    workload: {events: 18, keys: 6, payload_bytes: 1024}
+    workload: {events: 26, keys: 7, payload_bytes: 1024}
     workers: {producer: {role: producer, client_options: {kafka-clients: {compression.type: gzip, linger.ms: 200,
       finish_call: none}, rdkafka: {compression.type: gzip, linger.ms: 200, finish_call: none},
-      confluent-kafka: {compression.type: gzip, linger.ms: 200}}}, consumer: {role: consumer, pattern: inbox,
-      destination: billing, client_options: {kafka-clients: {max.poll.records: 1},
-      rdkafka: {enable.auto.offset.store: false}, confluent-kafka: {enable.auto.offset.store: false}},
-      options: {kafka: {session.timeout.ms: 6000, enable.auto.commit: true, auto.commit.interval.ms: 200}},
-      handler: [{of: all, does: {slow: 500 ms}}]}, second: {role: consumer, pattern: inbox, destination: billing,
+      confluent-kafka: {compression.type: gzip, linger.ms: 200}}, publishes: {events: [1, 2, 3, 4, 5, 6, 7]}},
+      backlog: {role: producer, client_options: {kafka-clients: {compression.type: gzip, linger.ms: 200,
+      finish_call: none}, rdkafka: {compression.type: gzip, linger.ms: 200, finish_call: none},
+      confluent-kafka: {compression.type: gzip, linger.ms: 200}}, publishes: {events: [8, 9, 10, 11, 12, 13, 14, 15, 16,
+      17, 18, 19]}}, later: {role: producer, client_options: {kafka-clients: {compression.type: gzip, linger.ms: 200,
+      finish_call: none}, rdkafka: {compression.type: gzip, linger.ms: 200, finish_call: none},
+      confluent-kafka: {compression.type: gzip, linger.ms: 200}}, publishes: {events: [20, 21, 22, 23, 24, 25, 26]}},
+      consumer: {role: consumer, pattern: inbox, destination: billing,
+      client_options: {kafka-clients: {max.poll.records: 1}, rdkafka: {enable.auto.offset.store: false},
+      confluent-kafka: {enable.auto.offset.store: false}}, options: {kafka: {session.timeout.ms: 6000,
+      enable.auto.commit: true, auto.commit.interval.ms: 200}}, handler: [{of: all, does: {slow: 500 ms}}]},
+      second: {role: consumer, pattern: inbox, destination: billing,
       client_options: {kafka-clients: {max.poll.records: 1}, rdkafka: {enable.auto.offset.store: false},
       confluent-kafka: {enable.auto.offset.store: false}}, options: {kafka: {session.timeout.ms: 6000,
       enable.auto.commit: true, auto.commit.interval.ms: 200}}, handler: [{of: all, does: {slow: 500 ms}}]}}
-    checks: [{effects: {of: all, count: {exactly: 1}}}, {order: {by: effect}}, {conserved: {}}, {drained: {}}]
-    phases: [{name: alone, start: [consumer, producer], until: {assigned: consumer}}, {name: join, start: [second],
-      until: {assigned: second}}, {name: end, until: drained}]
+    checks: [{effects: {of: all, count: {exactly: 1}}}, {order: {by: effect}}, {exercised: {feature: compression,
+      of: all, producers: [kafka-clients, rdkafka, confluent-kafka]}}, {exercised: {feature: rebalance, of: all,
+      at_least: 1}}, {conserved: {}}, {drained: {}}]
+    phases: [{name: publish, start: [producer], until: {exited: producer}}, {name: alone, start: [consumer],
+      until: {acknowledged: source}}, {name: join, start: [backlog, second], until: {assigned: second}},
+      {name: published, until: {exited: backlog}}, {name: end, until: drained, start: [later]}]
     about: Combines commit=auto, protocol=classic, stop=rebalance, codec=gzip, poll=1, partitions=3, finish=none. A
       worker without one of these options uses its default.
     level: informational
@@ -318,7 +363,8 @@ scenarios:
       options: {kafka: {session.timeout.ms: 6000, enable.auto.commit: true, auto.commit.interval.ms: 200,
       partition.assignment.strategy: cooperative-sticky}}}}
     checks: [{effects: {of: all, count: {exactly: 1}}}, {deliveries: {of: all, count: {exactly: 1}}},
-      {order: {by: effect}}, {conserved: {}}, {drained: {}}]
+      {order: {by: effect}}, {exercised: {feature: compression, of: all, producers: [kafka-clients, rdkafka,
+      confluent-kafka]}}, {conserved: {}}, {drained: {}}]
     faults: [{terminate: {id: stop, when: {worker: consumer, point: in_transaction, event: {arrival: 7}},
       then: restart}}]
     phases: [{name: flow, start: [consumer, producer], until: drained}]
@@ -357,18 +403,27 @@ scenarios:
     needs: [manual_commit]
     topology: {partitions: 3, destinations: {billing: {subscription: shared}},
       server: {kafka: {group.consumer.session.timeout.ms: 6000, group.consumer.heartbeat.interval.ms: 500}}}
-    workload: {events: 18, keys: 6, payload_bytes: 1024}
+    workload: {events: 26, keys: 7, payload_bytes: 1024}
     workers: {producer: {role: producer, client_options: {kafka-clients: {compression.type: snappy, linger.ms: 200,
       finish_call: close}, rdkafka: {compression.type: snappy, linger.ms: 200, finish_call: close},
-      confluent-kafka: {compression.type: snappy, linger.ms: 200}}}, consumer: {role: consumer, pattern: inbox,
-      destination: billing, client_options: {kafka-clients: {max.poll.records: 1}},
-      options: {kafka: {session.timeout.ms: 6000}}, handler: [{of: all, does: {slow: 500 ms}}]},
-      second: {role: consumer, pattern: inbox, destination: billing,
+      confluent-kafka: {compression.type: snappy, linger.ms: 200}}, publishes: {events: [1, 2, 3, 4, 5, 6, 7]}},
+      backlog: {role: producer, client_options: {kafka-clients: {compression.type: snappy, linger.ms: 200,
+      finish_call: close}, rdkafka: {compression.type: snappy, linger.ms: 200, finish_call: close},
+      confluent-kafka: {compression.type: snappy, linger.ms: 200}}, publishes: {events: [8, 9, 10, 11, 12, 13, 14, 15,
+      16, 17, 18, 19]}}, later: {role: producer, client_options: {kafka-clients: {compression.type: snappy,
+      linger.ms: 200, finish_call: close}, rdkafka: {compression.type: snappy, linger.ms: 200, finish_call: close},
+      confluent-kafka: {compression.type: snappy, linger.ms: 200}}, publishes: {events: [20, 21, 22, 23, 24, 25, 26]}},
+      consumer: {role: consumer, pattern: inbox, destination: billing,
+      client_options: {kafka-clients: {max.poll.records: 1}}, options: {kafka: {session.timeout.ms: 6000}},
+      handler: [{of: all, does: {slow: 500 ms}}]}, second: {role: consumer, pattern: inbox, destination: billing,
       client_options: {kafka-clients: {max.poll.records: 1}}, options: {kafka: {session.timeout.ms: 6000}},
       handler: [{of: all, does: {slow: 500 ms}}]}}
-    checks: [{effects: {of: all, count: {exactly: 1}}}, {order: {by: effect}}, {conserved: {}}, {drained: {}}]
-    phases: [{name: alone, start: [consumer, producer], until: {assigned: consumer}}, {name: join, start: [second],
-      until: {assigned: second}}, {name: end, until: drained}]
+    checks: [{effects: {of: all, count: {exactly: 1}}}, {order: {by: effect}}, {exercised: {feature: compression,
+      of: all, producers: [kafka-clients, rdkafka, confluent-kafka]}}, {exercised: {feature: rebalance, of: all,
+      at_least: 1}}, {conserved: {}}, {drained: {}}]
+    phases: [{name: publish, start: [producer], until: {exited: producer}}, {name: alone, start: [consumer],
+      until: {acknowledged: source}}, {name: join, start: [backlog, second], until: {assigned: second}},
+      {name: published, until: {exited: backlog}}, {name: end, until: drained, start: [later]}]
     about: Combines commit=sync, protocol=classic, stop=rebalance, codec=snappy, poll=1, partitions=3, finish=close. A
       worker without one of these options uses its default.
     level: informational
@@ -389,8 +444,9 @@ scenarios:
       confluent-kafka: {compression.type: gzip, linger.ms: 200}}}, consumer: {role: consumer, pattern: inbox,
       destination: billing, client_options: {kafka-clients: {max.poll.records: 1, handler_threads: 4},
       rdkafka: {handler_threads: 4}}, options: {kafka: {group.protocol: consumer}}}}
-    checks: [{effects: {of: all, count: {exactly: 1}}}, {deliveries: {of: all, count: {exactly: 1}}}, {conserved: {}},
-      {drained: {}}]
+    checks: [{effects: {of: all, count: {exactly: 1}}}, {deliveries: {of: all, count: {exactly: 1}}},
+      {exercised: {feature: compression, of: all, producers: [kafka-clients, rdkafka, confluent-kafka]}},
+      {conserved: {}}, {drained: {}}]
     faults: [{terminate: {id: stop, when: {worker: consumer, point: in_transaction, event: {arrival: 7}},
       then: restart}}]
     phases: [{name: flow, start: [consumer, producer], until: drained}]
@@ -439,7 +495,8 @@ scenarios:
       destination: billing, client_options: {kafka-clients: {max.poll.records: 1, commit: async},
       rdkafka: {commit: async}}, options: {kafka: {session.timeout.ms: 6000}}}}
     checks: [{effects: {of: all, count: {exactly: 1}}}, {deliveries: {of: all, count: {exactly: 1}}},
-      {order: {by: effect}}, {conserved: {}}, {drained: {}}]
+      {order: {by: effect}}, {exercised: {feature: compression, of: all, producers: [kafka-clients, rdkafka,
+      confluent-kafka]}}, {conserved: {}}, {drained: {}}]
     faults: [{terminate: {id: stop, when: {worker: consumer, point: in_transaction, event: {arrival: 7}},
       then: restart}}]
     phases: [{name: flow, start: [consumer, producer], until: drained}]

@@ -18,6 +18,17 @@ scenarios:
       marked: [2, 5]
       attributes:
         - {of: marked, has: null_value}
+    workers:
+      producer:
+        role: producer
+        client_options: {kafka-clients: {linger.ms: 2000}, rdkafka: {linger.ms: 2000}}
+      consumer: *consumer
+    checks:
+      - effects: {of: all, count: {exactly: 1}}
+      - deliveries: {of: all, count: {exactly: 1}}
+      - conserved: {}
+      - drained: {}
+      - exercised: {feature: batching, of: marked, producers: [kafka-clients, rdkafka]}
 
   - id: kafka-oversized
     <<: *client-scenario

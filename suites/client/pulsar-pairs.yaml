@@ -34,7 +34,7 @@ scenarios:
     topology: {partitions: 2, destinations: {billing: {subscription: key_shared}},
       server: {pulsar: {acknowledgmentAtBatchIndexLevelEnabled: true, maxMessageSize: 102400}}}
     workload: {events: 6, keys: 2, payload_bytes: 8192, poison: [3]}
-    workers: {producer: {role: producer, options: {pulsar: {batch_size: 6, batch_timeout_ms: 500}},
+    workers: {producer: {role: producer, options: {pulsar: {batch_size: 6, batch_timeout_ms: 5000}},
       client_options: {pulsar-client-java: {finish_call: flush, batch_by: key}}}, consumer: {role: consumer,
       pattern: inbox, destination: billing, client_options: {pulsar-client-java: {ack_call: id, receive_call: async,
       ack_receipt: false, handler_threads: 4, nack_delay_ms: 2000, receiver_queue: 4}, pulsar: {handler_threads: 4},
@@ -44,7 +44,7 @@ scenarios:
       {name: end, until: drained}]
     checks: [{effects: {of: poison, count: {exactly: 1}}}, {effects: {of: healthy, count: {exactly: 1}}},
       {deliveries: {of: healthy, count: {exactly: 1}}}, {deliveries: {of: poison, count: {exactly: 2}}},
-      {conserved: {}}, {drained: {}}]
+      {exercised: {feature: batching, of: poison}}, {conserved: {}}, {drained: {}}]
     about: Combines failure=nack, format=batch, ack=id, receive=async, subscription=key_shared, partitions=2, threads=4,
       receipt=false, queue=4. A worker without one of these options uses its default.
     level: informational
@@ -59,7 +59,7 @@ scenarios:
     topology: {partitions: 1, destinations: {billing: {subscription: shared}},
       server: {pulsar: {acknowledgmentAtBatchIndexLevelEnabled: true, maxMessageSize: 102400}}}
     workload: {events: 6, keys: 2, payload_bytes: 8192, poison: [3]}
-    workers: {producer: {role: producer, options: {pulsar: {batch_size: 6, batch_timeout_ms: 500}},
+    workers: {producer: {role: producer, options: {pulsar: {batch_size: 6, batch_timeout_ms: 5000}},
       client_options: {pulsar-client-java: {finish_call: flush, compression: zstd}}}, consumer: {role: consumer,
       pattern: inbox, destination: billing, client_options: {pulsar-client-java: {ack_call: list, receive_call: batch,
       ack_receipt: false, handler_threads: 1, nack_call: id, nack_delay_ms: 2000, receiver_queue: 4},
@@ -69,7 +69,8 @@ scenarios:
       {name: end, until: drained}]
     checks: [{effects: {of: poison, count: {exactly: 1}}}, {effects: {of: healthy, count: {exactly: 1}}},
       {deliveries: {of: healthy, count: {exactly: 1}}}, {deliveries: {of: poison, count: {exactly: 2}}},
-      {conserved: {}}, {drained: {}}]
+      {exercised: {feature: batching, of: poison}}, {exercised: {feature: compression, producers: [pulsar-client-java],
+      of: poison}}, {conserved: {}}, {drained: {}}]
     about: Combines failure=nackid, format=zipped, ack=list, receive=batch, subscription=shared, partitions=1,
       threads=1, receipt=false, queue=4. A worker without one of these options uses its default.
     level: informational
@@ -84,7 +85,7 @@ scenarios:
     topology: {partitions: 2, destinations: {billing: {subscription: key_shared}},
       server: {pulsar: {acknowledgmentAtBatchIndexLevelEnabled: true, maxMessageSize: 102400}}}
     workload: {events: 6, keys: 2, payload_bytes: 8192, poison: [3, 6]}
-    workers: {producer: {role: producer, options: {pulsar: {batch_size: 6, batch_timeout_ms: 500}},
+    workers: {producer: {role: producer, options: {pulsar: {batch_size: 6, batch_timeout_ms: 5000}},
       client_options: {pulsar-client-java: {finish_call: flush, batch_by: key, compression: snappy}}},
       consumer: {role: consumer, pattern: inbox, destination: billing,
       client_options: {pulsar-client-java: {ack_call: async, receive_call: listener, ack_receipt: true,
@@ -96,7 +97,8 @@ scenarios:
       {name: end, until: drained}]
     checks: [{effects: {of: poison, count: {exactly: 1}}}, {effects: {of: healthy, count: {exactly: 1}}},
       {deliveries: {of: healthy, count: {exactly: 1}}}, {deliveries: {of: poison, count: {exactly: 2}}},
-      {conserved: {}}, {drained: {}}]
+      {exercised: {feature: batching, of: poison}}, {exercised: {feature: compression, producers: [pulsar-client-java],
+      of: poison}}, {conserved: {}}, {drained: {}}]
     about: Combines failure=timeout, format=zipped, ack=async, receive=listener, subscription=key_shared, partitions=2,
       threads=4, receipt=true, queue=1000. A worker without one of these options uses its default.
     level: informational
@@ -120,7 +122,8 @@ scenarios:
       {name: end, until: drained}]
     checks: [{gaps: {of: poison, between: all, at_most_ms: 25000, at_least_ms: 1000}}, {effects: {of: poison,
       count: {exactly: 1}}}, {effects: {of: healthy, count: {exactly: 1}}}, {deliveries: {of: healthy,
-      count: {exactly: 1}}}, {deliveries: {of: poison, count: {exactly: 2}}}, {conserved: {}}, {drained: {}}]
+      count: {exactly: 1}}}, {deliveries: {of: poison, count: {exactly: 2}}}, {exercised: {feature: chunking,
+      of: poison}}, {conserved: {}}, {drained: {}}]
     about: Combines failure=retry, format=chunked, ack=message, receive=sync, subscription=shared, partitions=2,
       threads=4, receipt=false, queue=4. A worker without one of these options uses its default.
     level: informational
@@ -144,7 +147,8 @@ scenarios:
       {name: end, until: drained}]
     checks: [{gaps: {of: poison, between: all, at_most_ms: 25000, at_least_ms: 1000}}, {effects: {of: poison,
       count: {exactly: 1}}}, {effects: {of: healthy, count: {exactly: 1}}}, {deliveries: {of: healthy,
-      count: {exactly: 1}}}, {deliveries: {of: poison, count: {exactly: 2}}}, {conserved: {}}, {drained: {}}]
+      count: {exactly: 1}}}, {deliveries: {of: poison, count: {exactly: 2}}}, {exercised: {feature: chunking,
+      of: poison}}, {conserved: {}}, {drained: {}}]
     about: Combines failure=retry, format=chunked, ack=id, receive=async, subscription=key_shared, partitions=1,
       threads=1, receipt=true, queue=1000. A worker without one of these options uses its default.
     level: informational
@@ -186,7 +190,7 @@ scenarios:
       server: {pulsar: {acknowledgmentAtBatchIndexLevelEnabled: true, maxMessageSize: 102400}},
       dead_letter: {topic: created, subscription: created}}
     workload: {events: 6, keys: 2, payload_bytes: 8192, poison: [3]}
-    workers: {producer: {role: producer, options: {pulsar: {batch_size: 6, batch_timeout_ms: 500}},
+    workers: {producer: {role: producer, options: {pulsar: {batch_size: 6, batch_timeout_ms: 5000}},
       client_options: {pulsar-client-java: {finish_call: flush}}}, consumer: {role: consumer, pattern: inbox,
       destination: billing, client_options: {pulsar-client-java: {ack_call: async, receive_call: listener,
       ack_receipt: false, handler_threads: 1, nack_delay_ms: 2000, receiver_queue: 4}, pulsar: {handler_threads: 1},
@@ -197,7 +201,7 @@ scenarios:
       {name: end, until: drained}]
     checks: [{dead_letters: {of: poison, copies: {exactly: 1}, fidelity: id}}, {effects: {of: healthy,
       count: {exactly: 1}}}, {deliveries: {of: healthy, count: {exactly: 1}}}, {deliveries: {of: poison,
-      count: {exactly: 2}}}, {conserved: {}}, {drained: {}}]
+      count: {exactly: 2}}}, {exercised: {feature: batching, of: poison}}, {conserved: {}}, {drained: {}}]
     about: Combines failure=dlq, format=batch, ack=async, receive=listener, subscription=shared, partitions=1,
       threads=1, receipt=false, queue=4. A worker without one of these options uses its default.
     level: informational
@@ -212,7 +216,7 @@ scenarios:
     topology: {partitions: 1, destinations: {billing: {subscription: key_shared}},
       server: {pulsar: {acknowledgmentAtBatchIndexLevelEnabled: true, maxMessageSize: 102400}}}
     workload: {events: 6, keys: 2, payload_bytes: 8192, poison: [3]}
-    workers: {producer: {role: producer, options: {pulsar: {batch_size: 6, batch_timeout_ms: 500}},
+    workers: {producer: {role: producer, options: {pulsar: {batch_size: 6, batch_timeout_ms: 5000}},
       client_options: {pulsar-client-java: {finish_call: flush, batch_by: key}}}, consumer: {role: consumer,
       pattern: inbox, destination: billing, client_options: {pulsar-client-java: {ack_call: message, receive_call: sync,
       ack_receipt: true, handler_threads: 4, nack_call: id, nack_delay_ms: 2000, receiver_queue: 1000},
@@ -222,7 +226,7 @@ scenarios:
       {name: end, until: drained}]
     checks: [{effects: {of: poison, count: {exactly: 1}}}, {effects: {of: healthy, count: {exactly: 1}}},
       {deliveries: {of: healthy, count: {exactly: 1}}}, {deliveries: {of: poison, count: {exactly: 2}}},
-      {conserved: {}}, {drained: {}}]
+      {exercised: {feature: batching, of: poison}}, {conserved: {}}, {drained: {}}]
     about: Combines failure=nackid, format=batch, ack=message, receive=sync, subscription=key_shared, partitions=1,
       threads=4, receipt=true, queue=1000. A worker without one of these options uses its default.
     level: informational
@@ -295,7 +299,8 @@ scenarios:
       {name: end, until: drained}]
     checks: [{gaps: {of: poison, between: all, at_most_ms: 25000}}, {effects: {of: poison, count: {exactly: 1}}},
       {effects: {of: healthy, count: {exactly: 1}}}, {deliveries: {of: healthy, count: {exactly: 1}}},
-      {deliveries: {of: poison, count: {exactly: 2}}}, {conserved: {}}, {drained: {}}]
+      {deliveries: {of: poison, count: {exactly: 2}}}, {exercised: {feature: chunking, of: poison}}, {conserved: {}},
+      {drained: {}}]
     about: Combines failure=nack, format=chunked, ack=list, receive=listener, subscription=shared, partitions=1,
       threads=1, receipt=false, queue=1000. A worker without one of these options uses its default.
     level: informational
@@ -311,7 +316,7 @@ scenarios:
       server: {pulsar: {acknowledgmentAtBatchIndexLevelEnabled: true, maxMessageSize: 102400}},
       dead_letter: {topic: created, subscription: created}}
     workload: {events: 6, keys: 2, payload_bytes: 8192, poison: [3]}
-    workers: {producer: {role: producer, options: {pulsar: {batch_size: 6, batch_timeout_ms: 500}},
+    workers: {producer: {role: producer, options: {pulsar: {batch_size: 6, batch_timeout_ms: 5000}},
       client_options: {pulsar-client-java: {finish_call: flush, compression: lz4}}}, consumer: {role: consumer,
       pattern: inbox, destination: billing, client_options: {pulsar-client-java: {ack_call: message,
       receive_call: async, ack_receipt: true, handler_threads: 1, nack_delay_ms: 2000, receiver_queue: 1000},
@@ -322,7 +327,8 @@ scenarios:
       {name: end, until: drained}]
     checks: [{dead_letters: {of: poison, copies: {exactly: 1}, fidelity: id}}, {effects: {of: healthy,
       count: {exactly: 1}}}, {deliveries: {of: healthy, count: {exactly: 1}}}, {deliveries: {of: poison,
-      count: {exactly: 2}}}, {conserved: {}}, {drained: {}}]
+      count: {exactly: 2}}}, {exercised: {feature: batching, of: poison}}, {exercised: {feature: compression,
+      producers: [pulsar-client-java], of: poison}}, {conserved: {}}, {drained: {}}]
     about: Combines failure=dlq, format=zipped, ack=message, receive=async, subscription=shared, partitions=1,
       threads=1, receipt=true, queue=1000. A worker without one of these options uses its default.
     level: informational
@@ -346,7 +352,8 @@ scenarios:
       {name: end, until: drained}]
     checks: [{gaps: {of: poison, between: all, at_most_ms: 25000}}, {effects: {of: poison, count: {exactly: 1}}},
       {effects: {of: healthy, count: {exactly: 1}}}, {deliveries: {of: healthy, count: {exactly: 1}}},
-      {deliveries: {of: poison, count: {exactly: 2}}}, {conserved: {}}, {drained: {}}]
+      {deliveries: {of: poison, count: {exactly: 2}}}, {exercised: {feature: chunking, of: poison}}, {conserved: {}},
+      {drained: {}}]
     about: Combines failure=nack, format=chunked, ack=async, receive=batch, subscription=shared, partitions=1,
       threads=1, receipt=true, queue=1000. A worker without one of these options uses its default.
     level: informational
@@ -361,7 +368,7 @@ scenarios:
     topology: {partitions: 1, destinations: {billing: {subscription: shared}},
       server: {pulsar: {acknowledgmentAtBatchIndexLevelEnabled: true, maxMessageSize: 102400}}}
     workload: {events: 6, keys: 2, payload_bytes: 8192, poison: [3, 6]}
-    workers: {producer: {role: producer, options: {pulsar: {batch_size: 6, batch_timeout_ms: 500}},
+    workers: {producer: {role: producer, options: {pulsar: {batch_size: 6, batch_timeout_ms: 5000}},
       client_options: {pulsar-client-java: {finish_call: flush}}}, consumer: {role: consumer, pattern: inbox,
       destination: billing, client_options: {pulsar-client-java: {ack_call: message, receive_call: batch,
       ack_receipt: true, handler_threads: 1, nack_delay_ms: 2000, receiver_queue: 1000}, pulsar: {handler_threads: 1},
@@ -372,7 +379,7 @@ scenarios:
       {name: end, until: drained}]
     checks: [{effects: {of: poison, count: {exactly: 1}}}, {effects: {of: healthy, count: {exactly: 1}}},
       {deliveries: {of: healthy, count: {exactly: 1}}}, {deliveries: {of: poison, count: {exactly: 2}}},
-      {conserved: {}}, {drained: {}}]
+      {exercised: {feature: batching, of: poison}}, {conserved: {}}, {drained: {}}]
     about: Combines failure=timeout, format=batch, ack=message, receive=batch, subscription=shared, partitions=1,
       threads=1, receipt=true, queue=1000. A worker without one of these options uses its default.
     level: informational
@@ -388,7 +395,7 @@ scenarios:
       server: {pulsar: {acknowledgmentAtBatchIndexLevelEnabled: true, maxMessageSize: 102400}},
       dead_letter: {topic: created, subscription: created}}
     workload: {events: 6, keys: 2, payload_bytes: 8192, poison: [3]}
-    workers: {producer: {role: producer, options: {pulsar: {batch_size: 6, batch_timeout_ms: 500}},
+    workers: {producer: {role: producer, options: {pulsar: {batch_size: 6, batch_timeout_ms: 5000}},
       client_options: {pulsar-client-java: {finish_call: flush, compression: zlib}}}, consumer: {role: consumer,
       pattern: inbox, destination: billing, client_options: {pulsar-client-java: {ack_call: id, receive_call: sync,
       ack_receipt: true, handler_threads: 1, nack_delay_ms: 2000, receiver_queue: 1000}, pulsar: {handler_threads: 1},
@@ -399,7 +406,8 @@ scenarios:
       {name: end, until: drained}]
     checks: [{dead_letters: {of: poison, copies: {exactly: 1}, fidelity: id}}, {effects: {of: healthy,
       count: {exactly: 1}}}, {deliveries: {of: healthy, count: {exactly: 1}}}, {deliveries: {of: poison,
-      count: {exactly: 2}}}, {conserved: {}}, {drained: {}}]
+      count: {exactly: 2}}}, {exercised: {feature: batching, of: poison}}, {exercised: {feature: compression,
+      producers: [pulsar-client-java], of: poison}}, {conserved: {}}, {drained: {}}]
     about: Combines failure=dlq, format=zipped, ack=id, receive=sync, subscription=shared, partitions=1, threads=1,
       receipt=true, queue=1000. A worker without one of these options uses its default.
     level: informational
@@ -438,7 +446,7 @@ scenarios:
     topology: {partitions: 1, destinations: {billing: {subscription: shared}},
       server: {pulsar: {acknowledgmentAtBatchIndexLevelEnabled: true, maxMessageSize: 102400}}}
     workload: {events: 6, keys: 2, payload_bytes: 8192, poison: [3, 6]}
-    workers: {producer: {role: producer, options: {pulsar: {batch_size: 6, batch_timeout_ms: 500}},
+    workers: {producer: {role: producer, options: {pulsar: {batch_size: 6, batch_timeout_ms: 5000}},
       client_options: {pulsar-client-java: {finish_call: flush}}}, consumer: {role: consumer, pattern: inbox,
       destination: billing, client_options: {pulsar-client-java: {ack_call: list, receive_call: sync, ack_receipt: true,
       handler_threads: 1, nack_delay_ms: 2000, receiver_queue: 1000}, pulsar: {handler_threads: 1},
@@ -449,7 +457,7 @@ scenarios:
       {name: end, until: drained}]
     checks: [{effects: {of: poison, count: {exactly: 1}}}, {effects: {of: healthy, count: {exactly: 1}}},
       {deliveries: {of: healthy, count: {exactly: 1}}}, {deliveries: {of: poison, count: {exactly: 2}}},
-      {conserved: {}}, {drained: {}}]
+      {exercised: {feature: batching, of: poison}}, {conserved: {}}, {drained: {}}]
     about: Combines failure=timeout, format=batch, ack=list, receive=sync, subscription=shared, partitions=1, threads=1,
       receipt=true, queue=1000. A worker without one of these options uses its default.
     level: informational
@@ -488,7 +496,7 @@ scenarios:
     topology: {partitions: 1, destinations: {billing: {subscription: shared}},
       server: {pulsar: {acknowledgmentAtBatchIndexLevelEnabled: true, maxMessageSize: 102400}}}
     workload: {events: 6, keys: 2, payload_bytes: 8192, poison: [3, 6]}
-    workers: {producer: {role: producer, options: {pulsar: {batch_size: 6, batch_timeout_ms: 500}},
+    workers: {producer: {role: producer, options: {pulsar: {batch_size: 6, batch_timeout_ms: 5000}},
       client_options: {pulsar-client-java: {finish_call: flush}}}, consumer: {role: consumer, pattern: inbox,
       destination: billing, client_options: {pulsar-client-java: {ack_call: id, receive_call: batch, ack_receipt: true,
       handler_threads: 1, retry_call: message, nack_delay_ms: 2000, receiver_queue: 1000}, pulsar: {handler_threads: 1},
@@ -498,7 +506,8 @@ scenarios:
       {name: end, until: drained}]
     checks: [{gaps: {of: poison, between: all, at_most_ms: 25000, at_least_ms: 1000}}, {effects: {of: poison,
       count: {exactly: 1}}}, {effects: {of: healthy, count: {exactly: 1}}}, {deliveries: {of: healthy,
-      count: {exactly: 1}}}, {deliveries: {of: poison, count: {exactly: 2}}}, {conserved: {}}, {drained: {}}]
+      count: {exactly: 1}}}, {deliveries: {of: poison, count: {exactly: 2}}}, {exercised: {feature: batching,
+      of: poison}}, {conserved: {}}, {drained: {}}]
     about: Combines failure=retry, format=batch, ack=id, receive=batch, subscription=shared, partitions=1, threads=1,
       receipt=true, queue=1000. A worker without one of these options uses its default.
     level: informational
@@ -513,7 +522,7 @@ scenarios:
     topology: {partitions: 1, destinations: {billing: {subscription: shared}},
       server: {pulsar: {acknowledgmentAtBatchIndexLevelEnabled: true, maxMessageSize: 102400}}}
     workload: {events: 6, keys: 2, payload_bytes: 8192, poison: [3, 6]}
-    workers: {producer: {role: producer, options: {pulsar: {batch_size: 6, batch_timeout_ms: 500}},
+    workers: {producer: {role: producer, options: {pulsar: {batch_size: 6, batch_timeout_ms: 5000}},
       client_options: {pulsar-client-java: {finish_call: flush, compression: zstd}}}, consumer: {role: consumer,
       pattern: inbox, destination: billing, client_options: {pulsar-client-java: {ack_call: list, receive_call: async,
       ack_receipt: true, handler_threads: 1, retry_call: properties, nack_delay_ms: 2000, receiver_queue: 1000},
@@ -524,7 +533,9 @@ scenarios:
       {name: end, until: drained}]
     checks: [{gaps: {of: poison, between: all, at_most_ms: 25000, at_least_ms: 1000}}, {effects: {of: poison,
       count: {exactly: 1}}}, {effects: {of: healthy, count: {exactly: 1}}}, {deliveries: {of: healthy,
-      count: {exactly: 1}}}, {deliveries: {of: poison, count: {exactly: 2}}}, {conserved: {}}, {drained: {}}]
+      count: {exactly: 1}}}, {deliveries: {of: poison, count: {exactly: 2}}}, {exercised: {feature: batching,
+      of: poison}}, {exercised: {feature: compression, producers: [pulsar-client-java], of: poison}}, {conserved: {}},
+      {drained: {}}]
     about: Combines failure=retry, format=zipped, ack=list, receive=async, subscription=shared, partitions=1, threads=1,
       receipt=true, queue=1000. A worker without one of these options uses its default.
     level: informational
@@ -539,7 +550,7 @@ scenarios:
     topology: {partitions: 1, destinations: {billing: {subscription: shared}},
       server: {pulsar: {acknowledgmentAtBatchIndexLevelEnabled: true, maxMessageSize: 102400}}}
     workload: {events: 6, keys: 2, payload_bytes: 8192, poison: [3]}
-    workers: {producer: {role: producer, options: {pulsar: {batch_size: 6, batch_timeout_ms: 500}},
+    workers: {producer: {role: producer, options: {pulsar: {batch_size: 6, batch_timeout_ms: 5000}},
       client_options: {pulsar-client-java: {finish_call: flush, compression: snappy}}}, consumer: {role: consumer,
       pattern: inbox, destination: billing, client_options: {pulsar-client-java: {ack_call: async, receive_call: sync,
       ack_receipt: true, handler_threads: 1, nack_delay_ms: 2000, receiver_queue: 1000}, pulsar: {handler_threads: 1},
@@ -549,7 +560,8 @@ scenarios:
       {name: end, until: drained}]
     checks: [{effects: {of: poison, count: {exactly: 1}}}, {effects: {of: healthy, count: {exactly: 1}}},
       {deliveries: {of: healthy, count: {exactly: 1}}}, {deliveries: {of: poison, count: {exactly: 2}}},
-      {conserved: {}}, {drained: {}}]
+      {exercised: {feature: batching, of: poison}}, {exercised: {feature: compression, producers: [pulsar-client-java],
+      of: poison}}, {conserved: {}}, {drained: {}}]
     about: Combines failure=nack, format=zipped, ack=async, receive=sync, subscription=shared, partitions=1, threads=1,
       receipt=true, queue=1000. A worker without one of these options uses its default.
     level: informational
@@ -573,7 +585,8 @@ scenarios:
       {name: end, until: drained}]
     checks: [{gaps: {of: poison, between: all, at_most_ms: 25000}}, {effects: {of: poison, count: {exactly: 1}}},
       {effects: {of: healthy, count: {exactly: 1}}}, {deliveries: {of: healthy, count: {exactly: 1}}},
-      {deliveries: {of: poison, count: {exactly: 2}}}, {conserved: {}}, {drained: {}}]
+      {deliveries: {of: poison, count: {exactly: 2}}}, {exercised: {feature: chunking, of: poison}}, {conserved: {}},
+      {drained: {}}]
     about: Combines failure=nackid, format=chunked, ack=message, receive=sync, subscription=shared, partitions=1,
       threads=1, receipt=true, queue=1000. A worker without one of these options uses its default.
     level: informational
@@ -598,7 +611,8 @@ scenarios:
       {name: end, until: drained}]
     checks: [{gaps: {of: poison, between: all, at_most_ms: 25000, at_least_ms: 1000}}, {effects: {of: poison,
       count: {exactly: 1}}}, {effects: {of: healthy, count: {exactly: 1}}}, {deliveries: {of: healthy,
-      count: {exactly: 1}}}, {deliveries: {of: poison, count: {exactly: 2}}}, {conserved: {}}, {drained: {}}]
+      count: {exactly: 1}}}, {deliveries: {of: poison, count: {exactly: 2}}}, {exercised: {feature: chunking,
+      of: poison}}, {conserved: {}}, {drained: {}}]
     about: Combines failure=timeout, format=chunked, ack=message, receive=sync, subscription=shared, partitions=1,
       threads=1, receipt=true, queue=1000. A worker without one of these options uses its default.
     level: informational

@@ -19,8 +19,14 @@ scenarios:
       attributes:
         - {of: marked, has: null_value}
     workers:
-      producer: {role: producer, options: {pulsar: {batch_size: 6, batch_timeout_ms: 500}}}
+      producer: {role: producer, options: {pulsar: {batch_size: 6, batch_timeout_ms: 5000}}}
       consumer: *consumer
+    checks:
+      - effects: {of: all, count: {exactly: 1}}
+      - deliveries: {of: all, count: {exactly: 1}}
+      - conserved: {}
+      - drained: {}
+      - exercised: {feature: batching, of: marked}
 
   - id: pulsar-oversized
     <<: *client-scenario
@@ -63,6 +69,7 @@ scenarios:
     workload: {events: 3, keys: 1, payload_bytes: 250000}
     checks:
       - effects: {of: all, count: {exactly: 1}}
+      - exercised: {feature: chunking, of: all}
 
   - id: pulsar-delayed
     <<: *client-scenario
@@ -107,6 +114,7 @@ scenarios:
       consumer: *consumer
     checks:
       - effects: {of: all, count: {exactly: 1}}
+      - exercised: {feature: batching, of: all}
 
   - id: pulsar-sigterm
     <<: *client-scenario
@@ -137,7 +145,7 @@ scenarios:
     needs: [negative_ack, nack_delay]
     workload: {events: 6, keys: 1, payload_bytes: 128, poison: [3]}
     workers:
-      producer: {role: producer, options: {pulsar: {batch_size: 6, batch_timeout_ms: 500}}}
+      producer: {role: producer, options: {pulsar: {batch_size: 6, batch_timeout_ms: 5000}}}
       consumer:
         <<: *consumer
         handler: [{of: poison, does: nack, times: 2}]
@@ -148,6 +156,7 @@ scenarios:
       - effects: {of: all, count: {exactly: 1}}
       - conserved: {}
       - drained: {}
+      - exercised: {feature: batching, of: poison}
 
   - id: pulsar-nack-with-timeout
     <<: *client-scenario
@@ -163,7 +172,7 @@ scenarios:
     needs: [negative_ack, nack_delay, ack_timeout]
     workload: {events: 2, keys: 1, payload_bytes: 128, poison: [1, 2]}
     workers:
-      producer: {role: producer, options: {pulsar: {batch_size: 2, batch_timeout_ms: 500}}}
+      producer: {role: producer, options: {pulsar: {batch_size: 2, batch_timeout_ms: 5000}}}
       consumer:
         <<: *consumer
         handler: [{of: poison, does: nack, times: 1}]
@@ -174,6 +183,7 @@ scenarios:
       - conserved: {}
       - effects: {of: all, count: {exactly: 1}}
       - drained: {}
+      - exercised: {feature: batching, of: poison}
     controls:
       - {<<: *no-effect, change: {workers: {consumer: {pattern: announce-without-effect, handler: []}}}, caught_by: conserved}
 
@@ -188,7 +198,7 @@ scenarios:
     topology: {<<: *on-pulsar, destinations: {billing: {subscription: failover}}}
     workload: {events: 6, keys: 1, payload_bytes: 128}
     workers:
-      producer: {role: producer, options: {pulsar: {batch_size: 6, batch_timeout_ms: 500}}}
+      producer: {role: producer, options: {pulsar: {batch_size: 6, batch_timeout_ms: 5000}}}
       consumer:
         <<: *consumer
         handler: [{of: all, does: ack_cumulative}]
@@ -198,6 +208,7 @@ scenarios:
       - effects: {of: all, count: {exactly: 1}}
       - conserved: {}
       - drained: {}
+      - exercised: {feature: batching, of: struck, batch_size: 6}
     known:
       - &whole-batch
         check: effects

@@ -13,7 +13,7 @@ scenarios:
     topology: {<<: *on-pulsar, settings: {pulsar: {deduplication: true}}}
     workload: {events: 9, keys: 1, payload_bytes: 128}
     workers:
-      producer: {role: producer, options: {pulsar: {producer_name: shop, batch_size: 3, batch_timeout_ms: 500}}}
+      producer: {role: producer, options: {pulsar: {producer_name: shop, batch_size: 3, batch_timeout_ms: 5000}}}
       consumer: *consumer
     phases:
       - {name: flow, start: [consumer, producer], until: drained}
@@ -21,6 +21,12 @@ scenarios:
       - {name: end, until: drained}
     faults:
       - frame: {id: lost, worker: producer, frame: {pulsar: SendReceipt}, which: {nth: 2}, action: sever}
+    checks:
+      - effects: {of: all, count: {exactly: 1}}
+      - deliveries: {of: all, count: {exactly: 1}}
+      - conserved: {}
+      - drained: {}
+      - exercised: {feature: batching, of: all}
 
   - id: pulsar-reconnect-in-chunks
     <<: *client-scenario
@@ -34,6 +40,12 @@ scenarios:
     workload: {events: 3, keys: 1, payload_bytes: 250000}
     faults:
       - frame: {id: lost, worker: consumer, frame: {pulsar: Message}, which: {nth: 2}, action: sever}
+    checks:
+      - effects: {of: all, count: {exactly: 1}}
+      - deliveries: {of: all, count: {exactly: 1}}
+      - conserved: {}
+      - drained: {}
+      - exercised: {feature: chunking, of: all}
 
   - id: kafka-resend
     <<: *client-scenario
@@ -45,12 +57,12 @@ scenarios:
     needs: [idempotent_producer]
     matrix: {frame: [ProduceRequest, ProduceResponse]}
     topology: *on-kafka
-    workload: {events: 18, keys: 1, payload_bytes: 1024}
+    workload: {events: 18, keys: 1, payload_bytes: 1024, marked: [7]}
     workers:
       producer:
         role: producer
         client_options:
-          kafka-clients: &small {batch.size: 4096}
+          kafka-clients: &small {batch.size: 4096, linger.ms: 2000}
           rdkafka: *small
           confluent-kafka: *small
       consumer: *consumer
@@ -61,3 +73,4 @@ scenarios:
       - effects: {of: all, count: {exactly: 1}}
       - order: {by: effect}
       - drained: {}
+      - exercised: {feature: batching, of: marked, producers: [kafka-clients, rdkafka, confluent-kafka]}

@@ -35,7 +35,7 @@ scenarios:
     known:
       - &early-commit
         check: effects
-        for: {client: kafka-clients, versions: ">=4.3.1, <=4.4.0"}
+        for: {client: kafka-clients, versions: ">=4.3.0, <=4.4.0"}
         reason: the client auto-commits the record that is still being handled
         url: https://github.com/apache/kafka/blob/4.3.1/clients/src/main/java/org/apache/kafka/clients/consumer/internals/AsyncKafkaConsumer.java
         expires: 2027-06-30
@@ -96,13 +96,14 @@ scenarios:
     needs: [negative_ack]
     workload: {events: 6, keys: 1, payload_bytes: 128, poison: [3]}
     workers:
-      producer: {role: producer, options: {pulsar: {batch_size: 6, batch_timeout_ms: 2000}}}
+      producer: {role: producer, options: {pulsar: {batch_size: 6, batch_timeout_ms: 5000}}}
       consumer:
         <<: *consumer
         handler: [{of: poison, does: nack, times: 1}]
     checks:
       - effects: {of: all, count: {exactly: 1}}
       - conserved: {}
+      - exercised: {feature: batching, of: poison}
     known:
       - &whole-batch
         check: effects
@@ -134,3 +135,4 @@ scenarios:
       - {name: observe, until: {after_ms: 10000}}
     checks:
       - effects: {of: all, count: {exactly: 1}}
+      - exercised: {feature: chunking, of: poison}

@@ -39,7 +39,7 @@ scenarios:
         role: producer
         publishes: once
         options:
-          pulsar: {batch_size: 10, batch_timeout_ms: 1000}
+          pulsar: {batch_size: 10, batch_timeout_ms: 5000}
       again:
         role: producer
         publishes: again
@@ -66,6 +66,7 @@ scenarios:
       - effects: {of: all, count: {exactly: 1}}
       - drained: {}
       - conserved: {}
+      - exercised: {feature: batching, of: all, batch_size: 10}
     limits: {deadline_s: 90, deliveries: 80}
     controls:
       - id: never-acknowledged

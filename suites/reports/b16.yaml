@@ -25,7 +25,7 @@ scenarios:
       producer:
         role: producer
         options:
-          pulsar: {batch_size: 10, batch_timeout_ms: 1000}
+          pulsar: {batch_size: 10, batch_timeout_ms: 5000}
       consumer:
         role: consumer
         pattern: inbox
@@ -40,6 +40,7 @@ scenarios:
       - effects: {of: healthy, count: {exactly: 1}}
       - drained: {}
       - conserved: {}
+      - exercised: {feature: batching, of: all, batch_size: 10}
     limits: {deadline_s: 60, deliveries: 80}
     controls:
       - id: whole-batch

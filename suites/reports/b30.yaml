@@ -38,6 +38,7 @@ scenarios:
       - effects: {of: all, count: {exactly: 1}}
       - drained: {}
       - conserved: {}
+      - exercised: {feature: chunking, of: poison}
     limits: {deadline_s: 60, deliveries: 60}
     controls:
       - id: never-given-back

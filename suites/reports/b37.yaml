@@ -25,7 +25,7 @@ scenarios:
       producer:
         role: producer
         options:
-          pulsar: {batch_size: 10, batch_timeout_ms: 1000}
+          pulsar: {batch_size: 10, batch_timeout_ms: 5000}
       consumer:
         role: consumer
         pattern: inbox
@@ -45,6 +45,7 @@ scenarios:
       - deliveries: {of: struck, count: {at_least: 2}}
       - drained: {}
       - conserved: {}
+      - exercised: {feature: batching, of: all, batch_size: 10}
     limits: {deadline_s: 60, deliveries: 60}
     controls:
       # Acknowledges without an effect, which simulates the old broker.

@@ -46,6 +46,7 @@ scenarios:
       - effects: {of: all, count: {exactly: 1}}
       - drained: {}
       - conserved: {}
+      - exercised: {feature: rebalance, of: struck}
     limits: &limits {deadline_s: 60, deliveries: 200}
     controls:
       - id: unguarded

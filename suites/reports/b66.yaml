@@ -53,6 +53,7 @@ scenarios:
       - conserved: {}
       - effects: {of: all, count: {exactly: 1}}
       - drained: {}
+      - exercised: {feature: rebalance, of: struck}
     limits: {deadline_s: 90, deliveries: 600}
     controls:
       - id: announce-without-effect
