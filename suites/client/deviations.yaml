@@ -34,3 +34,20 @@ deviations:
   - <<: *chunks
     scenarios: [client/pulsar-nack*-chunked-*, client/pulsar-reconnect-in-chunks, findings/nack-of-chunks]
     check: effects
+  - &resend
+    scenarios: [client/kafka-resend-*]
+    check: order
+    for: {client: kafkajs, versions: "<=2.2.4"}
+    reason: later sends overtake a send that waits for its retry
+    url: https://github.com/tulios/kafkajs/blob/v2.2.4/src/producer/sendMessages.js
+    expires: 2027-06-30
+    occurs: sometimes
+  - &reused-sequence
+    <<: *resend
+    scenarios: [client/kafka-resend-frame-produceresponse]
+    check: messages
+    reason: >
+      after a lost response the next record reuses the sequence number, so the broker discards it as a
+      duplicate and stores the retried record twice
+  - {<<: *reused-sequence, check: effects}
+  - {<<: *reused-sequence, check: published}
