@@ -405,6 +405,9 @@ pub(super) fn next_step_for_cell(cell: &CellReport) -> Option<&'static str> {
             "fix the problem given in the reason; the service's output is under logs/ in the \
              output directory"
         }
+        Cause::NothingExamined if cell.reason.starts_with("exercised:") => {
+            "the run did not use the feature; check the client options, or lower --jobs"
+        }
         Cause::FaultNotLanded if cell.property == "try" => {
             "the fault injection was not confirmed; read its receipt, then repeat the scenario \
              with --only"

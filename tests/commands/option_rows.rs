@@ -49,6 +49,7 @@ pub(super) const NEEDS_SERVERS: &[(&str, &str)] = &[
     ("cut", "sweep"),
     ("filter", "sweep"),
     ("out", "bisect"),
+    ("max_runs", "bisect"),
     ("shrink_for", "chaos"),
     ("no_shrink", "chaos"),
     ("replays", "chaos"),

@@ -15,11 +15,13 @@ fn bisect_finds_the_first_bad_release() {
     let output = run_with_python(&arguments, &[]);
     let output = CliOutput { out_dir: directory, ..output };
     output.expect_exit_code(0);
-    for (version, outcome, lost_event) in
-        [("15", "pass", None), ("16", "fail", Some("e-0003")), ("17", "fail", Some("e-0003"))]
-    {
+    for (version, runs, outcome, lost_event) in [
+        ("15", 3, "pass", None),
+        ("16", 3, "fail", Some("e-0003")),
+        ("17", 5, "fail", Some("e-0003")),
+    ] {
         let cells = output.cells_in(&format!("postgres-{version}"));
-        assert_eq!(cells.len(), 1);
+        assert_eq!(cells.len(), runs);
         let cell = &cells[0];
         let reported_version = cell["database"]["attested"].as_str().expect("a version");
         assert_eq!(reported_version.split('.').next(), Some(version));
@@ -28,4 +30,5 @@ fn bisect_finds_the_first_bad_release() {
     }
     // The result of the search is only printed, and is in no report.
     assert!(output.stdout.contains("first bad release: postgres 16 "), "{}", output.stdout);
+    assert!(output.stdout.contains("confidence: 97%"), "{}", output.stdout);
 }

@@ -182,6 +182,7 @@ pub fn event_set_of_check(spec: &CheckSpec) -> Option<EventSet> {
         CheckSpec::Charges(spec) => Some(spec.of),
         CheckSpec::Progress(spec) => Some(spec.of),
         CheckSpec::GivesUp(spec) => Some(spec.of),
+        CheckSpec::Exercised(spec) => Some(spec.of),
         CheckSpec::State(_)
         | CheckSpec::Drained(_)
         | CheckSpec::Conserved(_)

@@ -129,6 +129,7 @@ fn observes(validator: &Validator, check: &CheckSpec, fault: &FaultSpec) -> bool
         CheckSpec::Confirmed(_)
         | CheckSpec::Envelope(_)
         | CheckSpec::TakesOver(_)
+        | CheckSpec::Exercised(_)
         | CheckSpec::GivesUp(_) => false,
         CheckSpec::Survives(spec) => spec.during == fault.id(),
         CheckSpec::NotAdvanced(spec) => spec.during == fault.id(),
@@ -177,7 +178,8 @@ fn can_fail_without_faults(validator: &Validator, check: &CheckSpec) -> bool {
         validator.phases().any(|phase| matches!(phase.until, PhaseEndCondition::Forgotten(_)));
     let has_black_box = validator.consumers().any(|(_, spec)| spec.program.is_some());
     match check {
-        CheckSpec::State(_) => true,
+        // `exercised` is not meant to fail.
+        CheckSpec::State(_) | CheckSpec::Exercised(_) => true,
         CheckSpec::Drained(_) if has_black_box => true,
         CheckSpec::Effects(_)
         | CheckSpec::Issued(_)

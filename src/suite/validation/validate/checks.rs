@@ -1,7 +1,7 @@
 //! Validates a scenario's `checks`: each needs something to examine, and has to be able to fail.
 
 use super::bounds::Bounds;
-use super::{contradictions, program};
+use super::{contradictions, exercised, program};
 use crate::checks::dead_letters::DeadLettersSpec;
 use crate::checks::gaps::GapsSpec;
 use crate::checks::not_redelivered::Since;
@@ -95,6 +95,7 @@ pub(super) fn validate_check(validator: &mut Validator, route: &YamlPath, check:
             }
         }
         CheckSpec::RedeliveryCounts(spec) => validate_redelivery_counts(validator, route, spec),
+        CheckSpec::Exercised(spec) => exercised::validate(validator, route, spec),
         CheckSpec::Gaps(spec) => validate_gaps(validator, route, spec),
         CheckSpec::DeadLetters(spec) => validate_dead_letters(validator, route, spec),
         _ => {}

@@ -113,6 +113,10 @@ fn validate_caught_by(
         let help = suggest(name, CHECKS.iter().copied());
         return validator.report_with_suggestion(Rule::UnknownCheck, route, message, help);
     }
+    if name == "exercised" {
+        let message = "`exercised` never fails, so it cannot catch a defect";
+        return validator.report(Rule::VacuousCheck, route, message);
+    }
     // A scenario without checks is reported separately.
     if check_lists.iter().any(|list| list.is_empty()) {
         return;

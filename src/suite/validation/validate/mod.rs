@@ -9,6 +9,7 @@ mod contradictions;
 mod controls;
 mod deviations;
 mod events;
+mod exercised;
 mod expectations;
 mod faults;
 mod follow_on_errors;
