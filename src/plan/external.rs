@@ -1,4 +1,8 @@
-//! Restricts a plan to the cells that can run on an existing cluster.
+//! Adapts a plan to the limits of an existing cluster, and restricts it to the cells that can run.
+
+#[cfg(test)]
+mod tests;
+pub(super) mod timers;
 
 use std::collections::BTreeMap;
 
@@ -8,7 +12,6 @@ use super::{LeaseKind, Plan, ServerKey, Unit};
 use crate::names::BrokerKind;
 use crate::spec::FaultSpec;
 use crate::spec::cut::{NetworkFault, ServerRole};
-use crate::spec::withhold::WithheldResource;
 use crate::suite::manifest::MissingCapability;
 use crate::suite::model::SubscriptionType;
 
@@ -17,6 +20,8 @@ use crate::suite::model::SubscriptionType;
 const CLUSTER_FILE_KEY: &str = "ackproof:cluster";
 /// `ServerRun::source` of an existing cluster.
 pub(crate) const EXTERNAL_SOURCE: &str = "external";
+/// Apache Kafka's default for `group.min.session.timeout.ms`.
+const DEFAULT_MIN_SESSION_MS: u64 = 6000;
 
 /// Declared values of the broker settings that scenarios rely on. Absent means Apache's default.
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -24,12 +29,19 @@ pub(crate) const EXTERNAL_SOURCE: &str = "external";
 pub(crate) struct BrokerSettings {
     #[serde(rename = "group.min.session.timeout.ms", skip_serializing_if = "Option::is_none")]
     min_session_ms: Option<u64>,
+    /// Only reported: the gateway keeps clients from asking for a topic's creation.
     #[serde(rename = "auto.create.topics.enable", skip_serializing_if = "Option::is_none")]
     creates_topics: Option<bool>,
     #[serde(rename = "keepAliveIntervalSeconds", skip_serializing_if = "Option::is_none")]
     keep_alive_s: Option<u64>,
     #[serde(rename = "delayedDeliveryTickTimeMillis", skip_serializing_if = "Option::is_none")]
     delay_tick_ms: Option<u64>,
+}
+
+impl BrokerSettings {
+    fn min_session_timeout_ms(&self) -> u64 {
+        self.min_session_ms.unwrap_or(DEFAULT_MIN_SESSION_MS)
+    }
 }
 
 /// The cluster file of a server that the runner does not start.
@@ -48,7 +60,8 @@ pub(crate) fn reject_reserved_setting(plan: &Plan) -> Result<(), String> {
     Ok(())
 }
 
-/// Drops the other broker's cells, and marks those that the cluster cannot run as unsupported.
+/// Drops the other broker's cells, lengthens the timers that the cluster would reject, and marks
+/// the cells that it cannot run as unsupported.
 pub(crate) fn restrict(
     mut plan: Plan,
     cluster_file: &str,
@@ -56,8 +69,14 @@ pub(crate) fn restrict(
     settings: &BrokerSettings,
 ) -> Plan {
     let mut unmet_by_unit = BTreeMap::new();
+    let mut factors_by_unit = BTreeMap::new();
     for unit in &mut plan.units {
         unit.server.settings.retain(|name, _| !super::images::is_image_setting(name));
+        if let Some(factor) = required_timer_factor(unit, settings)
+            && timers::scale(unit, factor)
+        {
+            factors_by_unit.insert(unit.id.clone(), factor);
+        }
         if let Some(need) = unmet_need(unit, settings) {
             unmet_by_unit.insert(unit.id.clone(), need);
         }
@@ -67,7 +86,16 @@ pub(crate) fn restrict(
     for cell in &mut plan.cells {
         let controls = cell.controls.iter().map(|control| &control.unit);
         let need = cell.subject_ids().chain(controls).find_map(|id| unmet_by_unit.get(id));
-        let Some(need) = need else { continue };
+        let Some(need) = need else {
+            if let Some(factor) = factors_by_unit.get(&cell.subject) {
+                cell.about = format!(
+                    "{} Its timers are {factor} times as long on this cluster, because of \
+                     `group.min.session.timeout.ms`.",
+                    cell.about
+                );
+            }
+            continue;
+        };
         cell.unsupported = Some(MissingCapability {
             capability: String::from("broker control"),
             reason: format!("the scenario or one of its controls needs {need}"),
@@ -81,6 +109,19 @@ pub(crate) fn restrict(
         cell.rate = None;
     }
     plan.without_unused_units()
+}
+
+/// The smallest whole factor that makes the unit's session timeouts acceptable, if they are not.
+fn required_timer_factor(unit: &Unit, settings: &BrokerSettings) -> Option<u64> {
+    let session_ms = rejected_session_ms(unit, settings).filter(|ms| *ms > 0)?;
+    Some(settings.min_session_timeout_ms().div_ceil(session_ms))
+}
+
+/// The unit's shortest session timeout, if it is below the cluster's minimum.
+fn rejected_session_ms(unit: &Unit, settings: &BrokerSettings) -> Option<u64> {
+    let timeouts = option_values(unit, "session.timeout.ms");
+    let shortest_ms = timeouts.filter_map(|ms| ms.trim().parse::<u64>().ok()).min()?;
+    (shortest_ms < settings.min_session_timeout_ms()).then_some(shortest_ms)
 }
 
 /// Describes what the unit needs and the cluster does not offer.
@@ -110,18 +151,8 @@ fn unmet_on_kafka(unit: &Unit, settings: &BrokerSettings) -> Option<String> {
     if leaves_group_configs {
         return Some("a share group or group configs, which outlive their group".into());
     }
-    let timeouts = option_values(unit, "session.timeout.ms");
-    if let Some(shortest) = timeouts.filter_map(|ms| ms.trim().parse::<u64>().ok()).min()
-        && shortest < settings.min_session_ms.unwrap_or(6000)
-    {
-        return Some(required_setting(&format!("group.min.session.timeout.ms: {shortest}")));
-    }
-    let withholds_dlq = unit.faults.iter().any(|fault| match fault {
-        FaultSpec::Withhold(spec) => spec.piece == WithheldResource::DeadLetterTopic,
-        _ => false,
-    });
-    (withholds_dlq && settings.creates_topics.unwrap_or(true))
-        .then(|| required_setting("auto.create.topics.enable: false"))
+    let session_ms = rejected_session_ms(unit, settings)?;
+    Some(required_setting(&format!("group.min.session.timeout.ms: {session_ms}")))
 }
 
 /// The deadlines of scenarios assume the timers of the runner's own Pulsar.

@@ -1,0 +1,89 @@
+//! Tests how the shipped scenarios are adapted to a Kafka cluster with default settings.
+#![allow(clippy::unwrap_used)]
+
+use std::path::Path;
+
+use super::{BrokerSettings, option_values, restrict, timers, unmet_need};
+use crate::checks::CheckSpec;
+use crate::checks::recovery::RecoverySpec;
+use crate::names::BrokerKind;
+use crate::plan::fingerprint::{Fingerprints, ScenarioKey};
+use crate::plan::{Plan, Request, Unit};
+use crate::spec::FaultSpec;
+use crate::spec::duration::DurationSpec;
+
+fn core_plan() -> Plan {
+    let path = Path::new("fixtures/workers/rust/worker.yaml");
+    let request = Request {
+        profile: Some("core".to_owned()),
+        sets: vec!["current".to_owned()],
+        manifests: vec![crate::suite::manifest::load(path).unwrap()],
+        ..Request::default()
+    };
+    let plan = crate::plan::build(&crate::suite::load(&["suites"]), &request);
+    plan.unwrap_or_else(|problems| panic!("{}", problems[0]))
+}
+
+fn on_default_kafka(plan: Plan) -> Plan {
+    restrict(plan, "cluster.yaml", BrokerKind::Kafka, &BrokerSettings::default())
+}
+
+fn subject<'a>(plan: &'a Plan, scenario: &str) -> &'a Unit {
+    let mut cells = plan.cells.iter().filter(|cell| cell.broker == BrokerKind::Kafka);
+    let cell = cells.find(|cell| cell.scenario == scenario).unwrap();
+    plan.units.iter().find(|unit| unit.id == cell.subject).unwrap()
+}
+
+fn option<'a>(unit: &'a Unit, name: &'a str) -> &'a str {
+    option_values(unit, name).next().unwrap()
+}
+
+#[test]
+fn timers_keep_their_ratios() {
+    let plan = on_default_kafka(core_plan());
+    let stalled = subject(&plan, "ack-timeout/past-limit");
+    assert_eq!(option(stalled, "session.timeout.ms"), "6000");
+    assert_eq!(option(stalled, "max.poll.interval.ms"), "6000");
+    assert_eq!(option(stalled, "heartbeat.interval.ms"), "1200");
+    assert_eq!(stalled.scope.ack_timeout_ms, Some(6000));
+    assert_eq!(stalled.waits[0].ms, 6000);
+
+    let disconnected = subject(&plan, "at-least-once/cut-in-transaction");
+    let FaultSpec::Cut(cut) = &disconnected.faults[0] else { panic!("not a network fault") };
+    assert_eq!(option(disconnected, "session.timeout.ms"), "6000");
+    assert_eq!(cut.lasts, DurationSpec::Ms(8000));
+    assert_eq!(disconnected.scope.faults, disconnected.faults);
+
+    let unchanged = subject(&plan, "dead-letter/missing-topic");
+    assert_eq!(option(unchanged, "producer.message.timeout.ms"), "3000");
+}
+
+#[test]
+fn every_core_cell_keeps_its_support_and_its_fingerprint() {
+    let original = core_plan();
+    let adapted = on_default_kafka(original.clone());
+    let before = Fingerprints::from_plan(&original);
+    let after = Fingerprints::from_plan(&adapted);
+    for cell in &adapted.cells {
+        let planned = original.cells.iter().find(|planned| planned.id == cell.id).unwrap();
+        assert_eq!(cell.unsupported, planned.unsupported, "{}", cell.id);
+        let key = ScenarioKey::from_cell_id(&cell.id, "kafka", &cell.client.library);
+        assert_eq!(after.get(&key), before.get(&key), "{}", cell.id);
+        for control in &cell.controls {
+            let key = key.for_control(&control.id);
+            assert!(after.agree(&before, &key), "{key:?}");
+        }
+    }
+}
+
+#[test]
+fn a_bound_on_a_duration_is_not_relaxed() {
+    let mut unit = subject(&core_plan(), "ack-timeout/past-limit").clone();
+    let recovery: RecoverySpec = serde_json::from_str(r#"{"within": "3 s"}"#).unwrap();
+    unit.checks.push(CheckSpec::Recovery(recovery));
+    let original = unit.clone();
+    assert!(!timers::scale(&mut unit, 4));
+    assert_eq!(unit, original);
+    let need = unmet_need(&unit, &BrokerSettings::default()).unwrap();
+    assert!(need.contains("group.min.session.timeout.ms: 1500"), "{need}");
+}
