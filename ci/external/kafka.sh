@@ -1,5 +1,6 @@
 # shellcheck shell=bash disable=SC2154
 # Sourced by `check`: three Kafka nodes with TLS, SASL and ACLs that allow only the prefix `ap-`.
+# They keep Kafka's default session timeout limits, and create topics on request.
 
 version=${version:-4.3.1}
 SECRET=$(openssl rand -hex 16)
@@ -95,6 +96,23 @@ check_alter_permission() {
   run '' "$suite" --out output/permitted
 }
 
+# These scenarios need short sessions or a missing topic, which the default settings do not give.
+check_default_settings() {
+  local frozen='id(at-least-once/frozen-consumer@*)' status=0
+  if [ "$profile" = quick ] && grep -qE '"outcome": ?"unsupported"' output/run/report.json; then
+    fail "a quick scenario is unsupported"
+  fi
+  # Its negative control is caught only if the network fault outlasts the longer session.
+  run '' --filter 'id(at-least-once/cut-in-transaction@*)' --out output/longer-timers
+  grep -q 'timers are 2 times as long' output/longer-timers/report.json ||
+    fail "the report does not mention the longer timers"
+  run '/^vendor/a settings: {group.min.session.timeout.ms: 100}' --filter "$frozen" \
+    --out output/misdeclared || status=$?
+  [ "$status" = 3 ] || fail "expected exit code 3 for a wrongly declared minimum, got $status"
+  grep -q 'rejected a consumer' output/misdeclared/report.json ||
+    fail "the report does not name the session timeout"
+}
+
 check_broker() {
   local mechanism
   grep -q "declared version $version" output/run/conformance.yaml || fail "no declared version"
@@ -103,6 +121,7 @@ check_broker() {
   rejected 's/SCRAM-SHA-512/PLAIN/; s/tester/reader/' 'Topic authorization failed'
   rejected '/sasl/d' 'check the address'
   check_alter_permission
+  check_default_settings
   for mechanism in PLAIN SCRAM-SHA-256; do
     run "s/SCRAM-SHA-512/$mechanism/" --filter 'id(at-least-once/ack-lost@*)' --out "output/$mechanism"
   done

@@ -15,6 +15,7 @@ use tokio::task::JoinSet;
 
 use super::cluster_file::Cluster;
 use super::kafka_addresses::PendingRequests;
+use super::kafka_topic_creation::forbid_topic_creation;
 use super::transport::{self, Address, Stream, read_frame, write_frame};
 use super::{kafka, pulsar};
 use crate::env::ports::PortAllocator;
@@ -185,7 +186,11 @@ impl Gateway {
                 let requests = PendingRequests::default();
                 let local_port = |address: Address| self.port(Route::new(route.traffic, address));
                 let rewrite = |frame: Bytes| requests.rewrite_response(frame, &local_port);
-                relay(client, server, |frame: &[u8]| requests.record(frame), rewrite).await
+                let rewrite_request = |frame: Bytes| {
+                    requests.record(&frame);
+                    forbid_topic_creation(frame)
+                };
+                relay(client, server, rewrite_request, rewrite).await
             }
             BrokerKind::Pulsar => {
                 let Ok(connect) = read_frame(&mut client).await else { return Ok(()) };
@@ -194,7 +199,7 @@ impl Gateway {
                 let tls = cluster.tls.is_some();
                 let local_port = |route: Route| self.port(route);
                 let rewrite = |frame: Bytes| pulsar::rewrite(frame, &route, tls, &local_port);
-                relay(client, server, |_: &[u8]| (), rewrite).await
+                relay(client, server, std::convert::identity, rewrite).await
             }
         }
     }
@@ -203,14 +208,14 @@ impl Gateway {
 async fn relay(
     client: TcpStream,
     server: Stream,
-    note_request: impl Fn(&[u8]),
+    rewrite_request: impl Fn(Bytes) -> Bytes,
     rewrite_response: impl Fn(Bytes) -> Result<Bytes>,
 ) -> Result<()> {
     let (mut from_client, mut to_client) = client.into_split();
     let (mut from_server, mut to_server) = tokio::io::split(server);
     let requests = async {
         while let Ok(frame) = read_frame(&mut from_client).await {
-            note_request(&frame);
+            let frame = rewrite_request(frame);
             if write_frame(&mut to_server, &frame).await.is_err() {
                 break;
             }

@@ -1,13 +1,16 @@
-//! Replaces the broker addresses in Kafka responses with local ports.
+//! Replaces the broker addresses in Kafka responses with local ports, and notices a response that
+//! contradicts the cluster file.
 
 use std::collections::VecDeque;
 use std::io::{Error, Result};
 use std::sync::Mutex;
 
 use bytes::{Buf, Bytes, BytesMut};
+use kafka_protocol::ResponseError;
 use kafka_protocol::messages::{
     ApiKey, ApiVersionsResponse, DescribeClusterResponse, FetchResponse, FindCoordinatorResponse,
-    MetadataResponse, ProduceResponse, ShareAcknowledgeResponse, ShareFetchResponse,
+    JoinGroupResponse, MetadataResponse, ProduceResponse, ShareAcknowledgeResponse,
+    ShareFetchResponse,
 };
 use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion, Message, StrBytes};
 
@@ -91,6 +94,20 @@ fn rewrite(
         ApiKey::ApiVersions if matches!(frame.get(4..6), Some([0, 0])) => {
             edit(frame, version.min(ApiVersionsResponse::VERSIONS.max), limit_versions)
         }
+        ApiKey::JoinGroup => check_session_timeout(frame, version),
+        _ => Ok(frame),
+    }
+}
+
+/// A consumer that cannot join receives nothing, which must not count against it or the broker.
+fn check_session_timeout(frame: Bytes, version: i16) -> Result<Bytes> {
+    let rejection = ResponseError::InvalidSessionTimeout.code();
+    match decode_response::<JoinGroupResponse>(frame.clone(), version) {
+        Ok((_, response)) if response.error_code == rejection => Err(Error::other(
+            "the cluster rejected a consumer's session timeout; declare its \
+             `group.min.session.timeout.ms` under `settings` in the cluster file, or lower a \
+             `session.timeout.ms` that is above its maximum",
+        )),
         _ => Ok(frame),
     }
 }

@@ -5,6 +5,7 @@ mod cluster_spelling;
 pub(crate) mod gateway;
 pub(super) mod kafka;
 mod kafka_addresses;
+mod kafka_topic_creation;
 mod pulsar;
 mod scram;
 #[cfg(test)]

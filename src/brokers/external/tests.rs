@@ -153,6 +153,19 @@ fn only_apis_with_addresses_are_limited_to_known_versions() {
 }
 
 #[test]
+fn a_rejected_session_timeout_is_blamed_on_the_cluster_file() {
+    let join =
+        |code: i16| response(&messages::JoinGroupResponse::default().with_error_code(code), 5);
+    let rebalancing = join(27);
+    assert_eq!(rewritten(ApiKey::JoinGroup, 5, rebalancing.clone()), rebalancing);
+
+    let requests = PendingRequests::default();
+    requests.record(&[0, ApiKey::JoinGroup as u8, 0, 5, 0, 0, 0, 7]);
+    let error = requests.rewrite_response(join(26), &|_: Address| Ok(4000)).unwrap_err();
+    assert!(error.to_string().contains("group.min.session.timeout.ms"), "{error}");
+}
+
+#[test]
 fn pulsar_addresses_are_replaced_or_removed() {
     let route = |address: &str| Route::new(Traffic::Workers, Address::parse(address).unwrap());
     let rewrite = |frame: Bytes, expected: &Route| {
