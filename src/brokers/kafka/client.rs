@@ -159,7 +159,13 @@ pub(super) fn committed_offsets(
     for partition in 0..partitions {
         request.add_partition(topic, partition);
     }
-    let response = consumer.committed_offsets(request, REQUEST_TIMEOUT)?;
+    let response = match consumer.committed_offsets(request, REQUEST_TIMEOUT) {
+        // Apache Kafka gives an unknown group no offsets, but other servers may report this error.
+        Err(KafkaError::MetadataFetch(RDKafkaErrorCode::GroupIdNotFound)) => {
+            return Ok(BTreeMap::new());
+        }
+        response => response?,
+    };
     let mut offsets = BTreeMap::new();
     for element in response.elements() {
         element.error()?;

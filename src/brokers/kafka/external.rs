@@ -9,13 +9,14 @@ use kafka_protocol::ResponseError;
 use kafka_protocol::messages::leave_group_request::MemberIdentity;
 use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
 use kafka_protocol::messages::{
-    DeleteGroupsRequest, DescribeGroupsRequest, GroupId, HeartbeatRequest, LeaveGroupRequest,
-    ListGroupsRequest, MetadataRequest, TopicName,
+    ApiKey, ApiVersionsRequest, DeleteGroupsRequest, DescribeGroupsRequest, GroupId,
+    HeartbeatRequest, LeaveGroupRequest, ListGroupsRequest, MetadataRequest, TopicName,
 };
 use tokio::sync::Mutex;
 
 use super::client::REQUEST_TIMEOUT;
 use super::failure::{GROUP_PERMISSIONS, TOPIC_PERMISSIONS};
+use super::version::offers;
 use super::{KafkaObserver, POLL_INTERVAL};
 use crate::brokers::external::ClusterSession;
 use crate::brokers::external::gateway::{Gateway, Route, Traffic};
@@ -26,6 +27,9 @@ use crate::wait::{self, PollOutcome};
 /// Longer than the default session of a killed member that cannot be removed from its group.
 const CLEAN_UP_TIMEOUT: Duration = Duration::from_secs(75);
 const CLEAN_UP_INTERVAL: Duration = Duration::from_millis(500);
+/// The group requests without which a run could not check its permissions or delete its groups.
+const GROUP_REQUESTS: [(ApiKey, i16); 3] =
+    [(ApiKey::Heartbeat, 1), (ApiKey::ListGroups, 1), (ApiKey::DeleteGroups, 1)];
 
 /// The brokers of an existing cluster.
 pub(super) struct ExternalCluster {
@@ -95,6 +99,7 @@ impl KafkaObserver {
         let remote = ExternalCluster::discover(session).await?;
         let name = format!("{}probe", session.prefix);
         for mut stream in remote.connect_all().await? {
+            check_group_requests(&mut stream).await?;
             check_group_permissions(&mut stream, &name).await?;
         }
         let observer = Self { external_cluster: Some(remote), ..Self::through_gateway(session)? };
@@ -106,6 +111,19 @@ impl KafkaObserver {
         probed.await.map_err(Error::other)?;
         Ok(observer)
     }
+}
+
+async fn check_group_requests(stream: &mut Stream) -> Result<()> {
+    let apis = send_request(stream, ApiVersionsRequest::default(), 0).await?;
+    for (key, version) in GROUP_REQUESTS {
+        if !offers(&apis, key, version) {
+            return Err(Error::other(format!(
+                "the server does not offer version {version} of the Kafka request {key:?}, which \
+                 ackproof needs to manage its consumer groups"
+            )));
+        }
+    }
+    Ok(())
 }
 
 /// A broker authorizes these requests before it looks for the group, which does not exist.
@@ -172,6 +190,16 @@ async fn remove_listed(session: &ClusterSession, observer: &KafkaObserver) -> Re
 
 /// Removes killed and static members first, because only an empty group can be deleted.
 async fn remove_group(stream: &mut Stream, id: GroupId) -> Result<()> {
+    let apis = send_request(stream, ApiVersionsRequest::default(), 0).await?;
+    // Without these requests, the group becomes empty when the sessions expire.
+    if offers(&apis, ApiKey::DescribeGroups, 4) && offers(&apis, ApiKey::LeaveGroup, 3) {
+        remove_members(stream, &id).await?;
+    }
+    let delete = DeleteGroupsRequest::default().with_groups_names(vec![id]);
+    send_request(stream, delete, 1).await.map(drop)
+}
+
+async fn remove_members(stream: &mut Stream, id: &GroupId) -> Result<()> {
     let describe = DescribeGroupsRequest::default().with_groups(vec![id.clone()]);
     let described = send_request(stream, describe, 4).await?;
     for group in described.groups {
@@ -183,7 +211,5 @@ async fn remove_group(stream: &mut Stream, id: GroupId) -> Result<()> {
             send_request(stream, leave.with_members(vec![member]), 3).await?;
         }
     }
-    send_request(stream, DeleteGroupsRequest::default().with_groups_names(vec![id]), 1)
-        .await
-        .map(drop)
+    Ok(())
 }

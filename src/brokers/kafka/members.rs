@@ -3,13 +3,14 @@
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::leave_group_request::MemberIdentity;
 use kafka_protocol::messages::{
-    ConsumerGroupDescribeRequest, DescribeGroupsRequest, FindCoordinatorRequest, GroupId,
-    LeaveGroupRequest,
+    ApiKey, ApiVersionsRequest, ConsumerGroupDescribeRequest, DescribeGroupsRequest,
+    FindCoordinatorRequest, GroupId, LeaveGroupRequest,
 };
 use kafka_protocol::protocol::StrBytes;
 
 use super::client::REQUEST_TIMEOUT;
 use super::request::send_request;
+use super::version::offers;
 
 /// Returns how many members the coordinator removed.
 pub(crate) async fn evict(bootstrap: &str, group: &str) -> Result<u32, String> {
@@ -45,7 +46,11 @@ async fn list_members(address: &str, group: &GroupId) -> Result<Vec<MemberIdenti
     if !classic_members.is_empty() {
         return Ok(classic_members);
     }
-    // A group with `group.protocol=consumer` has its own request.
+    // A group with `group.protocol=consumer` has its own request, which not every server has.
+    let apis = send_request(address, ApiVersionsRequest::default(), 0, REQUEST_TIMEOUT).await?;
+    if !offers(&apis, ApiKey::ConsumerGroupDescribe, 0) {
+        return Ok(Vec::new());
+    }
     let request = ConsumerGroupDescribeRequest::default().with_group_ids(vec![group.clone()]);
     let groups = send_request(address, request, 0, REQUEST_TIMEOUT).await?.groups;
     let members = groups.into_iter().flat_map(|description| description.members);

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use kafka_protocol::messages::{ApiVersionsRequest, ApiVersionsResponse};
+use kafka_protocol::messages::{ApiKey, ApiVersionsRequest, ApiVersionsResponse};
 
 use super::request::send_request;
 use crate::brokers::Attestation;
@@ -68,6 +68,12 @@ pub(super) async fn summarize_api_versions(
     summarize(&response)
 }
 
+/// Whether the server offers this version of a request. It closes the connection on any other.
+pub(super) fn offers(response: &ApiVersionsResponse, key: ApiKey, version: i16) -> bool {
+    let api = response.api_keys.iter().find(|api| api.api_key == key as i16);
+    api.is_some_and(|api| (api.min_version..=api.max_version).contains(&version))
+}
+
 fn summarize(response: &ApiVersionsResponse) -> Result<String, String> {
     if response.error_code != 0 {
         return Err(String::from("invalid ApiVersions response"));
@@ -118,6 +124,16 @@ mod tests {
         let apis = [68, 1].map(|key| ApiVersion::default().with_api_key(key));
         let response = ApiVersionsResponse::default().with_api_keys(apis.to_vec());
         assert_eq!(summarize(&response).unwrap(), "api keys: 2, highest 68");
+    }
+
+    #[test]
+    fn a_request_is_offered_only_within_its_versions() {
+        let heartbeat = ApiVersion::default().with_api_key(12).with_min_version(1);
+        let apis = vec![heartbeat.with_max_version(3)];
+        let response = ApiVersionsResponse::default().with_api_keys(apis);
+        let offered = [0, 1, 3, 4].map(|version| offers(&response, ApiKey::Heartbeat, version));
+        assert_eq!(offered, [false, true, true, false]);
+        assert!(!offers(&response, ApiKey::DeleteGroups, 1));
     }
 
     #[test]
