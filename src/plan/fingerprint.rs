@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
 
+use super::external::timers::as_written;
 use super::official::OfficialSet;
 use super::{Plan, Unit, UnitKind};
 use crate::evidence::hashing::sha256_of;
@@ -69,7 +70,8 @@ impl Fingerprints {
                 cell.controls.iter().map(|control| (key.for_control(&control.id), &control.unit));
             for (key, unit_id) in subjects.chain(controls) {
                 if let Some(unit) = units.get(unit_id) {
-                    by_key.entry(key).or_default().insert(unit_hashes(unit, criteria).concat());
+                    let hashes = unit_hashes(&as_written(unit), criteria);
+                    by_key.entry(key).or_default().insert(hashes.concat());
                 }
             }
         }

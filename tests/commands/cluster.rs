@@ -32,19 +32,19 @@ fn no_unit_stops_or_reconfigures_an_existing_cluster() {
 }
 
 #[test]
-fn declared_settings_enable_the_scenarios_that_need_them() {
+fn timers_are_lengthened_only_up_to_the_declared_minimum() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("cluster.yaml");
     let original = std::fs::read_to_string(KAFKA_CLUSTER).unwrap();
-    let without_settings = plan_for_cluster(KAFKA_CLUSTER);
-    for (scenario, setting) in [
-        ("at-least-once/frozen-consumer", "group.min.session.timeout.ms: 1500"),
-        ("dead-letter/missing-topic", "auto.create.topics.enable: false"),
-    ] {
-        assert!(unsupported_reason(&without_settings, scenario).unwrap().contains(setting));
-        std::fs::write(&path, format!("{original}settings:\n  {setting}\n")).unwrap();
-        let with_setting = plan_for_cluster(path.to_str().unwrap());
-        assert_eq!(unsupported_reason(&with_setting, scenario), None);
+    let declared = "settings: {group.min.session.timeout.ms: 1500}\n";
+    for (settings, expected_ms) in [("", 6000), (declared, 1500)] {
+        std::fs::write(&path, format!("{original}{settings}")).unwrap();
+        let plan = plan_for_cluster(path.to_str().unwrap());
+        assert_eq!(unsupported_reason(&plan, "dead-letter/missing-topic"), None);
+        let frozen = "at-least-once/frozen-consumer";
+        let cell = plan.cells.iter().find(|cell| cell.scenario == frozen).unwrap();
+        let unit = plan.units.iter().find(|unit| unit.id == cell.subject).unwrap();
+        assert_eq!(unit.scope.ack_timeout_ms, Some(expected_ms));
     }
 }
 
