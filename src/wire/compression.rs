@@ -1,6 +1,6 @@
 //! Decompresses Kafka and Pulsar batches, so that the events in them can be found.
 
-use std::io::Read;
+use std::io::{ErrorKind, Read};
 
 use flate2::bufread::GzDecoder;
 use flate2::read::ZlibDecoder;
@@ -34,13 +34,23 @@ const ZSTD_WINDOW_LOG_MAX: u32 = 27;
 pub fn decompress(codec: Codec, compressed: &[u8]) -> Option<Vec<u8>> {
     match codec {
         Codec::Gzip => gzip_members(compressed),
-        Codec::Zlib => read_limited(ZlibDecoder::new(compressed)),
+        Codec::Zlib => zlib(compressed),
         Codec::Lz4Frame => read_limited(lz4_flex::frame::FrameDecoder::new(compressed)),
         Codec::Lz4Block(length) if length > FRAME_MAX => None,
         Codec::Lz4Block(length) => lz4_flex::block::decompress(compressed, length).ok(),
         Codec::Zstd => zstd_frames(compressed),
         Codec::Snappy => snappy(compressed),
     }
+}
+
+/// Pulsar's Java client flushes its stream instead of finishing it.
+fn zlib(compressed: &[u8]) -> Option<Vec<u8>> {
+    const SYNC_FLUSH_MARKER: [u8; 4] = [0, 0, 0xff, 0xff];
+    let mut output = Vec::new();
+    let result = ZlibDecoder::new(compressed).take(FRAME_MAX as u64 + 1).read_to_end(&mut output);
+    let is_flushed = compressed.ends_with(&SYNC_FLUSH_MARKER)
+        && result.as_ref().is_err_and(|error| error.kind() == ErrorKind::UnexpectedEof);
+    ((result.is_ok() || is_flushed) && output.len() <= FRAME_MAX).then_some(output)
 }
 
 fn read_limited(decoder: impl Read) -> Option<Vec<u8>> {
@@ -146,6 +156,14 @@ mod tests {
             let half = decompress(codec, &compressed[..compressed.len() / 2]);
             assert!(half.is_none_or(|half| half.len() < plain.len()), "{codec:?}");
         }
+    }
+
+    #[test]
+    fn a_flushed_zlib_stream_needs_no_end() {
+        let mut encoder = flate2::write::ZlibEncoder::new(Vec::new(), flate2::Compression::fast());
+        encoder.write_all(b"e-0001").unwrap();
+        encoder.flush().unwrap();
+        assert_eq!(decompress(Codec::Zlib, encoder.get_ref()).unwrap(), b"e-0001");
     }
 
     #[test]
