@@ -79,6 +79,9 @@ pub(super) fn flushed(trace: &Trace<'_>, tally: &mut Tally) {
         for event in &send.invocation.events {
             let message = trace.messages.get(event.as_str());
             let Some(message) = message.filter(|message| message.is_confirmed()) else { continue };
+            if trace.frames_of(message, FrameKind::Publish).next().is_none() {
+                continue;
+            }
             tally.count_item();
             // A library may run its callbacks a little later, so the broker's response counts too.
             let responses = trace.frames_of(message, FrameKind::PublishResponse);

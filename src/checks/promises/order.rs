@@ -21,7 +21,7 @@ pub(super) fn ordered(trace: &Trace<'_>, tally: &mut Tally) {
                 tally.fail_with_reason(&delivery.event, reason);
             }
         }
-    } else if !trace.setup.is_shared {
+    } else if !trace.setup.is_shared && trace.has_seen_every_dispatch() {
         check_pulsar_delivery_order(trace, tally);
     }
 }

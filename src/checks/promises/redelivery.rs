@@ -18,6 +18,9 @@ pub(super) fn no_needless_redelivery(trace: &Trace<'_>, tally: &mut Tally) {
     }
     let triggers = Triggers::of(trace);
     for (event, message) in redelivered_messages(trace) {
+        if !trace.has_seen_every_dispatch() {
+            return tally.mark_undecided(event, "the proxy could not read every dispatch");
+        }
         let affecting = triggers.affecting(trace, event, message);
         let again = message.received[1];
         if !affecting.iter().any(|trigger| trigger.started <= again.at) {
@@ -29,7 +32,7 @@ pub(super) fn no_needless_redelivery(trace: &Trace<'_>, tally: &mut Tally) {
 }
 
 pub(super) fn nack_delay(trace: &Trace<'_>, tally: &mut Tally) {
-    if trace.is_kafka() {
+    if trace.is_kafka() || !trace.has_seen_every_dispatch() {
         return;
     }
     let triggers = Triggers::of(trace);

@@ -251,6 +251,7 @@ fn a_call_may_fail_only_after_a_fault() {
 fn a_flush_waits_for_the_brokers_response() {
     let run = |has_response: bool| {
         let mut run = pulsar(&json!({}));
+        run.frame("publish", &[2]);
         if has_response {
             run.frame("publish_response", &[2]);
         }

@@ -228,6 +228,12 @@ impl<'a> Trace<'a> {
         self.frames_of(message, FrameKind::Dispatch).next().map(|frame| frame.events)
     }
 
+    /// Otherwise the batches and their timeouts are unknown, for example with a new codec.
+    pub(super) fn has_seen_every_dispatch(&self) -> bool {
+        let mut received = self.messages.values().filter(|message| !message.received.is_empty());
+        received.all(|message| self.entry_of(message).is_some())
+    }
+
     /// Whether an event may be stored more than once, after a resend or in the retry topic.
     pub(super) fn has_copies(&self, message: &Message<'a>) -> bool {
         let mut pairs = message.received.windows(2);
