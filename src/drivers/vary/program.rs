@@ -243,7 +243,9 @@ impl Program<'_> {
         if let Some(fault) = self.maybe(15, &[Action::Disconnect, Action::Unload]) {
             self.add(fault);
         }
-        if let Some(call) = self.maybe(65, &[Action::Flush, Action::Flush, Action::CloseProducer]) {
+        // Some clients fail their queued messages when they close, which leaves nothing to receive.
+        let call = self.maybe(55, &[Action::Flush]);
+        if let Some(call) = call.or_else(|| self.maybe(15, &[Action::CloseProducer])) {
             self.add(call);
         } else if self.random.chance(25) {
             self.wait(Owner::Producer);

@@ -14,6 +14,8 @@ use crate::spec::script::{Action, Step};
 /// Delivery has stalled after this long, plus the consumer's timers. It allows for a reconnect or
 /// a rebalance.
 const STALL_TIMEOUT: Duration = Duration::from_secs(8);
+/// Enough for a producer to send its last batch by itself.
+const BATCH_TIMEOUT: Duration = Duration::from_secs(2);
 /// The consumer options that can delay a delivery or an ACK.
 const TIMERS: [&str; 5] =
     ["ack_group_ms", "ack_timeout_ms", "ack_timeout_tick_ms", "nack_delay_ms", "nack_delay_max_ms"];
@@ -34,6 +36,8 @@ impl Session<'_> {
         if self.is_paused {
             self.run_step(&Step::from(Action::Resume)).await?;
         }
+        // Some clients fail their queued messages when they close, and others send them only then.
+        self.allow_publishes(BATCH_TIMEOUT).await?;
         self.run_step(&Step::from(Action::CloseProducer)).await?;
         self.wait_for_publish_results().await?;
         if self.drain_until(Goal::AllAcknowledged).await? == 0 {

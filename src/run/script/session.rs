@@ -154,6 +154,18 @@ impl<'a> Session<'a> {
         self.wait_for_all(|session| session.unconfirmed.values().copied().collect()).await
     }
 
+    /// Waits for the results of all publishes, but only this long.
+    pub(super) async fn allow_publishes(&mut self, limit: Duration) -> Result<(), Halt> {
+        let end = Instant::now() + limit;
+        while !self.unconfirmed.is_empty() {
+            tokio::select! {
+                output = self.worker.next_output() => self.handle(output)?,
+                () = wait::sleep_until(end) => break,
+            }
+        }
+        Ok(())
+    }
+
     /// Handles replies until `outstanding` gives no more ids of calls.
     async fn wait_for_all(&mut self, outstanding: impl Fn(&Self) -> Vec<u32>) -> Result<(), Halt> {
         let mut waited = Duration::ZERO;
