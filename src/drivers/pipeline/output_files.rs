@@ -114,6 +114,9 @@ fn histories_and_logs(dir: &Path, plan: &Value, run: &Value) -> Vec<PathBuf> {
         serde_json::from_value::<ServerKind>(kind.into()).is_ok()
             && (pins.contains(pin) || without_number(pin).is_some_and(|pin| pins.contains(pin)))
     }));
+    files.extend(list_files(dir, "logs", |name| {
+        name.strip_suffix(".stderr").and_then(without_number) == Some("script-client")
+    }));
     for unit in units {
         files.extend(list_files(dir, &format!("logs/{unit}"), |name| {
             let stem = name.strip_suffix(".stderr").or_else(|| name.strip_suffix(".stdout"));

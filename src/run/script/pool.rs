@@ -77,7 +77,7 @@ impl WorkerPool {
         let number = self.started.fetch_add(1, Ordering::Relaxed) + 1;
         let name = Process { worker: String::from("client"), incarnation: 1 };
         let tag = format!("ap-{}-w{number:03}", self.run_id);
-        let log = self.logs.join(format!("client-{number}.stderr"));
+        let log = self.logs.join(format!("script-client-{number}.stderr"));
         let (sender, messages) = mpsc::unbounded_channel();
         // The deadline of each script limits the output.
         let output = OutputConfig { said: sender, claims_max: Some(u64::MAX), log: &log };
