@@ -34,6 +34,9 @@ const PULSAR_NAMESPACE: &[BrokerOption] = &[
     ("retention", &[UNSET, KEEP_FOREVER], None),
 ];
 
+/// With the default heartbeat, a rebalance of the consumer group protocol would outlast a seed.
+const KAFKA_SERVER: &[BrokerOption] = &[("group.consumer.heartbeat.interval.ms", &["200"], None)];
+
 const KAFKA_TOPIC: &[BrokerOption] = &[
     ("compression.type", &[UNSET, UNSET, UNSET, "uncompressed", "gzip", "lz4", "zstd"], None),
     ("max.message.bytes", &[UNSET, UNSET, "8192", "65536"], BYTES),
@@ -45,7 +48,7 @@ const KAFKA_TOPIC: &[BrokerOption] = &[
 /// The options of a whole server.
 pub(super) fn per_server(broker: BrokerKind) -> &'static [BrokerOption] {
     match broker {
-        BrokerKind::Kafka => &[],
+        BrokerKind::Kafka => KAFKA_SERVER,
         BrokerKind::Pulsar => PULSAR_SERVER,
     }
 }

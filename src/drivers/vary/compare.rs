@@ -71,6 +71,19 @@ impl Records {
         self.seeds.insert(seed, SeedRecord { first, ..SeedRecord::default() });
     }
 
+    pub(super) fn add_first_of_reference(&mut self, seed: u64, runs: Vec<RunResult>) {
+        self.seeds.entry(seed).or_default().first.reference = runs;
+    }
+
+    pub(super) fn all_seeds(&self) -> Vec<u64> {
+        self.seeds.keys().copied().collect()
+    }
+
+    pub(super) fn seeds_with_violations(&self) -> Vec<u64> {
+        let failed = self.failed_seeds(Change::New).into_values().flatten();
+        Vec::from_iter(failed.collect::<BTreeSet<u64>>())
+    }
+
     pub(super) fn add_repetitions(&mut self, seed: u64, results: Results) {
         let record = self.seeds.entry(seed).or_default();
         record.repetitions.subject.extend(results.subject);
@@ -188,9 +201,14 @@ impl Records {
 
     /// Whether a violation is too rare in each seed, but too frequent overall to be dismissed.
     fn is_suspicious(&self, difference: &Difference) -> bool {
-        let total = |change: Change| -> u32 {
-            self.seeds.values().map(|record| record.violations(change, &difference.promise)).sum()
+        // First runs cannot be compared if the reference ran only the seeds that had failed.
+        let is_paired = self.seeds.values().all(|record| !record.first.reference.is_empty());
+        let promise = &difference.promise;
+        let count = |record: &SeedRecord, change: Change| match change {
+            Change::New if !is_paired => Tally::of(&record.repetitions.subject, promise).violated,
+            _ => record.violations(change, promise),
         };
+        let total = |change| self.seeds.values().map(|record| count(record, change)).sum::<u32>();
         total(Change::New) >= SUSPICIOUS_VIOLATIONS && total(Change::Fixed) == 0
     }
 }

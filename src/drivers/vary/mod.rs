@@ -24,7 +24,7 @@ use std::time::{Duration, Instant};
 
 use self::compare::{Change, Records};
 use self::findings::{Investigator, Violation};
-use self::results::{Results, describe_outcomes};
+use self::results::{Results, RunResult, describe_outcomes};
 use self::runner::{Round, Runner};
 use self::seeds::SeedQueue;
 pub(crate) use self::seeds::Shard;
@@ -42,6 +42,8 @@ use crate::reports::{self, JUNIT_FILE};
 
 /// Differences that are still open after this many rounds of repetitions are undecided.
 const MAX_REPETITION_ROUNDS: u32 = 20;
+/// The reference is broken if this many seeds are all inconclusive on it.
+const TRIAL_SEEDS: usize = 2;
 
 pub(crate) struct VaryRequest {
     pub(crate) broker: BrokerKind,
@@ -97,12 +99,16 @@ impl<'a> Search<'a> {
         let _ = fs::remove_file(workspace.dir.join(JUNIT_FILE));
 
         let mut records = Records::default();
+        self.announce();
+        if search_for.is_some() {
+            self.check_reference(&first_seeds).await?;
+        }
         let searched = self.run_seeds(first_seeds, &mut queue, &mut records).await;
         if records.seeds.is_empty() {
             return Err(searched.err().unwrap_or(Error::Interrupted));
         }
         // After an error, the seeds that did run can still show a new violation.
-        let repeated = self.repeat_differences(&mut records).await;
+        let repeated = self.compare(&mut records).await;
         let early_end = match searched.and(repeated) {
             _ if is_interrupted() => Some(String::from("the search was interrupted")),
             Ok(()) => None,
@@ -125,27 +131,44 @@ impl<'a> Search<'a> {
         Ok(summary)
     }
 
+    fn announce(&self) {
+        let Runner { subject, reference, .. } = &self.runner;
+        let against = reference.as_ref().map(|side| format!(", against {}", side.label));
+        self.runner.note(&format!("testing {}{}", subject.label, against.unwrap_or_default()));
+    }
+
+    /// A timed search needs the reference only at its end, which is too late to find it broken.
+    async fn check_reference(&self, seeds: &[u64]) -> Result<(), Error> {
+        let cases = generate::cases(&self.space, &seeds[..seeds.len().min(TRIAL_SEEDS)]);
+        let runs = self.runner.run_reference(&Round::new(String::from("trial"), cases)).await?;
+        let reasons: Option<Vec<&str>> =
+            runs.iter().flatten().map(RunResult::inconclusive_reason).collect();
+        match reasons.as_deref() {
+            Some([reason, ..]) => {
+                Err(Error::Inconclusive(format!("cannot run --against: {reason}")))
+            }
+            _ => Ok(()),
+        }
+    }
+
     async fn run_seeds(
         &self,
         mut seeds: Vec<u64>,
         queue: &mut SeedQueue,
         records: &mut Records,
     ) -> Result<(), Error> {
-        let Runner { subject, reference, .. } = &self.runner;
-        let against = reference.as_ref().map(|side| format!(", against {}", side.label));
-        self.runner.note(&format!("testing {}{}", subject.label, against.unwrap_or_default()));
         let started = Instant::now();
         while let Some((first, last)) = seeds.first().copied().zip(seeds.last().copied()) {
             let round_started = Instant::now();
             let cases = generate::cases(&self.space, &seeds);
-            let results =
-                self.runner.run(&Round::new(format!("seeds-{first}-{last}"), cases)).await?;
-            let progress = self.describe_round(&results, round_started.elapsed());
+            let round = Round::new(format!("seeds-{first}-{last}"), cases);
+            let results = self.runner.run_subject(&round).await?;
+            let progress = describe_round(&results, round_started.elapsed());
             self.runner.note(&format!("seeds {first} to {last}: {progress}"));
             let is_futile = results.iter().all(|runs| runs.inconclusive_reason().is_some());
             for (seed, runs) in seeds.into_iter().zip(results) {
-                // After an interruption, a side can lack its run.
-                if !runs.subject.is_empty() && (reference.is_none() || !runs.reference.is_empty()) {
+                // After an interruption, a seed can lack its run.
+                if !runs.subject.is_empty() {
                     records.add_first(seed, runs);
                 }
             }
@@ -159,21 +182,26 @@ impl<'a> Search<'a> {
         Ok(())
     }
 
-    fn describe_round(&self, results: &[Results], elapsed: Duration) -> String {
-        let finished = results.iter().filter(|runs| !runs.subject.is_empty()).count();
-        let per_minute = finished as u128 * 60_000 / elapsed.as_millis().max(1);
-        let subject = describe_outcomes(results.iter().flat_map(|runs| &runs.subject));
-        if self.runner.reference.is_none() {
-            return format!("{per_minute} a minute; {subject}");
-        }
-        let reference = describe_outcomes(results.iter().flat_map(|runs| &runs.reference));
-        format!("{per_minute} a minute; subject: {subject}; reference: {reference}")
-    }
-
-    async fn repeat_differences(&self, records: &mut Records) -> Result<(), Error> {
+    async fn compare(&self, records: &mut Records) -> Result<(), Error> {
         if self.runner.reference.is_none() {
             return Ok(());
         }
+        // A seed that the subject passes shows nothing new. A timed search leaves those out, and
+        // so reaches twice as many seeds.
+        let is_timed = self.request.search_for.is_some();
+        let seeds = if is_timed { records.seeds_with_violations() } else { records.all_seeds() };
+        if !seeds.is_empty() {
+            let count = format_count(seeds.len() as u64, "seed");
+            self.runner.note(&format!("running {count} on the reference"));
+            let round = Round::new(String::from("seeds"), generate::cases(&self.space, &seeds));
+            for (seed, runs) in seeds.into_iter().zip(self.runner.run_reference(&round).await?) {
+                records.add_first_of_reference(seed, runs);
+            }
+        }
+        self.repeat_differences(records).await
+    }
+
+    async fn repeat_differences(&self, records: &mut Records) -> Result<(), Error> {
         for number in 1..=MAX_REPETITION_ROUNDS {
             let seeds = records.seeds_to_repeat();
             if seeds.is_empty() || is_interrupted() {
@@ -220,4 +248,11 @@ impl<'a> Search<'a> {
         }
         violations
     }
+}
+
+fn describe_round(results: &[Results], elapsed: Duration) -> String {
+    let finished = results.iter().filter(|runs| !runs.subject.is_empty()).count();
+    let per_minute = finished as u128 * 60_000 / elapsed.as_millis().max(1);
+    let outcomes = describe_outcomes(results.iter().flat_map(|runs| &runs.subject));
+    format!("{per_minute} a minute; {outcomes}")
 }

@@ -10,7 +10,7 @@ use super::case::{self, Case, PROPERTY};
 use super::results::{Results, RunResult};
 use crate::drivers::generated::{self, Workspace};
 use crate::drivers::pipeline::options::{ProgressOutput, RunOptions};
-use crate::drivers::pipeline::{Pipeline, interrupt, output_dir, progress};
+use crate::drivers::pipeline::{Pipeline, interrupt, output_dir, progress, record};
 use crate::drivers::run_command::RunCommand;
 use crate::drivers::{Error, planning, stderr};
 use crate::names::{Cause, Outcome};
@@ -19,6 +19,8 @@ use crate::suite;
 use crate::suite::problem::fail_on_errors;
 
 const ROUNDS_DIR: &str = "rounds";
+/// Scripts mostly wait, so more of them run at once than of other scenarios.
+const JOBS_PER_CPU: usize = 6;
 
 /// The versions of the subject or of the reference.
 pub(super) struct Side {
@@ -51,18 +53,25 @@ pub(super) struct Runner {
 }
 
 impl Runner {
-    /// The results of each case, without the runs that were cancelled.
+    /// The results of each case on both sides, without the runs that were cancelled.
     pub(super) async fn run(&self, round: &Round) -> Result<Vec<Results>, Error> {
-        let Some(reference) = &self.reference else {
-            let subject = self.run_side(round, &self.subject, &round.name).await?;
-            let to_results = |subject: Vec<RunResult>| Results { subject, reference: Vec::new() };
-            return Ok(subject.into_iter().map(to_results).collect());
-        };
-        let name = &round.name;
-        let subject = self.run_side(round, &self.subject, &format!("{name}-subject")).await?;
-        let reference = self.run_side(round, reference, &format!("{name}-reference")).await?;
-        let pairs = subject.into_iter().zip(reference);
-        Ok(pairs.map(|(subject, reference)| Results { subject, reference }).collect())
+        let mut results = self.run_subject(round).await?;
+        for (both, reference) in results.iter_mut().zip(self.run_reference(round).await?) {
+            both.reference = reference;
+        }
+        Ok(results)
+    }
+
+    pub(super) async fn run_subject(&self, round: &Round) -> Result<Vec<Results>, Error> {
+        let suffix = if self.reference.is_some() { "-subject" } else { "" };
+        let runs = self.run_side(round, &self.subject, &format!("{}{suffix}", round.name)).await?;
+        Ok(runs.into_iter().map(|subject| Results { subject, reference: Vec::new() }).collect())
+    }
+
+    /// Empty if there is no reference.
+    pub(super) async fn run_reference(&self, round: &Round) -> Result<Vec<Vec<RunResult>>, Error> {
+        let Some(reference) = &self.reference else { return Ok(Vec::new()) };
+        self.run_side(round, reference, &format!("{}-reference", round.name)).await
     }
 
     /// Runs only the subject, and keeps no output.
@@ -97,7 +106,8 @@ impl Runner {
         } else {
             ProgressOutput::Nothing
         };
-        let options = RunOptions { out, progress, ..options.clone() };
+        let jobs = options.jobs.or(Some(record::cpu_count() * JOBS_PER_CPU));
+        let options = RunOptions { out, progress, jobs, ..options.clone() };
         let command = self.run_command(&file, side, round.repeat);
         let mut pipeline = Pipeline::new(&runnable, &options, command);
         pipeline.time_limit = round.time_limit;

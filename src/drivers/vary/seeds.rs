@@ -5,13 +5,14 @@ use std::collections::BTreeSet;
 use std::iter::Peekable;
 use std::time::Duration;
 
-pub(super) const BLOCK_SIZE: u64 = 60;
+/// Each round starts its server and workers again, and ends with its slowest seed.
+pub(super) const BLOCK_SIZE: u64 = 120;
 /// A smaller round would mostly wait for its server to boot.
 const MIN_TIMED_ROUND: u128 = 5;
 /// Sizes the first round of a timed search.
-const ASSUMED_TIME_PER_SEED: Duration = Duration::from_secs(4);
+const ASSUMED_TIME_PER_SEED: Duration = Duration::from_secs(2);
 
-/// Seeds 1 to 60 are block 0.
+/// Seeds 1 to 120 are block 0.
 pub(super) fn block_of(seed: u64) -> u64 {
     seed.saturating_sub(1) / BLOCK_SIZE
 }
@@ -92,9 +93,9 @@ mod tests {
 
     #[test]
     fn a_round_stays_within_its_block_and_the_time() {
-        assert_eq!(rounds(&[1, 60, 61], None, None), [(1, 60), (61, 61)]);
-        assert_eq!(rounds(&[1], Some(300), None), [(1, 60), (61, 120), (121, 150)]);
-        assert_eq!(rounds(&[50], Some(60), None), [(50, 60), (61, 79)]);
+        assert_eq!(rounds(&[1, 120, 121], None, None), [(1, 120), (121, 121)]);
+        assert_eq!(rounds(&[1], Some(600), None), [(1, 120), (121, 240), (241, 300)]);
+        assert_eq!(rounds(&[110], Some(60), None), [(110, 120), (121, 139)]);
         assert_eq!(rounds(&[1], Some(1), None), [(1, 5)]);
     }
 
@@ -102,6 +103,6 @@ mod tests {
     fn a_shard_gets_every_nth_seed_or_block() {
         let shard = Some(Shard { index: 2, count: 2 });
         assert_eq!(rounds(&[1, 2, 3, 4, 5], None, shard), [(2, 4)]);
-        assert_eq!(rounds(&[1], Some(240), shard), [(61, 120), (181, 240)]);
+        assert_eq!(rounds(&[1], Some(480), shard), [(121, 240), (361, 480)]);
     }
 }

@@ -58,6 +58,8 @@ impl Summary {
         }
         if let Some(reference) = &runner.reference {
             let outcomes = describe_outcomes(first_runs().flat_map(|first| &first.reference));
+            let count = first_runs().filter(|first| !first.reference.is_empty()).count();
+            let seeds = format_count(count as u64, "seed");
             summary.totals.push(format!("reference: {}: {seeds}, {outcomes}", reference.label));
             summary.add_comparison(records);
         } else {

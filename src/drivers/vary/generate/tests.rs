@@ -45,8 +45,8 @@ fn a_seed_always_gives_the_same_scenario() {
     let space = pulsar_space();
     assert_eq!(case(&space, 7), case(&space, 7));
     assert_ne!(case(&space, 7).steps, case(&space, 8).steps);
-    assert_eq!(case(&space, 1).server, case(&space, 60).server);
-    assert_ne!(case(&space, 60).server, case(&space, 61).server);
+    assert_eq!(case(&space, 1).server, case(&space, 120).server);
+    assert_ne!(case(&space, 120).server, case(&space, 121).server);
 }
 
 #[test]
