@@ -28,6 +28,7 @@ mod runs {
     mod options;
     mod probes;
     mod scenarios;
+    mod scripts;
     mod secrets;
     mod service_verdicts;
     mod services;
