@@ -22,6 +22,7 @@ use crate::effects::postgres::migrations;
 const SCHEMA_FOLDERS: [&str; 5] = ["migrations", "migration", "schema", "sql", "db"];
 const SCHEMA_FILES: [&str; 3] = ["schema.sql", "structure.sql", "init.sql"];
 const MIGRATION_WORDS: [&str; 4] = ["migrat", "alembic", "flyway", "liquibase"];
+const CREDENTIAL_WORDS: [&str; 6] = ["key", "secret", "token", "password", "pwd", "credential"];
 
 /// The service that is being described.
 struct Subject<'a> {
@@ -209,4 +210,10 @@ fn words(name: &str) -> Vec<String> {
 /// `wanted` is spelt as [`words`] returns it.
 fn has_word(name: &str, wanted: &[&str]) -> bool {
     words(name).iter().any(|word| wanted.contains(&word.as_str()))
+}
+
+/// The value of such a variable must not be written to the repository. Only the last word counts,
+/// because `PASSWORD_RESET_TOPIC` names a topic.
+fn is_credential(variable: &str) -> bool {
+    words(variable).last().is_some_and(|word| CREDENTIAL_WORDS.contains(&word.as_str()))
 }

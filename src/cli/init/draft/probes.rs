@@ -3,7 +3,7 @@
 
 use reqwest::Url;
 
-use super::{Draft, Subject, has_word};
+use super::{Draft, Subject, has_word, is_credential, words};
 use crate::containers::compose::project::Service;
 use crate::verdict::command::shell_quote;
 
@@ -84,25 +84,44 @@ fn recipe(draft: &mut Draft, subject: &Subject, store: &Service) -> Option<(Scri
     } else if runs(store, &MYSQL_IMAGES) {
         Some((MYSQL, format!("sh -c {}", content_of(MYSQL))))
     } else if runs(store, &MONGODB_IMAGES) {
-        let setting = |wanted: &[&str]| {
-            let found = subject.service.variables().find(|(name, _)| has_word(name, wanted));
-            found.map(|(_, value)| value).filter(|value| !value.contains(['/', ':']))
-        };
         let database = database.or(store.variable("MONGO_INITDB_DATABASE"));
-        let database = database.or_else(|| setting(&["database", "db"]));
-        let collection = setting(&["collection"]);
-        if database.is_none() || collection.is_none() {
+        let database = database.or_else(|| names_in(subject, names_database).into_iter().next());
+        let mut collections = names_in(subject, |variable| has_word(variable, &["collection"]));
+        if database.is_none() || collections.is_empty() {
             let name = &store.name;
             draft.add_task(&format!(
                 "end the probe `{name}` with your database and its collections"
             ));
         }
         let database = shell_quote(database.unwrap_or("DATABASE"));
-        let collection = shell_quote(collection.unwrap_or("COLLECTION"));
-        Some((MONGODB, format!("sh -c {} sh {database} {collection}", content_of(MONGODB))))
+        if collections.is_empty() {
+            collections.push("COLLECTION");
+        }
+        let quoted: Vec<_> = collections.into_iter().map(shell_quote).collect();
+        let collections = quoted.join(" ");
+        Some((MONGODB, format!("sh -c {} sh {database} {collections}", content_of(MONGODB))))
     } else {
         None
     }
+}
+
+/// The distinct values of the selected variables, except addresses and credentials.
+fn names_in<'a>(subject: &Subject<'a>, is_selected: fn(&str) -> bool) -> Vec<&'a str> {
+    let service: &'a Service = subject.service;
+    let mut names = Vec::new();
+    for (variable, value) in service.variables() {
+        let is_name = !value.is_empty() && !value.contains(['/', ':']) && !is_credential(variable);
+        if is_name && is_selected(variable) && !names.contains(&value) {
+            names.push(value);
+        }
+    }
+    names
+}
+
+/// `MONGO_DB` and `DB_NAME` do, but `DB_HOST` and `DB_PASS` do not.
+fn names_database(variable: &str) -> bool {
+    let last_word = words(variable).into_iter().rfind(|word| word.as_str() != "name");
+    matches!(last_word.as_deref(), Some("database" | "db"))
 }
 
 /// The URL with which the service connects to a store.

@@ -130,3 +130,24 @@ fn equally_likely_services_are_listed() {
     let error = drafted(&services, &[]).err().expect("an error");
     assert_eq!(error, "cannot tell the consumer among a, b: pass --service NAME");
 }
+
+#[test]
+fn a_credential_is_not_taken_for_a_name_and_each_collection_is_probed() {
+    let mut services = project(json!({
+        "AZURE_SUBSCRIPTION_KEY": "PRIVATE",
+        "KAFKA_GROUP_ID": "billing",
+        "PASSWORD_RESET_TOPIC": "resets",
+        "TOPIC_TOKEN": "PRIVATE",
+        "DB_HOST": "mongo",
+        "DB_PASS": "PRIVATE",
+        "MONGO_DB_NAME": "shop",
+        "ORDERS_COLLECTION": "orders",
+        "PAYMENTS_COLLECTION": "payments",
+    }));
+    services["mongo"] = json!({"image": "mongo:8"});
+    let (keys, result) = drafted(&services, &[]).expect("a draft");
+    assert!(!result.text.contains("PRIVATE"), "{}", result.text);
+    assert_eq!((&keys["topic"], &keys["group"]), (&json!("resets"), &json!("billing")));
+    let probe = keys["probe"]["mongo"][2].as_str().expect("a command");
+    assert!(probe.ends_with(" sh shop orders payments"), "{probe}");
+}

@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 use regex::Regex;
 
 use super::messages::TopicSchema;
-use super::{Draft, Subject, has_word, words};
+use super::{Draft, Subject, has_word, is_credential, words};
 
 const DLQ_WORDS: [&str; 4] = ["dlq", "dlt", "dead", "deadletter"];
 const INPUT_WORDS: [&str; 6] = ["in", "input", "inbound", "source", "consume", "consumer"];
@@ -100,7 +100,7 @@ impl Topics {
     fn names_for(&mut self, variable: &str, value: &str) -> Option<&mut Vec<Name>> {
         let has = |wanted: &[&str]| has_word(variable, wanted);
         let is_topic = has(&["topic"]) || has(&["dlq", "dlt"]) && words(variable).len() <= 2;
-        if has(&SETTING_WORDS) {
+        if has(&SETTING_WORDS) || is_credential(variable) {
             None
         } else if !is_topic {
             has(&["group", "groupid", "subscription"]).then_some(&mut self.groups)
