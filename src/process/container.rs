@@ -24,6 +24,7 @@ use crate::env::EnvError;
 use crate::env::docker::DockerConnection;
 use crate::env::docker::queries::inspect;
 use crate::evidence::event::Exit;
+use crate::evidence::secrets::redact_log;
 use crate::wait::{self, PollOutcome};
 
 /// How long the container runtime may take to execute the worker.
@@ -116,7 +117,7 @@ async fn remove_and_read_output(
     }
     match tail.trim() {
         "" => String::new(),
-        tail => format!("; output: {tail}"),
+        tail => format!("; output: {}", redact_log(tail)),
     }
 }
 

@@ -65,7 +65,7 @@ pub(super) fn secrets_and_configs(project: &Project, service: &Service) -> Vec<(
 }
 
 /// Whether a folder of the host is there to be written to, so that a unit needs an empty one.
-fn holds_state(bind: &Volume) -> bool {
+pub(super) fn holds_state(bind: &Volume) -> bool {
     let source = Path::new(&bind.source);
     let is_empty = std::fs::read_dir(source).is_ok_and(|mut entries| entries.next().is_none());
     let is_data = DATA_FOLDERS.iter().any(|folder| Path::new(&bind.target).starts_with(folder));

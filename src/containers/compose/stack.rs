@@ -2,6 +2,7 @@
 //! servers that the runner replaces.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use super::database::DatabaseSettings;
@@ -13,6 +14,8 @@ use crate::names::BrokerKind;
 
 /// Pulsar's admin API, which the proxy does not serve.
 const PULSAR_HTTP_PORTS: [u16; 2] = [8080, 8443];
+/// A larger secret is a file such as a key store, which no log quotes.
+const MAX_SECRET_BYTES: u64 = 64 << 10;
 
 /// What the test asks of the project.
 #[derive(Default)]
@@ -151,7 +154,7 @@ impl Stack {
         self.project.host_names(service)
     }
 
-    /// Keeps the values of all variables and build arguments out of logs and reports.
+    /// Keeps the values of all variables, build arguments and secrets out of logs and reports.
     pub(super) fn register_secrets(&self) {
         for service in self.started() {
             let command: Vec<String> = service.arguments().map(String::from).collect();
@@ -164,10 +167,24 @@ impl Stack {
                 settings.values().for_each(|value| register_variable(value));
                 register_process(&command, &settings);
             }
+            for secret in &service.secrets {
+                let source = self.project.secrets.get(&secret.source);
+                if let Some(file) = source.and_then(|source| source.file.as_deref()) {
+                    register_secret_file(file);
+                }
+            }
         }
         for password in self.database.iter().flat_map(|database| database.logins.values()) {
             register(password);
         }
+    }
+}
+
+/// Logs are redacted line by line, so each line is registered.
+fn register_secret_file(file: &Path) {
+    if file.metadata().is_ok_and(|found| found.is_file() && found.len() <= MAX_SECRET_BYTES) {
+        let content = std::fs::read_to_string(file).unwrap_or_default();
+        content.lines().for_each(register_variable);
     }
 }
 

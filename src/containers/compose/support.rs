@@ -3,7 +3,8 @@
 
 use std::os::unix::fs::FileTypeExt;
 
-use super::project::{Project, Service};
+use super::mounts::holds_state;
+use super::project::{Project, Service, Volume};
 
 const APPLIED: &str = "image build entrypoint command environment working_dir user init depends_on \
     healthcheck hostname container_name networks links volumes tmpfs secrets configs \
@@ -33,6 +34,8 @@ pub(super) fn unsupported_features(project: &Project, service: &Service) -> Vec<
             features.push(format!("a volume of type `{}`", volume.kind));
         } else if volume.kind == "bind" && is_socket {
             features.push(format!("the mounted socket {}", volume.source));
+        } else if volume.kind == "bind" && is_folder_with_socket(volume) {
+            features.push(format!("a socket in the mounted folder {}", volume.source));
         }
     }
     for (kind, mounts, sources) in [
@@ -47,4 +50,10 @@ pub(super) fn unsupported_features(project: &Project, service: &Service) -> Vec<
         }
     }
     features
+}
+
+/// Finds folders such as `/var/run`. One that becomes an empty volume exposes no socket.
+fn is_folder_with_socket(bind: &Volume) -> bool {
+    let mut entries = std::fs::read_dir(&bind.source).into_iter().flatten().flatten();
+    !holds_state(bind) && entries.any(|entry| entry.file_type().is_ok_and(|kind| kind.is_socket()))
 }

@@ -121,3 +121,32 @@ fn variables_and_build_arguments_are_redacted_in_logs() {
     let log = redact_log("RUN activate build-7Hq2vX9kLm4p for run-5Tz8wR3nBc6d");
     assert_eq!(log, "RUN activate *** for ***");
 }
+
+#[test]
+fn the_content_of_a_secret_is_redacted_in_logs() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let file = folder.path().join("licence");
+    std::fs::write(&file, "file-9Kd4sW7qZp2m\n").expect("written");
+    let config = json!({
+        "services": {"app": {"image": "app", "secrets": [{"source": "licence"}]}},
+        "secrets": {"licence": {"file": file}},
+    });
+    let project = Project::parse(&config.to_string()).expect("a project");
+    let selection = Selection { service: String::from("app"), ..Selection::default() };
+    Stack::select(Arc::new(project), &selection).expect("a stack").register_secrets();
+    assert_eq!(redact_log("loaded file-9Kd4sW7qZp2m"), "loaded ***");
+}
+
+#[test]
+fn a_folder_with_a_socket_is_refused_unless_it_becomes_a_volume() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let socket = folder.path().join("server");
+    let _listener = std::os::unix::net::UnixListener::bind(socket).expect("a socket");
+    let error_at = |target: &str| {
+        let volume = json!({"type": "bind", "source": folder.path(), "target": target});
+        select(json!({"app": {"image": "app", "volumes": [volume]}}), &[]).err()
+    };
+    let error = error_at("/var/run").expect("an error");
+    assert!(error.contains("a socket in the mounted folder"), "{error}");
+    assert_eq!(error_at("/var/lib/mysql"), None);
+}
