@@ -136,7 +136,11 @@ fn find_key(request: &Request<Bytes>, body: &str, location: &str) -> Option<Stri
     let key = match location.strip_prefix(HEADER_PREFIX) {
         Some(name) => request.headers().get(name).map(header_text),
         None => {
-            let query = parse_form(request.uri().query().unwrap_or_default()).map(Value::Object);
+            // A parameter without a value, as in `?async&id=7`, must not hide the others.
+            let mut pairs: Vec<&str> =
+                request.uri().query().unwrap_or_default().split('&').collect();
+            pairs.retain(|pair| parse_form(pair).is_some());
+            let query = parse_form(&pairs.join("&")).map(Value::Object);
             let mut documents = parse_body(request, body).into_iter().chain(query);
             documents.find_map(|document| find_field(&document, location))
         }

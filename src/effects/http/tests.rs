@@ -93,6 +93,15 @@ async fn a_named_key_replaces_the_default_header() {
 }
 
 #[tokio::test]
+async fn a_key_in_the_query_is_found_beside_a_parameter_without_a_value() {
+    let endpoint = start(json!({"name": "pay", "keys": ["ref"]})).await;
+    for (reference, expected_rows) in [("a", 1), ("a", 1), ("b", 2)] {
+        send(&endpoint, &format!("POST /charges?async&ref={reference}&"), "", "").await;
+        assert_eq!(rows(&endpoint).len(), expected_rows);
+    }
+}
+
+#[tokio::test]
 async fn a_url_has_the_state_of_its_last_put_or_delete() {
     let endpoint = start(json!({"name": "crm"})).await;
     let first = send(&endpoint, "PUT /a", "", r#"{"v": 1}"#).await;
