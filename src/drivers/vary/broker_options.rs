@@ -35,7 +35,11 @@ const PULSAR_NAMESPACE: &[BrokerOption] = &[
 ];
 
 /// With the default heartbeat, a rebalance of the consumer group protocol would outlast a seed.
-const KAFKA_SERVER: &[BrokerOption] = &[("group.consumer.heartbeat.interval.ms", &["200"], None)];
+const KAFKA_SERVER: &[BrokerOption] = &[
+    ("group.consumer.heartbeat.interval.ms", &["200"], None),
+    // A member that fails to leave keeps its partitions this long. 45 s would look like a stall.
+    ("group.consumer.session.timeout.ms", &["6000"], None),
+];
 
 const KAFKA_TOPIC: &[BrokerOption] = &[
     ("compression.type", &[UNSET, UNSET, UNSET, "uncompressed", "gzip", "lz4", "zstd"], None),

@@ -172,6 +172,8 @@ impl Program<'_> {
         self.receive_new(count);
         if let Some(fault) = self.maybe(70, &[Action::TerminateDeadLetterTopics]) {
             self.add_once(fault);
+            // Only retries and nacks meet this fault, and a disruption would take their place.
+            self.is_calm = true;
         }
         self.interject();
         for _ in 0..self.random.one_of([1, 1, 1, 2]) {
@@ -285,6 +287,14 @@ impl Program<'_> {
         self.steps.push(Step { ms: Some(ms), ..Step::from(Action::Wait) });
     }
 
+    /// Like a slow application, lets the timers expire while messages are in the receiver queue.
+    fn outwait_consumer_timers(&mut self) {
+        // A client checks its timers periodically, so they expire late.
+        let ms = (self.swarm.longest_timer_of(Owner::Consumer) * 3 / 2 + 300).min(MAX_WAIT_MS);
+        self.waited_ms += ms;
+        self.steps.push(Step { ms: Some(ms), ..Step::from(Action::Wait) });
+    }
+
     fn receive(&mut self, count: u32, timeout_ms: u32) {
         let action = self.maybe(100, RECEIVES).unwrap_or(Action::Receive);
         self.steps.push(Step { count: Some(count), ms: Some(timeout_ms), ..Step::from(action) });
@@ -292,7 +302,7 @@ impl Program<'_> {
 
     /// Usually receives everything, because the model excuses more while messages are outstanding.
     fn receive_new(&mut self, sent_count: u32) {
-        let is_partial = self.random.chance(20);
+        let is_partial = self.random.chance(30);
         let count = if is_partial { self.random.between(1, sent_count) } else { sent_count };
         let linger_ms = self.swarm.longest_timer_of(Owner::Producer);
         // The timeout is generous, because the step returns as soon as it has the messages.
@@ -324,7 +334,11 @@ impl Program<'_> {
     }
 
     fn settle_and_receive_again(&mut self) {
+        let has_unreceived = self.expected > 0;
         let release = self.settle();
+        if has_unreceived && release.is_some() && self.random.chance(70) {
+            self.outwait_consumer_timers();
+        }
         self.receive_expected();
         let Some(release) = release else { return };
         let counts_as_delivery = release.nacks() || release == Action::Retry;

@@ -162,6 +162,16 @@ fn any_three_ingredients_meet_in_a_fair_share_of_the_seeds() {
 }
 
 #[test]
+fn some_seeds_wait_between_a_nack_and_the_next_receive() {
+    let space = pulsar_space();
+    let is_slow = |steps: &[Step]| {
+        steps[0].action.nacks() && steps[1].action == Action::Wait && steps[2].action.receives()
+    };
+    let slow_seeds = (1..=1000).filter(|seed| case(&space, *seed).steps.windows(3).any(is_slow));
+    assert!(slow_seeds.count() >= 20);
+}
+
+#[test]
 fn sizes_are_drawn_around_the_limits() {
     let space = pulsar_space();
     let mut count_offsets: BTreeSet<i64> = BTreeSet::new();
