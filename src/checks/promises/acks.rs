@@ -89,10 +89,12 @@ fn is_dead_lettered_after_ack(
         && !was_nacked
 }
 
-/// After a seek, or beside another consumer, a later commit can rightly have a lower offset.
+/// After a seek or a rebalance, or beside another consumer, a later commit can rightly have a lower
+/// offset.
 fn check_commits(trace: &Trace<'_>, tally: &mut Tally) {
     let first_seek = trace.calls_of(Action::Seek).next().map(|call| call.invoked);
-    let monotonic_until = first_seek.into_iter().chain(trace.first_concurrent_consumer()).min();
+    let resets = [first_seek, trace.first_unplanned_rebalance(), trace.first_concurrent_consumer()];
+    let monotonic_until = resets.into_iter().flatten().min();
     for (event, message) in trace.messages.iter().filter(|(_, one)| !trace.has_copies(one)) {
         let commits = trace.acks(message).filter(|call| call.action != Action::CommitAsync);
         let Some(committed) = commits.filter_map(Call::succeeded).min() else { continue };

@@ -53,19 +53,10 @@ fn first_trouble(trace: &Trace<'_>) -> u64 {
     }
     if trace.is_kafka() {
         times.extend(trace.first_concurrent_consumer());
-        let first_delivery = |client: &str| {
-            let mut received = trace.deliveries.values();
-            received.find(|one| one.delivery.client == client).map_or(u64::MAX, |one| one.at)
-        };
-        let later = trace.rebalances.iter().filter(|(at, client)| *at > first_delivery(client));
-        let unplanned = later.filter(|(at, client)| !is_closing(trace, client, *at));
-        times.extend(unplanned.map(|(at, _)| at.saturating_sub(RECONNECT_TIME)));
+        let rebalance = trace.first_unplanned_rebalance();
+        times.extend(rebalance.map(|at| at.saturating_sub(RECONNECT_TIME)));
     }
     times.into_iter().min().unwrap_or(u64::MAX)
-}
-
-fn is_closing(trace: &Trace<'_>, client: &str, at: u64) -> bool {
-    trace.calls_of(Action::CloseConsumer).any(|call| call.client() == client && call.invoked <= at)
 }
 
 pub(super) fn flushed(trace: &Trace<'_>, tally: &mut Tally) {

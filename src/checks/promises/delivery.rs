@@ -30,6 +30,11 @@ pub(super) fn delivered(trace: &Trace<'_>, tally: &mut Tally) {
             _ => {}
         }
     }
+    for event in trace.calls_of(Action::Send).flat_map(|send| &send.invocation.events) {
+        if trace.messages.get(event.as_str()).is_none_or(|message| message.result.is_none()) {
+            tally.mark_undecided(event, "its publish has no result");
+        }
+    }
     if !trace.messages.values().any(Message::is_confirmed) {
         tally.mark_check_undecided("no publish was confirmed");
     }
@@ -78,11 +83,16 @@ fn expect_delivery(
         return tally.mark_undecided(event, "the drain did not end");
     };
     let came_later = message.received.last().is_some_and(|received| received.at > drain_end);
+    let was_dispatched = trace.entry_of(message).is_some() || !message.received.is_empty();
     match pass {
         _ if dead_letters.contains(event) && !came_later => {}
         DrainPass { backlog: 0, .. } => tally.fail_with_reason(event, "lost: no backlog remains"),
-        // A message that is due for the DLQ has nowhere to go.
-        _ if trace.has_terminated_topics() => {}
+        // A message that is due for the DLQ has nowhere to go, and can hold up later ones.
+        _ if trace.has_terminated_topics() => {
+            if !was_dispatched {
+                tally.mark_undecided(event, "never dispatched, and the DLQ was terminated");
+            }
+        }
         DrainPass { is_stalled: true, .. } if came_later => {
             tally.fail_with_reason(event, "the consumer stalled, and only a new one received it");
         }

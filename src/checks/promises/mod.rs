@@ -59,7 +59,7 @@ const PROMISES: [Promise; 10] = [
     },
     Promise {
         name: "no_needless_redelivery",
-        statement: "a message is delivered again only if it was given back, or after a fault",
+        statement: "a message is delivered again only after a nack, a timeout or a fault",
         item: "message",
         rule: redelivery::no_needless_redelivery,
     },

@@ -304,3 +304,32 @@ fn an_auto_commit_waits_for_the_next_poll_if_the_client_says_so() {
     assert_eq!(run(json!({"auto_commit_covers": "earlier_polls"})), ["delivered"]);
     assert_eq!(run(json!({})), NONE);
 }
+
+#[test]
+fn a_commit_can_go_back_after_a_rebalance() {
+    let mut run = Run::new(KAFKA, &json!({}));
+    run.receive(&[1, 2]).record(json!({"rebalanced": {"client": "c1"}})).receive(&[1]);
+    run.call("commit", &[2]).call("commit", &[1]).call("close_consumer", &[]).consumer = "c2";
+    run.open("open_consumer", "c2", &json!({})).receive(&[2]);
+    assert_eq!(run.violated_after_drain(), NONE);
+}
+
+#[test]
+fn a_terminated_dlq_excuses_only_messages_that_were_dispatched() {
+    let undecided = |events: &[u32]| {
+        let mut run = pulsar(&json!({}));
+        run.receive(events).call("terminate_dead_letter_topics", &[]).call("nack", &[1]);
+        run.end_pass(2, true).end_pass(2, true).with_result(FindingResult::Indeterminate)
+    };
+    assert_eq!(undecided(&[1, 2]), NONE);
+    assert_eq!(undecided(&[1]), ["delivered"]);
+}
+
+#[test]
+fn a_publish_without_a_result_is_undecided() {
+    let mut run = pulsar(&json!({}));
+    let id = run.invoke("send", "p", &json!({"events": [event(3)]}));
+    run.record(json!({"returned": {"id": id, "error": "panicked"}}));
+    run.receive(&[1, 2]).call("ack_list", &[1, 2]).end_pass(0, false);
+    assert_eq!(run.with_result(FindingResult::Indeterminate), ["delivered"]);
+}

@@ -263,6 +263,19 @@ impl<'a> Trace<'a> {
         None
     }
 
+    /// When a Kafka consumer was first rebalanced between its first delivery and its close.
+    pub(super) fn first_unplanned_rebalance(&self) -> Option<u64> {
+        let is_consuming = |client: &str, at: u64| {
+            let mut deliveries = self.deliveries.values();
+            let has_received = deliveries.any(|one| one.delivery.client == client && one.at < at);
+            let mut closes = self.calls_of(Action::CloseConsumer);
+            let is_closing = closes.any(|close| close.client() == client && close.invoked <= at);
+            has_received && !is_closing
+        };
+        let unplanned = self.rebalances.iter().find(|(at, client)| is_consuming(client, *at));
+        unplanned.map(|(at, _)| *at)
+    }
+
     pub(super) fn has_terminated_topics(&self) -> bool {
         self.calls_of(Action::TerminateDeadLetterTopics).next().is_some()
     }

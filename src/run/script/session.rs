@@ -48,6 +48,8 @@ pub(super) struct Session<'a> {
     pub(super) held: Vec<Delivery>,
     /// Events that were sent or given back, and have not been delivered since.
     pub(super) awaited: BTreeSet<String>,
+    /// Messages that were held at a `redeliver_all`, a `rewind` or a close, until they come again.
+    pub(super) due_again: Vec<Delivery>,
     pub(super) delivery_count: u32,
     /// The ids of the calls that returned an error.
     pub(super) failed_calls: BTreeSet<u32>,
@@ -72,6 +74,7 @@ impl<'a> Session<'a> {
             sent_events: 0,
             held: Vec::new(),
             awaited: BTreeSet::new(),
+            due_again: Vec::new(),
             delivery_count: 0,
             failed_calls: BTreeSet::new(),
             last_id: 0,
@@ -262,6 +265,7 @@ impl<'a> Session<'a> {
             Reply::Delivered(delivery) => {
                 self.record(ScriptRecord::Delivered(delivery.clone()));
                 self.awaited.remove(&delivery.event);
+                self.due_again.retain(|due| due.event != delivery.event);
                 self.delivery_count += 1;
                 self.held.push(delivery);
                 let limit = self.unit.unit.limits.deliveries;

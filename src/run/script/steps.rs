@@ -118,8 +118,10 @@ impl Session<'_> {
 
     /// Expects these held messages to be delivered again.
     fn give_back(&mut self, is_given_back: impl Fn(&Delivery) -> bool) {
-        let given_back = self.held.extract_if(.., |delivery| is_given_back(delivery));
-        self.awaited.extend(given_back.map(|delivery| delivery.event));
+        for delivery in self.held.extract_if(.., |delivery| is_given_back(delivery)) {
+            self.awaited.insert(delivery.event.clone());
+            self.due_again.push(delivery);
+        }
     }
 
     async fn call_each_consumer(&mut self, action: Action) -> Result<(), Halt> {
@@ -179,7 +181,11 @@ impl Session<'_> {
     /// Acknowledges, nacks, retries or seeks to the held messages that the step selects.
     async fn settle(&mut self, step: &Step) -> Result<(), Halt> {
         let action = step.action;
-        let selected = select(&self.held, step);
+        let mut selected = select(&self.held, step);
+        if action == Action::AckCumulative {
+            // Otherwise the ACK would hide that the client has dropped a redelivery.
+            selected.retain(|chosen| !follows_any(chosen, &self.due_again));
+        }
         let delay_ms = (action == Action::Retry).then(|| step.ms.unwrap_or(DEFAULT_RETRY_DELAY_MS));
         self.held.retain(|held| !selected.iter().any(|chosen| is_released(held, chosen, action)));
         if !action.acknowledges() {
@@ -224,6 +230,13 @@ fn select(held: &[Delivery], step: &Step) -> Vec<Delivery> {
     let count = step.count.map_or(default_count, |count| count as usize);
     let candidates = held.iter().skip(step.skip.unwrap_or(0) as usize);
     candidates.step_by(step.every.unwrap_or(1).max(1) as usize).take(count).cloned().collect()
+}
+
+/// Whether one of the others comes before it in its partition.
+fn follows_any(delivery: &Delivery, others: &[Delivery]) -> bool {
+    others
+        .iter()
+        .any(|other| other.is_in_partition_of(delivery) && other.position < delivery.position)
 }
 
 /// Whether the application stops holding a message when it acts on the chosen one.
@@ -275,6 +288,12 @@ mod tests {
         assert_eq!(numbers(Step { skip: Some(7), ..ack }), [8, 9]);
         assert_eq!(numbers(Step { skip: Some(7), ..Step::from(Action::Seek) }), [8]);
         assert!(numbers(Step { skip: Some(9), ..ack }).is_empty());
+    }
+
+    #[test]
+    fn a_message_follows_only_earlier_ones_of_its_partition() {
+        assert!(follows_any(&held(5, 0), &[held(4, 0)]));
+        assert!(!follows_any(&held(5, 0), &[held(4, 1), held(5, 0), held(6, 0)]));
     }
 
     #[test]
