@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::trace::{DrainPass, Message, Trace};
+use super::trace::{Call, DrainPass, Message, Received, Trace};
 use crate::checks::finding::{Tally, format_count};
 use crate::evidence::event::script::FrameKind;
 use crate::names::CallOutcome;
@@ -35,8 +35,11 @@ pub(super) fn delivered(trace: &Trace<'_>, tally: &mut Tally) {
             tally.mark_undecided(event, "its publish has no result");
         }
     }
-    if !trace.messages.values().any(Message::is_confirmed) {
-        tally.mark_check_undecided("no publish was confirmed");
+    // A publish may fail, but then it tests nothing.
+    let confirmed = trace.messages.values().filter(|message| message.is_confirmed()).count();
+    let total = trace.messages.len();
+    if confirmed == 0 || confirmed * 4 < total {
+        tally.mark_check_undecided(format!("only {confirmed} of {total} publishes were confirmed"));
     }
 }
 
@@ -48,21 +51,37 @@ pub(super) fn redelivered(trace: &Trace<'_>, tally: &mut Tally) {
     }
     let drain_end = trace.drain_passes.first().map_or(u64::MAX, |pass| pass.ended);
     for (event, message) in &trace.messages {
-        let Some(first) = message.received.first() else { continue };
-        let first_ack = trace.acks(message).next().filter(|ack| ack.invoked < drain_end);
-        let came_again = message.received.iter().any(|received| {
-            received.at > first.at && first_ack.is_some_and(|ack| received.at <= ack.invoked)
-        });
-        if came_again {
+        let delivery_times = message.received.iter().map(|received| received.at);
+        let Some(last_delivery) = delivery_times.filter(|at| *at < drain_end).max() else {
+            continue;
+        };
+        let is_acknowledged = trace.acks(message).any(|ack| ack.invoked < drain_end);
+        if !is_acknowledged || message.received.len() > 1 {
             tally.count_item();
-        } else if first_ack.is_none() && first.at < drain_end {
-            tally.count_item();
-            // The drain acknowledges everything that it receives, so this one was given back.
-            let mut delivery_times = message.received.iter().map(|received| received.at);
-            let last_delivery = delivery_times.rfind(|at| *at < drain_end).unwrap_or(first.at);
+        }
+        // The drain acknowledges everything that it receives, so this one was nacked or left.
+        if !is_acknowledged {
             expect_delivery(trace, tally, event, message, last_delivery);
         }
+        if let Some(dispatches) = dispatches_before_early_dead_letter(trace, event, message) {
+            let count = format_count(dispatches as u64, "attempt");
+            tally.fail_with_reason(event, format!("dead-lettered after only {count}"));
+        }
     }
+}
+
+/// The broker also counts a delivery that was lost with its connection, which the proxy may miss.
+fn dispatches_before_early_dead_letter(
+    trace: &Trace<'_>,
+    event: &str,
+    message: &Message<'_>,
+) -> Option<usize> {
+    let limit = trace.setup.max_deliveries? as usize;
+    let is_dead_letter = trace.dead_letters.as_ref()?.contains(event);
+    let has_outage = trace.calls.iter().any(|call| call.action.is_fault());
+    let dispatches = trace.frames_of(message, FrameKind::Dispatch).count();
+    let is_early = is_dead_letter && !has_outage && (1..limit).contains(&dispatches);
+    is_early.then_some(dispatches)
 }
 
 /// Requires a delivery after `since`, or a dead letter, before the script's consumers are closed.
@@ -84,6 +103,7 @@ fn expect_delivery(
     };
     let came_later = message.received.last().is_some_and(|received| received.at > drain_end);
     let was_dispatched = trace.entry_of(message).is_some() || !message.received.is_empty();
+    // The first arm that applies decides.
     match pass {
         _ if dead_letters.contains(event) && !came_later => {}
         DrainPass { backlog: 0, .. } => tally.fail_with_reason(event, "lost: no backlog remains"),
@@ -112,20 +132,28 @@ fn is_committed_early(trace: &Trace<'_>, message: &Message<'_>) -> bool {
         return false;
     };
     let client = first.delivery.client.as_str();
-    let mut calls = trace.calls.iter().filter(|call| call.client() == client);
-    let Some(receive) = calls.find(|call| call.was_running_at(first.at)) else { return false };
+    let calls_of_client = || trace.calls.iter().filter(|call| call.client() == client);
+    let Some(receive) = calls_of_client().find(|call| call.was_running_at(first.at)) else {
+        return false;
+    };
     if commit.at < receive.invoked {
         return true;
     }
-    // A receive that has reached its count does not poll again.
-    let of_receive: Vec<_> = (trace.deliveries.values())
-        .filter(|other| other.delivery.client == client && receive.was_running_at(other.at))
-        .collect();
-    let is_from_last_poll = of_receive.last().is_some_and(|last| last.at == first.at)
-        && receive.invocation.count.is_some_and(|count| of_receive.len() >= count as usize);
-    let is_before_next_call = calls.next().is_some_and(|next| commit.at < next.invoked);
     let covers_earlier_polls = trace.consumer_option("auto_commit_covers") == Some("earlier_polls");
-    covers_earlier_polls && is_from_last_poll && is_before_next_call
+    let next_call = calls_of_client().find(|call| call.invoked > receive.invoked);
+    let is_before_next_call = next_call.is_some_and(|call| commit.at < call.invoked);
+    covers_earlier_polls && is_before_next_call && is_from_last_poll(trace, receive, first)
+}
+
+/// A receive that has reached its count does not poll again after its last record.
+fn is_from_last_poll(trace: &Trace<'_>, receive: &Call<'_>, record: &Received<'_>) -> bool {
+    let is_from_receive = |other: &&Received<'_>| {
+        other.delivery.client == receive.client() && receive.was_running_at(other.at)
+    };
+    let records: Vec<_> = trace.deliveries.values().filter(is_from_receive).collect();
+    let has_reached_count =
+        receive.invocation.count.is_some_and(|count| records.len() >= count as usize);
+    has_reached_count && records.last().is_some_and(|last| last.at == record.at)
 }
 
 pub(super) fn backlog_cleared(trace: &Trace<'_>, tally: &mut Tally) {
@@ -144,8 +172,13 @@ pub(super) fn backlog_cleared(trace: &Trace<'_>, tally: &mut Tally) {
 
 /// An interrupted publish leaves chunks that form no message, until they expire.
 fn may_have_orphan_chunks(trace: &Trace<'_>) -> bool {
-    let is_outage = |action| matches!(action, Action::Disconnect | Action::Unload);
-    let is_interrupted = trace.calls.iter().any(|call| is_outage(call.action))
-        || !trace.messages.values().all(Message::is_confirmed);
-    trace.producer_has("chunking") && is_interrupted
+    let is_interrupted = |message: &Message<'_>| {
+        let Some(started) = trace.frames_of(message, FrameKind::Publish).next() else {
+            return false;
+        };
+        let Some((confirmed, CallOutcome::Ok)) = message.result else { return true };
+        let mut faults = trace.calls.iter().filter(|call| call.action.is_fault());
+        faults.any(|fault| fault.invoked <= confirmed && fault.returned >= Some(started.at))
+    };
+    trace.producer_has("chunking") && trace.messages.values().any(is_interrupted)
 }

@@ -25,7 +25,7 @@ pub(super) fn no_needless_redelivery(trace: &Trace<'_>, tally: &mut Tally) {
         let again = message.received[1];
         if !affecting.iter().any(|trigger| trigger.started <= again.at) {
             tally.fail_with_reason(event, "redelivered without a nack, a timeout or a fault");
-        } else if follows_its_neighbour(trace, message, again, &affecting) {
+        } else if is_acknowledged_before_batch_is_due(trace, message, again, &affecting) {
             tally.fail_with_reason(event, "acknowledged, but redelivered with its batch");
         }
     }
@@ -61,7 +61,7 @@ fn redelivered_messages<'t, 'a>(
 
 /// Whether the message was acknowledged before anything in its batch became due. The broker must
 /// then leave it out, or the client must if it has yet to send the ACK.
-fn follows_its_neighbour(
+fn is_acknowledged_before_batch_is_due(
     trace: &Trace<'_>,
     message: &Message<'_>,
     again: Received<'_>,

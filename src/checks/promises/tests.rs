@@ -333,3 +333,20 @@ fn a_publish_without_a_result_is_undecided() {
     run.receive(&[1, 2]).call("ack_list", &[1, 2]).end_pass(0, false);
     assert_eq!(run.with_result(FindingResult::Indeterminate), ["delivered"]);
 }
+
+#[test]
+fn a_dead_letter_needs_all_of_its_attempts() {
+    let run = |max_deliveries: u32| {
+        let mut run = pulsar(&json!({}));
+        run.setup.max_deliveries = Some(max_deliveries);
+        run.receive(&[1, 2]).call("ack", &[1]).call("nack", &[2]).receive(&[2]).call("nack", &[2]);
+        let entry = json!({"topic": "dead_letter", "why": "final", "position": "dlq/9:0",
+            "event": event(2), "payload_sha256": "f9", "payload_bytes": 1, "properties": {}});
+        let read = json!({"topic": "dead_letter", "why": "final", "entries": 1});
+        run.records.push((run.now_ms, json!({"log_entry": entry})));
+        run.records.push((run.now_ms, json!({"log_read": read})));
+        run.violated_after_drain()
+    };
+    assert_eq!(run(2), NONE);
+    assert_eq!(run(3), ["redelivered"]);
+}

@@ -22,17 +22,19 @@ pub(super) enum TriggerKind {
 
 pub(super) struct Trigger<'a> {
     pub(super) kind: TriggerKind,
+    /// When the nack was made, or the disruption began.
     pub(super) started: u64,
+    /// The earliest time of its redelivery.
     pub(super) due: u64,
     /// It has no effect on a message that is first dispatched after this time.
-    spent: u64,
+    ended: u64,
     /// `None` if it affects the whole subscription.
     entry: Option<&'a [String]>,
 }
 
 impl Trigger<'_> {
-    fn disruption(started: u64, spent: u64) -> Self {
-        Self { kind: TriggerKind::Disruption, started, due: started, spent, entry: None }
+    fn disruption(started: u64, ended: u64) -> Self {
+        Self { kind: TriggerKind::Disruption, started, due: started, ended, entry: None }
     }
 }
 
@@ -64,7 +66,7 @@ impl<'a> Triggers<'a> {
         let dispatched = first_dispatch.map_or(0, |frame| frame.at);
         let affects = |trigger: &&Trigger<'a>| {
             let is_in_scope = trigger.entry.is_none_or(|entry| entry.iter().any(|id| id == event));
-            is_in_scope && dispatched <= trigger.spent
+            is_in_scope && dispatched <= trigger.ended
         };
         self.0.iter().filter(affects).collect()
     }
@@ -73,14 +75,14 @@ impl<'a> Triggers<'a> {
 fn disruptions<'a>(trace: &Trace<'a>) -> Vec<Trigger<'a>> {
     let mut triggers = Vec::new();
     for call in &trace.calls {
-        let spent = match call.action {
+        let ended = match call.action {
             Action::Disconnect | Action::Unload | Action::RedeliverAll | Action::CloseConsumer => {
                 call.returned.map_or(u64::MAX, |returned| returned + RECONNECT_SLACK)
             }
             Action::Rewind | Action::TerminateDeadLetterTopics => u64::MAX,
             _ => continue,
         };
-        triggers.push(Trigger::disruption(call.invoked, spent));
+        triggers.push(Trigger::disruption(call.invoked, ended));
     }
     // The broker can move partitions or keys between consumers at any time.
     let second_consumer = trace.first_concurrent_consumer();
@@ -116,7 +118,7 @@ fn nack<'a>(trace: &Trace<'a>, call: &Call<'a>) -> Option<Trigger<'a>> {
         kind: TriggerKind::Nack,
         started: call.invoked,
         due: call.invoked + delay.saturating_sub(TIMER_SLACK),
-        spent: u64::MAX,
+        ended: u64::MAX,
         entry: scope(trace, trace.entry_of(message)),
     })
 }
@@ -129,7 +131,7 @@ fn timeout<'a>(trace: &Trace<'a>, dispatch: &SeenFrame<'a>) -> Option<Trigger<'a
         return None;
     }
     let entry = scope(trace, Some(dispatch.events));
-    Some(Trigger { kind: TriggerKind::Timeout, started: due, due, spent: u64::MAX, entry })
+    Some(Trigger { kind: TriggerKind::Timeout, started: due, due, ended: u64::MAX, entry })
 }
 
 /// An entry has one timer. Each delivery from it starts the timer, and its last ACK or any nack

@@ -46,7 +46,7 @@ pub(super) struct Session<'a> {
     pub(super) sent_events: u32,
     /// Received messages that are neither acknowledged nor nacked, oldest first.
     pub(super) held: Vec<Delivery>,
-    /// Events that were sent or given back, and have not been delivered since.
+    /// Events that were sent, nacked or left by a consumer, and have not been delivered since.
     pub(super) awaited: BTreeSet<String>,
     /// Messages that were held at a `redeliver_all`, a `rewind` or a close, until they come again.
     pub(super) due_again: Vec<Delivery>,

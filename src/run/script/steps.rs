@@ -112,13 +112,13 @@ impl Session<'_> {
         let consumer = self.consumers.remove(0);
         self.is_paused &= !self.consumers.is_empty();
         self.call(Action::CloseConsumer, &consumer, &Arguments::None {}).await?;
-        self.give_back(|delivery| delivery.client == consumer);
+        self.expect_again(|delivery| delivery.client == consumer);
         Ok(())
     }
 
     /// Expects these held messages to be delivered again.
-    fn give_back(&mut self, is_given_back: impl Fn(&Delivery) -> bool) {
-        for delivery in self.held.extract_if(.., |delivery| is_given_back(delivery)) {
+    fn expect_again(&mut self, is_selected: impl Fn(&Delivery) -> bool) {
+        for delivery in self.held.extract_if(.., |delivery| is_selected(delivery)) {
             self.awaited.insert(delivery.event.clone());
             self.due_again.push(delivery);
         }
@@ -131,7 +131,7 @@ impl Session<'_> {
         match action {
             Action::Pause => self.is_paused = !self.consumers.is_empty(),
             Action::Resume => self.is_paused = false,
-            Action::RedeliverAll | Action::Rewind => self.give_back(|_| true),
+            Action::RedeliverAll | Action::Rewind => self.expect_again(|_| true),
             Action::CommitPosition => self.held.clear(),
             _ => {}
         }
