@@ -1,6 +1,8 @@
 //! Types that every module shares, such as brokers, failpoints, positions and outcomes, so that
 //! suites, histories and reports spell them alike. This lowest layer does no I/O.
 
+#[cfg_attr(not(feature = "servers"), allow(dead_code))]
+pub(crate) mod action;
 pub(crate) mod encoding;
 pub mod event_id;
 pub(crate) mod id_scope;

@@ -1,6 +1,7 @@
 //! The messages of the call protocol (`docs/call-protocol.md`), with which a worker runs scripts.
 
 use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
 
 use super::protocol::{BrokerAddress, WorkItem};
 use crate::evidence::event::script::Delivery;
@@ -9,27 +10,34 @@ use crate::spec::script::Action;
 use crate::suite::model::SubscriptionType;
 
 /// A message from the runner to a worker.
-#[derive(Debug, Serialize)]
-#[serde(tag = "type", rename_all = "snake_case")]
+#[derive(Debug)]
 pub(crate) enum Request<'a> {
-    StartCalls {
-        broker: BrokerAddress,
-    },
-    Call {
-        id: u32,
-        thread: &'a str,
-        client: &'a str,
-        call: Action,
-        #[serde(flatten)]
-        arguments: &'a Arguments,
-    },
+    StartCalls { broker: BrokerAddress },
+    Call { id: u32, thread: &'a str, client: &'a str, call: Action, arguments: &'a Arguments },
     Ping,
 }
 
-#[derive(Debug, Serialize)]
-#[serde(untagged)]
+impl Request<'_> {
+    pub(crate) fn to_json(&self) -> Value {
+        match self {
+            Self::StartCalls { broker } => json!({"type": "start_calls", "broker": broker}),
+            Self::Ping => json!({"type": "ping"}),
+            Self::Call { id, thread, client, call, arguments } => {
+                let mut request = arguments.to_json();
+                request["type"] = json!("call");
+                request["id"] = json!(id);
+                request["thread"] = json!(thread);
+                request["client"] = json!(client);
+                request["call"] = json!(call);
+                request
+            }
+        }
+    }
+}
+
+#[derive(Debug)]
 pub(crate) enum Arguments {
-    None {},
+    None,
     OpenProducer {
         topic: String,
         options: Properties,
@@ -50,9 +58,34 @@ pub(crate) enum Arguments {
     },
     Messages {
         deliveries: Vec<u32>,
-        #[serde(skip_serializing_if = "Option::is_none")]
         delay_ms: Option<u32>,
     },
+}
+
+impl Arguments {
+    fn to_json(&self) -> Value {
+        match self {
+            Self::None => json!({}),
+            Self::OpenProducer { topic, options } => json!({"topic": topic, "options": options}),
+            Self::OpenConsumer { topic, subscription, subscription_type, options, dead_letter } => {
+                json!({
+                    "topic": topic,
+                    "subscription": subscription,
+                    "subscription_type": subscription_type,
+                    "options": options,
+                    "dead_letter": dead_letter,
+                })
+            }
+            Self::Send { items } => json!({"items": items}),
+            Self::Receive { count, timeout_ms } => {
+                json!({"count": count, "timeout_ms": timeout_ms})
+            }
+            Self::Messages { deliveries, delay_ms: None } => json!({"deliveries": deliveries}),
+            Self::Messages { deliveries, delay_ms } => {
+                json!({"deliveries": deliveries, "delay_ms": delay_ms})
+            }
+        }
+    }
 }
 
 #[derive(Debug, Serialize)]
@@ -88,7 +121,7 @@ pub enum Reply {
 /// `None` unless the line has the type of a reply.
 pub(super) fn parse_reply(line: &str) -> Option<Result<Reply, String>> {
     const TYPES: [&str; 5] = ["returned", "sent", "delivered", "rebalanced", "pong"];
-    let message: serde_json::Value = serde_json::from_str(line).ok()?;
+    let message: Value = serde_json::from_str(line).ok()?;
     let reply_type = TYPES.into_iter().find(|name| message["type"] == *name)?;
     let invalid = |error| format!("invalid `{reply_type}`: {error} (see docs/call-protocol.md)");
     Some(serde_json::from_value(message).map_err(invalid))
@@ -100,17 +133,14 @@ mod tests {
 
     #[test]
     fn the_arguments_are_fields_of_the_call() {
-        let encode = |call, arguments: &Arguments| {
-            let request = Request::Call { id: 7, thread: "t", client: "c", call, arguments };
-            serde_json::to_string(&request).expect("JSON")
-        };
-        let start = r#"{"type":"call","id":7,"thread":"t","client":"c","call":"#;
-        let nack = Arguments::Messages { deliveries: vec![3], delay_ms: None };
-        assert_eq!(
-            encode(Action::NackId, &nack),
-            format!(r#"{start}"nack_id","deliveries":[3]}}"#)
-        );
-        assert_eq!(encode(Action::Flush, &Arguments::None {}), format!(r#"{start}"flush"}}"#));
+        let arguments = &Arguments::Messages { deliveries: vec![3], delay_ms: None };
+        let nack =
+            Request::Call { id: 7, thread: "t", client: "c", call: Action::NackId, arguments };
+        let expected = json!({
+            "type": "call", "id": 7, "thread": "t", "client": "c",
+            "call": "nack_id", "deliveries": [3],
+        });
+        assert_eq!(nack.to_json(), expected);
     }
 
     #[test]

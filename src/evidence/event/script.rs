@@ -3,8 +3,8 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::names::action::Action;
 use crate::names::{CallOutcome, Position, Properties};
-use crate::spec::script::Action;
 
 /// One observation of a unit that runs a script.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -44,8 +44,8 @@ pub enum ScriptRecord {
     },
     /// The script's steps have ended, and the runner receives the remaining messages.
     DrainStarted,
-    /// A pass of the drain has ended with this backlog. `is_stalled` means that nothing was delivered for a
-    /// long time, although the worker and the broker answered.
+    /// A pass of the drain has ended with this backlog. `is_stalled` means that nothing was
+    /// delivered for a long time, although the worker and the broker answered.
     DrainEnded {
         backlog: u64,
         is_stalled: bool,

@@ -168,10 +168,7 @@ impl CallWorker {
     }
 
     pub(super) fn send(&self, request: &Request<'_>) {
-        match serde_json::to_string(request) {
-            Ok(line) => self.live().write_line(line),
-            Err(error) => tracing::error!(%error, "cannot encode a call as JSON"),
-        }
+        self.live().write_line(request.to_json().to_string());
     }
 
     /// Cancelling this loses no output.

@@ -80,7 +80,7 @@ impl Session<'_> {
         if action == Action::CloseProducer {
             self.producer = None;
         }
-        self.call(action, &producer, &Arguments::None {}).await.map(drop)
+        self.call(action, &producer, &Arguments::None).await.map(drop)
     }
 
     pub(super) async fn open_consumer(&mut self) -> Result<(), Halt> {
@@ -111,7 +111,7 @@ impl Session<'_> {
         }
         let consumer = self.consumers.remove(0);
         self.is_paused &= !self.consumers.is_empty();
-        self.call(Action::CloseConsumer, &consumer, &Arguments::None {}).await?;
+        self.call(Action::CloseConsumer, &consumer, &Arguments::None).await?;
         self.expect_again(|delivery| delivery.client == consumer);
         Ok(())
     }
@@ -126,7 +126,7 @@ impl Session<'_> {
 
     async fn call_each_consumer(&mut self, action: Action) -> Result<(), Halt> {
         for consumer in self.consumers.clone() {
-            self.invoke(action, &consumer, 0, &Arguments::None {});
+            self.invoke(action, &consumer, 0, &Arguments::None);
         }
         match action {
             Action::Pause => self.is_paused = !self.consumers.is_empty(),
