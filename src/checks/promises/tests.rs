@@ -1,5 +1,7 @@
 //! Each promise fails a history that breaks it, and passes the nearest history that keeps it.
 
+#![allow(clippy::unwrap_used)]
+
 use serde_json::{Value, json};
 
 use super::*;
