@@ -30,5 +30,5 @@ fn bisect_finds_the_first_bad_release() {
     }
     // The result of the search is only printed, and is in no report.
     assert!(output.stdout.contains("first bad release: postgres 16 "), "{}", output.stdout);
-    assert!(output.stdout.contains("confidence: 97%"), "{}", output.stdout);
+    assert!(output.stdout.contains("confidence: 99%"), "{}", output.stdout);
 }
