@@ -17,8 +17,9 @@ pub(super) fn no_needless_redelivery(trace: &Trace<'_>, tally: &mut Tally) {
         return check_kafka(trace, tally);
     }
     let triggers = Triggers::of(trace);
+    let has_seen_every_dispatch = trace.has_seen_every_dispatch();
     for (event, message) in redelivered_messages(trace) {
-        if !trace.has_seen_every_dispatch() {
+        if !has_seen_every_dispatch {
             return tally.mark_undecided(event, "the proxy could not read every dispatch");
         }
         let affecting = triggers.affecting(trace, event, message);
