@@ -165,7 +165,7 @@ impl KafkaObserver {
             match result {
                 Ok(_)
                 | Err((_, RDKafkaErrorCode::GroupIdNotFound))
-                // A killed member's session has not expired yet. The offsets were deleted with
+                // A killed member's session has not expired yet. The offsets are deleted with
                 // the topics, so the group disappears when it does.
                 | Err((_, RDKafkaErrorCode::NonEmptyGroup)) => {}
                 Err((name, code)) => return Err(RequestFailure::for_resource(&name, code)),
@@ -460,12 +460,16 @@ impl Broker for KafkaObserver {
     }
 
     async fn remove(&self, names: &UnitNames) -> Result<(), BrokerError> {
-        self.delete_topics(&[&names.source, &names.dead_letter]).await?;
         let groups: Vec<&str> =
             names.destinations.values().chain([&names.redriver]).map(String::as_str).collect();
         self.forget_groups(&groups);
         let attempt = || self.request_group_deletion(&groups);
-        retry("delete groups", REQUEST_TIMEOUT, RequestFailure::is_transient, attempt).await
+        // Kafka may never answer the deletion of a share group whose topic is gone. That would
+        // hold up the requests of other units, which use the same connection.
+        let groups_deleted =
+            retry("delete groups", REQUEST_TIMEOUT, RequestFailure::is_transient, attempt).await;
+        self.delete_topics(&[&names.source, &names.dead_letter]).await?;
+        groups_deleted
     }
 }
 
