@@ -8,10 +8,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::broker_options::{self, BrokerOption, UNSET};
 use super::case::{Case, OptionGroup, Options};
-use super::program::{self, Limit, Owner, Swarm};
+use super::program;
 use super::random::Random;
 use super::seeds::block_of;
 use super::space::Space;
+use super::swarm::{Limit, Owner, Swarm};
 use crate::names::BrokerKind;
 use crate::spec::script::Action;
 use crate::suite::model::SubscriptionType;

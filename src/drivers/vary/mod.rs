@@ -15,6 +15,7 @@ mod shrink;
 mod significance;
 mod space;
 mod summary;
+mod swarm;
 mod target;
 
 use std::collections::BTreeSet;

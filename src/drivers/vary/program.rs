@@ -1,9 +1,8 @@
 //! Draws the steps of a seed: rounds that send, receive, settle parts of what is held in different
 //! ways, and receive again. Counts, sizes and waits are drawn around the seed's limits.
 
-use std::collections::BTreeSet;
-
 use super::random::Random;
+use super::swarm::{MAX_WAIT_MS, Owner, Swarm};
 use crate::names::BrokerKind;
 use crate::spec::script::{Action, Step};
 use crate::suite::vary::LimitUnit;
@@ -12,15 +11,12 @@ pub(super) const MAX_EVENTS: u32 = 300;
 const MAX_EVENTS_PER_SEND: u32 = 120;
 const MAX_BYTES_PER_SEND: u32 = 500_000;
 const MAX_PAYLOAD_BYTES: u32 = 400_000;
-/// Room for a message's key, properties and headers within the broker's size limit.
-const OVERHEAD_BYTES: u32 = 1024;
-/// Longer timers do not expire within a seed.
-const MAX_WAIT_MS: u32 = 4000;
 /// After this much waiting, a script goes on to its last round.
 const EARLY_ROUNDS_MS: u32 = 3000;
 /// No optional step is added after this much waiting, or to a script of this length.
 const BUDGET_MS: u32 = 7000;
-const BUDGET_STEPS: usize = 40;
+const BUDGET_STEPS: usize = 45;
+const MAX_FAILING_RETRIES: u32 = 3;
 
 const RECEIVES: &[Action] = &[Action::Receive, Action::ReceiveAsync, Action::ReceiveBatch];
 const ACKNOWLEDGMENTS: &[Action] = &[
@@ -58,67 +54,6 @@ const INTERJECTIONS: &[Action] = &[
     Action::Wait,
 ];
 
-/// Whose option a limit is.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Owner {
-    Producer,
-    Consumer,
-    Broker,
-}
-
-#[derive(Debug, Clone)]
-pub(super) struct Limit {
-    pub(super) owner: Owner,
-    pub(super) name: String,
-    pub(super) unit: LimitUnit,
-    pub(super) value: u32,
-}
-
-/// What a seed has turned on.
-pub(super) struct Swarm {
-    pub(super) broker: BrokerKind,
-    pub(super) enabled: BTreeSet<Action>,
-    /// The calls that are spread over threads.
-    pub(super) threaded: Vec<Action>,
-    pub(super) limits: Vec<Limit>,
-    pub(super) max_deliveries: Option<u32>,
-    pub(super) has_chunking: bool,
-}
-
-impl Swarm {
-    fn limits_in(&self, unit: LimitUnit) -> impl Iterator<Item = &Limit> {
-        self.limits.iter().filter(move |limit| limit.unit == unit && limit.value > 0)
-    }
-
-    fn values_in(&self, unit: LimitUnit) -> Vec<u32> {
-        self.limits_in(unit).map(|limit| limit.value).collect()
-    }
-
-    fn timers_of(&self, owner: Owner) -> Vec<u32> {
-        let timers = self.limits_in(LimitUnit::Milliseconds).filter(|limit| limit.owner == owner);
-        timers.map(|limit| limit.value).filter(|ms| *ms <= MAX_WAIT_MS).collect()
-    }
-
-    fn longest_timer_of(&self, owner: Owner) -> u32 {
-        self.timers_of(owner).into_iter().max().unwrap_or(0)
-    }
-
-    fn may_reject(&self, payload_bytes: u32) -> bool {
-        let is_exceeded = |limit: &Limit| {
-            limit.owner == Owner::Broker && payload_bytes + OVERHEAD_BYTES > limit.value
-        };
-        !self.has_chunking && self.limits_in(LimitUnit::Bytes).any(is_exceeded)
-    }
-
-    /// The acknowledgment that every client has.
-    fn basic_acknowledgment(&self) -> Action {
-        match self.broker {
-            BrokerKind::Kafka => Action::Commit,
-            BrokerKind::Pulsar => Action::Ack,
-        }
-    }
-}
-
 pub(super) fn draw(swarm: Swarm, random: &mut Random) -> Vec<Step> {
     let mut program = Program {
         swarm,
@@ -143,7 +78,23 @@ pub(super) fn draw(swarm: Swarm, random: &mut Random) -> Vec<Step> {
             program.round();
         }
     }
+    limit_failing_retries(&mut program.steps);
     program.steps
+}
+
+/// A client backs off from a terminated retry topic, so many retries would take minutes.
+fn limit_failing_retries(steps: &mut Vec<Step>) {
+    let mut is_terminated = false;
+    let mut failing_retries = 0;
+    steps.retain_mut(|step| {
+        is_terminated |= step.action == Action::TerminateDeadLetterTopics;
+        if !is_terminated || step.action != Action::Retry {
+            return true;
+        }
+        step.count = Some(1);
+        failing_retries += 1;
+        failing_retries <= MAX_FAILING_RETRIES
+    });
 }
 
 fn is_disruptive(action: Action) -> bool {
@@ -232,27 +183,47 @@ impl Program<'_> {
     /// Returns the number of messages that should arrive.
     fn send(&mut self) -> u32 {
         let mut bytes = self.payload_bytes();
+        // Publishes that may fail are few, and come first, so that the round has enough to receive.
         if bytes.is_some_and(|bytes| self.swarm.may_reject(bytes)) {
-            self.steps.push(Step { bytes: bytes.take(), ..Step::from(Action::Send) });
-            self.sent += 1;
+            self.send_burst(1, bytes.take());
+        } else if let Some(close) = self.maybe(10, &[Action::CloseProducer]) {
+            let count = self.random.between(1, 4);
+            self.send_burst(count, bytes);
+            self.add(close);
         }
         let most = (MAX_BYTES_PER_SEND / bytes.unwrap_or(1)).clamp(2, MAX_EVENTS_PER_SEND);
-        let count = self.message_count().min(most).min(MAX_EVENTS - self.sent);
-        let step = self.call(Action::Send);
-        self.steps.push(Step { count: Some(count), bytes, ..step });
-        self.sent += count;
-
+        let mut count = self.message_count().min(most).min(MAX_EVENTS - self.sent);
+        self.send_burst(count, bytes);
+        // Separate bursts make several batches, whatever the batch size is.
+        for _ in 0..self.random.one_of([0, 0, 1, 1, 2]) {
+            let more = self.random.between(2, 8);
+            if count + more > most || self.sent + more > MAX_EVENTS {
+                break;
+            }
+            self.end_batch();
+            self.send_burst(more, bytes);
+            count += more;
+        }
         if let Some(fault) = self.maybe(15, &[Action::Disconnect, Action::Unload]) {
             self.add(fault);
         }
-        // Some clients fail their queued messages when they close, which leaves nothing to receive.
-        let call = self.maybe(55, &[Action::Flush]);
-        if let Some(call) = call.or_else(|| self.maybe(15, &[Action::CloseProducer])) {
-            self.add(call);
-        } else if self.random.chance(25) {
-            self.wait(Owner::Producer);
+        if self.random.chance(55) {
+            self.end_batch();
         }
         count
+    }
+
+    fn send_burst(&mut self, count: u32, bytes: Option<u32>) {
+        let step = self.call(Action::Send);
+        self.steps.push(Step { count: Some(count), bytes, ..step });
+        self.sent += count;
+    }
+
+    fn end_batch(&mut self) {
+        match self.maybe(80, &[Action::Flush]) {
+            Some(flush) => self.add(flush),
+            None => self.wait(Owner::Producer),
+        }
     }
 
     /// `None` is the workload's small size.
@@ -290,7 +261,7 @@ impl Program<'_> {
     /// Like a slow application, lets the timers expire while messages are in the receiver queue.
     fn outwait_consumer_timers(&mut self) {
         // A client checks its timers periodically, so they expire late.
-        let ms = (self.swarm.longest_timer_of(Owner::Consumer) * 3 / 2 + 300).min(MAX_WAIT_MS);
+        let ms = self.swarm.longest_timer_of(Owner::Consumer) * 4 / 3 + 400;
         self.waited_ms += ms;
         self.steps.push(Step { ms: Some(ms), ..Step::from(Action::Wait) });
     }
@@ -300,10 +271,10 @@ impl Program<'_> {
         self.steps.push(Step { count: Some(count), ms: Some(timeout_ms), ..Step::from(action) });
     }
 
-    /// Usually receives everything, because the model excuses more while messages are outstanding.
+    /// Receives everything, or leaves some messages in the client's queue.
     fn receive_new(&mut self, sent_count: u32) {
-        let is_partial = self.random.chance(30);
-        let count = if is_partial { self.random.between(1, sent_count) } else { sent_count };
+        let is_partial = self.random.chance(40);
+        let count = if is_partial { self.random.between(1, sent_count - 1) } else { sent_count };
         let linger_ms = self.swarm.longest_timer_of(Owner::Producer);
         // The timeout is generous, because the step returns as soon as it has the messages.
         self.receive(count, linger_ms + 4000);
@@ -336,7 +307,7 @@ impl Program<'_> {
     fn settle_and_receive_again(&mut self) {
         let has_unreceived = self.expected > 0;
         let release = self.settle();
-        if has_unreceived && release.is_some() && self.random.chance(70) {
+        if has_unreceived && release.is_some() && self.random.chance(90) {
             self.outwait_consumer_timers();
         }
         self.receive_expected();
