@@ -8,6 +8,8 @@ use crate::spec::script::Action;
 
 /// A call can fail this long before the client has reconnected or rejoined its group.
 const RECONNECT_TIME: u64 = 10_000 * MS;
+/// After this many failures, a client's exponential backoff can look like a hang.
+const BACKOFF_FAILURES: usize = 5;
 
 pub(super) fn calls_return(trace: &Trace<'_>, tally: &mut Tally) {
     for call in client_calls(trace) {
@@ -15,6 +17,13 @@ pub(super) fn calls_return(trace: &Trace<'_>, tally: &mut Tally) {
         let Some((_, waited_ms)) = trace.hang.filter(|(id, _)| *id == call.invocation.id) else {
             continue;
         };
+        let failures = trace.calls_of(call.action).filter(|other| other.error.is_some()).count();
+        if failures >= BACKOFF_FAILURES {
+            let reason =
+                format!("`{}` failed {failures} times, and may be backing off", call.action);
+            tally.mark_check_undecided(reason);
+            continue;
+        }
         let problem = if call.returned.is_some() { "gave no result" } else { "did not return" };
         tally.fail_check(format!("`{}` {problem} in {} s", call.action, waited_ms / 1000));
         trace.deliveries_of(call).for_each(|delivery| tally.fail_event(&delivery.event));

@@ -126,7 +126,8 @@ pub(crate) fn examine(setup: &Setup, history: &History) -> Vec<Finding> {
         findings.push(tally.finish(summary));
     }
     // A hang or a crash ends the script, which explains the evidence that is missing.
-    if trace.ended_early() {
+    let has_violation = findings.iter().any(|finding| finding.result == FindingResult::Violated);
+    if trace.ended_early() && has_violation {
         findings.retain(|finding| finding.result != FindingResult::Indeterminate);
     }
     findings

@@ -24,7 +24,8 @@ pub(super) fn no_needless_redelivery(trace: &Trace<'_>, tally: &mut Tally) {
         }
         let affecting = triggers.affecting(trace, event, message);
         let again = message.received[1];
-        if !affecting.iter().any(|trigger| trigger.started <= again.at) {
+        let redelivered = redelivery_time(trace, message);
+        if !affecting.iter().any(|trigger| trigger.started <= redelivered) {
             tally.fail_with_reason(event, "redelivered without a nack, a timeout or a fault");
         } else if is_acknowledged_before_batch_is_due(trace, message, again, &affecting) {
             tally.fail_with_reason(event, "acknowledged, but redelivered with its batch");
@@ -38,13 +39,13 @@ pub(super) fn nack_delay(trace: &Trace<'_>, tally: &mut Tally) {
     }
     let triggers = Triggers::of(trace);
     for (event, message) in redelivered_messages(trace) {
-        let again = message.received[1];
+        let redelivered = redelivery_time(trace, message);
         let mut nacks = trace.settlements(message).filter(|call| call.action.nacks());
-        let Some(nack) = nacks.find(|call| call.invoked <= again.at) else { continue };
+        let Some(nack) = nacks.find(|call| call.invoked <= redelivered) else { continue };
         tally.count_item();
         let affecting = triggers.affecting(trace, event, message);
-        if affecting.iter().all(|trigger| again.at < trigger.due) {
-            let after_ms = (again.at - nack.invoked) / MS;
+        if affecting.iter().all(|trigger| redelivered < trigger.due) {
+            let after_ms = (redelivered - nack.invoked) / MS;
             let delay_ms = trace.consumer_timer("nack_delay_ms") / MS;
             let reason = format!("redelivered {after_ms} ms after `{}`", nack.action);
             tally.fail_with_reason(event, format!("{reason}, with a delay of {delay_ms} ms"));
@@ -58,6 +59,13 @@ fn redelivered_messages<'t, 'a>(
 ) -> impl Iterator<Item = (&'a str, &'t Message<'a>)> {
     let messages = trace.messages.iter().map(|(event, message)| (*event, message));
     messages.filter(|(_, message)| message.received.len() > 1 && !trace.has_copies(message))
+}
+
+/// The second dispatch counts, because a slow application receives the message much later.
+fn redelivery_time(trace: &Trace<'_>, message: &Message<'_>) -> u64 {
+    let received = message.received[1].at;
+    let dispatch = trace.frames_of(message, FrameKind::Dispatch).nth(1);
+    dispatch.map_or(received, |frame| frame.at.min(received))
 }
 
 /// Whether the message was acknowledged before anything in its batch became due. The broker must

@@ -239,6 +239,31 @@ fn a_hang_is_the_only_finding() {
 }
 
 #[test]
+fn a_hang_after_many_failures_is_undecided() {
+    let mut run = pulsar(&json!({}));
+    run.receive(&[1, 2]).call("terminate_dead_letter_topics", &[]);
+    for _ in 0..5 {
+        let id = run.start("retry", &[1]);
+        run.record(json!({"returned": {"id": id, "error": "terminated"}}));
+    }
+    let id = run.start("retry", &[1]);
+    run.record(json!({"gave_up": {"id": id, "waited_ms": 25_000}}));
+    assert_eq!(run.with_result(FindingResult::Violated), NONE);
+    assert!(run.with_result(FindingResult::Indeterminate).contains(&String::from("calls_return")));
+}
+
+#[test]
+fn a_redelivery_counts_from_its_dispatch() {
+    let run = |dispatched_after_ms: u64| {
+        let mut run = pulsar(&json!({"ack_timeout_ms": "1000"}));
+        run.receive(&[1, 2]).wait(dispatched_after_ms).frame("dispatch", &[1, 2]).wait(2000);
+        run.receive(&[1, 2]).call("ack_list", &[1, 2]).violated_after_drain()
+    };
+    assert_eq!(run(200), ["no_needless_redelivery"]);
+    assert_eq!(run(1000), NONE);
+}
+
+#[test]
 fn a_call_may_fail_only_after_a_fault() {
     let run = |earlier: &str| {
         let mut run = pulsar(&json!({}));
