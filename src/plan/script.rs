@@ -9,6 +9,8 @@ use std::sync::LazyLock;
 
 use super::unit::{FixedParts, UnitTarget};
 use super::{Cell, Unit, baseline};
+#[cfg(feature = "servers")]
+use super::{LeaseKind, ServerKey};
 use crate::checks::{PinSubject, promises};
 use crate::names::{BrokerKind, EventSet, ServerKind, serialized_name};
 use crate::spec::script::{Action, Script, Step};
@@ -36,11 +38,16 @@ impl Unit {
         self.workload.script.as_ref()
     }
 
-    /// The broker and, unless the unit runs a script, the database.
+    /// The broker and, unless the unit runs a script, the database, each with its kind of lease.
     #[cfg(feature = "servers")]
-    pub(crate) fn used_servers(&self) -> impl Iterator<Item = &super::ServerKey> {
-        let database = self.script().is_none().then_some(&self.database);
-        std::iter::once(&self.server).chain(database)
+    pub(crate) fn used_leases(&self) -> impl Iterator<Item = (&ServerKey, LeaseKind)> {
+        let database = self.script().is_none().then_some((&self.database, self.database_lease));
+        std::iter::once((&self.server, self.lease)).chain(database)
+    }
+
+    #[cfg(feature = "servers")]
+    pub(crate) fn used_servers(&self) -> impl Iterator<Item = &ServerKey> {
+        self.used_leases().map(|(server, _)| server)
     }
 }
 

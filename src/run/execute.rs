@@ -120,7 +120,7 @@ pub(crate) async fn execute_with_checkpoints(
 ) -> Result<ExecutedRun, EnvError> {
     create_folder(&setup.out.join("histories"))?;
     create_folder(&setup.out.join("logs"))?;
-    let leases: BTreeSet<Lease> = plan.units.iter().flat_map(used_leases).collect();
+    let leases = distinct_leases(plan);
     let logs = ServerLogs::in_folder(setup.out.join("logs"));
     let servers = ServerPool::boot_with_logs(leases, &setup.boot, &progress, logs.clone());
     let next_stage = setup.next.take();
@@ -159,10 +159,9 @@ pub(crate) async fn execute_with_checkpoints(
     Ok(ExecutedRun { servers: server_runs, workers, units: unit_runs, cancelled })
 }
 
-/// A script uses no database.
-fn used_leases(unit: &Unit) -> Vec<Lease> {
-    let [broker, database] = unit.leases();
-    if unit.script().is_some() { vec![broker] } else { vec![broker, database] }
+fn distinct_leases(plan: &Plan) -> BTreeSet<Lease> {
+    let leases = plan.units.iter().flat_map(Unit::used_leases);
+    leases.map(|(server, kind)| (server.clone(), kind)).collect()
 }
 
 fn create_folder(path: &Path) -> Result<(), EnvError> {
