@@ -12,7 +12,7 @@ use tokio::task::JoinSet;
 
 use super::progress::UnitProgress;
 use super::proxies::UnitProxies;
-use super::servers::Server;
+use super::servers::{ClassifiedError, Server};
 use super::subjects::service::compose;
 use super::triggers::http::Endpoints;
 use super::{ProgressSender, admission, feed, workload};
@@ -312,6 +312,12 @@ impl UnitContext {
 pub fn abort(context: &UnitContext, cause: Cause, place: &str, detail: String) {
     context.progress().abort_at(place, &detail);
     context.recorder.record(Event::Trouble { cause, place: place.to_owned(), detail });
+}
+
+/// Like [`abort`], for an error that already has its cause.
+pub(super) fn abort_with(context: &UnitContext, problem: ClassifiedError) {
+    let EnvError { what, detail } = problem.error;
+    abort(context, problem.cause, &what, detail);
 }
 
 /// Counts a delivery, and halts the unit at its delivery cap, which ends endless redelivery.

@@ -12,6 +12,7 @@ pub(crate) mod external;
 mod fault_target;
 pub(crate) mod feed;
 mod frame_buffer;
+mod hello;
 mod lifecycle;
 mod monitor;
 pub mod node;

@@ -1,15 +1,16 @@
 //! Records the state of the database and the broker, after each phase and at the end of a unit.
 
-use super::context::{UnitContext, abort};
+use super::context::{UnitContext, abort_with};
 use super::node::Node;
+use super::servers::{ClassifiedError, Server};
 use super::workload;
-use crate::brokers::BrokerError;
+use crate::brokers::{Broker, BrokerError, UnitNames};
 use crate::checks::ExtraEvidence;
 use crate::effects::postgres::handler_tables::InboxFilter;
 use crate::env::EnvError;
 use crate::evidence::Recorder;
 use crate::evidence::event::{Event, LogEntry, ReadKind};
-use crate::names::{Cause, TopicRole};
+use crate::names::TopicRole;
 use crate::spec::FaultSpec;
 use crate::suite::model::Phase;
 
@@ -145,15 +146,26 @@ pub async fn read_topic(
     kind: ReadKind,
 ) -> Result<(), EnvError> {
     read_summary(context, topic, kind).await?;
+    record_log(&context.recorder, context.broker.as_ref(), &context.names, topic, kind).await
+}
+
+/// Records a topic's messages, and then their number.
+pub(super) async fn record_log(
+    recorder: &Recorder,
+    broker: &dyn Broker,
+    names: &UnitNames,
+    topic: TopicRole,
+    kind: ReadKind,
+) -> Result<(), EnvError> {
     let mut entries = 0;
     let mut sink = |chunk: Vec<LogEntry>| {
         entries += chunk.len() as u64;
         for entry in chunk {
-            context.recorder.record(Event::LogEntry(LogEntry { why: kind, ..entry }));
+            recorder.record(Event::LogEntry(LogEntry { why: kind, ..entry }));
         }
     };
-    context.broker.stream_log(&context.names, topic, &mut sink).await.map_err(read_error)?;
-    context.recorder.record(Event::LogRead { topic, why: kind, entries });
+    broker.stream_log(names, topic, &mut sink).await.map_err(read_error)?;
+    recorder.record(Event::LogRead { topic, why: kind, entries });
     Ok(())
 }
 
@@ -204,16 +216,27 @@ pub async fn record_full_disk(recorder: &Recorder, node: &Node) -> Result<(), En
     Ok(())
 }
 
-/// Records the state of each server's container, and whether its disk was ever full.
+/// Inspects the broker and the database.
 pub(super) async fn inspect_servers(context: &UnitContext) {
-    let nodes = context.server.nodes.iter().chain(&context.database.nodes);
-    for node in nodes.filter(|node| node.session().is_none()) {
-        if let Err(error) = record_full_disk(&context.recorder, node).await {
-            abort(context, Cause::Environment, "server log", error.to_string());
+    let report = |problem: ClassifiedError| abort_with(context, problem);
+    inspect_server(&context.recorder, &context.server, report).await;
+    inspect_server(&context.recorder, &context.database, report).await;
+}
+
+/// Records the state of each of a server's containers, and whether its disk was ever full.
+/// Passes each error to `report`, and continues.
+pub(super) async fn inspect_server(
+    recorder: &Recorder,
+    server: &Server,
+    mut report: impl FnMut(ClassifiedError),
+) {
+    for node in server.nodes.iter().filter(|node| node.session().is_none()) {
+        if let Err(error) = record_full_disk(recorder, node).await {
+            report(EnvError::new("server log", error).into());
         }
         match node.container().state().await {
-            Ok(state) => context.recorder.record(Event::Container(state)),
-            Err(error) => abort(context, Cause::Environment, "container state", error.to_string()),
+            Ok(state) => recorder.record(Event::Container(state)),
+            Err(error) => report(EnvError::new("container state", error).into()),
         }
     }
 }

@@ -244,11 +244,19 @@ impl UnitTask<'_> {
             broker: unit.broker,
             broker_url: server.broker_url(unit.broker),
         };
-        let worker = shared.call_workers.take(key, &builds[&unit.worker_manifest].program).await?;
+        let WorkerBuild { program, capabilities } = &builds[&unit.worker_manifest];
+        let worker = shared.call_workers.take(key, program).await?;
         let broker = server.broker()?;
         let names = self.topic_names(unit, server, broker.as_ref());
-        let script_unit =
-            ScriptUnit { unit, script, server, broker, names, recorder: &self.recorder };
+        let script_unit = ScriptUnit {
+            unit,
+            script,
+            server,
+            broker,
+            names,
+            capabilities,
+            recorder: &self.recorder,
+        };
         script_unit.run(worker, &shared.call_workers).await
     }
 

@@ -8,20 +8,22 @@ mod session;
 mod steps;
 mod traffic;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use self::pool::{CallWorker, WorkerPool};
 use self::session::{Halt, Session};
 use self::traffic::Traffic;
+use super::hello::PlannedClient;
 use super::reads;
 use super::servers::{ClassifiedError, Server};
 use crate::brokers::{Broker, UnitNames};
 use crate::checks::Pin;
 use crate::env::EnvError;
 use crate::evidence::Recorder;
-use crate::evidence::event::{AttestedComponent, AttestedVersion, Event, LogEntry, ReadKind};
-use crate::names::{Cause, EvidenceSource, Role, TopicRole};
+use crate::evidence::event::{Event, ReadKind};
+use crate::names::{Cause, Role, TopicRole};
 use crate::plan::{LeaseKind, Unit};
 use crate::spec::script::Script;
 
@@ -32,6 +34,8 @@ pub(super) struct ScriptUnit<'a> {
     pub(super) server: &'a Server,
     pub(super) broker: &'a Arc<dyn Broker>,
     pub(super) names: UnitNames,
+    /// The capabilities that the worker's manifest lists for the broker.
+    pub(super) capabilities: &'a BTreeSet<String>,
     pub(super) recorder: &'a Recorder,
 }
 
@@ -55,33 +59,28 @@ impl ScriptUnit<'_> {
             cause: Cause::Deadline,
             error: EnvError::new("script", format!("it did not end in {} s", deadline.as_secs())),
         })??;
-        Ok(inspected?)
+        inspected
     }
 
     fn record_worker(&self, worker: &CallWorker) -> Result<(), ClassifiedError> {
-        let process = worker.process().clone();
-        let client = worker.client();
-        let pin = Pin::for_process(&self.unit.scope.pins, &process, None);
-        let pin = pin.map(|pin| pin.version.clone()).unwrap_or_default();
+        let process = worker.process();
         self.recorder.record(Event::WorkerStarted {
             process: process.clone(),
             pid: worker.pid(),
             role: Role::Consumer,
             pattern: String::new(),
         });
-        self.recorder.record(Event::Attested(AttestedVersion {
-            subject: AttestedComponent::Client { process, library: client.library.clone() },
-            pin: pin.clone(),
-            version: client.version.clone(),
-            grade: EvidenceSource::Claimed,
-            artifact: None,
-            plausibility: client.native.clone(),
-        }));
-        if client.version == pin {
-            return Ok(());
-        }
-        let detail = format!("loaded {} {}, but the pin is {pin}", client.library, client.version);
-        Err(ClassifiedError { cause: Cause::WrongVersion, error: EnvError::new("client", detail) })
+        let pin = Pin::for_process(&self.unit.scope.pins, process, None);
+        let planned = PlannedClient {
+            broker: self.unit.broker,
+            pin: pin.map(|pin| pin.version.clone()).unwrap_or_default(),
+            capabilities: Some(self.capabilities),
+        };
+        let mut problems = Vec::new();
+        worker.hello().check_and_record(self.recorder, process, &planned, |problem| {
+            problems.push(problem);
+        });
+        first_error(problems)
     }
 
     async fn provision_and_run(
@@ -108,27 +107,24 @@ impl ScriptUnit<'_> {
         if self.script.max_deliveries.is_none() {
             return Ok(());
         }
+        let broker = self.broker.as_ref();
         let topic = TopicRole::DeadLetter;
-        let log = self.broker.read_log(&self.names, topic).await;
-        let log = log.map_err(|error| EnvError::new("final read", error))?;
-        let entries = log.len() as u64;
-        for entry in log {
-            self.recorder.record(Event::LogEntry(LogEntry { why: ReadKind::Final, ..entry }));
-        }
-        self.recorder.record(Event::LogRead { topic, why: ReadKind::Final, entries });
-        Ok(())
+        reads::record_log(self.recorder, broker, &self.names, topic, ReadKind::Final).await
     }
 
-    async fn inspect_broker(&self) -> Result<(), EnvError> {
-        for node in self.server.nodes.iter().filter(|node| node.session().is_none()) {
-            reads::record_full_disk(self.recorder, node).await?;
-            self.recorder.record(Event::Container(node.container().state().await?));
-        }
-        Ok(())
+    async fn inspect_broker(&self) -> Result<(), ClassifiedError> {
+        let mut problems = Vec::new();
+        reads::inspect_server(self.recorder, self.server, |problem| problems.push(problem)).await;
+        first_error(problems)
     }
 
     /// The name of the script's only consumer group or subscription.
     fn subscription(&self) -> &str {
         self.names.destinations.values().next().map_or("", String::as_str)
     }
+}
+
+/// A script's unit ends with one error.
+fn first_error(problems: Vec<ClassifiedError>) -> Result<(), ClassifiedError> {
+    problems.into_iter().next().map_or(Ok(()), Err)
 }

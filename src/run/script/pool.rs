@@ -12,10 +12,11 @@ use crate::env::EnvError;
 use crate::evidence::event::{Exit, Process};
 use crate::names::{BrokerKind, Cause};
 use crate::process::spawner::{ProcessSpec, Spawner};
+use crate::run::hello::Hello;
 use crate::run::servers::ClassifiedError;
 use crate::workers::calls::{Reply, Request};
 use crate::workers::live::{LiveWorker, OutputConfig, WorkerMessage};
-use crate::workers::protocol::{BrokerAddress, FromWorker, LoadedClient, PROTOCOL_VERSION};
+use crate::workers::protocol::{BrokerAddress, FromWorker};
 
 const HELLO_TIMEOUT: Duration = Duration::from_secs(90);
 
@@ -83,9 +84,9 @@ impl WorkerPool {
         let output = OutputConfig { said: sender, claims_max: Some(u64::MAX), log: &log };
         let live = LiveWorker::start(&self.spawner, program.clone(), name, &tag, output, drop);
         let mut process = WorkerProcess { live: Arc::new(live.await?), messages };
-        let client = process.read_hello(key.broker).await?;
+        let hello = process.read_hello().await?;
         let broker = BrokerAddress { kind: key.broker, url: key.broker_url.clone() };
-        let worker = CallWorker { key, client, process, next_number: 0 };
+        let worker = CallWorker { key, hello, process, next_number: 0 };
         worker.send(&Request::StartCalls { broker });
         Ok(worker)
     }
@@ -105,17 +106,13 @@ impl Drop for WorkerProcess {
 }
 
 impl WorkerProcess {
-    async fn read_hello(&mut self, broker: BrokerKind) -> Result<LoadedClient, ClassifiedError> {
+    async fn read_hello(&mut self) -> Result<Hello, ClassifiedError> {
         let first = tokio::time::timeout(HELLO_TIMEOUT, self.messages.recv()).await;
         let problem = match first {
             Ok(Some(WorkerMessage::Message(
                 _,
-                FromWorker::Hello { protocol, mut clients, .. },
-            ))) => match clients.remove(&broker) {
-                Some(client) if protocol == PROTOCOL_VERSION => return Ok(client),
-                Some(_) => format!("uses protocol version {protocol}, not {PROTOCOL_VERSION}"),
-                None => format!("has no client for {broker}"),
-            },
+                FromWorker::Hello { protocol, clients, capabilities, .. },
+            ))) => return Ok(Hello { protocol, clients, capabilities }),
             Ok(Some(WorkerMessage::Ended(_, exit))) => format!("exited with {exit}"),
             Ok(Some(WorkerMessage::Garbage(_, error))) => error,
             Ok(_) => String::from("sent a message before `hello`"),
@@ -133,7 +130,7 @@ impl WorkerProcess {
 /// A worker process that has been told to serve calls.
 pub(in crate::run) struct CallWorker {
     key: WorkerKey,
-    client: LoadedClient,
+    hello: Hello,
     process: WorkerProcess,
     next_number: u32,
 }
@@ -157,8 +154,8 @@ impl CallWorker {
         self.live().pid
     }
 
-    pub(super) fn client(&self) -> &LoadedClient {
-        &self.client
+    pub(super) fn hello(&self) -> &Hello {
+        &self.hello
     }
 
     /// A number for a client's name, which no earlier script of this process has used.

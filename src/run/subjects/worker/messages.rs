@@ -1,21 +1,19 @@
 //! Records the messages of a unit's workers, and the exits of all of its processes.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use tokio::sync::mpsc::UnboundedReceiver;
 
-use crate::evidence::event::{
-    AttestedComponent, AttestedVersion, CallResult, Event, Exit, FailpointHit, Process,
-};
+use crate::evidence::event::{CallResult, Event, Exit, FailpointHit, Process};
 use crate::faults::target::Progress;
-use crate::names::{BrokerKind, CallOutcome, Cause, EvidenceSource, Failpoint, Operation, Role};
-use crate::run::context::{UnitContext, abort, count_delivery};
+use crate::names::{CallOutcome, Cause, Failpoint, Operation, Role};
+use crate::run::context::{UnitContext, abort, abort_with, count_delivery};
+use crate::run::hello::{Hello, PlannedClient};
 use crate::run::triggers::failpoint;
 use crate::run::{supervisor, workload};
 use crate::spec::kill::SIGKILL;
 use crate::workers::live::WorkerMessage;
-use crate::workers::protocol::{FromWorker, LoadedClient, PROTOCOL_VERSION};
+use crate::workers::protocol::FromWorker;
 
 /// Handles the output of a unit's workers until the channel closes.
 pub async fn dispatch(context: Arc<UnitContext>, mut messages: UnboundedReceiver<WorkerMessage>) {
@@ -139,8 +137,7 @@ fn on_message(context: &Arc<UnitContext>, process: Process, message: FromWorker)
     }
     match message {
         FromWorker::Hello { protocol, clients, capabilities, .. } => {
-            check_capabilities(context, &process, &capabilities);
-            on_hello(context, process, protocol, clients);
+            on_hello(context, &process, &Hello { protocol, clients, capabilities });
         }
         FromWorker::Options { effective } => {
             context.recorder.record(Event::ClaimOptions { process, effective });
@@ -197,58 +194,17 @@ fn on_message(context: &Arc<UnitContext>, process: Process, message: FromWorker)
     }
 }
 
-/// Checks the protocol version and the client's version, and records the latter.
-fn on_hello(
-    context: &UnitContext,
-    process: Process,
-    protocol: u32,
-    clients: BTreeMap<BrokerKind, LoadedClient>,
-) {
-    context.progress().note_hello(&process);
-    if protocol != PROTOCOL_VERSION {
-        let detail =
-            format!("{process} uses protocol version {protocol}, expected {PROTOCOL_VERSION}");
-        return abort(context, Cause::RunnerError, "worker protocol", detail);
-    }
-    let Some(client) = clients.get(&context.unit.broker) else {
-        let detail = format!("{process} has no client for {}", context.unit.broker);
-        return abort(context, Cause::RunnerError, "worker protocol", detail);
+fn on_hello(context: &UnitContext, process: &Process, hello: &Hello) {
+    let build = context.worker_spec(process).map(|spec| context.worker_build(spec));
+    let planned = PlannedClient {
+        broker: context.unit.broker,
+        pin: context.client_pin(process),
+        capabilities: build.map(|build| &build.capabilities),
     };
-    let pin = context.client_pin(&process);
-    if client.version != pin {
-        let detail =
-            format!("{process} loaded {} {}, but the pin is {pin}", client.library, client.version);
-        abort(context, Cause::WrongVersion, "client", detail);
-    }
-    context.recorder.record(Event::Attested(AttestedVersion {
-        subject: AttestedComponent::Client { process, library: client.library.clone() },
-        pin,
-        version: client.version.clone(),
-        grade: EvidenceSource::Claimed,
-        artifact: None,
-        plausibility: client.native.clone(),
-    }));
-}
-
-/// The plan was made from the manifest's capabilities, so the worker must report the same ones.
-fn check_capabilities(
-    context: &UnitContext,
-    process: &Process,
-    capabilities: &BTreeMap<BrokerKind, Vec<String>>,
-) {
-    let reported: BTreeSet<String> =
-        capabilities.get(&context.unit.broker).into_iter().flatten().cloned().collect();
-    let Some(spec) = context.worker_spec(process) else { return };
-    let declared = &context.worker_build(spec).capabilities;
-    let different: Vec<_> = reported.symmetric_difference(declared).map(String::as_str).collect();
-    if !different.is_empty() {
-        let detail = format!(
-            "{process} and its manifest list different capabilities for the {} client: {}",
-            context.unit.broker,
-            different.join(", ")
-        );
-        abort(context, Cause::RunnerError, "worker manifest", detail);
-    }
+    hello.check_and_record(&context.recorder, process, &planned, |problem| {
+        abort_with(context, problem);
+    });
+    context.progress().note_hello(process);
 }
 
 fn on_call_result(context: &Arc<UnitContext>, result: CallResult) {
