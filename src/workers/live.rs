@@ -271,6 +271,7 @@ impl MessageReader {
         let mut count = 0;
         let mut count_at_last_credit = 0;
         let mut line = Vec::new();
+        let mut follows_reply = false;
         loop {
             if count - count_at_last_credit >= MESSAGES_PER_CREDIT {
                 count_at_last_credit = count;
@@ -282,13 +283,14 @@ impl MessageReader {
                 Ok(_) => {}
             }
             count += 1 + line.len() as u64 / BYTES_PER_MESSAGE;
-            let item = match parse_line(&line, &self.process) {
+            let item = match parse_line(&line, &self.process, follows_reply) {
                 Ok(_) if count > self.limit => {
                     WorkerMessage::TooMuch(self.process.clone(), self.limit)
                 }
                 Ok(message) => message,
                 Err(error) => WorkerMessage::Garbage(self.process.clone(), error),
             };
+            follows_reply = matches!(item, WorkerMessage::Reply(..));
             let is_last = matches!(item, WorkerMessage::TooMuch(..) | WorkerMessage::Garbage(..));
             if self.sender.send(item).is_err() {
                 return;
@@ -302,11 +304,19 @@ impl MessageReader {
     }
 }
 
-fn parse_line(line: &[u8], process: &Process) -> Result<WorkerMessage, String> {
+/// A worker that has sent one reply serves calls, so its next line is tried as a reply first.
+fn parse_line(
+    line: &[u8],
+    process: &Process,
+    follows_reply: bool,
+) -> Result<WorkerMessage, String> {
     if line.len() > LINE_BYTES_MAX {
         return Err(format!("stdout line is longer than {LINE_BYTES_MAX} bytes"));
     }
     let text = std::str::from_utf8(line).map_err(|e| format!("stdout line is not UTF-8: {e}"))?;
+    if follows_reply && let Some(reply) = parse_reply(text) {
+        return Ok(WorkerMessage::Reply(process.clone(), reply?));
+    }
     match parse_message(text.trim_end_matches(['\n', '\r'])) {
         Ok(message) => Ok(WorkerMessage::Message(process.clone(), message)),
         Err(error) => match parse_reply(text) {
@@ -398,6 +408,20 @@ mod tests {
         let over_limit = read_all(&line.repeat(1000), 5);
         assert_eq!(over_limit.len(), 6, "{over_limit:?}");
         assert!(matches!(over_limit[5], WorkerMessage::TooMuch(_, 5)), "{over_limit:?}");
+    }
+
+    #[test]
+    fn a_message_can_follow_replies() {
+        let pong = "{\"type\":\"pong\"}\n";
+        let bye = r#"{"type":"bye","reason":"error"}"#;
+        let items = read_all(&format!("{pong}{pong}{bye}\n"), 9);
+        assert!(
+            matches!(
+                items[..],
+                [WorkerMessage::Reply(..), WorkerMessage::Reply(..), WorkerMessage::Message(..)]
+            ),
+            "{items:?}"
+        );
     }
 
     #[test]
