@@ -9,6 +9,9 @@ use crate::names::{CallOutcome, Position, Properties};
 use crate::spec::script::Action;
 use crate::suite::model::SubscriptionType;
 
+/// The stderr of the nth worker that serves calls is saved as `logs/<this>-<n>.stderr`.
+pub(crate) const CALL_WORKER_LOG: &str = "script-client";
+
 /// A message from the runner to a worker.
 #[derive(Debug)]
 pub(crate) enum Request<'a> {

@@ -12,6 +12,7 @@ use crate::names::ServerKind;
 use crate::reports::conformance::CONFORMANCE_FILE;
 use crate::reports::{self, HTML_FILE, JSON_FILE, JUNIT_FILE, SUMMARY_FILE};
 use crate::saved::{PLAN_FILE, RUN_FILE, read_json};
+use crate::workers::calls::CALL_WORKER_LOG;
 
 /// Bytes at the start of a document that are searched for its signature.
 const SIGNATURE_BYTES: u64 = 16 * 1024;
@@ -115,7 +116,7 @@ fn histories_and_logs(dir: &Path, plan: &Value, run: &Value) -> Vec<PathBuf> {
             && (pins.contains(pin) || without_number(pin).is_some_and(|pin| pins.contains(pin)))
     }));
     files.extend(list_files(dir, "logs", |name| {
-        name.strip_suffix(".stderr").and_then(without_number) == Some("script-client")
+        name.strip_suffix(".stderr").and_then(without_number) == Some(CALL_WORKER_LOG)
     }));
     for unit in units {
         files.extend(list_files(dir, &format!("logs/{unit}"), |name| {

@@ -14,7 +14,7 @@ use crate::names::{BrokerKind, Cause};
 use crate::process::spawner::{ProcessSpec, Spawner};
 use crate::run::hello::Hello;
 use crate::run::servers::ClassifiedError;
-use crate::workers::calls::{Reply, Request};
+use crate::workers::calls::{CALL_WORKER_LOG, Reply, Request};
 use crate::workers::live::{LiveWorker, OutputConfig, WorkerMessage};
 use crate::workers::protocol::{BrokerAddress, FromWorker};
 
@@ -78,7 +78,7 @@ impl WorkerPool {
         let number = self.started.fetch_add(1, Ordering::Relaxed) + 1;
         let name = Process { worker: String::from("client"), incarnation: 1 };
         let tag = format!("ap-{}-w{number:03}", self.run_id);
-        let log = self.logs.join(format!("script-client-{number}.stderr"));
+        let log = self.logs.join(format!("{CALL_WORKER_LOG}-{number}.stderr"));
         let (sender, messages) = mpsc::unbounded_channel();
         // The deadline of each script limits the output.
         let output = OutputConfig { said: sender, claims_max: Some(u64::MAX), log: &log };
