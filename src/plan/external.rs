@@ -12,6 +12,7 @@ use super::{LeaseKind, Plan, ServerKey, Unit};
 use crate::names::BrokerKind;
 use crate::spec::FaultSpec;
 use crate::spec::cut::{NetworkFault, ServerRole};
+use crate::spec::script::Script;
 use crate::suite::manifest::MissingCapability;
 use crate::suite::model::SubscriptionType;
 
@@ -176,8 +177,11 @@ fn required_setting(setting: &str) -> String {
     format!("`{setting}` on the brokers and under `settings` in the cluster file")
 }
 
-/// The workers' values of a client option, which can have a prefix such as `producer.`.
+/// The values that workers or a script give a client option, which can have a prefix such as
+/// `producer.`.
 fn option_values<'a>(unit: &'a Unit, name: &'a str) -> impl Iterator<Item = &'a String> {
-    let options = unit.workers.values().filter_map(move |spec| spec.options.get(&unit.broker));
+    let of_workers = unit.workers.values().filter_map(move |spec| spec.options.get(&unit.broker));
+    let of_script = unit.script().into_iter().flat_map(Script::options_by_role);
+    let options = of_workers.chain(of_script.map(|(_, options)| options));
     options.flatten().filter(move |(key, _)| key.ends_with(name)).map(|(_, value)| value)
 }

@@ -67,6 +67,8 @@ fn factor_of(unit: &Unit) -> Option<NonZeroU64> {
 fn has_fixed_timing(unit: &Unit) -> bool {
     let has_timed_topic = unit.topology.settings_of(unit.broker).any(|(name, _)| is_timer(name));
     has_timed_topic
+        // Fixed timeouts decide when a script's call has hung, and when deliveries have stalled.
+        || unit.script().is_some()
         || unit.programs().next().is_some()
         || unit.checks.iter().any(bounds_a_duration)
         || !unit.faults.iter().all(is_scalable)

@@ -7,7 +7,8 @@ use std::path::Path;
 use serde_json::json;
 
 use crate::checks::PinSubject;
-use crate::names::ServerKind;
+use crate::names::{BrokerKind, ServerKind};
+use crate::plan::external::{self, BrokerSettings};
 use crate::plan::{Cell, Plan, Request, SubjectMode, Unit, build};
 use crate::spec::script::{Action, CAPABILITY};
 use crate::suite::manifest::{self, ClientManifest};
@@ -111,4 +112,18 @@ fn the_shared_control_can_be_the_subject() {
     let plan = build(&suite(), &request).unwrap();
     assert_eq!((plan.cells.len(), plan.units.len()), (3, 4));
     assert_eq!(plan.cells[2].subject, "script-baseline@kafka-4.3.1+rdkafka~lost-publish");
+}
+
+#[test]
+fn a_cluster_must_accept_the_session_timeout_of_a_script() {
+    let missing = |minimum_ms: u64| {
+        let plan = build(&suite(), &request(|_| {})).unwrap();
+        let declared = json!({"group.min.session.timeout.ms": minimum_ms});
+        let settings: BrokerSettings = serde_json::from_value(declared).unwrap();
+        let mut plan = external::restrict(plan, "cluster.yaml", BrokerKind::Kafka, &settings);
+        plan.cells.remove(0).unsupported
+    };
+    assert_eq!(missing(6000), None);
+    let reason = missing(6001).unwrap().reason;
+    assert!(reason.contains("`group.min.session.timeout.ms: 6000`"), "{reason}");
 }
