@@ -70,10 +70,10 @@ impl Server {
     }
 
     /// Stops a scenario if the gateway fails, which must not count against the client under test.
-    pub(super) async fn run_until_gateway_fails(
+    pub(super) async fn run_until_gateway_fails<T>(
         &self,
-        scenario: impl Future<Output = ()>,
-    ) -> Result<(), EnvError> {
+        scenario: impl Future<Output = T>,
+    ) -> Result<T, EnvError> {
         let failure = async {
             match self.first_node().session() {
                 Some(session) => session.gateway.next_failure().await,
@@ -83,7 +83,7 @@ impl Server {
         tokio::select! {
             biased;
             reason = failure => Err(EnvError::new("cluster connection", reason)),
-            () = scenario => Ok(()),
+            output = scenario => Ok(output),
         }
     }
 }

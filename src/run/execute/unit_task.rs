@@ -257,7 +257,8 @@ impl UnitTask<'_> {
             capabilities,
             recorder: &self.recorder,
         };
-        script_unit.run(worker, &shared.call_workers).await
+        let scenario = Box::pin(script_unit.run(worker, &shared.call_workers));
+        server.run_until_gateway_fails(scenario).await?
     }
 
     fn note_started(&self, unit: &Unit) {
