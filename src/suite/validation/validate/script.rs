@@ -44,6 +44,7 @@ pub(super) fn validate(validator: &mut Validator, script: &Script) {
     }
     let Some(target) = require_one_target(validator) else { return };
     options::validate_script(validator, &route, target.broker, script);
+    reject_transactions(validator, &route.key("producer"), script);
     validate_dead_letter_policy(validator, &route.key("max_deliveries"), script, target);
     for (index, step) in script.steps.iter().enumerate() {
         let action_route = route.key("steps").item(index).key("do");
@@ -144,6 +145,16 @@ fn validate_deadline(validator: &mut Validator, script: &Script) {
         let help = "increase `limits.deadline_s`, or shorten the `wait` steps";
         let route = validator.route_to("limits").key("deadline_s");
         validator.report_with_help(Rule::DeadlineTooShort, &route, message, help);
+    }
+}
+
+/// No call begins a transaction, so a transactional producer would reject every publish.
+fn reject_transactions(validator: &mut Validator, producer_route: &YamlPath, script: &Script) {
+    let option = "transactional.id";
+    if script.producer.contains_key(option) {
+        let message = "a script cannot use transactions";
+        let route = producer_route.key_itself(option);
+        validator.report_with_help(Rule::Contradiction, &route, message, "remove the option");
     }
 }
 

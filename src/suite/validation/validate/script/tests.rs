@@ -82,6 +82,7 @@ fn each_mistake_is_reported_at_its_token() {
         ("receive, count: 12", "receive, threads: 2", "threads", "no effect on `receive`"),
         ("receive, count: 12", "wait", "do", "missing key `ms`"),
         ("batch_size", "group.id", "group.id", "set by the runner"),
+        ("batch_size", "transactional.id", "transactional.id", "cannot use transactions"),
     ] {
         assert_problem(&SUITE.replace(valid, invalid), token, message);
     }
