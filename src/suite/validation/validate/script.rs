@@ -208,13 +208,15 @@ fn validate_action(
     }
 }
 
-/// The ranges are those of the JSON Schema.
+/// The ranges are within those of the JSON Schema.
 fn validate_step_fields(validator: &mut Validator, route: &YamlPath, step: &Step) {
     let action = step.action;
     let selects = action.takes_messages();
     let has_count = action.sends() || action.receives() || selects;
     let has_threads = action == Action::Send || (selects && action.applies_to(BrokerKind::Pulsar));
     let has_time = action.receives() || matches!(action, Action::Wait | Action::Retry);
+    // The runner makes no call for a receive that has no time left.
+    let min_ms = u64::from(action.receives());
     let unlimited = u64::from(u32::MAX);
     for (key, value, is_used, min, max) in [
         ("count", step.count, has_count, 1, u64::from(MAX_EVENTS)),
@@ -222,7 +224,7 @@ fn validate_step_fields(validator: &mut Validator, route: &YamlPath, step: &Step
         ("every", step.every, selects, 1, unlimited),
         ("threads", step.threads, has_threads, 1, 8),
         ("bytes", step.bytes, action.sends(), 0, PAYLOAD_BYTES.max),
-        ("ms", step.ms, has_time, 0, 30_000),
+        ("ms", step.ms, has_time, min_ms, 30_000),
     ] {
         let Some(value) = value else { continue };
         if is_used {

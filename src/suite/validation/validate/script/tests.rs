@@ -80,6 +80,7 @@ fn each_mistake_is_reported_at_its_token() {
         ("skip: 2", "threads: 9", "9", "out of range (1 to 8)"),
         ("skip: 2", "every: 0", "0", "every: 0 is out of range"),
         ("receive, count: 12", "receive, threads: 2", "threads", "no effect on `receive`"),
+        ("receive, count: 12", "receive, ms: 0", "0", "out of range (1 to 30000)"),
         ("receive, count: 12", "wait", "do", "missing key `ms`"),
         ("batch_size", "group.id", "group.id", "set by the runner"),
         ("batch_size", "transactional.id", "transactional.id", "cannot use transactions"),
