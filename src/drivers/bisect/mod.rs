@@ -80,6 +80,16 @@ impl Untested {
     }
 }
 
+/// A shard selects only at the bad end. It goes by cell ids, which differ between versions.
+fn pinned_selection(selection: &Selection, name: &str, version: &str, bad: &str) -> Selection {
+    let mut selection = selection.clone();
+    selection.request.overrides.push(format!("{name}={version}"));
+    if version != bad {
+        selection.request.shard = None;
+    }
+    selection
+}
+
 struct Bisection<'a> {
     request: &'a BisectRequest,
     target: Target,
@@ -253,9 +263,8 @@ impl Bisection<'_> {
     }
 
     fn selection_at(&self, version: &str) -> Selection {
-        let mut selection = self.request.selection.clone();
-        selection.request.overrides.push(format!("{}={version}", self.request.name));
-        selection
+        let BisectRequest { selection, name, bad, .. } = self.request;
+        pinned_selection(selection, name, version, bad)
     }
 
     /// Plans the selected cells that use the bisected server or library.
@@ -409,6 +418,18 @@ fn conclusion(name: &str, versions: &[String], search: &Search) -> (String, bool
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::plan::Request;
+
+    #[test]
+    fn a_shard_selects_only_at_the_bad_end() {
+        let request = Request { shard: Some("1/2".to_owned()), ..Request::default() };
+        let selection = Selection { paths: Vec::new(), workers: None, cluster: None, request };
+        let request_at =
+            |version: &str| pinned_selection(&selection, "kafka", version, "4").request;
+        assert_eq!(request_at("4").shard.as_deref(), Some("1/2"));
+        assert_eq!(request_at("3").shard, None);
+        assert_eq!(request_at("3").overrides, ["kafka=3"]);
+    }
 
     #[test]
     fn a_skipped_neighbour_makes_the_conclusion_a_range() {
