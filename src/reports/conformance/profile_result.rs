@@ -195,7 +195,9 @@ impl ProfileResult {
     /// For example `success, 27 of 36 cells passed`.
     fn summary(&self) -> String {
         let LevelCounts { passed, failed, skipped, unsupported } = self.counts;
-        let cells = format_count((passed + failed + skipped + unsupported) as u64, "cell");
+        // The counts of a file that is compared can be anything.
+        let total = [failed, skipped, unsupported].into_iter().fold(passed, usize::saturating_add);
+        let cells = format_count(total as u64, "cell");
         format!("{}, {passed} of {cells} passed", serialized_name(&self.result))
     }
 

@@ -162,3 +162,16 @@ fn the_shards_of_two_products_do_not_add_up() {
     });
     assert_eq!(result.partial, ["the merged runs used different servers"]);
 }
+
+#[test]
+fn the_counts_of_an_edited_file_do_not_overflow() {
+    let result: ProfileResult = serde_json::from_value(json!({
+        "result": "failure",
+        "counts": {"passed": 2, "failed": usize::MAX, "skipped": 0, "unsupported": 0},
+        "partial": [], "supported_features": [], "unsupported_features": {}, "missing": [],
+        "unsupported": {},
+    }))
+    .unwrap();
+    let cells = format_count(usize::MAX as u64, "cell");
+    assert_eq!(result.summary(), format!("failure, 2 of {cells} passed"));
+}
