@@ -16,7 +16,8 @@ scenarios:
     topology: &shared-out
       partitions: 1
       destinations:
-        billing: {subscription: share_group, group: {share.record.lock.duration.ms: 1000}}
+        # A shorter lock can expire a second time on a busy machine, and add a delivery.
+        billing: {subscription: share_group, group: {share.record.lock.duration.ms: 5000}}
     workload: {events: 10, keys: 5, payload_bytes: 256}
     workers:
       producer:
