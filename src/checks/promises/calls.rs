@@ -38,7 +38,8 @@ pub(super) fn calls_return(trace: &Trace<'_>, tally: &mut Tally) {
 pub(super) fn calls_succeed(trace: &Trace<'_>, tally: &mut Tally) {
     let first_trouble = first_trouble(trace);
     for call in client_calls(trace) {
-        if call.returned.is_none_or(|returned| returned >= first_trouble) {
+        let is_before_trouble = call.returned.is_some_and(|returned| returned < first_trouble);
+        if !is_before_trouble || repeats_cumulative_ack(trace, call) {
             continue;
         }
         tally.count_item();
@@ -46,6 +47,16 @@ pub(super) fn calls_succeed(trace: &Trace<'_>, tally: &mut Tally) {
         tally.fail_check(format!("`{}` failed: {error}", call.action));
         trace.deliveries_of(call).for_each(|delivery| tally.fail_event(&delivery.event));
     }
+}
+
+/// Pulsar may reject a cumulative ACK that does not advance the cursor.
+fn repeats_cumulative_ack(trace: &Trace<'_>, call: &Call<'_>) -> bool {
+    let is_earlier = |ack: &Call<'_>| {
+        ack.action == Action::AckCumulative && ack.invocation.id < call.invocation.id
+    };
+    let deliveries = trace.deliveries_of(call);
+    let mut messages = deliveries.filter_map(|one| trace.messages.get(one.event.as_str()));
+    call.action == Action::AckCumulative && messages.any(|one| trace.acks(one).any(is_earlier))
 }
 
 /// When something happened after which a call may fail.

@@ -63,9 +63,14 @@ fn redelivered_messages<'t, 'a>(
 
 /// The second dispatch counts, because a slow application receives the message much later.
 fn redelivery_time(trace: &Trace<'_>, message: &Message<'_>) -> u64 {
-    let received = message.received[1].at;
-    let dispatch = trace.frames_of(message, FrameKind::Dispatch).nth(1);
-    dispatch.map_or(received, |frame| frame.at.min(received))
+    let mut times = trace.frames_of(message, FrameKind::Dispatch).map(|frame| frame.at);
+    let dispatched = if trace.producer_has("chunking") {
+        // Each chunk is a dispatch, so only a delivery shows that the first copy was complete.
+        times.find(|at| *at > message.received[0].at)
+    } else {
+        times.nth(1)
+    };
+    dispatched.unwrap_or(u64::MAX).min(message.received[1].at)
 }
 
 /// Whether the message was acknowledged before anything in its batch became due. The broker must

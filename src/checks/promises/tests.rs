@@ -264,6 +264,14 @@ fn a_redelivery_counts_from_its_dispatch() {
 }
 
 #[test]
+fn a_further_chunk_is_no_redelivery() {
+    let mut run = pulsar(&json!({}));
+    run.open("open_producer", "p2", &json!({"chunking": "true"})).frame("dispatch", &[1]);
+    run.receive(&[1]).receive(&[2]).call("nack", &[1]).wait(100).receive(&[1]);
+    assert_eq!(run.call("ack_list", &[1, 2]).violated_after_drain(), NONE);
+}
+
+#[test]
 fn a_call_may_fail_only_after_a_fault() {
     let run = |earlier: &str| {
         let mut run = pulsar(&json!({}));
@@ -272,6 +280,21 @@ fn a_call_may_fail_only_after_a_fault() {
     };
     assert_eq!(run("resume"), ["calls_succeed"]);
     assert_eq!(run("disconnect"), NONE);
+}
+
+#[test]
+fn only_a_cumulative_ack_that_goes_back_may_be_rejected() {
+    let run = |first: u32, second: u32| {
+        let mut run = pulsar(&json!({}));
+        let id = run
+            .receive(&[1, 2])
+            .call("ack_cumulative", &[first])
+            .start("ack_cumulative", &[second]);
+        run.record(json!({"returned": {"id": id, "error": "invalid position"}}));
+        run.violated_after_drain()
+    };
+    assert_eq!(run(1, 2), ["calls_succeed"]);
+    assert_eq!(run(2, 1), NONE);
 }
 
 #[test]
