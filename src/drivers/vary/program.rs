@@ -184,11 +184,12 @@ impl Program<'_> {
     fn send(&mut self) -> u32 {
         let mut bytes = self.payload_bytes();
         // Publishes that may fail are few, and come first, so that the round has enough to receive.
+        let few = self.random.between(1, 4);
         if bytes.is_some_and(|bytes| self.swarm.may_reject(bytes)) {
-            self.send_burst(1, bytes.take());
+            self.send_burst(few, bytes.take());
+            self.end_batch();
         } else if let Some(close) = self.maybe(10, &[Action::CloseProducer]) {
-            let count = self.random.between(1, 4);
-            self.send_burst(count, bytes);
+            self.send_burst(few, bytes);
             self.add(close);
         }
         let most = (MAX_BYTES_PER_SEND / bytes.unwrap_or(1)).clamp(2, MAX_EVENTS_PER_SEND);
@@ -232,7 +233,8 @@ impl Program<'_> {
         let limits = self.swarm.values_in(LimitUnit::Bytes);
         let limit = self.random.pick(&limits).filter(|_| self.random.chance(percent))?;
         let bytes = self.random.around(limit).min(MAX_PAYLOAD_BYTES);
-        let is_worthwhile = !self.swarm.may_reject(bytes) || self.random.chance(30);
+        // After a failed publish, the model excuses every failed call.
+        let is_worthwhile = !self.swarm.may_reject(bytes) || self.random.chance(50);
         is_worthwhile.then_some(bytes)
     }
 

@@ -55,10 +55,10 @@ impl Swarm {
         self.timers_of(owner).into_iter().max().unwrap_or(0)
     }
 
-    /// Whether the producer or the broker may reject a message of this size.
+    /// Whether the producer or the broker may reject a message of this size, or a batch of two.
     pub(super) fn may_reject(&self, payload_bytes: u32) -> bool {
         let is_exceeded = |limit: &Limit| {
-            limit.owner != Owner::Consumer && payload_bytes + OVERHEAD_BYTES > limit.value
+            limit.owner != Owner::Consumer && 2 * payload_bytes + OVERHEAD_BYTES > limit.value
         };
         !self.has_chunking && self.limits_in(LimitUnit::Bytes).any(is_exceeded)
     }
