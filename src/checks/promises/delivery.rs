@@ -1,7 +1,5 @@
 //! The promises that no message is lost or left behind.
 
-use std::collections::BTreeMap;
-
 use super::trace::{Call, DrainPass, Message, Received, Trace};
 use crate::checks::finding::{Tally, format_count};
 use crate::evidence::event::script::FrameKind;
@@ -9,9 +7,7 @@ use crate::names::CallOutcome;
 use crate::spec::script::Action;
 
 pub(super) fn delivered(trace: &Trace<'_>, tally: &mut Tally) {
-    let planned = trace.history.planned_events();
-    let fingerprints: BTreeMap<&str, &str> =
-        planned.map(|planned| (&*planned.event, &*planned.payload_sha256)).collect();
+    let fingerprints = trace.published_fingerprints();
     for (event, message) in &trace.messages {
         let is_changed = |fingerprint: &str| fingerprints.get(event) != Some(&fingerprint);
         if message.received.iter().any(|received| is_changed(&received.delivery.fingerprint)) {
@@ -63,25 +59,7 @@ pub(super) fn redelivered(trace: &Trace<'_>, tally: &mut Tally) {
         if !is_acknowledged {
             expect_delivery(trace, tally, event, message, last_delivery);
         }
-        if let Some(dispatches) = dispatches_before_early_dead_letter(trace, event, message) {
-            let count = format_count(dispatches as u64, "attempt");
-            tally.fail_with_reason(event, format!("dead-lettered after only {count}"));
-        }
     }
-}
-
-/// The broker also counts a delivery that was lost with its connection, which the proxy may miss.
-fn dispatches_before_early_dead_letter(
-    trace: &Trace<'_>,
-    event: &str,
-    message: &Message<'_>,
-) -> Option<usize> {
-    let limit = trace.setup.max_deliveries? as usize;
-    let is_dead_letter = trace.dead_letters.as_ref()?.contains(event);
-    let has_outage = trace.calls.iter().any(|call| call.action.is_fault());
-    let dispatches = trace.frames_of(message, FrameKind::Dispatch).count();
-    let is_early = is_dead_letter && !has_outage && (1..limit).contains(&dispatches);
-    is_early.then_some(dispatches)
 }
 
 /// Requires a delivery after `since`, or a dead letter, before the script's consumers are closed.

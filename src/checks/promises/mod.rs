@@ -5,6 +5,7 @@
 
 mod acks;
 mod calls;
+mod dead_letters;
 mod delivery;
 mod order;
 mod redelivery;
@@ -38,7 +39,7 @@ struct Promise {
     rule: fn(&Trace<'_>, &mut Tally),
 }
 
-const PROMISES: [Promise; 10] = [
+const PROMISES: [Promise; 11] = [
     Promise {
         name: "delivered",
         statement: "every confirmed publish is delivered unchanged, before it is committed",
@@ -50,6 +51,12 @@ const PROMISES: [Promise; 10] = [
         statement: "a message that is not acknowledged is redelivered or dead-lettered",
         item: "unacknowledged message",
         rule: delivery::redelivered,
+    },
+    Promise {
+        name: "dead_lettered",
+        statement: "a message goes to the DLQ unchanged, after exactly its allowed attempts",
+        item: "message",
+        rule: dead_letters::dead_lettered,
     },
     Promise {
         name: "stays_acknowledged",

@@ -114,6 +114,20 @@ impl Run {
         self.record(json!({"drain_ended": {"backlog": backlog, "is_stalled": is_stalled}}))
     }
 
+    /// Sets the DLQ policy, and records the dead letters with the hashes of their payloads.
+    fn read_dlq(&mut self, max_deliveries: u32, letters: &[(u32, &str)]) -> &mut Self {
+        self.setup.max_deliveries = Some(max_deliveries);
+        for (number, fingerprint) in letters {
+            let entry = json!({"topic": "dead_letter", "why": "final", "position": "dlq/9:0",
+                "event": event(*number), "payload_sha256": fingerprint, "payload_bytes": 1,
+                "properties": {}});
+            self.records.push((self.now_ms, json!({"log_entry": entry})));
+        }
+        let read = json!({"topic": "dead_letter", "why": "final", "entries": letters.len()});
+        self.records.push((self.now_ms, json!({"log_read": read})));
+        self
+    }
+
     /// The names of the promises with this result.
     fn with_result(&self, result: FindingResult) -> Vec<String> {
         let mut records = self.records.clone();
@@ -385,18 +399,26 @@ fn a_publish_without_a_result_is_undecided() {
 }
 
 #[test]
-fn a_dead_letter_needs_all_of_its_attempts() {
-    let run = |max_deliveries: u32| {
+fn a_dead_letter_needs_all_of_its_attempts_and_its_payload() {
+    let run = |max_deliveries: u32, fingerprint: &str| {
         let mut run = pulsar(&json!({}));
-        run.setup.max_deliveries = Some(max_deliveries);
         run.receive(&[1, 2]).call("ack", &[1]).call("nack", &[2]).receive(&[2]).call("nack", &[2]);
-        let entry = json!({"topic": "dead_letter", "why": "final", "position": "dlq/9:0",
-            "event": event(2), "payload_sha256": "f9", "payload_bytes": 1, "properties": {}});
-        let read = json!({"topic": "dead_letter", "why": "final", "entries": 1});
-        run.records.push((run.now_ms, json!({"log_entry": entry})));
-        run.records.push((run.now_ms, json!({"log_read": read})));
-        run.violated_after_drain()
+        run.read_dlq(max_deliveries, &[(2, fingerprint)]).violated_after_drain()
     };
-    assert_eq!(run(2), NONE);
-    assert_eq!(run(3), ["redelivered"]);
+    assert_eq!(run(2, "f9"), NONE);
+    assert_eq!(run(3, "f9"), ["dead_lettered"]);
+    assert_eq!(run(2, "00"), ["dead_lettered"]);
+}
+
+#[test]
+fn a_message_is_not_redelivered_after_its_last_nack() {
+    let run = |max_deliveries: u32, between: &str| {
+        let mut run = pulsar(&json!({}));
+        run.receive(&[1, 2]).call("ack", &[1]).call("nack", &[2]).call(between, &[]);
+        run.receive(&[2]).call("nack", &[2]).receive(&[2]).call("ack", &[2]);
+        run.read_dlq(max_deliveries, &[]).violated_after_drain()
+    };
+    assert_eq!(run(2, "resume"), ["dead_lettered"]);
+    assert_eq!(run(3, "resume"), NONE);
+    assert_eq!(run(2, "unload"), NONE);
 }

@@ -195,6 +195,12 @@ impl<'a> Trace<'a> {
         named.iter().filter(|_| settles).map(|delivery| delivery.event.as_str()).collect()
     }
 
+    /// By event, the hash of its payload.
+    pub(super) fn published_fingerprints(&self) -> BTreeMap<&'a str, &'a str> {
+        let planned = self.history.planned_events();
+        planned.map(|planned| (&*planned.event, &*planned.payload_sha256)).collect()
+    }
+
     /// The deliveries that a call names.
     pub(super) fn deliveries_of(&self, call: &Call<'a>) -> impl Iterator<Item = &'a Delivery> {
         let numbers = call.invocation.deliveries.iter();

@@ -165,6 +165,7 @@ pub const CAPABILITIES: &[(&str, &str)] = &[
 pub(crate) const PROMISES: &[(&str, &str)] = &[
     ("delivered", "In a script, every confirmed publish is delivered."),
     ("redelivered", "In a script, a message that is nacked or not acknowledged is redelivered."),
+    ("dead_lettered", "In a script, a message goes to the DLQ unchanged, after its last attempt."),
     (
         "stays_acknowledged",
         "In a script, a message is not redelivered after a confirmed ACK or offset commit.",
