@@ -43,7 +43,7 @@ const KAFKA_SERVER: &[BrokerOption] = &[
 
 const KAFKA_TOPIC: &[BrokerOption] = &[
     ("compression.type", &[UNSET, UNSET, UNSET, "uncompressed", "gzip", "lz4", "zstd"], None),
-    ("max.message.bytes", &[UNSET, UNSET, "8192", "65536"], BYTES),
+    ("max.message.bytes", &[UNSET, UNSET, "32768", "65536"], BYTES),
     ("message.timestamp.type", &[UNSET, UNSET, "LogAppendTime"], None),
     // A seed does not fill the smallest segment that Kafka allows, so segments roll by time.
     ("segment.ms", &[UNSET, UNSET, "100"], None),
