@@ -20,7 +20,10 @@ use crate::suite::problem::fail_on_errors;
 
 const ROUNDS_DIR: &str = "rounds";
 /// Scripts mostly wait, so more of them run at once than of other scenarios.
-const JOBS_PER_CPU: usize = 6;
+const MAX_JOBS_PER_CPU: usize = 6;
+const MIN_JOBS_PER_CPU: usize = 2;
+/// Each job starts a worker. If most runs met that load, it would hide bugs that depend on timers.
+const RUNS_PER_JOB: usize = 5;
 
 /// The versions of the subject or of the reference.
 pub(super) struct Side {
@@ -43,6 +46,11 @@ pub(super) struct Round {
 impl Round {
     pub(super) fn new(name: String, cases: Vec<(String, Case)>) -> Self {
         Self { name, cases, repeat: NonZeroU32::MIN, time_limit: None }
+    }
+
+    fn default_jobs(&self, cpus: usize) -> usize {
+        let runs = self.cases.len() * self.repeat.get() as usize;
+        (runs / RUNS_PER_JOB).clamp(cpus * MIN_JOBS_PER_CPU, cpus * MAX_JOBS_PER_CPU)
     }
 }
 
@@ -106,7 +114,7 @@ impl Runner {
         } else {
             ProgressOutput::Nothing
         };
-        let jobs = options.jobs.or(Some(record::cpu_count() * JOBS_PER_CPU));
+        let jobs = options.jobs.or(Some(round.default_jobs(record::cpu_count())));
         let options = RunOptions { out, progress, jobs, ..options.clone() };
         let command = self.run_command(&file, side, round.repeat);
         let mut pipeline = Pipeline::new(&runnable, &options, command);
@@ -175,4 +183,20 @@ fn remove_suite_and_output(out: &Path) -> io::Result<()> {
         cleared.map_err(|error| io::Error::other(error.to_string()))?;
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::generate::{self, tests::pulsar_space};
+    use super::*;
+
+    #[test]
+    fn a_small_round_starts_few_workers() {
+        let jobs = |seed_count: u64, repeat: u32| {
+            let cases = generate::cases(&pulsar_space(), &Vec::from_iter(1..=seed_count));
+            let repeat = NonZeroU32::new(repeat).expect("a positive count");
+            Round { repeat, ..Round::new(String::new(), cases) }.default_jobs(2)
+        };
+        assert_eq!([jobs(1, 6), jobs(11, 3), jobs(120, 1)], [4, 6, 12]);
+    }
 }
