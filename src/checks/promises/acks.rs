@@ -9,18 +9,17 @@ use crate::spec::script::Action;
 /// The broker may already have been sending a message when its ACK arrived.
 const IN_FLIGHT: u64 = 100 * MS;
 
-pub(super) fn stays_acknowledged(trace: &Trace<'_>, tally: &mut Tally) {
+pub(super) fn stays_acknowledged(trace: &Trace<'_>, triggers: &Triggers<'_>, tally: &mut Tally) {
     if trace.is_kafka() {
         return check_commits(trace, tally);
     }
     let rewound = trace.calls_of(Action::Rewind).next().map_or(u64::MAX, |call| call.invoked);
-    let triggers = Triggers::of(trace);
     let first_outage = first_outage(trace);
     for (event, message) in &trace.messages {
         if trace.has_copies(message) || !trace.is_acknowledged_singly(message) {
             continue;
         }
-        if is_dead_lettered_after_ack(trace, &triggers, event, message) {
+        if is_dead_lettered_after_ack(trace, triggers, event, message) {
             tally.fail_with_reason(event, "acknowledged, and then sent to the DLQ");
         }
         let confirmations = trace.acks(message).filter_map(|ack| {

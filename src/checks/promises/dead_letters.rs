@@ -7,10 +7,10 @@ use crate::evidence::event::ReadKind;
 use crate::evidence::event::script::FrameKind;
 use crate::names::TopicRole;
 
-pub(super) fn dead_lettered(trace: &Trace<'_>, tally: &mut Tally) {
+pub(super) fn dead_lettered(trace: &Trace<'_>, triggers: &Triggers<'_>, tally: &mut Tally) {
     let Some(max_deliveries) = trace.setup.max_deliveries else { return };
     check_dead_letters(trace, tally, max_deliveries as usize);
-    check_attempts(trace, tally, max_deliveries as usize);
+    check_attempts(trace, triggers, tally, max_deliveries as usize);
 }
 
 fn check_dead_letters(trace: &Trace<'_>, tally: &mut Tally, max_deliveries: usize) {
@@ -36,8 +36,12 @@ fn check_dead_letters(trace: &Trace<'_>, tally: &mut Tally, max_deliveries: usiz
 }
 
 /// Only nacks count, because the clients differ in how many retries they allow.
-fn check_attempts(trace: &Trace<'_>, tally: &mut Tally, max_deliveries: usize) {
-    let triggers = Triggers::of(trace);
+fn check_attempts(
+    trace: &Trace<'_>,
+    triggers: &Triggers<'_>,
+    tally: &mut Tally,
+    max_deliveries: usize,
+) {
     for (event, message) in trace.messages.iter().filter(|(_, one)| !trace.has_copies(one)) {
         let redeliveries = message.received.windows(2).take(max_deliveries);
         let after_nacks =

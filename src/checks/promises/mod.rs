@@ -15,6 +15,7 @@ mod trace;
 mod triggers;
 
 use self::trace::Trace;
+use self::triggers::Triggers;
 use super::finding::{Tally, format_count};
 use super::{Finding, FindingResult};
 use crate::evidence::History;
@@ -36,7 +37,7 @@ struct Promise {
     statement: &'static str,
     /// What the rule counts.
     item: &'static str,
-    rule: fn(&Trace<'_>, &mut Tally),
+    rule: fn(&Trace<'_>, &Triggers<'_>, &mut Tally),
 }
 
 const PROMISES: [Promise; 11] = [
@@ -44,13 +45,13 @@ const PROMISES: [Promise; 11] = [
         name: "delivered",
         statement: "every confirmed publish is delivered unchanged, before it is committed",
         item: "publish result",
-        rule: delivery::delivered,
+        rule: |trace, _, tally| delivery::delivered(trace, tally),
     },
     Promise {
         name: "redelivered",
         statement: "a message that is not acknowledged is redelivered or dead-lettered",
         item: "unacknowledged message",
-        rule: delivery::redelivered,
+        rule: |trace, _, tally| delivery::redelivered(trace, tally),
     },
     Promise {
         name: "dead_lettered",
@@ -86,25 +87,25 @@ const PROMISES: [Promise; 11] = [
         name: "flushed",
         statement: "no publish is pending after a flush or a close",
         item: "message",
-        rule: calls::flushed,
+        rule: |trace, _, tally| calls::flushed(trace, tally),
     },
     Promise {
         name: "backlog_cleared",
         statement: "no backlog remains once a consumer has acknowledged all that it receives",
         item: "subscription",
-        rule: delivery::backlog_cleared,
+        rule: |trace, _, tally| delivery::backlog_cleared(trace, tally),
     },
     Promise {
         name: "calls_return",
         statement: "every call returns, and every publish gets a result",
         item: "call",
-        rule: calls::calls_return,
+        rule: |trace, _, tally| calls::calls_return(trace, tally),
     },
     Promise {
         name: "calls_succeed",
         statement: "a call fails only after a fault, a failed publish or a rebalance",
         item: "call",
-        rule: calls::calls_succeed,
+        rule: |trace, _, tally| calls::calls_succeed(trace, tally),
     },
 ];
 
@@ -121,11 +122,12 @@ pub(crate) const NAMES: [&str; PROMISES.len()] = {
 /// One finding for each promise that the script has put to the test.
 pub(crate) fn examine(setup: &Setup, history: &History) -> Vec<Finding> {
     let trace = Trace::new(*setup, history);
+    let triggers = Triggers::of(&trace);
     let mut findings = Vec::new();
     for promise in &PROMISES {
         let expected = promise.statement.to_owned();
         let mut tally = Tally::new(promise.name, expected, EvidenceSource::Claimed);
-        (promise.rule)(&trace, &mut tally);
+        (promise.rule)(&trace, &triggers, &mut tally);
         if tally.is_empty() {
             continue;
         }

@@ -10,7 +10,7 @@ use crate::evidence::event::script::{Delivery, ScriptRecord};
 use crate::names::LogCoordinates;
 use crate::spec::script::Action;
 
-pub(super) fn ordered(trace: &Trace<'_>, tally: &mut Tally) {
+pub(super) fn ordered(trace: &Trace<'_>, triggers: &Triggers<'_>, tally: &mut Tally) {
     if !trace.is_kafka() || trace.producer_has("enable.idempotence") {
         check_log_order(trace, tally);
     }
@@ -22,7 +22,7 @@ pub(super) fn ordered(trace: &Trace<'_>, tally: &mut Tally) {
             }
         }
     } else if !trace.setup.is_shared && trace.has_seen_every_dispatch() {
-        check_pulsar_delivery_order(trace, tally);
+        check_pulsar_delivery_order(trace, triggers, tally);
     }
 }
 
@@ -51,8 +51,7 @@ fn check_log_order(trace: &Trace<'_>, tally: &mut Tally) {
 }
 
 /// Once a redelivery may have begun, messages from before and after it can be mixed.
-fn check_pulsar_delivery_order(trace: &Trace<'_>, tally: &mut Tally) {
-    let triggers = Triggers::of(trace);
+fn check_pulsar_delivery_order(trace: &Trace<'_>, triggers: &Triggers<'_>, tally: &mut Tally) {
     let first_due = triggers.all().iter().map(|trigger| trigger.due).min().unwrap_or(u64::MAX);
     let mut previous_by_partition = BTreeMap::<u32, &Delivery>::new();
     for received in trace.deliveries.values().filter(|received| received.at < first_due) {

@@ -9,14 +9,17 @@ use crate::evidence::event::script::FrameKind;
 /// An ACK and a dispatch that pass the proxy within this time may have crossed.
 const CROSSING_WINDOW: u64 = 300 * MS;
 
-pub(super) fn no_needless_redelivery(trace: &Trace<'_>, tally: &mut Tally) {
+pub(super) fn no_needless_redelivery(
+    trace: &Trace<'_>,
+    triggers: &Triggers<'_>,
+    tally: &mut Tally,
+) {
     for _ in trace.messages.values().filter(|message| !message.received.is_empty()) {
         tally.count_item();
     }
     if trace.is_kafka() {
         return check_kafka(trace, tally);
     }
-    let triggers = Triggers::of(trace);
     let has_seen_every_dispatch = trace.has_seen_every_dispatch();
     for (event, message) in redelivered_messages(trace) {
         if !has_seen_every_dispatch {
@@ -33,11 +36,10 @@ pub(super) fn no_needless_redelivery(trace: &Trace<'_>, tally: &mut Tally) {
     }
 }
 
-pub(super) fn nack_delay(trace: &Trace<'_>, tally: &mut Tally) {
+pub(super) fn nack_delay(trace: &Trace<'_>, triggers: &Triggers<'_>, tally: &mut Tally) {
     if trace.is_kafka() || !trace.has_seen_every_dispatch() {
         return;
     }
-    let triggers = Triggers::of(trace);
     for (event, message) in redelivered_messages(trace) {
         let redelivered = redelivery_time(trace, message);
         let mut nacks = trace.settlements(message).filter(|call| call.action.nacks());
