@@ -67,8 +67,9 @@ fn is_dead_lettered_after_ack(
     event: &str,
     message: &Message<'_>,
 ) -> bool {
-    let is_in_dlq = trace.dead_letters.as_ref().is_some_and(|events| events.contains(event));
-    let Some(last) = message.received.last().filter(|_| is_in_dlq) else { return false };
+    let Some(last) = message.received.last().filter(|_| trace.is_in_dlq(event)) else {
+        return false;
+    };
     let last_ack = trace.acks(message).find(|ack| ack.invoked >= last.at);
     let Some(acknowledged) = last_ack.and_then(Call::succeeded) else { return false };
     let mut publishes = trace.frames_of(message, FrameKind::Publish);

@@ -3,9 +3,7 @@
 use super::trace::{Call, Message, Received, Trace};
 use super::triggers::{TriggerKind, Triggers};
 use crate::checks::finding::{Tally, format_count};
-use crate::evidence::event::ReadKind;
 use crate::evidence::event::script::FrameKind;
-use crate::names::TopicRole;
 
 pub(super) fn dead_lettered(trace: &Trace<'_>, triggers: &Triggers<'_>, tally: &mut Tally) {
     let Some(max_deliveries) = trace.setup.max_deliveries else { return };
@@ -17,8 +15,7 @@ fn check_dead_letters(trace: &Trace<'_>, tally: &mut Tally, max_deliveries: usiz
     let fingerprints = trace.published_fingerprints();
     // The broker also counts a delivery that was lost with its connection.
     let has_outage = trace.calls.iter().any(|call| call.action.is_fault());
-    let log = trace.history.log_entries(TopicRole::DeadLetter, ReadKind::Final);
-    for entry in log.into_iter().flatten() {
+    for entry in trace.dead_letters.iter().flatten() {
         let Some(event) = entry.event.as_deref() else { continue };
         let Some(message) = trace.messages.get(event) else { continue };
         tally.count_item();

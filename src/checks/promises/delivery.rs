@@ -76,14 +76,14 @@ fn expect_delivery(
     if delivery_times.any(|at| since < at && at < drain_end) {
         return;
     }
-    let (Some(pass), Some(dead_letters)) = (pass, &trace.dead_letters) else {
+    let Some(pass) = pass.filter(|_| trace.dead_letters.is_some()) else {
         return tally.mark_undecided(event, "the drain did not end");
     };
     let came_later = message.received.last().is_some_and(|received| received.at > drain_end);
     let was_dispatched = trace.entry_of(message).is_some() || !message.received.is_empty();
     // The first arm that applies decides.
     match pass {
-        _ if dead_letters.contains(event) && !came_later => {}
+        _ if trace.is_in_dlq(event) && !came_later => {}
         DrainPass { backlog: 0, .. } => tally.fail_with_reason(event, "lost: no backlog remains"),
         // A message that is due for the DLQ has nowhere to go, and can hold up later ones.
         _ if trace.has_terminated_topics() => {

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::Setup;
 use crate::evidence::History;
 use crate::evidence::event::script::{Delivery, FrameKind, Invocation, ScriptRecord};
-use crate::evidence::event::{Event, Exit, ReadKind};
+use crate::evidence::event::{Event, Exit, LogEntry, ReadKind};
 use crate::names::{BrokerKind, CallOutcome, Properties, TopicRole};
 use crate::spec::script::Action;
 
@@ -86,7 +86,7 @@ pub(super) struct Trace<'a> {
     pub(super) hang: Option<(u32, u64)>,
     pub(super) crash: Option<Exit>,
     /// `None` if the DLQ was not read.
-    pub(super) dead_letters: Option<BTreeSet<&'a str>>,
+    pub(super) dead_letters: Option<Vec<&'a LogEntry>>,
     producer_options: Option<&'a Properties>,
     consumer_options: Option<&'a Properties>,
 }
@@ -108,8 +108,7 @@ impl<'a> Trace<'a> {
             drain_passes: Vec::new(),
             hang: None,
             crash: None,
-            dead_letters: dead_letters
-                .map(|log| log.into_iter().filter_map(|entry| entry.event.as_deref()).collect()),
+            dead_letters,
             producer_options: None,
             consumer_options: None,
         };
@@ -280,6 +279,10 @@ impl<'a> Trace<'a> {
         };
         let unplanned = self.rebalances.iter().find(|(at, client)| is_consuming(client, *at));
         unplanned.map(|(at, _)| *at)
+    }
+
+    pub(super) fn is_in_dlq(&self, event: &str) -> bool {
+        self.dead_letters.iter().flatten().any(|entry| entry.event.as_deref() == Some(event))
     }
 
     pub(super) fn has_terminated_topics(&self) -> bool {
