@@ -59,6 +59,12 @@ impl RequestFailure {
         self.is_transient() || self.code == Some(RDKafkaErrorCode::OperationTimedOut)
     }
 
+    /// The leader of a new partition may learn of it later than the other brokers.
+    pub(super) fn is_transient_or_unknown_partition(&self) -> bool {
+        use RDKafkaErrorCode::{UnknownPartition, UnknownTopicOrPartition};
+        self.is_transient() || matches!(self.code, Some(UnknownPartition | UnknownTopicOrPartition))
+    }
+
     pub(super) fn into_error(self, operation: &str) -> BrokerError {
         let advice = match self.code {
             Some(RDKafkaErrorCode::TopicAuthorizationFailed) => TOPIC_PERMISSIONS,

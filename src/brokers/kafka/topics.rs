@@ -5,7 +5,7 @@ use std::time::Instant;
 use rdkafka::admin::{NewTopic, TopicReplication};
 use rdkafka::error::RDKafkaErrorCode;
 
-use super::client::{self, REQUEST_TIMEOUT, TopicState};
+use super::client::{self, ObserverConsumer, REQUEST_TIMEOUT, TopicState};
 use super::failure::{RequestFailure, retry};
 use super::{KafkaObserver, POLL_INTERVAL, admin_options, broker_error};
 use crate::brokers::BrokerError;
@@ -16,7 +16,7 @@ impl KafkaObserver {
         self.query_topic("read topic metadata", topic, client::topic_state).await
     }
 
-    /// Creates a topic and waits until every partition of it has a leader.
+    /// Creates a topic and waits until every partition of it accepts records.
     pub(super) async fn create_topic(
         &self,
         topic: &str,
@@ -45,7 +45,21 @@ impl KafkaObserver {
         }
         self.wait_for_topic(topic, "leaders", |state| matches!(state, TopicState::Partitions(_)))
             .await?;
+        self.wait_until_served(topic).await?;
         Ok(format!("{outcome} with {partitions} partition(s)"))
+    }
+
+    /// Waits until the leader of each partition answers a request for it. Metadata names a leader
+    /// before it has opened the log, and records that it rejects then can be lost (KAFKA-15591).
+    pub(super) async fn wait_until_served(&self, topic: &str) -> Result<(), BrokerError> {
+        let partitions = self.partition_count(topic).await?.unwrap_or(0);
+        let topic = topic.to_owned();
+        let query =
+            move |consumer: &ObserverConsumer| client::watermarks(consumer, &topic, partitions);
+        let attempt = || self.clients.call_once(&self.reader_group, query.clone());
+        let is_retriable = RequestFailure::is_transient_or_unknown_partition;
+        retry("wait for the leaders", REQUEST_TIMEOUT, is_retriable, attempt).await?;
+        Ok(())
     }
 
     async fn request_creation(&self, topic: &NewTopic<'_>) -> Result<String, RequestFailure> {
@@ -96,5 +110,31 @@ impl KafkaObserver {
         })
         .await
         .map_err(|error| broker_error("wait for metadata", &error))?
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use rdkafka::mocking::MockCluster;
+    use rdkafka::types::{RDKafkaApiKey, RDKafkaRespErr};
+
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_topic_is_served_only_when_its_leader_stops_rejecting_requests() {
+        let cluster = MockCluster::new(1).expect("a mock cluster");
+        cluster.create_topic("orders", 2, 1).expect("a topic");
+        let unknown = RDKafkaRespErr::RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART;
+        let not_leader = RDKafkaRespErr::RD_KAFKA_RESP_ERR_NOT_LEADER_FOR_PARTITION;
+        // Each query is two requests, one for each watermark.
+        let errors = [unknown, unknown, not_leader, not_leader];
+        cluster.request_errors(RDKafkaApiKey::ListOffsets, &errors);
+        let observer = KafkaObserver::new(&cluster.bootstrap_servers(), 1).expect("an observer");
+
+        observer.wait_until_served("orders").await.expect("both errors are retried");
+
+        let query = |consumer: &ObserverConsumer| client::watermarks(consumer, "orders", 2);
+        let watermarks = observer.clients.call_once(&observer.reader_group, query).await;
+        assert_eq!(watermarks.expect("no error is left"), [(0, (0, 0)), (1, (0, 0))].into());
     }
 }
