@@ -54,7 +54,8 @@ scenarios:
           - {of: healthy, does: {slow: 0.3 × ack_timeout}}
         dead_letter: {mode: client, max_deliveries: 3, on_failure: retry}
         options:
-          pulsar: {ack_timeout_ms: 2000}
+          # The timeout covers the whole batch, which a new consumer handles slowly.
+          pulsar: {ack_timeout_ms: 4000}
         client_options: {pulsar-client-python: {ack_timeout_ms: 10000}}
     phases:
       - {name: batch, start: [consumer, producer], until: drained}

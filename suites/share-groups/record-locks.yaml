@@ -30,7 +30,8 @@ scenarios:
     faults:
       - stall:
           id: too-long-handling
-          when: {worker: consumer, point: in_transaction, event: {ordinal: 5}}
+          # The last event: the locks of any records that were fetched behind it would expire too.
+          when: {worker: consumer, point: in_transaction, event: {ordinal: 10}}
           until: received_elsewhere
     checks:
       - overlap: {of: struck}
