@@ -82,6 +82,13 @@ scenarios:
           id: frozen
           when: {worker: consumer, point: dlq_published, event: {ordinal: 7}}
           until: {percent_of_ack_timeout: 400}
-    checks: *checks
+    checks:
+      - dead_letters: {of: poison, copies: {exactly: 1}, fidelity: payload_and_properties}
+      # Each further rebalance can abort another copy, which a read-committed consumer never sees.
+      - messages: {of: struck, topic: dead_letter, count: {at_least: 2}}
+      - deliveries: {of: struck, count: {at_least: 2}}
+      - effects: {of: healthy, count: {exactly: 1}}
+      - drained: {}
+      - conserved: {}
     limits: *limits
     controls: *controls
