@@ -9,7 +9,7 @@ use super::queries::{is_consumer, writers_of};
 use super::{Check, Finding, Scope};
 use crate::evidence::History;
 use crate::evidence::event::{Event, FaultStage, Process};
-use crate::names::{EventSet, EvidenceSource, Failpoint, ID_PATTERN};
+use crate::names::{CallOutcome, EventSet, EvidenceSource, Failpoint, ID_PATTERN, Operation};
 
 /// Requires these events to have their effect while a fault is still active.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -43,7 +43,7 @@ impl Check for ProgressSpec {
                 "worker reports do not distinguish between groups or subscriptions",
             );
         }
-        let Some((from_seq, to_seq)) = self.window(history) else {
+        let Some(window) = self.window(history) else {
             return tally
                 .finish_undecided(format!("the start or end of fault {} is missing", self.during));
         };
@@ -53,18 +53,21 @@ impl Check for ProgressSpec {
         let mut effects = 0;
         for event in history.event_ids(self.of) {
             match self.first_effect(history, &event) {
-                Some((seq, _)) if seq < from_seq => {
+                Some((seq, _)) if seq < window.from_seq => {
                     tally.mark_undecided(
                         &event,
                         format!("its effect predates fault {}", self.during),
                     );
                 }
-                Some((seq, process)) if seq < to_seq && !is_audited(&event, process) => {
+                Some((seq, process)) if seq < window.to_seq && !is_audited(&event, process) => {
                     tally.mark_undecided(&event, "the reported effect is not in the database");
                 }
-                Some((seq, _)) if seq < to_seq => {
+                Some((seq, _)) if seq < window.to_seq => {
                     tally.count_item();
                     effects += 1;
+                }
+                _ if window.is_hold && is_published_after(history, &event, window.to_seq) => {
+                    tally.mark_undecided(&event, "it was published after the fault ended");
                 }
                 _ => {
                     tally.count_item();
@@ -76,9 +79,27 @@ impl Check for ProgressSpec {
     }
 }
 
+/// The records between which a fault is active.
+struct FaultWindow {
+    from_seq: u64,
+    to_seq: u64,
+    /// The fault held one worker. Unlike a network fault, it does not delay the producers.
+    is_hold: bool,
+}
+
+/// Whether the event's first confirmed publish was reported after the record `seq`.
+fn is_published_after(history: &History, event: &str, seq: u64) -> bool {
+    let confirmation = history.records_for_event(event).find(|record| match &record.event {
+        Event::ClaimResult(result) => {
+            result.operation == Operation::Publish && result.outcome == CallOutcome::Ok
+        }
+        _ => false,
+    });
+    confirmation.is_some_and(|record| record.seq > seq)
+}
+
 impl ProgressSpec {
-    /// The sequence numbers of the records that start and end the fault.
-    fn window(&self, history: &History) -> Option<(u64, u64)> {
+    fn window(&self, history: &History) -> Option<FaultWindow> {
         use FaultStage::{Cut, Gathered, Healed, Held, ServerBack, Slowed, Triggered, Withheld};
         let mut from_seq = None;
         for record in history.records() {
@@ -98,7 +119,10 @@ impl ProgressSpec {
                     | ServerBack { .. }
                     | Healed { .. },
                     Some(from_seq),
-                ) => return Some((from_seq, record.seq)),
+                ) => {
+                    let is_hold = matches!(step.stage, Held { .. });
+                    return Some(FaultWindow { from_seq, to_seq: record.seq, is_hold });
+                }
                 _ => {}
             }
         }

@@ -253,6 +253,14 @@ fn progress_of_one_worker() -> CaseGroup {
         .violated("another-went-on", &[1], {
             paused().extend([reported(FIRST), resumed(), reported(SECOND)]).and(effect(1, FIRST, 1))
         })
+        .violated("published-in-time", &[1], {
+            let records = [confirmed(1, "0@0"), resumed(), reported(SECOND)];
+            paused().extend(records).and(effect(1, SECOND, 1))
+        })
+        .indeterminate("published-too-late", {
+            let records = [resumed(), confirmed(1, "0@0"), reported(SECOND)];
+            paused().extend(records).and(effect(1, SECOND, 1))
+        })
 }
 
 /// A worker's last message, and its exit with code 1.
