@@ -125,17 +125,25 @@ impl Session<'_> {
     }
 
     async fn call_each_consumer(&mut self, action: Action) -> Result<(), Halt> {
+        let mut calls = Vec::new();
         for consumer in self.consumers.clone() {
-            self.invoke(action, &consumer, 0, &Arguments::None);
+            calls.push((self.invoke(action, &consumer, 0, &Arguments::None), consumer));
         }
+        self.wait_for_calls().await?;
         match action {
             Action::Pause => self.is_paused = !self.consumers.is_empty(),
             Action::Resume => self.is_paused = false,
-            Action::RedeliverAll | Action::Rewind => self.expect_again(|_| true),
+            Action::RedeliverAll | Action::Rewind => {
+                // After a failed call, the consumer still holds its messages.
+                calls.retain(|(id, _)| !self.failed_calls.contains(id));
+                for (_, consumer) in calls {
+                    self.expect_again(|delivery| delivery.client == consumer);
+                }
+            }
             Action::CommitPosition => self.held.clear(),
             _ => {}
         }
-        self.wait_for_calls().await
+        Ok(())
     }
 
     async fn receive(&mut self, step: &Step) -> Result<(), Halt> {
