@@ -19,6 +19,9 @@ use crate::workers::calls::{Arguments, Reply, Request};
 
 /// A call has hung after this long. Scripts keep the clients' own timeouts well below it.
 const HANG_TIMEOUT: Duration = Duration::from_secs(25);
+/// A library can also block its whole process, as in a deadlock that holds Python's interpreter
+/// lock. Load does not starve a process for this long while the broker responds.
+const FROZEN_TIMEOUT: Duration = Duration::from_secs(50);
 const LIVENESS_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Why a script cannot continue.
@@ -171,41 +174,49 @@ impl<'a> Session<'a> {
 
     /// Handles replies until `outstanding` gives no more ids of calls.
     async fn wait_for_all(&mut self, outstanding: impl Fn(&Self) -> Vec<u32>) -> Result<(), Halt> {
+        // Time counts only while the broker responds, and apart for a worker that does not.
         let mut waited = Duration::ZERO;
+        let mut frozen = Duration::ZERO;
         let mut next_probe = Instant::now() + LIVENESS_INTERVAL;
         while let Some(oldest) = outstanding(self).into_iter().min() {
             let before = (self.running_calls.len(), self.unconfirmed.len());
             tokio::select! {
                 output = self.worker.next_output() => self.handle(output)?,
                 () = wait::sleep_until(next_probe) => {
-                    // Time counts only while the client is the one thing that does not respond.
-                    if self.is_everything_responsive().await? {
-                        waited += LIVENESS_INTERVAL;
+                    let worker_responds = self.ping_worker();
+                    let broker = self.unit.broker;
+                    let broker_responds = self.listen_during(broker.ask()).await?.is_ok();
+                    if worker_responds {
+                        frozen = Duration::ZERO;
+                    }
+                    if broker_responds {
+                        let timer = if worker_responds { &mut waited } else { &mut frozen };
+                        *timer += LIVENESS_INTERVAL;
                     }
                     next_probe = Instant::now() + LIVENESS_INTERVAL;
                 }
             }
             if before != (self.running_calls.len(), self.unconfirmed.len()) {
                 waited = Duration::ZERO;
+                frozen = Duration::ZERO;
             }
-            if waited >= HANG_TIMEOUT {
-                self.record(ScriptRecord::GaveUp { id: oldest, waited_ms: wait::millis(waited) });
+            if waited >= HANG_TIMEOUT || frozen >= FROZEN_TIMEOUT {
+                let waited_ms = wait::millis(waited + frozen);
+                self.record(ScriptRecord::GaveUp { id: oldest, waited_ms });
                 return Err(Halt::Recorded);
             }
         }
         Ok(())
     }
 
-    /// Whether the broker answers, and the worker has answered the previous ping.
-    async fn is_everything_responsive(&mut self) -> Result<bool, Halt> {
+    /// Returns whether the worker has answered the previous ping, and if so sends the next.
+    fn ping_worker(&mut self) -> bool {
         let worker_answered = !self.awaits_pong;
         if worker_answered {
             self.awaits_pong = true;
             self.worker.send(&Request::Ping);
         }
-        let broker = self.unit.broker;
-        let broker_answered = self.listen_during(broker.ask()).await?.is_ok();
-        Ok(worker_answered && broker_answered)
+        worker_answered
     }
 
     /// Keeps recording the worker's replies, so that their times stay accurate.
