@@ -8,6 +8,8 @@ use crate::spec::script::Action;
 
 /// The broker may already have been sending a message when its ACK arrived.
 const IN_FLIGHT: u64 = 100 * MS;
+/// A redelivery that was requested before the ACK may still have to be read from storage.
+const REQUEST_IN_PROGRESS: u64 = 1_000 * MS;
 
 pub(super) fn stays_acknowledged(trace: &Trace<'_>, triggers: &Triggers<'_>, tally: &mut Tally) {
     if trace.is_kafka() {
@@ -28,8 +30,10 @@ pub(super) fn stays_acknowledged(trace: &Trace<'_>, triggers: &Triggers<'_>, tal
         });
         let Some(confirmed) = confirmations.min() else { continue };
         tally.count_item();
+        let is_requested = is_redelivery_pending(trace, triggers, event, message, confirmed);
+        let allowance = if is_requested { REQUEST_IN_PROGRESS } else { IN_FLIGHT };
         let mut dispatches = trace.frames_of(message, FrameKind::Dispatch);
-        let Some(dispatch) = dispatches.find(|frame| frame.at > confirmed + IN_FLIGHT) else {
+        let Some(dispatch) = dispatches.find(|frame| frame.at > confirmed + allowance) else {
             continue;
         };
         let mut delivery_times = message.received.iter().map(|received| received.at);
@@ -38,6 +42,21 @@ pub(super) fn stays_acknowledged(trace: &Trace<'_>, triggers: &Triggers<'_>, tal
             tally.fail_with_reason(event, format!("redelivered {after_ms} ms after its ACK"));
         }
     }
+}
+
+/// Whether a nack or a timeout had asked for the message by `time`, and was not yet served.
+fn is_redelivery_pending(
+    trace: &Trace<'_>,
+    triggers: &Triggers<'_>,
+    event: &str,
+    message: &Message<'_>,
+    time: u64,
+) -> bool {
+    let dispatch_times = trace.frames_of(message, FrameKind::Dispatch).map(|frame| frame.at);
+    let last_dispatch = dispatch_times.filter(|at| *at <= time).max().unwrap_or(0);
+    triggers.affecting(trace, event, message).iter().any(|trigger| {
+        trigger.kind != TriggerKind::Disruption && (last_dispatch..=time).contains(&trigger.due)
+    })
 }
 
 /// From then on, an ACK without a receipt may have been lost with its connection.

@@ -238,6 +238,20 @@ fn only_a_confirmed_ack_must_survive_an_unload() {
 }
 
 #[test]
+fn a_redelivery_that_was_requested_before_an_ack_may_follow_it_briefly() {
+    let run = |redelivered_after_ms: u64| {
+        let setup = Setup { is_shared: false, ..PULSAR };
+        let mut run = Run::new(setup, &json!({"batch_index_ack": "true", "nack_delay_ms": "100"}));
+        let ack = run.receive(&[1, 2]).call("nack", &[2]).start("ack", &[1]);
+        run.frame("ack_response", &[1]).record(json!({"returned": {"id": ack}}));
+        run.wait(redelivered_after_ms).receive(&[1, 2]);
+        run.call("ack_list", &[1, 2]).violated_after_drain()
+    };
+    assert_eq!(run(300), NONE);
+    assert_eq!(run(1100), ["stays_acknowledged"]);
+}
+
+#[test]
 fn a_backlog_that_no_consumer_receives_fails() {
     let mut run = pulsar(&json!({}));
     run.receive(&[1, 2]).call("ack_list", &[1, 2]).end_pass(2, false);
