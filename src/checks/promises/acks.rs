@@ -1,7 +1,7 @@
 //! The promise that a confirmed ACK or offset commit is final.
 
 use super::trace::{Call, MS, Message, Trace};
-use super::triggers::{TriggerKind, Triggers, resubscriptions};
+use super::triggers::{TIMER_SLACK, TriggerKind, Triggers, resubscriptions};
 use crate::checks::finding::Tally;
 use crate::evidence::event::script::FrameKind;
 use crate::spec::script::Action;
@@ -22,7 +22,9 @@ pub(super) fn stays_acknowledged(trace: &Trace<'_>, triggers: &Triggers<'_>, tal
             continue;
         }
         if is_dead_lettered_after_ack(trace, triggers, event, message) {
+            tally.count_item();
             tally.fail_with_reason(event, "acknowledged, and then sent to the DLQ");
+            continue;
         }
         let confirmations = trace.acks(message).filter_map(|ack| {
             confirmed_by_receipt(trace, message, ack)
@@ -103,9 +105,18 @@ fn is_dead_lettered_after_ack(
     let has_unreceived_copy = dispatches > message.received.len();
     let was_nacked = trace.settlements(message).any(|call| call.action.nacks());
     published.at > acknowledged + 3 * IN_FLIGHT
+        && !may_have_timed_out(trace, message, acknowledged)
         && !is_disrupted
         && !has_unreceived_copy
         && !was_nacked
+}
+
+/// Whether the ACK timeout of the message's last dispatch can have expired by `time`.
+fn may_have_timed_out(trace: &Trace<'_>, message: &Message<'_>, time: u64) -> bool {
+    let ack_timeout = trace.consumer_timer("ack_timeout_ms");
+    let dispatch_times = trace.frames_of(message, FrameKind::Dispatch).map(|frame| frame.at);
+    let dispatched = dispatch_times.max().unwrap_or(0);
+    ack_timeout > 0 && time + TIMER_SLACK >= dispatched + ack_timeout
 }
 
 /// After a seek or a rebalance, or beside another consumer, a later commit can rightly have a lower

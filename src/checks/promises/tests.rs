@@ -425,6 +425,17 @@ fn a_dead_letter_needs_all_of_its_attempts_and_its_payload() {
 }
 
 #[test]
+fn only_an_ack_within_the_timeout_keeps_a_message_out_of_the_dlq() {
+    let run = |handling_ms: u64| {
+        let mut run = pulsar(&json!({"ack_timeout_ms": "1000"}));
+        run.receive(&[1, 2]).wait(handling_ms).call("ack_list", &[1, 2]);
+        run.wait(400).frame("publish", &[2]).read_dlq(1, &[(2, "f9")]).violated_after_drain()
+    };
+    assert_eq!(run(0), ["stays_acknowledged"]);
+    assert_eq!(run(1000), NONE);
+}
+
+#[test]
 fn a_message_is_not_redelivered_after_its_last_nack() {
     let run = |max_deliveries: u32, between: &str| {
         let mut run = pulsar(&json!({}));

@@ -8,7 +8,7 @@ use crate::evidence::event::script::FrameKind;
 use crate::spec::script::Action;
 
 /// Clients round their timers down, by up to 256 ms.
-const TIMER_SLACK: u64 = 300 * MS;
+pub(super) const TIMER_SLACK: u64 = 300 * MS;
 /// A lost connection can affect messages this long before and after the runner learns of it.
 const RECONNECT_SLACK: u64 = 1_000 * MS;
 
