@@ -67,7 +67,7 @@ const PROMISES: [Promise; 11] = [
     },
     Promise {
         name: "no_needless_redelivery",
-        statement: "a message is delivered again only after a nack, a timeout or a fault",
+        statement: "a redelivery has a cause: a nack, timeout, seek, rebalance or, on Pulsar, fault",
         item: "message",
         rule: redelivery::no_needless_redelivery,
     },
