@@ -9,11 +9,13 @@ use crate::verdict::CellReport;
 
 /// Stands for the promise in a failed cell that has no failed check.
 const OTHER_FAILURE: &str = "other";
+/// A hang or a crash ends the script, so the other promises were not fully tested.
+const ENDS_THE_SCRIPT: &str = "calls_return";
 
 #[derive(Debug, Clone)]
 pub(super) enum RunResult {
     Passed,
-    /// `violated` has the observation for each promise. A promise in neither field was kept.
+    /// `violated` has the observation for each promise.
     Failed {
         violated: BTreeMap<String, String>,
         undecided: BTreeSet<String>,
@@ -72,7 +74,8 @@ impl RunResult {
         match self {
             Self::Passed => true,
             Self::Failed { violated, undecided } => {
-                !violated.contains_key(promise) && !undecided.contains(promise)
+                let has_finished = !violated.contains_key(ENDS_THE_SCRIPT);
+                has_finished && !violated.contains_key(promise) && !undecided.contains(promise)
             }
             Self::Inconclusive(_) => false,
         }

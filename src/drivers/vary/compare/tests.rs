@@ -83,3 +83,23 @@ fn a_rare_violation_in_many_seeds_is_not_dismissed() {
     let records = compare(|_| 10, |_| 0, 1);
     assert_eq!(records.conclusions(Change::New).len(), 1);
 }
+
+#[test]
+fn a_reference_that_crashes_does_not_make_a_violation_new() {
+    let fails = |promise: &str, count: usize| {
+        let violated = BTreeMap::from([(promise.to_owned(), String::new())]);
+        vec![RunResult::Failed { violated, undecided: BTreeSet::new() }; count]
+    };
+    let run_both = |count| Results {
+        subject: fails("backlog_cleared", count),
+        reference: fails("calls_return", count),
+    };
+    let mut records = Records::default();
+    records.add_first(1, run_both(1));
+    while !records.seeds_to_repeat().is_empty() {
+        records.add_repetitions(1, run_both(6));
+    }
+    let conclusions = records.conclusions(Change::New);
+    assert_eq!(conclusions.len(), 1);
+    assert_eq!(conclusions[0].status, Status::Undecided);
+}
