@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::io;
 
-use super::compare::{Change, Records};
+use super::compare::{Change, Difference, Records, SeedRecord};
 use super::findings::Finding;
 use super::results::{Results, describe_outcomes};
 use super::runner::Runner;
@@ -92,14 +92,8 @@ impl Summary {
                 (Change::Fixed, _) | (Change::New, Status::Confirmed) => continue,
                 (Change::New, _) => (Severity::Inconclusive, "UNDECIDED"),
             };
-            let (promise, seed) = (&difference.promise, difference.seed);
-            let repetitions = &records.seeds[&seed].repetitions;
-            let rates = if repetitions.subject.is_empty() {
-                String::from("violated on the subject, and not repeated")
-            } else {
-                format!("when repeated, {}", repetitions.describe_rates(promise))
-            };
-            self.add(severity, format!("{label} {promise}"), vec![format!("seed {seed}: {rates}")]);
+            let title = format!("{label} {}", difference.promise);
+            self.add(severity, title, describe_difference(records, &difference));
         }
         for (promise, seeds) in records.common_failures() {
             let line = format!("violated on both versions in {}", list_seeds(&seeds));
@@ -155,6 +149,28 @@ impl Summary {
             BTreeMap::from([(String::from("vary"), cases)]),
         )
     }
+}
+
+/// The symptom, the rates of the strongest seed, and the other seeds that may differ.
+fn describe_difference(records: &Records, difference: &Difference) -> Vec<String> {
+    let Difference { change, promise, seed, .. } = difference;
+    let SeedRecord { first, repetitions, .. } = &records.seeds[seed];
+    let mut first_runs = first.subject.iter().chain(&first.reference);
+    let symptom = first_runs.find_map(|run| run.violation(promise));
+    let mut lines = Vec::from_iter(symptom.map(str::to_owned));
+    lines.push(if repetitions.subject.is_empty() {
+        format!("seed {seed}: violated on the subject, and no repetition has finished")
+    } else {
+        format!("seed {seed}: when repeated, {}", repetitions.describe_rates(promise))
+    });
+    let mut others = records.differences(*change);
+    others.retain(|other| other.promise == *promise && other.seed != *seed);
+    others.retain(|other| other.status != Status::Dismissed);
+    if !others.is_empty() {
+        let seeds: Vec<u64> = others.iter().map(|other| other.seed).collect();
+        lines.push(format!("also differs in {}", list_seeds(&seeds)));
+    }
+    lines
 }
 
 /// Such as `7 seeds: 1, 2, 3, 5, 8, …`.
