@@ -44,13 +44,16 @@ pub(super) struct Investigator<'a> {
 }
 
 impl Investigator<'_> {
-    /// One defect often violates several promises. If the suite of an earlier finding shows a
-    /// violation too, it is added to that finding.
+    /// One defect often violates several promises. If every replay of an earlier finding shows a
+    /// violation too, it is added to that finding. An occasional one may be another defect.
     pub(super) async fn investigate(&self, violations: &[Violation]) -> Vec<Finding> {
         let mut findings: Vec<Finding> = Vec::new();
         for violation in violations {
             let promise = &violation.promise;
-            let earlier = findings.iter_mut().find(|found| self.shows(&found.replays, promise));
+            let earlier = findings.iter_mut().find(|found| {
+                let subject = Tally::of(&found.replays.subject, promise);
+                subject.violated == subject.runs && self.shows(&found.replays, promise)
+            });
             if let Some(earlier) = earlier {
                 let rates = earlier.replays.describe_rates(promise);
                 earlier.lines.push(format!("the same suite shows `{promise}`: {rates}"));
