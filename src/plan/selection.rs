@@ -204,5 +204,8 @@ fn check_unique_clients(request: &Request, problems: &mut Vec<Problem>) {
 
 fn no_client(scenario: &LoadedScenario<'_>, broker: BrokerKind) -> Problem {
     let message = format!("no worker has a {broker} client for `{}`", scenario.id);
-    scenario.source.problem(Rule::NoWorker, &scenario.yaml_path.key("brokers"), message)
+    let path = scenario.yaml_path.key("brokers");
+    let help =
+        format!("add a worker with a {broker} client to --workers, or select other scenarios");
+    Problem { help: help.into(), ..scenario.source.problem(Rule::NoWorker, &path, message) }
 }

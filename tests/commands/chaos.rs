@@ -128,6 +128,18 @@ fn chaos_rejects_options_that_it_would_ignore() {
 }
 
 #[test]
+fn a_search_says_why_it_has_no_broker() {
+    let dir = tempfile::tempdir().unwrap();
+    for (line, message) in [
+        ("--vary", "--vary needs --broker"),
+        ("--vary --against franzgo=1.20.0", "franzgo=1.20.0 names neither a broker nor a client"),
+    ] {
+        let output = chaos(dir.path(), line);
+        assert!(output.expect_exit_code(2).stderr.contains(message), "{}", output.stderr);
+    }
+}
+
+#[test]
 fn shards_share_the_seeds_evenly_and_merge() {
     let dir = tempfile::tempdir().unwrap();
     let [first, second, merged] =

@@ -53,9 +53,18 @@ impl ChaosArguments {
         let workspace = shared.workspace(service);
         let mut pins = vary.against.iter().chain(&workspace.pins);
         let inferred_broker = pins.find_map(|pin| broker_of_pin(pin, manifests));
-        let broker = match inferred_broker {
-            Some(broker) if shared.broker.is_none() => broker,
-            _ => service.broker_kind(shared)?,
+        let broker = match (inferred_broker, &vary.against) {
+            _ if shared.broker.is_some() => service.broker_kind(shared)?,
+            (Some(broker), _) => broker,
+            (None, Some(against)) => {
+                return Err(format!(
+                    "--against {against} names neither a broker nor a client library of the \
+                     selected workers: `ackproof list --clients` shows the libraries"
+                ));
+            }
+            (None, None) => {
+                return Err(String::from("--vary needs --broker kafka or --broker pulsar"));
+            }
         };
         Ok(VaryRequest {
             broker,
