@@ -11,13 +11,13 @@ use super::output_dirs::{edit_json, edit_plan, planned_unit_mut, read_json, with
 use crate::binary::{CliOutput, run};
 
 /// The unpacked runs `pass`, `fail` and `sweep` of revision 1, and `programs`, `chaos`, `merged`,
-/// `try-pass/out` and `try-fail/out` of revision 2.
+/// `try-pass/out` and `try-fail/out` of revision 2, and `scripts` of revision 3.
 struct SavedRuns(TempDir);
 
 impl SavedRuns {
     fn unpack() -> Self {
         let dir = tempfile::tempdir().unwrap();
-        for name in ["4119861", "revision-2", "chaos", "a1d0913"] {
+        for name in ["4119861", "revision-2", "chaos", "a1d0913", "revision-3"] {
             let mut tar = Command::new("tar");
             tar.args(["-xzf", &format!("fixtures/saved-runs-{name}.tar.gz"), "-C"]).arg(dir.path());
             assert!(tar.status().unwrap().success());
@@ -64,6 +64,14 @@ fn the_runs_of_the_second_release_verify_and_keep_their_exit_codes() {
         run(&["judge", &dir]).expect_exit_code(code);
         run(&["verify", &dir]).expect_exit_code(0);
     }
+}
+
+#[test]
+fn a_saved_run_of_scripts_verifies_and_keeps_its_violation() {
+    let saved = SavedRuns::unpack();
+    let dir = saved.path("scripts");
+    run(&["verify", &dir]).expect_exit_code(0);
+    assert_stdout(&run(&["judge", &dir]), 1, "e-0001: lost: no backlog remains");
 }
 
 /// Its history is compressed, judged in slices, and ends early after Ctrl-C.
