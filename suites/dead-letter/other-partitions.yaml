@@ -39,7 +39,8 @@ scenarios:
       - {name: group, start: [consumer], until: {assigned: consumer}}
       - {name: failing, start: [failing], until: {triggered: takes-long}}
       - {name: others, start: [others], until: {exited: others}}
-      - {name: end, start: [last], until: {triggered: last-event}}
+      - {name: end, start: [last], until: {exited: last}}
+      - {name: published, until: {triggered: last-event}}
       - {name: rest, until: drained}
     faults:
       - stall:
@@ -60,8 +61,8 @@ scenarios:
         defect: wrong_setting
         change:
           workers: {consumer: {count: 1}}
-          # Time out the stall, which would otherwise wait forever for this consumer's own work.
-          faults: {takes-long: {until: {after_ms: 1000}}}
+          # End the stall early, or it would wait forever for this consumer's own work.
+          faults: {takes-long: {until: {phase: published}}}
         caught_by: progress
         strikes: healthy
       - id: tried-without-end
