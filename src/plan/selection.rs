@@ -207,5 +207,6 @@ fn no_client(scenario: &LoadedScenario<'_>, broker: BrokerKind) -> Problem {
     let path = scenario.yaml_path.key("brokers");
     let help =
         format!("add a worker with a {broker} client to --workers, or select other scenarios");
-    Problem { help: help.into(), ..scenario.source.problem(Rule::NoWorker, &path, message) }
+    let details = ProblemDetails::new(message).help(help);
+    scenario.source.problem_with_details(Rule::NoWorker, &path, details)
 }
