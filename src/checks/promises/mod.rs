@@ -67,7 +67,8 @@ const PROMISES: [Promise; 11] = [
     },
     Promise {
         name: "no_needless_redelivery",
-        statement: "a redelivery has a cause: a nack, timeout, seek, rebalance or, on Pulsar, fault",
+        statement: "a redelivery has a cause: a nack, timeout, seek, rebalance or, on Pulsar, \
+                    fault",
         item: "message",
         rule: redelivery::no_needless_redelivery,
     },
