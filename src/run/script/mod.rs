@@ -3,6 +3,7 @@
 
 mod drain;
 mod faults;
+mod hang_timer;
 pub(super) mod pool;
 mod session;
 mod steps;

@@ -5,6 +5,7 @@ use std::pin::pin;
 use std::time::{Duration, Instant};
 
 use super::ScriptUnit;
+use super::hang_timer::{HangTimer, PROBE_INTERVAL, Probe};
 use super::pool::{CallWorker, WorkerOutput};
 use super::traffic::Traffic;
 use crate::env::EnvError;
@@ -16,13 +17,6 @@ use crate::spec::kill::SIGKILL;
 use crate::spec::script::Action;
 use crate::wait;
 use crate::workers::calls::{Arguments, Reply, Request};
-
-/// A call has hung after this long. Scripts keep the clients' own timeouts well below it.
-const HANG_TIMEOUT: Duration = Duration::from_secs(25);
-/// A library can also block its whole process, as in a deadlock that holds Python's interpreter
-/// lock. Load does not starve a process for this long while the broker responds.
-const FROZEN_TIMEOUT: Duration = Duration::from_secs(50);
-const LIVENESS_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Why a script cannot continue.
 pub(super) enum Halt {
@@ -174,10 +168,8 @@ impl<'a> Session<'a> {
 
     /// Handles replies until `outstanding` gives no more ids of calls.
     async fn wait_for_all(&mut self, outstanding: impl Fn(&Self) -> Vec<u32>) -> Result<(), Halt> {
-        // Time counts only while the broker responds, and apart for a worker that does not.
-        let mut waited = Duration::ZERO;
-        let mut frozen = Duration::ZERO;
-        let mut next_probe = Instant::now() + LIVENESS_INTERVAL;
+        let mut timer = HangTimer::default();
+        let mut next_probe = Instant::now() + PROBE_INTERVAL;
         while let Some(oldest) = outstanding(self).into_iter().min() {
             let before = (self.running_calls.len(), self.unconfirmed.len());
             tokio::select! {
@@ -186,23 +178,15 @@ impl<'a> Session<'a> {
                     let worker_responds = self.ping_worker();
                     let broker = self.unit.broker;
                     let broker_responds = self.listen_during(broker.ask()).await?.is_ok();
-                    if worker_responds {
-                        frozen = Duration::ZERO;
-                    }
-                    if broker_responds {
-                        let timer = if worker_responds { &mut waited } else { &mut frozen };
-                        *timer += LIVENESS_INTERVAL;
-                    }
-                    next_probe = Instant::now() + LIVENESS_INTERVAL;
+                    timer.record(Probe { worker_responds, broker_responds });
+                    next_probe = Instant::now() + PROBE_INTERVAL;
                 }
             }
             if before != (self.running_calls.len(), self.unconfirmed.len()) {
-                waited = Duration::ZERO;
-                frozen = Duration::ZERO;
+                timer = HangTimer::default();
             }
-            if waited >= HANG_TIMEOUT || frozen >= FROZEN_TIMEOUT {
-                let waited_ms = wait::millis(waited + frozen);
-                self.record(ScriptRecord::GaveUp { id: oldest, waited_ms });
+            if let Some(waited) = timer.hung_for() {
+                self.record(ScriptRecord::GaveUp { id: oldest, waited_ms: wait::millis(waited) });
                 return Err(Halt::Recorded);
             }
         }
