@@ -1,7 +1,7 @@
 //! The promise that a confirmed ACK or offset commit is final.
 
 use super::trace::{Call, MS, Message, Trace};
-use super::triggers::{TIMER_SLACK, TriggerKind, Triggers, resubscriptions};
+use super::triggers::{TriggerKind, Triggers, resubscriptions, timeout_due};
 use crate::checks::finding::Tally;
 use crate::evidence::event::script::FrameKind;
 use crate::spec::script::Action;
@@ -54,11 +54,16 @@ fn is_redelivery_pending(
     message: &Message<'_>,
     time: u64,
 ) -> bool {
-    let dispatch_times = trace.frames_of(message, FrameKind::Dispatch).map(|frame| frame.at);
-    let last_dispatch = dispatch_times.filter(|at| *at <= time).max().unwrap_or(0);
+    let last_dispatch = last_dispatch_by(trace, message, time);
     triggers.affecting(trace, event, message).iter().any(|trigger| {
         trigger.kind != TriggerKind::Disruption && (last_dispatch..=time).contains(&trigger.due)
     })
+}
+
+/// 0 if the message was not dispatched by `time`.
+fn last_dispatch_by(trace: &Trace<'_>, message: &Message<'_>, time: u64) -> u64 {
+    let dispatch_times = trace.frames_of(message, FrameKind::Dispatch).map(|frame| frame.at);
+    dispatch_times.filter(|at| *at <= time).max().unwrap_or(0)
 }
 
 /// From then on, an ACK without a receipt may have been lost with its connection.
@@ -104,19 +109,14 @@ fn is_dead_lettered_after_ack(
     let dispatches = trace.frames_of(message, FrameKind::Dispatch).count();
     let has_unreceived_copy = dispatches > message.received.len();
     let was_nacked = trace.settlements(message).any(|call| call.action.nacks());
+    let last_dispatch = last_dispatch_by(trace, message, acknowledged);
+    let may_have_timed_out =
+        timeout_due(trace, last_dispatch).is_some_and(|due| due <= acknowledged);
     published.at > acknowledged + 3 * IN_FLIGHT
-        && !may_have_timed_out(trace, message, acknowledged)
+        && !may_have_timed_out
         && !is_disrupted
         && !has_unreceived_copy
         && !was_nacked
-}
-
-/// Whether the ACK timeout of the message's last dispatch can have expired by `time`.
-fn may_have_timed_out(trace: &Trace<'_>, message: &Message<'_>, time: u64) -> bool {
-    let ack_timeout = trace.consumer_timer("ack_timeout_ms");
-    let dispatch_times = trace.frames_of(message, FrameKind::Dispatch).map(|frame| frame.at);
-    let dispatched = dispatch_times.max().unwrap_or(0);
-    ack_timeout > 0 && time + TIMER_SLACK >= dispatched + ack_timeout
 }
 
 /// After a seek or a rebalance, or beside another consumer, a later commit can rightly have a lower

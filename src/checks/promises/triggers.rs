@@ -8,7 +8,7 @@ use crate::evidence::event::script::FrameKind;
 use crate::spec::script::Action;
 
 /// Clients round their timers down, by up to 256 ms.
-pub(super) const TIMER_SLACK: u64 = 300 * MS;
+const TIMER_SLACK: u64 = 300 * MS;
 /// A lost connection can affect messages this long before and after the runner learns of it.
 const RECONNECT_SLACK: u64 = 1_000 * MS;
 
@@ -125,13 +125,18 @@ fn nack<'a>(trace: &Trace<'a>, call: &Call<'a>) -> Option<Trigger<'a>> {
 
 /// The ACK timeout of an entry, unless the application stopped it in time.
 fn timeout<'a>(trace: &Trace<'a>, dispatch: &SeenFrame<'a>) -> Option<Trigger<'a>> {
-    let ack_timeout = trace.consumer_timer("ack_timeout_ms");
-    let due = dispatch.at + ack_timeout.saturating_sub(TIMER_SLACK);
-    if ack_timeout == 0 || is_timer_stopped_by(trace, dispatch.events, due) {
+    let due = timeout_due(trace, dispatch.at)?;
+    if is_timer_stopped_by(trace, dispatch.events, due) {
         return None;
     }
     let entry = scope(trace, Some(dispatch.events));
     Some(Trigger { kind: TriggerKind::Timeout, started: due, due, ended: u64::MAX, entry })
+}
+
+/// The earliest time at which the ACK timeout of a dispatch can expire, if the consumer has one.
+pub(super) fn timeout_due(trace: &Trace<'_>, dispatched: u64) -> Option<u64> {
+    let ack_timeout = trace.consumer_timer("ack_timeout_ms");
+    (ack_timeout > 0).then(|| dispatched + ack_timeout.saturating_sub(TIMER_SLACK))
 }
 
 /// An entry has one timer. Each delivery from it starts the timer, and its last ACK or any nack
