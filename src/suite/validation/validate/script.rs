@@ -212,7 +212,7 @@ fn validate_action(
 fn validate_step_fields(validator: &mut Validator, route: &YamlPath, step: &Step) {
     let action = step.action;
     let selects = action.takes_messages();
-    let has_count = action.sends() || action.receives() || selects;
+    let has_count = action == Action::Send || action.receives() || selects;
     let has_threads = action == Action::Send || (selects && action.applies_to(BrokerKind::Pulsar));
     let has_time = action.receives() || matches!(action, Action::Wait | Action::Retry);
     // The runner makes no call for a receive that has no time left.

@@ -76,6 +76,7 @@ fn each_mistake_is_reported_at_its_token() {
         ("send, count: 12", "flush", "steps", "no step sends"),
         ("nack_id", "ack_cumulative", "ack_cumulative", "`exclusive` or `failover`"),
         ("nack_id", "pause", "count", "`count` has no effect on `pause`"),
+        ("nack_id", "send_and_lose", "count", "`count` has no effect on `send_and_lose`"),
         ("skip: 2", "bytes: 2", "bytes", "`bytes` has no effect on `nack_id`"),
         ("skip: 2", "threads: 9", "9", "out of range (1 to 8)"),
         ("skip: 2", "every: 0", "0", "every: 0 is out of range"),
