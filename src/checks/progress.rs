@@ -66,7 +66,7 @@ impl Check for ProgressSpec {
                     tally.count_item();
                     effects += 1;
                 }
-                _ if window.is_hold && is_published_after(history, &event, window.to_seq) => {
+                _ if window.is_missed_by_publish(history, &event) => {
                     tally.mark_undecided(&event, "it was published after the fault ended");
                 }
                 _ => {
@@ -87,18 +87,26 @@ struct FaultWindow {
     is_hold: bool,
 }
 
-/// Whether the event's first confirmed publish was reported after the record `seq`.
-fn is_published_after(history: &History, event: &str, seq: u64) -> bool {
-    let confirmation = history.records_for_event(event).find(|record| match &record.event {
-        Event::ClaimResult(result) => {
-            result.operation == Operation::Publish && result.outcome == CallOutcome::Ok
-        }
-        _ => false,
-    });
-    confirmation.is_some_and(|record| record.seq > seq)
+impl FaultWindow {
+    /// Whether the event's first confirmed publish came too late, and not because of the fault.
+    fn is_missed_by_publish(&self, history: &History, event: &str) -> bool {
+        let confirmation = history.records_for_event(event).find(|record| match &record.event {
+            Event::ClaimResult(result) => {
+                result.operation == Operation::Publish && result.outcome == CallOutcome::Ok
+            }
+            _ => false,
+        });
+        self.is_hold && confirmation.is_some_and(|record| record.seq > self.to_seq)
+    }
 }
 
 impl ProgressSpec {
+    /// Whether one of its events was published too late to have an effect during the fault.
+    pub(crate) fn has_late_publish(&self, history: &History) -> bool {
+        let Some(window) = self.window(history) else { return false };
+        history.event_ids(self.of).iter().any(|event| window.is_missed_by_publish(history, event))
+    }
+
     fn window(&self, history: &History) -> Option<FaultWindow> {
         use FaultStage::{Cut, Gathered, Healed, Held, ServerBack, Slowed, Triggered, Withheld};
         let mut from_seq = None;

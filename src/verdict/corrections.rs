@@ -53,12 +53,12 @@ fn corrected_in_revision_3(unit: &Unit, source: HistorySource<'_>) -> Vec<&'stat
     let have_all_publishes_failed =
         publishes.peek().is_some() && publishes.all(|result| result.outcome != CallOutcome::Ok);
     let is_release_candidate = unit.server.pin.to_lowercase().contains("-rc");
-    let is_progress_undecided = |check: &CheckSpec| {
-        matches!(check, CheckSpec::Progress(_))
-            && check.examine(history, &unit.scope).result == FindingResult::Indeterminate
-    };
+    let has_late_publish = unit.checks.iter().any(|check| match check {
+        CheckSpec::Progress(spec) => spec.has_late_publish(history),
+        _ => false,
+    });
     let rules = [
-        (unit.checks.iter().any(is_progress_undecided), "a late publish does not fail `progress`"),
+        (has_late_publish, "a late publish does not fail `progress`"),
         (is_release_candidate, "a release candidate may report its final version"),
         (has_times(history), "times are compared with a tolerance"),
         (is_service && has_updates, "a program's update or delete is an effect"),
