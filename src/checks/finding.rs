@@ -9,6 +9,7 @@ use crate::names::EvidenceSource;
 /// How many events or reasons a message lists. `Finding::events` is not truncated.
 pub(super) const MAX_LISTED: usize = 10;
 const NO_ITEMS: &str = "; no items were checked";
+const ENDED_EARLY: &str = "insufficient evidence: ";
 
 /// Collects the failed and undecided items of one check.
 #[derive(Debug)]
@@ -93,7 +94,7 @@ impl Tally {
             result: FindingResult::Indeterminate,
             examined: self.item_count,
             expected: self.expected,
-            observed: format!("insufficient evidence: {reason}"),
+            observed: format!("{ENDED_EARLY}{reason}"),
             events: self.undecided_events,
             grade: self.grade,
         }
@@ -163,6 +164,11 @@ pub(crate) fn merge_slice_findings(base: Finding, mut slices: Vec<Finding>) -> F
     };
     let observed = format!("{summary} in {count} of {total} key slices; first such slice: {first}");
     Finding { result, examined, observed, events, grade, ..base }
+}
+
+/// Whether the check lacked the evidence to examine all of its items.
+pub(crate) fn has_ended_early(finding: &Finding) -> bool {
+    finding.observed.starts_with(ENDED_EARLY)
 }
 
 /// Whether the finding has neither items nor reasons.

@@ -72,7 +72,7 @@ pub mod within_limit;
 
 pub use bound::Bound;
 pub(crate) use finding::{
-    format_count, format_fault, format_ids, merge_slice_findings, source_label,
+    format_count, format_fault, format_ids, has_ended_early, merge_slice_findings, source_label,
 };
 
 /// The result of applying one check to a history.

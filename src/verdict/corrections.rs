@@ -37,13 +37,17 @@ pub(crate) fn applicable_rules(
             rules.extend(corrected_in_revision_2(cell, unit, source));
         }
         if revision < 3 {
-            rules.extend(corrected_in_revision_3(unit, source));
+            rules.extend(corrected_in_revision_3(cell, unit, source));
         }
     }
     rules.into_iter().collect()
 }
 
-fn corrected_in_revision_3(unit: &Unit, source: HistorySource<'_>) -> Vec<&'static str> {
+fn corrected_in_revision_3(
+    cell: &Cell,
+    unit: &Unit,
+    source: HistorySource<'_>,
+) -> Vec<&'static str> {
     let Some(Ok(loaded)) = source.load(&unit.id, can_slice(unit)) else { return Vec::new() };
     let history = loaded.global();
     let is_service = unit.programs().next().is_some();
@@ -63,6 +67,7 @@ fn corrected_in_revision_3(unit: &Unit, source: HistorySource<'_>) -> Vec<&'stat
         (has_times(history), "times are compared with a tolerance"),
         (is_service && has_updates, "a program's update or delete is an effect"),
         (has_timeout || have_all_publishes_failed, "a client that hangs fails"),
+        (has_timeout && !cell.known.is_empty(), "a known deviation can explain a timeout"),
     ];
     rules.into_iter().filter_map(|(applies, rule)| applies.then_some(rule)).collect()
 }

@@ -13,7 +13,7 @@ use super::{
 };
 use crate::checks::queries::settle_step_done;
 use crate::checks::state::EventAttribution;
-use crate::checks::{AlwaysOn, Finding, FindingResult, format_fault};
+use crate::checks::{AlwaysOn, Finding, FindingResult, format_fault, has_ended_early};
 use crate::evidence::History;
 use crate::evidence::event::SettleStep;
 use crate::evidence::source::{HistorySource, LoadedHistory};
@@ -318,8 +318,9 @@ impl<'a> JudgedUnit<'a> {
         if let Some(problem) = self.problems.first().or(self.incomplete.as_ref()) {
             return Some(problem.clone());
         }
-        let undecided =
-            self.findings.iter().find(|finding| finding.result == FindingResult::Indeterminate);
+        let undecided = self.findings.iter().find(|finding| {
+            finding.result == FindingResult::Indeterminate && !self.follows_from_stall(finding)
+        });
         if let Some(finding) = undecided {
             let settled = self
                 .history
@@ -335,6 +336,20 @@ impl<'a> JudgedUnit<'a> {
         }
         let reason = format!("{}, and no check covers that; add `drained`", work.reason);
         Some(EvidenceProblem::new(Cause::Deadline, reason))
+    }
+
+    /// Whether a check is undecided only because of a stall that other checks have failed on. If
+    /// those failures are known deviations, more time would not give more evidence.
+    fn follows_from_stall(&self, undecided: &Finding) -> bool {
+        let Some(work) = &self.stalled else { return false };
+        let is_reported =
+            |event: &String| self.failed_findings().any(|failed| failed.events.contains(event));
+        if !work.events.iter().all(is_reported) || has_ended_early(undecided) {
+            return false;
+        }
+        let is_about_stalled_events =
+            !undecided.events.is_empty() && undecided.events.is_subset(&work.events);
+        is_about_stalled_events || undecided.check == AlwaysOn::Settled.name()
     }
 }
 

@@ -13,7 +13,7 @@ use crate::run_fixture::assertions::*;
 use crate::run_fixture::*;
 
 /// Expires on the day on which the fixture's run starts.
-fn known_issue(check: &str, of: PinSubject, versions: &str) -> KnownIssue {
+pub(crate) fn known_issue(check: &str, of: PinSubject, versions: &str) -> KnownIssue {
     KnownIssue {
         check: check.to_owned(),
         of,

@@ -1,11 +1,13 @@
 //! Tests that a missed deadline fails a cell only with evidence of a stall, a loss or a duplicate.
 
-use ackproof::evidence::event::{Event, SettleStep};
+use ackproof::checks::PinSubject;
+use ackproof::evidence::event::{Event, ReadKind, SettleStep};
 use ackproof::names::{CallOutcome, Cause, Failpoint, Operation, Outcome};
 use ackproof::verdict::CellReport;
 use serde_json::{Value, from_value, json};
 
 use crate::history_builder::*;
+use crate::known_issues::known_issue;
 use crate::run_fixture::assertions::{add_duplicate_effect, assert_outcome};
 use crate::run_fixture::{BASELINE, RunFixture, SUBJECT};
 
@@ -60,6 +62,64 @@ fn assert_late(report: &CellReport, reason: &str) {
 fn running_consumer_without_progress_fails() {
     let report = timed_out_run(55, &json!({})).cell_report();
     assert_outcome(&report, Outcome::Fail, None, "consumer/2 made no progress on e-0002 for 55 s");
+}
+
+/// A timed-out run, with a deviation for each check that its unacknowledged event fails.
+fn known_stall(idle_s: u64) -> RunFixture {
+    let mut fixture = timed_out_run(idle_s, &json!({}));
+    let issue = |check| known_issue(check, PinSubject::Client("rdkafka".into()), "<2.2");
+    fixture.cell_mut().known = vec![issue("drained"), issue("conserved")];
+    fixture
+}
+
+fn add_gaps_check(fixture: &mut RunFixture, events: &str) {
+    let check = json!({"gaps": {"of": events, "between": "all", "at_most_ms": 100_000}});
+    fixture.unit_mut(SUBJECT).checks.push(from_value(check).unwrap());
+}
+
+#[test]
+fn stall_that_a_deviation_declares_is_known() {
+    assert_outcome(
+        &known_stall(55).cell_report(),
+        Outcome::Known,
+        None,
+        "known issue with drained",
+    );
+}
+
+#[test]
+fn deviation_does_not_make_slow_work_a_stall() {
+    assert_late(&known_stall(7).cell_report(), "last made progress 7 s earlier");
+}
+
+#[test]
+fn known_stall_does_not_excuse_missing_evidence_of_other_events() {
+    let mut fixture = known_stall(55);
+    add_gaps_check(&mut fixture, "all");
+    assert_late(&fixture.cell_report(), "delivered only once");
+}
+
+#[test]
+fn known_stall_does_not_excuse_a_missing_read() {
+    let mut fixture = known_stall(55);
+    fixture.edit_history(SUBJECT, |history| {
+        history.edit(|event| {
+            if let Event::Stands { why: ReadKind::Teardown, destination, .. } = event {
+                *destination = String::from("another");
+            }
+        })
+    });
+    assert_late(&fixture.cell_report(), "was not read twice");
+}
+
+#[test]
+fn deviation_in_another_check_does_not_excuse_a_stall() {
+    let mut fixture = timed_out_run(55, &json!({}));
+    fixture.unit_mut(SUBJECT).checks.retain(|check| check.name() == "effects");
+    fixture.edit_history(SUBJECT, add_duplicate_effect);
+    let issue = known_issue("effects", PinSubject::Client("rdkafka".into()), "<2.2");
+    fixture.cell_mut().known = vec![issue];
+    assert_late(&fixture.cell_report(), "settled");
 }
 
 #[test]
