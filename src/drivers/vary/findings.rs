@@ -112,13 +112,14 @@ impl Investigator<'_> {
     ) -> Result<bool, Error> {
         let promise = &violation.promise;
         let started = Instant::now();
+        let mut have_all_run = true;
         while !interrupt::is_interrupted() {
             let time_left = budget.saturating_sub(started.elapsed());
             // A round of combinations is short, and secures the gains of the round before it.
             let time_limit = (!shrinker.is_combining()).then_some(time_left);
             let candidates = shrinker.next_round();
             if candidates.is_empty() || time_limit == Some(Duration::ZERO) {
-                return Ok(candidates.is_empty());
+                return Ok(candidates.is_empty() && have_all_run);
             }
             self.runner.note(&format!(
                 "shrinking `{promise}`: {}; trying {}, {} s left",
@@ -130,6 +131,8 @@ impl Investigator<'_> {
             let cases = ids.zip(candidates).collect();
             let round = Round { time_limit, ..Round::new(String::from("candidates"), cases) };
             let results = self.runner.probe(&round).await?;
+            // The time limit cancels candidates, and the shrinker does not offer them again.
+            have_all_run &= results.iter().all(|runs| !runs.is_empty());
             let reproduced = results.iter().map(|runs| Tally::of(runs, promise).violated > 0);
             let candidates = round.cases.into_iter().map(|(_, case)| case);
             shrinker.record(candidates.zip(reproduced).collect());
