@@ -81,6 +81,17 @@ impl Shrinker {
         if self.is_combining() {
             return std::mem::take(&mut self.combinations);
         }
+        let candidates = self.single_edits();
+        if !candidates.is_empty() {
+            return candidates;
+        }
+        // A violation that depends on timing also disappears by chance. Edits that lost it are
+        // therefore tried again, if the case has become smaller since.
+        self.rejected.clear();
+        self.single_edits()
+    }
+
+    fn single_edits(&mut self) -> Vec<Case> {
         let best = self.best().clone();
         let mut server_edits = server_edits(&best);
         server_edits.retain(|edit| !self.rejected.contains(edit));
@@ -251,29 +262,49 @@ mod tests {
         case.features.contains_key("batching") && from_batch.any(|step| step.action == Action::Nack)
     }
 
+    fn faulty_cases() -> Vec<Case> {
+        let space = pulsar_space();
+        (61..).map(|seed| generate::case(&space, seed)).filter(has_bug).take(10).collect()
+    }
+
+    /// Returns the number of rounds. `reproduces` gets the round's index and a candidate.
+    fn shrink(shrinker: &mut Shrinker, reproduces: impl Fn(u32, &Case) -> bool) -> u32 {
+        let mut round = 0;
+        loop {
+            let candidates = shrinker.next_round();
+            if candidates.is_empty() {
+                return round;
+            }
+            assert!(candidates.len() <= MAX_CANDIDATES);
+            let verdicts: Vec<bool> = candidates.iter().map(|one| reproduces(round, one)).collect();
+            shrinker.record(candidates.into_iter().zip(verdicts).collect());
+            round += 1;
+        }
+    }
+
     #[test]
     fn everything_that_the_violation_does_not_need_is_removed() {
-        let space = pulsar_space();
-        let cases = (61..).map(|seed| generate::case(&space, seed));
-        for original in cases.filter(has_bug).take(10) {
+        for original in faulty_cases() {
             let mut shrinker = Shrinker::new(original);
-            let mut rounds = 0;
-            loop {
-                let candidates = shrinker.next_round();
-                if candidates.is_empty() {
-                    break;
-                }
-                assert!(candidates.len() <= MAX_CANDIDATES);
-                let verdicts: Vec<bool> = candidates.iter().map(has_bug).collect();
-                shrinker.record(candidates.into_iter().zip(verdicts).collect());
-                rounds += 1;
-            }
+            let rounds = shrink(&mut shrinker, |_, candidate| has_bug(candidate));
             let best = shrinker.best();
             assert_eq!(best.describe(), "2 steps, 2 events, features: batching");
             assert_eq!((best.partitions, best.max_deliveries), (1, None));
             assert!(best.settings.is_empty() && best.server.keys().eq([BATCH_INDEX_ACK]));
             assert_eq!(shrinker.finalists().first(), Some(best));
             assert!(rounds <= 20, "{rounds} rounds");
+        }
+    }
+
+    #[test]
+    fn a_feature_is_removed_although_its_first_removal_was_unlucky() {
+        for original in faulty_cases() {
+            let mut shrinker = Shrinker::new(original.clone());
+            shrink(&mut shrinker, |round, candidate| {
+                let is_unlucky = round == 0 && candidate.features != original.features;
+                has_bug(candidate) && !is_unlucky
+            });
+            assert_eq!(shrinker.best().describe(), "2 steps, 2 events, features: batching");
         }
     }
 }
