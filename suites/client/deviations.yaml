@@ -34,6 +34,24 @@ deviations:
   - <<: *chunks
     scenarios: [client/pulsar-nack*-chunked-*, client/pulsar-reconnect-in-chunks, findings/nack-of-chunks]
     check: effects
+  - &acked-in-dlq
+    scenarios: [client/pulsar-dlq-batch-*, client/pulsar-dlq-zipped-*]
+    check: dead_letters
+    for: {client: pulsar-client-python, versions: "=3.13.0"}
+    reason: acknowledged messages go to the DLQ with the rest of their batch
+    url: https://github.com/apache/pulsar-client-cpp/blob/v4.2.0/lib/ConsumerImpl.cc
+    expires: 2027-06-30
+    occurs: always
+  - {<<: *acked-in-dlq, check: conserved}
+  - &chunk-ack
+    scenarios: [client/pulsar-retry-chunked-*]
+    check: drained
+    for: {client: pulsar-client-go, versions: ">=0.20.0, <=0.21.0"}
+    reason: a consumer with a retry topic cannot acknowledge a chunked message
+    url: https://github.com/apache/pulsar-client-go/blob/v0.21.0/pulsar/consumer_multitopic.go
+    expires: 2027-06-30
+    occurs: always
+  - {<<: *chunk-ack, check: conserved}
   - &resend
     scenarios: [client/kafka-resend-*]
     check: order
