@@ -128,11 +128,12 @@ fn chaos_rejects_options_that_it_would_ignore() {
 }
 
 #[test]
-fn a_search_says_why_it_has_no_broker() {
+fn a_search_says_why_it_has_no_subject() {
     let dir = tempfile::tempdir().unwrap();
     for (line, message) in [
         ("--vary", "--vary needs --broker"),
         ("--vary --against franzgo=1.20.0", "franzgo=1.20.0 names neither a broker nor a client"),
+        ("--vary --broker pulsar --pin rdkafka=0.39.0", "names a kafka client"),
     ] {
         let output = chaos(dir.path(), line);
         assert!(output.expect_exit_code(2).stderr.contains(message), "{}", output.stderr);

@@ -45,6 +45,7 @@ pub(super) fn resolve(
     manifests: &WorkerManifests,
 ) -> Result<(Runner, Space), Error> {
     let broker = request.broker;
+    reject_clients_of_other_brokers(request, manifests).map_err(Error::Usage)?;
     let (manifest, dir) = select_worker(request, manifests).map_err(Error::Usage)?;
     let workspace = Workspace { workers: dir.clone(), ..request.workspace.clone() };
     let reference_pins = request
@@ -72,6 +73,24 @@ pub(super) fn resolve(
         reference = Some(Side { label: label(&plan), pins });
     }
     Ok((Runner { workspace, subject, reference }, space))
+}
+
+/// The search would not test such a library.
+fn reject_clients_of_other_brokers(
+    request: &VaryRequest,
+    manifests: &WorkerManifests,
+) -> Result<(), String> {
+    let pins = request.workspace.pins.iter();
+    for pin in pins.filter(|pin| broker_named(name_of(pin)).is_none()) {
+        let broker = request.broker;
+        if let Some(other) = broker_of_pin(pin, manifests).filter(|other| *other != broker) {
+            return Err(format!(
+                "--pin {pin} names a {other} client, but this search uses {broker}: remove the \
+                 pin, or use --broker {other}"
+            ));
+        }
+    }
+    Ok(())
 }
 
 /// The worker with the library that `--against` or `--pin` names, or else the only or default one.
