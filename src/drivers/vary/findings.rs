@@ -83,24 +83,41 @@ impl Investigator<'_> {
         let mut shrinker = Shrinker::new(violation.case.clone());
         let searched = self.search(violation, &mut shrinker, budget).await;
         shrunk.is_search_complete = searched.inspect_err(Error::print).unwrap_or(false);
-        let mut finalists = shrinker.finalists();
-        // A comparison has already repeated the seed.
-        if self.runner.reference.is_none() {
-            finalists.push(violation.case.clone());
+        match self.choose_finalist(violation, shrinker.finalists()).await {
+            Some((case, replays)) => Shrunk { case, replays, ..shrunk },
+            None => shrunk,
         }
-        for (index, case) in finalists.into_iter().enumerate() {
-            let replays = match self.replay(violation, &case, index + 1).await {
-                Ok(replays) => replays,
-                Err(error) => {
-                    error.print();
-                    return Shrunk { case, ..shrunk };
-                }
+    }
+
+    /// The smallest case that fails in most of its replays, or else the smallest that fails at all.
+    /// Shrinking can turn a certain violation into a race.
+    async fn choose_finalist(
+        &self,
+        violation: &Violation,
+        finalists: Vec<Case>,
+    ) -> Option<(Case, Results)> {
+        let promise = &violation.promise;
+        let mut occasional = None;
+        // A comparison has already repeated the seed.
+        let seed = self.runner.reference.is_none().then(|| violation.case.clone());
+        for (index, case) in finalists.into_iter().chain(seed).enumerate() {
+            let is_seed = case == violation.case;
+            if is_seed && occasional.is_some() {
+                break;
+            }
+            let replayed = self.replay(violation, &case, index + 1).await;
+            let Ok(replays) = replayed.inspect_err(Error::print) else {
+                return occasional.or(Some((case, Results::default())));
             };
-            if self.shows(&replays, &violation.promise) || case == violation.case {
-                return Shrunk { case, replays, ..shrunk };
+            let is_shown = self.shows(&replays, promise);
+            if is_seed || is_shown && Tally::of(&replays.subject, promise).is_mostly_violated() {
+                return Some((case, replays));
+            }
+            if is_shown && occasional.is_none() {
+                occasional = Some((case, replays));
             }
         }
-        shrunk
+        occasional
     }
 
     /// Returns whether the shrinker ran out of candidates before the time was up.
@@ -178,10 +195,12 @@ impl Investigator<'_> {
         }
         let prefix = if self.shrink_for.is_some() { "shrunk-" } else { "" };
         let file = workspace.dir.join(format!("{prefix}{promise}-seed-{seed}.yaml"));
+        let measured = if shrunk.replays.subject.is_empty() { results } else { &shrunk.replays };
+        let repeat = Tally::of(&measured.subject, promise).runs_to_reproduce();
         for (action, side) in [("run it", Some(subject)), ("run the reference", reference.as_ref())]
         {
             let Some(side) = side else { continue };
-            let command = self.runner.run_command(&file, side, NonZeroU32::MIN);
+            let command = self.runner.run_command(&file, side, repeat);
             lines.push(format!("{action} with: {}", shell_line(&command)));
         }
         let header = lines.join("\n").replace('\n', "\n# ");

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+use std::num::NonZeroU32;
 
 use crate::checks::{FindingResult, format_count};
 use crate::names::Outcome;
@@ -138,6 +139,19 @@ impl Tally {
     pub(super) fn decided(self) -> u32 {
         self.violated + self.kept
     }
+
+    pub(super) fn is_mostly_violated(self) -> bool {
+        self.violated * 2 > self.runs
+    }
+
+    /// How many runs show the violation with a probability of 95%, by the rule of three.
+    pub(super) fn runs_to_reproduce(self) -> NonZeroU32 {
+        if self.violated == self.runs {
+            return NonZeroU32::MIN;
+        }
+        let runs = (3 * self.runs).div_ceil(self.violated.max(1));
+        NonZeroU32::new(runs).unwrap_or(NonZeroU32::MIN)
+    }
 }
 
 impl fmt::Display for Tally {
@@ -147,5 +161,20 @@ impl fmt::Display for Tally {
             0 => Ok(()),
             inconclusive => write!(f, " ({inconclusive} inconclusive)"),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn of_five_runs(violated: u32) -> Tally {
+        Tally { violated, kept: 5 - violated, runs: 5 }
+    }
+
+    #[test]
+    fn a_rare_violation_needs_more_runs() {
+        let runs = [5, 3, 1, 0].map(|violated| of_five_runs(violated).runs_to_reproduce().get());
+        assert_eq!(runs, [1, 5, 15, 15]);
     }
 }
