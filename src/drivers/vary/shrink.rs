@@ -29,9 +29,24 @@ enum Edit {
     RemoveSteps(BTreeSet<usize>),
 }
 
+/// In the order in which edits are combined. The later kinds more often depend on each other.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum EditKind {
+    RemovesOption,
+    Reduces,
+    RemovesSteps,
+}
+
 impl Edit {
-    fn removes_steps(&self) -> bool {
-        matches!(self, Self::RemoveSteps(_))
+    fn kind(&self) -> EditKind {
+        match self {
+            Self::RemoveFeature(_)
+            | Self::RemoveSetting(_)
+            | Self::RemoveServerOptions(_)
+            | Self::RemoveDeadLetterPolicy => EditKind::RemovesOption,
+            Self::RemoveSteps(_) => EditKind::RemovesSteps,
+            _ => EditKind::Reduces,
+        }
     }
 }
 
@@ -115,7 +130,7 @@ impl Shrinker {
         for (edit, (candidate, is_reproduced)) in self.edits.drain(..).zip(&results) {
             if *is_reproduced {
                 successes.push((weight(candidate), edit));
-            } else if !edit.removes_steps() {
+            } else if edit.kind() != EditKind::RemovesSteps {
                 self.rejected.push(edit);
             }
         }
@@ -138,20 +153,19 @@ pub(super) fn weight(case: &Case) -> u32 {
     10 * parts + case.partitions + case.keys + details.sum::<u32>()
 }
 
-/// Applies ever more of the edits. Removals of steps often depend on each other, so all but the
-/// best come last.
+/// Applies the best edit with ever more of the others.
 fn combine(base: &Case, mut successes: Vec<(u32, Edit)>) -> Vec<Case> {
     if successes.len() < 2 {
         return Vec::new();
     }
     successes.sort_by_key(|(candidate_weight, _)| *candidate_weight);
     let mut edits: Vec<Edit> = successes.into_iter().map(|(_, edit)| edit).collect();
-    edits[1..].sort_by_key(Edit::removes_steps);
-    let stride = (edits.len() - 1).div_ceil(MAX_COMBINATIONS);
-    let lengths = (2..=edits.len()).rev().step_by(stride);
+    edits[1..].sort_by_key(Edit::kind);
+    let lengths = (2..=edits.len()).rev();
     let mut cases: Vec<Case> = lengths.filter_map(|length| apply(base, &edits[..length])).collect();
     cases.dedup();
-    cases
+    let stride = cases.len().div_ceil(MAX_COMBINATIONS).max(1);
+    cases.into_iter().step_by(stride).collect()
 }
 
 fn server_edits(case: &Case) -> Vec<Edit> {
@@ -184,7 +198,7 @@ fn option_edits(case: &Case) -> Vec<Edit> {
     edits
 }
 
-/// Everything before or from a `send`, all steps with one action, and ever shorter ranges.
+/// Everything before, from or after a `send`, all steps with one action, and ever shorter ranges.
 fn step_edits(steps: &[Step]) -> Vec<Edit> {
     let count = steps.len();
     let indexes_of =
@@ -193,6 +207,7 @@ fn step_edits(steps: &[Step]) -> Vec<Edit> {
     for send in indexes_of(Action::Send) {
         removals.push((0..send).collect());
         removals.push((send..count).collect());
+        removals.push((send + 1..count).collect());
     }
     let actions: BTreeSet<Action> = steps.iter().map(|step| step.action).collect();
     removals.extend(actions.into_iter().map(|action| indexes_of(action).collect::<BTreeSet<_>>()));
@@ -294,6 +309,20 @@ mod tests {
             assert_eq!(shrinker.finalists().first(), Some(best));
             assert!(rounds <= 20, "{rounds} rounds");
         }
+    }
+
+    #[test]
+    fn options_are_removed_before_counts_are_lowered() {
+        let mut base = faulty_cases().remove(0);
+        base.steps = vec![Step { count: Some(200), ..Step::from(Action::Send) }; 2];
+        let edits = [
+            Edit::RemoveSteps(BTreeSet::from([0])),
+            Edit::CapCounts(2),
+            Edit::RemoveFeature(String::from("batching")),
+        ];
+        let combinations = combine(&base, (1..).zip(edits).collect());
+        let shortest = combinations.last().expect("a combination");
+        assert_eq!((shortest.events(), shortest.features.get("batching")), (200, None));
     }
 
     #[test]
