@@ -8,7 +8,7 @@ use super::binary::run;
 use super::engine::expect_cleaned_up;
 
 /// Go is the only optional toolchain, because Debian's is too old for the worker's modules.
-fn has_go() -> bool {
+pub(super) fn has_go() -> bool {
     let modules = Command::new("go").args(["-C", "fixtures/workers/go", "list", "-m"]).output();
     let usable = modules.is_ok_and(|output| output.status.success());
     let in_ci = std::env::var_os("CI").is_some_and(|value| !value.is_empty());

@@ -3,6 +3,7 @@
 use serde_json::Value;
 
 use super::binary::run;
+use super::clients::has_go;
 
 fn promises<'a>(cell: &'a Value, outcome: &str) -> Vec<&'a str> {
     let findings = cell["findings"].as_array().expect("a list").iter();
@@ -23,4 +24,16 @@ fn a_script_fails_only_if_a_promise_is_broken() {
     assert_eq!(pulsar["outcome"], "pass", "{pulsar:#}");
     assert!(promises(&pulsar, "holds").contains(&"redelivered"), "{pulsar:#}");
     assert_eq!(promises(&output.cell("scripts/lost-publish"), "violated"), ["delivered"]);
+}
+
+#[test]
+#[ignore = "starts containers; ci/test runs it"]
+fn a_dead_letter_is_read_from_compressed_chunks() {
+    if !has_go() {
+        return;
+    }
+    let output = run(&["run", "fixtures/suites/chunked-dead-letters", "--workers", "go"]);
+    output.expect_exit_code(0);
+    let cell = output.cell("chunks/compressed-dead-letter");
+    assert!(promises(&cell, "holds").contains(&"dead_lettered"), "{cell:#}");
 }

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 use reqwest::header::HeaderMap;
 
+use super::chunks::Chunk;
 use crate::brokers::StoredMessage;
 use crate::evidence::cursor::EntryId;
 use crate::evidence::event::{LogEntry, ReadKind};
@@ -15,7 +16,7 @@ use crate::names::{LogCoordinates, Position, Properties, TopicRole};
 use crate::wire::EVENT_ID_HEADER;
 use crate::wire::batch::{self, BatchMessage};
 use crate::wire::protobuf::{self, Value};
-use crate::wire::pulsar::message_key;
+use crate::wire::pulsar::{PayloadCompression, message_key};
 
 /// All properties as one JSON object; `{}` for a batch, whose messages carry their own.
 pub(super) const PROPERTIES: &str = "x-pulsar-property";
@@ -32,7 +33,6 @@ const MARKER: &str = "x-pulsar-marker-type";
 const ABORTED: &str = "x-pulsar-txn-aborted";
 /// Whether an open transaction, at or before the entry, still hides it from consumers.
 const UNCOMMITTED: &str = "x-pulsar-txn-uncommitted";
-// A message that is too large for one entry is split into chunks, which are numbered from 0.
 const CHUNKED_MESSAGE_ID: &str = "x-pulsar-uuid";
 pub(super) const CHUNK_COUNT: &str = "x-pulsar-num-chunks-from-msg";
 const CHUNK_INDEX: &str = "x-pulsar-chunk-id";
@@ -45,7 +45,9 @@ pub(super) const FIELD_BATCH_SIZE: u64 = 11;
 const FIELD_EVENT_TIME: u64 = 12;
 const FIELD_ENCRYPTION_KEYS: u64 = 13;
 const FIELD_MARKER_TYPE: u64 = 20;
+const FIELD_CHUNKED_MESSAGE_ID: u64 = 26;
 const FIELD_CHUNK_COUNT: u64 = 27;
+const FIELD_CHUNK_INDEX: u64 = 29;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 enum TransactionState {
@@ -65,52 +67,33 @@ pub(super) struct EntryMetadata {
     batch_size: Option<usize>,
     is_marker: bool,
     transaction: TransactionState,
-    chunk: Option<Chunk>,
+    pub chunk: Option<Chunk>,
 }
 
-/// An entry's place in a chunked message.
-#[derive(Debug, Clone, PartialEq, Eq)]
-struct Chunk {
-    message_id: String,
-    is_first: bool,
-    is_last: bool,
-}
-
-impl Chunk {
-    fn from_headers(headers: &HeaderMap) -> Result<Option<Self>, String> {
-        let Some(message_id) = header(headers, CHUNKED_MESSAGE_ID) else { return Ok(None) };
-        if !headers.contains_key(CHUNK_COUNT) {
-            return Ok(None);
-        }
-        let number = |name: &str| {
-            header(headers, name)
-                .and_then(|text| text.parse::<u32>().ok())
-                .ok_or_else(|| format!("invalid {name} header: expected a number"))
-        };
-        let count = number(CHUNK_COUNT)?;
-        let index = number(CHUNK_INDEX)?;
-        Ok(Some(Self { message_id, is_first: index == 0, is_last: index + 1 == count }))
+fn chunk_from_headers(headers: &HeaderMap) -> Result<Option<Chunk>, String> {
+    let Some(message_id) = header(headers, CHUNKED_MESSAGE_ID) else { return Ok(None) };
+    if !headers.contains_key(CHUNK_COUNT) {
+        return Ok(None);
     }
+    let number = |name: &str| {
+        header(headers, name)
+            .and_then(|text| text.parse::<u64>().ok())
+            .ok_or_else(|| format!("invalid {name} header: expected a number"))
+    };
+    let count = number(CHUNK_COUNT)?;
+    let index = number(CHUNK_INDEX)?;
+    // The admin API returns only bodies that it could decompress.
+    Ok(Some(Chunk { message_id, index, count, compression: PayloadCompression::default() }))
 }
 
-/// Reassembles chunked messages.
-#[derive(Debug, Default)]
-pub(super) struct ChunkAssembler {
-    partial_payloads: BTreeMap<String, Vec<u8>>,
-}
-
-impl ChunkAssembler {
-    /// Returns the payload that this entry completes, or `None` while a chunk is missing. Consumers
-    /// also receive a chunked message at the position of its last chunk.
-    pub fn add_entry(&mut self, metadata: &EntryMetadata, body: Vec<u8>) -> Option<Vec<u8>> {
-        let Some(chunk) = &metadata.chunk else { return Some(body) };
-        if chunk.is_first {
-            self.partial_payloads.insert(chunk.message_id.clone(), Vec::new());
-        }
-        // If the first chunk is gone, no consumer receives the message.
-        self.partial_payloads.get_mut(&chunk.message_id)?.extend(body);
-        if chunk.is_last { self.partial_payloads.remove(&chunk.message_id) } else { None }
-    }
+fn chunk_from_protobuf(metadata: &[(u64, Value<'_>)]) -> Option<Chunk> {
+    let message_id = protobuf::bytes_fields(metadata, FIELD_CHUNKED_MESSAGE_ID).last()?;
+    Some(Chunk {
+        message_id: String::from_utf8_lossy(message_id).into_owned(),
+        index: protobuf::varint_field(metadata, FIELD_CHUNK_INDEX).unwrap_or(0),
+        count: protobuf::varint_field(metadata, FIELD_CHUNK_COUNT)?,
+        compression: PayloadCompression::of(metadata),
+    })
 }
 
 impl EntryMetadata {
@@ -151,14 +134,14 @@ impl EntryMetadata {
         let key = header(headers, PARTITION_KEY)
             .map(|key| batch::decode_key(key, is_true(KEY_IS_BASE64)));
         let is_marker = headers.contains_key(MARKER);
-        let chunk = Chunk::from_headers(headers)?;
+        let chunk = chunk_from_headers(headers)?;
         Ok(Self { properties, key, event_time_ms, batch_size, is_marker, transaction, chunk })
     }
 
     /// From the `MessageMetadata` of an entry that a reader received, which is thus committed.
-    /// `None` for a marker, a chunk or an encrypted entry.
+    /// `None` for a marker or an encrypted entry.
     pub fn from_protobuf(metadata: &[(u64, Value<'_>)]) -> Option<Self> {
-        let unsupported = [FIELD_ENCRYPTION_KEYS, FIELD_MARKER_TYPE, FIELD_CHUNK_COUNT];
+        let unsupported = [FIELD_ENCRYPTION_KEYS, FIELD_MARKER_TYPE];
         if metadata.iter().any(|(field, _)| unsupported.contains(field)) {
             return None;
         }
@@ -171,6 +154,7 @@ impl EntryMetadata {
             event_time_ms: event_time.filter(|time| *time > 0),
             batch_size: protobuf::varint_field(metadata, FIELD_BATCH_SIZE)
                 .map(|size| size as usize),
+            chunk: chunk_from_protobuf(metadata),
             ..Self::default()
         })
     }
@@ -345,17 +329,11 @@ mod tests {
     }
 
     #[test]
-    fn a_chunked_message_is_complete_at_its_last_chunk() {
-        let chunk = |id: &'static [u8], index: &'static [u8]| {
-            parse(&[(CHUNKED_MESSAGE_ID, id), (CHUNK_COUNT, b"2"), (CHUNK_INDEX, index)]).unwrap()
-        };
-        let mut chunks = ChunkAssembler::default();
-        let mut add =
-            |metadata: &EntryMetadata, body: &[u8]| chunks.add_entry(metadata, body.to_vec());
-        assert_eq!(add(&chunk(b"a", b"0"), b"one "), None);
-        assert_eq!(add(&chunk(b"b", b"1"), b"orphan"), None);
-        assert_eq!(add(&parse(&[]).unwrap(), b"plain"), Some(b"plain".to_vec()));
-        assert_eq!(add(&chunk(b"a", b"1"), b"two"), Some(b"one two".to_vec()));
+    fn a_chunk_has_its_place_in_the_message() {
+        let headers = [(CHUNKED_MESSAGE_ID, &b"a"[..]), (CHUNK_COUNT, b"2"), (CHUNK_INDEX, b"1")];
+        let chunk = parse(&headers).unwrap().chunk.unwrap();
+        assert_eq!((chunk.message_id.as_str(), chunk.index, chunk.count), ("a", 1, 2));
+        assert_eq!(parse(&[]).unwrap().chunk, None);
         assert!(parse(&[(CHUNKED_MESSAGE_ID, b"a"), (CHUNK_COUNT, b"x")]).is_err());
     }
 

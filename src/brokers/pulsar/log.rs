@@ -4,10 +4,11 @@
 use std::pin::pin;
 use std::time::{Duration, Instant};
 
-use futures_util::{StreamExt, TryStreamExt, stream};
+use futures_util::{StreamExt, stream};
 
 use super::admin::broker_error;
-use super::entry::{ChunkAssembler, EntryMetadata};
+use super::chunks::ChunkAssembler;
+use super::entry::EntryMetadata;
 use super::reader::{EntryContent, Reader};
 use super::topic::Topic;
 use crate::brokers::BrokerError;
@@ -18,6 +19,9 @@ use crate::names::TopicRole;
 const MAX_ADMIN_READS: usize = 100;
 /// Concurrent admin requests; the server has eight HTTP threads.
 const CONCURRENCY: usize = 4;
+/// A reader takes over from an admin request that has no result after this long. The admin API
+/// never returns a chunk of a compressed message, because it fails to decompress it.
+const FIRST_ATTEMPT_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long the request for one entry is repeated.
 pub(super) const RETRY_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -45,14 +49,7 @@ pub(super) async fn read<T: 'static>(
             split,
             sink: &mut *sink,
         };
-        while !partition.unread.is_empty() {
-            if partition.unread.len() > MAX_ADMIN_READS
-                && let Err(error) = partition.read_in_bulk().await?
-            {
-                tracing::warn!(%error, "cannot read {name} in bulk; using the admin API");
-            }
-            partition.fetch(partition.unread.len().min(MAX_ADMIN_READS)).await?;
-        }
+        partition.read_all().await?;
     }
     Ok(())
 }
@@ -68,14 +65,36 @@ struct PartitionScan<'a, 's, T: 'static> {
 }
 
 impl<T: 'static> PartitionScan<'_, '_, T> {
+    async fn read_all(&mut self) -> Result<(), BrokerError> {
+        while !self.unread.is_empty() {
+            if self.unread.len() > MAX_ADMIN_READS {
+                // The last entry is often a transaction marker, which a reader never receives.
+                self.read_in_bulk(1).await?;
+            }
+            let count = self.unread.len().min(MAX_ADMIN_READS);
+            if self.try_fetch(count, FIRST_ATTEMPT_TIMEOUT).await?.is_err() {
+                self.read_in_bulk(0).await?;
+                self.fetch(self.unread.len().min(MAX_ADMIN_READS)).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Reads all but the last `leave` entries, or as many as the reader delivers.
+    async fn read_in_bulk(&mut self, leave: usize) -> Result<(), BrokerError> {
+        if let Err(error) = self.run_reader(leave).await? {
+            tracing::warn!(%error, "cannot read {} in bulk; using the admin API", self.name);
+        }
+        Ok(())
+    }
+
     /// The inner error ends only the reader.
-    async fn read_in_bulk(&mut self) -> Result<std::io::Result<()>, BrokerError> {
+    async fn run_reader(&mut self, leave: usize) -> Result<std::io::Result<()>, BrokerError> {
         let mut reader = match Reader::open(self.topic.admin, self.name, self.unread[0]).await {
             Ok(reader) => reader,
             Err(error) => return Ok(Err(error)),
         };
-        // The last entry is often a transaction marker, for which the reader would wait in vain.
-        while self.unread.len() > 1 {
+        while self.unread.len() > leave {
             let (id, content) = match reader.next_entry().await {
                 Ok(entry) => entry,
                 Err(error) => return Ok(Err(error)),
@@ -93,28 +112,44 @@ impl<T: 'static> PartitionScan<'_, '_, T> {
 
     /// Reads the next entries through the admin API.
     async fn fetch(&mut self, count: usize) -> Result<(), BrokerError> {
+        self.try_fetch(count, RETRY_TIMEOUT).await?
+    }
+
+    /// The inner error is that of a request, whose entry stays unread.
+    async fn try_fetch(
+        &mut self,
+        count: usize,
+        timeout: Duration,
+    ) -> Result<Result<(), BrokerError>, BrokerError> {
         let topic = self.topic;
         let name = self.name;
         let ids = self.unread[..count].to_vec();
-        let requests = stream::iter(ids).map(|id| async move {
-            topic.fetch_entry(name, id, Instant::now() + RETRY_TIMEOUT).await
-        });
+        let requests = stream::iter(ids)
+            .map(|id| async move { topic.fetch_entry(name, id, Instant::now() + timeout).await });
         let mut responses = pin!(requests.buffered(CONCURRENCY));
-        while let Some(content) = responses.try_next().await? {
-            self.emit(content)?;
+        while let Some(response) = responses.next().await {
+            match response {
+                Ok(content) => self.emit(content)?,
+                Err(error) => return Ok(Err(error)),
+            }
         }
-        Ok(())
+        Ok(Ok(()))
     }
 
     /// Passes on the first unread entry. One without messages still counts as progress.
     fn emit(&mut self, (metadata, body): EntryContent) -> Result<(), BrokerError> {
         let id = self.unread[0];
         self.unread = &self.unread[1..];
-        let messages = match self.chunks.add_entry(&metadata, body) {
+        let entry_error = |detail: String| broker_error("read an entry", &detail);
+        let payload = match &metadata.chunk {
+            Some(chunk) => self.chunks.add(chunk, &body).map_err(entry_error)?,
+            None => Some(body),
+        };
+        let messages = match payload {
             Some(payload) => (self.split)(self.role, self.topic.name, id, metadata, &payload),
             None => Ok(Vec::new()),
         };
-        (self.sink)(messages.map_err(|detail| broker_error("read an entry", &detail))?);
+        (self.sink)(messages.map_err(entry_error)?);
         Ok(())
     }
 }

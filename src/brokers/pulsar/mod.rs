@@ -5,6 +5,7 @@ mod admin;
 #[cfg(test)]
 mod admin_tests;
 mod alter;
+mod chunks;
 mod compaction;
 mod container;
 mod entry;

@@ -15,7 +15,7 @@ use crate::evidence::cursor::EntryId;
 use crate::wire::FRAME_MAX;
 use crate::wire::protobuf::Value::{self, Bytes, Number};
 use crate::wire::protobuf::{self, bytes_fields, decode_fields, varint_field};
-use crate::wire::pulsar::{decompress_payload, encode_command, parse_command, split_metadata};
+use crate::wire::pulsar::{PayloadCompression, encode_command, parse_command, split_metadata};
 
 /// Starts the name of each reader's subscription. A destination's name cannot contain a dot.
 pub(super) const SUBSCRIPTION_PREFIX: &str = "ackproof.reader.";
@@ -41,7 +41,7 @@ const PONG: u64 = 19;
 const LOOKUP: u64 = 23;
 const LOOKUP_RESPONSE: u64 = 24;
 
-/// An entry's metadata and uncompressed body.
+/// An entry's metadata and body. Only the body of a chunk can still be compressed.
 pub(super) type EntryContent = (EntryMetadata, Vec<u8>);
 
 pub(super) struct Reader {
@@ -166,9 +166,17 @@ fn decode(frame: &[u8]) -> Option<(EntryId, u64, Option<EntryContent>)> {
     let id = decode_fields(bytes_fields(&body, 2).last()?)?;
     let id = (varint_field(&id, 1)?, varint_field(&id, 2)?.cast_signed());
     let (metadata, payload) = split_metadata(rest)?;
-    let content = EntryMetadata::from_protobuf(&metadata)
-        .and_then(|parsed| Some((parsed, decompress_payload(&metadata, payload)?.into_owned())));
-    Some((id, varint_field(&metadata, FIELD_BATCH_SIZE).unwrap_or(1), content))
+    let message_count = varint_field(&metadata, FIELD_BATCH_SIZE).unwrap_or(1);
+    Some((id, message_count, content(&metadata, payload)))
+}
+
+fn content(metadata: &[(u64, Value<'_>)], payload: &[u8]) -> Option<EntryContent> {
+    let parsed = EntryMetadata::from_protobuf(metadata)?;
+    if parsed.chunk.is_some() {
+        return Some((parsed, payload.to_vec()));
+    }
+    let body = PayloadCompression::of(metadata).decompress(payload)?;
+    Some((parsed, body.into_owned()))
 }
 
 fn text(fields: &[(u64, Value<'_>)], field: u64) -> String {
@@ -209,8 +217,18 @@ mod tests {
     }
 
     #[test]
-    fn encrypted_entries_markers_and_chunks_are_left_to_the_admin_api() {
-        for field in [(13, Bytes(b"key")), (20, Number(22)), (27, Number(2))] {
+    fn a_chunk_stays_compressed() {
+        let metadata = [(8, Number(1)), (26, Bytes(b"a")), (27, Number(3)), (29, Number(2))];
+        let (parsed, body) = decoded(&metadata, b"part").expect("content");
+        let chunk = parsed.chunk.expect("a chunk");
+        assert_eq!((chunk.message_id.as_str(), chunk.index, chunk.count), ("a", 2, 3));
+        assert_eq!(chunk.compression, PayloadCompression::of(&metadata));
+        assert_eq!(body, b"part");
+    }
+
+    #[test]
+    fn encrypted_entries_and_markers_are_left_to_the_admin_api() {
+        for field in [(13, Bytes(b"key")), (20, Number(22))] {
             assert_eq!(decoded(&[field], b"x"), None);
         }
     }

@@ -333,21 +333,34 @@ pub(crate) fn split_metadata(mut rest: &[u8]) -> Option<(Vec<Field<'_>>, &[u8])>
     Some((decode_fields(take(&mut rest, length)?)?, rest))
 }
 
-pub(crate) fn decompress_payload<'a>(
-    metadata: &[Field<'_>],
-    payload: &'a [u8],
-) -> Option<Cow<'a, [u8]>> {
-    const COMPRESSION: u64 = 8;
-    const UNCOMPRESSED_SIZE: u64 = 9;
-    let codec = match varint_field(metadata, COMPRESSION).unwrap_or(0) {
-        0 => return Some(Cow::from(payload)),
-        1 => Codec::Lz4Block(usize::try_from(varint_field(metadata, UNCOMPRESSED_SIZE)?).ok()?),
-        2 => Codec::Zlib,
-        3 => Codec::Zstd,
-        4 => Codec::Snappy,
-        _ => return None,
-    };
-    decompress(codec, payload).map(Cow::from)
+/// How a `MessageMetadata` says that its payload is compressed. The default is no compression.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct PayloadCompression {
+    codec: u64,
+    uncompressed_size: Option<u64>,
+}
+
+impl PayloadCompression {
+    pub(crate) fn of(metadata: &[Field<'_>]) -> Self {
+        const COMPRESSION: u64 = 8;
+        const UNCOMPRESSED_SIZE: u64 = 9;
+        Self {
+            codec: varint_field(metadata, COMPRESSION).unwrap_or(0),
+            uncompressed_size: varint_field(metadata, UNCOMPRESSED_SIZE),
+        }
+    }
+
+    pub(crate) fn decompress(self, payload: &[u8]) -> Option<Cow<'_, [u8]>> {
+        let codec = match self.codec {
+            0 => return Some(Cow::from(payload)),
+            1 => Codec::Lz4Block(usize::try_from(self.uncompressed_size?).ok()?),
+            2 => Codec::Zlib,
+            3 => Codec::Zstd,
+            4 => Codec::Snappy,
+            _ => return None,
+        };
+        decompress(codec, payload).map(Cow::from)
+    }
 }
 
 /// The key in a `MessageMetadata`.
@@ -365,7 +378,8 @@ fn message_events(rest: &[u8]) -> Option<Vec<String>> {
     const ENCRYPTION_KEY: u64 = 13;
     let (metadata, payload) = split_metadata(rest)?;
     let is_encrypted = bytes_fields(&metadata, ENCRYPTION_KEY).next().is_some();
-    let payload = if is_encrypted { None } else { decompress_payload(&metadata, payload) };
+    let compression = PayloadCompression::of(&metadata);
+    let payload = if is_encrypted { None } else { compression.decompress(payload) };
     let Some(count) = varint_field(&metadata, BATCH_SIZE) else {
         let mut properties = bytes_fields(&metadata, PROPERTY).filter_map(key_value);
         let id = properties.find(|(name, _)| name == EVENT_ID_HEADER).map(|(_, id)| id);
