@@ -226,3 +226,15 @@ fn the_rules_option_lists_each_file_rule_with_its_severity() {
         assert_eq!(columns, [rule.name(), severity]);
     }
 }
+
+#[test]
+fn the_scripts_of_the_findings_are_valid_for_their_workers() {
+    let suites = list_fixtures("fixtures/findings/suites");
+    assert!(!suites.is_empty());
+    for suite in suites {
+        let worker = format!("fixtures/workers/{}", suite.file_stem().unwrap().display());
+        let arguments = [suite.to_str().unwrap(), "--deny-warnings"];
+        let (exit_code, output) = run_validate(&arguments, &[("ACKPROOF_WORKERS", &worker)]);
+        assert_eq!(exit_code, Some(0), "{}: {output}", suite.display());
+    }
+}
