@@ -350,6 +350,11 @@ impl PayloadCompression {
         }
     }
 
+    #[cfg(feature = "servers")]
+    fn is_compressed(self) -> bool {
+        self.codec != 0
+    }
+
     pub(crate) fn decompress(self, payload: &[u8]) -> Option<Cow<'_, [u8]>> {
         let codec = match self.codec {
             0 => return Some(Cow::from(payload)),

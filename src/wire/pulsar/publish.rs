@@ -1,11 +1,10 @@
 //! Reads the entry of a `Send` command.
 
 use super::protobuf::varint_field;
-use super::{message_events, parse_command, split_metadata};
+use super::{PayloadCompression, message_events, parse_command, split_metadata};
 use crate::wire::publish::Batch;
 
-// Fields of `MessageMetadata` in PulsarApi.proto.
-const COMPRESSION: u64 = 8;
+/// A field of `MessageMetadata` in PulsarApi.proto.
 const CHUNK_COUNT: u64 = 27;
 
 pub(in crate::wire) fn batch(request: &[u8]) -> Option<Batch> {
@@ -13,7 +12,7 @@ pub(in crate::wire) fn batch(request: &[u8]) -> Option<Batch> {
     let (metadata, _) = split_metadata(entry)?;
     Some(Batch {
         events: message_events(entry)?,
-        is_compressed: varint_field(&metadata, COMPRESSION).is_some_and(|codec| codec != 0),
+        is_compressed: PayloadCompression::of(&metadata).is_compressed(),
         is_chunk: varint_field(&metadata, CHUNK_COUNT).is_some_and(|count| count > 1),
     })
 }
@@ -25,6 +24,8 @@ mod tests {
     use crate::wire::pulsar::encode_command;
     use crate::wire::pulsar::protobuf::Value::{Bytes, Number};
     use crate::wire::pulsar::protobuf::{Value, encode_fields};
+
+    const COMPRESSION: u64 = 8;
 
     fn with_length(fields: &[(u64, Value<'_>)]) -> Vec<u8> {
         let encoded = encode_fields(fields);
