@@ -90,13 +90,16 @@ struct FaultWindow {
 impl FaultWindow {
     /// Whether the event's first confirmed publish came too late, and not because of the fault.
     fn is_missed_by_publish(&self, history: &History, event: &str) -> bool {
+        if !self.is_hold {
+            return false;
+        }
         let confirmation = history.records_for_event(event).find(|record| match &record.event {
             Event::ClaimResult(result) => {
                 result.operation == Operation::Publish && result.outcome == CallOutcome::Ok
             }
             _ => false,
         });
-        self.is_hold && confirmation.is_some_and(|record| record.seq > self.to_seq)
+        confirmation.is_some_and(|record| record.seq > self.to_seq)
     }
 }
 
