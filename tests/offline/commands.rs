@@ -1,0 +1,28 @@
+//! Tests of the subcommands and their options that need no container engine. Those that need one
+//! are in `tests/live`.
+
+pub mod output_dirs;
+
+mod bisect;
+mod chaos;
+mod cluster;
+mod coverage;
+mod diff;
+mod fail_fast;
+mod help;
+mod ignored_options;
+mod installed;
+mod limits;
+mod list;
+mod locks;
+mod option_rows;
+mod options;
+mod profiles;
+mod redaction;
+mod report;
+mod rerun;
+mod saved_runs;
+mod service_file;
+mod slices;
+mod unused_pins;
+mod verify;

@@ -1,0 +1,123 @@
+//! Validates every YAML example. `docs/contributing.md` describes the tags on code fences.
+
+use std::fs;
+use std::path::Path;
+
+use ackproof::reports::conformance::Implementation;
+use ackproof::suite;
+use tempfile::TempDir;
+
+use super::markdown::{Block, Page};
+use super::{check_pages, page, run_ackproof};
+
+const SCENARIO: &str = include_str!("scenario.yaml");
+
+fn is_yaml(block: &Block) -> bool {
+    matches!(block.language.as_str(), "yaml" | "yml")
+}
+
+fn top_level_key(line: &str) -> Option<&str> {
+    let (key, _) = line.split_once(':')?;
+    key.starts_with(char::is_alphabetic).then_some(key)
+}
+
+/// Completes an excerpt as text, so that the loader sees exactly what a reader would copy.
+fn complete_scenario(excerpt: &Block) -> String {
+    let given_keys: Vec<&str> = excerpt.text.lines().filter_map(top_level_key).collect();
+    let mut lines: Vec<&str> = excerpt.text.lines().collect();
+    let mut key = "";
+    for line in SCENARIO.lines() {
+        key = top_level_key(line).unwrap_or(key);
+        if !given_keys.contains(&key) {
+            lines.push(line);
+        }
+    }
+    let id = excerpt.line;
+    let keys = lines.join("\n    ");
+    format!("kind: suite\nproperty: example\nscenarios:\n  - id: line-{id}\n    {keys}\n")
+}
+
+/// Checks that the file contains the excerpt, at any indentation.
+fn check_quotation(excerpt: &str, path: &str) -> Result<(), String> {
+    let source = fs::read_to_string(path).map_err(|error| format!("{path}: {error}"))?;
+    let source: Vec<&str> = source.lines().collect();
+    let is_quoted = source.windows(excerpt.lines().count()).any(|window| {
+        let indent = &window[0][..window[0].len() - window[0].trim_start().len()];
+        let dedented = window.iter().copied().map(|line| line.strip_prefix(indent).unwrap_or(line));
+        dedented.eq(excerpt.lines())
+    });
+    if is_quoted { Ok(()) } else { Err(format!("these lines are not in {path}")) }
+}
+
+fn write(path: &Path, text: &str) -> Result<(), String> {
+    fs::create_dir_all(path.parent().unwrap()).unwrap();
+    fs::write(path, text).map_err(|error| error.to_string())
+}
+
+/// Adds a suite example to the directory, or checks any other example directly.
+fn add_example(directory: &Path, block: &Block) -> Result<(), String> {
+    let unnamed = directory.join(format!("line-{}.yaml", block.line));
+    let tag = block.tag.as_str();
+    match tag.split_once('=').unwrap_or((tag, "")) {
+        ("", "") => write(&unnamed, &block.text),
+        ("scenario", "") => write(&unnamed, &complete_scenario(block)),
+        ("file", path) => write(&directory.join(path), &block.text),
+        ("from", path) => check_quotation(&block.text, path),
+        ("implementation", "") => serde_saphyr::from_str::<Implementation>(&block.text)
+            .map_err(|error| error.to_string())?
+            .validate(),
+        _ => Err(format!("unknown tag `{tag}`: see docs/contributing.md")),
+    }
+}
+
+/// Returns the directory with the page's examples if all of them are valid.
+fn validate(page: &Page) -> Result<TempDir, String> {
+    let directory = tempfile::tempdir().unwrap();
+    run_ackproof(directory.path(), &["init", "."])?;
+    fs::copy("suites/upgrade/paths.yaml", directory.path().join("paths.yaml")).unwrap();
+    for block in page.blocks.iter().filter(|block| is_yaml(block)) {
+        add_example(directory.path(), block)
+            .map_err(|error| format!("line {}: {error}", block.line))?;
+    }
+    run_ackproof(directory.path(), &["validate", "--deny-warnings", "."])?;
+    Ok(directory)
+}
+
+fn invalid_examples(page: &Page) -> Vec<String> {
+    if !page.blocks.iter().any(is_yaml) {
+        return Vec::new();
+    }
+    validate(page).err().into_iter().collect()
+}
+
+#[test]
+fn yaml_examples_are_valid() {
+    check_pages(invalid_examples);
+}
+
+#[test]
+fn a_mistake_in_each_kind_of_example_is_reported() {
+    for (path, right, wrong, expected) in [
+        ("docs/selecting.md", "levels:", "tiers:", "tiers"),
+        ("docs/writing-suites.md", "before_ack", "before_lunch", "before_lunch"),
+        ("docs/faults.md", "worker: consumer", "worker: stranger", "stranger"),
+        ("docs/conformance.md", "contact:", "phone:", "phone"),
+        ("docs/ci.md", "\n  with:", "\nwith:", "these lines are not in"),
+        ("docs/checks.md", "yaml scenario", "yaml skip", "unknown tag `skip`"),
+    ] {
+        let changed = Page::parse(path, &page(path).text.replace(right, wrong));
+        let problems = invalid_examples(&changed).join("\n");
+        assert!(problems.contains(expected), "{path}: {problems}");
+    }
+}
+
+#[test]
+fn the_matrix_example_expands_as_described() {
+    let directory = validate(page("docs/reusing-scenarios.md")).unwrap();
+    let ids: Vec<String> = suite::load(&[directory.path()])
+        .scenarios()
+        .map(|(_, _, scenario)| scenario.id.value.clone())
+        .filter(|id| id.starts_with("kill-before-ack-"))
+        .collect();
+    assert_eq!((ids.len(), ids[0].as_str()), (4, "kill-before-ack-partitions-1-type-shared"));
+}

@@ -1,0 +1,119 @@
+//! Collects the histories of the Pulsar bug reports, B01 to B46, and has the helpers that they
+//! share. The source topic is ledger 7, and the DLQ is ledger 8.
+
+mod acks;
+mod dlq;
+
+use ackproof::evidence::event::{Event, FailpointHit, ReadKind};
+use ackproof::names::{CallOutcome, Operation, TopicRole};
+
+use super::BugReplay;
+use crate::history_builder::*;
+
+const CONSUMER: &str = "consumer/1";
+/// The next process of the same worker.
+const RESTARTED: &str = "consumer/2";
+// Two consumers that run concurrently.
+const FIRST: &str = "consumer-1/1";
+const SECOND: &str = "consumer-2/1";
+
+pub fn replays() -> Vec<BugReplay> {
+    dlq::replays().into_iter().chain(acks::replays()).collect()
+}
+
+/// By default, each event is one entry.
+fn default_position(ordinal: u32) -> String {
+    format!("7:{}", ordinal - 1)
+}
+
+/// All events are messages of one batched entry.
+fn batch_position(ordinal: u32) -> String {
+    format!("7:0:{}", ordinal - 1)
+}
+
+/// Plans and publishes events 1 to `count`. Those in `poisoned` are poison messages.
+fn published_at(count: u32, poisoned: &[u32], position_of: fn(u32) -> String) -> HistoryBuilder {
+    let plan = |n| if poisoned.contains(&n) { poison(n) } else { planned(n) };
+    let history = HistoryBuilder::new().extend((1..=count).map(plan));
+    history.extend((1..=count).map(|n| confirmed(n, &position_of(n))))
+}
+
+fn published(count: u32, poisoned: &[u32]) -> HistoryBuilder {
+    published_at(count, poisoned, default_position)
+}
+
+fn delivered_at(worker: &str, ordinal: u32, full_position: &str) -> Event {
+    let Event::ClaimAt(hit) = received(worker, ordinal) else { unreachable!() };
+    let position = Some(full_position.parse().expect("a position"));
+    Event::ClaimAt(FailpointHit { position, ..hit })
+}
+
+fn delivered(worker: &str, ordinal: u32) -> Event {
+    delivered_at(worker, ordinal, &format!("orders/{}", default_position(ordinal)))
+}
+
+fn delivered_in_batch(worker: &str, ordinal: u32) -> Event {
+    delivered_at(worker, ordinal, &format!("orders/{}", batch_position(ordinal)))
+}
+
+fn acked(worker: &str, ordinal: u32) -> Event {
+    call_result(worker, Operation::Ack, ordinal, CallOutcome::Ok, None)
+}
+
+fn nacked(worker: &str, ordinal: u32) -> Event {
+    call_result(worker, Operation::Nack, ordinal, CallOutcome::Ok, None)
+}
+
+/// A delivery and its ACK.
+fn handled(worker: &str, ordinal: u32) -> [Event; 2] {
+    [delivered(worker, ordinal), acked(worker, ordinal)]
+}
+
+/// A delivery and its nack.
+fn failed(worker: &str, ordinal: u32) -> [Event; 2] {
+    [delivered(worker, ordinal), nacked(worker, ordinal)]
+}
+
+/// The final audit table: the worker and the event of each effect, in commit order.
+fn effects(rows: &[(&str, u32)]) -> Vec<Event> {
+    (1..).zip(rows).map(|(seq, (worker, n))| effect(seq, worker, *n)).collect()
+}
+
+/// The final read of the source topic, which finds events 1 to `count`.
+fn source_log(count: u32, position_of: fn(u32) -> String) -> Vec<Event> {
+    let messages: Vec<(u32, String)> = (1..=count).map(|n| (n, position_of(n))).collect();
+    final_read(TopicRole::Source, &borrowed(&messages))
+}
+
+/// The final messages and cursor of the source topic: the first `acknowledged` are acknowledged.
+fn source(count: u32, acknowledged: u32) -> Vec<Event> {
+    let mut events = source_log(count, default_position);
+    events.push(final_cursor(mark_delete_at((7, i64::from(acknowledged) - 1))));
+    events
+}
+
+/// The final messages and cursor of a source topic with one batch, which is fully acknowledged.
+fn batched_source(count: u32) -> Vec<Event> {
+    let mut events = source_log(count, batch_position);
+    events.push(final_cursor(mark_delete_at((7, 0))));
+    events
+}
+
+/// The final state of a DLQ with these events. Its subscription has acknowledged none of them.
+fn dlq(ordinals: &[u32]) -> Vec<Event> {
+    let messages: Vec<(u32, String)> =
+        ordinals.iter().enumerate().map(|(index, n)| (*n, format!("8:{index}"))).collect();
+    let mut events = final_read(TopicRole::DeadLetter, &borrowed(&messages));
+    events.push(cursor_read(
+        TopicRole::DeadLetter,
+        "redriver",
+        ReadKind::Final,
+        mark_delete_at((8, -1)),
+    ));
+    events.push(dlq_counts(ReadKind::Final, ordinals.len() as u64, &["redriver"]));
+    events
+}
+
+fn borrowed(messages: &[(u32, String)]) -> Vec<(u32, &str)> {
+    messages.iter().map(|(n, position)| (*n, position.as_str())).collect()
+}

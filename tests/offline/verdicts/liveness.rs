@@ -1,0 +1,261 @@
+//! Tests that a missed deadline fails a cell only with evidence of a stall, a loss or a duplicate.
+
+use ackproof::checks::PinSubject;
+use ackproof::evidence::event::{Event, ReadKind, SettleStep};
+use ackproof::names::{CallOutcome, Cause, Failpoint, Operation, Outcome};
+use ackproof::verdict::CellReport;
+use serde_json::{Value, from_value, json};
+
+use super::known_issues::known_issue;
+use crate::history_builder::*;
+use crate::run_fixture::assertions::{add_duplicate_effect, assert_outcome};
+use crate::run_fixture::{BASELINE, RunFixture, SUBJECT};
+
+/// Inserts a pause, and then more records, before the subject settles.
+fn insert_before_settling(fixture: &mut RunFixture, pause_ms: u64, inserted: Vec<Event>) {
+    fixture.edit_history(SUBJECT, |history| {
+        let mut events: Vec<_> = history.build().events().cloned().collect();
+        let settle_index = events.iter().position(|event| matches!(event, Event::Settle { .. }));
+        let settling = events.split_off(settle_index.unwrap());
+        HistoryBuilder::new().extend(events).wait_ms(pause_ms).extend(inserted).extend(settling)
+    });
+}
+
+fn configure_consumer(fixture: &mut RunFixture, options: &Value) {
+    let consumer =
+        json!({"role": "consumer", "destination": DESTINATION, "options": {"kafka": options}});
+    fixture.unit_mut(SUBJECT).workers.insert("consumer".into(), from_value(consumer).unwrap());
+}
+
+/// Event 2 is still unacknowledged at a deadline of 60 s, after `idle_s` without progress.
+fn timed_out_run(idle_s: u64, options: &Value) -> RunFixture {
+    let mut fixture = RunFixture::new();
+    configure_consumer(&mut fixture, options);
+    insert_before_settling(&mut fixture, idle_s * 1000, Vec::new());
+    fixture.edit_history(SUBJECT, |history| {
+        history.edit(|event| match event {
+            Event::Settle { step: SettleStep::Expected, done, .. } => *done = false,
+            Event::Stands { cursor, .. } => *cursor = committed(1),
+            _ => {}
+        })
+    });
+    fixture
+}
+
+fn judge_timeout(
+    idle_s: u64,
+    options: &Value,
+    edit: impl FnOnce(HistoryBuilder) -> HistoryBuilder,
+) -> CellReport {
+    let mut fixture = timed_out_run(idle_s, options);
+    fixture.edit_history(SUBJECT, edit);
+    fixture.cell_report()
+}
+
+/// Asserts that the cell is inconclusive because of its deadline.
+#[track_caller]
+fn assert_late(report: &CellReport, reason: &str) {
+    assert_outcome(report, Outcome::Inconclusive, Some(Cause::Deadline), reason);
+}
+
+#[test]
+fn running_consumer_without_progress_fails() {
+    let report = timed_out_run(55, &json!({})).cell_report();
+    assert_outcome(&report, Outcome::Fail, None, "consumer/2 made no progress on e-0002 for 55 s");
+}
+
+/// A timed-out run, with a deviation for each check that its unacknowledged event fails.
+fn known_stall(idle_s: u64) -> RunFixture {
+    let mut fixture = timed_out_run(idle_s, &json!({}));
+    let issue = |check| known_issue(check, PinSubject::Client("rdkafka".into()), "<2.2");
+    fixture.cell_mut().known = vec![issue("drained"), issue("conserved")];
+    fixture
+}
+
+fn add_gaps_check(fixture: &mut RunFixture, events: &str) {
+    let check = json!({"gaps": {"of": events, "between": "all", "at_most_ms": 100_000}});
+    fixture.unit_mut(SUBJECT).checks.push(from_value(check).unwrap());
+}
+
+#[test]
+fn stall_that_a_deviation_declares_is_known() {
+    assert_outcome(
+        &known_stall(55).cell_report(),
+        Outcome::Known,
+        None,
+        "known issue with drained",
+    );
+}
+
+#[test]
+fn deviation_does_not_make_slow_work_a_stall() {
+    assert_late(&known_stall(7).cell_report(), "last made progress 7 s earlier");
+}
+
+#[test]
+fn known_stall_does_not_excuse_missing_evidence_of_other_events() {
+    let mut fixture = known_stall(55);
+    add_gaps_check(&mut fixture, "all");
+    assert_late(&fixture.cell_report(), "delivered only once");
+}
+
+#[test]
+fn known_stall_does_not_excuse_a_missing_read() {
+    let mut fixture = known_stall(55);
+    fixture.edit_history(SUBJECT, |history| {
+        history.edit(|event| {
+            if let Event::Stands { why: ReadKind::Teardown, destination, .. } = event {
+                *destination = String::from("another");
+            }
+        })
+    });
+    assert_late(&fixture.cell_report(), "was not read twice");
+}
+
+#[test]
+fn deviation_in_another_check_does_not_excuse_a_stall() {
+    let mut fixture = timed_out_run(55, &json!({}));
+    fixture.unit_mut(SUBJECT).checks.retain(|check| check.name() == "effects");
+    fixture.edit_history(SUBJECT, add_duplicate_effect);
+    let issue = known_issue("effects", PinSubject::Client("rdkafka".into()), "<2.2");
+    fixture.cell_mut().known = vec![issue];
+    assert_late(&fixture.cell_report(), "settled");
+}
+
+#[test]
+fn consumer_that_still_advances_is_inconclusive() {
+    assert_late(&timed_out_run(7, &json!({})).cell_report(), "last made progress 7 s earlier");
+}
+
+#[test]
+fn unit_that_timed_out_does_not_pass_on_its_checks_so_far() {
+    let mut fixture = timed_out_run(7, &json!({}));
+    fixture.unit_mut(SUBJECT).scope.drained = false;
+    fixture.unit_mut(SUBJECT).checks.retain(|check| check.name() == "effects");
+    assert_late(&fixture.cell_report(), "time ran out");
+}
+
+#[test]
+fn message_that_is_not_due_is_inconclusive() {
+    let options = json!({"attempt_backoff_ms": "10,90000"});
+    assert_late(&timed_out_run(55, &options).cell_report(), "`attempt_backoff_ms`");
+}
+
+fn never_ready(history: HistoryBuilder) -> HistoryBuilder {
+    history.edit(|event| {
+        if matches!(event, Event::ClaimReady { .. }) {
+            *event = Event::Phase { name: "starting".into() };
+        }
+    })
+}
+
+fn under_load(history: HistoryBuilder, load: f64) -> HistoryBuilder {
+    history.edit(|event| {
+        if let Event::Health { load_1m, .. } = event {
+            *load_1m = load;
+        }
+    })
+}
+
+#[test]
+fn consumer_that_never_connects_fails_unless_a_backoff_or_overload_explains_it() {
+    let hung = judge_timeout(55, &json!({}), never_ready);
+    assert_outcome(&hung, Outcome::Fail, None, "consumer/2 did not connect, and was idle for 55 s");
+    let backoff = json!({"reconnect.backoff.max.ms": "60000"});
+    assert_late(&judge_timeout(55, &backoff, never_ready), "no running consumer");
+    let overloaded = judge_timeout(55, &json!({}), |history| under_load(never_ready(history), 9.0));
+    assert_late(&overloaded, "load 9.0 on 2 CPUs");
+}
+
+fn sigterm_ignored() -> Event {
+    Event::StopIgnored { process: process("consumer/2"), waited_s: 30 }
+}
+
+#[test]
+fn worker_that_ignores_sigterm_fails_unless_the_machine_is_overloaded() {
+    let judge_at_load = |load| {
+        let mut fixture = RunFixture::new();
+        insert_before_settling(&mut fixture, 0, vec![sigterm_ignored()]);
+        fixture.edit_history(SUBJECT, |history| under_load(history, load));
+        fixture.cell_report()
+    };
+    assert_outcome(&judge_at_load(0.5), Outcome::Fail, None, "still running 30 s after SIGTERM");
+    assert_late(&judge_at_load(9.0), "load 9.0 on 2 CPUs");
+}
+
+#[test]
+fn configured_timer_explains_a_late_stop() {
+    let mut fixture = RunFixture::new();
+    configure_consumer(&mut fixture, &json!({"attempt_backoff_ms": "60000"}));
+    insert_before_settling(&mut fixture, 0, vec![sigterm_ignored()]);
+    assert_late(&fixture.cell_report(), "which `attempt_backoff_ms` can explain");
+}
+
+#[test]
+fn producer_whose_publishes_all_expire_fails_although_its_baseline_does_too() {
+    let needs_a_message = |event: &Event| match event {
+        Event::ClaimResult(result) => result.operation != Operation::Publish,
+        Event::ClaimAt(_) | Event::AuditRow(_) | Event::LogEntry(_) => true,
+        Event::Probe(_) | Event::Fault(_) => true,
+        _ => false,
+    };
+    let expire_publishes = |event: &mut Event| match event {
+        Event::ClaimResult(result) => {
+            result.outcome = CallOutcome::Unknown;
+            result.position = None;
+        }
+        Event::LogRead { entries, .. } => *entries = 0,
+        Event::Stands { cursor, .. } => *cursor = committed(0),
+        _ => {}
+    };
+    let mut fixture = RunFixture::new();
+    for unit in [SUBJECT, BASELINE] {
+        fixture
+            .edit_history(unit, |history| history.without(needs_a_message).edit(expire_publishes));
+    }
+    assert_outcome(&fixture.cell_report(), Outcome::Fail, None, "all 2 publishes expired");
+}
+
+#[test]
+fn slowness_excuses_neither_a_duplicate_nor_a_loss() {
+    assert_outcome(
+        &judge_timeout(7, &json!({}), add_duplicate_effect),
+        Outcome::Fail,
+        None,
+        "effects",
+    );
+    let report = judge_timeout(7, &json!({}), |history| {
+        history.without(|event| matches!(event, Event::AuditRow(_)))
+    });
+    assert_outcome(&report, Outcome::Fail, None, "effects");
+    assert_eq!(report.findings[0].events, [event_id(1)].into());
+}
+
+#[test]
+fn late_handler_fails_unless_the_machine_is_overloaded() {
+    let judge_at_load = |load| {
+        let mut fixture = RunFixture::new();
+        let unit = fixture.unit_mut(SUBJECT);
+        unit.scope.ack_timeout_ms = Some(3000);
+        unit.checks.push(from_value(json!({"within_limit": {"of": "struck"}})).unwrap());
+        let ack = failpoint_hit("consumer/2", Failpoint::AckReturned, 2);
+        insert_before_settling(&mut fixture, 3084, vec![ack]);
+        fixture.edit_history(SUBJECT, |history| under_load(history, load));
+        fixture.cell_report()
+    };
+    assert_outcome(&judge_at_load(0.5), Outcome::Fail, None, "within_limit");
+    assert_late(&judge_at_load(9.0), "load 9.0 on 2 CPUs");
+}
+
+#[test]
+fn refused_publish_fails_and_one_with_an_unknown_outcome_is_named() {
+    let judge_publish = |outcome| {
+        let mut fixture = RunFixture::new();
+        fixture.unit_mut(SUBJECT).workload.events = 3;
+        insert_before_settling(&mut fixture, 0, vec![planned(3), publish_result(3, outcome, None)]);
+        fixture.cell_report()
+    };
+    let refused = judge_publish(CallOutcome::Error);
+    assert_outcome(&refused, Outcome::Fail, None, "publish refused: e-0003");
+    assert_outcome(&judge_publish(CallOutcome::Unknown), Outcome::Pass, None, "or found: e-0003");
+}
