@@ -30,14 +30,30 @@ fn base_image() -> &'static str {
     if docker(&["image", "ls", "--quiet", local]).is_empty() { "postgres:17" } else { local }
 }
 
+/// The host's address on the default bridge. It is read from a container, because an engine lists
+/// no gateway for a bridge that it has created since its last start.
+fn host_address() -> String {
+    let alias = "--add-host=gateway:host-gateway";
+    let entry = docker(&[
+        "run",
+        "--rm",
+        alias,
+        "--entrypoint",
+        "getent",
+        base_image(),
+        "ahostsv4",
+        "gateway",
+    ]);
+    entry.split_whitespace().next().expect("an address").to_owned()
+}
+
 #[test]
 #[ignore = "needs a container engine"]
 fn a_compose_service_reaches_its_servers_but_not_the_host() {
     // The host's address on the unit's network is not known in advance.
     let listener = TcpListener::bind((Ipv4Addr::UNSPECIFIED, 0)).expect("a port");
     let port = listener.local_addr().expect("an address").port().to_string();
-    let format = "{{(index .IPAM.Config 0).Gateway}}";
-    let host = docker(&["network", "inspect", "--format", format, "bridge"]);
+    let host = host_address();
     // As a control, an ordinary container reaches the listener.
     let connect = format!(": >/dev/tcp/{host}/{port}");
     docker(&["run", "--rm", "--entrypoint", "bash", base_image(), "-c", &connect]);
