@@ -1,6 +1,5 @@
-# Takes the plain Debian image that `debootstrap` made.
-# Gives the same with a headless Java 17, the ground of every JVM server.
-# It must never hold a server or a setting of one.
+# Adds headless Java 17 to the Debian image that `debootstrap` builds. The JVM servers share this
+# base, so it contains no server and no server settings.
 FROM ackproof/base:bookworm
 RUN apt-get -qq update \
  && mkdir -p /usr/share/man/man1 \

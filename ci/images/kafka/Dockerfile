@@ -1,7 +1,6 @@
 # base: jre
-# Takes the jars of one Kafka version (payload/libs) on top of a Java base.
-# Gives an image with the entry points of apache/kafka: the same command, variables and paths.
-# It must never carry a broker setting of ours; those come as KAFKA_* from whoever starts it.
+# Builds a Kafka image from the jars in payload/libs, with the same command, variables and paths as
+# apache/kafka. Broker settings are not built in: pass them as KAFKA_* variables at start-up.
 ARG BASE
 FROM $BASE
 RUN groupadd -g 1000 appuser && useradd -u 1000 -g 1000 -M -d /opt/kafka appuser \

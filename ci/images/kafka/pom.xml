@@ -1,6 +1,6 @@
-<!-- Takes the version of Kafka as the property `version`.
-     Names the jars of the server, of its tools and of a logging binding (the server has none).
-     It must never build anything: it is only read by dependency:copy-dependencies. -->
+<!-- Lists the jars for the Kafka release in the `version` property: the server, its tools and a
+     logging binding, which the server lacks. Only dependency:copy-dependencies reads this file; it
+     builds nothing. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>dev.ackproof</groupId>

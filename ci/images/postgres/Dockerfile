@@ -1,7 +1,7 @@
 # base: debian
-# Takes the binaries of one Postgres version (payload/*.txz), or nothing for Debian's own.
-# Gives an image with the entry points of the official `postgres`: the same variables, command and
-# stop signal. It must never carry a server setting of ours; those come as `postgres -c KEY=VALUE`.
+# Builds a PostgreSQL image from payload/*.txz, or from Debian's package if there is no archive. It
+# has the same variables, command and stop signal as the official `postgres` image.
+# Server settings are not built in: pass them as `postgres -c KEY=VALUE`.
 ARG BASE
 FROM $BASE
 ARG VERSION

@@ -1,7 +1,7 @@
 # base: jre
-# Takes the jars of one Pulsar version (payload/lib) on top of a Java base.
-# Gives an image with the entry points of apachepulsar/pulsar: the same command, variables and paths.
-# It must never carry a broker setting of ours; those come as PULSAR_PREFIX_* from whoever starts it.
+# Builds a Pulsar image from the jars in payload/lib, with the same command, variables and paths as
+# apachepulsar/pulsar. ackproof's broker settings are not built in: they are passed as
+# PULSAR_PREFIX_* variables at start-up.
 ARG BASE
 FROM $BASE
 RUN useradd -u 10000 -g 0 -M -d /pulsar pulsar \

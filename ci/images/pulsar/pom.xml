@@ -1,6 +1,6 @@
-<!-- Takes the version of Pulsar as the property `version`.
-     Names the jars of the broker with the versions that this Pulsar was released with (the import:
-     without it they clash). It must never build anything: dependency:copy-dependencies reads it. -->
+<!-- Lists the broker's jars for the Pulsar release in the `version` property. The import selects
+     the dependency versions of that release; without it they conflict. Only
+     dependency:copy-dependencies reads this file; it builds nothing. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>dev.ackproof</groupId>

@@ -1,6 +1,5 @@
-# Takes nothing: the setup wants a file of this name to copy and to merge log levels into.
-# Gives an empty configuration of the same shape; logging is configured by log4j2.properties.
-# It must never be what the JVM is started with.
+# A placeholder: KafkaDockerWrapper's setup copies this file and merges log levels into it.
+# Do not start the JVM with it. Logging is configured in log4j2.properties.
 Configuration:
   Properties:
     Property: []
