@@ -40,7 +40,7 @@ runs:
           sudo apt-get -q install -y protobuf-compiler
         fi
 
-    # Images, workers and the runner itself. Saved under a new name every day, taken from the newest.
+    # Caches images, workers and the runner. The key changes daily; the newest entry is restored.
     - uses: actions/cache@v5
       with:
         path: |

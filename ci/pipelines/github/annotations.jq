@@ -1,6 +1,5 @@
-# Takes report.json.
-# Leaves a line for each cell that needs somebody, which GitHub shows on the page of the job.
-# It must never let a text of the report begin a command of its own.
+# Converts report.json to GitHub annotations: one for each failed or inconclusive cell, and for each
+# known deviation in a strict run. Text is escaped so that it cannot inject a workflow command.
 def safe: gsub("%"; "%25") | gsub("\r"; "%0D") | gsub("\n"; "%0A");
 def safe_name: safe | gsub(":"; "%3A") | gsub(","; "%2C");
 
