@@ -20,10 +20,6 @@ pub(super) async fn run(arguments: &ChaosArguments) -> Result<u8, Error> {
         output::message(&format!("to run the suite yourself, set {}", service.secrets.join(", ")));
     }
     if arguments.print {
-        let service = test.suite.service();
-        if let Some(file) = service.and_then(|service| service.consumer.samples_file.as_ref()) {
-            output::message(&format!("a run without --print saves the samples as {file}"));
-        }
         return Ok(output::print_result(&test.preview()?, exit::OK));
     }
     let _lock = test.workspace.lock()?;

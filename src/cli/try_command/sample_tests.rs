@@ -18,6 +18,7 @@ use crate::drivers::service::ServiceTest;
 use crate::drivers::service::description::Service;
 use crate::plan::Plan;
 use crate::run::workload;
+use crate::suite::program::{ProgramSpec, read_samples_file};
 use crate::workers::protocol::WorkItem;
 
 const KCAT: &str = r#"{"topic":"orders","partition":0,"offset":5,"tstype":"create","ts":1,"#;
@@ -230,6 +231,17 @@ fn the_most_scenarios_fit_in_a_suite() {
     assert_chaos_suite_is_valid(&test, 100);
 }
 
+#[test]
+fn a_preview_saves_the_samples_only_if_the_suite_cannot_hold_them() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let line = format!("{{event}} {}\n", "x".repeat(500));
+    let test = describe(dir.path(), line.repeat(200).as_bytes(), "").expect("a service");
+    assert_chaos_suite_is_valid(&test, 1);
+    assert!(!test.workspace.dir.exists());
+    assert_chaos_suite_is_valid(&test, 10);
+    assert!(test.workspace.dir.exists());
+}
+
 fn assert_chaos_suite_is_valid(test: &ServiceTest, seeds: u64) {
     let service = Service { producer: None, redriver: None, ..test.service.clone() };
     let suite = ChaosSuite {
@@ -254,9 +266,14 @@ fn assert_chaos_suite_is_valid(test: &ServiceTest, seeds: u64) {
     let chaos = ChaosTest { suite, workspace, shard: None, shrink_for: Duration::ZERO, replays };
     let text = chaos.preview().map_err(|error| error.print()).expect("a valid suite");
     let loaded = crate::suite::load_texts(&[("chaos.yaml", text.as_str())]);
+    let samples = test.service.samples.with_setup();
+    let expected = ProgramSpec { samples, samples_file: None, ..test.service.consumer.clone() };
     for (_, _, scenario) in loaded.scenarios() {
-        let program = scenario.workers["consumer"].value.program.as_ref();
-        assert_eq!(program, Some(&test.service.consumer));
+        let mut program = scenario.workers["consumer"].value.program.clone().expect("a program");
+        if let Some(file) = program.samples_file.take() {
+            program.samples = read_samples_file(&file).expect("saved samples");
+        }
+        assert_eq!(program, expected);
     }
 }
 

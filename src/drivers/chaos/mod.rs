@@ -16,7 +16,7 @@ use self::suite::ChaosSuite;
 use super::generated::{self, Workspace};
 use super::pipeline::{FinishedRun, Pipeline};
 use super::run_command::RunCommand;
-use super::{Error, planning};
+use super::{Error, planning, stderr};
 use crate::plan::{Plan, Request};
 use crate::verdict::CellReport;
 
@@ -31,12 +31,33 @@ pub(crate) struct ChaosTest {
 }
 
 impl ChaosTest {
-    /// The suite's YAML, validated but not saved.
+    /// The suite's YAML, validated but not saved. Only samples that it cannot hold are saved.
     pub(crate) fn preview(&self) -> Result<String, Error> {
+        if let Some(text) = self.suite.seeded_with_inline_samples()
+            && self.validate(&text).is_ok()
+        {
+            return Ok(text);
+        }
         let text = self.suite.seeded();
-        let files = [("chaos.yaml", text.as_str()), ("pins.yaml", generated::default_pins())];
-        planning::validate_texts(&files, &self.workspace.workers)?;
+        self.validate(&text)?;
+        if let Some(service) = self.suite.service()
+            && let Some(file) = &service.consumer.samples_file
+        {
+            // Printing must also work in a read-only directory.
+            let note = match service.save_samples() {
+                Ok(()) => format!("the suite cannot hold the samples, so they are saved as {file}"),
+                Err(problem) => {
+                    format!("warning: the suite lacks its samples: {problem}; pass another --dir")
+                }
+            };
+            stderr::message(&note);
+        }
         Ok(text)
+    }
+
+    fn validate(&self, suite: &str) -> Result<(), Error> {
+        let files = [("chaos.yaml", suite), ("pins.yaml", generated::default_pins())];
+        planning::validate_texts(&files, &self.workspace.workers).map_err(Error::Problems)
     }
 
     /// Saves the suite and runs it. Shrinking needs the plan, which has the schedules.

@@ -18,6 +18,8 @@ use crate::spec::chaos::{
 };
 use crate::spec::duration::DurationSpec;
 
+/// Below the size limit of a suite file, with room for edits.
+const MAX_PRINTED_BYTES: usize = 1_000_000;
 const DEFAULT_KEYS: u32 = 1024;
 /// The `order` check needs two events of a key, also in a run that is interrupted early.
 const KEYS_REPEAT_MS: u64 = 8000;
@@ -61,6 +63,25 @@ impl ChaosSuite {
 
     /// The YAML of one scenario for each seed.
     pub(super) fn seeded(&self) -> String {
+        yaml::suite("chaos", &self.seeded_scenarios())
+    }
+
+    /// The same, with the content of the service's `samples_file` in each scenario. `None` if there
+    /// is no such file, or it is too large.
+    pub(super) fn seeded_with_inline_samples(&self) -> Option<String> {
+        let bytes_per_seed = MAX_PRINTED_BYTES.checked_div(self.seeds.len())?;
+        let samples = self.service()?.samples.to_inline(bytes_per_seed)?;
+        let mut scenarios = self.seeded_scenarios();
+        for scenario in &mut scenarios {
+            let program = scenario.workers.get_mut(CONSUMER)?.program.as_mut()?;
+            program.samples.clone_from(&samples);
+            program.samples_file = None;
+        }
+        let text = yaml::suite("chaos", &scenarios);
+        (text.len() <= MAX_PRINTED_BYTES).then_some(text)
+    }
+
+    fn seeded_scenarios(&self) -> Vec<Scenario> {
         let scaled = self.duration_ms.map_or(self.events / 16_000, |ms| (ms / 4000) as u32);
         let faults = self.fault_kinds();
         let has_http = faults.contains(&StepKind::Http);
@@ -78,7 +99,7 @@ impl ChaosSuite {
             };
             scenarios.push(self.scenario(&format!("seed-{seed}"), self.events, Some(schedule)));
         }
-        yaml::suite("chaos", &scenarios)
+        scenarios
     }
 
     /// The chosen kinds, or all that apply. A suite must list them, because some are opt-in.

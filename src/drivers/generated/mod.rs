@@ -14,6 +14,8 @@ use crate::evidence::hashing::sha256_of;
 use crate::plan::Request;
 use crate::saved::EvidenceError;
 
+const SAMPLES_PREFIX: &str = "samples-";
+
 pub(super) fn default_pins() -> &'static str {
     embedded::text("suites/pins.yaml")
 }
@@ -75,12 +77,27 @@ pub(super) fn write_file(file: &Path, subcommand: &str, suite: &str) -> Result<(
     fs::write(file, text).map_err(error)
 }
 
+/// The name depends on the content, so suites of earlier runs keep their samples.
+pub(super) fn samples_file_name(text: &str) -> String {
+    format!("{SAMPLES_PREFIX}{}.json", &sha256_of(text.as_bytes())[..12])
+}
+
+/// Samples do not count, because `chaos --print` saves them without a suite.
+fn has_foreign_files(dir: &Path) -> bool {
+    let is_samples_file = |entry: fs::DirEntry| {
+        let name = entry.file_name().to_string_lossy().into_owned();
+        name.starts_with(SAMPLES_PREFIX)
+            && fs::read_to_string(entry.path()).is_ok_and(|text| name == samples_file_name(&text))
+    };
+    fs::read_dir(dir).is_ok_and(|entries| !entries.flatten().all(is_samples_file))
+}
+
 /// Writes `SUBCOMMAND.yaml` and, unless it exists, `pins.yaml`. Returns both paths.
 pub(super) fn write(dir: &Path, subcommand: &str, suite: &str) -> Result<[PathBuf; 2], String> {
     let file = dir.join(format!("{subcommand}.yaml"));
     let signature = format!("`ackproof {subcommand}`");
     let was_generated = fs::read_to_string(&file).is_ok_and(|text| text.contains(&signature));
-    if !was_generated && fs::read_dir(dir).is_ok_and(|mut entries| entries.next().is_some()) {
+    if !was_generated && has_foreign_files(dir) {
         return Err(format!(
             "{} is not empty and was not made by `{subcommand}`: pass another --dir",
             dir.display()
@@ -100,6 +117,15 @@ pub(super) fn write(dir: &Path, subcommand: &str, suite: &str) -> Result<[PathBu
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn saved_samples_are_not_foreign_files() {
+        let dir = tempfile::tempdir().expect("a directory");
+        fs::write(dir.path().join(samples_file_name("[]")), "[]").expect("a file");
+        assert!(!has_foreign_files(dir.path()));
+        fs::write(dir.path().join("samples-mine.json"), "[]").expect("a file");
+        assert!(has_foreign_files(dir.path()));
+    }
 
     #[test]
     fn writing_again_keeps_edits_and_foreign_files() {

@@ -2,12 +2,11 @@
 //! are aimed.
 
 use std::collections::BTreeSet;
-use std::fs;
 use std::path::Path;
+use std::{fs, io};
 
 use crate::drivers::generated::scenario::KEYS;
-use crate::drivers::generated::yaml;
-use crate::evidence::hashing::sha256_of;
+use crate::drivers::generated::{samples_file_name, yaml};
 use crate::suite::program::{ProgramSpec, SampleMessage, sample_for_event};
 use crate::suite::template;
 
@@ -106,13 +105,19 @@ impl Samples {
             sample.value.clone_from(&message);
         }
         let text = serde_json::to_string_pretty(&self.with_setup()).unwrap_or_default();
-        // The name depends on the content, so suites of earlier runs keep their samples.
-        let name = format!("samples-{}.json", &sha256_of(text.as_bytes())[..12]);
+        let name = samples_file_name(&text);
         program.samples_file = Some(dir.join(name).to_string_lossy().into_owned());
         self.file_text = Some(text);
     }
 
-    /// Writes the program's `samples_file`, if it has one. Its directory must exist.
+    /// The messages of the `samples_file`, if there is one and a suite can hold them instead.
+    pub(crate) fn to_inline(&self, max_bytes: usize) -> Option<Vec<SampleMessage>> {
+        let is_small = self.file_text.as_ref()?.len() <= max_bytes;
+        let messages = self.with_setup();
+        (is_small && has_simple_header_names(&messages)).then_some(messages)
+    }
+
+    /// Writes the program's `samples_file`, if it has one.
     pub(crate) fn save(&self, program: &ProgramSpec) -> Result<(), String> {
         let (Some(file), Some(text)) = (&program.samples_file, &self.file_text) else {
             return Ok(());
@@ -121,20 +126,28 @@ impl Samples {
         if fs::read(file).is_ok_and(|bytes| bytes == text.as_bytes()) {
             return Ok(());
         }
-        fs::write(file, text).map_err(|error| format!("cannot write {file}: {error}"))
+        let describe = |error: io::Error| format!("cannot write {file}: {error}");
+        if let Some(dir) = Path::new(file).parent() {
+            fs::create_dir_all(dir).map_err(describe)?;
+        }
+        fs::write(file, text).map_err(describe)
     }
 }
 
 fn fits_in_suite(samples: &[SampleMessage], message: Option<&str>) -> bool {
     let nodes =
         |sample: &SampleMessage| 12 + 2 * sample.headers.len() + 6 * sample.raw_headers.len();
-    // A YAML key cannot be long, or contain `${`.
-    let is_simple = |name: &String| name.len() <= 100 && !name.contains('$') && name != "<<";
     // Each further topic adds scenarios.
     samples.iter().all(|sample| sample.topic.is_none() && !sample.setup)
         && samples.iter().map(nodes).sum::<usize>() <= MAX_INLINE_NODES
-        && samples.iter().flat_map(|sample| sample.headers.keys()).all(is_simple)
+        && has_simple_header_names(samples)
         && yaml::flow(&serde_json::json!([samples, message])).len() <= MAX_INLINE_BYTES
+}
+
+/// A YAML key cannot be long, or contain `${`.
+fn has_simple_header_names(samples: &[SampleMessage]) -> bool {
+    let is_simple = |name: &String| name.len() <= 100 && !name.contains('$') && name != "<<";
+    samples.iter().flat_map(|sample| sample.headers.keys()).all(is_simple)
 }
 
 /// The events in order.
