@@ -2,6 +2,7 @@
 //! exactly as the user gave it is either refused or explained in a note.
 
 pub(super) mod inputs;
+mod spelling;
 #[cfg(test)]
 mod tests;
 
@@ -19,7 +20,7 @@ use super::export::{self, Content, Export, Format, Message};
 use crate::checks::format_count;
 use crate::names::BrokerKind;
 use crate::suite::program::{RawHeader, SampleMessage};
-use crate::suite::template::{self, MESSAGE_PLACEHOLDERS, has_event_id};
+use crate::suite::template::{self, has_event_id};
 use crate::wire::EVENT_ID_HEADER;
 
 const MAX_FILE_BYTES: u64 = 64 << 20;
@@ -32,6 +33,7 @@ pub(super) struct MessageOptions<'a> {
     pub event_id: &'a [IdLocation],
     pub message: Option<&'a String>,
     pub key: Option<&'a String>,
+    pub poison: Option<&'a String>,
     pub headers: BTreeMap<String, String>,
     pub broker: BrokerKind,
     pub topics: &'a [String],
@@ -103,11 +105,15 @@ impl MessageOptions<'_> {
     /// A name in braces in an option may be a misspelt placeholder.
     fn unknown_placeholder_notes(&self) -> Vec<String> {
         let templates = self.message.into_iter().chain(self.key).chain(self.headers.values());
-        let names: BTreeSet<&str> = templates.flat_map(|text| template::names(text)).collect();
-        let unknown = names.into_iter().filter(|name| !MESSAGE_PLACEHOLDERS.contains(name));
-        unknown
-            .map(|name| format!("`{{{name}}}` is not a placeholder, and is published as text"))
-            .collect()
+        let mut notes = Vec::new();
+        for text in templates {
+            spelling::note_unknown_names(text, &mut notes);
+        }
+        // A poison message is often malformed on purpose.
+        if let Some(text) = self.poison {
+            spelling::note_misspelt_names(text, &mut notes);
+        }
+        notes
     }
 
     /// The format and the messages of the file that `option` names.
@@ -153,6 +159,11 @@ impl MessageOptions<'_> {
             message.value == Content::Null || message.texts_mut().any(|text| has_event_id(text))
         };
         let is_edited = self.event_id.is_empty() && messages.iter_mut().all(has_id);
+        // One id shows that an export was edited, because the others may be misspelt.
+        let has_any_id = texts_mut(&mut messages).any(|text| has_event_id(text));
+        if format == Format::Ackproof || (has_any_id && self.event_id.is_empty()) {
+            note_misspellings(&mut messages, notes);
+        }
         if format != Format::Ackproof && is_edited {
             notes.push(String::from("the placeholders in the samples are replaced"));
         } else if format != Format::Ackproof {
@@ -278,8 +289,18 @@ impl MessageOptions<'_> {
     }
 }
 
+fn texts_mut(messages: &mut [Message]) -> impl Iterator<Item = &mut String> {
+    messages.iter_mut().flat_map(|message| message.texts_mut())
+}
+
+fn note_misspellings(messages: &mut [Message], notes: &mut Vec<String>) {
+    for text in texts_mut(messages) {
+        spelling::note_misspelt_names(text, notes);
+    }
+}
+
 fn escape_placeholders(messages: &mut [Message]) {
-    for text in messages.iter_mut().flat_map(|message| message.texts_mut()) {
+    for text in texts_mut(messages) {
         *text = template::escape(text);
     }
 }

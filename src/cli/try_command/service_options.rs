@@ -269,6 +269,7 @@ impl ServiceOptions {
             event_id: &self.event_id,
             message,
             key: self.key.as_ref(),
+            poison: self.poison.as_ref(),
             headers: parse_pairs("--header", &self.header)?,
             broker,
             topics: &self.topic,

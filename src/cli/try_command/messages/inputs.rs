@@ -44,7 +44,9 @@ impl MessageOptions<'_> {
         };
         let (format, mut messages) =
             self.read_export("--setup", file, self.inputs.setup_format, notes).map_err(invalid)?;
-        if format != Format::Ackproof {
+        if format == Format::Ackproof {
+            super::note_misspellings(&mut messages, notes);
+        } else {
             super::escape_placeholders(&mut messages);
         }
         match messages.iter().position(|message| message.value == Content::Missing) {
