@@ -1,6 +1,8 @@
 //! Prints notes and warnings to standard error. Only `cli` prints results to standard output.
 
+use std::collections::BTreeSet;
 use std::io::{self, Write};
+use std::sync::{Mutex, PoisonError};
 
 use crate::evidence::secrets::redact;
 use crate::suite::Problem;
@@ -8,6 +10,15 @@ use crate::suite::Problem;
 /// Prints a message, with secrets redacted.
 pub fn message(text: &str) {
     let _ = writeln!(io::stderr().lock(), "{}", redact(text.trim_end_matches('\n')));
+}
+
+/// For input that is checked again for each stage or round of a command.
+pub(super) fn warn_once(text: &str) {
+    static PRINTED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
+    let mut printed = PRINTED.lock().unwrap_or_else(PoisonError::into_inner);
+    if printed.insert(text.to_owned()) {
+        message(&format!("warning: {text}"));
+    }
 }
 
 pub(super) fn problems(problems: &[Problem]) {

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use super::progress;
+use crate::drivers::stderr;
 use crate::effects::postgres::migrations;
 use crate::plan::Plan;
 use crate::run::ProgressSender;
@@ -86,7 +87,11 @@ fn check_schema(schema: &str, effects: &BTreeMap<String, String>) -> Result<(), 
     if schema.is_empty() {
         return Ok(());
     }
-    let statements = migrations::read(schema)?.scripts.into_iter().flat_map(|file| file.statements);
+    let loaded = migrations::read(schema)?;
+    for warning in loaded.describe_warnings(progress::is_verbose()) {
+        stderr::warn_once(&warning);
+    }
+    let statements = loaded.scripts.into_iter().flat_map(|file| file.statements);
     let sql: String = statements.map(|statement| statement.sql.to_lowercase()).collect();
     for name in effects.iter().flat_map(|(table, column)| [table, column]) {
         let unqualified = name.rsplit('.').next().unwrap_or(name).trim_matches('"');

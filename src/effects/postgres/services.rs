@@ -1,6 +1,7 @@
 //! Sets up the database of unmodified services: its owner role, schema, logins and audit triggers.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Mutex, PoisonError};
 
 use serde_json::{Value, json};
 use sqlx::postgres::{PgDatabaseError, PgErrorPosition, PgPoolOptions};
@@ -146,6 +147,11 @@ impl UnitDatabase {
         sqlx::raw_sql(AssertSqlSafe(set_role)).execute(&mut connection).await.map_err(error)?;
         for statement in &script.statements {
             if let Err(e) = run_statement(&mut connection, statement).await {
+                if script.is_optional && e.as_database_error().is_some() {
+                    warn_of_failed_script(&script.file, statement.line);
+                    // Dropping the connection ends the failed transaction.
+                    return Ok(());
+                }
                 return Err(error_with_line(&script.file, statement, &e));
             }
         }
@@ -241,6 +247,15 @@ impl UnitDatabase {
             Some(_) => String::from("public"),
             None => format!("{}_programs", self.schema),
         }
+    }
+}
+
+/// Warns once, though every unit runs the script. The server's message could quote private rows.
+fn warn_of_failed_script(file: &str, line: usize) {
+    static REPORTED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
+    let mut reported = REPORTED.lock().unwrap_or_else(PoisonError::into_inner);
+    if reported.insert(file.to_owned()) {
+        tracing::warn!("{file:?} fails at line {line}, and is left out: correct or remove it");
     }
 }
 

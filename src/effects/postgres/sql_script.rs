@@ -27,6 +27,8 @@ static SEPARATOR: LazyLock<Regex> = LazyLock::new(|| {
 pub(crate) struct SqlScript {
     pub(crate) file: String,
     pub(crate) statements: Vec<Statement>,
+    /// Whether an SQL error only gets a warning. A file that no tool runs may be out of date.
+    pub(crate) is_optional: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -40,7 +42,7 @@ pub(crate) struct Statement {
 impl SqlScript {
     pub(crate) fn parse(file: &str, text: &str) -> Result<Self, String> {
         let statements = restore::adapt(split(file, text, 1)?, restore::is_dump(text));
-        Ok(Self { file: file.to_owned(), statements })
+        Ok(Self { file: file.to_owned(), statements, is_optional: false })
     }
 }
 
@@ -78,10 +80,24 @@ pub(super) fn split(file: &str, text: &str, first_line: usize) -> Result<Vec<Sta
 
 /// The statement without its comments, string literals and quoted function bodies.
 pub(super) fn without_literals(sql: &str) -> String {
-    let is_literal =
-        |token: &str| token.ends_with('\'') || (token.len() > 1 && token.starts_with('$'));
-    let is_code = |token: &str| !is_space_or_comment(token) && !is_literal(token);
     tokens(sql).map(|token| if is_code(token) { token } else { " " }).collect()
+}
+
+/// Whether this byte of a statement is outside its comments, literals and quoted function bodies.
+pub(super) fn is_code_at(sql: &str, offset: usize) -> bool {
+    let mut end = 0;
+    for token in tokens(sql) {
+        end += token.len();
+        if offset < end {
+            return is_code(token);
+        }
+    }
+    false
+}
+
+fn is_code(token: &str) -> bool {
+    let is_literal = token.ends_with('\'') || (token.len() > 1 && token.starts_with('$'));
+    !is_space_or_comment(token) && !is_literal
 }
 
 /// The length of the next statement. Rules and `BEGIN ATOMIC` bodies contain semicolons.

@@ -169,7 +169,7 @@ fn find_database_schema(repository: &Repository) -> Option<String> {
     candidates.dedup();
     let can_be_applied = |candidate: &&Path| {
         let path: PathBuf = repository.root.join(candidate);
-        migrations::read(&path.to_string_lossy()).is_ok()
+        migrations::read_exact(&path.to_string_lossy()).is_ok()
     };
     candidates.into_iter().find(can_be_applied).map(|path| path.display().to_string())
 }

@@ -25,6 +25,8 @@ pub(super) struct Folder {
     /// Sorted by path.
     pub(super) sql_files: Vec<SqlFile>,
     pub(super) other_paths: Vec<String>,
+    /// The error for each compressed file that cannot be read.
+    pub(super) read_errors: Vec<String>,
 }
 
 pub(super) struct SqlFile {
@@ -43,6 +45,7 @@ impl Folder {
                 is_single_file: true,
                 sql_files: vec![SqlFile { path: name, text }],
                 other_paths: Vec::new(),
+                read_errors: Vec::new(),
             });
         }
         if path.join("toc.dat").is_file() {
@@ -55,13 +58,26 @@ impl Folder {
             paths.into_iter().partition(|name| pattern(SQL_FILE).is_match(name));
         let mut sql_files = Vec::new();
         let mut bytes_left = MAX_BYTES;
+        let mut read_errors = Vec::new();
+        let has_uncompressed = sql_paths.iter().any(|name| !is_compressed(name));
         for name in sql_paths {
-            let text =
-                read_text(&path.join(&name), bytes_left).map_err(|e| format!("{name}: {e}"))?;
-            bytes_left = bytes_left.saturating_sub(text.len());
-            sql_files.push(SqlFile { path: name, text });
+            match read_text(&path.join(&name), bytes_left).map_err(|e| format!("{name}: {e}")) {
+                Ok(text) => {
+                    bytes_left = bytes_left.saturating_sub(text.len());
+                    sql_files.push(SqlFile { path: name, text });
+                }
+                // It may be a backup beside the schema.
+                Err(error) if has_uncompressed && is_compressed(&name) => read_errors.push(error),
+                Err(error) => return Err(error),
+            }
         }
-        Ok(Self { root: path.to_owned(), is_single_file: false, sql_files, other_paths })
+        Ok(Self {
+            root: path.to_owned(),
+            is_single_file: false,
+            sql_files,
+            other_paths,
+            read_errors,
+        })
     }
 
     pub(super) fn find(&self, path: &str) -> Option<&SqlFile> {
@@ -95,6 +111,10 @@ impl SqlFile {
     pub(super) fn has_comment(&self, source: &'static str) -> bool {
         comments(&self.text).any(|(_, comment)| pattern(source).is_match(comment))
     }
+}
+
+pub(super) fn is_compressed(sql_path: &str) -> bool {
+    !sql_path.to_ascii_lowercase().ends_with(".sql")
 }
 
 pub(super) fn file_name(path: &str) -> &str {

@@ -20,7 +20,6 @@ const STATEMENT_CALLBACK: &str = "^(?:before|after)EachMigrateStatement(?:__|\\.
 type Versions<'a> = BTreeMap<Vec<u128>, &'a SqlFile>;
 
 pub(super) fn select(folder: &Folder) -> Selection<'_> {
-    refuse_unsupported(folder)?;
     let callbacks = |event: &str| with_prefix(folder, event);
     let mut files = Vec::new();
     for event in ["afterConnect", "beforeValidate", "afterValidate", "beforeMigrate"] {
@@ -114,7 +113,7 @@ fn with_prefix<'a>(folder: &'a Folder, prefix: &str) -> Vec<&'a SqlFile> {
     files.into_iter().map(|(_, file)| file).collect()
 }
 
-fn refuse_unsupported(folder: &Folder) -> Result<(), String> {
+pub(super) fn check_settings(folder: &Folder) -> Result<(), String> {
     for path in &folder.other_paths {
         if !path.ends_with(".sql.conf") && !CONFIGURATION_FILES.contains(&file_name(path)) {
             continue;

@@ -1,8 +1,9 @@
 //! Reads a service's schema: an SQL file, `pg_dump` output or a folder of migrations.
 //!
-//! A folder is read by the rules of its migration tool. It is refused if the result could differ
-//! from that tool's, because a wrong schema would be reported as a bug of the service.
+//! A folder is read by the rules of its migration tool. Each possible difference from that tool's
+//! result gets a warning, because a wrong schema would be reported as a bug of the service.
 
+mod extras;
 mod files;
 mod flyway;
 mod liquibase;
@@ -12,6 +13,9 @@ mod sections;
 #[cfg(test)]
 mod tests;
 mod tools;
+mod warning;
+#[cfg(test)]
+mod warning_tests;
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -21,6 +25,7 @@ use regex::Regex;
 
 use self::files::{Folder, SqlFile};
 use self::tools::Tool;
+use self::warning::{Fallback, MIGRATE_ADVICE, Warning};
 use super::restore;
 use super::sql_script::{self, SqlScript, Statement};
 use crate::checks::format_count;
@@ -28,6 +33,7 @@ use crate::checks::format_count;
 /// A longer list of applied files is shown by its first and last ones.
 const MAX_LISTED_FILES: usize = 8;
 const MAX_LISTED_SKIPS: usize = 3;
+const MAX_LISTED_WARNINGS: usize = 8;
 /// Statements that fail or have no effect outside a transaction.
 const NEEDS_TRANSACTION: &str = r"(?isx)^(?:SET\s+(?:LOCAL|CONSTRAINTS)|LOCK|SAVEPOINT|DECLARE)\s
     |^CREATE\s+TEMP.*\sON\s+COMMIT\s|^SELECT\s.*set_config\s*\(.*,\s*true\s*\)";
@@ -35,10 +41,10 @@ const DATA_CHANGE: &str = r"(?i)^(?:INSERT|UPDATE|DELETE)\s";
 const FORBIDS_TRANSACTION: &str =
     r"(?i)^(?:BEGIN|START|COMMIT|VACUUM|CALL|REINDEX)\b|\sINDEX\s+CONCURRENTLY\s";
 
-/// The files to apply, in order, or the reason for refusing the folder.
+/// The files to apply, in order, or the reason why the tool's rules do not decide that.
 type Selection<'a> = Result<Vec<&'a SqlFile>, String>;
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Schema {
     pub(crate) scripts: Vec<SqlScript>,
     path: String,
@@ -48,71 +54,137 @@ pub(crate) struct Schema {
     skipped_undo: Vec<String>,
     skipped_other: Vec<String>,
     skipped_statements: usize,
+    warnings: Vec<Warning>,
 }
 
 /// Reads a file, or the forward migrations of a folder. It needs no server.
 pub(crate) fn read(path: &str) -> Result<Schema, String> {
-    let folder = Folder::read(Path::new(path));
-    let schema = folder.and_then(|folder| {
-        Schema::from_folder(path, &folder).map_err(|problem| {
-            format!("{problem}; create the tables with `--migrate COMMAND` (`migrate` in a suite)")
-        })
-    });
-    schema.map_err(|problem| escape_controls(&format!("cannot read schema `{path}`: {problem}")))
+    let folder = Folder::read(Path::new(path)).map_err(|problem| read_error(path, &problem))?;
+    Schema::from_folder(path, &folder).map_err(|problem| refusal(path, &problem))
+}
+
+/// For a schema that the user did not choose. It is refused if its tool's result is uncertain.
+pub(crate) fn read_exact(path: &str) -> Result<Schema, String> {
+    read(path)?.require_exact()
+}
+
+fn read_error(path: &str, problem: &str) -> String {
+    escape_controls(&format!("cannot read schema `{path}`: {problem}"))
+}
+
+fn refusal(path: &str, problem: &str) -> String {
+    read_error(path, &format!("{problem}; {MIGRATE_ADVICE}"))
 }
 
 impl Schema {
     fn from_folder(path: &str, folder: &Folder) -> Result<Self, String> {
-        tools::refuse_other_formats(folder)?;
+        tools::require_sql(folder)?;
         let tool = tools::recognise(folder);
-        let files: Vec<&SqlFile> = if folder.is_single_file {
-            folder.sql_files.iter().collect()
-        } else {
-            (tool.select)(folder)?
-        };
-        if files.is_empty() {
-            return Err(format!("it has no forward migration ({})", tool.name));
-        }
-        if tool.is_generic && !folder.is_single_file {
-            order::refuse_other_databases(&files)?;
-        }
-        let mut schema = Self {
-            scripts: Vec::new(),
-            path: path.to_owned(),
-            tool: tool.name,
-            applied: Vec::new(),
-            skipped_undo: Vec::new(),
-            skipped_other: Vec::new(),
-            skipped_statements: 0,
-        };
-        for file in files {
-            schema.add(tool, folder, file)?;
-        }
-        for file in folder.sql_files.iter().filter(|file| !schema.applied.contains(&file.path)) {
-            if order::is_undo(folder, file) || flyway::is_undo(file) {
-                schema.skipped_undo.push(file.path.clone());
-            } else {
-                schema.skipped_other.push(file.path.clone());
+        let mut schema = Self { path: path.to_owned(), tool: tool.name, ..Self::default() };
+        schema.note_unsupported(tool, folder);
+        let mut files = match select_migrations(tool, folder) {
+            Ok(files) => files,
+            Err(problem) => {
+                let Some(files) = order::fallback(folder) else { return Err(problem) };
+                schema.warnings.push(Fallback::VersionOrder.because(problem));
+                files
             }
+        };
+        let mut extra_paths = Vec::new();
+        for extra in extras::select(tool, folder, &files) {
+            let position = extras::position(extra, &files);
+            files.insert(position, extra);
+            extra_paths.push(extra.path.clone());
+        }
+        for file in files {
+            let is_optional = extra_paths.contains(&file.path);
+            match schema.add(tool, folder, file, is_optional) {
+                Ok(()) => {}
+                Err(_) if is_optional => extra_paths.retain(|path| *path != file.path),
+                Err(problem) => return Err(problem),
+            }
+        }
+        schema.note_skipped(folder);
+        if !extra_paths.is_empty() {
+            schema.warnings.insert(0, Warning::Added { paths: extra_paths });
         }
         Ok(schema)
     }
 
-    fn add(&mut self, tool: &Tool, folder: &Folder, file: &SqlFile) -> Result<(), String> {
+    fn note_unsupported(&mut self, tool: &Tool, folder: &Folder) {
+        let other_formats =
+            folder.other_paths.iter().filter_map(|path| tools::other_format(folder, path));
+        for problem in other_formats.chain(folder.read_errors.iter().cloned()) {
+            self.warnings.push(Fallback::LeaveOut.because(problem));
+        }
+        if let Err(problem) = (tool.check_settings)(folder) {
+            self.warnings.push(Fallback::ApplyAsWritten.because(problem));
+        }
+    }
+
+    fn note_skipped(&mut self, folder: &Folder) {
+        for file in folder.sql_files.iter().filter(|file| !self.applied.contains(&file.path)) {
+            if order::is_forward(folder, file) {
+                self.skipped_other.push(file.path.clone());
+            } else {
+                self.skipped_undo.push(file.path.clone());
+            }
+        }
+        // PostgreSQL's image also runs the shell scripts that have no number.
+        for path in &folder.other_paths {
+            if path.ends_with(".sh") && tools::other_format(folder, path).is_none() {
+                self.skipped_other.push(path.clone());
+            }
+        }
+        if !self.skipped_other.is_empty() {
+            // A long list of warnings is cut off at its end.
+            self.warnings.insert(0, Warning::LeftOut { paths: self.skipped_other.clone() });
+        }
+    }
+
+    fn add(
+        &mut self,
+        tool: &Tool,
+        folder: &Folder,
+        file: &SqlFile,
+        is_optional: bool,
+    ) -> Result<(), String> {
         let mut statements = Vec::new();
-        for section in sections::up_sections(tool, file)? {
+        let mut warnings = Vec::new();
+        for section in sections::up_sections(tool, file, &mut warnings)? {
             let skipped = section.iter().filter(|statement| restore::is_skipped(&statement.sql));
             self.skipped_statements += skipped.count();
             let section = restore::adapt(section, restore::is_dump(&file.text));
-            statements.extend(with_transaction(section));
+            statements.extend(with_transaction(section, is_optional));
         }
-        refuse_placeholders(tool, folder, file, &statements)?;
+        warnings.extend(check_placeholders(tool, folder, file, &statements)?);
         let full_path = folder.root.join(&file.path).to_string_lossy().into_owned();
-        self.scripts.push(SqlScript { file: full_path, statements });
+        self.scripts.push(SqlScript { file: full_path, statements, is_optional });
         if !self.applied.contains(&file.path) {
             self.applied.push(file.path.clone());
+            self.warnings.extend(warnings);
         }
         Ok(())
+    }
+
+    fn require_exact(self) -> Result<Self, String> {
+        for warning in &self.warnings {
+            if let Warning::Inexact { problem, .. } = warning {
+                return Err(refusal(&self.path, problem));
+            }
+        }
+        Ok(self)
+    }
+
+    /// One line for each warning. Only `is_verbose` lists them all.
+    pub(crate) fn describe_warnings(&self, is_verbose: bool) -> Vec<String> {
+        let mut texts: Vec<String> = self.warnings.iter().map(ToString::to_string).collect();
+        if texts.len() > MAX_LISTED_WARNINGS && !is_verbose {
+            let omitted = texts.split_off(MAX_LISTED_WARNINGS);
+            texts.push(format!("{} more (--verbose lists them)", omitted.len()));
+        }
+        let path = &self.path;
+        texts.iter().map(|text| escape_controls(&format!("schema `{path}`: {text}"))).collect()
     }
 
     /// Short lines that name the applied and the skipped files. Only `is_verbose` lists them all.
@@ -145,14 +217,30 @@ impl Schema {
     }
 }
 
+fn select_migrations<'a>(tool: &Tool, folder: &'a Folder) -> Selection<'a> {
+    if folder.is_single_file {
+        return Ok(folder.sql_files.iter().collect());
+    }
+    let files = (tool.select)(folder)?;
+    if files.is_empty() {
+        return Err(format!("it has no forward migration ({})", tool.name));
+    }
+    if tool.is_generic {
+        order::refuse_other_databases(&files)?;
+    }
+    Ok(files)
+}
+
 /// Tools run a migration in one transaction unless their configuration, which may be elsewhere,
 /// says otherwise. So only the migrations that may depend on a transaction get one.
-fn with_transaction(mut statements: Vec<Statement>) -> Vec<Statement> {
+fn with_transaction(mut statements: Vec<Statement>, is_optional: bool) -> Vec<Statement> {
     let any = |source| statements.iter().any(|statement| pattern(source).is_match(&statement.sql));
     // Seed rows may rely on deferred constraints.
     let is_seed = statements.len() > 1
         && statements.iter().all(|statement| pattern(DATA_CHANGE).is_match(&statement.sql));
-    if (is_seed || any(NEEDS_TRANSACTION)) && !any(FORBIDS_TRANSACTION) {
+    // An optional file that fails must leave nothing behind.
+    let may_roll_back = is_optional && !statements.is_empty();
+    if (is_seed || may_roll_back || any(NEEDS_TRANSACTION)) && !any(FORBIDS_TRANSACTION) {
         let line = statements[0].line;
         statements.insert(0, Statement { line, sql: String::from("BEGIN"), data: None });
         statements.push(Statement { line, sql: String::from("COMMIT"), data: None });
@@ -161,12 +249,14 @@ fn with_transaction(mut statements: Vec<Statement>) -> Vec<Statement> {
 }
 
 /// Skipped statements such as `GRANT … TO ${user}` are not checked, because they do not run.
-fn refuse_placeholders(
+/// A placeholder in a string may be meant as text, so the first one only gets a warning.
+fn check_placeholders(
     tool: &Tool,
     folder: &Folder,
     file: &SqlFile,
     statements: &[Statement],
-) -> Result<(), String> {
+) -> Result<Option<Warning>, String> {
+    let mut warning = None;
     for Statement { line, sql, .. } in statements {
         let found = tool.placeholder.and_then(|source| pattern(source).captures(sql)?.get(1));
         if let Some(placeholder) = found
@@ -174,7 +264,14 @@ fn refuse_placeholders(
         {
             let line = line + sql[..placeholder.start()].matches('\n').count();
             let name = placeholder.as_str();
-            return Err(format!("{}:{line} has the {} placeholder `{name}`", file.path, tool.name));
+            let problem =
+                format!("{}:{line} has the {} placeholder `{name}`", file.path, tool.name);
+            if sql_script::is_code_at(sql, placeholder.start()) {
+                return Err(problem);
+            }
+            if warning.is_none() {
+                warning = Some(Fallback::ApplyAsWritten.because(problem));
+            }
         }
         // In SQL, a brace can occur only in quotes.
         let has_brace = |code: &str| code.split('"').step_by(2).any(|part| part.contains('{'));
@@ -182,7 +279,7 @@ fn refuse_placeholders(
             return Err(format!("{}:{line} has a placeholder or template", file.path));
         }
     }
-    Ok(())
+    Ok(warning)
 }
 
 /// Compiles a pattern on first use, so that constants and the table of tools can be plain text.

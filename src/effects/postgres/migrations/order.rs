@@ -5,8 +5,8 @@ use std::path::Path;
 
 use regex::Captures;
 
-use super::files::{Folder, SqlFile, file_name, parent};
-use super::{Selection, pattern};
+use super::files::{Folder, SqlFile, file_name, is_compressed, parent};
+use super::{Selection, flyway, pattern};
 use crate::effects::postgres::sql_script::{split, without_literals};
 
 pub(super) const SQL_MIGRATE_COMMAND: &str = r"^--\s*\+migrate\s";
@@ -16,6 +16,9 @@ pub(super) const POP_DIALECT: &str = r"(?x)(?:^|/)[0-9]+_[^./]+
 /// As in `1_init.mysql.sql` and Spring's `schema-h2.sql`.
 const OTHER_DATABASE: &str = r"(?ix)(?:\.|^(?:schema|data)[-_])
     (mysql|mariadb|sqlite3?|cockroach(?:db)?|mssql|sqlserver|oracle|h2|hsqldb|db2)\.";
+const OTHER_DATABASE_FOLDER: &str =
+    r"(?i)(?:^|/)(?:mysql|mariadb|sqlite3?|cockroach(?:db)?|mssql|sqlserver|oracle|h2|hsqldb|db2)/";
+const TEARDOWN_NAME: &str = r"(?i)drop|reset|clean|destroy|uninstall|down|undo|rollback|revert";
 const UNDO_PATH: &str = r"(?ix)(?:^|[/.])(?:down|undo|rollback)\.sql$|(?:^|/)[0-9]+\.undo\.
     |(?:^|/)(?:downs?|undo|rollbacks?|revert)/";
 /// This can also be the end of a description, as in `3_index-after-rollback.sql`.
@@ -146,9 +149,8 @@ pub(super) fn diesel(folder: &Folder) -> Selection<'_> {
 
 /// The files of no particular tool, in version order. Those without a version come last.
 pub(super) fn plain(folder: &Folder) -> Selection<'_> {
-    let is_forward =
-        |file: &&SqlFile| !is_undo(folder, file) && !pattern(RETIRED_FOLDER).is_match(&file.path);
-    let mut files: Vec<&SqlFile> = folder.sql_files.iter().filter(is_forward).collect();
+    let mut files: Vec<&SqlFile> = folder.sql_files.iter().collect();
+    files.retain(|file| !is_undo(folder, file) && !is_retired(file));
     sort_by_version(&mut files);
     for file in files.iter().filter(|file| pattern(UNDO_WORD).is_match(file.name())) {
         let is_twin = |other: &&&SqlFile| other.path != file.path && has_same_version(file, other);
@@ -161,6 +163,46 @@ pub(super) fn plain(folder: &Folder) -> Selection<'_> {
     }
     refuse_unknown_order(&files)?;
     Ok(files)
+}
+
+/// For a folder that fits no tool's rules. PostgreSQL reports most mistakes in this order, but not
+/// a file that undoes another. `None` if there may be such a file, or there is nothing to apply.
+pub(super) fn fallback(folder: &Folder) -> Option<Vec<&SqlFile>> {
+    let mut files: Vec<&SqlFile> = folder.sql_files.iter().collect();
+    files.retain(|file| is_forward(folder, file) && !is_retired(file));
+    if files.iter().any(|file| !may_be_copy(file)) {
+        files.retain(|file| !may_be_copy(file));
+    }
+    sort_by_version(&mut files);
+    let (_, later_files) = files.split_first()?;
+    let has_teardown = later_files.iter().any(|file| is_teardown(file, &files));
+    (!has_teardown).then_some(files)
+}
+
+/// A file such as `drop.sql`. One that has a version of its own is a migration.
+fn is_teardown(file: &SqlFile, files: &[&SqlFile]) -> bool {
+    if !pattern(TEARDOWN_NAME).is_match(file.name()) {
+        return false;
+    }
+    let has_twin =
+        files.iter().any(|other| other.path != file.path && has_same_version(file, other));
+    let lacks_own_version = has_twin || version(&file.path).is_empty();
+    lacks_own_version && code(file).is_ok_and(|statements| ends_with_drop(&statements))
+}
+
+/// A compressed backup, or the schema for another database.
+pub(super) fn may_be_copy(file: &SqlFile) -> bool {
+    is_compressed(&file.path)
+        || pattern(OTHER_DATABASE).is_match(file.name())
+        || pattern(OTHER_DATABASE_FOLDER).is_match(&file.path)
+}
+
+pub(super) fn is_retired(file: &SqlFile) -> bool {
+    pattern(RETIRED_FOLDER).is_match(&file.path)
+}
+
+pub(super) fn is_forward(folder: &Folder, file: &SqlFile) -> bool {
+    !is_undo(folder, file) && !flyway::is_undo(file)
 }
 
 pub(super) fn is_undo(folder: &Folder, file: &SqlFile) -> bool {
@@ -229,31 +271,45 @@ pub(super) fn refuse_unknown_order(files: &[&SqlFile]) -> Result<(), String> {
     if !files[1..].iter().any(|file| has_no_place(file)) {
         return Ok(());
     }
-    let mut used_tables: BTreeSet<String> = BTreeSet::new();
+    let mut earlier_tables: BTreeSet<String> = BTreeSet::new();
     for (index, file) in files.iter().enumerate() {
-        let statements = split(&file.path, &file.text, 1)?;
-        let code: Vec<String> = statements.iter().map(|s| without_literals(&s.sql)).collect();
+        let statements = code(file)?;
         if index > 0 && has_no_place(file) {
             let unknown =
                 format!("the layout is unknown: {} is not in a numbered series", file.path);
-            let created = code.iter().filter_map(|sql| pattern(CREATED_TABLE).captures(sql));
-            if let Some(table) = created.map(table_name).find(|name| used_tables.contains(name)) {
+            if let Some(table) = created_tables(&statements).intersection(&earlier_tables).next() {
                 return Err(format!("{unknown}, and creates `{table}` after another file uses it"));
             }
-            if ends_with_drop(&code) {
+            if ends_with_drop(&statements) {
                 return Err(format!("{unknown}, and drops objects"));
             }
         }
-        for sql in &code {
-            used_tables
-                .extend(pattern(USED_TABLE).captures_iter(&format!(" {sql}")).map(table_name));
-        }
+        earlier_tables.extend(used_tables(&statements));
     }
     Ok(())
 }
 
+/// The statements of a file, without literals.
+fn code(file: &SqlFile) -> Result<Vec<String>, String> {
+    let statements = split(&file.path, &file.text, 1)?;
+    Ok(statements.iter().map(|statement| without_literals(&statement.sql)).collect())
+}
+
+pub(super) fn created_tables(statements: &[String]) -> BTreeSet<String> {
+    let matches = statements.iter().filter_map(|sql| pattern(CREATED_TABLE).captures(sql));
+    matches.map(table_name).collect()
+}
+
+pub(super) fn used_tables(statements: &[String]) -> BTreeSet<String> {
+    let mut tables = BTreeSet::new();
+    for sql in statements {
+        tables.extend(pattern(USED_TABLE).captures_iter(&format!(" {sql}")).map(table_name));
+    }
+    tables
+}
+
 /// Whether something is dropped, and nothing is created after that.
-fn ends_with_drop(statements: &[String]) -> bool {
+pub(super) fn ends_with_drop(statements: &[String]) -> bool {
     let last_drop = statements
         .iter()
         .rposition(|sql| pattern(r"(?is)^(?:DROP|ALTER\s.*\sDROP)\s").is_match(sql));
@@ -268,7 +324,7 @@ fn table_name(captures: Captures<'_>) -> String {
 }
 
 /// The part of the path before its first digit, which the files of a numbered series share.
-fn series(file: &SqlFile) -> Option<&str> {
+pub(super) fn series(file: &SqlFile) -> Option<&str> {
     file.path.split_once(|c: char| c.is_ascii_digit()).map(|(prefix, _)| prefix)
 }
 

@@ -3,6 +3,7 @@
 use super::files::{SqlFile, comments};
 use super::pattern;
 use super::tools::Tool;
+use super::warning::{Fallback, Warning};
 use crate::effects::postgres::sql_script::{Statement, split};
 
 /// A comment that some tool may take as the start of a down section: a few words, one of which
@@ -10,6 +11,9 @@ use crate::effects::postgres::sql_script::{Statement, split};
 const POSSIBLE_DOWN_MARKER: &str = r"(?ix)^--[\s-]*down\s+migration
     |^(?:--|/\*)[\W_]*(?:[a-z0-9]+[\W_]+){0,3}(?:[0-9]+|migrat[a-z]+)?
     (?:downs?|downgrade|undo|rollback|revert)(?:[\W_]+[a-z0-9]+){0,2}[\W_]*(?:\(.*)?$";
+/// Such a comment may also describe a forward change, as in `-- Revert the index`.
+const PROSE: &str = r"(?i)^--\s*[a-z]\w*(?: \w+){2,}\.?$";
+const NAMES_SECTION: &str = r"(?i)migrat|script|section|changes|above|below|here";
 /// Statements that can come before the first `DROP` of a down section.
 const PREPARES: &str = r"(?i)^(?:BEGIN|START|SET|LOCK|SELECT|INSERT|UPDATE|REVOKE|COMMENT|DO)\b";
 const UNDOES: &str = r"(?is)^(?:DROP|DELETE|TRUNCATE|ALTER\s.*\s(?:DROP|RENAME))\s";
@@ -29,7 +33,11 @@ struct Section<'a> {
 }
 
 /// The statements of each section that the tool runs when it migrates forward.
-pub(super) fn up_sections(tool: &Tool, file: &SqlFile) -> Result<Vec<Vec<Statement>>, String> {
+pub(super) fn up_sections(
+    tool: &Tool,
+    file: &SqlFile,
+    warnings: &mut Vec<Warning>,
+) -> Result<Vec<Vec<Statement>>, String> {
     let path = &file.path;
     let rewritten = tool.rewrite.map(|rewrite| rewrite(&file.text)).transpose();
     let rewritten = rewritten.map_err(|problem| format!("{path}: {problem}"))?;
@@ -37,7 +45,8 @@ pub(super) fn up_sections(tool: &Tool, file: &SqlFile) -> Result<Vec<Vec<Stateme
     for (line, comment) in comments(text) {
         if let Some(directive) = tool.unsupported.and_then(|source| pattern(source).find(comment)) {
             let directive = directive.as_str();
-            return Err(format!("{path}:{line} has the {} directive `{directive}`", tool.name));
+            let problem = format!("{path}:{line} has the {} directive `{directive}`", tool.name);
+            warnings.push(Fallback::ApplyAsWritten.because(problem));
         }
     }
     let sections = cut_at_markers(tool, text);
@@ -51,15 +60,16 @@ pub(super) fn up_sections(tool: &Tool, file: &SqlFile) -> Result<Vec<Vec<Stateme
         let Some(line) = statements.first().map(|statement| statement.line) else { continue };
         // Depending on the tool, such statements run, are ignored or are an error.
         if kind == Kind::Down {
-            return Err(format!("{path}:{line} is in a down section, but there is no up section"));
+            let problem = format!("{path}:{line} is in a down section, but there is no up section");
+            warnings.push(Fallback::LeaveOut.because(problem));
+            continue;
         }
         if kind == Kind::Leading && has_up_marker {
-            return Err(format!("{path}:{line} comes before the first {} section", tool.name));
+            let problem = format!("{path}:{line} comes before the first {} section", tool.name);
+            warnings.push(Fallback::ApplyAsWritten.because(problem));
         }
-        if tool.is_generic
-            && let Some(line) = unknown_down_marker(text, first_line, &statements)
-        {
-            return Err(format!("{path}:{line} may start the down section of an unknown tool"));
+        if tool.is_generic {
+            warnings.extend(check_down_markers(path, text, first_line, &statements)?);
         }
         forward.push(statements);
     }
@@ -94,9 +104,14 @@ fn marker(tool: &Tool, line: &str) -> Option<Kind> {
     tool.down.is_some_and(is_match).then_some(Kind::Down)
 }
 
-/// The line of a comment such as `-- down` between statements, if the statements after it undo
-/// something or the text has the same comment with "up".
-fn unknown_down_marker(text: &str, first_line: usize, statements: &[Statement]) -> Option<usize> {
+/// Refuses a comment such as `-- down` between statements, if the statements after it undo
+/// something or the text has the same comment with "up". Prose only gets a warning.
+fn check_down_markers(
+    path: &str,
+    text: &str,
+    first_line: usize,
+    statements: &[Statement],
+) -> Result<Vec<Warning>, String> {
     let lines = || text.lines().map(str::trim);
     let has_up_twin = |marker: &str| {
         let twin = marker.to_ascii_lowercase().replace("down", "up");
@@ -104,6 +119,7 @@ fn unknown_down_marker(text: &str, first_line: usize, statements: &[Statement]) 
     };
     let possible_marker = pattern(POSSIBLE_DOWN_MARKER);
     let markers = (first_line..).zip(lines()).filter(|(_, line)| possible_marker.is_match(line));
+    let mut warnings = Vec::new();
     for (line, marker) in markers {
         let (before, after) = statements.split_at(statements.partition_point(|s| s.line < line));
         let is_inside = before.last().is_some_and(|s| s.line + s.sql.matches('\n').count() >= line);
@@ -113,8 +129,14 @@ fn unknown_down_marker(text: &str, first_line: usize, statements: &[Statement]) 
         let next = after.iter().find(|statement| !pattern(PREPARES).is_match(&statement.sql));
         let undoes = next.is_some_and(|statement| pattern(UNDOES).is_match(&statement.sql));
         if (undoes && !before.is_empty()) || has_up_twin(marker) {
-            return Some(line);
+            let problem = format!("{path}:{line} may start the down section of an unknown tool");
+            let is_prose =
+                pattern(PROSE).is_match(marker) && !pattern(NAMES_SECTION).is_match(marker);
+            if !is_prose || has_up_twin(marker) {
+                return Err(problem);
+            }
+            warnings.push(Fallback::ApplyAsWritten.because(problem));
         }
     }
-    None
+    Ok(warnings)
 }

@@ -5,12 +5,12 @@ use std::io::Write;
 
 use super::*;
 
-type Files<'a> = &'a [(&'a str, &'a str)];
+pub(super) type Files<'a> = &'a [(&'a str, &'a str)];
 
-const TABLE: &str = "CREATE TABLE t (id int);";
-const DROP: &str = "DROP INDEX once;";
+pub(super) const TABLE: &str = "CREATE TABLE t (id int);";
+pub(super) const DROP: &str = "DROP INDEX once;";
 
-fn read_folder(files: Files<'_>) -> Result<Schema, String> {
+pub(super) fn read_folder(files: Files<'_>) -> Result<Schema, String> {
     let folder = tempfile::tempdir().expect("a folder");
     for (name, text) in files {
         let path = folder.path().join(name);
@@ -33,13 +33,14 @@ fn order_of(names: &str) -> String {
     read_folder(&files).expect("readable").applied.join(" ")
 }
 
-fn statements(schema: &Schema) -> Vec<&str> {
+pub(super) fn statements(schema: &Schema) -> Vec<&str> {
     let statements = schema.scripts.iter().flat_map(|script| &script.statements);
     statements.map(|statement| statement.sql.as_str()).collect()
 }
 
+/// As `read_exact` does. `warning_tests` has the folders that `read` accepts nonetheless.
 fn assert_refused(files: Files<'_>, expected: &str) {
-    let error = read_folder(files).expect_err(expected);
+    let error = read_folder(files).and_then(Schema::require_exact).expect_err(expected);
     assert!(error.contains(expected) && error.contains("--migrate"), "{error}");
 }
 
@@ -63,7 +64,7 @@ fn the_fixtures_run_in_the_order_of_their_real_tools() {
             .lines()
             .filter_map(|line| line.strip_prefix("INSERT INTO public.applied"))
             .collect();
-        let schema = read(&folder.join("migrations").to_string_lossy()).expect("readable");
+        let schema = read_exact(&folder.join("migrations").to_string_lossy()).expect("readable");
         let sql = statements(&schema);
         let actual: Vec<_> =
             sql.iter().filter_map(|sql| sql.strip_prefix("INSERT INTO applied")).collect();

@@ -17,6 +17,7 @@ const GO_TEMPLATE: &str = r"(\{\{[^}\n]{0,60}\}*)";
 const MOJO_UP: &str = r"(?i)^--\s*([0-9]+)\s*up";
 
 type Rewrite = fn(&str) -> Result<String, String>;
+type SettingsCheck = fn(&Folder) -> Result<(), String>;
 
 /// The optional texts are regular expressions. Those for comments match a whole, trimmed line.
 pub(super) struct Tool {
@@ -26,6 +27,8 @@ pub(super) struct Tool {
     /// A comment that identifies the tool.
     pub(super) comment: Option<&'static str>,
     pub(super) select: fn(&Folder) -> Selection<'_>,
+    /// Names a setting whose effect ackproof cannot reproduce.
+    pub(super) check_settings: SettingsCheck,
     /// Turns the tool's own syntax into SQL, and keeps the line numbers.
     pub(super) rewrite: Option<Rewrite>,
     /// The comments that start an up section and a down section.
@@ -44,6 +47,7 @@ const DEFAULTS: Tool = Tool {
     path: None,
     comment: None,
     select: order::numbered,
+    check_settings: |_| Ok(()),
     rewrite: None,
     up: None,
     down: None,
@@ -164,6 +168,7 @@ pub(super) static TOOLS: &[Tool] = &[
         name: "Flyway",
         path: Some(r"(?:^|/)[VBU][0-9][0-9._]*__[^/]*\.(?i:sql)$"),
         select: flyway::select,
+        check_settings: flyway::check_settings,
         placeholder: Some(DOLLAR_PLACEHOLDER),
         ..DEFAULTS
     },
@@ -204,6 +209,7 @@ pub(super) static TOOLS: &[Tool] = &[
         name: "Atlas",
         path: Some(r"(?:^|/)atlas\.sum$"),
         select: manifests::atlas,
+        down: Some(r"^-- down\.sql --$"),
         unsupported: Some(r"^--\s*atlas:(?:delimiter|txtar|import)"),
         ..DEFAULTS
     },
@@ -249,25 +255,30 @@ pub(super) fn recognise(folder: &Folder) -> &'static Tool {
     TOOLS.iter().find(is_used).unwrap_or(&PLAIN)
 }
 
-/// Refuses a folder that has migrations other than `.sql` files, because those would be left out.
-pub(super) fn refuse_other_formats(folder: &Folder) -> Result<(), String> {
-    for path in &folder.other_paths {
-        let name = file_name(path);
-        if pattern(CODE_MIGRATION).is_match(name) && !is_sql_wrapper(folder, path) {
-            return Err(format!("{path} is a migration in code, which only its tool can run"));
-        }
-        if pattern(OTHER_SQL_MIGRATION).is_match(name) {
-            return Err(format!("{path} looks like a migration, but is not a .sql file"));
-        }
-        if pattern(r"\.(?:xml|ya?ml|json)$").is_match(name)
-            && folder.read_head(path).contains("databaseChangeLog")
-        {
-            let advice = subfolder_advice(folder, path).unwrap_or_default();
-            return Err(format!("{path} is a Liquibase changelog in XML, YAML or JSON{advice}"));
-        }
+/// Describes a file that is a migration, but not a `.sql` file.
+pub(super) fn other_format(folder: &Folder, path: &str) -> Option<String> {
+    let name = file_name(path);
+    if pattern(CODE_MIGRATION).is_match(name) && !is_sql_wrapper(folder, path) {
+        return Some(format!("{path} is a migration in code, which only its tool can run"));
     }
+    if pattern(OTHER_SQL_MIGRATION).is_match(name) {
+        return Some(format!("{path} looks like a migration, but is not a .sql file"));
+    }
+    if pattern(r"\.(?:xml|ya?ml|json)$").is_match(name)
+        && folder.read_head(path).contains("databaseChangeLog")
+    {
+        let advice = subfolder_advice(folder, path).unwrap_or_default();
+        return Some(format!("{path} is a Liquibase changelog in XML, YAML or JSON{advice}"));
+    }
+    None
+}
+
+pub(super) fn require_sql(folder: &Folder) -> Result<(), String> {
     match folder.sql_files.as_slice() {
-        [] => Err(String::from("the folder has no .sql files")),
+        [] => {
+            let problem = folder.other_paths.iter().find_map(|path| other_format(folder, path));
+            Err(problem.unwrap_or_else(|| String::from("the folder has no .sql files")))
+        }
         [file] if folder.is_single_file && is_not_sql(file.name()) => {
             let is_changelog = file.text.contains("databaseChangeLog");
             let advice = if is_changelog {

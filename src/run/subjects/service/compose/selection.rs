@@ -102,7 +102,7 @@ fn check_database(unit: &Unit, database: &DatabaseSettings) -> Result<(), String
         }
     }
     for script in database.init_scripts.iter().filter(|_| !has_schema) {
-        migrations::read(&script.to_string_lossy())?;
+        migrations::read_exact(&script.to_string_lossy())?;
     }
     Ok(())
 }
