@@ -19,6 +19,8 @@ mod option_rows;
 mod options;
 mod profiles;
 mod redaction;
+mod released_commands;
+mod released_flags;
 mod report;
 mod rerun;
 mod saved_runs;
