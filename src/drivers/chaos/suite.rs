@@ -20,6 +20,29 @@ use crate::spec::duration::DurationSpec;
 
 /// Below the size limit of a suite file, with room for edits.
 const MAX_PRINTED_BYTES: usize = 1_000_000;
+/// Frozen: another kind here would change the schedule of every released command line.
+const DEFAULT_KINDS: [StepKind; 20] = [
+    StepKind::Kill,
+    StepKind::Terminate,
+    StepKind::Freeze,
+    StepKind::Stall,
+    StepKind::ScaleUp,
+    StepKind::ScaleDown,
+    StepKind::Cut,
+    StepKind::DropFrame,
+    StepKind::DelayFrame,
+    StepKind::ErrorResponse,
+    StepKind::BrokerRestart,
+    StepKind::DatabaseRestart,
+    StepKind::Unload,
+    StepKind::LeaderLoss,
+    StepKind::Partition,
+    StepKind::SqlError,
+    StepKind::Outage,
+    StepKind::Refuse,
+    StepKind::Duplicate,
+    StepKind::Http,
+];
 const DEFAULT_KEYS: u32 = 1024;
 /// The `order` check needs two events of a key, also in a run that is interrupted early.
 const KEYS_REPEAT_MS: u64 = 8000;
@@ -102,14 +125,14 @@ impl ChaosSuite {
         scenarios
     }
 
-    /// The chosen kinds, or all that apply. A suite must list them, because some are opt-in.
+    /// The chosen kinds, or the defaults that apply. A suite must list them, as some are opt-in.
     pub(crate) fn fault_kinds(&self) -> Vec<StepKind> {
         if !self.faults.is_empty() {
             return self.faults.clone();
         }
         let Scenario { brokers, topology, workers, .. } = self.scenario("", self.events, None);
         let environment = Environment::for_consumer(brokers[0], &topology, &workers[CONSUMER]);
-        let mut kinds = StepKind::ALL.to_vec();
+        let mut kinds = DEFAULT_KINDS.to_vec();
         kinds.retain(|kind| kind.missing_requirement(environment).is_none() && self.allows(*kind));
         kinds
     }
