@@ -180,6 +180,8 @@ mod suite;
 mod suite_loading;
 #[path = "released_api/traits.rs"]
 mod traits;
+#[path = "released_api/v0_2/mod.rs"]
+mod v0_2;
 #[path = "released_api/verdict.rs"]
 mod verdict;
 #[path = "released_api/workers.rs"]
