@@ -6,6 +6,8 @@ mod http_options;
 mod messages;
 mod probe_options;
 #[cfg(test)]
+mod recording_tests;
+#[cfg(test)]
 mod sample_tests;
 mod service_options;
 #[cfg(test)]

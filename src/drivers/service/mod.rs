@@ -101,6 +101,13 @@ impl ServiceTest {
         self.save_and_plan(&self.scenarios(&traffic).all())
     }
 
+    /// The suite that follows from these fault-free runs.
+    #[cfg(test)]
+    pub(crate) fn derive_suite(&self, histories: &[History]) -> Option<String> {
+        let traffic = self.observe_traffic(histories)?;
+        Some(yaml::suite_with_merges("try", &self.scenarios(&traffic).all()))
+    }
+
     /// Fails if `--only` has a name that no traffic would lead to.
     fn draft_scenarios(&self) -> Result<Vec<Scenario>, String> {
         let scenarios = self.scenarios(&Traffic::TYPICAL).all();

@@ -1,0 +1,55 @@
+//! Derives the scenarios of each run in `fixtures/recordings` again from its fault-free histories.
+
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+use super::tests::parse;
+use crate::evidence::History;
+use crate::evidence::store::history_path;
+use crate::saved;
+
+const RECORDINGS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/recordings");
+
+/// A plan of `try` starts with the two units of its first stage.
+fn fault_free_histories(out: &Path) -> Vec<History> {
+    let plan = saved::read_plan(out).expect("a plan");
+    let mut histories = Vec::new();
+    for unit in &plan.units[..2] {
+        let path = out.join(history_path(&unit.id, unit.workload.events));
+        histories.push(History::read(&path).expect("a history"));
+    }
+    histories
+}
+
+fn assert_same_suite(definition: &Path) {
+    let dir = tempfile::tempdir().expect("a directory");
+    let mut tar = Command::new("tar");
+    tar.arg("-xzf").arg(definition.with_extension("tar.gz")).arg("-C").arg(dir.path());
+    assert!(tar.status().expect("tar runs").success(), "{tar:?} failed");
+    let suite_file = fs::read_to_string(dir.path().join("try.yaml")).expect("a suite");
+    let (_header, recorded) = suite_file.split_once('\n').expect("a header");
+
+    let text = fs::read_to_string(definition).expect("a definition");
+    let arguments: Vec<&str> = text.lines().filter(|line| line.starts_with("--")).collect();
+    let test = parse(dir.path(), &arguments.join(" ")).expect("a service");
+    let histories = fault_free_histories(&dir.path().join("out"));
+    let derived = test.derive_suite(&histories).expect("the fault-free runs agree");
+
+    let advice = format!("{}: run ci/record if the change is intended", definition.display());
+    for (derived_line, recorded_line) in derived.lines().zip(recorded.lines()) {
+        assert_eq!(derived_line, recorded_line, "{advice}");
+    }
+    assert_eq!(derived.lines().count(), recorded.lines().count(), "{advice}");
+}
+
+#[test]
+fn recorded_traffic_leads_to_the_recorded_scenarios() {
+    let entries = fs::read_dir(RECORDINGS).expect("a directory");
+    let mut definitions: Vec<_> = entries.map(|entry| entry.expect("an entry").path()).collect();
+    definitions.retain(|path| path.extension().is_some_and(|extension| extension == "txt"));
+    assert!(!definitions.is_empty());
+    for definition in definitions {
+        assert_same_suite(&definition);
+    }
+}
