@@ -16,8 +16,12 @@ struct SavedRuns(TempDir);
 
 impl SavedRuns {
     fn unpack() -> Self {
+        Self::from_archives(&["4119861", "revision-2", "chaos", "a1d0913", "revision-3"])
+    }
+
+    fn from_archives(names: &[&str]) -> Self {
         let dir = tempfile::tempdir().unwrap();
-        for name in ["4119861", "revision-2", "chaos", "a1d0913", "revision-3"] {
+        for name in names {
             let mut tar = Command::new("tar");
             tar.args(["-xzf", &format!("fixtures/saved-runs-{name}.tar.gz"), "-C"]).arg(dir.path());
             assert!(tar.status().unwrap().success());
@@ -63,6 +67,38 @@ fn the_runs_of_the_second_release_verify_and_keep_their_exit_codes() {
         assert_stdout(&run(&["verify", &dir]), 0, "text was not compared");
         run(&["judge", &dir]).expect_exit_code(code);
         run(&["verify", &dir]).expect_exit_code(0);
+    }
+}
+
+/// While the revision is 3, `verify` compares all text too, so a reworded verdict fails here.
+#[test]
+fn the_runs_of_the_third_release_verify_and_keep_their_verdicts() {
+    let saved = SavedRuns::from_archives(&["513970e8"]);
+    run(&["verify", &saved.path("merged/conformance.yaml")]).expect_exit_code(0);
+    for (name, code, text) in [
+        ("merged", 0, "11 pass"),
+        ("try-pass/out", 0, "2 pass"),
+        ("compose-pass/out", 0, "1 pass"),
+        ("try-fail/out", 1, "accounts.balance for k-2 is 130"),
+        ("http-fail/out", 1, "http.mail has 2 rows"),
+    ] {
+        let dir = saved.path(name);
+        run(&["verify", &dir]).expect_exit_code(0);
+        assert_stdout(&run(&["judge", &dir]), code, text);
+        run(&["verify", &dir]).expect_exit_code(0);
+    }
+}
+
+#[test]
+fn the_suites_that_the_third_release_generated_can_be_planned() {
+    let saved = SavedRuns::from_archives(&["513970e8"]);
+    for (name, cell) in [
+        ("scripts.yaml", "vary/seed-1@kafka"),
+        ("try-fail", "try/killed-after-commit-1@kafka"),
+        ("http-fail", "try/http-mail-killed-after@kafka"),
+        ("compose-pass", "try/published-twice@kafka"),
+    ] {
+        assert_stdout(&run(&["plan", &saved.path(name)]), 0, cell);
     }
 }
 
