@@ -16,7 +16,7 @@ use crate::plan;
 use crate::suite::problem::ProblemDetails;
 use crate::suite::rule::Rule;
 use crate::suite::source::YamlPath;
-use crate::suite::{self, LoadedFiles, Problem, manifest};
+use crate::suite::{self, LoadedFiles, Problem};
 
 /// Options of `ackproof validate`.
 #[derive(Debug, Args)]
@@ -163,7 +163,7 @@ fn validate_with_manifests(paths: &[PathBuf], workers: Option<&Path>) -> Validat
         problems.push(Problem::in_file(Rule::NoWorker, &dir.display().to_string(), details));
     }
     for path in manifests {
-        problems.extend(manifest::load(&path).err().unwrap_or_default());
+        problems.extend(worker_dirs::load_manifest(&path).err().unwrap_or_default());
     }
     // A manifest under `paths` has now been read twice.
     problems.sort();

@@ -21,16 +21,15 @@ use crate::suite::control_spec::ControlSpec;
 use crate::suite::effective_scenario::EffectiveScenario;
 use crate::suite::manifest::MissingCapability;
 use crate::suite::model::{Scenario, Topology};
-use crate::suite::problem::{Problem, fail_on_errors};
+use crate::suite::problem::Problem;
 use crate::suite::repeat::RepeatSpec;
 use crate::suite::rule::Rule;
 use crate::suite::source::YamlPath;
 use crate::suite::vocabulary::{OPTIONAL_CAPABILITIES, capability_applies_to};
-use crate::suite::{LoadedFiles, unsupported, validate};
+use crate::suite::{LoadedFiles, unsupported};
 
 /// Keeps the client options that have no effect: the caller removes them and warns about them.
 pub(super) fn build_plan(loaded: &LoadedFiles, request: &Request) -> Result<Plan, Vec<Problem>> {
-    fail_on_errors(validate(loaded))?;
     let (images, request) = &Images::read(loaded, request)?;
     let selection = Selection::read(loaded, request)?;
     let scenarios = candidates::loaded_scenarios(loaded);

@@ -132,8 +132,34 @@ impl Filter {
     }
 
     pub(super) fn matches(&self, cell: &Cell) -> bool {
+        self.evaluate(&|predicate| predicate.matches(cell))
+    }
+
+    /// Whether it matches a cell for which every predicate is false, as `not id(a)` does.
+    #[cfg(feature = "servers")]
+    pub(super) fn matches_without_predicate(&self) -> bool {
+        self.evaluate(&|_| false)
+    }
+
+    fn evaluate(&self, is_true: &impl Fn(&Predicate) -> bool) -> bool {
         self.expressions.is_empty()
-            || self.expressions.iter().any(|(_, expression)| expression.matches(cell))
+            || self.expressions.iter().any(|(_, expression)| expression.evaluate(is_true))
+    }
+
+    /// Each predicate as a glob over ids. `None` if one tests anything else.
+    #[cfg(feature = "servers")]
+    pub(super) fn id_patterns(&self) -> Option<Vec<String>> {
+        let mut patterns = Vec::new();
+        for (_, expression) in &self.expressions {
+            expression.visit_predicates(&mut |Predicate { field, pattern, .. }| {
+                patterns.push(match field {
+                    Field::Id => Some(pattern.clone()),
+                    Field::Property => Some(format!("{pattern}/*")),
+                    Field::Clause | Field::Broker | Field::Client | Field::Level => None,
+                });
+            });
+        }
+        patterns.into_iter().collect()
     }
 
     /// A problem for each predicate that matches none of the cells, which is probably misspelt.
@@ -161,14 +187,14 @@ impl Filter {
 }
 
 impl Expr {
-    fn matches(&self, cell: &Cell) -> bool {
+    fn evaluate(&self, is_true: &impl Fn(&Predicate) -> bool) -> bool {
         match self {
             Self::All => true,
             Self::None => false,
-            Self::Predicate(predicate) => predicate.matches(cell),
-            Self::Not(inner) => !inner.matches(cell),
-            Self::And(operands) => operands.iter().all(|operand| operand.matches(cell)),
-            Self::Or(operands) => operands.iter().any(|operand| operand.matches(cell)),
+            Self::Predicate(predicate) => is_true(predicate),
+            Self::Not(inner) => !inner.evaluate(is_true),
+            Self::And(operands) => operands.iter().all(|operand| operand.evaluate(is_true)),
+            Self::Or(operands) => operands.iter().any(|operand| operand.evaluate(is_true)),
         }
     }
 

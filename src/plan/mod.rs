@@ -19,6 +19,8 @@ pub(crate) mod fingerprint;
 pub(crate) mod ignored_options;
 #[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) mod images;
+#[cfg(feature = "servers")]
+pub(crate) mod needed_properties;
 #[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) mod official;
 mod optional_capabilities;
@@ -53,10 +55,11 @@ use crate::suite::deviations::DeviationFrequency;
 use crate::suite::handler::{CRASH_EXIT_CODE, FATAL_EXIT_CODE};
 use crate::suite::manifest::MissingCapability;
 use crate::suite::model::{Limits, Phase, Topology, WorkerSpec, Workload, is_one, one};
+use crate::suite::problem::fail_on_errors;
 use crate::suite::program::ProgramSpec;
 use crate::suite::version_range::VersionRange;
 pub use crate::suite::waits::ComputedWait;
-use crate::suite::{LoadedFiles, Problem};
+use crate::suite::{LoadedFiles, Problem, validate};
 
 /// Logical name of the redriver's subscription or group on the dead letter topic.
 pub const REDRIVER: &str = "redriver";
@@ -69,10 +72,11 @@ pub const PLAN_VERSION: u32 = 2;
 /// # Errors
 /// Returns all problems in the suite files or, if there are none, all problems in the request.
 pub fn build(loaded: &LoadedFiles, request: &Request) -> Result<Plan, Vec<Problem>> {
+    fail_on_errors(validate(loaded))?;
     build_with_warnings(loaded, request).map(|(plan, _)| plan)
 }
 
-/// Like [`build()`], with a warning for each option that is left out.
+/// Like [`build()`] for valid files, with a warning for each option that is left out.
 pub(crate) fn build_with_warnings(
     loaded: &LoadedFiles,
     request: &Request,

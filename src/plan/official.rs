@@ -39,6 +39,11 @@ struct Entry {
 }
 
 impl OfficialSet {
+    /// The suite hash of the built-in suites.
+    pub(crate) fn newest_hash() -> Option<&'static str> {
+        SETS.last()?.lines().find_map(|line| line.strip_prefix("suites "))
+    }
+
     /// The set that was generated from suite files with this hash.
     pub(crate) fn with_hash(suite_hash: &str) -> Option<Self> {
         let header = format!("suites {suite_hash}");
@@ -115,6 +120,9 @@ mod tests {
     use crate::suite::control_spec::ControlSpec;
     use crate::suite::effective_scenario::EffectiveScenario;
     use crate::suite::vocabulary::CONTRACT_VERSION;
+
+    /// The sets up to this revision are released, so the test does not rewrite them.
+    const RELEASED_REVISION: usize = 3;
 
     fn unpinned_target(broker: BrokerKind, library: &str) -> UnitTarget {
         UnitTarget {
@@ -225,6 +233,10 @@ mod tests {
         let body = all_lines.join("\n");
         let text = format!("contract {CONTRACT_VERSION}\nsuites {hash}\n{body}\n");
         let path = format!("src/plan/official/revision-{}.txt", SETS.len());
+        if SETS.len() == RELEASED_REVISION {
+            let advice = "increase `verdict::REVISION` and add its file to `SETS`";
+            assert!(SETS.last() == Some(&text.as_str()), "{path} is released: {advice}");
+        }
         if std::env::var_os("UPDATE_GOLDEN").is_some() {
             std::fs::write(&path, &text).expect("a writable list");
         }

@@ -22,8 +22,8 @@ pub use loading::load::load;
 pub(crate) use loading::load::load_source;
 #[cfg(feature = "servers")]
 pub(crate) use loading::{
-    discover::nearest_pins, load::load_texts, load::load_with_notes, notation,
-    option_values::respell_options, service_file,
+    discover::nearest_pins, load::load_texts, load::load_with_notes, load::read_text, notation,
+    option_values::respell_options, partial::KnownFolder, service_file,
 };
 pub(crate) use loading::{expand, parse};
 pub use loading::{problem, source};
@@ -102,15 +102,20 @@ impl LoadedFiles {
     pub fn hash(&self) -> String {
         let sources = self.hashed_sources().map(|source| [&source.relative, &source.text]);
         let fragments = self.fragments.iter().map(|file| [&file.relative, &file.text]);
-        let mut files: Vec<[&String; 2]> = sources.chain(fragments).collect();
-        files.sort();
-        let mut hash = Sha256::new();
-        for part in files.into_iter().flatten() {
-            hash.update((part.len() as u64).to_le_bytes());
-            hash.update(part.as_bytes());
-        }
-        hash.finalize().iter().map(|byte| format!("{byte:02x}")).collect()
+        hash_texts(sources.chain(fragments))
     }
+}
+
+/// Each file is given as its relative path and its text.
+fn hash_texts<'a>(files: impl Iterator<Item = [&'a String; 2]>) -> String {
+    let mut files: Vec<[&String; 2]> = files.collect();
+    files.sort();
+    let mut hash = Sha256::new();
+    for part in files.into_iter().flatten() {
+        hash.update((part.len() as u64).to_le_bytes());
+        hash.update(part.as_bytes());
+    }
+    hash.finalize().iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 /// A scenario's full id: `property/scenario`.

@@ -16,6 +16,8 @@ use crate::drivers::{generated, planning, render_problems, stderr};
 use crate::names::event_id::ordinal_of;
 use crate::names::{Cause, Outcome};
 use crate::plan::Request;
+use crate::suite::problem::fail_on_errors;
+use crate::suite::validate;
 use crate::verdict::CellReport;
 use crate::verdict::command::shell_line;
 
@@ -141,8 +143,9 @@ impl FailedSeed<'_> {
         generated::write_file(&files[0], "chaos", suite)?;
         let request = Request { repeat, ..self.request() };
         let command = self.test.run_command(&files, &request);
-        // Skips validation, because a candidate without a fault always gets lint warnings.
         let loaded = planning::load(&files, &workspace.workers);
+        // Drops the warnings, which a candidate without a fault always gets.
+        fail_on_errors(validate(&loaded)).map_err(|problems| render_problems(&problems))?;
         let planned = planning::plan_validated(&loaded, &workspace.workers, request);
         let runnable = planned.map_err(|problems| render_problems(&problems))?;
         let progress = ProgressOutput::Nothing;

@@ -32,6 +32,15 @@ impl Suites {
     /// Loads the paths, or else `suites` or `pins.yaml` in the working directory. Uses the built-in
     /// suites if neither exists, or if the user's files have pins but no suite.
     pub(crate) fn load(paths: &[PathBuf], workers: Option<&Path>) -> Self {
+        Self::load_for(None, paths, workers)
+    }
+
+    /// With a request, the result may lack the built-in suites that it does not need.
+    pub(super) fn load_for(
+        request: Option<&Request>,
+        paths: &[PathBuf],
+        workers: Option<&Path>,
+    ) -> Self {
         let workers = workers.map_or_else(worker_dirs::all, Path::to_path_buf);
         let mut paths = paths.to_vec();
         if paths.is_empty() {
@@ -40,7 +49,7 @@ impl Suites {
         let user = if paths.is_empty() {
             LoadedFiles::default()
         } else {
-            planning::load(&paths, &workers)
+            planning::load_for(request, &paths, &workers)
         };
         let only_pins = user.suites.is_empty() && user.problems.is_empty() && !user.pins.is_empty();
         if !paths.is_empty() && !only_pins {
@@ -60,7 +69,10 @@ impl Suites {
         } else {
             stderr::message("using the built-in suites: ./suites does not exist");
         }
-        let loaded = overlay(planning::load(&[&dir], &workers), user);
+        // The user's profiles and deviations can refer to any built-in scenario.
+        let request = request.filter(|_| user.profiles.is_empty() && user.deviations.is_empty());
+        let built_in = planning::load_for(request, std::slice::from_ref(&dir), &workers);
+        let loaded = overlay(built_in, user);
         Self { loaded, paths, built_in: Some(dir) }
     }
 

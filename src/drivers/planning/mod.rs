@@ -1,6 +1,7 @@
 //! Loads suites and worker manifests from disk, fills in the defaults and builds the plan.
 //! Nothing here starts a server or a worker.
 
+mod built_in;
 pub(crate) mod client_pins;
 pub(crate) mod defaults;
 pub(crate) mod secrets;
@@ -14,12 +15,12 @@ use std::path::{Path, PathBuf};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 
-use self::worker_dirs::{WORKERS_DIR, WorkerManifests, manifest_paths};
+use self::worker_dirs::{WORKERS_DIR, WorkerManifests, load_manifest, manifest_paths};
 use super::stderr;
 use crate::env::checkout;
 use crate::plan::{self, Plan, Request, Unit};
 use crate::suite::client_libraries::ClientLibraries;
-use crate::suite::manifest::{self, WorkerManifest};
+use crate::suite::manifest::WorkerManifest;
 use crate::suite::problem::fail_on_errors;
 use crate::suite::{self, LoadedFiles, Problem};
 
@@ -46,10 +47,24 @@ impl RunnablePlan {
 /// Loads suites, and supplies what the pure loader cannot know: the default pins, the workers'
 /// client libraries, and today's date for expiry dates.
 pub fn load<P: AsRef<Path>>(paths: &[P], workers: &Path) -> LoadedFiles {
-    let (mut loaded, notes) = suite::load_with_notes(paths);
+    let (loaded, notes) = suite::load_with_notes(paths);
     for note in notes {
         stderr::message(&note);
     }
+    complete(loaded, paths, workers)
+}
+
+/// Like [`load`], but may leave out suites that the request does not need.
+fn load_for(request: Option<&Request>, paths: &[PathBuf], workers: &Path) -> LoadedFiles {
+    if let (Some(request), [folder]) = (request, paths)
+        && let Some(needed) = built_in::load_needed(folder, request)
+    {
+        return complete(needed, paths, workers);
+    }
+    load(paths, workers)
+}
+
+fn complete<P: AsRef<Path>>(mut loaded: LoadedFiles, paths: &[P], workers: &Path) -> LoadedFiles {
     defaults::add_pin_sets(&mut loaded, paths);
     defaults::add_upgrade_paths(&mut loaded);
     add_libraries(&mut loaded.libraries, paths, workers);
@@ -85,7 +100,7 @@ fn add_libraries<P: AsRef<Path>>(libraries: &mut ClientLibraries, paths: &[P], w
     let selected = workers.canonicalize().map(|dir| manifest_paths(&dir)).unwrap_or_default();
     for path in &nearby {
         // An invalid manifest is reported when its worker is used.
-        let Ok(manifest) = manifest::load(path) else { continue };
+        let Ok(manifest) = load_manifest(path) else { continue };
         libraries.add_manifest(&manifest);
         if selected.contains(path) {
             libraries.mark_selected(&manifest);
@@ -96,7 +111,7 @@ fn add_libraries<P: AsRef<Path>>(libraries: &mut ClientLibraries, paths: &[P], w
     let built_in = checkout::root().map(|root| manifest_paths(&root.join(WORKERS_DIR)));
     for path in built_in.unwrap_or_default() {
         if std::fs::read(&path).is_ok_and(|bytes| !parsed.contains(&bytes))
-            && let Ok(manifest) = manifest::load(&path)
+            && let Ok(manifest) = load_manifest(&path)
         {
             libraries.add_fallback_manifest(manifest);
         }

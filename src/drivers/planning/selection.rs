@@ -24,7 +24,7 @@ pub(crate) struct Selection {
 
 impl Selection {
     pub(crate) fn load_suites(&self) -> Suites {
-        Suites::load(&self.paths, self.workers.as_deref())
+        Suites::load_for(Some(&self.request), &self.paths, self.workers.as_deref())
     }
 
     /// The plan, and the path of its `pins.lock`.

@@ -1,14 +1,16 @@
 //! Finds worker directories, built-in or the user's, and loads their `worker.yaml` manifests.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
+use std::sync::{Mutex, PoisonError};
 
 use crate::env::checkout::{self, embedded};
 use crate::env::settings;
 use crate::names::BrokerKind;
-use crate::suite::Problem;
 use crate::suite::manifest::{self, WorkerManifest};
 use crate::suite::problem::ProblemDetails;
 use crate::suite::rule::Rule;
+use crate::suite::{Problem, read_text};
 
 /// The directory of the workers in an ackproof checkout.
 pub const WORKERS_DIR: &str = "fixtures/workers";
@@ -80,6 +82,20 @@ pub fn manifest_paths(dir: &Path) -> Vec<PathBuf> {
     paths
 }
 
+/// Parses a valid manifest only once for each content. A command needs the manifests both to
+/// validate and to plan, and does so again for each stage or round.
+pub(crate) fn load_manifest(path: &Path) -> Result<WorkerManifest, Vec<Problem>> {
+    static BY_TEXT: Mutex<BTreeMap<String, WorkerManifest>> = Mutex::new(BTreeMap::new());
+    let Ok(text) = read_text(path, "") else { return manifest::load(path) };
+    let mut by_text = BY_TEXT.lock().unwrap_or_else(PoisonError::into_inner);
+    if let Some(parsed) = by_text.get(&text) {
+        return Ok(parsed.clone());
+    }
+    let parsed = manifest::load(path)?;
+    by_text.insert(text, parsed.clone());
+    Ok(parsed)
+}
+
 /// Loads the manifests in a directory, with one variant for each client version. If there is none,
 /// the problem names `option`, the flag that gave the directory.
 pub fn manifests(dir: &Path, option: &str) -> Result<Vec<(WorkerManifest, PathBuf)>, Vec<Problem>> {
@@ -87,7 +103,7 @@ pub fn manifests(dir: &Path, option: &str) -> Result<Vec<(WorkerManifest, PathBu
     let mut problems = Vec::new();
     for path in manifest_paths(dir) {
         let worker_dir = path.parent().unwrap_or(dir);
-        match manifest::load(&path) {
+        match load_manifest(&path) {
             Ok(manifest) => {
                 let variants = manifest.variants().into_iter();
                 manifests.extend(variants.map(|variant| (variant, worker_dir.to_owned())));

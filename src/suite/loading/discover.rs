@@ -12,6 +12,7 @@ use crate::suite::rule::Rule;
 const MAX_DEPTH: usize = 16;
 
 /// A file to read, or a directory to search.
+#[derive(Clone)]
 pub(super) struct FoundPath {
     pub(super) path: PathBuf,
     /// Its name in the suite hash.

@@ -61,7 +61,18 @@ pub fn load<P: AsRef<Path>>(paths: &[P]) -> LoadedFiles {
 
 /// Also returns a note for each path that was skipped.
 pub(crate) fn load_with_notes<P: AsRef<Path>>(paths: &[P]) -> (LoadedFiles, Vec<String>) {
-    let Search { files, problems, mut notes, .. } = discover::search(paths);
+    let (mut loaded, notes) = load_found(discover::search(paths));
+    if let Some(path) = paths.first().filter(|_| loaded.files == 0 && loaded.problems.is_empty()) {
+        let details =
+            ProblemDetails::new("none of the YAML files in this directory is an ackproof file");
+        let name = display_path(path.as_ref());
+        loaded.problems.push(Problem::in_file(Rule::NoSuiteFile, &name, details));
+    }
+    (loaded, notes)
+}
+
+pub(super) fn load_found(search: Search) -> (LoadedFiles, Vec<String>) {
+    let Search { files, problems, mut notes, .. } = search;
     let loaded = LoadedFiles { problems, files: files.len(), ..LoadedFiles::default() };
     let mut loader = Loader { loaded, ..Loader::default() };
     // A suite is parsed three times. Only its expansion shares state, so the rest runs in parallel.
@@ -87,12 +98,6 @@ pub(crate) fn load_with_notes<P: AsRef<Path>>(paths: &[P]) -> (LoadedFiles, Vec<
     }
 
     let Loader { mut loaded, includes, pending_suites, fragments_files } = loader;
-    if let Some(path) = paths.first().filter(|_| loaded.files == 0 && loaded.problems.is_empty()) {
-        let details =
-            ProblemDetails::new("none of the YAML files in this directory is an ackproof file");
-        let name = display_path(path.as_ref());
-        loaded.problems.push(Problem::in_file(Rule::NoSuiteFile, &name, details));
-    }
     add_suites(pending_suites.into_par_iter().map(deserialize_suite).collect(), &mut loaded);
     for (document, path) in &fragments_files {
         loaded.problems.extend(includes.check_used(document, path));
@@ -289,7 +294,7 @@ pub(crate) fn load_source(path: &Path, relative: &str) -> Result<SourceFile, Vec
 }
 
 /// Reads and decodes a file. A problem refers to it as `name`.
-pub(super) fn read_text(path: &Path, name: &str) -> Result<String, Problem> {
+pub(crate) fn read_text(path: &Path, name: &str) -> Result<String, Problem> {
     let metadata = std::fs::metadata(path).map_err(|error| unreadable(path, &error))?;
     if metadata.len() > MAX_FILE_BYTES {
         let message = format!("file is too large: {} bytes", metadata.len());

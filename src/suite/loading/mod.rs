@@ -9,6 +9,8 @@ mod lookalikes;
 pub(crate) mod notation;
 pub(super) mod option_values;
 pub(crate) mod parse;
+#[cfg(feature = "servers")]
+pub(super) mod partial;
 pub mod problem;
 mod recovery;
 pub(crate) mod service_file;

@@ -8,7 +8,7 @@ pub(crate) const KIND: &str = "service";
 
 /// Whether a document has `kind: service`.
 pub(super) fn is_service(text: &str) -> bool {
-    declared_kinds(text) == [KIND]
+    text.contains(KIND) && declared_kinds(text) == [KIND]
 }
 
 /// The top-level `kind` of each document. The text is not parsed, so that a syntax error does not

@@ -37,6 +37,8 @@ pub struct SourceFile {
     is_rewritten: bool,
     /// A built-in file that is used with the user's pins, and that the user cannot edit.
     pub(crate) is_built_in: bool,
+    /// The file may refer to scenarios that were not parsed, and is known to do so correctly.
+    pub(in crate::suite) has_skipped_suites: bool,
 }
 
 #[derive(Debug, Clone)]
@@ -123,7 +125,16 @@ impl SourceFile {
     ) -> Result<Self, Problem> {
         let tree = serde_saphyr::from_str_with_options::<Node>(mapped.text(), parse::options())
             .map_err(|error| parse::to_problem(&mapped, &error))?;
-        Ok(Self { display, relative, text, mapped, tree, is_rewritten: false, is_built_in: false })
+        Ok(Self {
+            display,
+            relative,
+            text,
+            mapped,
+            tree,
+            is_rewritten: false,
+            is_built_in: false,
+            has_skipped_suites: false,
+        })
     }
 
     pub(in crate::suite) fn mapped(&self) -> &MappedText {

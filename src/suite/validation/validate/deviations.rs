@@ -58,7 +58,7 @@ pub(super) fn validate_known(validator: &mut Validator) {
 
 /// Validates the deviations files against the scenarios that were loaded with them.
 pub(super) fn validate_files(loaded: &LoadedFiles, problems: &mut Vec<Problem>) {
-    for yaml in &loaded.deviations {
+    for yaml in loaded.deviations.iter().filter(|yaml| !yaml.source.has_skipped_suites) {
         let list = Location::root(&yaml.source).key("deviations");
         let length = yaml.file.deviations.len();
         if length > MAX_DEVIATIONS {
