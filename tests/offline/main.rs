@@ -20,6 +20,8 @@ mod histories;
 #[cfg(feature = "servers")]
 mod init;
 mod recipes;
+#[cfg(feature = "servers")]
+mod recordings;
 mod replays;
 mod reports;
 mod schemas;
