@@ -4,6 +4,7 @@
 #![allow(clippy::unwrap_used)]
 
 use std::path::Path;
+use std::sync::LazyLock;
 
 use super::*;
 use crate::suite::model::Scenario;
@@ -12,6 +13,8 @@ use crate::suite::{LoadedFiles, load, manifest};
 
 const VALID: &str = "fixtures/suites/valid";
 const SCENARIO: &str = "example/by-version";
+
+static FIXTURES: LazyLock<LoadedFiles> = LazyLock::new(|| load(&[VALID]));
 
 fn request() -> Request {
     Request {
@@ -31,7 +34,7 @@ fn planned(loaded: &LoadedFiles, request: &Request) -> Plan {
 }
 
 fn plan() -> Plan {
-    planned(&load(&[VALID]), &request())
+    planned(&FIXTURES, &request())
 }
 
 fn cell<'a>(plan: &'a Plan, id: &str) -> &'a Cell {
@@ -128,7 +131,7 @@ fn controls_are_shared_only_by_cells_with_the_same_checks() {
 #[test]
 fn control_cells_have_expectations_but_no_known_issues() {
     let request = Request { subjects: SubjectMode::OnlyControls, ..request() };
-    let mut loaded = load(&[VALID]);
+    let mut loaded = FIXTURES.clone();
     let plan = planned(&loaded, &request);
     assert!(plan.cells.iter().all(|cell| cell.known.is_empty()));
     let cells = || plan.cells.iter().filter(|cell| cell.scenario == SCENARIO);
@@ -191,7 +194,7 @@ fn every_field_of_a_deviation_changes_the_plan() {
     // The suite hash covers the text, which these edits do not change.
     let before = plan();
     for (field, edit) in edits {
-        let mut loaded = load(&[VALID]);
+        let mut loaded = FIXTURES.clone();
         edit(&mut loaded);
         let after = Plan { suite_hash: before.suite_hash.clone(), ..planned(&loaded, &request()) };
         assert_ne!(after, before, "{field}");
@@ -200,7 +203,7 @@ fn every_field_of_a_deviation_changes_the_plan() {
 
 #[test]
 fn the_suite_hash_covers_deviations() {
-    let mut loaded = load(&[VALID]);
+    let mut loaded = FIXTURES.clone();
     let before = loaded.hash();
     loaded.deviations[0].source.text.push('\n');
     assert_ne!(before, loaded.hash());
@@ -209,7 +212,7 @@ fn the_suite_hash_covers_deviations() {
 #[test]
 fn ambiguous_and_overlapping_expectations_are_errors() {
     let problems_after = |edit: fn(&mut Scenario)| {
-        let mut loaded = load(&[VALID]);
+        let mut loaded = FIXTURES.clone();
         edit(by_version(&mut loaded));
         let problems = build(&loaded, &request()).unwrap_err();
         let describe = |Problem { line, column, message, help, .. }: &Problem| {

@@ -7,6 +7,7 @@ mod selection;
 
 use std::collections::BTreeSet;
 use std::path::Path;
+use std::sync::LazyLock;
 
 use super::*;
 use crate::names::Failpoint;
@@ -40,8 +41,11 @@ fn worker() -> WorkerManifest {
     worker
 }
 
-fn suites() -> LoadedFiles {
-    load(&["suites"])
+static SUITES: LazyLock<LoadedFiles> = LazyLock::new(|| load(&["suites"]));
+
+/// Plans the shipped suites without validating them again.
+fn try_plan(request: &Request) -> Result<Plan, Vec<Problem>> {
+    build_with_warnings(&SUITES, request).map(|(plan, _)| plan)
 }
 
 fn fixture_suite(name: &str) -> LoadedFiles {
@@ -53,7 +57,7 @@ fn build_or_panic(loaded: &LoadedFiles, request: &Request) -> Plan {
 }
 
 fn plan(request: &Request) -> Plan {
-    build_or_panic(&suites(), request)
+    try_plan(request).unwrap_or_else(|problems| panic!("{}", problems[0]))
 }
 
 fn unit<'a>(plan: &'a Plan, id_part: &str) -> &'a Unit {
@@ -71,7 +75,7 @@ fn the_same_input_gives_the_same_plan_byte_for_byte() {
     assert_eq!(first, json(&plan(&request())));
     // The plan depends neither on the folder's location nor on the order of the paths.
     let copy = tempfile::tempdir().unwrap();
-    let loaded = suites();
+    let loaded = SUITES.clone();
     let sources = loaded.sources().map(|source| (&source.relative, &source.text));
     let fragments = loaded.fragments.iter().map(|file| (&file.relative, &file.text));
     for (relative, text) in sources.chain(fragments) {
@@ -94,7 +98,7 @@ fn the_same_input_gives_the_same_plan_byte_for_byte() {
 
 #[test]
 fn a_changed_byte_changes_the_suite_hash() {
-    let mut loaded = suites();
+    let mut loaded = SUITES.clone();
     let before = loaded.hash();
     loaded.suites[0].source.text.push('\n');
     assert_ne!(before, loaded.hash());
@@ -389,7 +393,7 @@ fn waits_come_from_the_configured_timers() {
 
 #[test]
 fn a_killed_dynamic_member_adds_a_session_timeout_wait() {
-    let mut loaded = suites();
+    let mut loaded = SUITES.clone();
     for read in &mut loaded.suites {
         for scenario in &mut read.file.scenarios {
             for worker in scenario.value.workers.values_mut() {
@@ -473,7 +477,7 @@ fn an_invalid_request_is_explained() {
     let assert_error = |expected: &str, change: fn(&mut Request)| {
         let mut request = request();
         change(&mut request);
-        let problems = build(&suites(), &request).unwrap_err();
+        let problems = try_plan(&request).unwrap_err();
         let describe = |problem: &Problem| format!("{}|{:?}", problem.message, problem.help);
         let text: String = problems.iter().map(describe).collect();
         assert!(text.contains(expected), "{text}");

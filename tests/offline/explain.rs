@@ -23,6 +23,11 @@ fn explanation(keyword: &str) -> String {
     FROM_SUITES.explain(keyword).unwrap_or_else(|problem| panic!("{problem}"))
 }
 
+/// Much faster than `explanation`, which searches every shipped suite for each keyword.
+fn without_suites() -> Explanations {
+    Explanations::open(Path::new("no-such-folder"))
+}
+
 fn run(arguments: &[&str]) -> Output {
     let mut command = Command::new(env!("CARGO_BIN_EXE_ackproof"));
     command.env("ACKPROOF_WORKERS", "fixtures/workers/rust");
@@ -48,13 +53,14 @@ fn variant_names<T: JsonSchema>() -> Vec<String> {
 fn every_schema_keyword_has_a_description_and_a_location() {
     let keywords = keyword_index();
     assert!(keywords.all().len() > 200, "{} keywords are too few", keywords.all().len());
+    let explanations = without_suites();
     for keyword in keywords.all() {
         let description = &keyword.meaning;
         let context = format!("{}: {description:?}, {:?}", keyword.word, keyword.places);
         let is_sentence = description.len() > 8 && description.ends_with(['.', '…', ')']);
         assert!(is_sentence, "{context}");
         assert!(!keyword.places.is_empty(), "{context}");
-        assert!(explanation(&keyword.word).contains(description), "{context}");
+        assert!(explanations.explain(&keyword.word).unwrap().contains(description), "{context}");
     }
 }
 
@@ -82,8 +88,9 @@ fn every_enumerated_value_is_explained_and_listed() {
     keywords.extend(patterns().map(|(name, _)| name.to_owned()));
     keywords.extend(FileKind::ALL.into_iter().map(|kind| kind.name().to_owned()));
     let listing = list();
+    let explanations = without_suites();
     for keyword in keywords {
-        explanation(&keyword);
+        explanations.explain(&keyword).unwrap();
         let is_listed = listing.split([' ', ',', '\n']).any(|listed| listed == keyword);
         assert!(is_listed, "{keyword} is not in the list");
     }
@@ -105,9 +112,13 @@ fn every_yaml_key_has_an_example() {
         if !is_key || !is_yaml || is_nested_include {
             continue;
         }
-        let text = fixtures.explain(&keyword.word).unwrap() + "\n" + &explanation(&keyword.word);
-        let mut sections = text.split("\n\n").filter(|section| section.contains(&keyword.meaning));
-        if !sections.any(|section| section.contains("example (")) {
+        let has_example = |text: String| {
+            let mut sections = text.split("\n\n").filter(|part| part.contains(&keyword.meaning));
+            sections.any(|section| section.contains("example ("))
+        };
+        if !has_example(fixtures.explain(&keyword.word).unwrap())
+            && !has_example(explanation(&keyword.word))
+        {
             without_example.push(path);
         }
     }

@@ -12,30 +12,36 @@ use source::{SourceFile, project_files};
 
 type Rule = fn(&SourceFile) -> Violations;
 
-/// Fails with one line for each violation in the project.
-fn enforce(rule: Rule) {
-    let violations: Vec<_> = project_files().iter().flat_map(rule).collect();
-    assert!(violations.is_empty(), "\n{}\n", violations.join("\n"));
-}
+const RULES: [Rule; 7] = [
+    rules::purity,
+    rules::confined_libraries,
+    rules::module_comment,
+    rules::size_limits,
+    rules::serde_options,
+    rules::file_names,
+    rules::portability,
+];
 
 /// Applies a rule to an example file.
 fn apply(rule: Rule, path: &str, text: &str) -> Violations {
     rule(&SourceFile::new(path, text))
 }
 
+/// One test for all rules, because parsing the project takes seconds.
 #[test]
-fn project_files_are_read_but_build_output_is_not() {
-    let paths: Vec<_> = project_files().iter().map(|source| source.path.as_str()).collect();
+fn the_project_follows_every_rule() {
+    let files = project_files();
+    let paths: Vec<_> = files.iter().map(|source| source.path.as_str()).collect();
     for known in ["Cargo.toml", "src/names.rs", "src/checks/mod.rs", "tests/offline/tidy/config.rs"]
     {
         assert!(paths.contains(&known), "{known} was not read");
     }
     assert!(!paths.iter().any(|path| path.contains("target/")));
-}
 
-#[test]
-fn no_chain_of_imports_leads_to_a_higher_layer() {
-    let violations = layers::violations(project_files());
+    let mut violations = layers::violations(&files);
+    for rule in RULES {
+        violations.extend(files.iter().flat_map(rule));
+    }
     assert!(violations.is_empty(), "\n{}\n", violations.join("\n"));
 }
 
@@ -82,11 +88,6 @@ fn upward_imports_and_unknown_modules_are_reported() {
 }
 
 #[test]
-fn pure_modules_have_no_network_no_process_and_no_clock() {
-    enforce(rules::purity);
-}
-
-#[test]
 fn impure_imports_are_reported_only_in_pure_modules() {
     let impure = [
         ("src/checks/x.rs", "use std::time::{Duration, Instant};", 2),
@@ -111,11 +112,6 @@ fn impure_imports_are_reported_only_in_pure_modules() {
 }
 
 #[test]
-fn replaceable_libraries_are_confined_to_their_modules() {
-    enforce(rules::confined_libraries);
-}
-
-#[test]
 fn a_library_outside_its_module_is_reported() {
     let check = |path, text| apply(rules::confined_libraries, path, text);
     let junit_import = "use quick_junit::Report;";
@@ -128,20 +124,10 @@ fn a_library_outside_its_module_is_reported() {
 }
 
 #[test]
-fn every_source_file_starts_with_a_module_comment() {
-    enforce(rules::module_comment);
-}
-
-#[test]
 fn a_missing_module_comment_is_reported() {
     let expected = ["src/x.rs: does not begin with a `//!` head"];
     assert_eq!(apply(rules::module_comment, "src/x.rs", "mod m {\n//! late\n}\n"), expected);
     assert_eq!(apply(rules::module_comment, "src/x.rs", "//! Head.\n"), [""; 0]);
-}
-
-#[test]
-fn files_functions_and_lines_are_short() {
-    enforce(rules::size_limits);
 }
 
 #[test]
@@ -159,11 +145,6 @@ fn long_files_lines_and_functions_are_reported() {
 }
 
 #[test]
-fn serde_attributes_keep_error_locations() {
-    enforce(rules::serde_options);
-}
-
-#[test]
 fn a_serde_option_that_loses_locations_is_reported() {
     let count = |text| apply(rules::serde_options, "src/x.rs", text).len();
     assert_eq!(count("struct S {\n    #[serde(flatten)]\n    rest: Rest,\n}"), 1);
@@ -172,21 +153,11 @@ fn a_serde_option_that_loses_locations_is_reported() {
 }
 
 #[test]
-fn no_file_or_directory_has_a_vague_name() {
-    enforce(rules::file_names);
-}
-
-#[test]
 fn a_vague_file_name_is_reported() {
     let expected = ["src/env/utils.rs: `utils` says nothing; name what it holds"];
     assert_eq!(apply(rules::file_names, "src/env/utils.rs", ""), expected);
     assert_eq!(apply(rules::file_names, "src/helpers/x.rs", "").len(), 1);
     assert_eq!(apply(rules::file_names, "src/env/lease.rs", ""), [""; 0]);
-}
-
-#[test]
-fn no_file_names_a_registry_or_a_machine_specific_path() {
-    enforce(rules::portability);
 }
 
 #[test]

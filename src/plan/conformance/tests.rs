@@ -3,10 +3,11 @@
 #![allow(clippy::unwrap_used)]
 
 use std::collections::BTreeSet;
+use std::sync::LazyLock;
 
 use super::{CLIENT_CLAUSES, ConformanceProfile, DELIVERY_CLAUSES, MANDATORY_CAPABILITIES};
 use crate::names::{BrokerKind, ServerKind};
-use crate::plan::{Cell, Plan, Request, build, profile_scenario_ids};
+use crate::plan::{Cell, Plan, Request, build, build_with_warnings, profile_scenario_ids};
 use crate::suite::vocabulary::{CAPABILITIES, CLAUSES};
 use crate::suite::{LoadedFiles, load, manifest};
 
@@ -23,16 +24,17 @@ pub(crate) fn request(profile: &str, workers: &[&str]) -> Request {
     Request { profile, sets: vec!["current".to_owned()], manifests, ..Request::default() }
 }
 
-fn suites() -> LoadedFiles {
+static SUITES: LazyLock<LoadedFiles> = LazyLock::new(|| {
     let mut loaded = load(&["suites"]);
     for worker in request("all", &ALL_WORKERS).manifests.iter().filter(|worker| worker.is_usual) {
         loaded.libraries.add_manifest(worker);
     }
     loaded
-}
+});
 
 pub(crate) fn plan(request: &Request) -> Plan {
-    build(&suites(), request).unwrap_or_else(|problems| panic!("{}", problems[0]))
+    let planned = build_with_warnings(&SUITES, request);
+    planned.map(|(plan, _)| plan).unwrap_or_else(|problems| panic!("{}", problems[0]))
 }
 
 fn cell<'a>(plan: &'a Plan, scenario: &str) -> &'a Cell {
@@ -51,7 +53,7 @@ fn the_lists_name_only_known_clauses_and_capabilities() {
 
 #[test]
 fn profiles_have_delivery_scenarios_and_no_application_patterns() {
-    let loaded = suites();
+    let loaded = SUITES.clone();
     let client = profile_scenario_ids(&loaded, Some("kafka.client")).unwrap();
     let broker = profile_scenario_ids(&loaded, Some("kafka.broker")).unwrap();
     for (scenario, tests_client, tests_broker) in [
@@ -74,7 +76,7 @@ fn profiles_have_delivery_scenarios_and_no_application_patterns() {
 
 #[test]
 fn every_scenario_of_a_profile_runs_once_with_the_shipped_clients() {
-    let loaded = suites();
+    let loaded = SUITES.clone();
     for profile in ConformanceProfile::ALL {
         let workers: &[&str] = if profile.tests_broker() { &ALL_WORKERS } else { &["java"] };
         let plan = build(&loaded, &request(profile.name, workers)).unwrap();
@@ -124,7 +126,7 @@ fn the_shards_of_a_broker_profile_choose_the_same_clients() {
 
 #[test]
 fn a_worker_with_one_client_plans_the_cells_of_its_broker() {
-    let mut loaded = suites();
+    let mut loaded = SUITES.clone();
     // Upgrade paths of the other broker are not needed either.
     for pins in &mut loaded.pins {
         pins.file.paths.retain(|path| path.value.server != ServerKind::Pulsar);

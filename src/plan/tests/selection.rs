@@ -56,7 +56,7 @@ fn filters_select_the_matching_cells() {
 #[test]
 fn a_predicate_that_matches_nothing_gets_a_suggestion() {
     let filters = vec!["property(redriv) or not broker(kafak)".to_owned(), "clause(ack-3)".into()];
-    let problems = build(&suites(), &Request { filters, ..request() }).unwrap_err();
+    let problems = try_plan(&Request { filters, ..request() }).unwrap_err();
     let helps: Vec<(usize, &str)> =
         problems.iter().map(|problem| (problem.column, &*problem.help)).collect();
     let expected = [
@@ -67,7 +67,7 @@ fn a_predicate_that_matches_nothing_gets_a_suggestion() {
     assert_eq!(helps, expected);
     // Each predicate matches some cell, but no cell matches both.
     let filters = vec!["client(rdkafka) and broker(pulsar)".to_owned()];
-    let problems = build(&suites(), &Request { filters, ..request() }).unwrap_err();
+    let problems = try_plan(&Request { filters, ..request() }).unwrap_err();
     assert_eq!(problems[0].message, "no cells selected");
 }
 
@@ -107,7 +107,7 @@ fn an_empty_shard_is_an_error() {
         .map(|index| {
             let shard = Some(format!("{index}/2"));
             let filters = vec![single_cell.to_owned()];
-            build(&suites(), &Request { shard, filters, ..request() })
+            try_plan(&Request { shard, filters, ..request() })
         })
         .collect();
     let empty: Vec<_> = parts.iter().filter_map(|part| part.as_ref().err()).collect();
@@ -140,7 +140,7 @@ fn repetitions_have_separate_cells_and_subjects_but_share_controls() {
     assert_has_exactly_the_needed_units(&controls);
     assert!(controls.cells[1].id.ends_with("#2") && controls.cells[1].id.contains('~'));
     let repeat = NonZeroU32::new(1001).unwrap();
-    let problems = build(&suites(), &Request { repeat, ..request() }).unwrap_err();
+    let problems = try_plan(&Request { repeat, ..request() }).unwrap_err();
     assert!(problems[0].message.contains("limit of 1000"), "{}", problems[0]);
 }
 
@@ -201,9 +201,8 @@ fn the_plan_lists_the_cells_that_without_excludes() {
     let filters = vec!["broker(kafka)".to_owned()];
     let kafka = plan(&Request { without: vec!["pulsar".into()], filters, ..request() });
     assert_eq!(kafka.left_out, []);
-    let problems_without = |name: &str| {
-        build(&suites(), &Request { without: vec![name.into()], ..request() }).unwrap_err()
-    };
+    let problems_without =
+        |name: &str| try_plan(&Request { without: vec![name.into()], ..request() }).unwrap_err();
     assert!(problems_without("pulsra")[0].help.contains("`pulsar`"));
     let language = request().manifests[0].language.clone();
     assert!(problems_without(&language)[0].message.contains("no cells remain after excluding"));
@@ -211,7 +210,7 @@ fn the_plan_lists_the_cells_that_without_excludes() {
 
 #[test]
 fn profiles_can_select_scenarios_by_level() {
-    let mut loaded = suites();
+    let mut loaded = SUITES.clone();
     // The fixture worker declares the capabilities of only these properties.
     let properties = ["ack-timeout", "at-least-once", "inbox"];
     loaded.suites.retain(|read| properties.contains(&read.file.property.value.as_str()));

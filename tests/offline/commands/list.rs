@@ -96,7 +96,16 @@ fn clients_are_listed_with_every_version_that_can_be_pinned() {
         assert!(is_listed, "{name}");
         let filter = format!("client({name}) and broker({broker})");
         let pin = format!("{name}={version}");
-        let planned = run(&["plan", "--workers", ALL_WORKERS, "--filter", &filter, "--pin", &pin]);
+        let planned = run(&[
+            "plan",
+            "suites/redrive",
+            "--workers",
+            ALL_WORKERS,
+            "--filter",
+            &filter,
+            "--pin",
+            &pin,
+        ]);
         planned.expect_exit_code(0);
         assert!(planned.stdout.contains(&format!("+{name}-{version}")), "{}", planned.stdout);
     }

@@ -2,7 +2,6 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::sync::OnceLock;
 
 use super::syntax::Syntax;
 
@@ -66,12 +65,7 @@ impl SourceFile {
 }
 
 /// Every text file of the project, in the order of their paths.
-pub fn project_files() -> &'static [SourceFile] {
-    static PROJECT: OnceLock<Vec<SourceFile>> = OnceLock::new();
-    PROJECT.get_or_init(read_project).as_slice()
-}
-
-fn read_project() -> Vec<SourceFile> {
+pub fn project_files() -> Vec<SourceFile> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let mut paths = Vec::new();
     collect_files(root, &mut paths);
