@@ -46,40 +46,11 @@ join_background() {
   cat "$scratch/background"
 }
 
-# run_tests COMMAND...: run Rust tests and add them to the totals. Running no test is a failure.
-run_tests() {
-  local log code=0 tests
-  log=$(mktemp -p "$scratch")
-  # A file, not a pipe: a process that a failed test leaves behind must not block this script.
-  timeout --kill-after=10 3000 "$@" >"$log" 2>&1 &
-  tests=$!
-  tail --lines=+1 --follow --pid="$tests" "$log" &
-  wait "$tests" || code=$?
-  wait "$!"
-  grep -a '^test result:' "$log" >>"$scratch/tests"
-  grep -aE -A 2 "^thread '.*panicked at" "$log" | cut -c 1-300 >>"$scratch/panics"
-  [ "$code" = 0 ] || return "$code"
-  grep -aq '^test result: ok\. [1-9]' "$log" || { echo "no test ran: $*" && false; }
-}
-
-# test_binary NAME: print the path of a built integration test.
-test_binary() {
-  cargo test --no-run --test "$1" --message-format=json |
-    grep -oE "\"executable\":\"[^\"]*/deps/$1-[^\"]*" | cut -d '"' -f 4
-}
-
-# live_tests BINARY THREADS ARGUMENT...: run ignored tests, and print the duration of each.
-# Cargo is not used, because it would wait for the lock that clippy holds. The variable unlocks
-# --report-time on stable Rust.
-live_tests() {
-  run_tests env RUSTC_BOOTSTRAP=1 "$1" --ignored --test-threads "$2" \
-    -Z unstable-options --report-time "${@:3}"
-}
-
 # Print every step and the test totals. Fails if any step failed.
 summarize() {
   cat "$scratch/panics" "$scratch/steps"
-  awk '{ passed += $4; failed += $6 }
+  # Each line has the numbers of tests that ran and that passed.
+  awk '{ passed += $2; failed += $1 - $2 }
     END { if (NR) print passed " passed, " failed " failed" }' "$scratch/tests"
   ! grep -q '^FAILED' "$scratch/steps"
 }

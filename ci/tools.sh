@@ -44,3 +44,19 @@ provide_compose() {
   folder=$(cached micromamba install_compose /dev/null) || return
   export PATH=$PATH:$folder/bin
 }
+
+install_nextest() {
+  local version=0.9.132
+  if have micromamba; then
+    micromamba create --yes --quiet --prefix "$1" -c conda-forge "cargo-nextest=$version" && return
+  fi
+  cargo install --locked --root "$1" "cargo-nextest@$version"
+}
+
+# Put cargo-nextest on the PATH, unless it is installed.
+provide_nextest() {
+  local folder
+  if have cargo-nextest; then return; fi
+  folder=$(cached cargo install_nextest /dev/null) || return
+  export PATH=$PATH:$folder/bin
+}

@@ -11,14 +11,30 @@ permissions:
 concurrency: nightly
 
 jobs:
-  extended:
+  parts:
     runs-on: ubuntu-24.04
-    timeout-minutes: 360
+    outputs:
+      names: ${{ steps.list.outputs.names }}
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - id: list
+        run: echo "names=$(ci/extended --list | jq -Rnc '[inputs]')" >>"$GITHUB_OUTPUT"
+
+  extended:
+    needs: parts
+    strategy:
+      fail-fast: false
+      matrix:
+        part: ${{ fromJSON(needs.parts.outputs.names) }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 75
     env:
+      PART: ${{ matrix.part }}
       # Some tests derive their images from the local ones.
       ACKPROOF_IMAGES: local
       CARGO_INCREMENTAL: '0'
-      CARGO_PROFILE_DEV_DEBUG: 'false'
     steps:
       - uses: actions/checkout@v6
         with:
@@ -27,7 +43,9 @@ jobs:
         with:
           go-version-file: fixtures/workers/go/go.mod
           cache: false
+      # Some parts install servers from conda-forge.
+      - uses: mamba-org/setup-micromamba@v2
       # debootstrap needs Debian's keys, which Ubuntu does not install.
       - run: sudo apt-get -q update && sudo apt-get -q install -y debian-archive-keyring
       # Root can build the base image and install the missing packages.
-      - run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" ci/extended
+      - run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" ci/extended "$PART"

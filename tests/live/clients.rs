@@ -16,64 +16,73 @@ pub(super) fn has_go() -> bool {
     usable
 }
 
-#[test]
-#[ignore = "starts containers; ci/test runs it"]
-fn the_quick_profile_passes_with_every_client() {
-    let mut arguments = vec!["run", "suites", "--profile", "quick"];
-    arguments.extend(["--workers", "fixtures/workers", "--without", "rust"]);
-    if !has_go() {
-        arguments.extend(["--without", "go"]);
+/// The ACK timeouts of these scenarios can expire on a busy machine.
+mod exclusive {
+    use super::*;
+
+    #[test]
+    #[ignore = "needs a container engine"]
+    fn the_quick_profile_passes_with_every_client() {
+        let mut arguments = vec!["run", "suites", "--profile", "quick"];
+        arguments.extend(["--workers", "fixtures/workers", "--without", "rust"]);
+        if !has_go() {
+            arguments.extend(["--without", "go"]);
+        }
+        let output = run(&arguments);
+        output.expect_exit_code(0).expect_well_formed_junit();
+        let report = output.report();
+        let summary = &report["summary"];
+        assert_eq!(summary["controls"], summary["controls_caught"]);
+        let cells = output.cells();
+        let (unsupported, supported): (Vec<_>, Vec<_>) =
+            cells.iter().partition(|cell| cell["outcome"] == "unsupported");
+        let mut cells_by_client: BTreeMap<&str, usize> = BTreeMap::new();
+        for cell in &supported {
+            let client = cell["client"]["family"].as_str().expect("a client");
+            *cells_by_client.entry(client).or_default() += 1;
+        }
+        // Two cells per client need a limit on the handler's time, which kafkajs lacks.
+        let mut expected_by_client = BTreeMap::from([
+            ("confluent-kafka", 5),
+            ("kafka-clients", 5),
+            ("kafkajs", 3),
+            ("pulsar-client-java", 6),
+            ("pulsar-client-python", 6),
+        ]);
+        let mut expected_unsupported = 2;
+        if has_go() {
+            // Both Go clients lack that limit too.
+            expected_by_client.extend([("franz-go", 3), ("pulsar-client-go", 4)]);
+            expected_unsupported += 4;
+        }
+        assert_eq!(unsupported.len(), expected_unsupported, "{}", output.stdout);
+        assert_eq!(cells_by_client, expected_by_client, "{}", output.stdout);
+        assert_eq!(summary["pass"], supported.len(), "{}", output.stdout);
+        for cell in &supported {
+            // The loaded library reported the pinned version.
+            assert_eq!(cell["client"]["pin"], cell["client"]["attested"], "{cell:#}");
+            // A kill is confirmed only if the work stopped with it, so the signal reached the
+            // process that was connected.
+            let faults = cell["faults"].as_array().expect("faults");
+            assert!(faults.iter().all(|fault| fault["landed"] == true), "{cell:#}");
+        }
+        expect_cleaned_up(&output);
     }
-    let output = run(&arguments);
-    output.expect_exit_code(0).expect_well_formed_junit();
-    let report = output.report();
-    let summary = &report["summary"];
-    assert_eq!(summary["controls"], summary["controls_caught"]);
-    let cells = output.cells();
-    let (unsupported, supported): (Vec<_>, Vec<_>) =
-        cells.iter().partition(|cell| cell["outcome"] == "unsupported");
-    let mut cells_by_client: BTreeMap<&str, usize> = BTreeMap::new();
-    for cell in &supported {
-        let client = cell["client"]["family"].as_str().expect("a client");
-        *cells_by_client.entry(client).or_default() += 1;
-    }
-    // Two cells per client need a limit on the handler's time, which kafkajs lacks.
-    let mut expected_by_client = BTreeMap::from([
-        ("confluent-kafka", 5),
-        ("kafka-clients", 5),
-        ("kafkajs", 3),
-        ("pulsar-client-java", 6),
-        ("pulsar-client-python", 6),
-    ]);
-    let mut expected_unsupported = 2;
-    if has_go() {
-        // Both Go clients lack that limit too.
-        expected_by_client.extend([("franz-go", 3), ("pulsar-client-go", 4)]);
-        expected_unsupported += 4;
-    }
-    assert_eq!(unsupported.len(), expected_unsupported, "{}", output.stdout);
-    assert_eq!(cells_by_client, expected_by_client, "{}", output.stdout);
-    assert_eq!(summary["pass"], supported.len(), "{}", output.stdout);
-    for cell in &supported {
-        // The loaded library reported the pinned version.
-        assert_eq!(cell["client"]["pin"], cell["client"]["attested"], "{cell:#}");
-        // A kill is confirmed only if the work stopped with it, so the signal reached the process
-        // that was connected.
-        let faults = cell["faults"].as_array().expect("faults");
-        assert!(faults.iter().all(|fault| fault["landed"] == true), "{cell:#}");
-    }
-    expect_cleaned_up(&output);
 }
 
-#[test]
-#[ignore = "starts containers; ci/test runs it"]
-fn one_run_tests_two_versions_of_a_client() {
-    let filter = "id(at-least-once/sigkill-before-ack) and broker(pulsar)";
-    let mut arguments = vec!["run", "suites", "--filter", filter];
-    arguments.extend(["--clients", "current,previous", "--workers", "fixtures/workers/java"]);
-    let output = run(&arguments);
-    let cells = output.expect_exit_code(0).cells();
-    let versions: BTreeSet<&str> =
-        cells.iter().filter_map(|cell| cell["client"]["attested"].as_str()).collect();
-    assert_eq!(versions.len(), 2, "{}", output.stdout);
+mod extended {
+    use super::*;
+
+    #[test]
+    #[ignore = "needs a container engine"]
+    fn one_run_tests_two_versions_of_a_client() {
+        let filter = "id(at-least-once/sigkill-before-ack) and broker(pulsar)";
+        let mut arguments = vec!["run", "suites", "--filter", filter];
+        arguments.extend(["--clients", "current,previous", "--workers", "fixtures/workers/java"]);
+        let output = run(&arguments);
+        let cells = output.expect_exit_code(0).cells();
+        let versions: BTreeSet<&str> =
+            cells.iter().filter_map(|cell| cell["client"]["attested"].as_str()).collect();
+        assert_eq!(versions.len(), 2, "{}", output.stdout);
+    }
 }

@@ -1,13 +1,14 @@
-//! Checks that a Compose service reaches the unit's servers, and no listener on the host.
-//! `ci/services` checks the verdicts on the Compose example.
+//! Checks the verdicts on the Compose example, and that a Compose service reaches the unit's
+//! servers but no listener on the host. `ci/services` runs the example with each bug.
 
 use std::net::{Ipv4Addr, TcpListener};
 use std::path::Path;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
-use super::binary::{CliOutput, run_with_env};
+use super::binary::CliOutput;
 use super::engine::{docker, resources_of_run};
+use super::try_and_chaos::{expect_cell, run_line, verified_cells};
 
 const NOTE: &str = "zK4q9Xw2Lm7Tp1Vb";
 
@@ -24,10 +25,14 @@ fn text_below(folder: &Path) -> String {
     text
 }
 
+fn has_image(name: &str) -> bool {
+    !docker(&["image", "ls", "--quiet", name]).is_empty()
+}
+
 /// An image with Bash that needs no registry if the local server images are used.
 fn base_image() -> &'static str {
     let local = "ackproof/base:bookworm";
-    if docker(&["image", "ls", "--quiet", local]).is_empty() { "postgres:17" } else { local }
+    if has_image(local) { local } else { "postgres:17" }
 }
 
 /// The host's address on the default bridge. It is read from a container, because an engine lists
@@ -60,18 +65,14 @@ fn a_compose_service_reaches_its_servers_but_not_the_host() {
     listener.set_nonblocking(true).expect("non-blocking");
     listener.accept().expect("the control's connection");
 
-    let directory = tempfile::tempdir().expect("a temporary directory");
-    let line = "try --compose fixtures/compose-isolation/compose.yaml --service app --dir";
-    let mut arguments: Vec<&str> = line.split(' ').collect();
-    arguments.push(directory.path().to_str().expect("UTF-8"));
+    let line = "try --compose fixtures/compose-isolation/compose.yaml --service app";
     let variables = [
         ("BASE", base_image()),
         ("LISTENER_HOST", host.as_str()),
         ("LISTENER_PORT", port.as_str()),
         ("NOTE", NOTE),
     ];
-    let output = run_with_env(&arguments, &variables);
-    let output = CliOutput { out_dir: directory, ..output };
+    let output = run_line(line, &variables);
 
     // The service exits without subscribing, which is inconclusive.
     output.expect_exit_code(3);
@@ -84,6 +85,31 @@ fn a_compose_service_reaches_its_servers_but_not_the_host() {
     }
     assert!(listener.accept().is_err(), "the service has reached the host");
     assert!(!text_below(output.out_dir.path()).contains(NOTE) && !output.stdout.contains(NOTE));
+    expect_cleaned_up(&output);
+}
+
+fn expect_cleaned_up(output: &CliOutput) {
     let report: Value = serde_json::from_str(&output.read_file("out/report.json")).expect("JSON");
     assert_eq!(resources_of_run(report["run"]["id"].as_str().expect("an id")), [""; 0]);
+}
+
+/// The bug sets a marker in Valkey first, so a duplicate is harmless and a crash loses the order.
+#[test]
+#[ignore = "needs a container engine"]
+fn the_compose_example_fails_only_where_its_bug_matters() {
+    let example = "fixtures/services/compose";
+    let mut line = format!(
+        "try --file {example}/ackproof.yaml --only published-twice,killed-before-commit \
+         --settle 1 --service billing --compose {example}/compose.yaml"
+    );
+    if has_image("ackproof/example-python") {
+        line += &format!(" --compose {example}/compose.local.yaml");
+    }
+    let output = run_line(&line, &[("BUG", "claim-before-write")]);
+    let cells = verified_cells(&output, 1);
+    expect_cell(&cells, "try/published-twice", "pass", &[]);
+    let crash = expect_cell(&cells, "try/killed-before-commit", "fail", &["frame"]);
+    assert_eq!(crash["marks"]["lost"], json!(["e-0007"]), "{crash:#}");
+    assert!(crash["reason"].to_string().contains("has 0 rows"), "{crash:#}");
+    expect_cleaned_up(&output);
 }

@@ -47,53 +47,40 @@ pub(super) fn run_with_python(arguments: &[&str], variables: &[(&str, &str)]) ->
     run_with_env(arguments, &[&[("PATH", path.as_str())], variables].concat())
 }
 
-#[test]
-#[ignore = "needs a container engine"]
-fn consumers_get_their_known_verdicts() {
-    let output = run_with_python(&["run", "fixtures/consumers"], &[]);
-    let cells = output.expect_exit_code(1).cells();
-    for &(scenario, expected_verdict, reason_part) in VERDICTS {
-        let id = format!("consumers/{scenario}");
-        let matching: Vec<_> = cells.iter().filter(|cell| cell["scenario"] == id).collect();
-        assert!(!matching.is_empty(), "{scenario} did not run");
-        for cell in matching {
-            let verdict = cell["cause"].as_str().or(cell["outcome"].as_str());
-            let reason = cell["reason"].as_str().expect("a reason");
-            assert_eq!(verdict, Some(expected_verdict), "{scenario}: {reason}");
-            assert!(reason.contains(reason_part), "{scenario}: {reason}");
+mod extended {
+    use super::*;
+
+    #[test]
+    #[ignore = "needs a container engine"]
+    fn consumers_get_their_known_verdicts() {
+        let output = run_with_python(&["run", "fixtures/consumers"], &[]);
+        let cells = output.expect_exit_code(1).cells();
+        for &(scenario, expected_verdict, reason_part) in VERDICTS {
+            let id = format!("consumers/{scenario}");
+            let matching: Vec<_> = cells.iter().filter(|cell| cell["scenario"] == id).collect();
+            assert!(!matching.is_empty(), "{scenario} did not run");
+            for cell in matching {
+                let verdict = cell["cause"].as_str().or(cell["outcome"].as_str());
+                let reason = cell["reason"].as_str().expect("a reason");
+                assert_eq!(verdict, Some(expected_verdict), "{scenario}: {reason}");
+                assert!(reason.contains(reason_part), "{scenario}: {reason}");
+            }
         }
+        assert!(!output.stdout.contains("ackproof doctor"), "{}", output.stdout);
     }
-    assert!(!output.stdout.contains("ackproof doctor"), "{}", output.stdout);
-}
 
-#[test]
-#[ignore = "needs a container engine"]
-fn a_sweep_follows_one_event_of_a_fetch_to_its_ack() {
-    let output = run_with_python(&["sweep", "--suite", "fixtures/consumers/sweep.yaml"], &[]);
-    let rows = super::sweep::crash_map_rows(output.expect_exit_code(1));
-    let expected = [
-        "before FetchResponse 1: pass []",
-        "before Execute 1: pass [duplicate_delivery]",
-        "after Execute 1: fail [lost,duplicate_delivery]",
-        "before Execute 2: fail [lost,duplicate_delivery]",
-        "after Execute 2: pass [duplicate_delivery]",
-        "before OffsetCommitRequest 1: pass [duplicate_delivery]",
-        "after OffsetCommitRequest 1: pass [duplicate_delivery]",
-    ];
-    assert_eq!(rows, expected);
-}
-
-/// Covers unusual tables, compressed topics, size-limited volumes and inherited `PG*` variables.
-#[test]
-#[ignore = "needs a container engine"]
-fn the_runner_causes_no_failure_itself() {
-    let variables = [
-        ("ACKPROOF_DATA_SIZE_MB", "1000"),
-        ("PGSSLMODE", "require"),
-        ("PGSERVICE", "none"),
-        ("PGOPTIONS", "-c default_transaction_read_only=on"),
-    ];
-    let output = run_with_python(&["run", "fixtures/suites/runner"], &variables);
-    let cells = output.expect_exit_code(0).cells();
-    assert!(cells.iter().all(|cell| cell["outcome"] == "pass"), "{}", output.stdout);
+    /// Covers unusual tables, compressed topics, limited volumes and inherited `PG*` variables.
+    #[test]
+    #[ignore = "needs a container engine"]
+    fn the_runner_causes_no_failure_itself() {
+        let variables = [
+            ("ACKPROOF_DATA_SIZE_MB", "1000"),
+            ("PGSSLMODE", "require"),
+            ("PGSERVICE", "none"),
+            ("PGOPTIONS", "-c default_transaction_read_only=on"),
+        ];
+        let output = run_with_python(&["run", "fixtures/suites/runner"], &variables);
+        let cells = output.expect_exit_code(0).cells();
+        assert!(cells.iter().all(|cell| cell["outcome"] == "pass"), "{}", output.stdout);
+    }
 }

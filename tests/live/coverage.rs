@@ -1,7 +1,6 @@
-//! Runs the whole `core` profile and every implemented fault kind with the Rust worker.
+//! Runs the `quick` and `core` profiles and every implemented fault kind with the Rust worker.
 
 use std::collections::BTreeSet;
-use std::sync::LazyLock;
 
 use serde_json::Value;
 
@@ -12,16 +11,17 @@ use super::scenarios::expect_quick_evidence;
 /// Fault kinds that parse, but are planned as unsupported.
 const NOT_IMPLEMENTED: [&str; 1] = ["skew"];
 
-/// The fault kinds that `core` lacks, each with a scenario that injects it.
-const BEYOND_CORE: [(&str, &str); 4] = [
-    ("restart", "at-least-once/database-killed"),
-    ("swap", "upgrade/database"),
-    ("terminate", "example/terminate"),
-    ("chaos", "chaos/last-commit"),
+/// The fault kinds that `quick` lacks, each with a scenario and a broker that inject it.
+const BEYOND_QUICK: [(&str, &str); 8] = [
+    ("frame", "at-least-once/ack-lost@pulsar"),
+    ("cut", "at-least-once/cut-in-transaction@kafka"),
+    ("freeze", "at-least-once/frozen-consumer@kafka"),
+    ("barrier", "inbox/same-event-at-once@pulsar"),
+    ("restart", "at-least-once/database-killed@kafka"),
+    ("swap", "upgrade/database@kafka"),
+    ("terminate", "example/terminate@kafka"),
+    ("chaos", "chaos/last-commit@kafka"),
 ];
-
-static CORE_CELLS: LazyLock<Vec<Value>> =
-    LazyLock::new(|| run_cells(&["suites", "--profile", "core"]));
 
 fn list(value: &Value) -> &[Value] {
     value.as_array().expect("a list")
@@ -45,9 +45,9 @@ fn planned_cells(profile: &str) -> Vec<Value> {
     list(&plan["cells"]).to_vec()
 }
 
-fn core_result(planned: &Value) -> Value {
-    let result = CORE_CELLS.iter().find(|cell| cell["id"] == planned["id"]);
-    result.unwrap_or_else(|| panic!("{} is not in the core report", planned["id"])).clone()
+fn result_of(planned: &Value, cells: &[Value]) -> Value {
+    let result = cells.iter().find(|cell| cell["id"] == planned["id"]);
+    result.unwrap_or_else(|| panic!("{} is not in the report", planned["id"])).clone()
 }
 
 /// A chaos schedule is reported as its steps, with ids such as `storm/kill-1`.
@@ -75,50 +75,53 @@ fn implemented_fault_kinds() -> BTreeSet<String> {
     kinds.filter(|kind| !NOT_IMPLEMENTED.contains(kind)).map(str::to_owned).collect()
 }
 
-#[test]
-#[ignore = "starts containers; ci/test runs it"]
-fn every_supported_cell_of_the_core_profile_passes() {
-    let planned = planned_cells("core");
-    assert_eq!(CORE_CELLS.len(), planned.len());
-    for cell in &planned {
-        let expected = if cell["unsupported"].is_null() { "pass" } else { "unsupported" };
-        let result = core_result(cell);
-        assert_eq!(result["outcome"], expected, "{result:#}");
-    }
-    // The plan alone would not reveal cells that were dropped or became unsupported.
-    let passed = CORE_CELLS.iter().filter(|cell| cell["outcome"] == "pass").count();
-    assert!(passed >= 128, "only {passed} cells passed");
-}
+/// The ACK timeouts of these scenarios can expire on a busy machine.
+mod exclusive {
+    use super::*;
 
-#[test]
-#[ignore = "starts containers; ci/test runs it"]
-fn the_cells_of_the_quick_profile_pass_on_both_brokers() {
-    let cells: Vec<Value> = planned_cells("quick").iter().map(core_result).collect();
-    assert_eq!(cells.len(), 11);
-    for cell in &cells {
-        assert_eq!(cell["outcome"], "pass", "{cell:#}");
-    }
-    expect_quick_evidence(&cells);
-}
+    /// One run, so that the scenarios share their servers.
+    #[test]
+    #[ignore = "needs a container engine"]
+    fn the_quick_profile_and_every_fault_kind_pass() {
+        let quick = planned_cells("quick");
+        let quick_ids = quick.iter().map(|cell| cell["id"].as_str().expect("an id"));
+        let ids = quick_ids.chain(BEYOND_QUICK.map(|(_, id)| id));
+        let filter = ids.map(|id| format!("id({id}*)")).collect::<Vec<_>>().join(" or ");
+        let fixtures = ["fixtures/suites/valid/terminate.yaml", "fixtures/suites/chaos.yaml"];
+        let cells = run_cells(&[&["--filter", &filter, "suites"], &fixtures[..]].concat());
+        for cell in &cells {
+            assert_eq!(cell["outcome"], "pass", "{cell:#}");
+        }
 
-#[test]
-#[ignore = "starts containers; ci/test runs it"]
-fn the_fault_kinds_beyond_core_are_confirmed_in_passing_cells() {
-    let ids = BEYOND_CORE.map(|(_, scenario)| format!("id({scenario})"));
-    let filter = format!("broker(kafka) and ({})", ids.join(" or "));
-    let suites = ["suites", "fixtures/suites/valid/terminate.yaml", "fixtures/suites/chaos.yaml"];
-    let cells = run_cells(&[&suites[..], &["--filter", filter.as_str()][..]].concat());
-    let confirmed = confirmed_kinds(&cells);
-    for (kind, scenario) in BEYOND_CORE {
-        assert!(confirmed.contains(kind), "{scenario} did not confirm {kind}: {confirmed:?}");
+        let quick_results: Vec<Value> = quick.iter().map(|cell| result_of(cell, &cells)).collect();
+        assert_eq!(quick_results.len(), 11);
+        expect_quick_evidence(&quick_results);
+
+        let mut confirmed = confirmed_kinds(&cells);
+        for (kind, id) in BEYOND_QUICK {
+            assert!(confirmed.contains(kind), "{id} did not confirm {kind}: {confirmed:?}");
+        }
+        confirmed.extend(crate::fault_space::SERVICE_FAULT_KINDS.map(str::to_owned));
+        assert_eq!(confirmed, implemented_fault_kinds(), "add a scenario to BEYOND_QUICK");
     }
 }
 
-#[test]
-#[ignore = "starts containers; ci/test runs it"]
-fn every_other_implemented_fault_kind_is_confirmed_in_a_passing_core_cell() {
-    let mut covered = confirmed_kinds(&CORE_CELLS);
-    covered.extend(BEYOND_CORE.map(|(kind, _)| kind.to_owned()));
-    covered.extend(super::fault_space::SERVICE_FAULT_KINDS.map(str::to_owned));
-    assert_eq!(covered, implemented_fault_kinds(), "add a scenario to BEYOND_CORE");
+mod extended {
+    use super::*;
+
+    #[test]
+    #[ignore = "needs a container engine"]
+    fn every_supported_cell_of_the_core_profile_passes() {
+        let planned = planned_cells("core");
+        let cells = run_cells(&["suites", "--profile", "core"]);
+        assert_eq!(cells.len(), planned.len());
+        for cell in &planned {
+            let expected = if cell["unsupported"].is_null() { "pass" } else { "unsupported" };
+            let result = result_of(cell, &cells);
+            assert_eq!(result["outcome"], expected, "{result:#}");
+        }
+        // The plan alone would not reveal cells that were dropped or became unsupported.
+        let passed = cells.iter().filter(|cell| cell["outcome"] == "pass").count();
+        assert!(passed >= 128, "only {passed} cells passed");
+    }
 }

@@ -34,7 +34,7 @@ fn a_relative_cache_path_is_resolved_from_the_working_directory() {
 }
 
 #[test]
-#[ignore = "starts containers; ci/test runs it"]
+#[ignore = "needs a container engine"]
 fn a_lying_worker_an_unconfirmed_fault_and_an_uncaught_control_do_not_pass() {
     let output = run(&["run", "fixtures/suites/violations"]);
     output.expect_exit_code(1).expect_well_formed_junit();
@@ -47,34 +47,6 @@ fn a_lying_worker_an_unconfirmed_fault_and_an_uncaught_control_do_not_pass() {
     expect_inconclusive(&output, "violations/control-that-passes", "control_not_caught");
     // At the deadline most events have no effect yet, but none of them is lost.
     expect_inconclusive(&output, "violations/given-up-on-the-way", "deadline");
-}
-
-#[test]
-#[ignore = "starts containers; ci/test runs it"]
-fn a_server_with_another_version_than_its_pin_is_inconclusive() {
-    docker(&["tag", "ackproof/postgres:15", "ackproof/postgres:17.99"]);
-    let output = run(&[
-        "run",
-        "fixtures/suites/violations",
-        "--set",
-        "mislabelled",
-        "--filter",
-        "id(violations/control-that-passes)",
-    ]);
-    docker(&["rmi", "ackproof/postgres:17.99"]);
-    output.expect_exit_code(3);
-    expect_inconclusive(&output, "violations/control-that-passes", "wrong_version");
-}
-
-#[test]
-#[ignore = "starts containers; ci/test runs it"]
-fn a_server_that_runs_out_of_memory_is_reported() {
-    let output = run_with_env(
-        &["run", "suites", "--filter", KAFKA_SCENARIO],
-        &[("ACKPROOF_SERVER_MEMORY_MB", "64")],
-    );
-    output.expect_exit_code(3).expect_well_formed_junit();
-    expect_inconclusive(&output, "at-least-once/sigkill-before-ack@kafka", "oom");
 }
 
 #[test]
@@ -135,27 +107,6 @@ fn a_closed_stdout_pipe_is_not_an_error() {
     assert_eq!(output.stderr, "");
 }
 
-/// Every task that talks to the engine logs, and a failed log write must not end any of them.
-#[test]
-#[ignore = "talks to the container engine; ci/test runs it"]
-fn a_closed_stderr_pipe_does_not_change_the_result() {
-    let doctor_with_tracing = || {
-        let (mut doctor, out_dir) = ackproof_command(&["doctor"]);
-        doctor.env("RUST_LOG", "trace");
-        (doctor, out_dir)
-    };
-    let (mut doctor, out_dir) = doctor_with_tracing();
-    let with_open_pipe = collect_output(doctor.output().expect("ackproof runs"), out_dir);
-    assert!(with_open_pipe.stderr.contains("TRACE"), "{}", with_open_pipe.stderr);
-    let (reader, writer) = std::io::pipe().expect("a pipe");
-    drop(reader);
-    let (mut doctor, out_dir) = doctor_with_tracing();
-    let with_closed_pipe =
-        collect_output(doctor.stderr(writer).output().expect("ackproof runs"), out_dir);
-    assert_eq!(with_closed_pipe.exit_code, with_open_pipe.exit_code);
-    assert_eq!(with_closed_pipe.stdout, with_open_pipe.stdout);
-}
-
 #[test]
 fn all_invalid_environment_variables_are_reported_before_anything_runs() {
     let variables = [("ACKPROOF_PORTS", "30000-20000"), ("ACKPROOF_DATA_SIZE_MB", "64MB")];
@@ -169,10 +120,9 @@ fn all_invalid_environment_variables_are_reported_before_anything_runs() {
     }
 }
 
-/// The range has room for the database's ports, but not also for the broker's. It differs from the
-/// range in `options.rs`, whose tests can run at the same time.
+/// The range has room for the database's ports, but not also for the broker's.
 #[test]
-#[ignore = "starts containers; ci/test runs it"]
+#[ignore = "needs a container engine"]
 fn a_port_range_that_is_too_narrow_is_reported() {
     let output = run_with_env(
         &["run", "suites", "--filter", KAFKA_SCENARIO],
@@ -209,43 +159,101 @@ fn an_output_directory_locked_by_another_run_is_refused() {
     assert!(output.stderr.contains("in use by another run"), "{}", output.stderr);
 }
 
-#[test]
-#[ignore = "needs the engine; ci/test runs it"]
-fn a_missing_image_is_reported_by_name() {
-    let output = run(&[
-        "run",
-        "suites",
-        "fixtures/suites/no-such-version.yaml",
-        "--set",
-        "imaginary",
-        "--filter",
-        KAFKA_SCENARIO,
-        "--images",
-        "local",
-    ]);
-    output.expect_exit_code(3).expect_well_formed_junit();
-    expect_inconclusive(&output, "at-least-once/sigkill-before-ack@kafka", "environment");
-    assert!(output.stdout.contains("ackproof/kafka:0.0.1"), "{}", output.stdout);
+/// The output of `doctor` depends on the other runs on the engine.
+mod exclusive {
+    use super::*;
+
+    /// Every task that talks to the engine logs, and a failed log write must not end any of them.
+    #[test]
+    #[ignore = "needs a container engine"]
+    fn a_closed_stderr_pipe_does_not_change_the_result() {
+        let doctor_with_tracing = || {
+            let (mut doctor, out_dir) = ackproof_command(&["doctor"]);
+            doctor.env("RUST_LOG", "trace");
+            (doctor, out_dir)
+        };
+        let (mut doctor, out_dir) = doctor_with_tracing();
+        let with_open_pipe = collect_output(doctor.output().expect("ackproof runs"), out_dir);
+        assert!(with_open_pipe.stderr.contains("TRACE"), "{}", with_open_pipe.stderr);
+        let (reader, writer) = std::io::pipe().expect("a pipe");
+        drop(reader);
+        let (mut doctor, out_dir) = doctor_with_tracing();
+        let with_closed_pipe =
+            collect_output(doctor.stderr(writer).output().expect("ackproof runs"), out_dir);
+        assert_eq!(with_closed_pipe.exit_code, with_open_pipe.exit_code);
+        assert_eq!(with_closed_pipe.stdout, with_open_pipe.stdout);
+    }
 }
 
-#[test]
-#[ignore = "starts containers; ci/test runs it"]
-fn a_server_that_never_becomes_ready_is_inconclusive() {
-    docker(&["tag", "ackproof/base-jre:bookworm-17", "ackproof/postgres:17.98"]);
-    let output = run_with_env(
-        &[
+mod extended {
+    use super::*;
+
+    #[test]
+    #[ignore = "needs a container engine"]
+    fn a_server_with_another_version_than_its_pin_is_inconclusive() {
+        docker(&["tag", "ackproof/postgres:15", "ackproof/postgres:17.99"]);
+        let output = run(&[
             "run",
             "fixtures/suites/violations",
             "--set",
-            "imposter",
+            "mislabelled",
             "--filter",
             "id(violations/control-that-passes)",
-        ],
-        &[("ACKPROOF_BOOT_DEADLINE_S", "5")],
-    );
-    docker(&["rmi", "ackproof/postgres:17.98"]);
-    output.expect_exit_code(3).expect_well_formed_junit();
-    expect_inconclusive(&output, "violations/control-that-passes", "environment");
-    // The scenario never started, and waiting for a server does not count as the cell's time.
-    assert_eq!(output.cell("violations/control-that-passes")["duration_ms"], 0);
+        ]);
+        docker(&["rmi", "ackproof/postgres:17.99"]);
+        output.expect_exit_code(3);
+        expect_inconclusive(&output, "violations/control-that-passes", "wrong_version");
+    }
+
+    #[test]
+    #[ignore = "needs a container engine"]
+    fn a_server_that_runs_out_of_memory_is_reported() {
+        let output = run_with_env(
+            &["run", "suites", "--filter", KAFKA_SCENARIO],
+            &[("ACKPROOF_SERVER_MEMORY_MB", "64")],
+        );
+        output.expect_exit_code(3).expect_well_formed_junit();
+        expect_inconclusive(&output, "at-least-once/sigkill-before-ack@kafka", "oom");
+    }
+
+    #[test]
+    #[ignore = "needs a container engine"]
+    fn a_missing_image_is_reported_by_name() {
+        let output = run(&[
+            "run",
+            "suites",
+            "fixtures/suites/no-such-version.yaml",
+            "--set",
+            "imaginary",
+            "--filter",
+            KAFKA_SCENARIO,
+            "--images",
+            "local",
+        ]);
+        output.expect_exit_code(3).expect_well_formed_junit();
+        expect_inconclusive(&output, "at-least-once/sigkill-before-ack@kafka", "environment");
+        assert!(output.stdout.contains("ackproof/kafka:0.0.1"), "{}", output.stdout);
+    }
+
+    #[test]
+    #[ignore = "needs a container engine"]
+    fn a_server_that_never_becomes_ready_is_inconclusive() {
+        docker(&["tag", "ackproof/base-jre:bookworm-17", "ackproof/postgres:17.98"]);
+        let output = run_with_env(
+            &[
+                "run",
+                "fixtures/suites/violations",
+                "--set",
+                "imposter",
+                "--filter",
+                "id(violations/control-that-passes)",
+            ],
+            &[("ACKPROOF_BOOT_DEADLINE_S", "5")],
+        );
+        docker(&["rmi", "ackproof/postgres:17.98"]);
+        output.expect_exit_code(3).expect_well_formed_junit();
+        expect_inconclusive(&output, "violations/control-that-passes", "environment");
+        // The scenario never started, and waiting for a server does not count as the cell's time.
+        assert_eq!(output.cell("violations/control-that-passes")["duration_ms"], 0);
+    }
 }

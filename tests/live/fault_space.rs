@@ -23,7 +23,7 @@ fn state_observation(cell: &Value) -> &str {
 }
 
 #[test]
-#[ignore = "starts containers; ci/test runs it"]
+#[ignore = "needs a container engine"]
 fn a_service_that_dead_letters_passes_after_a_redrive() {
     let only = "commit-fails,keeps-failing,ack-refused,replay,rebalance,failing-then-sigterm";
     // The default outage outlasts the program's attempts on a busy machine too.
@@ -42,14 +42,19 @@ fn a_service_that_dead_letters_passes_after_a_redrive() {
     );
 }
 
-/// A shared subscription promises no order, so only the order of the commits makes this a failure.
-#[test]
-#[ignore = "starts containers; ci/test runs it"]
-fn a_stale_cache_fails_only_when_the_work_returns() {
-    let options = "--broker pulsar --only rebalance-and-back,killed-after-commit";
-    let cells = try_program(options, "ownership.py cache buggy", 1);
-    expect_cell(&cells, "try/killed-after-commit", "pass", &["frame"]);
-    let stale = expect_cell(&cells, "try/rebalance-and-back", "fail", &["handover", "handover"]);
-    assert!(state_observation(stale).contains("off by the amount of e-0006"), "{stale:#}");
-    assert_eq!(stale["marks"]["doubled"], json!([]));
+mod extended {
+    use super::*;
+
+    /// A shared subscription promises no order, so only the commit order makes this a failure.
+    #[test]
+    #[ignore = "needs a container engine"]
+    fn a_stale_cache_fails_only_when_the_work_returns() {
+        let options = "--broker pulsar --only rebalance-and-back,killed-after-commit";
+        let cells = try_program(options, "ownership.py cache buggy", 1);
+        expect_cell(&cells, "try/killed-after-commit", "pass", &["frame"]);
+        let stale =
+            expect_cell(&cells, "try/rebalance-and-back", "fail", &["handover", "handover"]);
+        assert!(state_observation(stale).contains("off by the amount of e-0006"), "{stale:#}");
+        assert_eq!(stale["marks"]["doubled"], json!([]));
+    }
 }

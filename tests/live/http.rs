@@ -15,7 +15,7 @@ fn try_mode(mode: &str, only: &str, exit_code: i32) -> Vec<Value> {
 }
 
 #[test]
-#[ignore = "starts containers; ci/test runs it"]
+#[ignore = "needs a container engine"]
 fn only_a_stable_idempotency_key_prevents_a_second_charge() {
     let cells = try_mode("retry", "http-pay-killed-after,http-pay-rate-limited", 0);
     expect_cell(&cells, "try/http-pay-killed-after", "pass", &["http"]);

@@ -1,4 +1,4 @@
-//! Runs a service with three input topics, set-up messages and Avro, on both brokers.
+//! Runs services with several input topics, set-up messages, Avro, Protobuf and migrations.
 
 use std::net::TcpListener;
 use std::process::{Child, Command};
@@ -28,7 +28,7 @@ fn start_registry(address: &str) -> Registry {
 }
 
 #[test]
-#[ignore = "starts containers; ci/test runs it"]
+#[ignore = "needs a container engine"]
 fn a_bug_in_the_handler_of_a_second_topic_is_found() {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
     let address = listener.local_addr().expect("an address").to_string();
@@ -48,4 +48,23 @@ fn a_bug_in_the_handler_of_a_second_topic_is_found() {
         let refund = expect_cell(&cells, "try/published-twice-topic-2", "fail", &[]);
         assert_eq!(refund["marks"]["doubled"], json!(["e-0006"]));
     }
+}
+
+/// The duplicated row shows that each input took effect: its amount was decoded from Protobuf, its
+/// currency is from the seed file, and its table is from `--migrate`.
+#[test]
+#[ignore = "needs a container engine"]
+fn a_protobuf_payment_reaches_a_seeded_and_migrated_database() {
+    let directory = "fixtures/services/protobuf";
+    let message = r#"{"id":"{event}","cents":{amount}}"#;
+    let line = format!(
+        "try --broker kafka --only killed-before-commit,published-twice --settle 1 \
+         --schema {directory}/db --migrate {directory}/migrate.py --message {message} \
+         --message-schema {directory}/payment.proto -- python3 {directory}/consumer.py"
+    );
+    let cells = run_and_verify(&line, 1);
+    expect_cell(&cells, "try/killed-before-commit", "pass", &["frame"]);
+    let cell = expect_cell(&cells, "try/published-twice", "fail", &[]);
+    let row = "payments has 2 rows with {cents=201, currency=EUR, id=e-0007}";
+    assert!(cell["reason"].to_string().contains(row), "{cell:#}");
 }

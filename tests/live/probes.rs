@@ -4,7 +4,7 @@
 use super::try_and_chaos::{expect_cell, run_and_verify};
 
 #[test]
-#[ignore = "starts containers; ci/test runs it"]
+#[ignore = "needs a container engine"]
 fn a_redelivery_that_changes_a_probed_total_and_a_reply_fails() {
     let store = tempfile::tempdir().expect("a temporary directory");
     let program = "fixtures/services/stores/sqlite_probe.py";

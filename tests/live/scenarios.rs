@@ -68,41 +68,7 @@ fn expect_tampered_history_is_detected(output: &CliOutput) {
 }
 
 #[test]
-#[ignore = "starts containers; ci/test runs it"]
-fn the_quick_profile_passes_on_the_previous_versions() {
-    let output = run(&["run", "suites", "--profile", "quick", "--set", "previous"]);
-    expect_all_passed(&output, 11);
-    assert_eq!(output.cell("redrive/interrupted@kafka")["broker"]["attested"], "4.1.2");
-    assert_eq!(output.cell("redrive/interrupted@pulsar")["broker"]["attested"], "4.0.7");
-    expect_quick_evidence(&output.cells());
-    expect_tampered_history_is_detected(&output);
-}
-
-#[test]
-#[ignore = "starts containers; ci/test runs it"]
-fn negative_controls_run_as_subjects_fail_their_named_check() {
-    let output = run(&["run", "suites", "--only-controls"]);
-    output.expect_exit_code(1).expect_well_formed_junit();
-    let cells = output.cells();
-    assert!(cells.len() >= 13, "{}", output.stdout);
-    for (id_prefix, check) in [
-        ("at-least-once/sigkill-before-ack@kafka-4.3.1+rdkafka-0.39.0~no-inbox", "effects"),
-        ("at-least-once/sigkill-before-ack@pulsar-4.2.4+pulsar-6.9.1~ack-then", "conserved"),
-        ("dead-letter/missing-topic@kafka-4.3.1+rdkafka-0.39.0~log-and-ack", "conserved"),
-        ("redrive/interrupted@pulsar-4.2.4+pulsar-6.9.1~ack-before", "conserved"),
-    ] {
-        let cell = output.cell(id_prefix);
-        assert_eq!(cell["outcome"], "fail", "{id_prefix}");
-        let findings = cell["findings"].as_array().expect("findings");
-        let finding = findings.iter().find(|finding| finding["check"] == check).expect(check);
-        assert_eq!(finding["outcome"], "violated", "{id_prefix}: {finding:#}");
-        assert!(!finding["events"].as_array().expect("events").is_empty());
-    }
-    assert!(cells.iter().all(|cell| cell["outcome"] == "fail"), "{}", output.stdout);
-}
-
-#[test]
-#[ignore = "starts containers; ci/test runs it"]
+#[ignore = "needs a container engine"]
 fn the_first_suite_that_init_writes_passes() {
     for broker in ["kafka", "pulsar"] {
         let directory = tempfile::tempdir().expect("a temporary directory");
@@ -112,24 +78,62 @@ fn the_first_suite_that_init_writes_passes() {
     }
 }
 
-#[test]
-#[ignore = "starts containers; ci/test runs it"]
-fn the_rust_worker_implements_the_handler_behaviours() {
-    let output = run(&["run", "fixtures/suites/behaviours"]);
-    expect_all_passed(&output, 18);
-    let rate = &output.cell("behaviours/forgotten-ack@pulsar")["rate"];
-    assert_eq!(rate["runs"], 3);
-    assert_eq!(rate["held"], 3);
-    assert_eq!(rate["proven_per_mille"], 368);
-    assert!(output.cell("behaviours/crash@kafka")["rate"].is_null());
-}
+mod extended {
+    use super::*;
 
-#[test]
-#[ignore = "starts containers; ci/test runs it"]
-fn images_boot_starts_and_removes_the_servers() {
-    let runs_before = list_run_ids();
-    let output = run(&["images", "suites", "--boot"]);
-    output.expect_exit_code(0);
-    assert!(output.stdout.contains("\nall ready after "), "{}", output.stdout);
-    assert_eq!(list_run_ids(), runs_before);
+    #[test]
+    #[ignore = "needs a container engine"]
+    fn the_quick_profile_passes_on_the_previous_versions() {
+        let output = run(&["run", "suites", "--profile", "quick", "--set", "previous"]);
+        expect_all_passed(&output, 11);
+        assert_eq!(output.cell("redrive/interrupted@kafka")["broker"]["attested"], "4.1.2");
+        assert_eq!(output.cell("redrive/interrupted@pulsar")["broker"]["attested"], "4.0.7");
+        expect_quick_evidence(&output.cells());
+        expect_tampered_history_is_detected(&output);
+    }
+
+    #[test]
+    #[ignore = "needs a container engine"]
+    fn negative_controls_run_as_subjects_fail_their_named_check() {
+        let output = run(&["run", "suites", "--only-controls"]);
+        output.expect_exit_code(1).expect_well_formed_junit();
+        let cells = output.cells();
+        assert!(cells.len() >= 13, "{}", output.stdout);
+        for (id_prefix, check) in [
+            ("at-least-once/sigkill-before-ack@kafka-4.3.1+rdkafka-0.39.0~no-inbox", "effects"),
+            ("at-least-once/sigkill-before-ack@pulsar-4.2.4+pulsar-6.9.1~ack-then", "conserved"),
+            ("dead-letter/missing-topic@kafka-4.3.1+rdkafka-0.39.0~log-and-ack", "conserved"),
+            ("redrive/interrupted@pulsar-4.2.4+pulsar-6.9.1~ack-before", "conserved"),
+        ] {
+            let cell = output.cell(id_prefix);
+            assert_eq!(cell["outcome"], "fail", "{id_prefix}");
+            let findings = cell["findings"].as_array().expect("findings");
+            let finding = findings.iter().find(|finding| finding["check"] == check).expect(check);
+            assert_eq!(finding["outcome"], "violated", "{id_prefix}: {finding:#}");
+            assert!(!finding["events"].as_array().expect("events").is_empty());
+        }
+        assert!(cells.iter().all(|cell| cell["outcome"] == "fail"), "{}", output.stdout);
+    }
+
+    #[test]
+    #[ignore = "needs a container engine"]
+    fn the_rust_worker_implements_the_handler_behaviours() {
+        let output = run(&["run", "fixtures/suites/behaviours"]);
+        expect_all_passed(&output, 18);
+        let rate = &output.cell("behaviours/forgotten-ack@pulsar")["rate"];
+        assert_eq!(rate["runs"], 3);
+        assert_eq!(rate["held"], 3);
+        assert_eq!(rate["proven_per_mille"], 368);
+        assert!(output.cell("behaviours/crash@kafka")["rate"].is_null());
+    }
+
+    #[test]
+    #[ignore = "needs a container engine"]
+    fn images_boot_starts_and_removes_the_servers() {
+        let runs_before = list_run_ids();
+        let output = run(&["images", "suites", "--boot"]);
+        output.expect_exit_code(0);
+        assert!(output.stdout.contains("\nall ready after "), "{}", output.stdout);
+        assert_eq!(list_run_ids(), runs_before);
+    }
 }

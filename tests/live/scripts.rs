@@ -12,7 +12,7 @@ fn promises<'a>(cell: &'a Value, outcome: &str) -> Vec<&'a str> {
 }
 
 #[test]
-#[ignore = "starts containers; ci/test runs it"]
+#[ignore = "needs a container engine"]
 fn a_script_fails_only_if_a_promise_is_broken() {
     let output = run(&["run", "fixtures/suites/scripts", "--workers", "rust"]);
     output.expect_exit_code(1).expect_verified();
@@ -26,14 +26,18 @@ fn a_script_fails_only_if_a_promise_is_broken() {
     assert_eq!(promises(&output.cell("scripts/lost-publish"), "violated"), ["delivered"]);
 }
 
-#[test]
-#[ignore = "starts containers; ci/test runs it"]
-fn a_dead_letter_is_read_from_compressed_chunks() {
-    if !has_go() {
-        return;
+mod extended {
+    use super::*;
+
+    #[test]
+    #[ignore = "needs a container engine"]
+    fn a_dead_letter_is_read_from_compressed_chunks() {
+        if !has_go() {
+            return;
+        }
+        let output = run(&["run", "fixtures/suites/chunked-dead-letters", "--workers", "go"]);
+        output.expect_exit_code(0);
+        let cell = output.cell("chunks/compressed-dead-letter");
+        assert!(promises(&cell, "holds").contains(&"dead_lettered"), "{cell:#}");
     }
-    let output = run(&["run", "fixtures/suites/chunked-dead-letters", "--workers", "go"]);
-    output.expect_exit_code(0);
-    let cell = output.cell("chunks/compressed-dead-letter");
-    assert!(promises(&cell, "holds").contains(&"dead_lettered"), "{cell:#}");
 }

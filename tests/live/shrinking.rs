@@ -1,29 +1,41 @@
 //! Checks on real servers that `chaos` shrinks a failure to a suite that reproduces it.
 
-use super::binary::run;
+use super::binary::{CliOutput, run};
+use super::try_and_chaos::run_line;
+
+const SHRUNK_SUITE: &str = "shrunk-seed-1-rdkafka.yaml";
+
+fn run_faulty_consumer(options: &str) -> CliOutput {
+    let command = "chaos --broker kafka --pattern no-inbox --events 100 --fault-count 3";
+    let output = run_line(&format!("{command} --faults kill {options}"), &[]);
+    output.expect_exit_code(1);
+    output
+}
 
 #[test]
-#[ignore = "takes minutes; ci/extended runs it"]
+#[ignore = "needs a container engine"]
 fn a_duplicate_is_found_and_shrunk_to_one_fault() {
-    let directory = tempfile::tempdir().expect("a temporary directory");
-    let shrunk_suite = directory.path().join("shrunk-seed-1-rdkafka.yaml");
-    let run_chaos = |options: &str| {
-        let command = "chaos --broker kafka --pattern no-inbox --events 100 --fault-count 3";
-        let mut arguments: Vec<&str> = command.split(' ').chain(options.split(' ')).collect();
-        arguments.extend(["--faults", "kill", "--dir", directory.path().to_str().expect("UTF-8")]);
-        run(&arguments).expect_exit_code(1).stdout.clone()
-    };
-    run_chaos("--no-shrink");
-    assert!(!shrunk_suite.exists());
-    let stdout = run_chaos("--shrink-for 1ms --replays 1");
-    assert!(stdout.contains("no scenario smaller than 3 faults"), "{stdout}");
-    let stdout = run_chaos("--replays 2");
+    let output = run_faulty_consumer("--replays 2");
     for expected in ["duplicated effects", "to 1 fault and 20 events", "in 2 of 2 fresh runs"] {
-        assert!(stdout.contains(expected), "{stdout}");
+        assert!(output.stdout.contains(expected), "{}", output.stdout);
     }
+    let shrunk_suite = output.path(SHRUNK_SUITE);
     let replay = || run(&["run", shrunk_suite.to_str().expect("UTF-8")]);
-    replay().expect_exit_code(1);
-    let faulty_suite = std::fs::read_to_string(&shrunk_suite).expect("a suite");
-    std::fs::write(&shrunk_suite, faulty_suite.replace("no-inbox", "inbox")).expect("written");
+    let cell = replay().expect_exit_code(1).cell("chaos/");
+    assert!(cell["marks"]["doubled"][0].is_string(), "{cell:#}");
+    let fixed_suite = output.read_file(SHRUNK_SUITE).replace("no-inbox", "inbox");
+    std::fs::write(&shrunk_suite, fixed_suite).expect("written");
     replay().expect_exit_code(0);
+}
+
+mod extended {
+    use super::*;
+
+    #[test]
+    #[ignore = "needs a container engine"]
+    fn shrinking_can_be_turned_off_or_limited() {
+        assert!(!run_faulty_consumer("--no-shrink").path(SHRUNK_SUITE).exists());
+        let stdout = run_faulty_consumer("--shrink-for 1ms --replays 1").stdout;
+        assert!(stdout.contains("no scenario smaller than 3 faults"), "{stdout}");
+    }
 }

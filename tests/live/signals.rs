@@ -98,7 +98,7 @@ fn is_alive(pid: u32) -> bool {
 }
 
 #[test]
-#[ignore = "starts containers; ci/test runs it"]
+#[ignore = "needs a container engine"]
 fn after_ctrl_c_reports_are_valid_and_nothing_is_left() {
     let (mut child, out_dir) = spawn_ackproof(&RUN_KAFKA_SCENARIO);
     let mut progress = take_stderr(&mut child);
@@ -112,59 +112,8 @@ fn after_ctrl_c_reports_are_valid_and_nothing_is_left() {
     expect_cleaned_up(&output);
 }
 
-/// Otherwise the fault, and the runner with it, would continue until the unit's deadline.
 #[test]
-#[ignore = "starts containers; ci/test runs it"]
-fn ctrl_c_cancels_a_fault_that_pauses_a_worker() {
-    let (mut child, out_dir) =
-        spawn_ackproof(&["run", "suites", "--filter", "id(ordering/partition-key@kafka*)"]);
-    let mut progress = take_stderr(&mut child);
-    // The consumer of the first event is paused until the last event has its effect.
-    wait_for_line(&mut progress, &["~any-partition: phase last"]);
-    send_signal(&child, Signal::SIGINT);
-    let reader = std::thread::spawn(move || std::io::read_to_string(&mut progress));
-    collect_output(child.wait_with_output().expect("ackproof exits"), out_dir)
-        .expect_exit_code(130);
-    let remaining = reader.join().expect("drained").expect("read");
-    let (_, after_signal) = remaining.split_once("interrupted: ").expect("the signal is reported");
-    assert!(!after_signal.contains("injected"), "{after_signal}");
-}
-
-/// Otherwise the runner would wait for an hour for a database that never becomes ready.
-#[test]
-#[ignore = "starts containers; ci/test runs it"]
-fn ctrl_c_cancels_the_wait_for_booting_servers() {
-    let context_dir = tempfile::tempdir().expect("a temporary directory");
-    let never_ready =
-        "FROM ackproof/base-jre:bookworm-17\nENTRYPOINT [\"sh\", \"-c\", \"sleep 9999\"]\n";
-    std::fs::write(context_dir.path().join("Dockerfile"), never_ready).expect("written");
-    let context_path = context_dir.path().display().to_string();
-    docker(&["build", "-q", "-t", "ackproof/postgres:17.97", &context_path]);
-    let filter = "id(violations/control-that-passes)";
-    let (mut runner, out_dir) = ackproof_command(&[
-        "run",
-        "fixtures/suites/violations",
-        "--set",
-        "stuck",
-        "--filter",
-        filter,
-    ]);
-    runner.arg("--verbose");
-    runner.env("ACKPROOF_BOOT_DEADLINE_S", "3600").stdout(Stdio::piped()).stderr(Stdio::piped());
-    let mut child = runner.spawn().expect("ackproof starts");
-    let mut progress = take_stderr(&mut child);
-    // The broker is up, so the database has been booting for seconds.
-    wait_for_line(&mut progress, &["server kafka 4.3.1: ready"]);
-    send_signal(&child, Signal::SIGINT);
-    let output = wait_for_exit(child, progress, out_dir);
-    docker(&["rmi", "ackproof/postgres:17.97"]);
-    output.expect_exit_code(130).expect_well_formed_junit();
-    assert_eq!(output.cell("violations/control-that-passes")["cause"], "cancelled");
-    expect_cleaned_up(&output);
-}
-
-#[test]
-#[ignore = "needs the engine; ci/test runs it"]
+#[ignore = "needs a container engine"]
 fn sigterm_during_a_worker_build_ends_all_build_processes() {
     let mut arguments = RUN_KAFKA_SCENARIO.to_vec();
     arguments.extend(["--workers", "fixtures/hostile/slow-build"]);
@@ -206,44 +155,6 @@ fn sigterm_during_the_protocol_probes_ends_the_worker() {
     eventually("the end of the worker", || !process_tree.iter().any(|pid| is_alive(*pid)));
 }
 
-/// Kills the runner while servers boot, when they are ready, and while workers handle events.
-#[test]
-#[ignore = "starts containers; ci/test runs it"]
-fn a_killed_runner_leaves_nothing_behind() {
-    for stage in ["starting", "ready after", "flow"] {
-        let (mut child, out_dir) = spawn_ackproof(&RUN_KAFKA_SCENARIO);
-        wait_for_line(&mut take_stderr(&mut child), &[stage]);
-        if stage == "flow" {
-            eventually("the start of a worker", || !children_of(child.id()).is_empty());
-        }
-        let worker_pids = children_of(child.id());
-        send_signal(&child, Signal::SIGKILL);
-        child.wait().expect("reaped");
-        eventually("the end of all workers", || !worker_pids.iter().any(|pid| is_alive(*pid)));
-        let killed_run = ackproof::judge(out_dir.path()).expect("a killed run can be judged").run;
-        assert!(killed_run.cancelled, "killed at `{stage}`");
-        let run_id = &killed_run.id;
-        eventually("the clean-up", || {
-            !list_run_ids().contains(run_id) && resources_of_run(run_id).is_empty()
-        });
-    }
-}
-
-#[test]
-#[ignore = "starts containers; ci/test runs it"]
-fn cleaning_up_a_killed_run_spares_a_concurrent_run() {
-    let (mut victim, _victim_out_dir) = spawn_ackproof(&RUN_KAFKA_SCENARIO);
-    let (mut survivor, out_dir) = spawn_ackproof(&RUN_KAFKA_SCENARIO);
-    let progress = take_stderr(&mut survivor);
-    wait_for_line(&mut take_stderr(&mut victim), &["ready after"]);
-    send_signal(&victim, Signal::SIGKILL);
-    victim.wait().expect("reaped");
-    run(&["clean"]).expect_exit_code(0);
-    let output = wait_for_exit(survivor, progress, out_dir);
-    output.expect_exit_code(0);
-    assert_eq!(output.cell("at-least-once/sigkill-before-ack@kafka")["outcome"], "pass");
-}
-
 /// The engine is a socket that never responds, so the runner is killed before it starts anything.
 #[test]
 fn the_reaper_removes_the_lock_and_scratch_folder_of_its_own_run_only() {
@@ -269,4 +180,107 @@ fn the_reaper_removes_the_lock_and_scratch_folder_of_its_own_run_only() {
     assert_eq!(entries_before_kill, 3);
     eventually("the clean-up", || count_entries() == 1);
     assert!(runs_dir.join("other.lock").exists());
+}
+
+/// The start of any other run would remove the leftovers that these tests look for.
+mod exclusive {
+    use super::*;
+
+    /// Kills the runner while servers boot, when they are ready, and while workers handle events.
+    #[test]
+    #[ignore = "needs a container engine"]
+    fn a_killed_runner_leaves_nothing_behind() {
+        for stage in ["starting", "ready after", "flow"] {
+            let (mut child, out_dir) = spawn_ackproof(&RUN_KAFKA_SCENARIO);
+            wait_for_line(&mut take_stderr(&mut child), &[stage]);
+            if stage == "flow" {
+                eventually("the start of a worker", || !children_of(child.id()).is_empty());
+            }
+            let worker_pids = children_of(child.id());
+            send_signal(&child, Signal::SIGKILL);
+            child.wait().expect("reaped");
+            eventually("the end of all workers", || !worker_pids.iter().any(|pid| is_alive(*pid)));
+            let killed_run =
+                ackproof::judge(out_dir.path()).expect("a killed run can be judged").run;
+            assert!(killed_run.cancelled, "killed at `{stage}`");
+            let run_id = &killed_run.id;
+            eventually("the clean-up", || {
+                !list_run_ids().contains(run_id) && resources_of_run(run_id).is_empty()
+            });
+        }
+    }
+
+    #[test]
+    #[ignore = "needs a container engine"]
+    fn cleaning_up_a_killed_run_spares_a_concurrent_run() {
+        let (mut victim, _victim_out_dir) = spawn_ackproof(&RUN_KAFKA_SCENARIO);
+        let (mut survivor, out_dir) = spawn_ackproof(&RUN_KAFKA_SCENARIO);
+        let progress = take_stderr(&mut survivor);
+        wait_for_line(&mut take_stderr(&mut victim), &["ready after"]);
+        send_signal(&victim, Signal::SIGKILL);
+        victim.wait().expect("reaped");
+        run(&["clean"]).expect_exit_code(0);
+        let output = wait_for_exit(survivor, progress, out_dir);
+        output.expect_exit_code(0);
+        assert_eq!(output.cell("at-least-once/sigkill-before-ack@kafka")["outcome"], "pass");
+    }
+}
+
+mod extended {
+    use super::*;
+
+    /// Otherwise the fault, and the runner with it, would continue until the unit's deadline.
+    #[test]
+    #[ignore = "needs a container engine"]
+    fn ctrl_c_cancels_a_fault_that_pauses_a_worker() {
+        let (mut child, out_dir) =
+            spawn_ackproof(&["run", "suites", "--filter", "id(ordering/partition-key@kafka*)"]);
+        let mut progress = take_stderr(&mut child);
+        // The consumer of the first event is paused until the last event has its effect.
+        wait_for_line(&mut progress, &["~any-partition: phase last"]);
+        send_signal(&child, Signal::SIGINT);
+        let reader = std::thread::spawn(move || std::io::read_to_string(&mut progress));
+        collect_output(child.wait_with_output().expect("ackproof exits"), out_dir)
+            .expect_exit_code(130);
+        let remaining = reader.join().expect("drained").expect("read");
+        let (_, after_signal) =
+            remaining.split_once("interrupted: ").expect("the signal is reported");
+        assert!(!after_signal.contains("injected"), "{after_signal}");
+    }
+
+    /// Otherwise the runner would wait for an hour for a database that never becomes ready.
+    #[test]
+    #[ignore = "needs a container engine"]
+    fn ctrl_c_cancels_the_wait_for_booting_servers() {
+        let context_dir = tempfile::tempdir().expect("a temporary directory");
+        let never_ready =
+            "FROM ackproof/base-jre:bookworm-17\nENTRYPOINT [\"sh\", \"-c\", \"sleep 9999\"]\n";
+        std::fs::write(context_dir.path().join("Dockerfile"), never_ready).expect("written");
+        let context_path = context_dir.path().display().to_string();
+        docker(&["build", "-q", "-t", "ackproof/postgres:17.97", &context_path]);
+        let filter = "id(violations/control-that-passes)";
+        let (mut runner, out_dir) = ackproof_command(&[
+            "run",
+            "fixtures/suites/violations",
+            "--set",
+            "stuck",
+            "--filter",
+            filter,
+        ]);
+        runner.arg("--verbose");
+        runner
+            .env("ACKPROOF_BOOT_DEADLINE_S", "3600")
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped());
+        let mut child = runner.spawn().expect("ackproof starts");
+        let mut progress = take_stderr(&mut child);
+        // The broker is up, so the database has been booting for seconds.
+        wait_for_line(&mut progress, &["server kafka 4.3.1: ready"]);
+        send_signal(&child, Signal::SIGINT);
+        let output = wait_for_exit(child, progress, out_dir);
+        docker(&["rmi", "ackproof/postgres:17.97"]);
+        output.expect_exit_code(130).expect_well_formed_junit();
+        assert_eq!(output.cell("violations/control-that-passes")["cause"], "cancelled");
+        expect_cleaned_up(&output);
+    }
 }

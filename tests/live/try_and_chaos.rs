@@ -7,12 +7,20 @@ use super::consumers::run_with_python;
 
 /// Runs a command line in a fresh directory, verifies its evidence and returns its cells.
 pub(super) fn run_and_verify(line: &str, exit_code: i32) -> Vec<Value> {
+    verified_cells(&run_line(line, &[]), exit_code)
+}
+
+/// Runs a command line of `try` or `chaos` with a fresh `--dir`.
+pub(super) fn run_line(line: &str, variables: &[(&str, &str)]) -> CliOutput {
     let directory = tempfile::tempdir().expect("a temporary directory");
     let mut arguments: Vec<&str> = line.split(' ').collect();
     arguments.insert(1, "--dir");
     arguments.insert(2, directory.path().to_str().expect("UTF-8"));
-    let output = run_with_python(&arguments, &[]);
-    let output = CliOutput { out_dir: directory, ..output };
+    let output = run_with_python(&arguments, variables);
+    CliOutput { out_dir: directory, ..output }
+}
+
+pub(super) fn verified_cells(output: &CliOutput, exit_code: i32) -> Vec<Value> {
     output.expect_exit_code(exit_code);
     run(&["verify", output.path("out").to_str().expect("UTF-8")]).expect_exit_code(0);
     output.cells_in("out")
@@ -57,8 +65,16 @@ fn failed_checks(cell: &Value) -> Vec<&str> {
     failed.map(|finding| finding["check"].as_str().expect("a name")).collect()
 }
 
+/// The scenarios of a Kafka consumer with two statements in one transaction.
+const SCENARIOS: &str = "published-twice old-event replay killed-at-work killed-before-commit \
+    killed-after-commit sigterm statement-fails-1 statement-fails-2 statement-timeout \
+    commit-fails connection-lost commit-unknown database-outage read-only keeps-failing \
+    killed-before-ack killed-after-ack ack-refused broker-restart new-group ack-timeout \
+    rebalance-and-back partitions-killed partitions-statement-fails slow-commit \
+    failing-then-sigterm failing-then-killed failing-then-rebalance";
+
 #[test]
-#[ignore = "starts containers; ci/test runs it"]
+#[ignore = "needs a container engine"]
 fn try_passes_a_correct_service_on_pulsar() {
     let scenarios = ["killed-after-commit", "killed-before-ack", "ack-timeout"];
     let options = format!("--broker pulsar --only {}", scenarios.join(","));
@@ -71,7 +87,7 @@ fn try_passes_a_correct_service_on_pulsar() {
 }
 
 #[test]
-#[ignore = "starts containers; ci/test runs it"]
+#[ignore = "needs a container engine"]
 fn try_fails_a_faulty_service_on_kafka_only_after_its_commit() {
     let options = "--broker kafka --only killed-before-commit,killed-after-commit";
     let cells = run_and_verify(&format!("try {options} {}", service_arguments("no-dedup")), 1);
@@ -86,7 +102,7 @@ fn try_fails_a_faulty_service_on_kafka_only_after_its_commit() {
 
 /// The first kill of every seed comes after a commit, so this service must repeat a write.
 #[test]
-#[ignore = "starts containers; ci/test runs it"]
+#[ignore = "needs a container engine"]
 fn chaos_fails_a_faulty_service_on_pulsar() {
     let options = "--broker pulsar --events 20 --faults kill --fault-count 1 --no-shrink";
     let cells = run_and_verify(&format!("chaos {options} {}", service_arguments("no-dedup")), 1);
@@ -97,13 +113,38 @@ fn chaos_fails_a_faulty_service_on_pulsar() {
     assert_eq!(cell["marks"]["lost"], json!([]));
 }
 
-/// The steps of this seed are far apart, so the runner keeps events for the second one.
-#[test]
-#[ignore = "starts containers; ci/test runs it"]
-fn chaos_passes_a_correct_consumer_through_a_partition_and_a_leader_loss() {
-    let faults = "--faults leader_loss,partition --fault-count 2 --seed 1";
-    let line = format!("chaos --broker kafka --nodes 3 {faults} --duration 10s --no-shrink");
-    let cells = run_and_verify(&line, 0);
-    let cell = expect_cell(&cells, "chaos/seed-1", "pass", &["partition", "leader_loss"]);
-    assert!(list(&cell["faults"]).iter().all(|fault| fault["healed"] == true), "{cell:#}");
+mod extended {
+    use super::*;
+
+    /// The steps of this seed are far apart, so the runner keeps events for the second one.
+    #[test]
+    #[ignore = "needs a container engine"]
+    fn chaos_passes_a_correct_consumer_through_a_partition_and_a_leader_loss() {
+        let faults = "--faults leader_loss,partition --fault-count 2 --seed 1";
+        let line = format!("chaos --broker kafka --nodes 3 {faults} --duration 10s --no-shrink");
+        let cells = run_and_verify(&line, 0);
+        let cell = expect_cell(&cells, "chaos/seed-1", "pass", &["partition", "leader_loss"]);
+        assert!(list(&cell["faults"]).iter().all(|fault| fault["healed"] == true), "{cell:#}");
+    }
+}
+
+/// A complete `try` keeps every core busy.
+mod exclusive {
+    use super::*;
+
+    #[test]
+    #[ignore = "needs a container engine"]
+    fn a_complete_try_passes_a_correct_service_on_kafka() {
+        let cells =
+            run_and_verify(&format!("try --broker kafka {}", service_arguments("inbox")), 0);
+        let scenarios: Vec<&str> =
+            cells.iter().filter_map(|cell| cell["scenario"].as_str()).collect();
+        let expected: Vec<String> = SCENARIOS.split(' ').map(|id| format!("try/{id}")).collect();
+        assert_eq!(scenarios, expected);
+        for cell in &cells {
+            assert_eq!(cell["outcome"], "pass", "{cell:#}");
+            assert_eq!(cell["controls"][0]["caught"], true, "{cell:#}");
+            assert!(list(&cell["faults"]).iter().all(|fault| fault["landed"] == true), "{cell:#}");
+        }
+    }
 }

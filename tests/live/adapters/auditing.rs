@@ -36,7 +36,7 @@ struct Case {
 }
 
 #[tokio::test]
-#[ignore = "starts containers; ci/test runs it"]
+#[ignore = "needs a container engine"]
 async fn auditing_keeps_the_results_of_sql_and_misses_no_change() {
     let cases: Vec<Case> = serde_saphyr::from_str(include_str!("auditing.yaml")).unwrap();
     for pin in pins_from_env("ACKPROOF_LIVE_POSTGRES", "17") {

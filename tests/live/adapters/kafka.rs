@@ -20,7 +20,7 @@ use super::{BrokerServer, pins_from_env, topology};
 
 /// One test runs every case, so that each version boots only once.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-#[ignore = "starts containers; ci/test runs it"]
+#[ignore = "needs a container engine"]
 async fn the_adapter_reads_and_administers_a_kafka_broker() {
     for pin in pins_from_env("ACKPROOF_LIVE_KAFKA", "4.3.1") {
         let server = BrokerServer::start(BrokerKind::Kafka, &pin).await;

@@ -19,7 +19,7 @@ const DUMP_OPTIONS: [&str; 7] = [
 ];
 
 #[tokio::test]
-#[ignore = "starts containers; ci/test runs it"]
+#[ignore = "needs a container engine"]
 async fn migrations_and_dumps_give_the_same_database_as_their_tools() {
     // Of the local images, only this one has pg_dump and psql.
     let server = DatabaseServer::start("15").await;

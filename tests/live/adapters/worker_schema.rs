@@ -11,7 +11,7 @@ use super::pins_from_env;
 /// Checks rely on these tables, so a worker must not forge a timestamp or an audit row. Nor may it
 /// look up earlier deliveries in the handling log.
 #[tokio::test]
-#[ignore = "starts containers; ci/test runs it"]
+#[ignore = "needs a container engine"]
 async fn a_worker_cannot_read_the_handling_log_set_timestamps_or_access_the_audit() {
     for pin in pins_from_env("ACKPROOF_LIVE_POSTGRES", "17") {
         let database = DatabaseServer::start(&pin).await;
@@ -43,7 +43,7 @@ async fn a_worker_cannot_read_the_handling_log_set_timestamps_or_access_the_audi
 }
 
 #[tokio::test]
-#[ignore = "starts containers; ci/test runs it"]
+#[ignore = "needs a container engine"]
 async fn batches_are_audited_row_by_row_in_commit_order() {
     let insert = "INSERT INTO effects (event_id, destination, entity, amount) \
                   SELECT 'e-000' || n, 'billing', 'k-1', n FROM generate_series";

@@ -3,7 +3,7 @@
 
 use std::path::Path;
 
-use super::binary::{CliOutput, run};
+use crate::binary::{CliOutput, run};
 
 /// Runs `validate --worker`. Any worker but a reference worker gets the Rust worker as producer.
 pub fn validate_worker(worker_dir: &Path) -> CliOutput {
@@ -20,7 +20,7 @@ pub fn validate_worker(worker_dir: &Path) -> CliOutput {
 
 /// Readers of `docs/worker-protocol.md` copy this worker.
 #[test]
-#[ignore = "starts containers; ci/test runs it"]
+#[ignore = "needs a container engine"]
 fn the_example_worker_is_short_and_follows_the_protocol() {
     let worker_dir = Path::new("fixtures/example-worker");
     let source = std::fs::read_to_string(worker_dir.join("worker.py")).expect("the example");
@@ -31,7 +31,7 @@ fn the_example_worker_is_short_and_follows_the_protocol() {
 }
 
 #[test]
-#[ignore = "starts containers; ci/test runs it"]
+#[ignore = "needs a container engine"]
 fn a_worker_that_reports_a_failpoint_but_does_not_pause_is_caught() {
     let worker_dir = tempfile::tempdir().expect("a temporary directory");
     for name in ["worker.py", "worker.yaml", "requirements.lock"] {

@@ -1,17 +1,12 @@
-//! Tests independent options of `run`. The tests share two runs, to save server boots.
+//! Tests independent options of `run`. Each run has several, to save server boots.
 
 use std::process::Command;
-use std::sync::LazyLock;
 
 use serde_json::Value;
 
-use super::binary::{CliOutput, ackproof_command, collect_output, run, run_with_env};
-use super::engine::{docker, resources_of_run};
-use super::error_handling::KAFKA_SCENARIO;
-
-// Statics are never dropped, so these hold observations and no files or containers.
-static KEPT_RUN: LazyLock<KeptRun> = LazyLock::new(run_and_keep_containers);
-static PULLED_RUN: LazyLock<PulledRun> = LazyLock::new(run_with_pulled_images);
+use crate::binary::{CliOutput, ackproof_command, collect_output, run, run_with_env};
+use crate::engine::{docker, resources_of_run};
+use crate::error_handling::KAFKA_SCENARIO;
 
 /// A run with `--keep`, `--jobs 4`, a fixed port range and a worker behind a launcher.
 struct KeptRun {
@@ -118,44 +113,37 @@ fn read_unit_spans(output: &CliOutput) -> Vec<UnitSpan> {
 }
 
 #[test]
-#[ignore = "starts containers; ci/test runs it"]
-fn only_ports_of_the_configured_range_are_used() {
-    let ports = &KEPT_RUN.ports;
+#[ignore = "needs a container engine"]
+fn a_run_obeys_keep_several_jobs_a_port_range_and_a_launcher() {
+    let kept = run_and_keep_containers();
+
+    let ports = &kept.ports;
     assert_eq!(ports.len(), 4, "{ports:?}");
     assert!(ports.iter().all(|port| (19200..=19209).contains(port)), "{ports:?}");
-}
 
-#[test]
-#[ignore = "starts containers; ci/test runs it"]
-fn only_clean_all_removes_a_kept_run() {
-    assert!(!KEPT_RUN.resources_after_run.is_empty(), "`--keep` must keep the containers");
-    assert!(!KEPT_RUN.resources_after_clean.is_empty(), "`clean` must spare a kept run");
-    assert_eq!(KEPT_RUN.resources_after_clean_all, Vec::<String>::new());
-}
+    assert!(!kept.resources_after_run.is_empty(), "`--keep` must keep the containers");
+    assert!(!kept.resources_after_clean.is_empty(), "`clean` must spare a kept run");
+    assert_eq!(kept.resources_after_clean_all, Vec::<String>::new());
 
-#[test]
-#[ignore = "starts containers; ci/test runs it"]
-fn a_worker_behind_a_launcher_works_and_is_killed_with_it() {
-    let findings = KEPT_RUN.cell["findings"].as_array().expect("findings");
+    let findings = kept.cell["findings"].as_array().expect("findings");
     let proxy_check = findings.iter().find(|finding| finding["check"] == "links_only");
     let proxy_check = proxy_check.expect("links_only");
     // The shell has no socket, so the examined sockets belong to its child.
     assert!(proxy_check["examined"].as_u64() > Some(0), "{proxy_check:#}");
-}
 
-#[test]
-#[ignore = "starts containers; ci/test runs it"]
-fn units_overlap_only_with_several_jobs() {
-    let serial = &PULLED_RUN.unit_spans;
-    let parallel = &KEPT_RUN.unit_spans;
-    assert!(serial.windows(2).all(|pair| pair[0].end_ms <= pair[1].start_ms), "{serial:?}");
+    let parallel = &kept.unit_spans;
     assert!(parallel.windows(2).any(|pair| pair[0].end_ms > pair[1].start_ms), "{parallel:?}");
 }
 
 #[test]
-#[ignore = "starts containers; ci/test runs it"]
-fn upstream_images_are_pulled_from_the_configured_registry() {
-    let servers = PULLED_RUN.report["run"]["servers"].as_array().expect("servers");
+#[ignore = "needs a container engine"]
+fn a_run_obeys_one_job_and_pulls_from_the_configured_registry() {
+    let pulled = run_with_pulled_images();
+
+    let serial = &pulled.unit_spans;
+    assert!(serial.windows(2).all(|pair| pair[0].end_ms <= pair[1].start_ms), "{serial:?}");
+
+    let servers = pulled.report["run"]["servers"].as_array().expect("servers");
     assert_eq!(servers.len(), 2);
     for server in servers {
         assert_eq!(server["source"], "upstream", "{server:#}");

@@ -8,8 +8,8 @@ use std::process::Command;
 use ackproof::suite::manifest;
 use ackproof::workers::build;
 
-use super::binary::run;
-use super::engine::expect_cleaned_up;
+use crate::binary::run;
+use crate::engine::expect_cleaned_up;
 
 const IMAGE: &str = "ackproof/worker-java:test";
 
@@ -52,7 +52,7 @@ fn write_manifest(worker_dir: &Path) {
 }
 
 #[test]
-#[ignore = "starts containers; ci/test runs it"]
+#[ignore = "needs a container engine"]
 fn a_worker_in_a_container_is_killed_and_observed_like_any_other() {
     let worker_dir = tempfile::tempdir().expect("a temporary directory");
     build_image(worker_dir.path());

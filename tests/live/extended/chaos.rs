@@ -1,6 +1,6 @@
 //! Runs one short chaos seed on each broker, and a targeted kill that exposes a faulty consumer.
 
-use super::binary::run;
+use crate::binary::run;
 
 #[test]
 #[ignore = "needs a container engine"]

@@ -4,9 +4,9 @@
 use std::fs;
 use std::path::Path;
 
-use super::binary::run;
-use super::engine::expect_cleaned_up;
-use super::error_handling::KAFKA_SCENARIO;
+use crate::binary::run;
+use crate::engine::expect_cleaned_up;
+use crate::error_handling::KAFKA_SCENARIO;
 
 /// A folder of `fixtures/hostile`, its library name, the expected cause and part of the reason.
 struct Case(&'static str, &'static str, &'static str, &'static str);
@@ -43,7 +43,7 @@ fn copy_workers(root: &Path, cases: &[Case]) -> String {
 }
 
 #[test]
-#[ignore = "starts containers; ci/test runs it"]
+#[ignore = "needs a container engine"]
 fn hostile_workers_are_reported_and_the_reports_stay_readable() {
     for cases in RUNS {
         let root = tempfile::tempdir().expect("a temporary directory");

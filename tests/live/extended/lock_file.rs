@@ -6,8 +6,8 @@ use std::path::Path;
 
 use tempfile::TempDir;
 
-use super::binary::{CliOutput, run};
-use super::engine::list_run_ids;
+use crate::binary::{CliOutput, run};
+use crate::engine::list_run_ids;
 
 /// Copies the pins and one small suite, so that the project's own lock file is not overwritten.
 fn copy_suite() -> TempDir {
@@ -26,7 +26,7 @@ fn run_on_kafka(subcommand: &[&str], suite_dir: &TempDir) -> CliOutput {
 }
 
 #[test]
-#[ignore = "starts containers; ci/test runs it"]
+#[ignore = "needs a container engine"]
 fn a_locked_run_requires_a_matching_lock_file() {
     let suite_dir = copy_suite();
     let lock_path = suite_dir.path().join("pins.lock");

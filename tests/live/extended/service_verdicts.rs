@@ -2,8 +2,8 @@
 
 use serde_json::{Value, json};
 
-use super::consumers::run_with_python;
-use super::try_and_chaos::{expect_cell, run_and_verify};
+use crate::consumers::run_with_python;
+use crate::try_and_chaos::{expect_cell, run_and_verify};
 
 const DIRECTORY: &str = "fixtures/services/designs";
 
@@ -23,7 +23,7 @@ const VERDICTS: &[(&str, &str, &str)] = &[
 ];
 
 #[test]
-#[ignore = "starts containers; ci/test runs it"]
+#[ignore = "needs a container engine"]
 fn each_design_gets_its_known_verdict() {
     let output = run_with_python(&["run", DIRECTORY, "suites/pins.yaml"], &[]);
     let cells = output.expect_exit_code(1).cells();
@@ -49,7 +49,7 @@ fn run_design(options: &str, design: &str, exit_code: i32) -> Vec<Value> {
 
 /// The service listens on `{port}`, has a race, and starts a new group at the end of the topic.
 #[test]
-#[ignore = "starts containers; ci/test runs it"]
+#[ignore = "needs a container engine"]
 fn try_blames_each_bug_only_in_its_own_scenario() {
     let only = "killed-before-ack,ack-timeout,new-group";
     let options = format!("try --broker kafka --env PORT={{port}} --only {only}");
@@ -62,7 +62,7 @@ fn try_blames_each_bug_only_in_its_own_scenario() {
 }
 
 #[test]
-#[ignore = "starts containers; ci/test runs it"]
+#[ignore = "needs a container engine"]
 fn chaos_passes_a_service_without_a_group() {
     let schedule = "--events 20 --faults kill --fault-count 1 --no-shrink";
     let options = format!("chaos --broker kafka --single-instance --partitions 1 {schedule}");
@@ -71,7 +71,7 @@ fn chaos_passes_a_service_without_a_group() {
 }
 
 #[test]
-#[ignore = "starts containers; ci/test runs it"]
+#[ignore = "needs a container engine"]
 fn a_cumulative_ack_that_the_broker_lost_is_not_a_failure() {
     let cells = run_design("try --broker pulsar --only broker-restart", "group extend-once", 0);
     expect_cell(&cells, "try/broker-restart", "pass", &["restart"]);

@@ -1,18 +1,18 @@
 //! Fills a server's disk during a scenario. The cell must be inconclusive and quote the server's
-//! error. The slower tests with a full broker disk are in `extended.rs`.
+//! error.
 
 use std::process::Stdio;
 
-use super::binary::ackproof_command;
-use super::engine::{docker, list_run_ids};
-use super::signals::{take_stderr, wait_for_exit, wait_for_line};
+use crate::binary::ackproof_command;
+use crate::engine::{docker, list_run_ids};
+use crate::signals::{take_stderr, wait_for_exit, wait_for_line};
 
 /// The text of `ENOSPC`, which most servers log.
-pub const NO_SPACE: &str = "No space left on device";
+const NO_SPACE: &str = "No space left on device";
 
 /// Runs a scenario on `broker`, and fills the volume of `server` at `data_dir` while events flow.
 /// The cell's reason must name that server and contain one of `expected_errors`.
-pub fn expect_full_disk_is_reported(
+fn expect_full_disk_is_reported(
     broker: &str,
     server: &str,
     data_dir: &str,
@@ -54,7 +54,25 @@ fn run_id_of_process(pid: u32) -> String {
 }
 
 #[test]
-#[ignore = "starts containers; ci/test runs it"]
+#[ignore = "needs a container engine"]
 fn a_full_database_disk_is_reported() {
     expect_full_disk_is_reported("kafka", "postgres", "/var/lib/postgresql/tooldata", &[NO_SPACE]);
+}
+
+#[test]
+#[ignore = "needs a container engine"]
+fn a_full_kafka_disk_is_reported() {
+    expect_full_disk_is_reported("kafka", "kafka", "/var/lib/kafka/data", &[NO_SPACE]);
+}
+
+#[test]
+#[ignore = "needs a container engine"]
+fn a_full_pulsar_disk_is_reported() {
+    // The error comes from the disk check every 10 s or from a failed write, whichever is first.
+    expect_full_disk_is_reported(
+        "pulsar",
+        "pulsar",
+        "/pulsar/data",
+        &["is out-of-space", NO_SPACE],
+    );
 }

@@ -3,8 +3,8 @@
 
 use std::process::Command;
 
-use super::binary::run;
-use super::engine::expect_cleaned_up;
+use crate::binary::run;
+use crate::engine::expect_cleaned_up;
 
 fn install_dependencies() {
     let output = Command::new("fixtures/programs/install").output().expect("the script runs");
@@ -12,7 +12,7 @@ fn install_dependencies() {
 }
 
 #[test]
-#[ignore = "takes minutes; ci/extended runs it"]
+#[ignore = "needs a container engine"]
 fn unmodified_consumers_are_judged_from_their_traffic_and_database() {
     install_dependencies();
     let output = run(&["run", "fixtures/programs"]);
@@ -58,7 +58,7 @@ fn try_payments_service(script: &str, (sql_type, id_template): IdFormat) -> (i32
 }
 
 #[test]
-#[ignore = "takes minutes; ci/extended runs it"]
+#[ignore = "needs a container engine"]
 fn try_judges_a_service_with_text_uuid_or_integer_ids() {
     install_dependencies();
     for id_format in [TEXT_ID, ("uuid", r#""{uuid}""#), ("integer", "{integer}")] {

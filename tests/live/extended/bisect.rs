@@ -2,11 +2,11 @@
 
 use serde_json::json;
 
-use super::binary::CliOutput;
-use super::consumers::run_with_python;
+use crate::binary::CliOutput;
+use crate::consumers::run_with_python;
 
 #[test]
-#[ignore = "starts containers; ci/test runs it"]
+#[ignore = "needs a container engine"]
 fn bisect_finds_the_first_bad_release() {
     let directory = tempfile::tempdir().expect("a temporary directory");
     let mut arguments = vec!["bisect", "postgres", "fixtures/suites/bisect.yaml"];

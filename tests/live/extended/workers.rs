@@ -1,0 +1,45 @@
+//! Runs every reference worker with every handler behaviour, and through the protocol check.
+
+use std::path::Path;
+
+use super::conformance::validate_worker;
+use crate::binary::run;
+
+/// A behaviour that a client lacks is reported as unsupported, and is not run.
+#[test]
+#[ignore = "needs a container engine"]
+fn every_other_worker_implements_the_handler_behaviours() {
+    // A control of `too-large` lowers the client's message size limit, which kafkajs lacks.
+    let filter = "not (id(behaviours/too-large*) and client(kafkajs))";
+    let mut arguments = vec!["run", "fixtures/suites/behaviours", "--filter", filter];
+    arguments.extend(["--workers", "fixtures/workers", "--without", "rust"]);
+    let output = run(&arguments);
+    let all_cells = output.expect_exit_code(0).cells();
+    for library in [
+        "confluent-kafka",
+        "franz-go",
+        "kafka-clients",
+        "kafkajs",
+        "pulsar-client-go",
+        "pulsar-client-java",
+        "pulsar-client-python",
+    ] {
+        let cells: Vec<_> =
+            all_cells.iter().filter(|cell| cell["client"]["family"] == library).collect();
+        let passed = cells.iter().filter(|cell| cell["outcome"] == "pass").count();
+        let unsupported = cells.iter().filter(|cell| cell["outcome"] == "unsupported").count();
+        assert!(passed >= 7, "{library}: {}", output.stdout);
+        assert_eq!(passed + unsupported, cells.len(), "{library}: {}", output.stdout);
+    }
+}
+
+#[test]
+#[ignore = "needs a container engine"]
+fn the_reference_workers_follow_the_protocol() {
+    for worker in ["go", "java", "node", "python", "rust"] {
+        let output = validate_worker(&Path::new("fixtures/workers").join(worker));
+        let cells = output.expect_exit_code(0).cells();
+        let scenario = "conformance/held-longer-than-keep-alive";
+        assert!(cells.iter().any(|cell| cell["scenario"] == scenario), "{}", output.stdout);
+    }
+}
