@@ -12,9 +12,14 @@ use crate::effects::postgres::sql_script::without_literals;
 const TOOL_SCRIPT: &str = r"(?x)(?:^|/)(?:[VB][0-9][0-9._]*(?:__|\.sql$)|(?:before|after)[A-Z]
     |(?:deploy|verify|current)/|current\.sql$)";
 const ADDS: &str =
-    r"(?is)^(?:INSERT|COPY|UPDATE|MERGE|WITH|SELECT|CALL|DO|CREATE|ALTER\s.*\s(?:ADD|SET))\s";
-const REMOVES_ROWS: &str = r"(?i)^(?:DELETE|TRUNCATE)\s";
-const ADDS_ROWS: &str = r"(?i)^(?:INSERT|COPY|MERGE|WITH)\s";
+    r"(?is)^(?:INSERT|COPY|MERGE|WITH|SELECT|CALL|DO|CREATE|ALTER\s.*\s(?:ADD|SET))\s";
+const REMOVES_ROWS: &str = r"(?i)\bDELETE\s+FROM\s|^(?:DO\s(?s:.*)\b)?TRUNCATE\s";
+const ADDS_ROWS: &str = r"(?i)^COPY\s|\b(?:INSERT|MERGE)\s+INTO\s";
+const DROPS: &str = r"(?i)\bDROP\s";
+/// These hold no data, and a file often drops one only to create it again.
+const DROPS_DEFINITION: &str =
+    r"(?i)^DROP\s+(?:(?:MATERIALIZED\s+)?VIEW|FUNCTION|PROCEDURE|TRIGGER)\s";
+const ANONYMOUS_BLOCK: &str = r"(?i)^DO\s";
 
 /// The other files that only add to the migrations, in version order.
 pub(super) fn select<'a>(
@@ -40,7 +45,8 @@ pub(super) fn select<'a>(
             return needs_archive;
         }
         let statements = code(tool, file);
-        only_adds(&statements) && order::created_tables(&statements).is_disjoint(&created_tables)
+        only_adds(file, &statements)
+            && order::created_tables(&statements).is_disjoint(&created_tables)
     });
     order::sort_by_version(&mut files);
     files
@@ -71,14 +77,23 @@ fn is_candidate(folder: &Folder, file: &SqlFile, migrations: &[&SqlFile]) -> boo
 /// The statements of the up sections, without literals. A file that cannot be parsed has none.
 fn code(tool: &Tool, file: &SqlFile) -> Vec<String> {
     let sections = sections::up_sections(tool, file, &mut Vec::new()).unwrap_or_default();
-    sections.iter().flatten().map(|statement| without_literals(&statement.sql)).collect()
+    let statements = sections.into_iter().flatten().map(|statement| statement.sql);
+    // The body of a block is a literal, but runs at once.
+    let is_block = |sql: &str| pattern(ANONYMOUS_BLOCK).is_match(sql);
+    statements.map(|sql| if is_block(&sql) { sql } else { without_literals(&sql) }).collect()
 }
 
-/// A seed may empty a table before it fills it.
-fn only_adds(statements: &[String]) -> bool {
+fn only_adds(file: &SqlFile, statements: &[String]) -> bool {
     let last =
         |source: &'static str| statements.iter().rposition(|sql| pattern(source).is_match(sql));
-    last(ADDS).is_some()
-        && last(REMOVES_ROWS) <= last(ADDS_ROWS)
-        && !order::ends_with_drop(statements)
+    let drops_data = statements
+        .iter()
+        .any(|sql| pattern(DROPS).is_match(sql) && !pattern(DROPS_DEFINITION).is_match(sql));
+    // A seed may empty a table before it fills it.
+    let ends_with_removal =
+        last(REMOVES_ROWS) > last(ADDS_ROWS) || order::ends_with_drop(statements);
+    // The effect of a function call is unknown, so the name has to decide.
+    let may_be_reset =
+        pattern(order::TEARDOWN_NAME).is_match(file.name()) && last(ADDS_ROWS).is_none();
+    last(ADDS).is_some() && !drops_data && !ends_with_removal && !may_be_reset
 }

@@ -18,7 +18,8 @@ const OTHER_DATABASE: &str = r"(?ix)(?:\.|^(?:schema|data)[-_])
     (mysql|mariadb|sqlite3?|cockroach(?:db)?|mssql|sqlserver|oracle|h2|hsqldb|db2)\.";
 const OTHER_DATABASE_FOLDER: &str =
     r"(?i)(?:^|/)(?:mysql|mariadb|sqlite3?|cockroach(?:db)?|mssql|sqlserver|oracle|h2|hsqldb|db2)/";
-const TEARDOWN_NAME: &str = r"(?i)drop|reset|clean|destroy|uninstall|down|undo|rollback|revert";
+pub(super) const TEARDOWN_NAME: &str =
+    r"(?i)drop|reset|clean|wipe|purge|truncate|destroy|uninstall|down|undo|rollback|revert";
 const UNDO_PATH: &str = r"(?ix)(?:^|[/.])(?:down|undo|rollback)\.sql$|(?:^|/)[0-9]+\.undo\.
     |(?:^|/)(?:downs?|undo|rollbacks?|revert)/";
 /// This can also be the end of a description, as in `3_index-after-rollback.sql`.
@@ -165,8 +166,8 @@ pub(super) fn plain(folder: &Folder) -> Selection<'_> {
     Ok(files)
 }
 
-/// For a folder that fits no tool's rules. PostgreSQL reports most mistakes in this order, but not
-/// a file that undoes another. `None` if there may be such a file, or there is nothing to apply.
+/// For a folder that fits no tool's rules. `None` if neither the numbers nor the paths give an
+/// order that can run, if a file may undo another, or if there is nothing to apply.
 pub(super) fn fallback(folder: &Folder) -> Option<Vec<&SqlFile>> {
     let mut files: Vec<&SqlFile> = folder.sql_files.iter().collect();
     files.retain(|file| is_forward(folder, file) && !is_retired(file));
@@ -174,9 +175,27 @@ pub(super) fn fallback(folder: &Folder) -> Option<Vec<&SqlFile>> {
         files.retain(|file| !may_be_copy(file));
     }
     sort_by_version(&mut files);
+    if uses_table_before_creation(&files) {
+        // As with `migrations/` and `seeds/`, which are numbered separately.
+        files.sort_by_cached_key(|file| pad_numbers(&file.path));
+        if uses_table_before_creation(&files) {
+            return None;
+        }
+    }
     let (_, later_files) = files.split_first()?;
     let has_teardown = later_files.iter().any(|file| is_teardown(file, &files));
     (!has_teardown).then_some(files)
+}
+
+fn uses_table_before_creation(files: &[&SqlFile]) -> bool {
+    let mut existing = BTreeSet::new();
+    let mut missing = BTreeSet::new();
+    for file in files {
+        let statements = code(file).unwrap_or_default();
+        existing.extend(created_tables(&statements));
+        missing.extend(&used_tables(&statements) - &existing);
+    }
+    !missing.is_disjoint(&existing)
 }
 
 /// A file such as `drop.sql`. One that has a version of its own is a migration.

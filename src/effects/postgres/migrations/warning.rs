@@ -22,7 +22,7 @@ pub(super) enum Fallback {
     LeaveOut,
     #[error("the SQL is applied as written")]
     ApplyAsWritten,
-    #[error("the files are applied by number, then by name")]
+    #[error("the files are applied by number or path")]
     VersionOrder,
 }
 

@@ -29,6 +29,17 @@ fn a_seed_beside_any_tool_is_optional_and_has_a_transaction() {
 }
 
 #[test]
+fn an_extra_file_may_replace_rows_and_views() {
+    for (path, text) in [
+        ("seed.sql", "TRUNCATE t; INSERT INTO t VALUES (length('drop off'));"),
+        ("dropdowns.sql", SEED),
+        ("views.sql", "DROP VIEW IF EXISTS v; CREATE VIEW v AS SELECT 1;"),
+    ] {
+        assert_applied(&[("V1__a.sql", TABLE), (path, text)], &format!("V1__a.sql {path}"), path);
+    }
+}
+
+#[test]
 fn a_numbered_extra_file_keeps_its_place() {
     let files = [("V1__a.sql", TABLE), ("0_app.sql", "CREATE SCHEMA app;")];
     assert_applied(&files, "0_app.sql V1__a.sql", "besides the migrations: 0_app.sql");
@@ -47,6 +58,13 @@ fn each_file_that_is_left_out_is_named() {
         ("schema.sql", TABLE),
         ("reset.sql", DROP),
         ("reset.sql", "TRUNCATE t; SELECT setval('s', 1);"),
+        ("reset.sql", "SELECT empty_all_tables();"),
+        ("fresh.sql", "DROP SCHEMA public CASCADE; CREATE SCHEMA public;"),
+        ("fresh.sql", "DO $$ BEGIN EXECUTE 'DROP TABLE ' || 't'; END $$;"),
+        ("fresh.sql", "DO $$ BEGIN TRUNCATE t; END $$;"),
+        ("fresh.sql", "WITH gone AS (DELETE FROM t RETURNING id) SELECT 1;"),
+        ("load.sql", "ALTER TABLE t DROP CONSTRAINT once; CREATE INDEX ON t (id);"),
+        ("zero.sql", "UPDATE t SET id = 0;"),
         ("seed.sql", "\\i other.sql"),
         ("seed.sql", "INSERT INTO ${table} VALUES (1);"),
         ("data-h2.sql", SEED),
@@ -71,8 +89,10 @@ fn an_uncertain_order_falls_back_to_versions() {
         ["tables.sql", "update.sql"],
     ] {
         let files = [(first, TABLE), (second, "ALTER TABLE t ALTER id DROP NOT NULL;")];
-        assert_applied(&files, &format!("{first} {second}"), "by number, then by name");
+        assert_applied(&files, &format!("{first} {second}"), "by number or path");
     }
+    let own_numbers = [("migrations/2_a.up.sql", TABLE), ("seeds/1_b.up.sql", SEED)];
+    assert_applied(&own_numbers, "migrations/2_a.up.sql seeds/1_b.up.sql", "have migrations");
     let dialects = [("h2/V1__a.sql", TABLE), ("pg/V1__a.sql", TABLE)];
     assert_applied(&dialects, "pg/V1__a.sql", "left out: h2/V1__a.sql");
 }
@@ -93,7 +113,8 @@ fn valid_sql_is_applied_as_written() {
 
 #[test]
 fn sql_that_cannot_run_or_undoes_the_schema_is_refused() {
-    let cases: [(Files<'_>, &str); 6] = [
+    let cases: [(Files<'_>, &str); 7] = [
+        (&[("data.sql", SEED), ("schema.sql", TABLE)], "after another file uses it"),
         (&[("0001_initial.py", "")], "migration in code"),
         (&[("V1__a.sql", "CREATE TABLE ${schema}.t ();")], "Flyway placeholder"),
         (&[("create.sql", TABLE), ("drop.sql", DROP)], "drops objects"),
