@@ -59,6 +59,16 @@ fn a_copy_must_say_the_same_apart_from_generated_values() {
 }
 
 #[test]
+fn an_output_that_no_fault_free_run_has_fails() {
+    let reference = "event=e-1 value.status=booked";
+    for unexpected in ["event=e-2 value.status=booked", "value.status=error"] {
+        let run = format!("{reference},{unexpected}");
+        let topics = outputs([&run, reference, reference]);
+        expect(&compare(&StateSpec::default(), &topics, true), Violated, "expected 0");
+    }
+}
+
+#[test]
 fn ignore_reaches_a_field_but_a_bare_name_means_a_table() {
     let reference = "event=e-1 value.tries=1";
     let topics = outputs(["event=e-1 value.tries=2", reference, reference]);
