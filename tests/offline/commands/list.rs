@@ -95,7 +95,9 @@ fn clients_are_listed_with_every_version_that_can_be_pinned() {
             table.stdout.lines().any(|row| row.starts_with(name) && row.contains(version));
         assert!(is_listed, "{name}");
         let filter = format!("client({name}) and broker({broker})");
-        let pin = format!("{name}={version}");
+        // In a pin, `pulsar` is the broker.
+        let pin_name = if name == "pulsar" { "pulsar-rs" } else { name };
+        let pin = format!("{pin_name}={version}");
         let planned = run(&[
             "plan",
             "suites/redrive",
