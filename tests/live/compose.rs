@@ -6,7 +6,7 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 
-use super::binary::CliOutput;
+use super::binary::{CliOutput, ackproof_command, collect_output};
 use super::engine::{docker, resources_of_run};
 use super::try_and_chaos::{expect_cell, run_line, verified_cells};
 
@@ -97,15 +97,14 @@ fn expect_cleaned_up(output: &CliOutput) {
 #[test]
 #[ignore = "needs a container engine"]
 fn the_compose_example_fails_only_where_its_bug_matters() {
-    let example = "fixtures/services/compose";
-    let mut line = format!(
-        "try --file {example}/ackproof.yaml --only published-twice,killed-before-commit \
-         --settle 1 --service billing --compose {example}/compose.yaml"
-    );
+    let (mut runner, out_dir) = ackproof_command(&["try", "--workers", "rust", "--settle", "1"]);
+    runner.args(["--only", "published-twice,killed-before-commit", "--dir"]).arg(out_dir.path());
+    runner.current_dir("fixtures/services/compose").env("BUG", "claim-before-write");
     if has_image("ackproof/example-python") {
-        line += &format!(" --compose {example}/compose.local.yaml");
+        runner.args(["--compose", "compose.yaml", "--compose", "compose.local.yaml"]);
+        runner.args(["--service", "billing"]);
     }
-    let output = run_line(&line, &[("BUG", "claim-before-write")]);
+    let output = collect_output(runner.output().expect("ackproof runs"), out_dir);
     let cells = verified_cells(&output, 1);
     expect_cell(&cells, "try/published-twice", "pass", &[]);
     let crash = expect_cell(&cells, "try/killed-before-commit", "fail", &["frame"]);
