@@ -24,5 +24,6 @@ run_tests() {
   return "$code"
 }
 
-# live_tests PROFILE [NEXTEST_OPTION]...
-live_tests() { run_tests --run-ignored only --profile "$@"; }
+live_tests() { run_tests --profile live --run-ignored only "$@"; }
+
+extended_tests() { run_tests --profile extended --run-ignored all "$@"; }

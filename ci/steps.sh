@@ -4,7 +4,8 @@
 
 scratch=$(mktemp -d)
 touch "$scratch"/{steps,tests,panics}
-background_job=
+# By process id, the function that each job runs.
+background_jobs=()
 
 # record RESULT SECONDS NAME
 record() {
@@ -34,16 +35,19 @@ in_background() {
   (
     renice 19 -p "$BASHPID" >/dev/null
     "$1"
-  ) >"$scratch/background" 2>&1 </dev/null &
-  background_job=$!
+  ) >"$scratch/$1.log" 2>&1 </dev/null &
+  background_jobs[$!]=$1
   set +m
 }
 
 join_background() {
-  [ -n "$background_job" ] || return 0
-  wait "$background_job" || record FAILED 0 "background steps ended early (exit code $?)"
-  background_job=
-  cat "$scratch/background"
+  local job name
+  for job in "${!background_jobs[@]}"; do
+    name=${background_jobs[job]}
+    wait "$job" || record FAILED 0 "$name ended early (exit code $?)"
+    unset 'background_jobs[job]'
+    cat "$scratch/$name.log"
+  done
 }
 
 # Print every step and the test totals. Fails if any step failed.
@@ -56,9 +60,10 @@ summarize() {
 }
 
 end_steps() {
-  if [ -n "$background_job" ]; then
-    kill -TERM -- "-$background_job" 2>/dev/null || true
-    wait "$background_job" 2>/dev/null || true
-  fi
+  local job
+  for job in "${!background_jobs[@]}"; do
+    kill -TERM -- "-$job" 2>/dev/null || true
+    wait "$job" 2>/dev/null || true
+  done
   rm -rf "$scratch"
 }

@@ -180,36 +180,6 @@ fn every_argument_has_a_row_or_needs_servers() {
 }
 
 #[test]
-fn the_command_lines_of_each_row_have_different_results() {
-    let inputs = Inputs::new();
-    // Many rows share a command line, which then runs only once.
-    let mut results = BTreeMap::new();
-    for (subcommand, (argument, first, second)) in by_subcommand(ROWS) {
-        for line in [first, second] {
-            results.entry((subcommand, line)).or_insert_with(|| inputs.observe(subcommand, line));
-        }
-        let has_effect = results[&(subcommand, first)] != results[&(subcommand, second)];
-        assert!(has_effect, "{subcommand} `{first}` and `{second}`: {argument} has no effect");
-    }
-}
-
-/// Otherwise a timestamp or a temporary path would make every row pass.
-#[test]
-fn the_same_command_line_has_the_same_result() {
-    let inputs = Inputs::new();
-    for (subcommand, line) in [
-        ("run", "--filter {one_cell}"),
-        ("try", ""),
-        ("chaos", ""),
-        ("bisect", "kafka"),
-        ("validate", TEST_STUB),
-    ] {
-        let first = inputs.observe(subcommand, line);
-        assert_eq!(inputs.observe(subcommand, line), first, "{subcommand}");
-    }
-}
-
-#[test]
 fn quiet_run_prints_only_its_result() {
     let command = ["run", "suites", "--filter", ONE_CELL];
     let normal = without_engine(&command);
@@ -221,4 +191,41 @@ fn quiet_run_prints_only_its_result() {
     let dir = quiet.out_dir.path().to_str().unwrap();
     let rerun = without_engine(&["rerun", dir, "--quiet", "--out", dir]);
     assert!(!rerun.stderr.contains("plan: "), "{}", rerun.stderr);
+}
+
+/// These run hundreds of commands.
+mod extended {
+    use super::*;
+
+    #[test]
+    fn the_command_lines_of_each_row_have_different_results() {
+        let inputs = Inputs::new();
+        // Many rows share a command line, which then runs only once.
+        let mut results = BTreeMap::new();
+        for (subcommand, (argument, first, second)) in by_subcommand(ROWS) {
+            for line in [first, second] {
+                results
+                    .entry((subcommand, line))
+                    .or_insert_with(|| inputs.observe(subcommand, line));
+            }
+            let has_effect = results[&(subcommand, first)] != results[&(subcommand, second)];
+            assert!(has_effect, "{subcommand} `{first}` and `{second}`: {argument} has no effect");
+        }
+    }
+
+    /// Otherwise a timestamp or a temporary path would make every row pass.
+    #[test]
+    fn the_same_command_line_has_the_same_result() {
+        let inputs = Inputs::new();
+        for (subcommand, line) in [
+            ("run", "--filter {one_cell}"),
+            ("try", ""),
+            ("chaos", ""),
+            ("bisect", "kafka"),
+            ("validate", TEST_STUB),
+        ] {
+            let first = inputs.observe(subcommand, line);
+            assert_eq!(inputs.observe(subcommand, line), first, "{subcommand}");
+        }
+    }
 }

@@ -147,39 +147,44 @@ fn without_value(file: &Value, pointer: &str) -> Value {
     edited
 }
 
-#[test]
-fn every_key_and_value_of_a_suite_affects_the_plan() {
-    let example = read_yaml(Path::new(EXAMPLE_SUITE)).unwrap();
-    let original_plan = plan_json(&example).unwrap();
-    assert!(original_plan.contains("\"unsupported\":null"), "the example must be runnable");
-    let mut enums = Vec::new();
-    collect_enums(&schema(FileKind::Suite), &mut enums);
-    let mut pointers = nested_pointers(&example, "");
-    pointers.retain(|pointer| !EXEMPT.iter().any(|prefix| pointer.starts_with(prefix)));
+/// It builds hundreds of plans.
+mod extended {
+    use super::*;
 
-    let mut ignored_edits = Vec::new();
-    let mut valid_edits = 0;
-    for pointer in &pointers {
-        if let Ok(plan) = plan_json(&without_value(&example, pointer)) {
-            valid_edits += 1;
-            if plan == original_plan {
-                ignored_edits.push(format!("{pointer} can be left out"));
-            }
-        }
-        // One valid replacement is enough.
-        for replacement in replacements(example.pointer(pointer).unwrap(), &enums) {
-            if let Ok(plan) = plan_json(&with_value(&example, pointer, replacement.clone())) {
+    #[test]
+    fn every_key_and_value_of_a_suite_affects_the_plan() {
+        let example = read_yaml(Path::new(EXAMPLE_SUITE)).unwrap();
+        let original_plan = plan_json(&example).unwrap();
+        assert!(original_plan.contains("\"unsupported\":null"), "the example must be runnable");
+        let mut enums = Vec::new();
+        collect_enums(&schema(FileKind::Suite), &mut enums);
+        let mut pointers = nested_pointers(&example, "");
+        pointers.retain(|pointer| !EXEMPT.iter().any(|prefix| pointer.starts_with(prefix)));
+
+        let mut ignored_edits = Vec::new();
+        let mut valid_edits = 0;
+        for pointer in &pointers {
+            if let Ok(plan) = plan_json(&without_value(&example, pointer)) {
                 valid_edits += 1;
                 if plan == original_plan {
-                    ignored_edits.push(format!("{pointer} can be {replacement}"));
+                    ignored_edits.push(format!("{pointer} can be left out"));
                 }
-                break;
+            }
+            // One valid replacement is enough.
+            for replacement in replacements(example.pointer(pointer).unwrap(), &enums) {
+                if let Ok(plan) = plan_json(&with_value(&example, pointer, replacement.clone())) {
+                    valid_edits += 1;
+                    if plan == original_plan {
+                        ignored_edits.push(format!("{pointer} can be {replacement}"));
+                    }
+                    break;
+                }
             }
         }
+        assert!(pointers.len() > 200, "{} values", pointers.len());
+        assert!(valid_edits > 100, "{valid_edits} valid edits");
+        ignored_edits.sort();
+        let expected = AT_DEFAULT.map(|key| format!("/scenarios/0/workers/{key} can be left out"));
+        assert_eq!(ignored_edits, expected);
     }
-    assert!(pointers.len() > 200, "{} values", pointers.len());
-    assert!(valid_edits > 100, "{valid_edits} valid edits");
-    ignored_edits.sort();
-    let expected = AT_DEFAULT.map(|key| format!("/scenarios/0/workers/{key} can be left out"));
-    assert_eq!(ignored_edits, expected);
 }
