@@ -1,10 +1,10 @@
-//! Runs the quick profile with every reference worker but the Rust one, to show that the results
+//! Runs shipped scenarios with every reference worker but the Rust one, to show that the results
 //! do not depend on one language or client library.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::process::Command;
 
-use super::binary::run;
+use super::binary::{CliOutput, run};
 use super::engine::expect_cleaned_up;
 
 /// Go is the only optional toolchain, because Debian's is too old for the worker's modules.
@@ -16,23 +16,53 @@ pub(super) fn has_go() -> bool {
     usable
 }
 
-/// The ACK timeouts of these scenarios can expire on a busy machine.
+/// Runs a selection that must succeed with every worker but the Rust one.
+fn run_other_workers(selection: [&str; 2]) -> CliOutput {
+    let mut arguments = vec!["run", "suites"];
+    arguments.extend(selection);
+    arguments.extend(["--workers", "fixtures/workers", "--without", "rust"]);
+    if !has_go() {
+        arguments.extend(["--without", "go"]);
+    }
+    let output = run(&arguments);
+    output.expect_exit_code(0).expect_well_formed_junit();
+    let report = output.report();
+    let summary = &report["summary"];
+    assert_eq!(summary["controls"], summary["controls_caught"]);
+    for cell in output.cells().iter().filter(|cell| cell["outcome"] != "unsupported") {
+        // The loaded library reported the pinned version.
+        assert_eq!(cell["client"]["pin"], cell["client"]["attested"], "{cell:#}");
+        // A kill is confirmed only if the work stopped with it, so the signal reached the
+        // process that was connected.
+        let faults = cell["faults"].as_array().expect("faults");
+        assert!(faults.iter().all(|fault| fault["landed"] == true), "{cell:#}");
+    }
+    expect_cleaned_up(&output);
+    output
+}
+
+/// The JVMs and the first builds of the workers keep every core busy.
 mod exclusive {
     use super::*;
 
     #[test]
     #[ignore = "needs a container engine"]
+    fn every_client_survives_a_kill_before_its_ack() {
+        let cells = run_other_workers(["--filter", "id(at-least-once/sigkill-before-ack)"]).cells();
+        let passed = cells.iter().filter(|cell| cell["outcome"] == "pass");
+        let clients: BTreeSet<&str> =
+            passed.filter_map(|cell| cell["client"]["family"].as_str()).collect();
+        assert_eq!(clients.len(), if has_go() { 7 } else { 5 }, "{clients:?}");
+    }
+}
+
+mod extended {
+    use super::*;
+
+    #[test]
+    #[ignore = "needs a container engine"]
     fn the_quick_profile_passes_with_every_client() {
-        let mut arguments = vec!["run", "suites", "--profile", "quick"];
-        arguments.extend(["--workers", "fixtures/workers", "--without", "rust"]);
-        if !has_go() {
-            arguments.extend(["--without", "go"]);
-        }
-        let output = run(&arguments);
-        output.expect_exit_code(0).expect_well_formed_junit();
-        let report = output.report();
-        let summary = &report["summary"];
-        assert_eq!(summary["controls"], summary["controls_caught"]);
+        let output = run_other_workers(["--profile", "quick"]);
         let cells = output.cells();
         let (unsupported, supported): (Vec<_>, Vec<_>) =
             cells.iter().partition(|cell| cell["outcome"] == "unsupported");
@@ -57,21 +87,8 @@ mod exclusive {
         }
         assert_eq!(unsupported.len(), expected_unsupported, "{}", output.stdout);
         assert_eq!(cells_by_client, expected_by_client, "{}", output.stdout);
-        assert_eq!(summary["pass"], supported.len(), "{}", output.stdout);
-        for cell in &supported {
-            // The loaded library reported the pinned version.
-            assert_eq!(cell["client"]["pin"], cell["client"]["attested"], "{cell:#}");
-            // A kill is confirmed only if the work stopped with it, so the signal reached the
-            // process that was connected.
-            let faults = cell["faults"].as_array().expect("faults");
-            assert!(faults.iter().all(|fault| fault["landed"] == true), "{cell:#}");
-        }
-        expect_cleaned_up(&output);
+        assert_eq!(output.report()["summary"]["pass"], supported.len(), "{}", output.stdout);
     }
-}
-
-mod extended {
-    use super::*;
 
     #[test]
     #[ignore = "needs a container engine"]

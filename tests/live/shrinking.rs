@@ -21,8 +21,8 @@ fn a_duplicate_is_found_and_shrunk_to_one_fault() {
     }
     let shrunk_suite = output.path(SHRUNK_SUITE);
     let replay = || run(&["run", shrunk_suite.to_str().expect("UTF-8")]);
-    let cell = replay().expect_exit_code(1).cell("chaos/");
-    assert!(cell["marks"]["doubled"][0].is_string(), "{cell:#}");
+    let cells = replay().expect_exit_code(1).cells();
+    assert!(cells[0]["marks"]["doubled"][0].is_string(), "{:#}", cells[0]);
     let fixed_suite = output.read_file(SHRUNK_SUITE).replace("no-inbox", "inbox");
     std::fs::write(&shrunk_suite, fixed_suite).expect("written");
     replay().expect_exit_code(0);
