@@ -412,7 +412,10 @@ async fn failure_cause(nodes: &[Node]) -> Cause {
 }
 
 async fn remove_nodes(nodes: &[Node]) {
-    join_all(nodes.iter().map(Node::remove)).await;
+    // Docker 20.10 can deadlock if several containers leave a network at the same time.
+    for node in nodes {
+        node.remove().await;
+    }
 }
 
 pub(super) fn interrupted() -> EnvError {

@@ -12,7 +12,6 @@ use bollard::models::{
 use bollard::query_parameters::{
     CreateContainerOptions, ListVolumesOptionsBuilder, StartContainerOptions,
 };
-use futures_util::future::join_all;
 
 use super::mounts;
 use super::project::{Project, Service};
@@ -189,7 +188,10 @@ impl InternalNetwork {
         let removed = wait::until("their removal", deadline, POLL_INTERVAL, || async {
             let containers = containers_with_label(docker, &label).await.unwrap_or_default();
             let ids: Vec<String> = containers.into_iter().filter_map(|listed| listed.id).collect();
-            join_all(ids.iter().map(|id| self.engine.remove_container(id))).await;
+            // Docker 20.10 can deadlock if several containers leave a network at the same time.
+            for id in &ids {
+                let _ = self.engine.remove_container(id).await;
+            }
             PollOutcome::when(ids.is_empty(), || ids.join(", "))
         });
         if let Err(error) = removed.await {
