@@ -10,6 +10,7 @@
 
 mod fault;
 pub(crate) mod http;
+pub(crate) mod interaction;
 mod process;
 mod read;
 pub(crate) mod script;
@@ -155,6 +156,8 @@ pub enum Event {
     ProgramExited { process: Process, exit: Exit, output: String },
     /// What the proxy saw a process do with an event, in a unit with a service.
     Traced(TracedStep),
+    /// One kind of request that a service sent.
+    Interacted(interaction::ObservedInteraction),
     /// The tables that a service's transaction wrote for an event, and when it committed.
     Committed(CommittedWrite),
     /// The proxy intercepted the first frame for this fault. Its receipt can follow much later.

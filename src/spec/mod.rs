@@ -12,6 +12,8 @@ pub mod freeze;
 pub(crate) mod handover;
 #[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) mod http;
+#[cfg_attr(not(feature = "servers"), allow(dead_code))]
+pub(crate) mod interaction;
 pub mod kill;
 pub(crate) mod outage;
 pub mod restart;
@@ -72,6 +74,8 @@ pub enum FaultSpec {
     Handover(handover::HandoverSpec),
     /// Fail or withhold the response to a program's HTTP request, or kill the program around it.
     Http(http::HttpFaultSpec),
+    /// Disrupt one request of a program, selected by what it does instead of by its frame.
+    Interaction(interaction::InteractionFault),
 }
 
 impl FaultSpec {

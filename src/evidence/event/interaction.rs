@@ -1,0 +1,23 @@
+//! The record of one interaction of a service. It is written at the end of a unit.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use crate::names::interaction::Interaction;
+
+/// All requests of one interaction, from the first delivery on.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ObservedInteraction {
+    pub(crate) interaction: Interaction,
+    pub(crate) requests: u32,
+    /// Whether any request had an event id.
+    pub(crate) has_ids: bool,
+    /// The number of requests for each event. A request without an id counts for the events that
+    /// its worker has worked on since the previous one.
+    pub(crate) requests_by_event: BTreeMap<String, u32>,
+    /// The times of the first requests for its first event, on the clock of `Record::at_us`.
+    pub(crate) first_times_us: Vec<u64>,
+    pub(crate) last_us: u64,
+}

@@ -1,0 +1,133 @@
+//! The interaction model: what a process does with its dependencies, in terms that all protocols
+//! share.
+
+use std::fmt;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::{ID_PATTERN, ServerKind};
+
+/// One kind of request that one worker sends to one dependency.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Interaction {
+    /// The worker that sends the request.
+    #[schemars(regex(pattern = ID_PATTERN))]
+    pub worker: String,
+    /// The server that gets the request.
+    pub dependency: Dependency,
+    /// What the request does.
+    pub operation: Operation,
+    /// The table, topic or HTTP endpoint. For a database commit, the first table that the
+    /// transaction writes for the event. Default: any.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub object: String,
+    /// The SQL command or HTTP method, such as `INSERT` or `POST`. Default: any.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub method: String,
+}
+
+/// A server that a process depends on.
+#[derive(
+    Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
+)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Dependency {
+    /// Kafka or Pulsar.
+    Broker,
+    /// PostgreSQL.
+    Database,
+    /// One of the program's `http` endpoints.
+    Http,
+}
+
+/// What a request does, whatever its protocol.
+#[derive(
+    Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
+)]
+#[serde(rename_all = "snake_case")]
+#[schemars(rename = "InteractionOperation")]
+pub(crate) enum Operation {
+    /// The broker delivers messages.
+    Deliver,
+    /// An ACK or an offset commit.
+    Acknowledge,
+    /// A publish to a topic.
+    Publish,
+    /// A query, or an HTTP request without an effect.
+    Read,
+    /// A statement that changes rows.
+    Write,
+    /// The commit of a database or Kafka transaction, including an implicit one.
+    Commit,
+    /// An HTTP request with an effect.
+    Call,
+}
+
+impl Interaction {
+    /// Stands for every object and method.
+    pub(crate) fn any(worker: &str, dependency: Dependency, operation: Operation) -> Self {
+        let worker = worker.to_owned();
+        Self { worker, dependency, operation, object: String::new(), method: String::new() }
+    }
+
+    /// Whether an observed interaction is this one. An empty object or method matches any.
+    pub(crate) fn matches(&self, observed: &Self) -> bool {
+        let agrees = |wanted: &str, seen: &str| wanted.is_empty() || wanted == seen;
+        self.worker == observed.worker
+            && self.dependency == observed.dependency
+            && self.operation == observed.operation
+            && agrees(&self.object, &observed.object)
+            && agrees(&self.method, &observed.method)
+    }
+}
+
+/// Names the request without its worker, as in `INSERT payments` or `the publish to orders`.
+impl fmt::Display for Interaction {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (noun, preposition) = match (self.operation, self.dependency) {
+            (Operation::Deliver, _) => ("the delivery", "from"),
+            (Operation::Acknowledge, _) => ("the ACK", "for"),
+            (Operation::Publish, _) => ("the publish", "to"),
+            (Operation::Read, _) => ("the read", "from"),
+            (Operation::Write, _) => ("the write", "to"),
+            (Operation::Commit, Dependency::Broker) => ("the transaction commit", "of"),
+            (Operation::Commit, _) => ("the COMMIT", "of"),
+            (Operation::Call, _) => ("the call", "to"),
+        };
+        match (self.method.as_str(), self.object.as_str()) {
+            ("", "") => f.write_str(noun),
+            ("", object) => write!(f, "{noun} {preposition} {object}"),
+            (method, "") => f.write_str(method),
+            (method, object) => write!(f, "{method} {object}"),
+        }
+    }
+}
+
+impl Dependency {
+    pub(crate) fn operations(self) -> &'static [Operation] {
+        use Operation::{Acknowledge, Call, Commit, Deliver, Publish, Read, Write};
+        match self {
+            Self::Broker => &[Deliver, Acknowledge, Publish, Commit],
+            Self::Database => &[Read, Write, Commit],
+            Self::Http => &[Read, Call],
+        }
+    }
+}
+
+impl From<ServerKind> for Dependency {
+    fn from(server: ServerKind) -> Self {
+        match server {
+            ServerKind::Kafka | ServerKind::Pulsar => Self::Broker,
+            ServerKind::Postgres => Self::Database,
+        }
+    }
+}
+
+impl Operation {
+    /// Whether its result outlives the process. A write does so only through its commit.
+    pub(crate) fn is_durable(self) -> bool {
+        matches!(self, Self::Acknowledge | Self::Publish | Self::Commit | Self::Call)
+    }
+}

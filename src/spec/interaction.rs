@@ -1,0 +1,159 @@
+//! The `interaction` fault: an interaction, an action and a position in the workload.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::descriptor::{Descriptor, Trigger};
+use super::duration::DurationSpec;
+use super::outage::Interruption;
+use crate::names::ID_PATTERN;
+use crate::names::interaction::{Dependency, Interaction, Operation};
+use crate::wire::SqlError;
+
+/// A fault at one request of a `program`, in any protocol.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct InteractionFault {
+    /// Fault id, unique within the scenario.
+    #[schemars(regex(pattern = ID_PATTERN))]
+    pub(crate) id: String,
+    /// The kind of request.
+    pub(crate) at: Interaction,
+    /// Counts only the requests with the id of this workload event (1-based), and the requests
+    /// without any id that follow one. Default: all requests after the first delivery.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1))]
+    pub(crate) event: Option<u32>,
+    /// Selects the n-th of those requests. Default: 1.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1))]
+    pub(crate) nth: Option<u32>,
+    /// What happens at the request.
+    pub(crate) action: Action,
+    /// How the request fails, for `error`, `lasting_error` and `outage`. Default: `refuse`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) error: Option<RequestError>,
+    /// How long the request is held, or requests keep failing. Time in which the program waits for
+    /// a CPU does not count.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) lasts: Option<DurationSpec>,
+    /// Interrupts the program during a `lasting_error`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) then: Option<Interruption>,
+    /// Holds back this many events at the end of the workload. The last one is published after the
+    /// fault, and the others during it. It needs a reference producer with `streamed_workload`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1))]
+    pub(crate) later_events: Option<u32>,
+}
+
+/// What happens at a request.
+#[derive(
+    Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
+)]
+#[serde(rename_all = "snake_case")]
+#[schemars(rename = "InteractionAction")]
+pub(crate) enum Action {
+    /// Hold the request for `lasts`, then kill and restart the process. The request has no effect.
+    KillBefore,
+    /// Apply the request, then kill and restart the process before it gets the response.
+    KillAfter,
+    /// Fail the request once.
+    Error,
+    /// Fail the request, and its retries for the same event, for `lasts`.
+    LastingError,
+    /// Fail this operation for every event, for `lasts`. With `disconnect`, the server is
+    /// unreachable.
+    Outage,
+    /// Apply the request and close its connection without a response.
+    LoseResponse,
+    /// Hold the request for `lasts` while other work goes on, then apply it.
+    Delay,
+    /// Neither apply nor answer the request. Its connection closes after `lasts`.
+    NoResponse,
+    /// Like `no_response`, but apply the request.
+    Timeout,
+    /// Send SIGTERM, and apply the request after `lasts`. The process is then restarted.
+    Terminate,
+    /// Start a second instance, and keep the first one busy until they have divided the work.
+    Join,
+    /// Hold the request until the broker has redelivered its event to a second instance.
+    TakeOver,
+}
+
+/// How a request fails.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum RequestError {
+    /// The server's usual error: a deadlock, a serialization failure at a commit, status 503, or a
+    /// broker error that clients do not retry. If there is none, the connection closes.
+    Refuse,
+    /// The connection closes before the request arrives.
+    Disconnect,
+    /// Status 429 with `Retry-After: 1`.
+    RateLimit,
+    /// This PostgreSQL error.
+    Sql(SqlError),
+}
+
+impl InteractionFault {
+    pub(super) fn describe(&self) -> Descriptor<'_> {
+        let is_ended = matches!(self.then, Some(Interruption::Terminate | Interruption::Kill));
+        Descriptor {
+            restarts_worker: is_ended || self.action.ends_process(),
+            affects_any_event: true,
+            ..Descriptor::new("interaction", &self.id, Trigger::Interaction(self), "LIFE-1")
+        }
+    }
+
+    pub(crate) fn starts_second_instance(&self) -> bool {
+        matches!(self.action, Action::Join | Action::TakeOver)
+            || self.then == Some(Interruption::Rebalance)
+    }
+
+    /// The error that the request gets, if the action makes it fail.
+    pub(crate) fn request_error(&self) -> Option<RequestError> {
+        let chosen = self.error.unwrap_or(RequestError::Refuse);
+        let error = match (chosen, self.at.dependency, self.at.operation) {
+            (RequestError::Refuse, Dependency::Database, Operation::Commit) => {
+                RequestError::Sql(SqlError::SerializationFailure)
+            }
+            (RequestError::Refuse, Dependency::Database, _) => {
+                RequestError::Sql(SqlError::Deadlock)
+            }
+            (RequestError::Refuse, _, Operation::Deliver) => RequestError::Disconnect,
+            _ => chosen,
+        };
+        self.action.fails_request().then_some(error)
+    }
+}
+
+impl Action {
+    pub(crate) fn ends_process(self) -> bool {
+        matches!(self, Self::KillBefore | Self::KillAfter | Self::Terminate)
+    }
+
+    pub(crate) fn fails_request(self) -> bool {
+        self == Self::Error || self.keeps_failing()
+    }
+
+    pub(crate) fn keeps_failing(self) -> bool {
+        matches!(self, Self::LastingError | Self::Outage)
+    }
+
+    /// Whether it begins only when the server has applied the request.
+    pub(crate) fn acts_on_response(self) -> bool {
+        matches!(self, Self::KillAfter | Self::LoseResponse | Self::Timeout)
+    }
+
+    /// Whether the request is only late, and then gets its usual response.
+    pub(crate) fn completes_request(self) -> bool {
+        matches!(self, Self::Delay | Self::Terminate | Self::Join | Self::TakeOver)
+    }
+
+    /// Whether the request or its response waits until the fault releases it.
+    pub(crate) fn holds_request(self) -> bool {
+        self.completes_request()
+            || matches!(self, Self::KillBefore | Self::NoResponse | Self::Timeout)
+    }
+}
