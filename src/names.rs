@@ -6,6 +6,8 @@ pub(crate) mod action;
 pub(crate) mod encoding;
 pub mod event_id;
 pub(crate) mod id_scope;
+#[cfg_attr(not(feature = "servers"), allow(dead_code))]
+pub(crate) mod interaction;
 mod semantics;
 pub(crate) mod setting_names;
 pub(crate) mod syntax;

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use async_trait::async_trait;
 use tempfile::TempDir;
 
-use super::target::{Outcome, Probes, Processes, Progress, Proxy, ServerControl, Servers, Target};
+use super::target::{Outcome, Probes, Processes, Progress, Proxy, Requests, ServerControl, Servers, Target};
 use crate::brokers::{Attestation, Broker, UnitNames};
 use crate::env::{EnvError, LockWait, TrafficCounters};
 use crate::evidence::Recorder;
@@ -160,7 +160,13 @@ impl Processes for FakeUnit {
         Ok(Ok(String::new()))
     }
 
-    async fn switch_instance(&self, _worker: &str) -> Result<Outcome, EnvError> {
+    async fn start_peer(&self, _busy: &Process) -> Result<Outcome, EnvError> { self.log_call("start peer"); Ok(Ok(String::new())) }
+
+fn is_rebalancing(&self, _busy: &Process) -> bool { false }
+
+fn has_exited(&self, _process: &Process) -> bool { false }
+
+async fn switch_instance(&self, _worker: &str) -> Result<Outcome, EnvError> {
         self.log_call("switch instance");
         Ok(Ok(String::new()))
     }
@@ -199,6 +205,21 @@ impl Proxy for FakeUnit {
     fn release_frame(&self, _fault: &str) {
         self.log_call("release");
     }
+}
+
+#[async_trait]
+impl Requests for FakeUnit {
+fn failed_requests(&self, _fault: &str) -> u32 { 1 }
+
+fn is_abandoned(&self, _fault: &str) -> bool { false }
+
+fn has_sent_ack(&self, _process: &Process, _event: &str) -> bool { false }
+
+fn starved_for(&self) -> Duration { Duration::ZERO }
+
+fn is_computing(&self) -> bool { false }
+
+async fn publish_later_events(&self) { self.log_call("publish"); }
 }
 
 impl Servers for FakeUnit {
@@ -292,7 +313,9 @@ impl Progress for FakeUnit {
         &process.worker
     }
 
-    fn process_count(&self, _worker: &str) -> u32 {
+    fn is_consumer(&self, _process: &Process) -> bool { true }
+
+fn process_count(&self, _worker: &str) -> u32 {
         1
     }
 

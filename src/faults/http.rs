@@ -10,7 +10,6 @@ use crate::effects::http::Call;
 use crate::env::EnvError;
 use crate::evidence::event::{FaultStage, Process};
 use crate::spec::http::HttpAction;
-use crate::spec::terminate::GRACE;
 use crate::wait;
 
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -40,7 +39,7 @@ pub(crate) async fn inject(
         reject(injection, status, lasts, call).await;
     } else if action.kills() {
         last_for(lasts.unwrap_or_default()).await;
-        kill_unless_exited(injection, process).await?;
+        kill::unless_exited(injection, process).await?;
         // Only now, so that the process cannot react to the closed connection.
         call.disconnect();
     } else if action == HttpAction::Timeout {
@@ -72,14 +71,6 @@ async fn reject(injection: Injection<'_>, status: u16, lasts: Option<Duration>, 
         endpoint.end_outage(status);
         injection.record(FaultStage::OutageEnded { lasted_ms: wait::millis(started.elapsed()) });
     }
-}
-
-/// A process may exit when its hanging request times out, which leaves nothing to kill.
-async fn kill_unless_exited(injection: Injection<'_>, process: &Process) -> Result<(), EnvError> {
-    let Err(error) = kill::inject(injection, process).await else { return Ok(()) };
-    let exit = injection.unit.exit_within(process, GRACE).await.ok_or(error)?;
-    injection.record_action("kill", Ok(format!("{process} had exited with {exit}")));
-    Ok(())
 }
 
 async fn withhold_response(

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 
+use crate::spec::terminate::GRACE;
 use super::Injector;
 use super::injection::Injection;
 use super::target::Target;
@@ -20,6 +21,26 @@ const ACK_POLL_INTERVAL: Duration = Duration::from_millis(20);
 pub(crate) async fn inject(injection: Injection<'_>, process: &Process) -> Result<(), EnvError> {
     let exit = injection.unit.kill(process).await?;
     injection.record(FaultStage::Killed { process: process.clone(), signal: SIGKILL, exit });
+    Ok(())
+}
+
+/// A process may exit when its hanging request times out, which leaves nothing to kill. Returns
+/// whether the restart is up to the fault.
+pub(super) async fn unless_exited(injection: Injection<'_>, process: &Process) -> Result<bool, EnvError> {
+    if injection.unit.has_exited(process) {
+        injection.record_action("kill", Ok(format!("{process} had exited by itself")));
+        return Ok(false);
+    }
+    if let Err(error) = inject(injection, process).await {
+        accept_own_exit(injection, process, error).await?;
+    }
+    Ok(true)
+}
+
+/// Records that a signal failed only because the process had exited.
+pub(super) async fn accept_own_exit(injection: Injection<'_>, process: &Process, signal_error: EnvError) -> Result<(), EnvError> {
+    let exit = injection.unit.exit_within(process, GRACE).await.ok_or(signal_error)?;
+    injection.record_action("interrupt", Ok(format!("{process} had exited with {exit}")));
     Ok(())
 }
 

@@ -16,6 +16,8 @@ mod handover;
 #[cfg(feature = "servers")]
 pub(crate) mod http;
 pub(crate) mod injection;
+#[cfg_attr(not(feature = "servers"), allow(dead_code))]
+pub(crate) mod interaction;
 pub mod kill;
 mod outage;
 pub mod restart;
@@ -27,6 +29,7 @@ pub mod withhold;
 
 use async_trait::async_trait;
 
+use crate::spec::interaction::InteractionFault;
 use self::target::Target;
 use crate::env::EnvError;
 use crate::evidence::event::{FailpointHit, Process};
@@ -96,6 +99,9 @@ impl Injector for ChaosSpec {}
 /// `run::triggers::http` calls `http::inject` with the request.
 impl Injector for HttpFaultSpec {}
 
+/// `run::triggers::interaction` calls `interaction::inject`.
+impl Injector for InteractionFault {}
+
 /// Not implemented. The planner marks its cells as unsupported, so they never run.
 impl Injector for SkewSpec {}
 
@@ -118,6 +124,7 @@ impl FaultSpec {
             Self::Outage(spec) => spec,
             Self::Handover(spec) => spec,
             Self::Http(spec) => spec,
+Self::Interaction(spec) => spec,
         }
     }
 }

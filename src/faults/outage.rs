@@ -13,7 +13,6 @@ use crate::evidence::event::{FaultStage, ProbeTiming, Process};
 use crate::names::event_id::event_id;
 use crate::spec::cut::ServerRole;
 use crate::spec::outage::{Interruption, OutageSpec};
-use crate::spec::terminate::GRACE;
 use crate::wait::{self, PollOutcome};
 
 const ACK_POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -27,42 +26,65 @@ impl Injector for OutageSpec {
         unit: &dyn Target,
     ) -> Result<(), EnvError> {
         let injection = Injection::new(&self.id, unit);
-        let duration = injection.duration(self.lasts)?;
-        let outage =
-            ActiveOutage { spec: self, injection, process, duration, since: Instant::now() };
-        match self.then {
-            None => {
-                outage.run_its_course().await;
-                Ok(())
-            }
-            Some(Interruption::Terminate) => outage.terminate().await,
-            Some(Interruption::Kill) => outage.kill().await,
-            Some(Interruption::Rebalance) => outage.rebalance().await,
-        }
+        let outage = ActiveOutage {
+            injection,
+            process,
+            event: self.at.which.event(),
+            unreachable: self.unreachable_server().map(|server| (server, None)),
+            duration: injection.duration(self.lasts)?,
+            min_attempts: 0,
+            since: Instant::now(),
+        };
+        outage.run(self.then).await
     }
 }
 
 /// An outage between its first failure and its end.
-struct ActiveOutage<'a> {
-    spec: &'a OutageSpec,
-    injection: Injection<'a>,
+pub(super) struct ActiveOutage<'a> {
+    pub injection: Injection<'a>,
     /// The process whose request failed first.
-    process: &'a Process,
-    duration: Duration,
-    since: Instant,
+    pub process: &'a Process,
+    pub event: Option<u32>,
+    /// The server that refuses the connections of one process, or of all.
+    pub unreachable: Option<(ServerRole, Option<&'a Process>)>,
+    pub duration: Duration,
+    /// With fewer failed attempts, the outage lasts up to twice as long.
+    pub min_attempts: u64,
+    pub since: Instant,
 }
 
 impl ActiveOutage<'_> {
+    pub(super) async fn run(&self, then: Option<Interruption>) -> Result<(), EnvError> {
+        match then {
+            None => {
+                self.run_its_course().await;
+                Ok(())
+            }
+            Some(Interruption::Terminate) => self.terminate().await,
+            Some(Interruption::Kill) => self.kill().await,
+            Some(Interruption::Rebalance) => self.rebalance().await,
+        }
+    }
+
     async fn run_its_course(&self) {
         last_for(self.duration).await;
+        self.injection.let_run(self.duration, || self.has_exhausted_retries()).await;
         self.end();
     }
 
+    /// Whether a slow or starved service has had its attempts, or has given the event up.
+    fn has_exhausted_retries(&self) -> bool {
+        let Injection { id, unit } = self.injection;
+        let refused_connections = self.unreachable.map_or(0, |(server, _)| unit.traffic(server).met);
+        u64::from(unit.failed_requests(id)) + refused_connections >= self.min_attempts
+            || self.event.is_some_and(|event| unit.has_sent_ack(self.process, &event_id(event)))
+    }
+
     fn end(&self) {
-        let Self { spec, injection, .. } = self;
+        let injection = self.injection;
         injection.unit.release_frame(injection.id);
-        if let Some(server) = spec.unreachable_server() {
-            injection.unit.heal(server, None);
+        if let Some((server, process)) = self.unreachable {
+            injection.unit.heal(server, process);
         }
         // The outage was not a stall.
         injection.unit.deadline().note_progress();
@@ -79,7 +101,7 @@ impl ActiveOutage<'_> {
         self.end();
         match signalled {
             Ok(()) => terminate::reap(injection, process).await?,
-            Err(error) => self.accept_own_exit(error).await?,
+            Err(error) => kill::accept_own_exit(injection, process, error).await?,
         }
         injection.unit.restart(process).await
     }
@@ -90,7 +112,7 @@ impl ActiveOutage<'_> {
         let killed = kill::inject(injection, process).await;
         self.end();
         if let Err(error) = killed {
-            self.accept_own_exit(error).await?;
+            kill::accept_own_exit(injection, process, error).await?;
         }
         injection.unit.restart(process).await
     }
@@ -109,7 +131,7 @@ impl ActiveOutage<'_> {
     async fn wait_for_ack_or_exit(&self) {
         let Self { injection, process, .. } = *self;
         let unit = injection.unit;
-        let event = event_id(self.spec.at.which.event().unwrap_or(1));
+        let event = event_id(self.event.unwrap_or(1));
         let delivery = unit.acknowledged_by(process).into_iter().find(|hit| hit.event == event);
         let deadline = self.since + self.duration;
         let waited = wait::until("an early ACK", deadline, ACK_POLL_INTERVAL, || async {
@@ -123,14 +145,6 @@ impl ActiveOutage<'_> {
         });
         // A correct consumer that retries reaches the timeout.
         let _ = waited.await;
-    }
-
-    /// A process that exits on the error cannot be signalled, and has nothing left to interrupt.
-    async fn accept_own_exit(&self, signal_error: EnvError) -> Result<(), EnvError> {
-        let Self { injection, process, .. } = *self;
-        let exit = injection.unit.exit_within(process, GRACE).await.ok_or(signal_error)?;
-        injection.record_action("interrupt", Ok(format!("{process} had exited with {exit}")));
-        Ok(())
     }
 }
 

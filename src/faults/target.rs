@@ -17,7 +17,7 @@ use crate::suite::model::Topology;
 use crate::wait::Deadline;
 
 /// A running unit, as its faults see it.
-pub(crate) trait Target: Processes + Proxy + Servers + Probes + Progress {
+pub(crate) trait Target: Processes + Proxy + Servers + Probes + Progress + Requests {
     fn recorder(&self) -> &Recorder;
     fn deadline(&self) -> Deadline;
     fn ack_timeout_ms(&self) -> Option<u64>;
@@ -44,7 +44,12 @@ pub(crate) trait Processes: Send + Sync {
     /// Starts a second instance of a busy service, and waits until the
     /// broker starts to divide the work again.
     async fn rebalance(&self, busy: &Process) -> Result<Outcome, EnvError>;
-    /// Moves all work of a service to its other instance, which is started if there is none.
+    /// Starts a second instance beside a healthy one, and waits until the broker knows of it.
+async fn start_peer(&self, busy: &Process) -> Result<Outcome, EnvError>;
+/// Whether the process still waits for its new partitions after `start_peer`.
+fn is_rebalancing(&self, busy: &Process) -> bool;
+fn has_exited(&self, process: &Process) -> bool;
+/// Moves all work of a service to its other instance, which is started if there is none.
     async fn switch_instance(&self, worker: &str) -> Result<Outcome, EnvError>;
     /// Resumes a handler that is paused at a failpoint.
     fn resume(&self, paused: &FailpointHit);
@@ -112,7 +117,8 @@ pub(crate) trait Progress: Send + Sync {
     fn published_in_phase(&self) -> Vec<String>;
     /// The name of the scenario's worker that a process belongs to.
     fn worker_name<'a>(&'a self, process: &'a Process) -> &'a str;
-    fn process_count(&self, worker: &str) -> u32;
+    fn is_consumer(&self, process: &Process) -> bool;
+fn process_count(&self, worker: &str) -> u32;
     /// False for an unmodified service, which is only observed from outside.
     fn reports_progress(&self, process: &Process) -> bool;
     fn last_failpoint(&self, process: &Process) -> Option<FailpointHit>;
@@ -121,6 +127,22 @@ pub(crate) trait Progress: Send + Sync {
     fn is_redelivered(&self, paused: &FailpointHit) -> bool;
     /// The successful ACK calls of a process, in order. For a service, every delivery to it.
     fn acknowledged_by(&self, process: &Process) -> Vec<FailpointHit>;
+}
+
+/// Follows the requests of a service, and what it does between them.
+#[async_trait]
+pub(crate) trait Requests: Send + Sync {
+    /// How many requests have got the fault's error.
+    fn failed_requests(&self, fault: &str) -> u32;
+    /// Whether the client has stopped waiting for the request that the fault holds.
+    fn is_abandoned(&self, fault: &str) -> bool;
+    fn has_sent_ack(&self, process: &Process, event: &str) -> bool;
+    /// The total time for which the unit's processes have waited for a CPU.
+    fn starved_for(&self) -> Duration;
+    /// Whether a service is busier than when it idles.
+    fn is_computing(&self) -> bool;
+    /// Publishes the events that are held back for the time of the fault.
+    async fn publish_later_events(&self);
 }
 
 /// Controls one server's container, and probes it without going through the proxy.

@@ -15,6 +15,7 @@ use tokio::net::TcpStream;
 use tokio::net::tcp::{ReadHalf, WriteHalf};
 use tokio::sync::Mutex as AsyncMutex;
 
+use crate::wire::operation::InterceptedFrame;
 use super::action::FrameInjection;
 use super::capture::TrafficCapture;
 use super::lock;
@@ -62,7 +63,7 @@ struct ParsedChunk {
     /// Bytes that no fault intercepts, but that could not be written at once.
     unwritten: Vec<u8>,
     /// Complete frames that a fault may apply to.
-    frames: Vec<Frame>,
+    frames: Vec<InterceptedFrame>,
     /// Whether a frame is being forwarded whose end has not arrived.
     is_mid_frame: bool,
 }
@@ -227,7 +228,7 @@ impl<'a> Connection<'a> {
             // The caller writes the remainder, and gets any error then.
             let written = if can_write { writer.try_write(forwardable).unwrap_or(0) } else { 0 };
             control.count_forwarded_bytes(direction, written);
-            (forwardable[written..].to_vec(), parser.parse_frames(direction, event_index))
+            (forwardable[written..].to_vec(), parser.intercept(direction, event_index))
         });
         control.report_frames(direction, parser.take_summaries());
         control.report_resources(parser.take_resources());
@@ -238,10 +239,10 @@ impl<'a> Connection<'a> {
     }
 
     /// Applies faults to their frames, and writes the frames between them in batches.
-    async fn forward_frames(&self, direction: Direction, frames: Vec<Frame>) -> Result<()> {
+    async fn forward_frames(&self, direction: Direction, frames: Vec<InterceptedFrame>) -> Result<()> {
         let Some(control) = self.control else { return Ok(()) };
         let mut batch = Vec::new();
-        for frame in frames {
+        for InterceptedFrame { frame, meaning } in frames {
             let receipt = match direction {
                 Direction::ToWorker => self.pending_receipts.lock().await.remove(&frame.id),
                 Direction::ToServer => None,
@@ -255,7 +256,7 @@ impl<'a> Connection<'a> {
             if self.continue_refusal(control, &frame).await? {
                 continue;
             }
-            let Some(injection) = control.injection_for(&frame) else {
+            let Some(injection) = control.injection_for(&frame, &meaning) else {
                 batch.extend_from_slice(&frame.bytes);
                 continue;
             };

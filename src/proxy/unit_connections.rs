@@ -4,12 +4,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock};
 
 use async_trait::async_trait;
 use tokio::net::TcpStream;
 use tokio::sync::watch;
 
+use crate::wire::operation::Meaning;
 use super::action::FrameInjection;
 use super::lock;
 use crate::env::TrafficCounters;
@@ -52,6 +53,10 @@ pub trait ProxyHooks: Send + Sync {
     /// Reports that a fault was injected, and how many copies of the frame were forwarded.
     fn struck(&self, injection: FrameInjection, process: &Process, frame: &Frame, copies: u32);
 }
+
+/// Like [`ProxyHooks::strike`], with the meaning of the frame, which that public trait cannot take.
+pub(crate) type FrameHook =
+    Box<dyn Fn(ServerKind, &Process, &Frame, &Meaning) -> Option<FrameInjection> + Send + Sync>;
 
 /// The simulated state of the network between a process and a server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -129,6 +134,7 @@ impl Conditions {
 pub struct UnitConnections {
     server: ServerKind,
     hooks: Box<dyn ProxyHooks>,
+    frame_hook: OnceLock<FrameHook>,
     conditions: watch::Sender<Conditions>,
     /// Shared, because a Kafka client fetches on one connection and commits on another.
     event_index: Mutex<EventIndex>,
@@ -148,6 +154,7 @@ impl UnitConnections {
         Self {
             server,
             hooks,
+frame_hook: OnceLock::new(),
             conditions: watch::Sender::new(Conditions {
                 unit_wide: NetworkCondition::Whole,
                 by_process: BTreeMap::new(),
@@ -158,6 +165,12 @@ impl UnitConnections {
             bytes_to_workers: AtomicU64::new(0),
             throttled_bytes: AtomicU64::new(0),
         }
+    }
+
+    /// Replaces `strike` of the unit's hooks.
+    #[cfg(feature = "servers")]
+    pub(crate) fn set_frame_hook(&self, hook: FrameHook) {
+        let _ = self.frame_hook.set(hook);
     }
 
     /// Sets the condition of the connections in `scope`. Others keep theirs.
@@ -276,8 +289,11 @@ impl ConnectionControl {
         }
     }
 
-    pub fn injection_for(&self, frame: &Frame) -> Option<FrameInjection> {
-        self.unit.hooks.strike(self.unit.server, &self.process, frame)
+    pub fn injection_for(&self, frame: &Frame, meaning: &Meaning) -> Option<FrameInjection> {
+match self.unit.frame_hook.get() {
+Some(hook) => hook(self.unit.server, &self.process, frame, meaning),
+None => self.unit.hooks.strike(self.unit.server, &self.process, frame),
+}
     }
 
     pub async fn hold(&self, injection: &FrameInjection, frame: &Frame) {

@@ -5,6 +5,8 @@ use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
 
+use super::activity;
+use super::triggers::interaction::later_events;
 use super::context::{LOCAL_POLL_INTERVAL, UnitContext};
 use super::subjects::service::handover;
 use super::{outbox, subjects};
@@ -13,7 +15,7 @@ use crate::env::{EnvError, LockWait, TrafficCounters};
 use crate::evidence::Recorder;
 use crate::evidence::event::{Event, Exit, FailpointHit, FaultProbe, ProbeTiming, Process};
 use crate::faults::target::{
-    Outcome, Probes, Processes, Progress, Proxy, ServerControl, Servers, Target,
+    Outcome, Probes, Processes, Progress, Proxy, Requests, ServerControl, Servers, Target,
 };
 use crate::names::{Position, Role, TopicRole};
 use crate::spec::cut::{NetworkFault, ServerRole};
@@ -165,7 +167,13 @@ impl Processes for UnitContext {
         handover::rebalance(self, busy).await
     }
 
-    async fn switch_instance(&self, worker: &str) -> Result<Outcome, EnvError> {
+    async fn start_peer(&self, busy: &Process) -> Result<Outcome, EnvError> { handover::start_peer(self, busy).await }
+
+fn is_rebalancing(&self, busy: &Process) -> bool { handover::is_rebalancing(self, busy) }
+
+fn has_exited(&self, process: &Process) -> bool { self.progress().exit_status(process).is_some() }
+
+async fn switch_instance(&self, worker: &str) -> Result<Outcome, EnvError> {
         handover::switch_instance(self, worker).await
     }
 
@@ -212,6 +220,23 @@ impl Proxy for UnitContext {
     fn release_frame(&self, fault: &str) {
         self.progress().release_frame(fault);
     }
+}
+
+#[async_trait]
+impl Requests for UnitContext {
+fn failed_requests(&self, fault: &str) -> u32 { self.progress().failure_count(fault) }
+
+fn is_abandoned(&self, fault: &str) -> bool { self.progress().is_abandoned(fault) }
+
+fn has_sent_ack(&self, process: &Process, event: &str) -> bool {
+let worker = self.worker_name(process);
+self.proxies().is_some_and(|proxies| proxies.requests.has_acknowledged(worker, event)) }
+
+fn starved_for(&self) -> Duration { activity::starved_for(self) }
+
+fn is_computing(&self) -> bool { activity::is_computing(self) }
+
+async fn publish_later_events(&self) { later_events::publish_all_but_last(self).await; }
 }
 
 impl Servers for UnitContext {
@@ -335,7 +360,9 @@ impl Progress for UnitContext {
         UnitContext::worker_name(self, process)
     }
 
-    fn process_count(&self, worker: &str) -> u32 {
+    fn is_consumer(&self, process: &Process) -> bool { self.role(process) == Some(Role::Consumer) }
+
+fn process_count(&self, worker: &str) -> u32 {
         self.unit.workers.get(worker).map_or(0, |spec| spec.count)
     }
 

@@ -68,7 +68,10 @@ impl WorkloadFeed {
         self.lock().allowed_up_to = Some(ordinal);
     }
 
-    /// Ends the workload after the events that are already recorded as planned.
+    /// The last event that may be published, if later ones are held back.
+pub(super) fn held_back_after(&self) -> Option<u32> { self.lock().allowed_up_to.filter(|ordinal| *ordinal < u32::MAX) }
+
+/// Ends the workload after the events that are already recorded as planned.
     pub(super) fn end_early(&self) {
         self.lock().ended_early = true;
     }
@@ -141,6 +144,11 @@ pub(super) fn is_streamed(unit: &Unit) -> bool {
     workload::is_large(unit) || unit.chaos().is_some()
 }
 
+fn is_sent_in_parts(unit: &Unit) -> bool {
+let mut later_events = unit.faults.iter().filter_map(|fault| fault.as_interaction()?.later_events);
+is_streamed(unit) || workload::goes_topic_by_topic(unit) || later_events.next().is_some()
+}
+
 pub(super) fn streams_to(context: &UnitContext, spec: &WorkerSpec) -> bool {
     let attribute_rules = &context.unit.workload.attributes;
     // A redrive starts a copy of a producer, with a short list of its own.
@@ -148,7 +156,7 @@ pub(super) fn streams_to(context: &UnitContext, spec: &WorkerSpec) -> bool {
     spec.role == Role::Producer
         && is_planned
         && spec.program.is_none()
-        && (is_streamed(&context.unit) || workload::goes_topic_by_topic(&context.unit))
+        && is_sent_in_parts(&context.unit)
         && context.worker_build(spec).capabilities.contains(STREAMED_WORKLOAD)
         && attribute_rules.iter().all(|rule| rule.has != PublishAttribute::AbortedCopy)
 }

@@ -20,6 +20,7 @@ mod outbox;
 pub mod progress;
 pub mod proxies;
 pub mod reads;
+mod request_log;
 pub mod runtime;
 mod script;
 mod server_control;

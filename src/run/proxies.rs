@@ -9,12 +9,14 @@ use std::sync::{Arc, OnceLock, Weak};
 
 use async_trait::async_trait;
 
+use crate::wire::operation::{Meaning, can_have_operations};
+use super::request_log::RequestLog;
 use super::context::UnitContext;
 use super::event_trace::{self, EventTrace};
 use super::frame_buffer::FrameBuffer;
 use super::subjects::service::compose::ComposeUnit;
 use super::subjects::{self, service};
-use super::triggers::{chaos, frame};
+use super::triggers::{chaos, frame, interaction};
 use super::workload;
 use crate::checks::ExtraEvidence;
 use crate::env::TrafficCounters;
@@ -37,6 +39,7 @@ pub struct UnitProxies {
     database: Arc<UnitConnections>,
     frames: FrameBuffer,
     trace: EventTrace,
+    pub(super) requests: RequestLog,
     /// The network from which a Compose service reaches the proxies.
     pub(super) compose: OnceLock<ComposeUnit>,
 }
@@ -53,13 +56,19 @@ impl UnitProxies {
             let broker = context.server.register_unit(Box::new(UnitHooks(Arc::downgrade(context))));
             let database =
                 context.database.register_unit(Box::new(UnitHooks(Arc::downgrade(context))));
-            let (frames, trace) = (FrameBuffer::default(), EventTrace::default());
+            for connections in [&broker, &database] {
+let hooks = UnitHooks(Arc::downgrade(context));
+connections.set_frame_hook(Box::new(move |server, process, frame, meaning| hooks.on_frame(server, process, frame, meaning)));
+}
+let requests = RequestLog::default();
+let (frames, trace) = (FrameBuffer::default(), EventTrace::default());
             let compose = OnceLock::new();
-            let _ = context.lanes.set(Self { broker, database, frames, trace, compose });
+            let _ = context.lanes.set(Self { broker, database, frames, trace, requests, compose });
         }
     }
 
-    /// Records the frames that the proxy saw around each fault, and the traced steps.
+    /// Records the frames that the proxy saw around each fault, the traced steps and the
+/// interactions.
     pub fn record_frames(&self, recorder: &Recorder) {
         for frame in self.frames.around_triggers(&recorder.triggers()) {
             recorder.record(Event::FrameSeen(frame));
@@ -67,6 +76,7 @@ impl UnitProxies {
         for step in self.trace.take_steps() {
             recorder.record(Event::Traced(step));
         }
+for interaction in self.requests.take_interactions() { recorder.record(Event::Interacted(interaction)); }
     }
 
     fn connections_to(&self, server: ServerRole) -> &UnitConnections {
@@ -136,6 +146,33 @@ fn service_by_tag(context: &UnitContext, owner: &SocketOwner) -> Option<Process>
 /// The proxies' callbacks into a unit. The proxies outlive it, and must not keep it alive.
 struct UnitHooks(Weak<UnitContext>);
 
+impl UnitHooks {
+fn on_frame(&self, server: ServerKind, process: &Process, frame: &Frame, meaning: &Meaning) -> Option<FrameInjection> {
+        let context = self.0.upgrade()?;
+        if server == ServerKind::Postgres && is_sql_statement(&frame.kind) {
+            context.progress().note_statement(process);
+        }
+        if context.progress().feed.is_setting_up.load(Ordering::SeqCst) {
+            subjects::of_process(&context, process).observe_frame(process, frame);
+            return None;
+        }
+        feature_evidence::record(&context, process, frame);
+        if let Some(injection) = chaos::frames::on_frame(&context, server, process, frame, meaning) {
+            return Some(injection);
+        }
+        if context.unit.records.as_deref() == Some(context.worker_name(process)) {
+            record_frame(&context, server, process, frame);
+        }
+        let injection = interaction::frames::on_frame(&context, server, process, frame, meaning).or_else(|| frame::on_frame(&context, server, process, frame, meaning));
+        match &injection {
+            Some(injection) => record_interception(&context, &injection.fault),
+            None => subjects::of_process(&context, process).observe_frame(process, frame),
+        }
+        injection
+    }
+
+}
+
 #[async_trait]
 impl ProxyHooks for UnitHooks {
     fn process_of(&self, owner: &SocketOwner) -> Option<Process> {
@@ -160,9 +197,11 @@ impl ProxyHooks for UnitHooks {
         let counts_statements = server == ServerKind::Postgres
             && (unit.needs_evidence(ExtraEvidence::Statements) || unit.state_check().is_some());
         let subjects = subjects::of_unit(&context);
+let logs_requests = interaction::is_observed(&context);
         kinds.extend(wire::frame_kinds(server).into_iter().filter(|kind| {
             unit.records.is_some()
                 || feature_evidence::wants(unit, kind)
+|| logs_requests && can_have_operations(server, kind)
                 || counts_statements && is_sql_statement(kind)
                 || unit.chaos().is_some_and(|spec| chaos::frames::wants(spec, server, kind))
                 || subjects.iter().any(|subject| subject.observes(kind))
@@ -223,33 +262,14 @@ impl ProxyHooks for UnitHooks {
         process: &Process,
         frame: &Frame,
     ) -> Option<FrameInjection> {
-        let context = self.0.upgrade()?;
-        if server == ServerKind::Postgres && is_sql_statement(&frame.kind) {
-            context.progress().note_statement(process);
-        }
-        if context.progress().feed.is_setting_up.load(Ordering::SeqCst) {
-            subjects::of_process(&context, process).observe_frame(process, frame);
-            return None;
-        }
-        feature_evidence::record(&context, process, frame);
-        if let Some(injection) = chaos::frames::on_frame(&context, server, process, frame) {
-            return Some(injection);
-        }
-        if context.unit.records.as_deref() == Some(context.worker_name(process)) {
-            record_frame(&context, server, process, frame);
-        }
-        let injection = frame::on_frame(&context, server, process, frame);
-        match &injection {
-            Some(injection) => record_interception(&context, &injection.fault),
-            None => subjects::of_process(&context, process).observe_frame(process, frame),
-        }
-        injection
-    }
+self.on_frame(server, process, frame, &Meaning::default())
+}
 
     async fn hold(&self, injection: &FrameInjection, process: &Process, frame: &Frame) {
         let Some(context) = self.0.upgrade() else { return };
         match suite_fault(&context, injection) {
-            Some(fault) => frame::on_held(&context, fault, process, frame).await,
+            Some(FaultSpec::Interaction(fault)) => interaction::wait_for_release(&context, fault, process).await,
+Some(fault) => frame::on_held(&context, fault, process, frame).await,
             None => chaos::frames::on_held(&context, injection).await,
         }
     }
@@ -257,7 +277,8 @@ impl ProxyHooks for UnitHooks {
     fn struck(&self, injection: FrameInjection, process: &Process, frame: &Frame, copies: u32) {
         let Some(context) = self.0.upgrade() else { return };
         match suite_fault(&context, &injection).cloned() {
-            Some(fault) => frame::on_applied(&context, fault, process.clone(), frame, copies),
+            Some(FaultSpec::Interaction(fault)) => interaction::frames::on_applied(&context, &fault, process, frame, copies),
+Some(fault) => frame::on_applied(&context, fault, process.clone(), frame, copies),
             None => chaos::frames::on_applied(&context, injection, process, frame, copies),
         }
     }

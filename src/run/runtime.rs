@@ -5,6 +5,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use tokio::sync::MutexGuard;
 
+use super::triggers::interaction::later_events;
 use super::context::{UnitContext, abort};
 use super::lifecycle::{LifeCycle, Runtime};
 use super::subjects::service::provision::is_new_group;
@@ -25,7 +26,8 @@ pub async fn run_unit(context: &Arc<UnitContext>, progress: &ProgressSender) {
     context.recorder.record(context.server.attestation_record());
     context.recorder.record(context.database.attestation_record());
     http::prepare(context);
-    feed::start(context);
+    later_events::prepare(context);
+feed::start(context);
     LiveRuntime::new(context, progress).life_cycle().run().await;
 }
 

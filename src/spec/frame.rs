@@ -12,6 +12,8 @@ use super::duration::DurationSpec;
 use super::{EventRef, FailpointTrigger};
 use crate::names::{Failpoint, ID_PATTERN, SQL, ServerKind, kind_matches, serialized_name};
 #[cfg(feature = "servers")]
+use crate::wire::operation::Meaning;
+#[cfg(feature = "servers")]
 use crate::wire::Frame;
 use crate::wire::{BrokerError, SqlError, refusal};
 
@@ -159,8 +161,8 @@ pub enum FrameAction {
     /// Make a PostgreSQL `Sql` or `Commit` frame fail with this error. Its transaction is aborted
     /// on the server too, and the connection stays open.
     SqlError(SqlError),
-    /// Refuse a publish or a Kafka offset commit with an error that the client does not retry, so
-    /// that the application has to handle it.
+    /// Refuse a publish or a Kafka offset or transaction commit with an error that the client does
+    /// not retry, so that the application has to handle it.
     Refuse,
 }
 
@@ -177,10 +179,10 @@ impl FrameAction {
 
     /// Whether the action is possible on this frame. Other frames do not count for `which`.
     #[cfg(feature = "servers")]
-    pub(crate) fn applies_to(self, frame: &Frame) -> bool {
+    pub(crate) fn applies_to(self, frame: &Frame, meaning: &Meaning) -> bool {
         match self {
             Self::Error(error) => error.is_possible_for(frame),
-            Self::SqlError(_) => SqlError::is_possible_for(frame),
+            Self::SqlError(error) => meaning.can_get(error) && SqlError::is_possible_for(frame),
             Self::Refuse => refusal::is_possible_for(frame),
             _ => true,
         }

@@ -3,6 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::cut::ServerRole;
 use super::descriptor::{Descriptor, Trigger};
 use super::duration::DurationSpec;
 use super::outage::Interruption;
@@ -19,11 +20,15 @@ pub struct InteractionFault {
     pub(crate) id: String,
     /// The kind of request.
     pub(crate) at: Interaction,
-    /// Counts only the requests with the id of this workload event (1-based), and the requests
-    /// without any id that follow one. Default: all requests after the first delivery.
+    /// Counts only the requests with the id of this workload event (1-based). Default: all
+/// requests after the start-up of the process.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1))]
     pub(crate) event: Option<u32>,
+    /// For requests that contain no event id: counts those that follow the worker's first request
+    /// for `event`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) without_id: bool,
     /// Selects the n-th of those requests. Default: 1.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1))]
@@ -33,8 +38,8 @@ pub struct InteractionFault {
     /// How the request fails, for `error`, `lasting_error` and `outage`. Default: `refuse`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) error: Option<RequestError>,
-    /// How long the request is held, or requests keep failing. Time in which the program waits for
-    /// a CPU does not count.
+    /// How long the request is held, not counting time in which the program waits for a CPU. An
+/// error lasts this long, or up to twice as long until four attempts have failed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) lasts: Option<DurationSpec>,
     /// Interrupts the program during a `lasting_error`.
@@ -109,6 +114,32 @@ impl InteractionFault {
     pub(crate) fn starts_second_instance(&self) -> bool {
         matches!(self.action, Action::Join | Action::TakeOver)
             || self.then == Some(Interruption::Rebalance)
+    }
+
+    /// The server whose connections are refused while the fault lasts, if any.
+    pub(crate) fn unreachable_server(&self) -> Option<ServerRole> {
+        let server = match self.at.dependency {
+            Dependency::Broker => ServerRole::Broker,
+            Dependency::Database => ServerRole::Database,
+            Dependency::Http => return None,
+        };
+        let disconnects = self.request_error() == Some(RequestError::Disconnect);
+        (self.action == Action::Outage && disconnects).then_some(server)
+    }
+
+    /// What happens to the request, as the predicate of a sentence.
+    pub(crate) fn describe_handling(&self) -> String {
+        let text = match self.request_error() {
+            Some(RequestError::Sql(error)) => return format!("gets {error}"),
+            Some(RequestError::Refuse) if self.at.dependency == Dependency::Http => "gets status 503",
+            Some(RequestError::Refuse) => "is refused",
+            Some(RequestError::RateLimit) => "gets status 429",
+            Some(RequestError::Disconnect) => "is lost with its connection",
+            None if self.action.acts_on_response() => "is applied but gets no response",
+            None if self.action.completes_request() => "is held back",
+            None => "is not forwarded",
+        };
+        text.to_owned()
     }
 
     /// The error that the request gets, if the action makes it fail.

@@ -166,6 +166,6 @@ fn events_for_receipts(unit: &Unit, history: &History) -> Vec<String> {
         Event::Probe(probe) => Some(probe.event.clone()),
         _ => None,
     });
-    let targeted = unit.scope.faults.iter().filter_map(|fault| fault.triggering_frame()?.1.event());
+    let targeted = unit.scope.faults.iter().filter_map(|fault| fault.target_event());
     history.affected_events().into_keys().chain(probed).chain(targeted.map(event_id)).collect()
 }

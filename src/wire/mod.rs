@@ -7,6 +7,8 @@ mod error;
 mod event_filter;
 mod event_index;
 mod kafka;
+#[cfg_attr(not(feature = "servers"), allow(dead_code))]
+pub(crate) mod operation;
 mod postgres;
 mod primitives;
 #[cfg(feature = "servers")]
@@ -23,6 +25,7 @@ pub use error::BrokerError;
 pub(crate) use error::ErrorInjection;
 pub(crate) use event_filter::EventFrameFilter;
 pub use event_index::EventIndex;
+use operation::{InterceptedFrame, Meaning};
 pub use postgres::SqlError;
 #[cfg(feature = "servers")]
 pub(crate) use postgres::changes_schema;
@@ -107,6 +110,7 @@ struct ParsedFrame {
     /// A message without an event id is an empty string.
     events: Vec<String>,
     resources: Vec<Resource>,
+    meaning: Meaning,
 }
 
 impl ParsedFrame {
@@ -114,7 +118,7 @@ impl ParsedFrame {
         Self { kind: kind.to_owned(), ..Self::default() }
     }
 
-    fn into_frame(mut self, bytes: &[u8]) -> Frame {
+    fn into_frame(mut self, bytes: &[u8]) -> InterceptedFrame {
         self.events.retain(|event| !event.is_empty());
         // Remove duplicates, except in a delivery: two copies in one fetch are two deliveries.
         if self.events.len() > 1 && !is_delivery(&self.kind) {
@@ -123,7 +127,8 @@ impl ParsedFrame {
             let mut is_first = is_first.into_iter();
             self.events.retain(|_| is_first.next() == Some(true));
         }
-        Frame { kind: self.kind, id: self.id, events: self.events, bytes: bytes.to_vec() }
+        let frame = Frame { kind: self.kind, id: self.id, events: self.events, bytes: bytes.to_vec() };
+InterceptedFrame { frame, meaning: self.meaning }
     }
 }
 
@@ -289,6 +294,11 @@ impl ConnectionParser {
     /// Parses all complete frames, and returns in order those that have not been forwarded. After a
     /// TLS handshake or an oversized frame, each chunk of input is returned as one frame.
     pub fn parse_frames(&mut self, direction: Direction, index: &mut EventIndex) -> Vec<Frame> {
+        self.intercept(direction, index).into_iter().map(|held| held.frame).collect()
+    }
+
+    /// Like `parse_frames`, with the meaning of each frame.
+    pub(crate) fn intercept(&mut self, direction: Direction, index: &mut EventIndex) -> Vec<InterceptedFrame> {
         let mut buffer = std::mem::take(&mut self.buffers[direction as usize]);
         let mut frames = Vec::new();
         let mut start = 0;

@@ -1,4 +1,4 @@
-//! Refuses a publish or an offset commit with an error that clients pass to the application.
+//! Refuses a publish or a Kafka commit with an error that clients pass to the application.
 
 use super::{Frame, kafka, pulsar};
 use crate::names::ServerKind;
@@ -15,7 +15,7 @@ pub(crate) enum Refusal {
 /// The request kinds that can be refused.
 pub(crate) fn request_kinds(server: ServerKind) -> &'static [&'static str] {
     match server {
-        ServerKind::Kafka => &["ProduceRequest", "OffsetCommitRequest"],
+        ServerKind::Kafka => &["ProduceRequest", "OffsetCommitRequest", "TxnOffsetCommitRequest", "EndTxnRequest"],
         ServerKind::Pulsar => &["Send"],
         ServerKind::Postgres => &[],
     }

@@ -25,7 +25,7 @@ pub(crate) const KEYS: u32 = 5;
 
 /// The writable counterpart of `suite::model::Scenario`, which needs source positions. A field that
 /// is `None` or empty is not written, so it gets the loader's default.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Clone, Serialize)]
 pub(crate) struct Scenario {
     pub id: String,
     pub title: Option<String>,
@@ -43,7 +43,7 @@ pub(crate) struct Scenario {
     pub controls: Vec<ControlSpec>,
 }
 
-#[derive(Debug, Serialize)]
+#[derive(Debug, Clone, Serialize)]
 pub(crate) struct Limits {
     pub deadline_s: u32,
     pub deliveries: Option<u64>,

@@ -11,6 +11,7 @@ use crate::suite::model::{PhaseEndCondition, ResourcePresence, SubscriptionType,
 use crate::suite::program::ProgramSpec;
 
 pub(super) const RELAY: &str = "relay";
+pub(super) const REDRIVER: &str = "redriver";
 
 #[derive(Debug, Clone)]
 pub(crate) struct Service {
@@ -98,7 +99,15 @@ impl Service {
         self.samples.target_event
     }
 
-    pub(super) fn earlier_event(&self) -> u32 {
+    /// The target in a workload of another size.
+pub(super) fn target_among(&self, events: u32) -> u32 { Samples::new(self.samples.messages.clone(), events).target_event }
+
+pub(super) fn poison_event(&self) -> u32 { self.events + 1 }
+
+/// The worker that publishes to the output topics.
+pub(super) fn publisher(&self) -> &'static str { if self.relay.is_some() { RELAY } else { CONSUMER } }
+
+pub(super) fn earlier_event(&self) -> u32 {
         self.samples.earlier_event
     }
 }

@@ -1,23 +1,31 @@
-//! `ackproof try`: crash-tests an unmodified service in two stages. The first runs the service
-//! twice without faults. The second runs the scenarios that follow from the recorded traffic.
+//! `ackproof try`: crash-tests an unmodified service. It runs the service without faults, and then
+//! crosses the interactions that it saw with every disruption.
 
 mod coverage;
 pub(crate) mod description;
+mod exploration;
+mod matrix;
 pub(crate) mod samples;
 mod scenarios;
+pub(crate) mod selection;
 pub(crate) mod state_changes;
+mod steps;
 mod traffic;
 
 use std::collections::BTreeSet;
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, Mutex, PoisonError};
 
+use self::coverage::{Coverage, MATRIX_FILE};
 use self::description::Service;
-use self::scenarios::{Scenarios, without_topic};
+use self::exploration::Exploration;
+use self::scenarios::Scenarios;
+use self::selection::{Choice, Entry, Selection};
 use self::traffic::Traffic;
+use super::stderr;
+use crate::reports::service::ClassesByScenario;
 use super::Error;
 use super::generated::scenario::Scenario;
 use super::generated::{self, Workspace, yaml};
-use super::pipeline::second_stage::FirstStage;
 use super::pipeline::{FinishedRun, Pipeline};
 use super::planning::{self, RunnablePlan};
 use super::run_command::RunCommand;
@@ -31,8 +39,7 @@ const FAULT_FREE: &str = "try/fault-free";
 #[derive(Debug, Clone)]
 pub(crate) struct ServiceTest {
     pub(crate) service: Service,
-    /// `--only`: prefixes of the scenarios to run. Empty runs all of them.
-    pub(crate) only: Vec<String>,
+pub(crate) selection: Selection,
     pub(crate) workspace: Workspace,
 }
 
@@ -40,86 +47,93 @@ pub(crate) struct ServiceResults {
     pub(crate) run: FinishedRun,
     /// What the scenarios did not cover. `None` if the run ended after its first stage.
     pub(crate) untested: Option<Vec<String>>,
+pub(crate) classes: ClassesByScenario,
 }
 
 impl ServiceTest {
     pub(crate) async fn run(&self) -> Result<ServiceResults, Error> {
         let _lock = self.workspace.lock()?;
         let draft = self.plan_draft().map_err(Error::Usage)?;
+        let exploration = Arc::new(Mutex::new(Exploration::new(self.clone(), &draft.plan)));
         let fault_free = fault_free_stage(draft).map_err(Error::Usage)?;
 
-        let test = self.clone();
-        let observed = Arc::new(OnceLock::<Traffic>::new());
-        let shared = Arc::clone(&observed);
+        let shared = Arc::clone(&exploration);
         let run = Pipeline::new(&fault_free, &self.workspace.options, self.run_command())
-            .with_second_stage("cannot plan the scenarios", move |first_stage| {
-                let units = first_stage.plan.units.iter();
-                let histories: Vec<History> =
-                    units.filter_map(|unit| first_stage.history(unit)).collect();
-                let Some(traffic) = test.observe_traffic(&histories) else { return Ok(None) };
-                let traffic = shared.get_or_init(|| traffic);
-                test.plan_both_stages(first_stage, traffic).map(Some)
+            .with_stages("cannot plan the scenarios", move |finished| {
+                shared.lock().unwrap_or_else(PoisonError::into_inner).plan_next(finished)
             })
             .run()
             .await?;
 
-        let untested = observed
-            .get()
-            .map(|traffic| coverage::untested(&self.scenarios(traffic), &run.report.cells));
-        Ok(ServiceResults { run, untested })
+        let traffic = exploration.lock().unwrap_or_else(PoisonError::into_inner).traffic.take();
+        Ok(match traffic {
+            Some(traffic) => self.account_for(run, &traffic),
+            None => ServiceResults { run, untested: None, classes: ClassesByScenario::new() },
+        })
+    }
+
+    /// Saves what became of each combination.
+    fn account_for(&self, run: FinishedRun, traffic: &Traffic) -> ServiceResults {
+        let entries = self.entries(traffic);
+        let scenarios = self.scenarios(traffic);
+        let coverage = Coverage { scenarios, entries: &entries, cells: &run.report.cells };
+        let file = self.workspace.dir.join(MATRIX_FILE);
+        if let Err(error) = std::fs::write(&file, coverage.table()) {
+            stderr::message(&format!("cannot write {}: {error}", file.display()));
+        }
+        let untested = Some(coverage.untested());
+        let candidates = entries.into_iter().map(|entry| entry.candidate);
+        let classes = candidates.map(|one| (one.scenario.id, one.class)).collect();
+        ServiceResults { run, untested, classes }
     }
 
     /// The id and title of each selected scenario, for typical traffic.
     pub(crate) fn list(&self) -> Result<Vec<(String, String)>, String> {
-        let mut scenarios = self.draft_scenarios()?;
-        scenarios.retain(|scenario| self.selects(&scenario.id));
-        let entry = |scenario: Scenario| (scenario.id, scenario.title.unwrap_or_default());
-        Ok(scenarios.into_iter().map(entry).collect())
-    }
-
-    fn selects(&self, scenario_id: &str) -> bool {
-        self.only.is_empty() || self.only.iter().any(|name| scenario_id.starts_with(name))
+        let selected = self.draft_entries()?.into_iter().filter(|entry| entry.choice == Choice::Selected);
+        let scenarios = selected.map(|entry| entry.candidate.scenario);
+        Ok(scenarios.map(|scenario| (scenario.id, scenario.title.unwrap_or_default())).collect())
     }
 
     fn scenarios<'a>(&'a self, traffic: &'a Traffic) -> Scenarios<'a> {
         Scenarios { service: &self.service, traffic }
     }
 
+    fn entries(&self, traffic: &Traffic) -> Vec<Entry> {
+        self.selection.apply(self.scenarios(traffic).candidates())
+    }
+
     /// Saves and plans the suite for typical traffic. This finds mistakes before any server starts,
     /// and leaves the user a suite even if the fault-free runs fail.
     pub(crate) fn plan_draft(&self) -> Result<RunnablePlan, String> {
-        let mut scenarios = self.draft_scenarios()?;
+        let mut scenarios = saved_scenarios(&self.draft_entries()?);
         // If the run ends after its first stage, its only cell is reproduced from this scenario.
-        scenarios.push(self.scenarios(&Traffic::TYPICAL).fault_free());
+        scenarios.push(self.scenarios(&Traffic::typical(&self.service)).fault_free());
         self.save_and_plan(&scenarios)
     }
 
-    /// Saves and plans the suite for the traffic that leads to the most scenarios.
+    /// Saves and plans a suite with as many scenarios as one can have.
     #[cfg(test)]
     pub(crate) fn plan_largest(&self) -> Result<RunnablePlan, String> {
-        let traffic = Traffic { commits: 99, statements: 99, ..Traffic::TYPICAL };
-        self.save_and_plan(&self.scenarios(&traffic).all())
+        let mut traffic = Traffic::typical(&self.service);
+        let steps = traffic.normal.steps.clone();
+        for nth in 2..=4 {
+            traffic.normal.steps.extend(steps.iter().map(|step| steps::Step { nth, ..step.clone() }));
+        }
+        let thorough = Selection { only: Vec::new(), is_thorough: true };
+        self.save_and_plan(&saved_scenarios(&thorough.apply(self.scenarios(&traffic).candidates())))
     }
 
-    /// The suite that follows from these fault-free runs.
+    /// The scenarios that follow from these fault-free runs.
     #[cfg(test)]
     pub(crate) fn derive_suite(&self, histories: &[History]) -> Option<String> {
         let traffic = self.observe_traffic(histories)?;
-        Some(yaml::suite_with_merges("try", &self.scenarios(&traffic).all()))
+        Some(yaml::suite_with_merges("try", &saved_scenarios(&self.entries(&traffic))))
     }
 
-    /// Fails if `--only` has a name that no traffic would lead to.
-    fn draft_scenarios(&self) -> Result<Vec<Scenario>, String> {
-        let scenarios = self.scenarios(&Traffic::TYPICAL).all();
-        for name in &self.only {
-            // The real traffic can add the number of a statement or commit to an id.
-            let stem =
-                without_topic(name).trim_end_matches(|c: char| c.is_ascii_digit() || c == '-');
-            if !scenarios.iter().any(|scenario| scenario.id.starts_with(stem)) {
-                return Err(format!("unknown scenario `{name}`: `--list` shows the scenarios"));
-            }
-        }
-        Ok(scenarios)
+    fn draft_entries(&self) -> Result<Vec<Entry>, String> {
+        let candidates = self.scenarios(&Traffic::typical(&self.service)).candidates();
+        self.selection.validate(&candidates, &self.service)?;
+        Ok(self.selection.apply(candidates))
     }
 
     /// `None` unless both fault-free runs finished in the same state. The fault-free cell then
@@ -129,25 +143,6 @@ impl ServiceTest {
         let state = &self.service.state;
         let (finding, _) = state.compare(second, [first, second], true, SettingNames::FLAGS);
         (finding.result == FindingResult::Holds).then(|| Traffic::of(&self.service, histories))
-    }
-
-    /// The selected scenarios for this traffic, after the fault-free units that have already run.
-    fn plan_both_stages(
-        &self,
-        first_stage: &FirstStage,
-        traffic: &Traffic,
-    ) -> Result<Plan, String> {
-        let scenarios = self.scenarios(traffic).all();
-        let plan = self.save_and_plan(&scenarios)?.plan;
-        let is_selected = |id: &String| self.selects(id.trim_start_matches("try/"));
-        let selected = plan.cells.iter().map(|cell| cell.id.clone()).filter(is_selected).collect();
-        let mut plan = plan.keep_cells(&selected);
-        if plan.cells.is_empty() {
-            return Err(String::from("--only matches no scenario of this service"));
-        }
-        plan.units.retain(|unit| !first_stage.has_unit(&unit.id));
-        plan.units.splice(..0, first_stage.plan.units.iter().cloned());
-        Ok(plan)
     }
 
     /// Plans the saved file, so that `ackproof run` on that file repeats this run.
@@ -169,6 +164,12 @@ impl ServiceTest {
             .option("--pin", pins)
             .into_words()
     }
+}
+
+/// The saved suite also has the scenarios that `--only` leaves out.
+fn saved_scenarios(entries: &[Entry]) -> Vec<Scenario> {
+    let is_saved = |entry: &&Entry| matches!(entry.choice, Choice::Selected | Choice::NotSelected);
+    entries.iter().filter(is_saved).map(|entry| entry.candidate.scenario.clone()).collect()
 }
 
 /// The two fault-free units that the planner adds to the draft's first scenario. They get a cell of

@@ -16,6 +16,7 @@ pub(super) struct FaultTable {
     triggered: BTreeSet<String>,
     affected_processes: BTreeMap<String, Process>,
     frame_released: BTreeSet<String>,
+    abandoned: BTreeSet<String>,
     finished: BTreeSet<String>,
     /// The handlers that are paused at each barrier, or `None` once it is closed.
     barriers: BTreeMap<String, Option<Vec<FailpointHit>>>,
@@ -38,7 +39,14 @@ impl UnitProgress {
         *count
     }
 
-    /// Notes that the proxy has seen the event from which a `since` trigger counts frames.
+    pub(in crate::run) fn failure_count(&self, fault: &str) -> u32 { self.lock().faults.failures.get(fault).copied().unwrap_or(0) }
+
+/// Notes that the client no longer waits for the request that a fault holds.
+pub(in crate::run) fn note_abandoned(&self, fault: &str) { self.lock().faults.abandoned.insert(fault.to_owned()); }
+
+pub(in crate::run) fn is_abandoned(&self, fault: &str) -> bool { self.lock().faults.abandoned.contains(fault) }
+
+/// Notes that the proxy has seen the event from which a `since` trigger counts frames.
     pub fn start_counting_frames(&self, fault: &str) {
         self.lock().faults.counting_frames.insert(fault.to_owned());
     }

@@ -3,6 +3,8 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use crate::spec::interaction::Action;
+use crate::wire::operation::Meaning;
 use super::{announce, check_injection, outage};
 use crate::evidence::event::{FaultStage, Process};
 use crate::faults::injection::Injection;
@@ -33,6 +35,7 @@ fn needs_every_frame(fault: &FaultSpec) -> bool {
     matches!(selector, Some(FrameSelector::Since(_) | FrameSelector::During(_)))
         || fault.frame_action().is_some_and(FrameAction::disconnects)
         || fault.scaled_worker().is_some()
+|| fault.as_interaction().is_some_and(|spec| spec.action == Action::KillAfter)
 }
 
 /// Returns the proxy's action if this frame triggers a fault.
@@ -40,15 +43,14 @@ pub(in crate::run) fn on_frame(
     context: &UnitContext,
     server: ServerKind,
     process: &Process,
-    frame: &Frame,
-) -> Option<FrameInjection> {
+    frame: &Frame, meaning: &Meaning) -> Option<FrameInjection> {
     let worker = context.worker_name(process);
     let faults =
         context.unit.faults.iter().filter(|fault| fault.triggering_worker() == Some(worker));
     // Every fault counts the frame, even if another one is triggered by it.
-    let due: Vec<_> = faults.filter(|fault| is_due(context, fault, server, frame)).collect();
+    let due: Vec<_> = faults.filter(|fault| is_due(context, fault, server, frame, meaning)).collect();
     let Some(fault) = due.into_iter().find(|fault| try_trigger(context, fault)) else {
-        return outage::on_frame(context, server, process, frame);
+        return outage::on_frame(context, server, process, frame, meaning);
     };
     // The process may exit in reaction to the frame, so its sockets are sampled now.
     if !context.progress().is_fault_finished(fault.id()) {
@@ -128,7 +130,7 @@ fn try_trigger(context: &UnitContext, fault: &FaultSpec) -> bool {
 }
 
 /// Counts the frame for the fault's selector, and returns whether it is selected.
-fn is_due(context: &UnitContext, fault: &FaultSpec, server: ServerKind, frame: &Frame) -> bool {
+fn is_due(context: &UnitContext, fault: &FaultSpec, server: ServerKind, frame: &Frame, meaning: &Meaning) -> bool {
     let Some((names_by_server, selector)) = fault.triggering_frame() else { return false };
     let progress = context.progress();
     let id = fault.id();
@@ -156,7 +158,7 @@ fn is_due(context: &UnitContext, fault: &FaultSpec, server: ServerKind, frame: &
     if !kind_matches(&frame.kind, name) || is_empty_ack || is_early {
         return false;
     }
-    if fault.frame_action().is_some_and(|action| !action.applies_to(frame)) {
+    if fault.frame_action().is_some_and(|action| !action.applies_to(frame, meaning)) {
         return false;
     }
     match selector {

@@ -8,7 +8,7 @@ use std::sync::{Arc, OnceLock, Weak};
 use async_trait::async_trait;
 use tokio::net::TcpListener;
 
-use super::{announce, chaos, check_injection};
+use super::{announce, chaos, check_injection, interaction};
 use crate::checks::state::StateSpec;
 use crate::effects::EffectSource;
 use crate::effects::http::{self, Call, Endpoint, Exchange};
@@ -147,8 +147,7 @@ async fn on_exchange(
     }
 }
 
-async fn handle(
-    context: &UnitContext,
+async fn handle(context: &Arc<UnitContext>,
     endpoint: Arc<Endpoint>,
     exchange: Exchange,
     container: Option<IpAddr>,
@@ -161,7 +160,7 @@ async fn handle(
     }
     let is_traced = event_trace::is_traced(&context.unit) || context.unit.records.is_some();
     call.recorder = is_traced.then(|| context.recorder.clone());
-    let has_fault = http_faults(context).next().is_some();
+    let has_fault = context.unit.faults.iter().any(|fault| matches!(fault, FaultSpec::Http(_) | FaultSpec::Interaction(_)));
     // Finding the process takes milliseconds, which a large workload should not pay for each call.
     if is_traced || has_fault || chaos::http::awaits_call(context) {
         call.process = match container {
@@ -169,7 +168,8 @@ async fn handle(
             None => find_caller(context, addresses, &call.events()),
         };
     }
-    if let Some(process) = call.process.clone()
+    let Some(call) = interaction::calls::offer(context, call).await? else { return Ok(()) };
+if let Some(process) = call.process.clone()
         && let Some(spec) = triggered_fault(context, &call, &process)
     {
         let outcome = run_fault(context, spec, &process, call).await;

@@ -6,6 +6,7 @@ pub(super) mod chaos;
 pub(super) mod failpoint;
 pub(super) mod frame;
 pub(super) mod http;
+pub(super) mod interaction;
 mod outage;
 
 use super::context::{UnitContext, abort};

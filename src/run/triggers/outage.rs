@@ -1,5 +1,6 @@
 //! Fails the requests that follow the first one of an outage.
 
+use crate::wire::operation::Meaning;
 use crate::evidence::event::Process;
 use crate::faults::target::Proxy;
 use crate::names::event_id::event_id;
@@ -20,13 +21,12 @@ pub(super) fn on_frame(
     context: &UnitContext,
     server: ServerKind,
     process: &Process,
-    frame: &Frame,
-) -> Option<FrameInjection> {
+    frame: &Frame, meaning: &Meaning) -> Option<FrameInjection> {
     context.unit.faults.iter().find_map(|fault| {
         let FaultSpec::Outage(spec) = fault else { return None };
         let fails = context.progress().is_frame_held(&spec.id)
             && affects_process(context, spec, process)
-            && affects_request(spec, server, frame);
+            && affects_request(spec, server, frame) && spec.action.applies_to(frame, meaning);
         let action = ProxyAction::from_frame_action(spec.action, None);
         fails.then(|| FrameInjection { fault: spec.id.clone(), does: action })
     })
@@ -57,5 +57,5 @@ fn affects_request(spec: &OutageSpec, server: ServerKind, frame: &Frame) -> bool
         (_, FrameSelector::Event(_)) => !frame.events.is_empty(),
         _ => true,
     };
-    has_name && is_selected && spec.action.applies_to(frame)
+    has_name && is_selected
 }

@@ -51,7 +51,7 @@ fn triggering_request<'a>(
     first_for(event).or_else(|| first_for(None))
 }
 
-fn confirm_interruption(interruption: Interruption, stages: &Stages<'_>) -> Receipt {
+pub(super) fn confirm_interruption(interruption: Interruption, stages: &Stages<'_>) -> Receipt {
     // This is a rebalance, or the exit of a process that did not wait for its signal.
     if let Some((_, outcome, took_effect)) = admin::find_action(stages) {
         return if took_effect { Ok(outcome.to_owned()) } else { Err(outcome.to_owned()) };

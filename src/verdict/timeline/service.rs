@@ -37,7 +37,7 @@ pub(super) fn featured_event(
         affected.keys().collect(),
     ];
     let candidates = groups.into_iter().find(|group| !group.is_empty())?;
-    let ordinals = unit.scope.faults.iter().filter_map(|fault| fault.triggering_frame()?.1.event());
+    let ordinals = unit.scope.faults.iter().filter_map(|fault| fault.target_event());
     let targets: Vec<String> = ordinals.map(event_id).collect();
     let rank = |event: &&String| (!targets.contains(*event), !affected.contains_key(*event));
     candidates.into_iter().min_by_key(rank).cloned()

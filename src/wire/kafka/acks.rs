@@ -17,15 +17,21 @@ pub(super) fn txn_commits(
     index: &EventIndex,
 ) -> Option<(String, Vec<OffsetCommit>)> {
     let mut body = BodyReader::of_request(api.if_version(0..=6)?, rest)?;
+let (transactional_id, group) = txn_commit_ids(&mut body)?;
+Some((transactional_id, body.offsets(&group, index)?))
+}
+
+/// Reads a `TxnOffsetCommit` request up to its topics, and returns its transactional id and group.
+pub(super) fn txn_commit_ids(body: &mut BodyReader<'_>) -> Option<(String, String)> {
     let transactional_id = lossy_string(body.string()?);
     let group = lossy_string(body.string()?);
     body.skip(8 + 2)?; // producer id and epoch
-    if api.version >= 3 {
+    if body.api.version >= 3 {
         body.skip(4)?; // generation
         body.string()?; // member id
         body.string()?; // group instance id
     }
-    Some((transactional_id, body.offsets(&group, index)?))
+    Some((transactional_id, group))
 }
 
 /// The transactional id of an `EndTxn` request, and whether it commits.

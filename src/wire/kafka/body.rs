@@ -3,34 +3,50 @@
 
 use std::collections::BTreeMap;
 
+use crate::names::interaction::Operation;
+use crate::wire::operation::{FrameOperation, Side};
 use super::api::{self, Api};
 use super::record::record_events;
 use crate::wire::Resource;
 use crate::wire::event_index::{EventIndex, OffsetCommit, TopicPartition};
 use crate::wire::primitives::{lossy_string, take, take_array, take_varint};
 
-/// The events in a `Produce` request.
-pub fn produced_events(api: Api, rest: &[u8]) -> Option<Vec<String>> {
-    let records = produced_records(api, rest)?.into_iter().flat_map(record_events);
-    Some(records.map(|(_, event)| event).collect())
+/// The publishes of a `Produce` request, one for each topic.
+pub(super) fn publishes(api: Api, rest: &[u8], index: &EventIndex) -> Option<Vec<FrameOperation>> {
+    let (acks, partitions) = produce_request(api, rest, index)?;
+    let side = if acks == 0 { Side::OneWay } else { Side::Request };
+    let mut publishes: Vec<FrameOperation> = Vec::new();
+    for ((topic, _), records) in partitions {
+        if publishes.last().is_none_or(|publish| publish.object != topic) {
+            let publish = FrameOperation::new(Operation::Publish, side, &[]);
+            publishes.push(FrameOperation { object: topic, ..publish });
+        }
+        let events = record_events(records).into_iter().map(|(_, event)| event);
+        publishes.last_mut()?.events.extend(events);
+    }
+    Some(publishes)
 }
 
 /// The encoded records for each partition in a `Produce` request.
+#[cfg(feature = "servers")]
 pub(super) fn produced_records(api: Api, rest: &[u8]) -> Option<Vec<&[u8]>> {
+    let (_, partitions) = produce_request(api, rest, &EventIndex::default())?;
+    Some(partitions.into_iter().map(|(_, records)| records).collect())
+}
+
+type PartitionRecords<'a> = Vec<(TopicPartition, &'a [u8])>;
+
+/// The value of `acks`, and the records.
+fn produce_request<'a>(
+    api: Api,
+    rest: &'a [u8],
+    index: &EventIndex,
+) -> Option<(i16, PartitionRecords<'a>)> {
     let mut body = BodyReader::of_request(api.if_version(3..=13)?, rest)?;
     body.string()?; // transactional id
-    body.skip(2 + 4)?; // acks, timeout
-    let mut records = Vec::new();
-    for _ in 0..body.array_length()? {
-        body.topic(&EventIndex::default())?;
-        for _ in 0..body.array_length()? {
-            body.skip(4)?; // partition
-            records.push(body.bytes()?);
-            body.skip_tags()?;
-        }
-        body.skip_tags()?;
-    }
-    Some(records)
+    let acks = body.i16()?;
+    body.skip(4)?; // timeout
+    Some((acks, body.partitions(index, BodyReader::bytes)?))
 }
 
 /// The offset from which a `Fetch` request reads each partition.

@@ -12,6 +12,8 @@ mod response_tests;
 
 use std::collections::BTreeMap;
 
+use crate::names::interaction::Operation;
+use crate::wire::operation::{FrameOperation, Side};
 use self::api::{
     Api, END_TXN, FETCH, METADATA, OFFSET_COMMIT, PRODUCE, SHARE_ACKNOWLEDGE, SHARE_FETCH,
     TXN_OFFSET_COMMIT,
@@ -50,6 +52,7 @@ struct PendingRequest {
     events: Vec<String>,
     commits: Vec<OffsetCommit>,
     transactional_id: String,
+    operations: Vec<FrameOperation>,
 }
 
 impl Dissector for KafkaDissector {
@@ -116,6 +119,8 @@ impl KafkaDissector {
         let mut events = Vec::new();
         let mut commits = Vec::new();
         let mut transactional_id = String::new();
+let mut operations = Vec::new();
+let mut commits_transaction = false;
         match api.key {
             FETCH => {
                 if self.fetch_offsets.len() > PENDING_MAX {
@@ -124,39 +129,44 @@ impl KafkaDissector {
                 let offsets = body::fetch_offsets(api, rest, index).unwrap_or_default();
                 self.fetch_offsets.extend(offsets);
             }
-            PRODUCE => events = body::produced_events(api, rest).unwrap_or_default(),
+            PRODUCE => {
+operations = body::publishes(api, rest, index).unwrap_or_default();
+events.extend(operations.iter().flat_map(|publish| publish.events.clone()));}
             OFFSET_COMMIT => commits = body::offset_commits(api, rest, index).unwrap_or_default(),
             TXN_OFFSET_COMMIT => {
                 (transactional_id, commits) =
                     acks::txn_commits(api, rest, index).unwrap_or_default();
             }
             END_TXN => {
-                let (ended_id, is_commit) = acks::end_txn_request(api, rest).unwrap_or_default();
-                if is_commit {
-                    commits.clone_from(index.pending_commits(&ended_id));
-                }
-                transactional_id = ended_id;
-            }
+(transactional_id, commits_transaction) = acks::end_txn_request(api, rest).unwrap_or_default();
+if commits_transaction { commits.clone_from(index.pending_commits(&transactional_id)); }
+}
             SHARE_FETCH | SHARE_ACKNOWLEDGE => {
                 events = acks::share_acked_events(api, rest, index).unwrap_or_default();
             }
             _ => {}
         }
         events.extend(commits.iter().flat_map(|commit| index.events_covered_by(commit)));
-        let request = PendingRequest { api, events: events.clone(), commits, transactional_id };
+        if commits_transaction {
+operations.push(FrameOperation::new(Operation::Commit, Side::Request, &events));
+} else if matches!(api.key, OFFSET_COMMIT | TXN_OFFSET_COMMIT | SHARE_FETCH | SHARE_ACKNOWLEDGE) {
+operations.push(FrameOperation::new(Operation::Acknowledge, Side::Request, &events));
+}
+let meaning = operations.iter().cloned().collect();
+let request = PendingRequest { api, events: events.clone(), commits, transactional_id, operations };
         self.pending.insert(id, request);
         if self.pending.len() > PENDING_MAX {
             self.pending.pop_first();
         }
         let resources = body::resources(api, rest).unwrap_or_default();
-        Some(ParsedFrame { kind: api.request_kind(), id: Some(id.into()), events, resources })
+        Some(ParsedFrame { kind: api.request_kind(), id: Some(id.into()), events, resources, meaning })
     }
 
     fn parse_response(&mut self, frame: &[u8], index: &mut EventIndex) -> Option<ParsedFrame> {
         let mut rest = frame.get(4..)?;
         let id = u32::from_be_bytes(take_array(&mut rest)?);
         let request = self.pending.remove(&id)?;
-        let PendingRequest { api, mut events, mut commits, transactional_id } = request;
+        let PendingRequest { api, mut events, mut commits, transactional_id, operations } = request;
         match api.key {
             FETCH => {
                 events =
@@ -185,7 +195,10 @@ impl KafkaDissector {
         for commit in commits {
             index.mark_committed(commit);
         }
-        let kind = api.response_kind();
-        Some(ParsedFrame { kind, id: Some(id.into()), events, resources: Vec::new() })
+        let delivery = matches!(api.key, FETCH | SHARE_FETCH).then(|| FrameOperation::new(Operation::Deliver, Side::OneWay, &events));
+let completed = operations.into_iter().map(FrameOperation::into_response);
+let meaning = completed.chain(delivery).collect();
+let kind = api.response_kind();
+        Some(ParsedFrame { kind, id: Some(id.into()), events, resources: Vec::new(), meaning })
     }
 }

@@ -4,9 +4,12 @@
 use std::collections::{BTreeMap, HashSet, VecDeque};
 use std::mem::take;
 
-use super::sql::{StatementKind, classify};
+use super::access::{Access, Transaction};
+use super::sql::{self, Statement, StatementKind, classify};
 use super::{CLIENT_MESSAGES, SERVER_MESSAGES, event_ids, message_name};
+use crate::names::interaction::Operation;
 use crate::wire::ParsedFrame;
+use crate::wire::operation::{FrameOperation, Meaning, Side};
 use crate::wire::primitives::take_c_string;
 
 /// Bounds the events of a transaction.
@@ -32,7 +35,10 @@ pub(super) const TRANSACTION_KINDS: [&str; 11] = [
 #[derive(Debug, Default)]
 pub(super) struct Session {
     prepared: BTreeMap<Vec<u8>, Prepared>,
-    portals: BTreeMap<Vec<u8>, Vec<StatementKind>>,
+    portals: BTreeMap<Vec<u8>, Prepared>,
+    transaction: Transaction,
+    /// What the request that is being parsed does.
+    meaning: Meaning,
     /// Events that the open transaction has mentioned.
     events: Vec<String>,
     /// An index of `events`, which the first mention of a transaction resets.
@@ -46,12 +52,13 @@ pub(super) struct Session {
     has_written: bool,
     /// The type byte of the request that started the COPY in progress.
     copy_started_by: Option<u8>,
+    copy_access: Option<Access>,
     pending: VecDeque<PendingRequest>,
 }
 
 #[derive(Debug, Clone, Default)]
 struct Prepared {
-    statements: Vec<StatementKind>,
+    statements: Vec<Statement>,
     events: Vec<String>,
 }
 
@@ -60,11 +67,18 @@ struct PendingRequest {
     /// An `Execute` ends with `CommandComplete`, the others with `ReadyForQuery`.
     is_execute: bool,
     autocommits: bool,
+    /// Those that no response has completed yet.
+    operations: Vec<FrameOperation>,
     events: Vec<String>,
 }
 
 impl Session {
-    pub(super) fn request(&mut self, type_byte: u8, mut body: &[u8]) -> Option<ParsedFrame> {
+    pub(super) fn request(&mut self, type_byte: u8, body: &[u8]) -> Option<ParsedFrame> {
+        let parsed = self.parse_request(type_byte, body)?;
+        Some(ParsedFrame { meaning: take(&mut self.meaning), ..parsed })
+    }
+
+    fn parse_request(&mut self, type_byte: u8, mut body: &[u8]) -> Option<ParsedFrame> {
         let kind = message_name(CLIENT_MESSAGES, type_byte);
         Some(match type_byte {
             b'Q' => self.query(take_c_string(&mut body)?),
@@ -72,21 +86,22 @@ impl Session {
                 let name = take_c_string(&mut body)?;
                 let sql = take_c_string(&mut body)?;
                 let events = event_ids::find_events(sql).take(EVENTS_MAX).collect();
-                let prepared = Prepared { statements: classify(sql), events };
+                let prepared = Prepared { statements: sql::parse(sql), events };
                 insert_bounded(&mut self.prepared, name, prepared);
                 ParsedFrame::of_kind(kind)
             }
             b'B' => {
                 let portal = take_c_string(&mut body)?;
                 let name = take_c_string(&mut body)?;
-                let prepared = self.prepared.get(name).cloned().unwrap_or_default();
-                insert_bounded(&mut self.portals, portal, prepared.statements);
-                self.add_events(prepared.events.into_iter().chain(event_ids::find_events(body)));
+                let mut bound = self.prepared.get(name).cloned().unwrap_or_default();
+                bound.events.extend(event_ids::find_events(body).take(EVENTS_MAX));
+                self.add_events(&bound.events);
+                insert_bounded(&mut self.portals, portal, bound);
                 with_events(kind, &self.events)
             }
             b'E' => self.execute(take_c_string(&mut body)?),
             b'd' => {
-                self.add_events(event_ids::find_events(body));
+                self.copy_rows(body);
                 with_events(kind, &self.events)
             }
             b'c' | b'f' => self.end_copy(type_byte),
@@ -109,8 +124,10 @@ impl Session {
                     [StatementKind::Rollback] => "RollbackComplete",
                     _ => kind,
                 };
-                let request = self.pending.front();
-                let parsed = with_events(kind, request.map_or(&[], |request| &request.events));
+                let parsed = match self.pending.front_mut() {
+                    Some(request) => request.complete(kind, kind == "CommitComplete"),
+                    None => ParsedFrame::of_kind(kind),
+                };
                 self.pending.pop_front_if(|request| request.is_execute);
                 return parsed;
             }
@@ -131,11 +148,12 @@ impl Session {
                     if self.in_block && is_idle {
                         self.events.clear();
                         self.has_written = false;
+                        self.transaction = Transaction::default();
                     }
                     self.in_block = !is_idle;
                 }
-                if let Some(request) = request.filter(|request| request.autocommits) {
-                    return with_events("ReadyForQuery+CommitComplete", &request.events);
+                if let Some(mut request) = request.filter(|request| request.autocommits) {
+                    return request.complete("ReadyForQuery+CommitComplete", true);
                 }
             }
             _ => {}
@@ -152,9 +170,9 @@ impl Session {
     }
 
     fn query(&mut self, sql: &[u8]) -> ParsedFrame {
-        self.add_events(event_ids::find_events(sql));
-        let statements = classify(sql);
-        self.apply(b'Q', &statements);
+        let own_events: Vec<String> = event_ids::find_events(sql).take(EVENTS_MAX).collect();
+        self.add_events(&own_events);
+        let statements = self.apply(b'Q', &sql::parse(sql), &own_events);
         if self.copy_started_by.is_some() {
             return with_events("Query", &self.events);
         }
@@ -172,15 +190,26 @@ impl Session {
     }
 
     fn execute(&mut self, portal: &[u8]) -> ParsedFrame {
-        let statements = self.portals.get(portal).cloned().unwrap_or_default();
-        self.apply(b'E', &statements);
+        let bound = self.portals.get(portal).cloned().unwrap_or_default();
+        let statements = self.apply(b'E', &bound.statements, &bound.events);
         let events = self.events.clone();
         let parsed = with_events(transaction_control(&statements).unwrap_or("Execute"), &events);
-        self.enqueue(PendingRequest { is_execute: true, autocommits: false, events });
+        let operations = self.meaning.operations.clone();
+        self.enqueue(PendingRequest { is_execute: true, autocommits: false, operations, events });
         if matches!(statements.first(), Some(StatementKind::Commit | StatementKind::Rollback)) {
             self.events.clear();
         }
         parsed
+    }
+
+    /// The rows of a COPY are its write, because the statement has no event id.
+    fn copy_rows(&mut self, rows: &[u8]) {
+        let own_events: Vec<String> = event_ids::find_events(rows).take(EVENTS_MAX).collect();
+        self.add_events(&own_events);
+        if let Some(access) = &self.copy_access {
+            let write = self.transaction.run(access, &own_events);
+            self.meaning.operations.push(FrameOperation { side: Side::OneWay, ..write });
+        }
     }
 
     fn end_copy(&mut self, type_byte: u8) -> ParsedFrame {
@@ -196,27 +225,62 @@ impl Session {
         with_events(kind, &self.events)
     }
 
-    fn apply(&mut self, type_byte: u8, statements: &[StatementKind]) {
-        for statement in statements {
-            match statement {
+    /// Runs the statements of one request, which itself mentions `own_events`.
+    fn apply(
+        &mut self,
+        type_byte: u8,
+        statements: &[Statement],
+        own_events: &[String],
+    ) -> Vec<StatementKind> {
+        for Statement { kind, access } in statements {
+            match kind {
                 StatementKind::Begin => self.in_block = true,
                 StatementKind::Commit | StatementKind::Rollback => {
                     self.last_commit_ends_transaction = self.in_block && !self.is_aborted;
                     self.in_block = false;
                     self.has_written = false;
+                    self.end_transaction(*kind == StatementKind::Commit);
                 }
                 StatementKind::Write => self.has_written = true,
-                StatementKind::CopyIn => self.copy_started_by = Some(type_byte),
-                StatementKind::Other => {}
+                StatementKind::CopyIn => {
+                    self.copy_started_by = Some(type_byte);
+                    self.copy_access.clone_from(access);
+                    continue;
+                }
+                StatementKind::Savepoint | StatementKind::Other => {}
             }
+            if let Some(access) = access {
+                // A statement without an id works for the events of its transaction.
+                let events = if own_events.is_empty() { &self.events } else { own_events };
+                self.meaning.operations.push(self.transaction.run(access, events));
+            }
+        }
+        let kinds = sql::kinds(statements);
+        self.meaning.is_savepoint =
+            kinds.contains(&StatementKind::Savepoint) && self.meaning.operations.is_empty();
+        kinds
+    }
+
+    fn end_transaction(&mut self, commits: bool) {
+        let transaction = take(&mut self.transaction);
+        if commits {
+            self.meaning.operations.extend(transaction.commit(&self.events));
         }
     }
 
     /// Ends a query cycle. Returns whether that commits a write, and the transaction's events.
     fn sync(&mut self) -> (bool, Vec<String>) {
         let autocommits = !self.in_block && take(&mut self.has_written);
+        if !self.in_block {
+            self.end_transaction(autocommits);
+        }
         let events = if self.in_block { self.events.clone() } else { take(&mut self.events) };
-        self.enqueue(PendingRequest { is_execute: false, autocommits, events: events.clone() });
+        self.enqueue(PendingRequest {
+            is_execute: false,
+            autocommits,
+            operations: self.meaning.operations.clone(),
+            events: events.clone(),
+        });
         (autocommits, events)
     }
 
@@ -227,15 +291,25 @@ impl Session {
         self.pending.push_back(request);
     }
 
-    fn add_events(&mut self, events: impl Iterator<Item = String>) {
+    fn add_events(&mut self, events: &[String]) {
         if self.events.is_empty() {
             self.mentioned.clear();
         }
         for event in events {
             if self.events.len() < EVENTS_MAX && self.mentioned.insert(event.clone()) {
-                self.events.push(event);
+                self.events.push(event.clone());
             }
         }
+    }
+}
+
+impl PendingRequest {
+    /// The response that completes either its commit or its statements.
+    fn complete(&mut self, kind: &str, is_commit: bool) -> ParsedFrame {
+        let completed =
+            self.operations.extract_if(.., |one| (one.operation == Operation::Commit) == is_commit);
+        let meaning = completed.map(FrameOperation::into_response).collect();
+        ParsedFrame { meaning, ..with_events(kind, &self.events) }
     }
 }
 
@@ -265,19 +339,67 @@ fn insert_bounded<T>(by_name: &mut BTreeMap<Vec<u8>, T>, name: &[u8], value: T) 
 mod tests {
     use super::*;
 
-    /// Plays messages such as `>Qselect 1|` (`|` is a zero byte); lists the frames with events.
-    fn play(messages: &[&str]) -> String {
+    /// Parses messages such as `>Qselect 1|`, in which `|` is a zero byte.
+    fn frames(messages: &[&str]) -> Vec<ParsedFrame> {
         let mut session = Session::default();
-        let frames = messages.iter().filter_map(|message| {
+        let parse = |message: &&str| {
             let bytes = message.replace('|', "\0").into_bytes();
-            let parsed = match bytes[0] {
-                b'>' => session.request(bytes[1], &bytes[2..])?,
-                _ => session.response(bytes[1], &bytes[2..]),
-            };
-            let events = parsed.events.concat().replace("e-000", "");
-            (!events.is_empty()).then(|| format!("{} {events}", parsed.kind))
-        });
-        frames.collect::<Vec<_>>().join(", ")
+            match bytes[0] {
+                b'>' => session.request(bytes[1], &bytes[2..]),
+                _ => Some(session.response(bytes[1], &bytes[2..])),
+            }
+        };
+        messages.iter().filter_map(parse).collect()
+    }
+
+    fn ordinals(events: &[String]) -> String {
+        events.concat().replace("e-000", "")
+    }
+
+    /// Lists the frames with events.
+    fn play(messages: &[&str]) -> String {
+        let with_events = frames(messages).into_iter().filter(|frame| !frame.events.is_empty());
+        let lines = with_events.map(|frame| format!("{} {}", frame.kind, ordinals(&frame.events)));
+        lines.collect::<Vec<_>>().join(", ")
+    }
+
+    fn operations(messages: &[&str], side: Side) -> Vec<String> {
+        let all = frames(messages).into_iter().flat_map(|frame| frame.meaning.operations);
+        all.filter(|one| one.side == side)
+            .map(|one| format!("{:?} {} {}", one.operation, one.object, ordinals(&one.events)))
+            .collect()
+    }
+
+    #[test]
+    fn the_commit_of_a_batch_is_named_for_each_event() {
+        let batch = [
+            ">Qbegin; insert into orders values ('e-0001')|",
+            ">Qupdate totals set n = n + 1|",
+            ">Qinsert into refunds values ('e-0002')|",
+            ">Qcommit|",
+        ];
+        let writes = ["Write orders 1", "Write totals 1", "Write refunds 2"];
+        let expected = [&writes[..], &["Commit orders 1", "Commit refunds 2"]].concat();
+        assert_eq!(operations(&batch, Side::Request), expected);
+    }
+
+    #[test]
+    fn only_a_successful_request_is_completed() {
+        let insert = ">Qinsert into t values ('e-0007')|";
+        let completed = operations(&[insert, "<CINSERT 0 1|", "<ZI"], Side::Response);
+        assert_eq!(completed, ["Write t 7", "Commit t 7"]);
+        assert!(operations(&[insert, "<Eduplicate key", "<ZI"], Side::Response).is_empty());
+    }
+
+    #[test]
+    fn a_savepoint_gets_no_error_and_a_query_no_read_only_error() {
+        use crate::wire::SqlError::{Deadlock, ReadOnly};
+        let requests = [">Qrollback to a|", ">Qselect 1 from t|", ">Qdelete from t|"];
+        let possible: Vec<_> = frames(&requests)
+            .iter()
+            .map(|frame| [Deadlock, ReadOnly].map(|error| frame.meaning.can_get(error)))
+            .collect();
+        assert_eq!(possible, [[false, false], [true, false], [true, true]]);
     }
 
     #[test]

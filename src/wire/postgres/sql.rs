@@ -1,6 +1,8 @@
 //! Splits SQL text into statements and classifies what each does to its transaction.
 
-use StatementKind::{Begin, Commit, CopyIn, Other, Rollback, Write};
+use StatementKind::{Begin, Commit, CopyIn, Other, Rollback, Savepoint, Write};
+
+use super::access::Access;
 
 /// What a statement does, as far as its keywords show.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -12,22 +14,38 @@ pub(super) enum StatementKind {
     Write,
     /// `COPY … FROM STDIN`: its rows follow in separate messages.
     CopyIn,
+    /// It sets, releases or rolls back to a savepoint.
+    Savepoint,
     Other,
+}
+
+#[derive(Debug, Clone)]
+pub(super) struct Statement {
+    pub kind: StatementKind,
+    pub access: Option<Access>,
 }
 
 /// Classifies each statement in a query or command tag.
 pub(super) fn classify(sql: &[u8]) -> Vec<StatementKind> {
+    kinds(&parse(sql))
+}
+
+pub(super) fn kinds(statements: &[Statement]) -> Vec<StatementKind> {
+    statements.iter().map(|statement| statement.kind).collect()
+}
+
+pub(super) fn parse(sql: &[u8]) -> Vec<Statement> {
     let sql = sql.to_ascii_uppercase();
-    let tokens = tokenize(&sql);
-    let mut kinds = Vec::new();
-    for statement in tokens.split(|token| *token == b";").filter(|tokens| !tokens.is_empty()) {
-        let kind = classify_statement(statement);
-        kinds.push(kind);
-        if matches!((kind, statement), (Commit | Rollback, [.., b"AND", b"CHAIN"])) {
-            kinds.push(Begin);
+    let all_tokens = tokenize(&sql);
+    let mut statements = Vec::new();
+    for tokens in all_tokens.split(|token| *token == b";").filter(|tokens| !tokens.is_empty()) {
+        let kind = classify_statement(tokens);
+        statements.push(Statement { kind, access: Access::of(tokens, kind) });
+        if matches!((kind, tokens), (Commit | Rollback, [.., b"AND", b"CHAIN"])) {
+            statements.push(Statement { kind: Begin, access: None });
         }
     }
-    kinds
+    statements
 }
 
 /// Whether any statement may take a table lock that waits for other transactions' writes.
@@ -47,6 +65,7 @@ fn classify_statement(tokens: &[&[u8]]) -> StatementKind {
         [b"BEGIN", ..] | [b"START", b"TRANSACTION", ..] => Begin,
         [b"COMMIT" | b"END", ..] => Commit,
         [b"ROLLBACK" | b"ABORT", ..] if !has("TO") => Rollback,
+        [b"ROLLBACK" | b"SAVEPOINT" | b"RELEASE", ..] => Savepoint,
         [b"COPY", ..] if has("STDIN") => CopyIn,
         [b"INSERT" | b"UPDATE" | b"DELETE" | b"MERGE" | b"CALL" | b"DO" | b"EXECUTE", ..] => Write,
         [b"WITH", ..] if ["INSERT", "UPDATE", "DELETE", "MERGE"].into_iter().any(has) => Write,
@@ -125,7 +144,7 @@ mod tests {
         (r"UPDATE t SET a = E'\'; COMMIT', b = $1", &[Write]),
         ("DO $x$ BEGIN PERFORM 1; END $x$", &[Write]),
         ("COMMIT AND CHAIN", &[Commit, Begin]),
-        ("ROLLBACK WORK TO SAVEPOINT a; ABORT", &[Other, Rollback]),
+        ("ROLLBACK WORK TO SAVEPOINT a; ABORT", &[Savepoint, Rollback]),
         ("WITH n AS (INSERT INTO t VALUES (1)) SELECT 1", &[Write]),
         ("SELECT app.book($1); SELECT * FROM book($1)", &[Write, Write]),
         ("SELECT count(*) FROM \"a;b\" WHERE (x = 1)", &[Other]),

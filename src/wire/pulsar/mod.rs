@@ -3,6 +3,7 @@
 
 pub mod batch;
 mod command;
+mod operations;
 pub(crate) mod protobuf;
 #[cfg(feature = "servers")]
 pub(super) mod publish;
@@ -53,6 +54,7 @@ pub(super) struct PulsarDissector {
     pending_acks: BTreeMap<u64, Vec<String>>,
     /// By consumer and entry: the delivered events that no ACK has covered yet, in batch order.
     unacknowledged: BTreeMap<(u64, EntryId), Vec<String>>,
+operations: operations::Translator,
 }
 
 impl Dissector for PulsarDissector {
@@ -97,7 +99,8 @@ impl Dissector for PulsarDissector {
             _ => Vec::new(),
         };
         let resources = named_resources(command_type, &body);
-        Some(ParsedFrame { kind: name.to_owned(), id, events, resources })
+        let meaning = self.operations.translate(command_type, &body, &events).into_iter().collect();
+Some(ParsedFrame { kind: name.to_owned(), id, events, resources, meaning })
     }
 
     fn success_response(&self, request: &[u8]) -> Option<Vec<u8>> {

@@ -9,12 +9,14 @@ use crate::spec::admin::{AdminAction, AdminSpec};
 use crate::suite::model::{PhaseEndCondition, RepeatPayload, RepeatPublish};
 
 impl Scenarios<'_> {
-    pub(super) fn duplicates(&self) -> Vec<Scenario> {
-        let latest = self.service.target_event();
-        let mut scenarios =
-            vec![self.republish("published-twice", "An event is published twice", [latest])];
+    pub(super) fn published_twice(&self) -> Scenario {
+        self.republish("published-twice", "An event is published twice", [self.service.target_event()])
+    }
+
+    pub(super) fn replays(&self) -> Vec<Scenario> {
+        let mut scenarios = Vec::new();
         let earlier = self.service.earlier_event();
-        if earlier != latest {
+        if earlier != self.service.target_event() {
             let title = "An old event arrives again after newer ones";
             scenarios.push(self.republish("old-event", title, [earlier]));
         }

@@ -1,45 +1,48 @@
 //! Repeats the crash scenarios of `try` for each further input topic, because a service usually has
 //! a separate handler for it.
 
-use super::{Group, Scenarios};
-use crate::drivers::generated::scenario::Scenario;
+use super::{Candidate, Scenarios};
+use crate::drivers::service::matrix::{Disruption, Matrix, Position};
+use crate::reports::service::FaultClass;
 
-/// The prefixes of the scenarios that depend most on the handler. The others mainly test the
-/// consumer loop, which the topics share.
-const REPEATED: [&str; 3] = ["published-twice", "killed-", "statement-fails"];
+/// The disruptions that depend most on the handler. The others mainly test the consumer loop, which
+/// the topics share.
+const REPEATED: [Disruption; 3] = [Disruption::KilledBefore, Disruption::KilledAfter, Disruption::Error];
 /// Separates the id of a repeated scenario from the number of its topic.
 const TOPIC_INFIX: &str = "-topic-";
 
 impl Scenarios<'_> {
-    /// Empty for a service with one input topic, which has no gap to report.
-    pub(super) fn other_topic_groups(&self) -> Vec<Group> {
-        let repeated = self.repeated_scenarios();
-        if repeated.is_empty() {
-            return Vec::new();
-        }
-        let reason = "only duplicates, crashes and failed statements are repeated";
-        vec![
-            Group { name: "further input topics", scenarios: Ok(repeated) },
-            Group { name: "other faults on further input topics", scenarios: Err(reason) },
-        ]
-    }
-
-    fn repeated_scenarios(&self) -> Vec<Scenario> {
+    pub(super) fn for_other_topics(&self) -> Vec<Candidate> {
         let mut repeated = Vec::new();
         for (topic, service) in self.service.for_other_topics() {
             let topics = service.consumer.topics.iter();
-            let number = 1 + topics.take_while(|name| *name != topic).count();
-            let traffic = self.traffic.other_topics.get(topic).unwrap_or(self.traffic);
-            let groups = Scenarios { service: &service, traffic }.target_topic_groups();
-            for mut scenario in Group::scenarios_of(groups) {
-                if REPEATED.iter().any(|prefix| scenario.id.starts_with(prefix)) {
-                    scenario.id = format!("{}{TOPIC_INFIX}{number}", scenario.id);
-                    scenario.title = scenario.title.map(|title| format!("{title} ({topic})"));
-                    repeated.push(scenario);
-                }
+            let suffix = format!("{TOPIC_INFIX}{}", 1 + topics.take_while(|name| *name != topic).count());
+            let scenarios = Scenarios { service: &service, traffic: self.traffic };
+            for mut candidate in scenarios.of_handler() {
+                candidate.name += &suffix;
+                candidate.released_id = candidate.released_id.map(|id| id + &suffix);
+                let title = candidate.scenario.title.take();
+                candidate.scenario.title = title.map(|title| format!("{title} ({topic})"));
+                repeated.push(candidate);
             }
         }
         repeated
+    }
+
+    fn of_handler(&self) -> Vec<Candidate> {
+        let mut candidates = vec![Candidate::new(self.published_twice(), FaultClass::Duplicate)];
+        let matrices = Matrix::all(self.service, self.traffic);
+        for matrix in matrices.iter().filter(|matrix| matrix.flow.is_main()) {
+            for (combination, candidate) in self.candidates_of(matrix) {
+                let step = matrix.step(combination);
+                let is_repeated = REPEATED.contains(&combination.disruption)
+                    && combination.position == Position::LastOfKey
+                    && step.events.contains(&self.service.target_event())
+                    && !matrix.can_lose_ack(combination);
+                candidates.extend(is_repeated.then_some(candidate));
+            }
+        }
+        candidates
     }
 }
 

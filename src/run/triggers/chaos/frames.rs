@@ -3,6 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::wire::operation::Meaning;
+use crate::names::interaction::{Dependency, Operation};
 use super::scheduler::ProgressFrame;
 use super::step;
 use crate::evidence::event::{FaultStage, Process};
@@ -16,19 +18,17 @@ use crate::wire::{self, Frame};
 /// A batch can have thousands of events; a receipt names this many.
 const EVENTS_PER_RECEIPT: usize = 5;
 
-fn classify(server: ServerKind, kind: &str) -> Option<ProgressFrame> {
-    match server {
-        ServerKind::Postgres if kind_matches(kind, "Commit") => Some(ProgressFrame::Commit),
-        ServerKind::Postgres if kind_matches(kind, "CommitComplete") => {
-            Some(ProgressFrame::CommitComplete)
-        }
-        _ => wire::is_acknowledgment(server, kind).then_some(ProgressFrame::Ack),
+fn classify(server: ServerKind, meaning: &Meaning) -> Option<ProgressFrame> {
+    match Dependency::from(server) {
+        Dependency::Database if meaning.requests(Operation::Commit) => Some(ProgressFrame::Commit),
+        Dependency::Database => meaning.completes(Operation::Commit).then_some(ProgressFrame::CommitComplete),
+        Dependency::Broker | Dependency::Http => meaning.requests(Operation::Acknowledge).then_some(ProgressFrame::Ack),
     }
 }
 
 /// Whether the schedule must see frames of this kind before they are forwarded.
 pub(in crate::run) fn wants(spec: &ChaosSpec, server: ServerKind, kind: &str) -> bool {
-    classify(server, kind).is_some()
+    server == ServerKind::Postgres || wire::is_acknowledgment(server, kind)
         || spec.steps.iter().any(|step| fails_requests(step, server, kind))
 }
 
@@ -47,6 +47,7 @@ fn fail_request(
     context: &UnitContext,
     server: ServerKind,
     frame: &Frame,
+    meaning: &Meaning,
     is_from_consumer: bool,
 ) -> Option<FrameInjection> {
     let mut state = context.progress().chaos.lock();
@@ -60,7 +61,7 @@ fn fail_request(
         };
         is_target && fails_requests(step, server, &frame.kind)
     })?;
-    let action = step.frame_action().filter(|action| action.applies_to(frame))?;
+    let action = step.frame_action().filter(|action| action.applies_to(frame, meaning))?;
     let fault = id.clone();
     if step.lasts.is_none() {
         state.awaiting_request.remove(&fault);
@@ -90,13 +91,12 @@ pub(in crate::run) fn on_frame(
     context: &Arc<UnitContext>,
     server: ServerKind,
     process: &Process,
-    frame: &Frame,
-) -> Option<FrameInjection> {
+    frame: &Frame, meaning: &Meaning) -> Option<FrameInjection> {
     let spec = context.unit.chaos()?;
     let progress = context.progress();
     let is_from_consumer = context.worker_name(process) == spec.worker;
-    let failure = fail_request(context, server, frame, is_from_consumer);
-    let Some(kind) = classify(server, &frame.kind) else { return failure };
+    let failure = fail_request(context, server, frame, meaning, is_from_consumer);
+    let Some(kind) = classify(server, meaning) else { return failure };
     let is_target = is_from_consumer && progress.exit_status(process).is_none();
     if !is_target || !progress.has_phase_begun(&spec.in_phase) {
         return failure;

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use crate::spec::FaultSpec;
 use crate::checks::disposition::EventAccounts;
 use crate::evidence::History;
 use crate::evidence::event::{Event, FaultStage, Process, Record};
@@ -43,9 +44,11 @@ pub(super) fn entries<'a>(
             };
             if let FaultStage::FrameStruck { process, frame, passed, .. } = stage {
                 let verb = if is_trigger { "triggered by" } else { "affects" };
-                let frame = describe_frame(frame, process);
-                let action = describe_action(unit, id, *passed);
-                entry.words = format!("{}: {verb} {frame}{action}", fault_label(id));
+                let request = match unit.scope.faults.iter().find(|spec| spec.id() == id) {
+Some(FaultSpec::Interaction(spec)) if is_trigger => format!("{} ({process}), which {}", spec.at, spec.describe_handling()),
+spec => describe_frame(frame, process) + &describe_action(spec, *passed),
+};
+entry.words = format!("{}: {verb} {request}", fault_label(id));
             }
             let position = if is_trigger { 0 } else { fault_entries.len() };
             fault_entries.insert(position, entry);
@@ -104,8 +107,9 @@ fn describe_frame(kind: &str, process: &Process) -> String {
 }
 
 /// What the proxy did with a frame, as the end of a sentence.
-fn describe_action(unit: &Unit, fault_id: &str, forwarded_copies: u32) -> String {
-    let action = match unit.scope.faults.iter().find(|fault| fault.id() == fault_id) {
+fn describe_action(fault: Option<&FaultSpec>, forwarded_copies: u32) -> String {
+    let action = match fault {
+Some(FaultSpec::Interaction(spec)) => return format!(", which {}", spec.describe_handling()),
         Some(fault) => fault.frame_action(),
         // A chaos step records its frame before the proxy has acted on it.
         None => return String::new(),

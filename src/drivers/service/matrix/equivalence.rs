@@ -1,0 +1,116 @@
+//! The table of equivalences. Each rule names a combination that takes the same path through a
+//! typical service, so that the default run can leave this one out.
+
+use super::Disruption::{
+    Cancelled, Disconnected, Error, FailingThen, KeepsFailing, KilledAfter, KilledBefore,
+    NoResponse, Outage, RateLimited, Rebalance, ResponseLost, Sigterm, Slow, Takeover, Timeout,
+    Unreachable,
+};
+use super::Position::{Backlog, NewGroup, WithSuccessors};
+use super::flow::{has_same_server, is_database_commit, is_statement};
+use super::{Combination, Matrix};
+use crate::names::interaction::Dependency::{Broker, Database, Http};
+use crate::names::interaction::Operation::{
+    Acknowledge, Call, Commit, Deliver, Publish, Read, Write,
+};
+use crate::spec::outage::Interruption;
+
+impl Matrix<'_> {
+    /// `None`, or the combination itself, if nothing stands for it.
+    pub(super) fn equivalent(&self, combination: Combination) -> Option<Combination> {
+        if !combination.has_usual_position() {
+            return self.at_other_position(combination);
+        }
+        self.outside_main_flow(combination).or_else(|| self.at_usual_position(combination))
+    }
+
+    /// A position tests the consumer loop, which all steps share, so one step is enough.
+    fn at_other_position(&self, combination: Combination) -> Option<Combination> {
+        let Combination { step, disruption, position } = combination;
+        let flow = &self.flow;
+        let chosen = match (disruption, position) {
+            (Error, WithSuccessors) => flow.first_effect(),
+            (KilledAfter, WithSuccessors) if flow.is_main() => flow.first_effect(),
+            (KilledAfter, Backlog) => flow.first_of(Acknowledge).or_else(|| flow.first_effect()),
+            (Error, Backlog) => flow.first(is_statement).or_else(|| flow.first_work()),
+            (KilledBefore, NewGroup) => flow.first_work(),
+            (Slow, Backlog) if is_database_commit(&flow.steps[step].interaction) => Some(step),
+            _ => None,
+        };
+        Some(match chosen {
+            Some(step) => Combination { step, ..combination },
+            None => Combination::new(step, disruption),
+        })
+    }
+
+    /// The kinds of error are told apart in the main flow. A detour also shares its shutdown and
+    /// its rebalance with that flow.
+    fn outside_main_flow(&self, combination: Combination) -> Option<Combination> {
+        let interaction = &self.step(combination).interaction;
+        let is_detour = self.flow.is_detour();
+        let disruption = match combination.disruption {
+            _ if self.flow.is_main() || interaction.operation == Deliver => return None,
+            Cancelled | Disconnected => Error,
+            Outage | FailingThen(Interruption::Terminate) => KeepsFailing,
+            Slow if interaction.dependency == Database => KilledBefore,
+            _ if !is_detour => return None,
+            RateLimited => Error,
+            Unreachable | FailingThen(_) => KeepsFailing,
+            Sigterm | Slow | NoResponse | Rebalance => KilledBefore,
+            Takeover | Timeout | ResponseLost => KilledAfter,
+            KilledBefore | KilledAfter | Error | KeepsFailing => return None,
+        };
+        Some(Combination::new(combination.step, disruption))
+    }
+
+    fn at_usual_position(&self, combination: Combination) -> Option<Combination> {
+        let Combination { step, disruption, .. } = combination;
+        let flow = &self.flow;
+        let interaction = &flow.steps[step].interaction;
+        let at = |other: Option<usize>| Some(Combination::new(other?, disruption));
+        let like = |other| Some(Combination::new(step, other));
+        let first_change = flow.first_change(step).or_else(|| flow.first_work());
+        // The proxy cannot see what is stored between two requests if there is another store.
+        let sees_all_effects = self.service.consumer.probes.is_empty();
+        match (disruption, interaction.dependency, interaction.operation) {
+            // A crash leaves the same state anywhere between two durable steps.
+            (KilledBefore, ..) if flow.is_main() && flow.first_work() == Some(step) => None,
+            (KilledBefore, _, Deliver) => at(flow.first_work()),
+            (KilledBefore, _, Read | Write) if sees_all_effects => {
+                at(flow.next(step, |later| later.operation.is_durable()))
+            }
+            (KilledAfter, _, Deliver | Read | Write) => like(KilledBefore),
+            (KilledBefore | KilledAfter, ..) => None,
+
+            // The client library, not the service, handles a failed fetch or broker connection.
+            (Error | Disconnected | KeepsFailing | Outage | NoResponse, _, Deliver) => like(Unreachable),
+            (Disconnected, Broker, _) => like(ResponseLost),
+            // However an ACK fails, the event can only be redelivered.
+            (KeepsFailing | Outage | ResponseLost | NoResponse, _, Acknowledge) => like(Error),
+            // A transaction is retried, or lost with its connection, as a whole.
+            (KeepsFailing, Database, Commit) => at(flow.previous(step, is_statement)),
+            (Disconnected, Database, Read | Write) => at(flow.next(step, is_database_commit)),
+            (ResponseLost, _, Read | Write) => like(Disconnected),
+            (Error | KeepsFailing | ResponseLost, ..) | (Disconnected, Database, _) => None,
+
+            // Each step gets one error, and each other error occurs once for each server.
+            (Cancelled, ..) => at(flow.first(is_statement)),
+            (Unreachable, Http, _) => like(Outage),
+            (Unreachable, ..) => at(flow.first(|other| has_same_server(other, interaction))),
+            (Timeout, Broker | Database, _) => like(ResponseLost),
+            // Each HTTP call can have a timeout of its own.
+            (NoResponse, Http, _) => None,
+            (Disconnected | RateLimited | Outage | NoResponse | Timeout, ..) => at(first_change),
+            (FailingThen(Interruption::Rebalance), ..) => {
+                at(flow.first_of(Write).or_else(|| flow.first_work()))
+            }
+            (FailingThen(_), ..) => at(first_change),
+
+            // These test the consumer loop. A publish or call can also be left to the background.
+            (Slow | Sigterm, _, Publish | Call) => None,
+            (Slow, _, Write) => at(first_change),
+            (Slow | Sigterm | Rebalance, ..) => at(flow.first_work()),
+            (Takeover, ..) => at(flow.first(is_database_commit).or_else(|| flow.first_effect())),
+        }
+    }
+}

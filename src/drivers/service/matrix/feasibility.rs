@@ -1,0 +1,132 @@
+//! Decides whether a combination cannot occur, or can occur but cannot be tested.
+
+use super::flow::{is_database_commit, is_statement};
+use super::{Combination, Disruption, Matrix, Position};
+use crate::drivers::generated::scenario::CONSUMER;
+use crate::drivers::service::description::{RELAY, Service};
+use crate::drivers::service::traffic::Traffic;
+use crate::names::interaction::{Dependency, Operation};
+use crate::suite::program::SampleMessage;
+
+const NO_GROUP: &str = "the service has no group or subscription";
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(in crate::drivers::service) enum Obstacle {
+    CannotOccur(&'static str),
+    /// The summary lists it under "Not tested".
+    Untested { subject: &'static str, reason: &'static str },
+}
+
+fn occurs_if(is_met: bool, otherwise: &'static str) -> Result<(), Obstacle> {
+    if is_met { Ok(()) } else { Err(Obstacle::CannotOccur(otherwise)) }
+}
+
+fn tested_if(is_met: bool, subject: &'static str, reason: &'static str) -> Result<(), Obstacle> {
+    if is_met { Ok(()) } else { Err(Obstacle::Untested { subject, reason }) }
+}
+
+pub(in crate::drivers::service) fn can_partition(
+    service: &Service,
+    traffic: &Traffic,
+) -> Result<(), Obstacle> {
+    let subject = "several partitions";
+    tested_if(traffic.has_group, subject, NO_GROUP)?;
+    // Related samples, such as those of one order, would get different keys and be reordered.
+    let has_key = |sample: &SampleMessage| sample.key.is_some() || sample.key_base64.is_some();
+    let has_keys = match service.samples.messages.as_slice() {
+        [only] => !only.null_key,
+        samples => samples.iter().all(has_key),
+    };
+    tested_if(has_keys, subject, "the samples have no keys")?;
+    tested_if(traffic.keys > 1, subject, "all messages have the same key")
+}
+
+impl Matrix<'_> {
+    pub(super) fn check(&self, combination: Combination) -> Result<(), Obstacle> {
+        self.check_protocol(combination)?;
+        if combination.disruption.starts_second_instance() {
+            self.check_second_instance(combination)?;
+        }
+        if !combination.has_usual_position() {
+            self.check_position(combination)?;
+        }
+        // A consumer may leave a lost ACK to its next one.
+        let needs_later_event = self.can_lose_ack(combination);
+        tested_if(!needs_later_event || self.service.events > 1, "a failed ACK", "add a sample")
+    }
+
+    /// Whether an ACK can fail while its consumer keeps running.
+    pub(in crate::drivers::service) fn can_lose_ack(&self, combination: Combination) -> bool {
+        let action = combination.disruption.action();
+        let operation = self.step(combination).interaction.operation;
+        self.flow.is_main()
+            && matches!(operation, Operation::Deliver | Operation::Acknowledge)
+            && !action.ends_process()
+            && !action.completes_request()
+    }
+
+    fn check_protocol(&self, combination: Combination) -> Result<(), Obstacle> {
+        let interaction = &self.step(combination).interaction;
+        let is_query = is_statement(interaction) && interaction.operation == Operation::Read;
+        match combination.disruption {
+            Disruption::Cancelled => {
+                occurs_if(is_statement(interaction), "only SQL has a statement timeout")
+            }
+            Disruption::RateLimited => {
+                occurs_if(interaction.dependency == Dependency::Http, "only HTTP has status 429")
+            }
+            Disruption::Outage => occurs_if(!is_query, "a read-only database answers queries"),
+            Disruption::ResponseLost | Disruption::Timeout => {
+                occurs_if(interaction.operation != Operation::Deliver, "a delivery has no response")
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn check_second_instance(&self, combination: Combination) -> Result<(), Obstacle> {
+        let Self { service, traffic, flow } = self;
+        if flow.worker != CONSUMER {
+            let is_join = combination.disruption == Disruption::Rebalance;
+            occurs_if(is_join, "only a consumer's work is reassigned")?;
+            tested_if(flow.worker == RELAY, "a second producer or redriver", "each is one job")?;
+            let can_share = !service.consumer.single_instance && !traffic.has_fixed_port;
+            return tested_if(can_share, "a second relay", "the service runs as one instance");
+        }
+        tested_if(traffic.has_group, "a second instance", NO_GROUP)?;
+        match combination.disruption {
+            Disruption::Rebalance => self.check_sharing(),
+            Disruption::Takeover => {
+                let operation = self.step(combination).interaction.operation;
+                let ack = flow.first_of(Operation::Acknowledge);
+                let is_handling = operation != Operation::Deliver
+                    && ack.is_none_or(|ack| combination.step < ack)
+                    && self.step(combination).belongs_to(flow.target_event);
+                let is_first_commit = flow.first(is_database_commit) == Some(combination.step);
+                occurs_if(is_handling || is_first_commit || flow.is_detour(), "no handler has the event")
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn check_sharing(&self) -> Result<(), Obstacle> {
+        let subject = "instances that work side by side";
+        tested_if(!self.traffic.is_exclusive, subject, "the subscription is exclusive")
+    }
+
+    fn check_position(&self, combination: Combination) -> Result<(), Obstacle> {
+        let Self { service, traffic, flow } = self;
+        occurs_if(!flow.is_detour(), "only one event has this step")?;
+        match combination.position {
+            Position::LastOfKey | Position::WithSuccessors => {
+                let has_both = service.earlier_event() != service.target_event();
+                tested_if(has_both, "an event with successors", "add a sample")
+            }
+            Position::NewGroup => occurs_if(flow.is_main(), "only the consumer has a new group"),
+            Position::Backlog => {
+                occurs_if(flow.is_main(), "only the consumer polls the partitions")?;
+                can_partition(service, traffic)?;
+                if combination.disruption == Disruption::Slow { self.check_sharing() } else { Ok(()) }
+            }
+        }
+    }
+}

@@ -1,0 +1,93 @@
+//! The fault matrix: every step of a service, crossed with every disruption and its positions.
+//!
+//! `feasibility` says which combinations can run, `equivalence` which of them stand for others, and
+//! `names` what they are called.
+
+mod disruption;
+mod equivalence;
+mod feasibility;
+mod flow;
+pub(super) mod names;
+mod released;
+#[cfg(test)]
+mod tests;
+
+pub(super) use self::disruption::{Disruption, Position};
+pub(super) use self::feasibility::{Obstacle, can_partition};
+pub(super) use self::flow::{Flow, Prelude, Setting};
+use super::description::Service;
+use super::steps::Step;
+use super::traffic::Traffic;
+
+/// One possible fault.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Combination {
+    /// An index into the steps of the flow.
+    pub step: usize,
+    pub disruption: Disruption,
+    pub position: Position,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Status {
+    Runs,
+    /// It runs only with `--thorough`.
+    EquivalentTo(Combination),
+    LeftOut(Obstacle),
+}
+
+/// The combinations of one flow.
+pub(super) struct Matrix<'a> {
+    pub service: &'a Service,
+    pub traffic: &'a Traffic,
+    pub flow: Flow<'a>,
+}
+
+impl Combination {
+    /// At the disruption's usual position.
+    fn new(step: usize, disruption: Disruption) -> Self {
+        Self { step, disruption, position: disruption.positions()[0] }
+    }
+
+    fn has_usual_position(self) -> bool {
+        self == Self::new(self.step, self.disruption)
+    }
+}
+
+impl<'a> Matrix<'a> {
+    pub(super) fn all(service: &'a Service, traffic: &'a Traffic) -> Vec<Self> {
+        let flows = traffic.flows(service.target_event()).into_iter();
+        flows.map(|flow| Self { service, traffic, flow }).collect()
+    }
+
+    pub(super) fn combinations(&self) -> Vec<Combination> {
+        let mut combinations = Vec::new();
+        for disruption in Disruption::ALL {
+            for &position in disruption.positions() {
+                let steps = 0..self.flow.steps.len();
+                combinations.extend(steps.map(|step| Combination { step, disruption, position }));
+            }
+        }
+        combinations
+    }
+
+    pub(super) fn status(&self, combination: Combination) -> Status {
+        if let Err(obstacle) = self.check(combination) {
+            return Status::LeftOut(obstacle);
+        }
+        // A combination is never left out in favour of one that cannot run.
+        let mut representative = combination;
+        while self.released_id(representative).is_none()
+            && let Some(other) = self.equivalent(representative)
+            && other != representative
+            && self.check(other).is_ok()
+        {
+            representative = other;
+        }
+        if representative == combination { Status::Runs } else { Status::EquivalentTo(representative) }
+    }
+
+    pub(super) fn step(&self, combination: Combination) -> &'a Step {
+        self.flow.steps[combination.step]
+    }
+}

@@ -1,0 +1,171 @@
+//! The name and the title of a combination. A name has the form
+//! `[ROLE-]DISRUPTION-OPERATION[-OBJECT][-POSITION]`, so it survives an edit of the service.
+
+use crate::drivers::service::description::Service;
+use super::{Combination, Disruption, Matrix, Position, Setting};
+use crate::drivers::generated::scenario::CONSUMER;
+use crate::names::interaction::{Dependency, Operation};
+use crate::spec::interaction::InteractionFault;
+use crate::spec::outage::Interruption;
+
+pub(in crate::drivers::service) const POISON_PREFIX: &str = "dlq-";
+pub(in crate::drivers::service) const REDRIVE_PREFIX: &str = "redrive-";
+pub(in crate::drivers::service) const RECOVERY_PREFIX: &str = "recovery-";
+
+/// Whether a value of `--only` can select names that start with `prefix`.
+pub(in crate::drivers::service) fn overlaps(selector: &str, prefix: &str) -> bool {
+    selector.starts_with(prefix) || prefix.starts_with(selector)
+}
+
+/// Whether the service could have a scenario whose name starts with this.
+pub(in crate::drivers::service) fn is_possible(selector: &str, service: &Service) -> bool {
+let mut roles = vec!["", RECOVERY_PREFIX];
+roles.extend(service.consumer.poison.as_ref().map(|_| POISON_PREFIX));
+roles.extend(service.redriver.as_ref().map(|_| REDRIVE_PREFIX));
+roles.extend(service.relay.as_ref().map(|_| "relay-"));
+roles.extend(service.producer.as_ref().map(|_| "producer-"));
+    let dependencies = [Dependency::Broker, Dependency::Database, Dependency::Http];
+    let mut operations = dependencies.into_iter().flat_map(Dependency::operations);
+    operations.any(|operation| {
+        let stems = Disruption::ALL.map(|one| format!("{}-{}-", one.name(), name_of(*operation)));
+        roles.iter().any(|role| stems.iter().any(|stem| overlaps(selector, &format!("{role}{stem}"))))
+    })
+}
+
+impl Disruption {
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Self::KilledBefore => "killed-before",
+            Self::KilledAfter => "killed-after",
+            Self::Error => "error",
+            Self::Disconnected => "disconnected",
+            Self::Cancelled => "cancelled",
+            Self::RateLimited => "rate-limited",
+            Self::ResponseLost => "response-lost",
+            Self::Sigterm => "sigterm",
+            Self::KeepsFailing => "keeps-failing",
+            Self::Outage => "outage",
+            Self::Unreachable => "unreachable",
+            Self::Slow => "slow",
+            Self::NoResponse => "no-response",
+            Self::Timeout => "timeout",
+            Self::Rebalance => "rebalance",
+            Self::Takeover => "takeover",
+            Self::FailingThen(Interruption::Terminate) => "failing-then-sigterm",
+            Self::FailingThen(Interruption::Kill) => "failing-then-killed",
+            Self::FailingThen(Interruption::Rebalance) => "failing-then-rebalance",
+        }
+    }
+}
+
+fn name_of(operation: Operation) -> &'static str {
+    match operation {
+        Operation::Deliver => "delivery",
+        Operation::Acknowledge => "ack",
+        Operation::Publish => "publish",
+        Operation::Read => "read",
+        Operation::Write => "write",
+        Operation::Commit => "commit",
+        Operation::Call => "call",
+    }
+}
+
+impl Matrix<'_> {
+    pub(in crate::drivers::service) fn name(&self, combination: Combination) -> String {
+        let step = self.step(combination);
+        let interaction = &step.interaction;
+        let role = match self.flow.setting {
+            Setting::Normal if self.flow.worker == CONSUMER => "",
+            Setting::Normal => self.flow.worker,
+            Setting::Poison => POISON_PREFIX,
+            Setting::Redrive => REDRIVE_PREFIX,
+            Setting::Recovery(_) => RECOVERY_PREFIX,
+        };
+        let object = match (interaction.dependency, interaction.operation) {
+            (Dependency::Broker, Operation::Commit) => "transaction",
+            _ => interaction.object.trim_start_matches("{topic}"),
+        };
+        let method = if interaction.operation == Operation::Read { "" } else { &interaction.method };
+        let number = if step.nth > 1 { step.nth.to_string() } else { String::new() };
+        let position = match combination.position {
+            _ if combination.has_usual_position() => "",
+            Position::LastOfKey => "last",
+            Position::WithSuccessors => "early",
+            Position::Backlog => "backlog",
+            Position::NewGroup => "new-group",
+        };
+        let operation = name_of(interaction.operation);
+        let parts = [role, combination.disruption.name(), operation, object, method, &number, position];
+        let is_separator = |character: char| !character.is_ascii_alphanumeric() && character != '_';
+        let words = parts.iter().flat_map(|part| part.split(is_separator));
+        words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join("-").to_ascii_lowercase()
+    }
+
+    pub(in crate::drivers::service) fn title(
+        &self,
+        combination: Combination,
+        fault: &InteractionFault,
+    ) -> String {
+        let position = match combination.position {
+            _ if !matches!(self.flow.setting, Setting::Normal) => "",
+            Position::WithSuccessors => ", with later events of its key behind it",
+            Position::Backlog if combination.disruption == Disruption::Slow => {
+                ", while a second instance works on"
+            }
+            Position::Backlog if !combination.has_usual_position() => {
+                ", with several partitions in one poll"
+            }
+            Position::NewGroup => ", at a new group's first event",
+            Position::LastOfKey | Position::Backlog => "",
+        };
+        let role = match self.flow.setting {
+            Setting::Recovery(prelude) => format!(" (after {})", prelude.0.id),
+            Setting::Poison => String::from(" (poison message)"),
+            _ if self.flow.is_main() => String::new(),
+            _ => format!(" ({})", self.flow.worker),
+        };
+        format!("{}{position}{role}", describe(combination.disruption, fault))
+    }
+}
+
+fn describe(disruption: Disruption, fault: &InteractionFault) -> String {
+    let number = fault.nth.map(|nth| format!(" (number {nth})")).unwrap_or_default();
+    let request = format!("{}{number}", fault.at);
+    let seconds = fault.lasts.and_then(|time| time.to_millis(None)).unwrap_or(0) / 1000;
+    let server = match fault.at.dependency {
+        Dependency::Broker => "The broker",
+        Dependency::Database => "The database",
+        Dependency::Http => "The endpoint",
+    };
+    match disruption {
+        Disruption::KilledBefore => format!("Killed before {request}"),
+        Disruption::KilledAfter => format!("Killed after {request}"),
+        Disruption::Error => format!("One error at {request}"),
+        Disruption::Disconnected => format!("The connection is lost before {request}"),
+        Disruption::Cancelled => format!("A statement timeout at {request}"),
+        Disruption::RateLimited => format!("Status 429 for {request}"),
+        Disruption::ResponseLost => format!("The response is lost after {request}"),
+        Disruption::Sigterm => format!("SIGTERM during {request}"),
+        Disruption::KeepsFailing => format!("One event fails for {seconds} s at {request}"),
+        Disruption::Outage if fault.at.dependency == Dependency::Database => {
+            format!("The database is read-only for {seconds} s, from {request}")
+        }
+        Disruption::Outage => format!("Every event fails for {seconds} s, from {request}"),
+        Disruption::Unreachable => format!("{server} is unreachable for {seconds} s, from {request}"),
+        Disruption::Slow => format!("A delay of {seconds} s at {request}"),
+        Disruption::NoResponse => format!("No response to {request} for {seconds} s"),
+        Disruption::Timeout => format!("No response for {seconds} s after {request} takes effect"),
+        Disruption::Rebalance => format!("A second instance joins during {request}, with work queued"),
+        Disruption::Takeover => {
+            format!("A handler outlasts the ACK timeout at {request}, and a second instance takes over")
+        }
+        Disruption::FailingThen(interruption) => {
+            let start = match interruption {
+                Interruption::Terminate => "SIGTERM",
+                Interruption::Kill => "Killed",
+                Interruption::Rebalance => "A second instance joins",
+            };
+            format!("{start} while {request} keeps failing")
+        }
+    }
+}

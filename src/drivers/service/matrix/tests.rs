@@ -1,0 +1,137 @@
+//! Shows that the matrix misses no combination, for services with random interactions.
+
+use std::collections::BTreeSet;
+
+use super::*;
+use crate::checks::state::StateSpec;
+use crate::drivers::service::coverage::Coverage;
+use crate::drivers::service::samples::Samples;
+use crate::drivers::service::scenarios::Scenarios;
+use crate::drivers::service::selection::{Choice, Selection};
+use crate::names::BrokerKind;
+use crate::names::interaction::Dependency::{self, Broker, Database, Http};
+use crate::names::interaction::Interaction;
+use crate::names::interaction::Operation::{self, Acknowledge, Commit, Deliver, Read, Write};
+use crate::spec::chaos::schedule::SplitMix64;
+use crate::spec::interaction::Action;
+use crate::suite::program::ProgramSpec;
+
+fn service(has_roles: bool) -> Service {
+    let role = has_roles.then(ProgramSpec::default);
+    Service {
+        broker: BrokerKind::Kafka,
+        consumer: ProgramSpec { poison: has_roles.then(String::new), ..ProgramSpec::default() },
+        redriver: role.clone(),
+        relay: role.clone(),
+        producer: role,
+        state: StateSpec::default(),
+        events: 10,
+        samples: Samples::new(Vec::new(), 10),
+        is_template: true,
+        deadline_s: 180,
+        outage_s: 10,
+        secrets: Vec::new(),
+    }
+}
+
+fn step(worker: &str, dependency: Dependency, operation: Operation, object: &str) -> Step {
+    let any = Interaction::any(worker, dependency, operation);
+    Step::typical(Interaction { object: object.to_owned(), ..any }, (1..=10).collect())
+}
+
+fn random_traffic(service: &Service, seed: u64) -> Traffic {
+    let mut random = SplitMix64(seed);
+    let mut pick = |count: usize| random.below(count as _) as usize;
+    let mut traffic = Traffic::typical(service);
+    traffic.has_group = pick(4) > 0;
+    traffic.is_exclusive = pick(4) == 0;
+    traffic.normal.steps.clear();
+    for index in 0..=pick(8) {
+        let worker = ["consumer", "consumer", "consumer", "relay", "producer"][pick(5)];
+        let dependency = [Broker, Database, Http][pick(3)];
+        let operation = dependency.operations()[pick(dependency.operations().len())];
+        let step = step(worker, dependency, operation, "object");
+        let nth = index as u32 + 1;
+        traffic.normal.steps.push(Step { nth, has_ids: pick(4) > 0, is_per_event: pick(2) > 0, ..step });
+    }
+    traffic
+}
+
+#[test]
+fn each_combination_runs_has_an_equivalent_that_runs_cannot_occur_or_is_listed() {
+    let service = service(true);
+    for seed in 0..60 {
+        let traffic = random_traffic(&service, seed);
+        let scenarios = Scenarios { service: &service, traffic: &traffic };
+        let entries = Selection::default().apply(scenarios.candidates());
+        let choice_of = |name: String| {
+            entries.iter().find(|entry| entry.candidate.name == name).map(|entry| entry.choice)
+        };
+        let ids: BTreeSet<_> = entries.iter().map(|entry| &entry.candidate.scenario.id).collect();
+        assert_eq!(ids.len(), entries.len(), "seed {seed}");
+        let untested = Coverage { scenarios, entries: &entries, cells: &[] }.untested();
+        let matrices = Matrix::all(&service, &traffic);
+        let normal = matrices.iter().filter(|matrix| matches!(matrix.flow.setting, Setting::Normal));
+        let steps: usize = normal.map(|matrix| matrix.flow.steps.len()).sum();
+        assert_eq!(steps, traffic.normal.steps.len());
+        for matrix in matrices {
+            for combination in matrix.combinations() {
+                let choice = choice_of(matrix.name(combination));
+                let is_accounted_for = match matrix.status(combination) {
+                    Status::Runs => choice == Some(Choice::Selected),
+                    Status::EquivalentTo(other) => {
+                        choice == Some(Choice::Equivalent)
+                            && choice_of(matrix.name(other)) == Some(Choice::Selected)
+                    }
+                    Status::LeftOut(Obstacle::CannotOccur(_)) => choice.is_none(),
+                    Status::LeftOut(Obstacle::Untested { subject, reason }) => {
+                        untested.contains(&format!("{subject} ({reason})"))
+                    }
+                };
+                assert!(is_accounted_for, "seed {seed}: {}", matrix.name(combination));
+            }
+        }
+    }
+}
+
+#[test]
+fn every_action_of_the_fault_is_in_the_matrix() {
+    let actions: BTreeSet<Action> = Disruption::ALL.map(Disruption::action).into();
+    let schema = schemars::schema_for!(Action);
+    let variants = schema.get("oneOf").and_then(|list| list.as_array()).expect("variants");
+    assert_eq!(actions.len(), variants.len());
+}
+
+/// The selected ids of a consumer with these database requests.
+fn selected(requests: &[(Operation, &str)], only: &str) -> Vec<String> {
+    let service = service(false);
+    let mut traffic = Traffic::typical(&service);
+    let steps = &mut traffic.normal.steps;
+    *steps = vec![step("consumer", Broker, Deliver, "")];
+    steps.extend(requests.iter().map(|(kind, table)| step("consumer", Database, *kind, table)));
+    steps.push(step("consumer", Broker, Acknowledge, ""));
+    let selection = Selection { only: vec![only.to_owned()], is_thorough: false };
+    let mut entries = selection.apply(Scenarios { service: &service, traffic: &traffic }.candidates());
+    entries.retain(|entry| entry.choice == Choice::Selected);
+    entries.into_iter().map(|entry| entry.candidate.scenario.id).collect()
+}
+
+#[test]
+fn a_name_survives_an_edit_and_a_released_id_still_selects() {
+    let before = [(Write, "inbox"), (Commit, "inbox"), (Write, "pay"), (Commit, "pay")];
+    let after = [(Read, "inbox"), (Write, "inbox"), (Write, "pay"), (Commit, "inbox")];
+    for requests in [before, after] {
+        assert_eq!(selected(&requests, "error-write-pay"), ["error-write-pay"]);
+        assert_eq!(selected(&requests, "statement-fails-2"), ["statement-fails-2"]);
+    }
+    assert_eq!(selected(&before, "killed-before-commit-inbox"), ["killed-before-commit-inbox"]);
+    assert_eq!(selected(&after, "killed-before-commit-inbox"), ["killed-before-commit"]);
+}
+
+#[test]
+fn a_lookup_does_not_shield_a_write_and_an_equivalent_runs_when_it_is_named() {
+    let requests = [(Read, "pay"), (Write, "pay"), (Write, "sum"), (Commit, "pay")];
+    let lasting = ["keeps-failing-read-pay", "keeps-failing", "keeps-failing-write-sum"];
+    assert_eq!(selected(&requests, "keeps-failing"), lasting);
+    assert_eq!(selected(&requests, "sigterm-ack-early"), ["sigterm-ack-early"]);
+}

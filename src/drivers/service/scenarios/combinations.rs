@@ -1,0 +1,259 @@
+//! Turns a combination of the fault matrix into a scenario: its workload, its fault and the traffic
+//! that follows the fault.
+
+use super::builders::{FAULT_ID, consumer_program, withhold};
+use super::{Candidate, Scenarios};
+use crate::checks::state::risks::Risk;
+use crate::drivers::generated::scenario::{CONSUMER, KEYS, Scenario};
+use crate::drivers::service::matrix::{
+    Combination, Disruption, Matrix, Position, Setting, Status, can_partition,
+};
+use crate::names::BrokerKind;
+use crate::names::interaction::{Dependency, Operation};
+use crate::reports::service::FaultClass;
+use crate::spec::FaultSpec;
+use crate::spec::duration::DurationSpec;
+use crate::spec::interaction::{Action, InteractionFault};
+use crate::spec::outage::Interruption;
+use crate::spec::withhold::WithheldResource;
+
+const PARTITIONS: u32 = 3;
+/// Each partition still has queued work after the few events that a rebalance takes.
+const BACKLOG_EVENTS: u32 = 4 * KEYS;
+/// One event arrives during the fault, and one after it.
+const LATER_EVENTS: u32 = 2;
+const RECOVERY_FAULT_ID: &str = "second-fault";
+/// Enough for other threads to react. A busy service gets more time.
+const SHORT_HOLD_MS: u64 = 1000;
+/// Longer than the usual polling interval of a relay, and than a graceful shutdown.
+const MEDIUM_HOLD_MS: u64 = 5000;
+/// Longer than the usual auto-commit interval. A service that also commits by hand hides that one.
+const LONG_HOLD_MS: u64 = 7000;
+/// A denied risk fails the run, so the common timeouts of 30 s and 60 s must be outlasted.
+const DENIED_SILENCE_MS: u64 = 65_000;
+
+impl Scenarios<'_> {
+    /// Every combination that can run.
+    pub(super) fn candidates_of(&self, matrix: &Matrix<'_>) -> Vec<(Combination, Candidate)> {
+        let mut candidates = Vec::new();
+        for combination in matrix.combinations() {
+            let status = matrix.status(combination);
+            if matches!(status, Status::LeftOut(_)) {
+                continue;
+            }
+            let builder = Builder { scenarios: self, matrix, combination };
+            let released = matrix.released_id(combination);
+            let candidate = Candidate {
+                keeps_released_id: released.as_ref().is_some_and(|id| !id.is_numbered),
+                released_id: released.map(|id| id.text),
+                is_default: status == Status::Runs,
+                is_prelude: builder.is_prelude(),
+                ..Candidate::new(builder.scenario(), builder.class())
+            };
+            candidates.push((combination, candidate));
+        }
+        candidates
+    }
+}
+
+struct Builder<'a> {
+    scenarios: &'a Scenarios<'a>,
+    matrix: &'a Matrix<'a>,
+    combination: Combination,
+}
+
+impl Builder<'_> {
+    fn scenario(&self) -> Scenario {
+        let Self { scenarios, matrix, combination } = *self;
+        let Combination { disruption, position, .. } = combination;
+        let mut scenario = self.without_own_fault();
+        let mut fault = self.fault(&scenario);
+        scenario.id = matrix.name(combination);
+        scenario.title = Some(matrix.title(combination, &fault));
+
+        let has_two_at_start = (disruption, position) == (Disruption::Slow, Position::Backlog);
+        if has_two_at_start {
+            scenario.workers.entry(CONSUMER).and_modify(|consumer| consumer.count = 2);
+        }
+        if has_two_at_start || disruption.starts_second_instance() {
+            scenario = scenarios.with_two_instances(scenario);
+        }
+        // These need their later event, and not every producer can hold one back.
+        if matrix.can_lose_ack(combination) || position == Position::NewGroup {
+            scenario = scenarios.delay_last_event(scenario);
+        } else {
+            fault.later_events = self.later_events(&scenario, &fault);
+        }
+        scenario.faults.push(FaultSpec::Interaction(fault));
+        scenario
+    }
+
+    /// The workload, and anything else that makes the worker take the step.
+    fn without_own_fault(&self) -> Scenario {
+        let Self { scenarios, matrix, combination } = *self;
+        let mut scenario = scenarios.without_fault("", "");
+        match (matrix.flow.setting, combination.position) {
+            (Setting::Poison, _) => scenario = scenarios.with_poison(scenario),
+            (Setting::Redrive, _) => scenario = scenarios.with_redrive(scenario),
+            (Setting::Recovery(prelude), _) => {
+                scenario = prelude.0.clone();
+                if let Some(FaultSpec::Interaction(first)) = scenario.faults.first_mut() {
+                    first.later_events = None;
+                }
+            }
+            (Setting::Normal, Position::WithSuccessors) => {
+                scenarios.lengthen(&mut scenario, matrix.service.earlier_event() + 2 * KEYS);
+            }
+            (Setting::Normal, Position::Backlog) if self.has_partitions() => {
+                scenarios.lengthen(&mut scenario, BACKLOG_EVENTS);
+                scenario.topology.partitions = PARTITIONS;
+                if let Some(program) = consumer_program(&mut scenario) {
+                    program.backlog = true;
+                }
+            }
+            (Setting::Normal, Position::NewGroup) if matrix.traffic.acknowledges => {
+                scenario.faults.push(withhold("no-offsets", WithheldResource::Subscription, None));
+            }
+            (Setting::Normal, _) => {}
+        }
+        scenario
+    }
+
+    fn has_partitions(&self) -> bool {
+        let Matrix { service, traffic, flow } = self.matrix;
+        flow.is_main() && can_partition(service, traffic).is_ok()
+    }
+
+    fn fault(&self, scenario: &Scenario) -> InteractionFault {
+        let disruption = self.combination.disruption;
+        let step = self.matrix.step(self.combination);
+        let is_recovery = matches!(self.matrix.flow.setting, Setting::Recovery(_));
+        let event = self.event(scenario.workload.events);
+        let nth = if self.waits_for_second_ack() { 2 } else { step.nth };
+        InteractionFault {
+            id: if is_recovery { RECOVERY_FAULT_ID } else { FAULT_ID }.to_owned(),
+            at: step.interaction.clone(),
+            event,
+            without_id: event.is_some() && !step.has_ids,
+            nth: Some(nth).filter(|nth| *nth > 1),
+            action: disruption.action(),
+            error: disruption.error(step.interaction.dependency),
+            lasts: self.duration_ms().map(DurationSpec::Ms),
+            then: disruption.interruption(),
+            later_events: None,
+        }
+    }
+
+    /// The kill must follow an ACK that covers unprocessed records if the service acknowledges its
+    /// whole poll early. One Kafka request has all partitions, whereas Pulsar has a frame for each.
+    fn waits_for_second_ack(&self) -> bool {
+        let Matrix { service, traffic, .. } = self.matrix;
+        let Combination { disruption, position, .. } = self.combination;
+        (disruption, position) == (Disruption::KilledAfter, Position::Backlog)
+            && self.matrix.step(self.combination).interaction.operation == Operation::Acknowledge
+            && service.broker == BrokerKind::Pulsar
+            && traffic.keys >= KEYS as usize
+    }
+
+    /// `None` stands for the first request, while the rest of the workload is still waiting.
+    fn event(&self, workload_events: u32) -> Option<u32> {
+        let Matrix { service, flow, .. } = self.matrix;
+        let Combination { disruption, position, .. } = self.combination;
+        let step = self.matrix.step(self.combination);
+        let target = service.target_event();
+        let wanted = match (flow.setting, position, disruption) {
+            (Setting::Poison, ..) => service.poison_event(),
+            (Setting::Recovery(prelude), ..) => prelude.event().filter(|_| step.has_ids)?,
+            (_, Position::WithSuccessors, _) => service.earlier_event(),
+            (_, Position::Backlog, Disruption::FailingThen(_)) if step.events.contains(&target) => {
+                return Some(service.target_among(workload_events));
+            }
+            (_, Position::Backlog, Disruption::KilledAfter) if !self.waits_for_second_ack() => target,
+            (_, Position::Backlog | Position::NewGroup, _) if step.nth > 1 => 1,
+            (_, Position::Backlog | Position::NewGroup, _) => return None,
+            _ if self.matrix.can_lose_ack(self.combination) => self.scenarios.undelayed_event(),
+            // A handover needs to know which event is in progress.
+            (.., Disruption::Takeover) if !step.has_ids => return None,
+            (_, Position::LastOfKey, _) => target,
+        };
+        step.event_near(wanted)
+    }
+
+    fn later_events(&self, scenario: &Scenario, fault: &InteractionFault) -> Option<u32> {
+        let can_hold_back = self.matrix.service.producer.is_none()
+            && !matches!(self.matrix.flow.setting, Setting::Redrive)
+            && scenario.workload.again.is_empty();
+        // A request without an id may belong to the next event.
+        let needed = match fault.event {
+            Some(event) => event + u32::from(fault.without_id),
+            None => self.matrix.service.target_event(),
+        };
+        let spare = scenario.workload.events.saturating_sub(needed);
+        Some(spare.min(LATER_EVENTS)).filter(|count| can_hold_back && *count > 0)
+    }
+
+    fn duration_ms(&self) -> Option<u64> {
+        let Matrix { service, traffic, flow } = self.matrix;
+        let Combination { step, disruption, position } = self.combination;
+        let interaction = &flow.steps[step].interaction;
+        let outage_ms = u64::from(service.outage_s) * 1000;
+        let beyond_next_ack_ms = LONG_HOLD_MS.max(traffic.ack_delay_ms.div_ceil(1000) * 1000 + SHORT_HOLD_MS);
+        let ack = flow.first_of(Operation::Acknowledge);
+        let acks_in_background = ack.is_some_and(|ack| !flow.steps[ack].is_per_event);
+        let denies_silence = service.state.deny.contains(&Risk::NoTimeout);
+        Some(match (disruption, interaction.operation) {
+            (Disruption::KilledBefore, _) if position == Position::NewGroup => 2 * SHORT_HOLD_MS,
+            (Disruption::KilledBefore, Operation::Deliver | Operation::Acknowledge) => return None,
+            (Disruption::KilledBefore, Operation::Commit) if !acks_in_background => SHORT_HOLD_MS,
+            (Disruption::KilledBefore | Disruption::FailingThen(Interruption::Kill), _) => {
+                beyond_next_ack_ms
+            }
+            (Disruption::Slow, _) if position == Position::Backlog => MEDIUM_HOLD_MS,
+            (Disruption::FailingThen(_), _) => MEDIUM_HOLD_MS,
+            (Disruption::Slow | Disruption::Sigterm, _) => 2 * SHORT_HOLD_MS,
+            (Disruption::NoResponse | Disruption::Timeout, _) => match interaction.dependency {
+                Dependency::Http if denies_silence => outage_ms.max(DENIED_SILENCE_MS),
+                _ => outage_ms,
+            },
+            _ if disruption.action().keeps_failing() => outage_ms,
+            _ => return None,
+        })
+    }
+
+    /// Whether the steps that follow its fault get faults of their own.
+    fn is_prelude(&self) -> bool {
+        let Combination { disruption, position, .. } = self.combination;
+        let is_error = matches!(disruption, Disruption::Error | Disruption::KeepsFailing);
+        is_error
+            && position == disruption.positions()[0]
+            && matches!(self.matrix.flow.setting, Setting::Normal)
+            && !self.matrix.can_lose_ack(self.combination)
+    }
+
+    fn class(&self) -> FaultClass {
+        let flow = &self.matrix.flow;
+        let Combination { step, disruption, position } = self.combination;
+        let interaction = &flow.steps[step].interaction;
+        let is_kill = matches!(disruption.action(), Action::KillBefore | Action::KillAfter);
+        match (disruption, interaction.dependency, interaction.operation) {
+            _ if position == Position::NewGroup => FaultClass::NewGroup,
+            (Disruption::FailingThen(_), ..) => FaultClass::InterruptedRetry,
+            (Disruption::Rebalance | Disruption::Takeover, ..) => FaultClass::SecondInstance,
+            (Disruption::Slow, ..) if position == Position::Backlog => FaultClass::SlowCommit,
+            _ if position == Position::Backlog => FaultClass::Partitions,
+            (Disruption::Sigterm, ..) => FaultClass::Sigterm,
+            (Disruption::Slow, ..) => FaultClass::Delay,
+            (_, Dependency::Http, _) => FaultClass::Call,
+            (_, _, Operation::Publish) if flow.is_detour() => FaultClass::DeadLetter,
+            (_, Dependency::Broker, Operation::Publish) => FaultClass::Publish,
+            (_, _, Operation::Commit) if is_kill => FaultClass::KilledAtCommit,
+            (_, Dependency::Database, _) if is_kill => FaultClass::KilledAtWork,
+            _ if is_kill => FaultClass::KilledAtAck,
+            (_, Dependency::Broker, Operation::Commit) => FaultClass::Publish,
+            (_, Dependency::Broker, Operation::Acknowledge) => FaultClass::FailedAck,
+            (_, Dependency::Broker, _) => FaultClass::BrokerOutage,
+            _ if disruption.action().keeps_failing() => FaultClass::LastingSqlError,
+            _ => FaultClass::SqlError,
+        }
+    }
+}

@@ -1,0 +1,74 @@
+//! Scenarios in which the broker restarts, or the work moves between instances that are at rest.
+
+use std::collections::BTreeMap;
+
+use super::builders::FAULT_ID;
+use super::{Planned, Scenarios, require};
+use crate::drivers::generated::scenario::{CONSUMER, FLOW, KEYS, PRODUCER, Scenario, phase};
+use crate::names::{ACK, BrokerKind, TopicRole};
+use crate::spec::FaultSpec;
+use crate::spec::cut::ServerRole;
+use crate::spec::duration::DurationSpec;
+use crate::spec::frame::{FrameSelector, FrameTrigger};
+use crate::spec::handover::HandoverSpec;
+use crate::spec::restart::{RestartSpec, ShutdownMode};
+use crate::suite::model::PhaseEndCondition;
+
+impl Scenarios<'_> {
+    pub(super) fn broker_restart(&self) -> Scenario {
+        let broker = self.service.broker;
+        let frame = match (self.traffic.acknowledges, broker) {
+            (true, _) => ACK,
+            (false, BrokerKind::Kafka) => "FetchResponse",
+            (false, BrokerKind::Pulsar) => "Message",
+        };
+        let trigger = FrameTrigger {
+            worker: CONSUMER.to_owned(),
+            frame: BTreeMap::from([(broker.into(), frame.to_owned())]),
+            which: FrameSelector::Event(self.undelayed_event()),
+        };
+        let restart = FaultSpec::Restart(RestartSpec {
+            id: FAULT_ID.to_owned(),
+            target: ServerRole::Broker,
+            how: ShutdownMode::Killed,
+            in_phase: FLOW.to_owned(),
+            at: Some(trigger),
+            down_for: DurationSpec::Ms(1000),
+            alone_for: None,
+        });
+        let title = "The broker is killed and restarted";
+        self.delay_last_event(self.with_fault("broker-restart", title, restart))
+    }
+
+    /// One key has an event before each handover and after the last.
+    pub(super) fn rebalance_and_back(&self) -> Planned {
+        require(self.traffic.has_group, "the service has no group or subscription")?;
+        require(self.service.events >= 3, "moving the work and back needs three samples")?;
+        let title = "The work moves to a second instance and back, while both keep running";
+        let mut scenario = self.without_fault("rebalance-and-back", title);
+        self.lengthen(&mut scenario, self.service.earlier_event() + 2 * KEYS);
+        let events = scenario.workload.events;
+        let last = if self.service.is_template { events.max(2 * KEYS + 1) } else { events };
+        let first_moved = last.div_ceil(2);
+        scenario.workload.events = last;
+        scenario.workers.insert(PRODUCER, self.producer_of(1..first_moved));
+        scenario.workers.insert("second-producer", self.producer_of(first_moved..last));
+        scenario.workers.insert("third-producer", self.producer_of([last]));
+        let exited = |producer: &str| PhaseEndCondition::Exited(producer.to_owned());
+        let acknowledged = || PhaseEndCondition::Acknowledged(TopicRole::Source);
+        scenario.phases = vec![
+            phase(FLOW, &self.service.workers_and(PRODUCER), exited(PRODUCER), &[]),
+            phase("first-instance", &[], acknowledged(), &[]),
+            phase("moved", &["second-producer"], exited("second-producer"), &[]),
+            phase("second-instance", &[], acknowledged(), &[]),
+            phase("returned", &["third-producer"], PhaseEndCondition::Drained, &[]),
+        ];
+        let handover = |id: &str, after: &str| {
+            let worker = CONSUMER.to_owned();
+            FaultSpec::Handover(HandoverSpec { id: id.to_owned(), worker, after: after.to_owned() })
+        };
+        scenario.faults =
+            vec![handover("away", "first-instance"), handover("back", "second-instance")];
+Ok(vec![self.with_two_instances(scenario)])
+}
+}

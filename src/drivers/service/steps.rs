@@ -1,0 +1,178 @@
+//! Turns the interactions of recorded runs into steps: the requests at which a fault can rely on
+//! firing, in the order in which the service sends them.
+
+use std::collections::BTreeSet;
+
+use crate::evidence::History;
+use crate::evidence::event::interaction::ObservedInteraction;
+use crate::evidence::event::{Event, SettleStep};
+use crate::names::event_id::ordinal_of;
+use crate::names::interaction::{Interaction, Operation};
+
+/// A loop can repeat an interaction any number of times for one event.
+pub(super) const MAX_REPETITIONS: u32 = 8;
+
+/// The n-th request of one interaction for an event.
+#[derive(Debug, Clone)]
+pub(super) struct Step {
+    pub interaction: Interaction,
+    pub nth: u32,
+    pub has_ids: bool,
+    /// The events that have it in every run.
+    pub events: BTreeSet<u32>,
+    /// Whether every run had at least one request for each event, and equally many. The number of
+    /// polls and batches varies.
+    pub is_per_event: bool,
+}
+
+/// What some runs of one scenario showed.
+#[derive(Debug, Default)]
+pub(super) struct Observation {
+    pub steps: Vec<Step>,
+    /// The interactions without a step: only at start-up or shutdown, or not in every run.
+    pub irregular: BTreeSet<Interaction>,
+}
+
+impl Step {
+    /// Assumed until the fault-free runs have ended.
+    pub(super) fn typical(interaction: Interaction, events: BTreeSet<u32>) -> Self {
+        Self { interaction, nth: 1, has_ids: true, events, is_per_event: true }
+    }
+
+    /// Whether it is part of handling this event, and not background work.
+    pub(super) fn belongs_to(&self, event: u32) -> bool {
+        if self.has_ids { self.events.contains(&event) } else { self.is_per_event }
+    }
+
+    /// The wanted event, or the nearest that has this step. `None` stands for the first request.
+    pub(super) fn event_near(&self, wanted: u32) -> Option<u32> {
+        let nearest = self.events.iter().copied().min_by_key(|event| event.abs_diff(wanted));
+        nearest.filter(|event| self.has_ids || *event == wanted)
+    }
+}
+
+fn interactions(history: &History) -> impl Iterator<Item = &ObservedInteraction> {
+    history.events().filter_map(|event| match event {
+        Event::Interacted(observed) => Some(observed),
+        _ => None,
+    })
+}
+
+/// The interactions between the start-up of their process and the end of the work.
+pub(super) fn during_work(history: &History) -> Vec<&ObservedInteraction> {
+    let is_end = |event: &Event| matches!(event, Event::Settle { step: SettleStep::Expected, .. });
+    let end = history.records().iter().find(|record| is_end(&record.event));
+    let end_us = end.map_or(u64::MAX, |record| record.at_us);
+    let is_work = |observed: &&ObservedInteraction| {
+        observed.first_times_us.first().is_some_and(|first_us| *first_us < end_us)
+    };
+    interactions(history).filter(is_work).collect()
+}
+
+impl Observation {
+    /// `events` is the size of the workload.
+    pub(super) fn of(histories: &[History], events: u32) -> Self {
+        let runs: Vec<_> = histories.iter().map(during_work).collect();
+        let all = histories.iter().flat_map(interactions).map(|observed| &observed.interaction);
+        let mut observation = Self::default();
+        let mut timed_steps = Vec::new();
+        for interaction in BTreeSet::from_iter(all) {
+            let in_each_run: Option<Vec<&ObservedInteraction>> = runs
+                .iter()
+                .map(|run| run.iter().copied().find(|one| one.interaction == *interaction))
+                .collect();
+            let steps = steps_of(&in_each_run.unwrap_or_default(), events);
+            if steps.is_empty() {
+                observation.irregular.insert(interaction.clone());
+            }
+            timed_steps.extend(steps);
+        }
+        timed_steps.sort_by_key(|(time_us, _)| *time_us);
+        observation.steps = timed_steps.into_iter().map(|(_, step)| step).collect();
+        observation
+    }
+
+    pub(super) fn has_step(&self, interaction: &Interaction) -> bool {
+        self.steps.iter().any(|step| step.interaction == *interaction)
+    }
+
+    pub(super) fn has_seen(&self, interaction: &Interaction) -> bool {
+        self.has_step(interaction) || self.irregular.contains(interaction)
+    }
+}
+
+/// The steps of one interaction, each with its time in the first run.
+fn steps_of(runs: &[&ObservedInteraction], workload_events: u32) -> Vec<(u64, Step)> {
+    let Some(first) = runs.first() else { return Vec::new() };
+    // A relay's first request can come before its start-up is known to be over.
+    let is_per_event =
+        runs.iter().all(|run| run.requests == first.requests && run.requests + 1 >= workload_events);
+    let has_ids = first.has_ids;
+    let repetitions = runs.iter().map(|run| match (has_ids, is_per_event) {
+        (true, _) => repetitions_by_id(run),
+        (false, true) => run.requests / workload_events,
+        (false, false) => 1,
+    });
+    let mut steps = Vec::new();
+    for nth in 1..=repetitions.min().unwrap_or(1).clamp(1, MAX_REPETITIONS) {
+        let needed = if has_ids { nth } else { 1 };
+        let is_in_every_run = |event: &&String| {
+            runs.iter().all(|run| run.requests_by_event.get(*event) >= Some(&needed))
+        };
+        let ids = first.requests_by_event.keys().filter(is_in_every_run);
+        let events: BTreeSet<u32> = ids.filter_map(|id| ordinal_of(id)).collect();
+        if has_ids && events.is_empty() {
+            break;
+        }
+        let time_us = first.first_times_us.get(nth as usize - 1).unwrap_or(&first.last_us);
+        let interaction = first.interaction.clone();
+        steps.push((*time_us, Step { interaction, nth, has_ids, events, is_per_event }));
+    }
+    steps
+}
+
+/// A request for a batch counts for all of its events, so only the total shows a repetition that
+/// does not depend on batching.
+fn repetitions_by_id(run: &ObservedInteraction) -> u32 {
+    let events = run.requests_by_event.len().max(1) as u32;
+    match run.interaction.operation {
+        Operation::Deliver | Operation::Acknowledge => 1,
+        // A client may send two messages in one request.
+        Operation::Publish => run.requests / events,
+        _ => run.requests.div_ceil(events),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::names::event_id::event_id;
+    use crate::names::interaction::Dependency;
+
+    /// The events of each step, from each run's total and its counts for three events.
+    fn steps(has_ids: bool, runs: [(u32, [u32; 3]); 2]) -> Vec<Vec<u32>> {
+        let runs = runs.map(|(requests, counts)| ObservedInteraction {
+            interaction: Interaction::any("consumer", Dependency::Database, Operation::Write),
+            requests,
+            has_ids,
+            requests_by_event: (1..).map(event_id).zip(counts).filter(|(_, n)| *n > 0).collect(),
+            first_times_us: vec![1],
+            last_us: 2,
+        });
+        let steps = steps_of(&runs.each_ref(), 3);
+        steps.into_iter().map(|(_, step)| Vec::from_iter(step.events)).collect()
+    }
+
+    #[test]
+    fn a_repetition_is_a_step_unless_it_comes_from_batching_or_polling() {
+        assert_eq!(steps(true, [(4, [1, 2, 1]); 2]), [vec![1, 2, 3], vec![2]]);
+        assert_eq!(steps(true, [(3, [3, 2, 1]); 2]), [[1, 2, 3]]);
+        assert_eq!(steps(false, [(6, [1, 1, 1]); 2]).len(), 2);
+        assert_eq!(steps(false, [(30, [1, 1, 1]), (9, [1, 1, 0])]), [[1, 2]]);
+    }
+
+    #[test]
+    fn a_request_for_other_events_in_each_run_is_no_step() {
+        assert!(steps(true, [(1, [1, 0, 0]), (1, [0, 1, 0])]).is_empty());
+    }
+}

@@ -1,0 +1,222 @@
+//! The `interaction` fault: what happens to a service while one of its requests is held, or after
+//! it has failed. It is the same for every protocol.
+
+use std::time::{Duration, Instant};
+
+use super::injection::Injection;
+use super::outage::ActiveOutage;
+use super::target::{Outcome, Target};
+use super::{kill, terminate};
+use crate::env::EnvError;
+use crate::evidence::event::{ProbeTiming, Process};
+use crate::names::event_id::event_id;
+use crate::names::interaction::Operation;
+use crate::spec::cut::ServerRole;
+use crate::spec::interaction::{Action, InteractionFault};
+use crate::wait::PollOutcome;
+
+/// A first attempt and three retries, which is the commonest limit.
+const OUTAGE_ATTEMPTS: u64 = 4;
+/// A consumer that leaves its group instead of rejoining it gets no new assignment.
+const REBALANCE_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// Runs from the trigger until the process is back at work.
+pub(crate) async fn inject(
+    spec: &InteractionFault,
+    process: &Process,
+    unit: &dyn Target,
+) -> Result<(), EnvError> {
+    let injection = Injection::new(&spec.id, unit);
+    let duration = spec.lasts.map(|time| injection.duration(time)).transpose()?.unwrap_or_default();
+    let fault = ActiveFault { spec, injection, process, duration, since: Instant::now() };
+    if !spec.action.holds_request() && !fault.confirm_failure().await {
+        return Ok(());
+    }
+    // After a kill, the events wait for the next process, whose first batch is then larger.
+    if !spec.action.ends_process() {
+        fault.continue_traffic().await;
+    }
+    match spec.action {
+        Action::Error | Action::LoseResponse => Ok(()),
+        Action::LastingError | Action::Outage => fault.keep_failing().await,
+        Action::KillBefore | Action::KillAfter => fault.kill().await,
+        Action::Delay => fault.delay().await,
+        Action::NoResponse | Action::Timeout => fault.withhold_response().await,
+        Action::Terminate => fault.terminate().await,
+        Action::Join => fault.join().await,
+        Action::TakeOver => fault.take_over().await,
+    }?;
+injection.record_healing(Ok::<_, EnvError>(String::from("requests are served again")));
+Ok(())
+}
+
+#[derive(Clone, Copy)]
+struct ActiveFault<'a> {
+    spec: &'a InteractionFault,
+    injection: Injection<'a>,
+    process: &'a Process,
+    duration: Duration,
+    since: Instant,
+}
+
+impl ActiveFault<'_> {
+    fn has_exited(&self) -> bool {
+        self.injection.unit.has_exited(self.process)
+    }
+
+    fn release(&self) {
+        self.injection.unit.release_frame(self.injection.id);
+    }
+
+    fn end_hold(&self, outcome: Outcome) {
+        self.injection.record_hold(self.process, self.since.elapsed(), outcome);
+        self.release();
+    }
+
+    async fn continue_traffic(&self) {
+        if self.spec.later_events.is_some() {
+            self.injection.unit.publish_later_events().await;
+        }
+    }
+
+    /// Waits until the client has been sent its error, or has lost its connection.
+    async fn confirm_failure(&self) -> bool {
+        let Injection { id, unit } = self.injection;
+        let has_failed = || unit.failed_requests(id) > 0;
+        let is_over = || async { PollOutcome::when(has_failed() || self.has_exited(), String::new) };
+        let _ = self.injection.wait_for("the request to fail", is_over).await;
+        if !has_failed() {
+            let reason = String::from("the client did not get the error");
+            self.injection.record_action("error", Err(reason));
+        }
+        has_failed()
+    }
+
+    async fn keep_failing(&self) -> Result<(), EnvError> {
+        let Self { spec, injection, process, duration, since } = *self;
+        let unreachable = spec.unreachable_server();
+        let outage = ActiveOutage {
+            injection,
+            process,
+            event: spec.event,
+            unreachable: unreachable
+                .map(|server| (server, (server == ServerRole::Broker).then_some(process))),
+            duration,
+            min_attempts: if spec.then.is_none() { OUTAGE_ATTEMPTS } else { 0 },
+            since,
+        };
+        outage.run(spec.then).await
+    }
+
+    async fn kill(&self) -> Result<(), EnvError> {
+        let Self { spec, injection, process, duration, .. } = *self;
+        let unit = injection.unit;
+        // Background threads get time to record the work as done, as an auto-commit does.
+        injection.let_run(duration, || self.has_exited()).await;
+        let was_killed = kill::unless_exited(injection, process).await?;
+        self.release();
+        if spec.action == Action::KillAfter {
+            unit.heal(ServerRole::Broker, Some(process));
+            unit.heal(ServerRole::Database, Some(process));
+        } else if spec.at.operation == Operation::Acknowledge && was_killed {
+            self.probe_event().await?;
+        }
+        self.continue_traffic().await;
+        // The supervisor restarts a process that has exited by itself, unless its job is done.
+        if was_killed { unit.restart(process).await } else { Ok(()) }
+    }
+
+    /// The broker has to agree that the ACK did not arrive.
+    async fn probe_event(&self) -> Result<(), EnvError> {
+        let unit = self.injection.unit;
+        let event = self.spec.event.map(event_id).filter(|_| unit.is_consumer(self.process));
+        let mut deliveries = unit.acknowledged_by(self.process).into_iter();
+        if let Some(delivery) = deliveries.find(|delivery| Some(&delivery.event) == event.as_ref()) {
+            self.injection.record_probe(ProbeTiming::After, &delivery).await?;
+        }
+        Ok(())
+    }
+
+    async fn delay(&self) -> Result<(), EnvError> {
+        let is_complete = self.injection.let_run(self.duration, || self.has_exited()).await;
+        self.end_hold(if is_complete {
+            Ok(String::from("the service had done its other work"))
+        } else {
+            Err(String::from("the time ran out while the service was busy"))
+        });
+        Ok(())
+    }
+
+    async fn withhold_response(&self) -> Result<(), EnvError> {
+        let Injection { id, unit } = self.injection;
+        let has_given_up = || unit.is_abandoned(id) || self.has_exited();
+        self.injection.let_run(self.duration, has_given_up).await;
+        self.end_hold(if has_given_up() {
+            Ok(String::from("the client gave up"))
+        } else {
+            Err(String::from("its connection was closed"))
+        });
+        Ok(())
+    }
+
+    async fn terminate(&self) -> Result<(), EnvError> {
+        let Self { injection, process, duration, .. } = *self;
+        match terminate::signal(injection, process) {
+            Ok(()) => {
+                injection.let_run(duration, || self.has_exited()).await;
+                self.release();
+                terminate::reap(injection, process).await?;
+            }
+            Err(error) => {
+                self.release();
+                kill::accept_own_exit(injection, process, error).await?;
+            }
+        }
+        self.continue_traffic().await;
+        injection.unit.restart(process).await
+    }
+
+    async fn join(&self) -> Result<(), EnvError> {
+        let unit = self.injection.unit;
+        self.end_hold(unit.start_peer(self.process).await?);
+        let has_rebalanced = || !unit.is_rebalancing(self.process) || self.has_exited();
+        self.injection.let_run(REBALANCE_TIMEOUT, has_rebalanced).await;
+        Ok(())
+    }
+
+    async fn take_over(&self) -> Result<(), EnvError> {
+        let unit = self.injection.unit;
+        let event = event_id(self.spec.event.unwrap_or(1));
+        let outcome = unit.hand_over(self.process, &event).await?;
+        unit.heal(ServerRole::Broker, Some(self.process));
+        self.end_hold(outcome);
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::faults::fake::{FakeUnit, paused};
+    use crate::names::Failpoint;
+
+    async fn calls(action: &str) -> Vec<String> {
+        let at = json!({"worker": "consumer", "dependency": "database", "operation": "commit"});
+        let spec = json!({"id": "f", "at": at, "action": action, "event": 1, "later_events": 2});
+        let spec: InteractionFault = serde_json::from_value(spec).expect("a fault");
+        let unit = FakeUnit::new(&[], &[]);
+        let process = paused(Failpoint::Received, "e-0001").process;
+        inject(&spec, &process, &unit).await.expect("a receipt");
+        unit.calls().into_iter().filter(|call| !call.starts_with("wait")).collect()
+    }
+
+    #[tokio::test]
+    async fn a_request_stays_held_until_its_action_is_done_and_traffic_precedes_the_restart() {
+        assert_eq!(calls("kill_before").await, ["kill", "release", "publish", "restart"]);
+        assert_eq!(calls("terminate").await, ["terminate", "release", "kill", "publish", "restart"]);
+        assert_eq!(calls("join").await, ["publish", "start peer", "release"]);
+        assert_eq!(calls("take_over").await, ["publish", "hand over e-0001", "heal", "release"]);
+    }
+}

@@ -1,0 +1,159 @@
+//! Counts the requests of a unit's services by interaction. Triggers ask it how far a worker has
+//! got, and `try` derives its faults from the totals.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use crate::evidence::event::Process;
+use crate::evidence::event::interaction::ObservedInteraction;
+use crate::names::interaction::{Interaction, Operation};
+
+/// Generated table or topic names could otherwise grow the log without limit.
+const MAX_INTERACTIONS: usize = 500;
+const MAX_EVENTS: usize = 10_000;
+const MAX_TIMES: usize = 16;
+
+#[derive(Debug, Default)]
+pub(super) struct RequestLog(Mutex<State>);
+
+#[derive(Debug, Default)]
+struct State {
+    entries: BTreeMap<Interaction, Entry>,
+    /// The processes whose start-up is over.
+    working: BTreeSet<Process>,
+    events_by_worker: BTreeMap<String, EventSequence>,
+    acknowledged: BTreeSet<(String, String)>,
+}
+
+/// The events that a worker's requests have named, in the order of their first mention.
+#[derive(Debug, Default)]
+struct EventSequence {
+    ordered: Vec<String>,
+    known: BTreeSet<String>,
+}
+
+#[derive(Debug)]
+struct Entry {
+    observed: ObservedInteraction,
+    first_event: Option<String>,
+    /// The length of the worker's event sequence at the latest request.
+    events_seen: usize,
+}
+
+impl RequestLog {
+    fn lock(&self) -> MutexGuard<'_, State> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn note_working(&self, process: &Process) {
+        self.lock().working.insert(process.clone());
+    }
+
+    pub(super) fn is_working(&self, process: &Process) -> bool {
+        self.lock().working.contains(process)
+    }
+
+    /// Whether a request of the worker has named the event. A delivery does not count.
+    pub(super) fn has_worked_on(&self, worker: &str, event: &str) -> bool {
+        self.lock().events_by_worker.get(worker).is_some_and(|events| events.known.contains(event))
+    }
+
+    pub(super) fn has_acknowledged(&self, worker: &str, event: &str) -> bool {
+        self.lock().acknowledged.contains(&(worker.to_owned(), event.to_owned()))
+    }
+
+    /// A request during start-up only makes its interaction known.
+    pub(super) fn count(
+        &self,
+        process: &Process,
+        interaction: &Interaction,
+        events: &[String],
+        now_us: u64,
+    ) {
+        let state = &mut *self.lock();
+        let sequence = state.events_by_worker.entry(interaction.worker.clone()).or_default();
+        for event in events.iter().filter(|_| interaction.operation != Operation::Deliver) {
+            if sequence.ordered.len() < MAX_EVENTS && sequence.known.insert(event.clone()) {
+                sequence.ordered.push(event.clone());
+            }
+            if interaction.operation == Operation::Acknowledge && sequence.known.contains(event) {
+                state.acknowledged.insert((interaction.worker.clone(), event.clone()));
+            }
+        }
+        if state.entries.len() == MAX_INTERACTIONS && !state.entries.contains_key(interaction) {
+            return;
+        }
+        let entry = state.entries.entry(interaction.clone()).or_insert_with_key(Entry::new);
+        if state.working.contains(process) {
+            entry.count(events, &sequence.ordered, now_us);
+        }
+    }
+
+    pub(super) fn take_interactions(&self) -> Vec<ObservedInteraction> {
+        let entries = std::mem::take(&mut self.lock().entries);
+        entries.into_values().map(|entry| entry.observed).collect()
+    }
+}
+
+impl Entry {
+    fn new(interaction: &Interaction) -> Self {
+        let observed = ObservedInteraction {
+            interaction: interaction.clone(),
+            requests: 0,
+            has_ids: false,
+            requests_by_event: BTreeMap::new(),
+            first_times_us: Vec::new(),
+            last_us: 0,
+        };
+        Self { observed, first_event: None, events_seen: 0 }
+    }
+
+    fn count(&mut self, own_events: &[String], worker_events: &[String], now_us: u64) {
+        let observed = &mut self.observed;
+        observed.requests = observed.requests.saturating_add(1);
+        observed.last_us = now_us;
+        if !observed.has_ids && !own_events.is_empty() {
+            // The earlier requests were polls that found no work.
+            observed.has_ids = true;
+            observed.requests_by_event.clear();
+            observed.first_times_us.clear();
+            self.first_event = own_events.first().cloned();
+        }
+        let events = if observed.has_ids { own_events } else { &worker_events[self.events_seen..] };
+        self.events_seen = worker_events.len();
+        for event in events {
+            let counts = &mut observed.requests_by_event;
+            if counts.len() < MAX_EVENTS || counts.contains_key(event) {
+                *counts.entry(event.clone()).or_default() += 1;
+            }
+        }
+        let is_for_first = self.first_event.as_ref().is_none_or(|first| own_events.contains(first));
+        if is_for_first && observed.first_times_us.len() < MAX_TIMES {
+            observed.first_times_us.push(now_us);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::names::interaction::Dependency;
+
+    #[test]
+    fn a_request_without_an_id_counts_for_the_events_before_it() {
+        let process = Process { worker: String::from("relay"), incarnation: 1 };
+        let publish = Interaction::any("relay", Dependency::Broker, Operation::Publish);
+        let delete = Interaction::any("relay", Dependency::Database, Operation::Write);
+        let log = RequestLog::default();
+        log.count(&process, &delete, &[], 1);
+        log.note_working(&process);
+        log.count(&process, &publish, &[String::from("e-0001")], 2);
+        log.count(&process, &delete, &[], 3);
+        log.count(&process, &delete, &[], 4);
+        log.count(&process, &publish, &[String::from("e-0002")], 5);
+
+        let deletes = log.take_interactions().pop().expect("an interaction");
+        assert_eq!((deletes.requests, deletes.has_ids), (2, false));
+        assert_eq!(Vec::from_iter(deletes.requests_by_event), [(String::from("e-0001"), 1)]);
+    }
+}

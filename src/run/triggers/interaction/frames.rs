@@ -1,0 +1,164 @@
+//! Presents the frames in the proxy as requests, and chooses the proxy's part of each action.
+
+use std::sync::Arc;
+
+use super::{Request, is_service, note_failure, on_request};
+use crate::brokers::UnitNames;
+use crate::evidence::event::Process;
+use crate::faults::target::Proxy;
+use crate::names::ServerKind;
+use crate::names::interaction::{Dependency, Interaction, Operation};
+use crate::proxy::{FrameInjection, ProxyAction};
+use crate::run::context::UnitContext;
+use crate::run::{subjects, workload};
+use crate::spec::cut::{NetworkFault, ServerRole};
+use crate::spec::interaction::{Action, InteractionFault, RequestError};
+use crate::wire::operation::{FrameOperation, Meaning, Side};
+use crate::wire::{Frame, refusal};
+
+/// Returns the proxy's action if a fault applies to one of the frame's operations.
+pub(in crate::run) fn on_frame(
+    context: &Arc<UnitContext>,
+    server: ServerKind,
+    process: &Process,
+    frame: &Frame,
+    meaning: &Meaning,
+) -> Option<FrameInjection> {
+    if meaning.operations.is_empty() || !is_service(context, process) {
+        return None;
+    }
+    meaning.operations.iter().find_map(|operation| {
+        let request = to_request(context, server.into(), process, frame, operation)?;
+        let fault = on_request(context, &request)?;
+        let action = proxy_action(fault, frame, operation.side);
+        Some(FrameInjection { fault: fault.id.clone(), does: action })
+    })
+}
+
+/// `None` for routine traffic: an empty fetch, a repeated ACK, or the commit of a poll.
+fn to_request<'a>(
+    context: &UnitContext,
+    dependency: Dependency,
+    process: &'a Process,
+    frame: &'a Frame,
+    parsed: &FrameOperation,
+) -> Option<Request<'a>> {
+    let mut events = parsed.events.clone();
+    events.retain(|event| workload::is_planned(event, context.unit.workload.events));
+    events.sort_unstable();
+    events.dedup();
+    let object = match (parsed.operation, dependency) {
+        (Operation::Deliver | Operation::Acknowledge, _) if events.is_empty() => return None,
+        (Operation::Commit, Dependency::Database) if parsed.object.is_empty() => return None,
+        (Operation::Publish, _) => topic_template(&context.names, &parsed.object),
+        _ => parsed.object.clone(),
+    };
+    let interaction = Interaction {
+        object,
+        method: parsed.method.clone(),
+        ..Interaction::any(context.worker_name(process), dependency, parsed.operation)
+    };
+    let bytes = frame.bytes.len() as u64;
+    Some(Request { process, interaction, side: parsed.side, events, label: &frame.kind, bytes })
+}
+
+/// The name of a topic in a form that is the same in every unit, such as `{topic}-out`.
+fn topic_template(names: &UnitNames, topic: &str) -> String {
+    let topic = local_name(topic);
+    if topic == local_name(&names.dead_letter) {
+        return String::from("{dlq}");
+    }
+    let mut template = match topic.strip_prefix(local_name(&names.source)) {
+        Some(suffix) => format!("{{topic}}{suffix}"),
+        None => topic.to_owned(),
+    };
+    for group in names.destinations.values() {
+        template = template.replace(group, "{group}");
+    }
+    template
+}
+
+/// Without Pulsar's namespace and partition.
+fn local_name(topic: &str) -> &str {
+    let name = topic.rsplit('/').next().unwrap_or(topic);
+    match name.rsplit_once("-partition-") {
+        Some((base, index)) if index.parse::<u32>().is_ok() => base,
+        _ => name,
+    }
+}
+
+fn proxy_action(fault: &InteractionFault, frame: &Frame, side: Side) -> ProxyAction {
+    match (fault.action, fault.request_error()) {
+        (_, Some(RequestError::Sql(error))) => ProxyAction::SqlError(error),
+        (_, Some(RequestError::Refuse)) if refusal::is_possible_for(frame) => ProxyAction::Refuse,
+        (_, Some(_)) => ProxyAction::SeverBefore,
+        (Action::KillAfter, _) if side == Side::OneWay => ProxyAction::PartAfter,
+        (Action::KillAfter, _) => ProxyAction::PartBefore,
+        (Action::LoseResponse | Action::Timeout, _) if side == Side::OneWay => {
+            ProxyAction::SeverAfter
+        }
+        (Action::LoseResponse, _) => ProxyAction::SeverBefore,
+        (action, _) if action.completes_request() => ProxyAction::Pause,
+        _ => ProxyAction::HoldAndSever,
+    }
+}
+
+/// The proxy has acted on a frame, and has not closed its connection yet.
+pub(in crate::run) fn on_applied(
+    context: &UnitContext,
+    fault: &InteractionFault,
+    process: &Process,
+    frame: &Frame,
+    copies: u32,
+) {
+    if copies > 0 {
+        subjects::of_process(context, process).observe_frame(process, frame);
+    }
+    if fault.action.holds_request() {
+        return;
+    }
+    if let Some(proxies) = context.proxies().filter(|_| fault.action == Action::KillAfter) {
+        proxies.disconnect(process);
+    }
+    // This comes before the connection closes, so that no quick retry gets through.
+    let is_first = context.progress().failure_count(&fault.id) == 0;
+    if let Some(server) = fault.unreachable_server().filter(|_| is_first) {
+        // The producer keeps its broker.
+        let scope = (server == ServerRole::Broker).then_some(process);
+        context.cut(server, scope, NetworkFault::Refused);
+    }
+    let request = Request {
+        process,
+        interaction: fault.at.clone(),
+        side: Side::Request,
+        events: context.planned_events(frame),
+        label: &frame.kind,
+        bytes: frame.bytes.len() as u64,
+    };
+    note_failure(context, fault, &request);
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_topic_has_the_same_template_in_every_unit() {
+        let names = UnitNames {
+            source: String::from("public/u7/orders"),
+            dead_letter: String::from("public/u7/orders-dead"),
+            retry: String::new(),
+            destinations: [(String::from("work"), String::from("u7-work"))].into(),
+            share_groups: [].into(),
+            redriver: String::new(),
+        };
+        for (topic, expected) in [
+            ("persistent://public/u7/orders-out-partition-2", "{topic}-out"),
+            ("persistent://public/u7/orders-dead", "{dlq}"),
+            ("orders-u7-work-RETRY", "{topic}-{group}-RETRY"),
+            ("audit", "audit"),
+        ] {
+            assert_eq!(topic_template(&names, topic), expected);
+        }
+    }
+}

@@ -1,0 +1,214 @@
+//! Triggers `interaction` faults. The proxy and the HTTP endpoints pass every request of a service
+//! through here, and then carry out the action in their own protocol.
+
+pub(in crate::run) mod calls;
+pub(in crate::run) mod frames;
+pub(in crate::run) mod later_events;
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use super::outage::RECORDED_FAILURES;
+use super::{announce, check_injection};
+use crate::evidence::event::{FaultStage, Process};
+use crate::faults;
+use crate::faults::injection::Injection;
+use crate::faults::target::{Probes, Progress};
+use crate::names::Role;
+use crate::names::event_id::event_id;
+use crate::names::interaction::{Dependency, Interaction, Operation};
+use crate::run::context::UnitContext;
+use crate::run::request_log::RequestLog;
+use crate::run::subjects::service::handover;
+use crate::spec::FaultSpec;
+use crate::spec::interaction::{Action, InteractionFault};
+use crate::spec::outage::Interruption;
+use crate::wait::{self, PollOutcome};
+use crate::wire::operation::Side;
+
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
+/// A batch can have thousands of events; a receipt names this many.
+const EVENTS_PER_RECEIPT: usize = 100;
+/// While a group rebalances, this many further requests wait, each for at most this long. Without
+/// them the queued work would be done before the new assignment arrives.
+const PACED_REQUESTS: u32 = 3;
+const PACED_WAIT: Duration = Duration::from_millis(1500);
+
+/// A request or a response of a service, in any protocol.
+struct Request<'a> {
+    process: &'a Process,
+    interaction: Interaction,
+    side: Side,
+    events: Vec<String>,
+    /// The protocol's name for it, and its size.
+    label: &'a str,
+    bytes: u64,
+}
+
+/// Whether the unit's requests are logged. A chaos schedule counts its own, and may be very long.
+pub(in crate::run) fn is_observed(context: &UnitContext) -> bool {
+    let unit = &context.unit;
+    let is_compared = unit.state_check().is_some() && unit.chaos().is_none();
+    is_compared || faults_of(context).next().is_some()
+}
+
+fn faults_of(context: &UnitContext) -> impl Iterator<Item = &InteractionFault> {
+    context.unit.faults.iter().filter_map(FaultSpec::as_interaction)
+}
+
+/// Logs a request, and returns the fault that applies to it, which it may start.
+fn on_request<'a>(
+    context: &'a Arc<UnitContext>,
+    request: &Request<'_>,
+) -> Option<&'a InteractionFault> {
+    let log = &context.proxies()?.requests;
+    if ends_start_up(context, request) {
+        log.note_working(request.process);
+    }
+    if request.side != Side::Response {
+        let now_us = context.recorder.now_us();
+        log.count(request.process, &request.interaction, &request.events, now_us);
+    }
+    // Every fault counts the request, even if another one is triggered by it.
+    let due: Vec<_> =
+        faults_of(context).filter(|fault| is_due(context, log, fault, request)).collect();
+    match due.into_iter().find(|fault| context.progress().mark_triggered(&fault.id)) {
+        Some(fault) => {
+            start(context, fault, request);
+            Some(fault)
+        }
+        None => faults_of(context).find(|fault| still_applies(context, fault, request)),
+    }
+}
+
+/// A relay or producer gets no delivery, and its messages need not contain an event id.
+fn ends_start_up(context: &UnitContext, request: &Request<'_>) -> bool {
+    let is_output = matches!(request.interaction.operation, Operation::Publish | Operation::Call);
+    let only_sends = matches!(context.role(request.process), Some(Role::Relay | Role::Producer));
+    !request.events.is_empty() || is_output && only_sends
+}
+
+/// Counts the request for the fault, and returns whether it is selected.
+fn is_due(
+    context: &UnitContext,
+    log: &RequestLog,
+    fault: &InteractionFault,
+    request: &Request<'_>,
+) -> bool {
+    let wrong_side = if fault.action.acts_on_response() { Side::Request } else { Side::Response };
+    if request.side == wrong_side || !fault.at.matches(&request.interaction) {
+        return false;
+    }
+    let is_counted = match fault.event.map(event_id) {
+        None => log.is_working(request.process),
+        Some(event) if fault.without_id => log.has_worked_on(&fault.at.worker, &event),
+        Some(event) => request.events.contains(&event),
+    };
+    is_counted && context.progress().count_arrival(&fault.id) >= fault.nth.unwrap_or(1)
+}
+
+/// Whether a fault that has started also affects this later request.
+fn still_applies(context: &UnitContext, fault: &InteractionFault, request: &Request<'_>) -> bool {
+    let progress = context.progress();
+    let is_active = progress.is_triggered(&fault.id) && !progress.is_fault_finished(&fault.id);
+    if !is_active || request.side == Side::Response {
+        return false;
+    }
+    let is_held = progress.is_frame_held(&fault.id);
+    let is_same_process = progress.affected_process(&fault.id).as_ref() == Some(request.process);
+    let is_same_kind = fault.at.matches(&request.interaction);
+    let names_event = fault.event.is_some_and(|event| request.events.contains(&event_id(event)));
+    match fault.action {
+        Action::LastingError => {
+            let is_retry = names_event || fault.without_id || fault.event.is_none();
+            let is_spared = fault.then == Some(Interruption::Rebalance) && !is_same_process;
+            is_held && is_same_kind && is_retry && !is_spared
+        }
+        Action::Outage => is_held && shares_outage(&fault.at, &request.interaction),
+        Action::Join => {
+            let keeps_busy = is_same_kind && is_same_process && !is_held;
+            keeps_busy
+                && handover::is_rebalancing(context, request.process)
+                && progress.count_failure(&fault.id) <= PACED_REQUESTS
+        }
+        Action::NoResponse | Action::Timeout if is_same_kind && names_event => {
+            progress.note_abandoned(&fault.id);
+            false
+        }
+        _ => false,
+    }
+}
+
+/// An endpoint fails as a whole. Other servers fail one operation, on every table or topic.
+fn shares_outage(first: &Interaction, other: &Interaction) -> bool {
+    first.dependency == other.dependency
+        && match first.dependency {
+            Dependency::Http => first.object.is_empty() || first.object == other.object,
+            Dependency::Broker | Dependency::Database => {
+                first.worker == other.worker && first.operation == other.operation
+            }
+        }
+}
+
+fn start(context: &Arc<UnitContext>, fault: &InteractionFault, request: &Request<'_>) {
+    let process = request.process.clone();
+    // The process may exit in reaction to the fault, so its sockets are sampled now.
+    context.record_sockets(&fault.id);
+    context.progress().note_affected_process(&fault.id, &process);
+    let injection = Injection::new(&fault.id, context.as_ref());
+    let event = fault.event.map(event_id).or_else(|| request.events.first().cloned());
+    injection.record(FaultStage::Triggered { process: Some(process.clone()), point: None, event });
+    injection.record(receipt(fault, request));
+
+    let fault = fault.clone();
+    context.spawn(|context| async move {
+        context.wait_until_registered(&process).await;
+        let outcome = faults::interaction::inject(&fault, &process, context.as_ref()).await;
+        check_injection(&context, &fault.id, outcome);
+        later_events::publish_all(&context, &fault);
+        announce(&context, &fault.id);
+        context.progress().release_frame(&fault.id);
+        context.progress().note_fault_finished(&fault.id);
+    });
+}
+
+fn receipt(fault: &InteractionFault, request: &Request<'_>) -> FaultStage {
+    let is_applied_first = fault.action.acts_on_response() && request.side == Side::OneWay;
+    FaultStage::FrameStruck {
+        process: request.process.clone(),
+        frame: request.label.to_owned(),
+        id: None,
+        bytes: request.bytes,
+        events: request.events.iter().take(EVENTS_PER_RECEIPT).cloned().collect(),
+        passed: u32::from(fault.action.completes_request() || is_applied_first),
+    }
+}
+
+/// Counts a request that has failed or lost its response. The first one already has its receipt.
+fn note_failure(context: &UnitContext, fault: &InteractionFault, request: &Request<'_>) {
+    if (2..=RECORDED_FAILURES).contains(&context.progress().count_failure(&fault.id)) {
+        Injection::new(&fault.id, context).record(receipt(fault, request));
+    }
+}
+
+/// Returns when a request that the fault holds may go on.
+pub(in crate::run) async fn wait_for_release(
+    context: &UnitContext,
+    fault: &InteractionFault,
+    process: &Process,
+) {
+    let is_held = || context.progress().is_frame_held(&fault.id);
+    let is_paced = fault.action == Action::Join && !is_held();
+    let deadline =
+        if is_paced { (Instant::now() + PACED_WAIT).into() } else { context.deadline.clone() };
+    let released = wait::until("the end of a hold", deadline, POLL_INTERVAL, || async {
+        let waits = is_held() || is_paced && handover::is_rebalancing(context, process);
+        PollOutcome::when(!waits, String::new)
+    });
+    // The injector records whether its hold was complete.
+    let _ = released.await;
+}
+
+fn is_service(context: &UnitContext, process: &Process) -> bool {
+    is_observed(context) && !context.reports_progress(process)
+}

@@ -1,0 +1,138 @@
+//! Confirms that an `interaction` fault met its request, and that its action was completed.
+
+use super::{Receipt, Stages, admin, kill, outage, stall, terminate};
+use crate::checks::format_ids;
+use crate::evidence::History;
+use crate::evidence::event::{Event, FaultStage};
+use crate::spec::interaction::{Action, InteractionFault};
+
+pub(super) fn describe_trigger(spec: &InteractionFault) -> String {
+    let number = spec.nth.map(|nth| format!(", number {nth}")).unwrap_or_default();
+    let relation = if spec.without_id { "after" } else { "for" };
+    let event = spec.event.map(|event| format!(" {relation} event {event}")).unwrap_or_default();
+    format!("{}{event}{number}", spec.at)
+}
+
+pub(super) fn confirm(spec: &InteractionFault, stages: &Stages<'_>, history: &History) -> Receipt {
+    let request = stages.iter().find_map(|&(_, stage)| match stage {
+        FaultStage::FrameStruck { process, events, .. } => Some((process, events)),
+        _ => None,
+    });
+    let worker = &spec.at.worker;
+    let Some((process, events)) = request else {
+        return Err(format!("never triggered: {worker} did not reach {}", describe_trigger(spec)));
+    };
+    if !process.belongs_to(worker) {
+        return Err(format!("the fault affected a request of {process}, expected {worker}"));
+    }
+    let for_events =
+        if events.is_empty() { String::new() } else { format!(" for {}", format_ids(events)) };
+    let request = format!("{}{for_events} ({process}) {}", spec.at, spec.describe_handling());
+    match confirm_consequence(spec, stages, history) {
+        Ok(None) => Ok(request),
+        Ok(Some(consequence)) => Ok(format!("{request}; {consequence}")),
+        Err(reason) => Err(format!("{request}, but {reason}")),
+    }
+}
+
+/// What followed the request, for the actions that do more than fail it.
+fn confirm_consequence(
+    spec: &InteractionFault,
+    stages: &Stages<'_>,
+    history: &History,
+) -> Result<Option<String>, String> {
+    let own_exit = match admin::find_action(stages) {
+        Some((_, reason, false)) => return Err(reason.to_owned()),
+        Some((_, outcome, true)) => Some(outcome.to_owned()),
+        None => None,
+    };
+    if !stages.iter().any(|(_, stage)| matches!(stage, FaultStage::Healed { .. })) {
+        return Err(String::from("the fault did not end"));
+    }
+    let consequence = match spec.action {
+        Action::Error | Action::LoseResponse => return Ok(None),
+        Action::LastingError | Action::Outage => confirm_outage(spec, stages),
+        _ if own_exit.is_some() => return Ok(own_exit),
+        Action::KillBefore | Action::KillAfter => confirm_kill(spec, stages, history),
+        Action::Terminate => terminate::confirm_step(stages),
+        Action::Delay | Action::NoResponse | Action::Timeout | Action::Join | Action::TakeOver => {
+            confirm_hold(spec.action, stages)
+        }
+    };
+    consequence.map(Some)
+}
+
+fn confirm_outage(spec: &InteractionFault, stages: &Stages<'_>) -> Receipt {
+    let lasted_ms = outage::duration_ms(stages).ok_or("the error did not end")?;
+    let receipt = format!("the error lasted {lasted_ms} ms");
+    let Some(interruption) = spec.then else { return Ok(receipt) };
+    Ok(format!("{receipt}; {}", outage::confirm_interruption(interruption, stages)?))
+}
+
+fn confirm_kill(spec: &InteractionFault, stages: &Stages<'_>, history: &History) -> Receipt {
+    let killed = kill::confirm_step(stages)?;
+    let probe = history.events().find_map(|event| match event {
+        Event::Probe(probe) if probe.fault == spec.id => Some(probe),
+        _ => None,
+    });
+    match probe {
+        None => Ok(killed),
+        Some(probe) if probe.acked == Some(false) => {
+            Ok(format!("{killed}; {} was unacknowledged at the broker", probe.event))
+        }
+        Some(probe) => {
+            Err(format!("the broker did not show {} as unacknowledged after the kill", probe.event))
+        }
+    }
+}
+
+fn confirm_hold(action: Action, stages: &Stages<'_>) -> Receipt {
+    let holds = stall::holds(stages);
+    let hold = holds.first().ok_or("the hold did not end")?;
+    // A client need not give up a request that gets no response.
+    if action.completes_request() && !hold.is_complete {
+        return Err(hold.until.to_owned());
+    }
+    let forced = if action == Action::TakeOver { " and a forced handover" } else { "" };
+    Ok(format!("after {} ms{forced}, {}", hold.held_us / 1000, hold.until))
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    fn is_confirmed(action: &str, stages: &[&Value]) -> bool {
+        let at = json!({"worker": "relay", "dependency": "broker", "operation": "publish"});
+        let spec = serde_json::from_value(json!({"id": "f", "at": at, "action": action}));
+        let stages: Vec<FaultStage> = serde_json::from_value(json!(stages)).expect("stages");
+        let numbered: Vec<_> = (0..).zip(&stages).collect();
+        let record = json!({"seq": 0, "at_us": 0, "event": {"phase": {"name": "flow"}}});
+        let history = History::parse(&format!("{record}\n")).expect("a history");
+        confirm(&spec.expect("a fault"), &numbered, &history).is_ok()
+    }
+
+    #[test]
+    fn each_action_needs_its_request_its_consequence_and_its_end() {
+        let process = json!({"worker": "relay", "incarnation": 1});
+        let request = json!({"frame_struck":
+            {"process": process, "frame": "Send", "id": null, "bytes": 1, "events": [], "passed": 0}});
+        let ended = json!({"healed": {"proof": "", "verified": true}});
+        let held = |reached| json!({"held":
+            {"process": process, "held_us": 1, "until": "", "reached": reached}});
+        let killed = json!({"killed": {"process": process, "signal": 9, "exit": {"signal": 9}}});
+        for (action, consequence) in [
+            ("kill_after", killed),
+            ("lasting_error", json!({"outage_ended": {"lasted_ms": 1}})),
+            ("join", held(true)),
+            ("no_response", held(false)),
+        ] {
+            assert!(is_confirmed(action, &[&request, &consequence, &ended]), "{action}");
+            assert!(!is_confirmed(action, &[&consequence, &ended]), "{action}");
+            assert!(!is_confirmed(action, &[&request, &ended]), "{action}");
+            assert!(!is_confirmed(action, &[&request, &consequence]), "{action}");
+        }
+        assert!(!is_confirmed("take_over", &[&request, &held(false), &ended]));
+    }
+}

@@ -1,0 +1,92 @@
+//! What a frame means in the interaction model. Each dissector translates its frames into these
+//! operations, so that triggers need not know a protocol.
+
+use super::{Frame, SqlError, is_acknowledgment, is_delivery};
+use crate::names::ServerKind;
+use crate::names::interaction::Operation;
+
+/// Which half of an exchange a frame is.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Side {
+    Request,
+    Response,
+    /// A delivery, or a request that gets no response.
+    OneWay,
+}
+
+/// One operation that a frame requests or completes.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct FrameOperation {
+    pub operation: Operation,
+    pub side: Side,
+    /// The table or topic, if it has one.
+    pub object: String,
+    /// The SQL command or HTTP method, if it has one.
+    pub method: String,
+    pub events: Vec<String>,
+}
+
+/// A frame can have several operations: a write and its implicit commit, or publishes to two
+/// topics.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct Meaning {
+    pub operations: Vec<FrameOperation>,
+    /// Whether it only sets, releases or rolls back to a savepoint.
+    pub is_savepoint: bool,
+}
+
+/// A frame that waits for the proxy's decision.
+#[derive(Debug)]
+pub(crate) struct InterceptedFrame {
+    pub frame: Frame,
+    pub meaning: Meaning,
+}
+
+impl FrameOperation {
+    pub(super) fn new(operation: Operation, side: Side, events: &[String]) -> Self {
+        let events = events.to_vec();
+        Self { operation, side, object: String::new(), method: String::new(), events }
+    }
+
+    pub(super) fn into_response(self) -> Self {
+        Self { side: Side::Response, ..self }
+    }
+}
+
+impl FromIterator<FrameOperation> for Meaning {
+    fn from_iter<I: IntoIterator<Item = FrameOperation>>(operations: I) -> Self {
+        Self { operations: operations.into_iter().collect(), is_savepoint: false }
+    }
+}
+
+impl Meaning {
+    pub(crate) fn requests(&self, operation: Operation) -> bool {
+        self.operations.iter().any(|one| one.operation == operation && one.side != Side::Response)
+    }
+
+    pub(crate) fn completes(&self, operation: Operation) -> bool {
+        self.operations.iter().any(|one| one.operation == operation && one.side == Side::Response)
+    }
+
+    /// Whether a real server could give this error. A read-only one still answers queries.
+    pub(crate) fn can_get(&self, error: SqlError) -> bool {
+        let changes_data = self.requests(Operation::Write) || self.requests(Operation::Commit);
+        !self.is_savepoint && (error != SqlError::ReadOnly || changes_data)
+    }
+}
+
+/// Whether frames of this kind can have an operation.
+pub(crate) fn can_have_operations(server: ServerKind, kind: &str) -> bool {
+    let request_kind = kind.replace("Response", "Request");
+    match server {
+        ServerKind::Kafka => {
+            matches!(request_kind.as_str(), "ProduceRequest" | "EndTxnRequest")
+                || is_acknowledgment(server, &request_kind)
+                || is_delivery(kind)
+        }
+        ServerKind::Pulsar => {
+            matches!(kind, "Message" | "Send" | "SendReceipt" | "Ack" | "AckResponse")
+        }
+        ServerKind::Postgres => true,
+    }
+}

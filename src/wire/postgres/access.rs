@@ -1,0 +1,180 @@
+//! Finds the table that a statement reads or writes, and names a commit after its first write.
+//! Names identify an interaction, so they must be stable and never contain a value.
+
+use std::collections::HashSet;
+
+use super::sql::StatementKind;
+use crate::names::interaction::Operation;
+use crate::wire::operation::{FrameOperation, Side};
+
+/// PostgreSQL's limit on the length of a name.
+const NAME_MAX: usize = 63;
+/// Bounds the events and tables that are remembered for a transaction.
+const EVENTS_MAX: usize = 1 << 12;
+const WRITE_COMMANDS: [&[u8]; 4] = [b"INSERT", b"UPDATE", b"DELETE", b"MERGE"];
+/// Drivers and pools call these by themselves.
+const SESSION_FUNCTIONS: [&str; 7] =
+    ["version", "now", "cast", "set_config", "current_setting", "current_schema", "current_database"];
+
+/// A statement that reads or writes a table, or calls a function.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct Access {
+    operation: Operation,
+    command: String,
+    table: String,
+}
+
+impl Access {
+    /// `None` for a statement that only concerns the session or the system catalogs.
+    pub(super) fn of(tokens: &[&[u8]], kind: StatementKind) -> Option<Self> {
+        let (command, rest) = main_clause(tokens).split_first()?;
+        let table = match *command {
+            b"SELECT" | b"WITH" => selected_name(rest)?,
+            b"INSERT" | b"DELETE" | b"MERGE" => name_at(rest.get(1..)?)?,
+            b"UPDATE" | b"COPY" | b"CALL" | b"EXECUTE" => name_at(rest)?,
+            b"DO" => String::from("block"),
+            _ => return None,
+        };
+        let is_system = table.starts_with("pg_");
+        let is_lock = table.contains("advisory");
+        if is_system && !is_lock || SESSION_FUNCTIONS.contains(&table.as_str()) {
+            return None;
+        }
+        let is_write = matches!(kind, StatementKind::Write | StatementKind::CopyIn)
+            && !is_system
+            && *command != b"WITH";
+        let operation = if is_write { Operation::Write } else { Operation::Read };
+        Some(Self { operation, command: String::from_utf8_lossy(command).into_owned(), table })
+    }
+}
+
+/// Skips the queries of a `WITH` statement, up to its first write.
+fn main_clause<'a, 'b>(tokens: &'a [&'b [u8]]) -> &'a [&'b [u8]] {
+    if !matches!(tokens, [b"WITH", ..]) {
+        return tokens;
+    }
+    // `FOR UPDATE` and `FOR NO KEY UPDATE` only lock rows.
+    let starts_write =
+        |pair: &[&[u8]]| WRITE_COMMANDS.contains(&pair[1]) && !matches!(pair[0], b"FOR" | b"KEY");
+    tokens.windows(2).position(starts_write).map_or(tokens, |index| &tokens[index + 1..])
+}
+
+/// The first table of a query, or else the function that it calls.
+fn selected_name(tokens: &[&[u8]]) -> Option<String> {
+    let mut from_clauses = (0..tokens.len()).filter(|index| tokens[*index] == b"FROM");
+    let table = from_clauses.find_map(|index| name_at(&tokens[index + 1..]));
+    table.or_else(|| name_at(tokens).filter(|_| matches!(tokens, [_, b"(", ..])))
+}
+
+/// The name at the start of the tokens, in lower case and without its schema or quotes.
+fn name_at(mut tokens: &[&[u8]]) -> Option<String> {
+    while let [first, second, ..] = tokens
+        && (*first == b"ONLY" || first.ends_with(b".") || second.starts_with(b"."))
+    {
+        tokens = &tokens[1..];
+    }
+    let token = str::from_utf8(tokens.first()?).ok()?;
+    let is_value = token.contains('\'') || token.starts_with('$');
+    let name = token.rsplit('.').next()?.trim_matches('"');
+    let is_name = !is_value && name.starts_with(|first: char| first.is_alphabetic() || first == '_');
+    is_name.then(|| name.to_lowercase().chars().take(NAME_MAX).collect())
+}
+
+/// The accesses of the open transaction.
+#[derive(Debug, Default)]
+pub(super) struct Transaction {
+    first_read: Option<String>,
+    first_write: Option<String>,
+    /// For each table, the events whose first write went to it. A commit is named by event, so
+    /// that its name does not depend on which events share a batch.
+    events_by_table: Vec<(String, Vec<String>)>,
+    written_events: HashSet<String>,
+}
+
+impl Transaction {
+    /// Notes a statement for these events, and returns its operation.
+    pub(super) fn run(&mut self, access: &Access, events: &[String]) -> FrameOperation {
+        if access.operation == Operation::Write {
+            self.note_write(&access.table, events);
+        } else {
+            self.first_read.get_or_insert_with(|| access.table.clone());
+        }
+        FrameOperation {
+            object: access.table.clone(),
+            method: access.command.clone(),
+            ..FrameOperation::new(access.operation, Side::Request, events)
+        }
+    }
+
+    fn note_write(&mut self, table: &str, events: &[String]) {
+        self.first_write.get_or_insert_with(|| table.to_owned());
+        for event in events {
+            if self.written_events.len() == EVENTS_MAX || self.written_events.contains(event) {
+                continue;
+            }
+            self.written_events.insert(event.clone());
+            match self.events_by_table.iter_mut().find(|(known, _)| known == table) {
+                Some((_, written)) => written.push(event.clone()),
+                None => self.events_by_table.push((table.to_owned(), vec![event.clone()])),
+            }
+        }
+    }
+
+    /// The operations of its commit. A transaction without a write or an event has no name.
+    pub(super) fn commit(mut self, events: &[String]) -> Vec<FrameOperation> {
+        if self.events_by_table.is_empty() {
+            // A query can write through a function.
+            let read = self.first_read.filter(|_| !events.is_empty());
+            let table = self.first_write.or(read).unwrap_or_default();
+            self.events_by_table.push((table, events.to_vec()));
+        }
+        let commit = |(object, events)| FrameOperation {
+            object,
+            events,
+            ..FrameOperation::new(Operation::Commit, Side::Request, &[])
+        };
+        self.events_by_table.into_iter().map(commit).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::sql::parse;
+
+    const CASES: &[(&str, &str)] = &[
+        ("insert into app.Payments(id) values ('x')", "Write INSERT payments"),
+        (r#"UPDATE ONLY "public"."Order" SET a = 1"#, "Write UPDATE order"),
+        (r#"delete from "s".outbox where id = $1"#, "Write DELETE outbox"),
+        ("SELECT EXISTS (SELECT 1 FROM seen)", "Read SELECT seen"),
+        ("select * from (select substring(a from 'secret') from t) x", "Read SELECT t"),
+        ("select substring(a from $$top.secret$$) from t", "Read SELECT t"),
+        ("WITH j AS (SELECT 1 FROM a FOR UPDATE) UPDATE jobs SET b = 1", "Write UPDATE jobs"),
+        ("WITH j AS (SELECT 1 FROM a FOR UPDATE) SELECT 1", "Read WITH a"),
+        ("select app.book($1)", "Write SELECT book"),
+        ("select pg_advisory_xact_lock(1)", "Read SELECT pg_advisory_xact_lock"),
+        ("copy t from stdin", "Write COPY t"),
+        ("select 1; select version(); select oid from pg_catalog.pg_type; set a = 1", ""),
+        ("savepoint a; rollback to savepoint a; release a", ""),
+    ];
+
+    fn accesses(sql: &[u8]) -> String {
+        let accesses = parse(sql).into_iter().filter_map(|statement| statement.access);
+        accesses.map(|one| format!("{:?} {} {}", one.operation, one.command, one.table)).collect()
+    }
+
+    #[test]
+    fn a_statement_is_named_by_its_command_and_table() {
+        for (sql, expected) in CASES {
+            assert_eq!(accesses(sql.as_bytes()), *expected, "{sql}");
+        }
+    }
+
+    #[test]
+    fn truncated_text_never_yields_a_value() {
+        for (sql, _) in CASES {
+            for end in 0..sql.len() {
+                assert!(!accesses(&sql.as_bytes()[..end]).contains("secr"), "{sql} at {end}");
+            }
+        }
+    }
+}
