@@ -2,6 +2,7 @@
 
 use serde_json::Value;
 
+use super::formats::to_document;
 use super::rows;
 use crate::brokers::StoredMessage;
 use crate::checks::state::StateSpec;
@@ -10,14 +11,23 @@ use crate::names::event_id::ordinal_of;
 
 /// The columns of a topic's table. Headers and JSON fields are paths inside them.
 pub(super) const COLUMNS: [&str; 3] = ["key", "headers", "value"];
+/// Confluent's header is a zero byte and a schema id of this size.
+const SCHEMA_ID_BYTES: usize = 4;
 
 pub(super) fn to_row(spec: &StateSpec, message: &StoredMessage) -> Row {
     let mut fields = Vec::new();
     for (column, bytes) in [("key", &message.key), ("value", &message.value)] {
-        fields.extend(bytes.as_deref().map(|bytes| (column.to_owned(), decode(bytes))));
+        let Some(bytes) = bytes.as_deref() else { continue };
+        if let Some(document) = json_after_schema_id(bytes) {
+            // A reader that expects the header cannot read a copy without it.
+            fields.push((format!("{column}.$format"), Value::from("Confluent")));
+            fields.push((column.to_owned(), document));
+        } else {
+            fields.push((column.to_owned(), to_document(bytes)));
+        }
     }
     for (name, bytes) in &message.headers {
-        fields.push((format!("headers.{name}"), decode(bytes)));
+        fields.push((format!("headers.{name}"), to_document(bytes)));
     }
     let mut row = rows::from_fields(spec, fields);
     // The id header can be the service's own, and the content can mention related events.
@@ -29,13 +39,11 @@ pub(super) fn to_row(spec: &StateSpec, message: &StoredMessage) -> Row {
     row
 }
 
-/// The comparable form of a key, header or value. A string that holds JSON is split into its fields
-/// later. Binary data is escaped, so that its event ids can be found and no byte is lost.
-fn decode(bytes: &[u8]) -> Value {
-    match str::from_utf8(bytes) {
-        Ok(text) => Value::String(text.to_owned()),
-        Err(_) => Value::String(bytes.escape_ascii().to_string()),
-    }
+/// Reads the Confluent wire format of JSON Schema. The schema id differs between registries.
+fn json_after_schema_id(bytes: &[u8]) -> Option<Value> {
+    let json = bytes.strip_prefix(b"\0")?.get(SCHEMA_ID_BYTES..)?;
+    // The last bytes of a binary integer can be digits.
+    serde_json::from_slice::<Value>(json).ok().filter(|document| !document.is_number())
 }
 
 #[cfg(test)]
@@ -72,6 +80,28 @@ mod tests {
         let row = row("an id of the service", Some(b"\xffe-0007-u0000001\xfe"));
         assert_eq!(row.values["value"], r"\xffe-0007\xfe");
         assert_eq!(row.values["event"], "e-0007");
+    }
+
+    #[test]
+    fn json_after_a_schema_id_is_split_into_fields() {
+        let message = StoredMessage {
+            event: None,
+            key: Some(b"\0\0\0\0\x01{\"id\": 7}".to_vec()),
+            headers: Default::default(),
+            value: Some(b"\0\0\0\0\xff{\"status\": \"paid\"}".to_vec()),
+        };
+        let expected = json!({
+            "key.$format": "Confluent", "key.id": "7",
+            "value.$format": "Confluent", "value.status": "paid",
+        });
+        assert_eq!(json!(to_row(&StateSpec::default(), &message).values), expected);
+    }
+
+    #[test]
+    fn other_data_that_starts_with_a_zero_keeps_its_bytes() {
+        for value in ["\0", "\0\0\0\0\x01123", "\0\0\0\0\x01{avro"] {
+            assert_eq!(row("e-0007", Some(value.as_bytes())).values["value"], value);
+        }
     }
 
     #[test]
