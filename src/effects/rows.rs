@@ -86,7 +86,6 @@ fn redact_and_shorten(value: &str) -> String {
 /// The columns that hold the current date or time. Two fault-free runs can agree on such a value,
 /// for example within one minute, although a later run will not.
 pub(crate) fn clock_columns(rows: &[Row]) -> Vec<String> {
-    let is_time_char = |c: char| c.is_ascii_digit() || "TZ :.+-".contains(c);
     let mut columns = BTreeSet::new();
     for (column, value) in rows.iter().flat_map(|row| &row.values) {
         if !columns.contains(column) && value.chars().all(is_time_char) && is_today(value) {
@@ -94,6 +93,28 @@ pub(crate) fn clock_columns(rows: &[Row]) -> Vec<String> {
         }
     }
     columns.into_iter().collect()
+}
+
+fn is_time_char(character: char) -> bool {
+    character.is_ascii_digit() || "TZ :.+-".contains(character)
+}
+
+/// Whether the whole value can come from a clock: an ISO 8601 time, or seconds or their fractions
+/// since 1970, from a year ago to three years ahead.
+pub(super) fn is_near_time(value: &str) -> bool {
+    const YEAR_S: i64 = 366 * 86_400;
+    // Both a date and a number of seconds have ten characters.
+    let Some((start, fraction)) = value.split_at_checked(10) else { return false };
+    let seconds = match start.parse::<i64>() {
+        Ok(seconds) => (fraction.len() < 10).then_some(seconds),
+        Err(_) => {
+            let midnight = format!("{start}T00:00:00Z").parse::<jiff::Timestamp>();
+            midnight.ok().map(jiff::Timestamp::as_second)
+        }
+    };
+    let now = jiff::Timestamp::now().as_second();
+    let near = (now - YEAR_S)..(now + 3 * YEAR_S);
+    value.chars().all(is_time_char) && seconds.is_some_and(|seconds| near.contains(&seconds))
 }
 
 /// Whether a date or timestamp is today in some time zone.
@@ -127,6 +148,16 @@ mod tests {
         });
         assert_eq!(json!(row.values), expected);
         assert_eq!(json!(row.events), json!(["e-0007"]));
+    }
+
+    #[test]
+    fn other_dates_and_numbers_are_no_near_times() {
+        let now = jiff::Timestamp::now();
+        assert!(is_near_time(&now.to_string()));
+        assert!(is_near_time(&now.as_millisecond().to_string()));
+        for value in ["1987-06-05", "4111111111111111", "1234", format!("{now} pin").as_str()] {
+            assert!(!is_near_time(value), "{value}");
+        }
     }
 
     #[test]

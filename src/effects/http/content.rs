@@ -1,20 +1,23 @@
 //! Turns a request into rows, and finds its events and its idempotency key.
 //!
-//! Headers are never stored. A query or a body without fields can hold a credential that no name
-//! gives away, so those are compared by digest and never shown.
+//! Headers are never stored. A query, a file, XML or a body without fields can hold a credential
+//! that no name gives away, so their values are compared by digest and never shown.
 
 use std::collections::BTreeSet;
-use std::io::Read;
 
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
-use flate2::read::GzDecoder;
 use hyper::Request;
-use hyper::header::{CONTENT_ENCODING, CONTENT_TYPE, HeaderValue};
+use hyper::header::HeaderValue;
 use percent_encoding::percent_decode_str;
-use serde_json::{Map, Value};
+use serde_json::{Value, json};
 
-use super::{Endpoint, MAX_BODY_BYTES};
-use crate::effects::rows::from_fields;
+use super::Endpoint;
+use super::body::Body;
+use super::query::{Query, SIGNED_FIELD};
+use crate::effects::formats::parse_json;
+use crate::effects::rows::{from_fields, is_near_time};
 use crate::evidence::event::table::{EVENT_COLUMN, Row};
 use crate::evidence::secrets::{is_generated, keep_distinct};
 use crate::suite::endpoint::HEADER_PREFIX;
@@ -22,33 +25,47 @@ use crate::suite::endpoint::HEADER_PREFIX;
 /// Parameters and JSON fields are paths inside these.
 pub(super) const COLUMNS: [&str; 5] = ["method", "path", "query", "body", EVENT_COLUMN];
 const DEFAULT_KEY: &str = "header:idempotency-key";
-const MAX_FIELD_NAME_BYTES: usize = 100;
 
 #[derive(Debug)]
 pub(super) struct Content {
-    /// One row, or one for each item of a JSON array, because the size of a batch can vary.
+    /// One row, or one for each item of a JSON array or NDJSON, because batch sizes can vary.
     pub rows: Vec<Row>,
     pub events: BTreeSet<String>,
     pub idempotency_key: Option<String>,
+    /// The URL without its signature and its ignored parameters.
+    pub resource: String,
 }
 
 impl Content {
     pub fn of(request: &Request<Bytes>, endpoint: &Endpoint) -> Self {
-        let body = body_text(request);
-        let mut rows = to_rows(request, &body, endpoint);
+        let url = request.uri().to_string();
+        let (base_url, query_text) = url.split_once('?').unwrap_or((url.as_str(), ""));
+        let query = Query::parse(query_text);
+        let identifying =
+            query.text_of(|name| !endpoint.ignores_parameter(&format!("query.{name}")));
+        let resource = format!("{base_url}?{identifying}");
+        let body = Body::of(request);
+        let mut rows = to_rows(request, &query, &body, endpoint);
         if rows.iter().all(|row| row.events.is_empty()) {
             add_header_events(request, endpoint, &mut rows);
         }
         let events = rows.iter().flat_map(|row| row.events.iter().cloned()).collect();
+        let sent_body = body.document(&mut |_| {});
+        let key_at = |location: &str| find_key(request, &query, &sent_body, location);
         let idempotency_key = match endpoint.spec.keys.as_slice() {
-            [] => find_key(request, &body, DEFAULT_KEY),
-            locations => locations.iter().find_map(|location| find_key(request, &body, location)),
+            [] => key_at(DEFAULT_KEY),
+            locations => locations.iter().map(String::as_str).find_map(key_at),
         };
-        Self { rows, events, idempotency_key }
+        Self { rows, events, idempotency_key, resource }
     }
 }
 
-fn to_rows(request: &Request<Bytes>, body: &str, endpoint: &Endpoint) -> Vec<Row> {
+fn to_rows(
+    request: &Request<Bytes>,
+    query: &Query<'_>,
+    body: &Body,
+    endpoint: &Endpoint,
+) -> Vec<Row> {
     // Those that `from_fields` cannot find, because their ids are replaced or redacted first.
     let mut events = BTreeSet::new();
     let path = percent_decode_str(request.uri().path()).decode_utf8_lossy();
@@ -56,25 +73,24 @@ fn to_rows(request: &Request<Bytes>, body: &str, endpoint: &Endpoint) -> Vec<Row
         (String::from("method"), Value::from(request.method().as_str())),
         (String::from("path"), Value::from(endpoint.replace_generated_ids(&path, &mut events))),
     ];
-    let query = request.uri().query().unwrap_or_default();
-    match parse_form(query) {
-        Some(parameters) => {
-            for (name, value) in parameters {
-                let value = redacted(value.as_str().unwrap_or_default(), endpoint, &mut events);
-                fields.push((format!("query.{name}"), value));
-            }
-        }
-        None => fields.push((String::from("query"), redacted(query, endpoint, &mut events))),
+    for (name, value) in query.fields() {
+        let value = redacted(value.as_str().unwrap_or_default(), endpoint, &mut events);
+        fields.push((format!("query.{name}"), value));
     }
-    let documents = match parse_body(request, body) {
-        Some(Value::Array(items)) if !items.is_empty() => items,
-        Some(document) => vec![document],
-        None => vec![redacted(body, endpoint, &mut events)],
+    let unnamed = query.text_of(str::is_empty);
+    fields.push((String::from("query"), redacted(&unnamed, endpoint, &mut events)));
+    if query.is_signed {
+        fields.push((format!("query.{SIGNED_FIELD}"), Value::Bool(true)));
+    }
+    let shown_body = body.document(&mut |document| conceal(document, endpoint, &mut events));
+    let documents = match shown_body {
+        Value::Array(items) if !items.is_empty() => items,
+        document => vec![document],
     };
     let mut rows = Vec::new();
     for mut document in documents {
         let mut row_events = events.clone();
-        replace_generated_ids(&mut document, endpoint, &mut row_events);
+        for_each_leaf(&mut document, &mut |leaf| make_comparable(leaf, endpoint, &mut row_events));
         let body_field = (String::from("body"), document);
         let mut row = from_fields(&endpoint.check, fields.iter().cloned().chain([body_field]));
         row.events.extend(row_events);
@@ -83,17 +99,40 @@ fn to_rows(request: &Request<Bytes>, body: &str, endpoint: &Endpoint) -> Vec<Row
     rows
 }
 
-fn replace_generated_ids(value: &mut Value, endpoint: &Endpoint, events: &mut BTreeSet<String>) {
+fn for_each_leaf(value: &mut Value, visit: &mut dyn FnMut(&mut Value)) {
     match value {
-        Value::String(text) => *text = endpoint.replace_generated_ids(text, events),
-        Value::Array(items) => {
-            items.iter_mut().for_each(|item| replace_generated_ids(item, endpoint, events));
-        }
-        Value::Object(fields) => {
-            fields.values_mut().for_each(|field| replace_generated_ids(field, endpoint, events));
-        }
-        _ => {}
+        Value::Null => {}
+        Value::Array(items) => items.iter_mut().for_each(|item| for_each_leaf(item, visit)),
+        Value::Object(fields) => fields.values_mut().for_each(|field| for_each_leaf(field, visit)),
+        leaf => visit(leaf),
     }
+}
+
+/// Replaces generated ids, and decodes JSON in Base64, as APIs for queues and streams take it.
+fn make_comparable(leaf: &mut Value, endpoint: &Endpoint, events: &mut BTreeSet<String>) {
+    let Some(text) = leaf.as_str() else { return };
+    *leaf = match parse_base64_json(text) {
+        Some(mut document) => {
+            conceal(&mut document, endpoint, events);
+            json!({"$base64": document})
+        }
+        None => Value::from(endpoint.replace_generated_ids(text, events)),
+    };
+}
+
+fn parse_base64_json(text: &str) -> Option<Value> {
+    let bytes = STANDARD.decode(text).ok()?;
+    parse_json(str::from_utf8(&bytes).ok()?)
+}
+
+/// Times stay readable, because the comparison allows for the time between the runs.
+fn conceal(document: &mut Value, endpoint: &Endpoint, events: &mut BTreeSet<String>) {
+    for_each_leaf(document, &mut |leaf| {
+        let text = leaf.as_str().map_or_else(|| leaf.to_string(), str::to_owned);
+        if !is_near_time(&text) {
+            *leaf = redacted(&text, endpoint, events);
+        }
+    });
 }
 
 /// A value that is equal for equal texts, but that shows only an event id or a generated key.
@@ -132,18 +171,16 @@ fn header_text(value: &HeaderValue) -> String {
 }
 
 /// An empty key is no key.
-fn find_key(request: &Request<Bytes>, body: &str, location: &str) -> Option<String> {
+fn find_key(
+    request: &Request<Bytes>,
+    query: &Query<'_>,
+    body: &Value,
+    location: &str,
+) -> Option<String> {
     let key = match location.strip_prefix(HEADER_PREFIX) {
         Some(name) => request.headers().get(name).map(header_text),
-        None => {
-            // A parameter without a value, as in `?async&id=7`, must not hide the others.
-            let mut pairs: Vec<&str> =
-                request.uri().query().unwrap_or_default().split('&').collect();
-            pairs.retain(|pair| parse_form(pair).is_some());
-            let query = parse_form(&pairs.join("&")).map(Value::Object);
-            let mut documents = parse_body(request, body).into_iter().chain(query);
-            documents.find_map(|document| find_field(&document, location))
-        }
+        None => find_field(body, location)
+            .or_else(|| find_field(&Value::Object(query.fields()), location)),
     };
     key.filter(|key| !key.is_empty())
 }
@@ -155,53 +192,4 @@ fn find_field(document: &Value, path: &str) -> Option<String> {
         Value::String(text) => Some(text.clone()),
         other => Some(other.to_string()),
     }
-}
-
-/// Binary data is escaped, so that its event ids can be found and no byte is lost.
-fn body_text(request: &Request<Bytes>) -> String {
-    let mut bytes = request.body().to_vec();
-    if request.headers().get(CONTENT_ENCODING).is_some_and(|encoding| encoding == "gzip") {
-        let mut decompressed = Vec::new();
-        let mut decoder = GzDecoder::new(&request.body()[..]).take(MAX_BODY_BYTES as u64);
-        if decoder.read_to_end(&mut decompressed).is_ok() {
-            bytes = decompressed;
-        }
-    }
-    String::from_utf8(bytes).unwrap_or_else(|error| error.as_bytes().escape_ascii().to_string())
-}
-
-/// The fields of a JSON or form body. Some clients label every body as a form, so JSON comes first.
-fn parse_body(request: &Request<Bytes>, body: &str) -> Option<Value> {
-    let json = serde_json::from_str::<Value>(body).ok();
-    if let Some(document @ (Value::Object(_) | Value::Array(_))) = json {
-        return Some(document);
-    }
-    let content_type = request.headers().get(CONTENT_TYPE).map(header_text)?;
-    if !content_type.starts_with("application/x-www-form-urlencoded") {
-        return None;
-    }
-    parse_form(body).map(Value::Object)
-}
-
-/// `None` unless the text has only `name=value` pairs. Names are shown, so they must be plain.
-fn parse_form(text: &str) -> Option<Map<String, Value>> {
-    let decode = |part: &str| {
-        let with_spaces = part.replace('+', " ");
-        percent_decode_str(&with_spaces).decode_utf8_lossy().into_owned()
-    };
-    let is_name_char = |c: char| c.is_ascii_alphanumeric() || "_-.[]$".contains(c);
-    let mut fields = Map::new();
-    for pair in text.split('&') {
-        let (name, value) = pair.split_once('=').filter(|(_, value)| !value.starts_with('='))?;
-        let name = decode(name);
-        if name.len() > MAX_FIELD_NAME_BYTES || !name.chars().all(is_name_char) {
-            return None;
-        }
-        let value = match fields.get(&name).and_then(Value::as_str) {
-            Some(earlier) => format!("{earlier},{}", decode(value)),
-            None => decode(value),
-        };
-        fields.insert(name, Value::from(value));
-    }
-    Some(fields)
 }

@@ -1,9 +1,11 @@
 //! A service's HTTP calls as an effect source. A recording endpoint stands in for an API, and
 //! keeps the effects that the API would have as a table of rows.
 
+mod body;
 mod call;
 mod content;
 mod forward;
+mod query;
 mod server;
 #[cfg(test)]
 mod tests;
@@ -25,7 +27,7 @@ pub(crate) use self::server::{Exchange, serve};
 use super::rows::clock_columns;
 use crate::checks::state::StateSpec;
 use crate::env::EnvError;
-use crate::evidence::event::table::{Row, Table, TableKind};
+use crate::evidence::event::table::{Row, Table, TableKind, is_within};
 use crate::suite::endpoint::{EndpointSpec, route_matches};
 
 const MAX_BODY_BYTES: usize = 16 << 20;
@@ -52,6 +54,8 @@ pub(crate) struct Endpoint {
     pub address: SocketAddr,
     /// It has the scope of the unit's event ids.
     check: StateSpec,
+    /// The columns of the query that the check ignores.
+    ignored_parameters: Vec<String>,
     /// The start of each generated id. It is random, so that a column that stores such ids differs
     /// between the fault-free runs and is not compared.
     id_prefix: String,
@@ -64,13 +68,13 @@ struct State {
     has_writes: bool,
     effects: u64,
     appended: Vec<Row>,
-    /// The last PUT or DELETE, by path and query.
+    /// The last PUT or DELETE, by resource.
     resources: BTreeMap<String, Vec<Row>>,
     /// The response to the first successful request with each idempotency key.
     first_responses: BTreeMap<String, Arc<AsyncMutex<Option<FullResponse>>>>,
     /// By the number of a generated id: the events of the request that got it.
     id_events: Vec<BTreeSet<String>>,
-    /// The number of the id that a read, PUT or DELETE gets, by path and query.
+    /// The number of the id that a read, PUT or DELETE gets, by resource.
     resource_ids: BTreeMap<String, usize>,
     /// The error status of each active outage.
     outages: Vec<u16>,
@@ -82,7 +86,10 @@ impl Endpoint {
         // The `a` keeps the text from containing an event id such as `e-0000`.
         let random = RandomState::new().hash_one(address) & 0xfff_ffff;
         let id_prefix = format!("{random:07x}a-0000-4000-8000-");
-        Self { spec, address, check, id_prefix, state: Mutex::default() }
+        let table = empty_table(&spec.name);
+        let ignored = check.ignore.iter().filter_map(|selector| table.resolve_selector(selector));
+        let ignored_parameters = ignored.filter(|column| is_within(column, "query")).collect();
+        Self { spec, address, check, ignored_parameters, id_prefix, state: Mutex::default() }
     }
 
     pub fn name(&self) -> &str {
@@ -115,6 +122,19 @@ impl Endpoint {
 
     fn error(&self, detail: String) -> EnvError {
         EnvError::new(format!("HTTP endpoint `{}`", self.name()), detail)
+    }
+
+    fn ignores_parameter(&self, column: &str) -> bool {
+        self.ignored_parameters.iter().any(|ignored| is_within(column, ignored))
+    }
+
+    /// The values of a resource's rows, without ignored parameters.
+    fn resource_state<'a>(&self, rows: &'a [Row]) -> Vec<Vec<(&'a String, &'a String)>> {
+        rows.iter()
+            .map(|row| {
+                row.values.iter().filter(|(column, _)| !self.ignores_parameter(column)).collect()
+            })
+            .collect()
     }
 
     fn semantics_of(&self, request: &Request<Bytes>) -> Semantics {
@@ -183,7 +203,7 @@ impl Endpoint {
         let next_number = state.id_events.len();
         let number = match call.semantics {
             Semantics::Append => next_number,
-            _ => *state.resource_ids.entry(target_of(call)).or_insert(next_number),
+            _ => *state.resource_ids.entry(call.content.resource.clone()).or_insert(next_number),
         };
         if number == next_number {
             // Requests for different events can get the id of one URL.
@@ -220,8 +240,8 @@ impl Endpoint {
             Semantics::Append if state.appended.len() > MAX_ROWS => {}
             Semantics::Append => state.appended.extend(rows),
             Semantics::Replace => {
-                let stored = state.resources.entry(target_of(call)).or_default();
-                if stored.iter().map(|row| &row.values).eq(rows.iter().map(|row| &row.values)) {
+                let stored = state.resources.entry(call.content.resource.clone()).or_default();
+                if self.resource_state(stored) == self.resource_state(&rows) {
                     return false;
                 }
                 *stored = rows;
@@ -241,14 +261,10 @@ impl Endpoint {
         let all_rows = state.appended.iter().chain(state.resources.values().flatten());
         let rows = with_rows.then(|| all_rows.take(MAX_ROWS + 1).cloned().collect::<Vec<Row>>());
         Some(Table {
-            kind: TableKind::Http,
-            schema: String::from("http"),
-            name: self.name().to_owned(),
-            columns: content::COLUMNS.map(String::from).into(),
             clocks: clock_columns(rows.as_deref().unwrap_or_default()),
             writes: state.effects,
             rows: rows.filter(|rows| rows.len() <= MAX_ROWS),
-            ..Table::default()
+            ..empty_table(self.name())
         })
     }
 }
@@ -257,8 +273,14 @@ fn is_on_route(request: &Request<Bytes>, route: &str) -> bool {
     route_matches(route, request.method().as_str(), request.uri().path())
 }
 
-fn target_of(call: &Call) -> String {
-    call.request.uri().to_string()
+fn empty_table(name: &str) -> Table {
+    Table {
+        kind: TableKind::Http,
+        schema: String::from("http"),
+        name: name.to_owned(),
+        columns: content::COLUMNS.map(String::from).into(),
+        ..Table::default()
+    }
 }
 
 /// Whether the API has carried out the request. Other redirects ask the client to send it again.

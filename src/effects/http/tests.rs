@@ -1,5 +1,7 @@
 //! Sends requests to an endpoint on a local port, and checks its responses and its table.
 
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
@@ -20,8 +22,12 @@ async fn handle(endpoint: Arc<Endpoint>, exchange: Exchange) {
 }
 
 async fn start(spec: Value) -> Arc<Endpoint> {
+    start_ignoring(spec, Vec::new()).await
+}
+
+async fn start_ignoring(spec: Value, ignore: Vec<String>) -> Arc<Endpoint> {
     let spec: EndpointSpec = serde_json::from_value(spec).expect("an endpoint");
-    let check = StateSpec { ids: Some(IdScope(1)), ..StateSpec::default() };
+    let check = StateSpec { ids: Some(IdScope(1)), ignore, ..StateSpec::default() };
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let address = listener.local_addr().expect("an address");
     let endpoint = Arc::new(Endpoint::new(spec, check, address));
@@ -150,8 +156,8 @@ async fn a_generated_id_stands_for_the_event_that_got_it() {
 async fn headers_queries_and_opaque_bodies_are_not_readable() {
     let endpoint = start(json!({"name": "sms"})).await;
     let target = format!("POST /send?sig=PRIVATE&order={EVENT}");
-    send(&endpoint, &target, "X-Session: PRIVATE", "<pin>PRIVATE</pin>").await;
-    send(&endpoint, "POST /send?PRIVATE", "", "<pin>PRIVATE 2</pin>").await;
+    send(&endpoint, &target, "X-Session: PRIVATE", "pin PRIVATE").await;
+    send(&endpoint, "POST /send?PRIVATE", "", "pin PRIVATE 2").await;
     let rows = rows(&endpoint);
     assert!(!json!(rows).to_string().contains("PRIVATE"), "{rows:?}");
     assert_eq!(rows[0]["query.order"], "e-0007");
@@ -168,4 +174,76 @@ async fn a_mock_gets_each_key_once_and_decides_the_response() {
     assert_eq!(send(&endpoint, "POST /charges", "Idempotency-Key: a", "{}").await, first);
     assert_eq!((rows(&endpoint).len(), rows(&mock).len()), (1, 1));
     assert_eq!(rows(&mock)[0]["path"], "/v1/charges");
+}
+
+/// The header and the body of a form with a text field and a file.
+fn upload(boundary: &str, field: &str, file: &str) -> (String, String) {
+    let head = format!("--{boundary}\r\nContent-Disposition: form-data; name=");
+    let body = format!(
+        "{head}\"{field}\"\r\n\r\n{EVENT}\r\n\
+         {head}\"invoice\"; filename=\"a.txt\"\r\n\r\n{file}\r\n--{boundary}--\r\n"
+    );
+    (format!("Content-Type: multipart/form-data; boundary={boundary}"), body)
+}
+
+#[tokio::test]
+async fn uploads_differ_by_their_parts_and_not_by_their_boundary() {
+    let endpoint = start(json!({"name": "api"})).await;
+    for (header, body) in [
+        upload("one", "order", "PRIVATE"),
+        upload("two", "order", "PRIVATE"),
+        upload("one", "order", ""),
+        upload("one", "X-Amz-Signature", r#"{"pin": "PRIVATE"}"#),
+    ] {
+        send(&endpoint, "POST /invoices", &header, &body).await;
+    }
+    let rows = rows(&endpoint);
+    assert_eq!(rows[0], rows[1]);
+    assert_eq!(rows[0]["body.order"], "e-0007");
+    assert!(rows[0]["body.invoice.content"].is_string());
+    assert!(rows[2]["body.invoice.content"].is_null());
+    assert!(rows[3]["body.invoice.content.pin"].is_string());
+    assert!(rows[3]["body.X-Amz-Signature"].is_null());
+    assert!(!json!(rows).to_string().contains("PRIVATE"), "{rows:?}");
+}
+
+#[tokio::test]
+async fn ndjson_xml_and_json_in_base64_have_fields() {
+    let endpoint = start(json!({"name": "api"})).await;
+    let data = STANDARD.encode(json!({"order": EVENT, "pin": "PRIVATE"}).to_string());
+    let lines = format!("{}\n{}\n", json!({"n": 1}), json!({"data": data}));
+    send(&endpoint, "POST /bulk", "", &lines).await;
+    let now = jiff::Timestamp::now().to_string();
+    let xml = format!("<pay><order>{EVENT}</order><at>{now}</at><pin>PRIVATE</pin></pay>");
+    send(&endpoint, "POST /soap", "", &xml).await;
+    let rows = rows(&endpoint);
+    assert_eq!(rows[0]["body.n"], "1");
+    assert_eq!(rows[1]["body.data.$base64.order"], "e-0007");
+    assert_eq!(rows[2]["body.order"], "e-0007");
+    assert_eq!(endpoint.table(true).expect("a table").clocks, ["body.at"]);
+    assert!(!json!(rows).to_string().contains("PRIVATE"), "{rows:?}");
+}
+
+#[tokio::test]
+async fn signatures_and_ignored_parameters_do_not_identify_a_resource() {
+    for (query, resources) in [
+        ("X-Amz-Date=@&X-Amz-Signature=@", 1),
+        ("tagging&X-Goog-Date=@&x-goog-signature=@", 1),
+        ("AWSAccessKeyId=a&Expires=@&Signature=@", 1),
+        ("GoogleAccessId=a&Expires=@&Signature=@", 1),
+        ("sv=1&se=@&sig=@", 1),
+        ("async&Nonce=@", 1),
+        ("partNumber=@&X-Amz-Signature=@", 2),
+        ("nonce=@&version=@", 2),
+        ("expires=@&signature=a", 2),
+        ("@", 2),
+    ] {
+        let ignore = vec![String::from("http.api.query.nonce"), String::from("b.query.version")];
+        let endpoint = start_ignoring(json!({"name": "api"}), ignore).await;
+        for attempt in ["1", "2"] {
+            send(&endpoint, &format!("PUT /a?{}", query.replace('@', attempt)), "", "{}").await;
+        }
+        assert_eq!(rows(&endpoint).len(), resources, "{query}");
+        assert_eq!(endpoint.lock().effects, resources as u64, "{query}");
+    }
 }
