@@ -10,7 +10,7 @@ use tokio::sync::oneshot;
 
 use super::content::Content;
 use super::server::{Exchange, FullResponse};
-use super::{Endpoint, MAX_BODY_BYTES, Semantics, error_response};
+use super::{Endpoint, Handled, MAX_BODY_BYTES, Semantics, error_response};
 use crate::env::EnvError;
 use crate::evidence::Recorder;
 use crate::evidence::event::http::HttpCall;
@@ -59,13 +59,17 @@ impl Call {
         self.content.events.iter().cloned().collect()
     }
 
+    pub fn method(&self) -> &str {
+        self.request.method().as_str()
+    }
+
     pub fn is_write(&self) -> bool {
         self.semantics != Semantics::Read
     }
 
     /// Names the call in a receipt. A path can hold a credential, so it is left out.
     pub fn label(&self) -> String {
-        format!("HTTP {} to {}", self.request.method(), self.endpoint.name())
+        format!("HTTP {} to {}", self.method(), self.endpoint.name())
     }
 
     pub fn body_bytes(&self) -> u64 {
@@ -74,16 +78,17 @@ impl Call {
 
     /// Handles the request as the API would, but does not send the response yet.
     pub async fn apply(&self) -> Result<FullResponse, EnvError> {
-        let (response, is_effect) = self.endpoint.apply(self).await?;
+        let Handled { response, is_effect, changes_body } = self.endpoint.apply(self).await?;
         if let Some(recorder) = &self.recorder {
             recorder.record(Event::HttpCall(HttpCall {
                 process: self.process.clone(),
                 endpoint: self.endpoint.name().to_owned(),
-                method: self.request.method().to_string(),
+                method: self.method().to_owned(),
                 events: self.events(),
                 is_write: self.is_write(),
                 status: response.status().as_u16(),
                 is_effect,
+                changes_body,
             }));
         }
         Ok(response)

@@ -4,6 +4,7 @@
 //! that no name gives away, so their values are compared by digest and never shown.
 
 use std::collections::BTreeSet;
+use std::hash::{DefaultHasher, Hash, Hasher};
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -34,6 +35,8 @@ pub(super) struct Content {
     pub idempotency_key: Option<String>,
     /// The URL without its signature and its ignored parameters.
     pub resource: String,
+    /// A hash of the resource and the decoded body. The API sees ignored fields, so they count.
+    pub fingerprint: u64,
 }
 
 impl Content {
@@ -56,7 +59,10 @@ impl Content {
             [] => key_at(DEFAULT_KEY),
             locations => locations.iter().map(String::as_str).find_map(key_at),
         };
-        Self { rows, events, idempotency_key, resource }
+        let mut hasher = DefaultHasher::new();
+        resource.hash(&mut hasher);
+        sent_body.hash(&mut hasher);
+        Self { rows, events, idempotency_key, resource, fingerprint: hasher.finish() }
     }
 }
 

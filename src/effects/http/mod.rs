@@ -47,6 +47,19 @@ enum Semantics {
     Append,
 }
 
+/// How the endpoint has handled a request.
+struct Handled {
+    response: FullResponse,
+    is_effect: bool,
+    changes_body: bool,
+}
+
+#[derive(Debug)]
+struct FirstResponse {
+    response: FullResponse,
+    request_fingerprint: u64,
+}
+
 /// One unit's stand-in for one API.
 #[derive(Debug)]
 pub(crate) struct Endpoint {
@@ -71,7 +84,7 @@ struct State {
     /// The last PUT or DELETE, by resource.
     resources: BTreeMap<String, Vec<Row>>,
     /// The response to the first successful request with each idempotency key.
-    first_responses: BTreeMap<String, Arc<AsyncMutex<Option<FullResponse>>>>,
+    first_responses: BTreeMap<String, Arc<AsyncMutex<Option<FirstResponse>>>>,
     /// By the number of a generated id: the events of the request that got it.
     id_events: Vec<BTreeSet<String>>,
     /// The number of the id that a read, PUT or DELETE gets, by resource.
@@ -154,8 +167,7 @@ impl Endpoint {
         state.has_writes |= semantics != Semantics::Read;
     }
 
-    /// Returns the response, and whether the call had an effect.
-    async fn apply(&self, call: &Call) -> Result<(FullResponse, bool), EnvError> {
+    async fn apply(&self, call: &Call) -> Result<Handled, EnvError> {
         let Some(key) = call.content.idempotency_key.as_ref().filter(|_| call.is_write()) else {
             return self.execute(call).await;
         };
@@ -164,17 +176,21 @@ impl Endpoint {
         let slot = Arc::clone(self.lock().first_responses.entry(scoped_key).or_default());
         // A concurrent request with the same key waits here for the first one.
         let mut first_response = slot.lock().await;
-        if let Some(response) = first_response.as_ref() {
-            return Ok((response.clone(), false));
+        let request_fingerprint = call.content.fingerprint;
+        if let Some(first) = first_response.as_ref() {
+            let response = first.response.clone();
+            let changes_body = first.request_fingerprint != request_fingerprint;
+            return Ok(Handled { response, is_effect: false, changes_body });
         }
-        let (response, is_effect) = self.execute(call).await?;
-        if is_accepted(response.status()) {
-            *first_response = Some(response.clone());
+        let handled = self.execute(call).await?;
+        if is_accepted(handled.response.status()) {
+            let response = handled.response.clone();
+            *first_response = Some(FirstResponse { response, request_fingerprint });
         }
-        Ok((response, is_effect))
+        Ok(handled)
     }
 
-    async fn execute(&self, call: &Call) -> Result<(FullResponse, bool), EnvError> {
+    async fn execute(&self, call: &Call) -> Result<Handled, EnvError> {
         let mut responses = self.spec.responses.iter();
         let configured = responses.find(|response| is_on_route(&call.request, &response.route));
         let response = match (configured, &self.spec.forward) {
@@ -187,7 +203,7 @@ impl Endpoint {
             (None, None) => self.respond(call, 200, DEFAULT_BODY),
         };
         let is_effect = is_accepted(response.status()) && self.store(call);
-        Ok((response, is_effect))
+        Ok(Handled { response, is_effect, changes_body: false })
     }
 
     fn respond(&self, call: &Call, status: u16, template: &str) -> FullResponse {

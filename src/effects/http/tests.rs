@@ -12,10 +12,14 @@ use crate::names::id_scope::IdScope;
 const EVENT: &str = "e-0007-u0000001";
 
 /// Drops the response of a request to `/lost`, as a fault would.
+/// `/strict` rejects a changed body.
 async fn handle(endpoint: Arc<Endpoint>, exchange: Exchange) {
     let Ok(Some(call)) = Call::read(endpoint, exchange).await else { return };
     if call.request.uri().path() == "/lost" {
         let _ = call.apply().await;
+    } else if call.request.uri().path() == "/strict" {
+        let handled = call.endpoint.apply(&call).await.expect("handled");
+        call.reject(if handled.changes_body { 422 } else { 200 });
     } else {
         let _ = call.complete().await;
     }
@@ -246,4 +250,22 @@ async fn signatures_and_ignored_parameters_do_not_identify_a_resource() {
         assert_eq!(rows(&endpoint).len(), resources, "{query}");
         assert_eq!(endpoint.lock().effects, resources as u64, "{query}");
     }
+}
+
+#[tokio::test]
+async fn a_repeated_key_changes_the_body_only_with_other_content() {
+    let endpoint = start(json!({"name": "pay"})).await;
+    let document = |text: &str| (String::from("Content-Type: application/json"), text.to_owned());
+    for (key, (content_type, body), status) in [
+        ("a", document(r#"{"cents": 5, "at": 1}"#), "200"),
+        ("a", document(r#"{"cents": 5, "at": 2}"#), "422"),
+        ("a", document(r#"{"at":1,"cents":5}"#), "200"),
+        ("b", upload("one", "order", "total 5"), "200"),
+        ("b", upload("two", "order", "total 5"), "200"),
+        ("b", upload("one", "order", ""), "422"),
+    ] {
+        let headers = format!("{content_type}\r\nIdempotency-Key: {key}");
+        assert_eq!(send(&endpoint, "POST /strict", &headers, &body).await.0, status, "{body}");
+    }
+    assert_eq!(rows(&endpoint).len(), 2);
 }

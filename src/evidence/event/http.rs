@@ -20,4 +20,7 @@ pub struct HttpCall {
     pub(crate) status: u16,
     /// Whether it changed the endpoint's table.
     pub(crate) is_effect: bool,
+    /// Whether it repeats an idempotency key with other content, which a real API may reject.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) changes_body: bool,
 }
