@@ -26,7 +26,7 @@ pub mod crash_map;
 mod facts;
 mod hang;
 mod known_issues;
-mod liveness;
+pub(crate) mod liveness;
 mod metrics;
 mod pass_rate;
 mod receipts;

@@ -9,6 +9,7 @@ use super::queries::{ReportedDelivery, reported_deliveries};
 use super::runner_stalls::RunnerStalls;
 use super::{Check, Finding, Scope};
 use crate::evidence::History;
+use crate::evidence::starvation::Starvation;
 use crate::names::{EventSet, EvidenceSource};
 
 /// Sets a minimum, a maximum or both for the time between deliveries of an event.
@@ -52,6 +53,7 @@ impl Check for GapsSpec {
         let Some(stalls) = RunnerStalls::from_history(history) else {
             return tally.finish_undecided("the runner's health was not recorded");
         };
+        let starvation = Starvation::of_ready_processes(history.records());
         let deliveries_by_event = reported_deliveries(history);
         let mut gaps_us: Vec<u64> = Vec::new();
         for event in history.event_ids(self.of) {
@@ -63,7 +65,9 @@ impl Check for GapsSpec {
             }
             for pair in deliveries.windows(2).take(self.between.max_gaps()) {
                 tally.count_item();
-                gaps_us.push(self.check_gap(&event, &pair[0], &pair[1], &stalls, &mut tally));
+                let gap_us =
+                    self.check_gap(&event, &pair[0], &pair[1], &stalls, &starvation, &mut tally);
+                gaps_us.push(gap_us);
             }
         }
         let gaps = format_count(gaps_us.len() as u64, "gap");
@@ -95,6 +99,7 @@ impl GapsSpec {
         first: &ReportedDelivery<'_>,
         second: &ReportedDelivery<'_>,
         stalls: &RunnerStalls,
+        starvation: &Starvation,
         tally: &mut Tally,
     ) -> u64 {
         let gap_us = second.at_us.saturating_sub(first.at_us);
@@ -103,12 +108,24 @@ impl GapsSpec {
         let max_us = self.at_most_ms.map(|ms| ms.saturating_mul(1000));
         // A stall of the runner can distort the measurement by up to its length.
         let is_too_close = |bound_us: u64| gap_us.abs_diff(bound_us) < stall_us;
-        let is_outside = min_us.is_some_and(|min_us| gap_us < min_us)
-            || max_us.is_some_and(|max_us| gap_us > max_us);
+        let shortfall_us = min_us.map_or(0, |min_us| min_us.saturating_sub(gap_us));
+        let excess_us = max_us.map_or(0, |max_us| gap_us.saturating_sub(max_us));
+        let is_outside = shortfall_us > 0 || excess_us > 0;
+        // A gap is too short if the first delivery was reported late.
+        let starved_us = if shortfall_us > 0 {
+            starvation.during(first.at_us.saturating_sub(shortfall_us), first.at_us)
+        } else {
+            starvation.during(first.at_us, second.at_us)
+        };
         let gap_ms = gap_us / 1000;
         if min_us.is_some_and(is_too_close) || max_us.is_some_and(is_too_close) {
             let stall_ms = stall_us / 1000;
             let reason = format!("gap of {gap_ms} ms, but the runner stalled for {stall_ms} ms");
+            tally.mark_undecided(event, reason);
+        } else if is_outside && starved_us >= shortfall_us.max(excess_us) {
+            let starved_ms = starved_us / 1000;
+            let reason =
+                format!("gap of {gap_ms} ms, but a worker waited {starved_ms} ms for a CPU");
             tally.mark_undecided(event, reason);
         } else if is_outside {
             tally.fail_with_reason(event, format!("redelivered after {gap_ms} ms"));

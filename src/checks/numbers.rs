@@ -14,6 +14,7 @@ use super::queries::{audited_changes, non_consumer_processes};
 use super::{Bound, Check, Finding, Scope};
 use crate::evidence::History;
 use crate::evidence::event::{Event, FailpointHit, SettleStep};
+use crate::evidence::starvation::Starvation;
 use crate::names::{CallOutcome, EvidenceSource, Failpoint, Operation};
 
 /// Bounds on metrics for the whole scenario, named as in the JSON report.
@@ -97,6 +98,8 @@ pub(crate) struct Metrics {
     /// Events with an unresolved dead letter.
     pub unresolved_dead_letters: BTreeSet<String>,
     pub longest: LongestDurations,
+    /// The same in every slice.
+    pub starvation: Starvation,
 }
 
 impl Metrics {
@@ -115,12 +118,14 @@ impl Metrics {
                 .into_iter()
                 .collect(),
             longest: longest_durations(history),
+            starvation: Starvation::of_all_processes(history.records()),
             read_error: accounts.err(),
         }
     }
 
     pub(crate) fn merge(&mut self, slice: Self) {
         self.read_error = self.read_error.take().or(slice.read_error);
+        self.starvation = slice.starvation;
         self.deliveries += slice.deliveries;
         self.effects += slice.effects;
         self.unresolved.extend(slice.unresolved);
@@ -171,6 +176,15 @@ impl NumbersSpec {
             observed.push(format!("{name}: {value}"));
             if bound.allows(value) {
                 continue;
+            }
+            if name.ends_with("_ms") {
+                let starved_ms = metrics.starvation.worst_within(value.saturating_mul(1000)) / 1000;
+                if bound.allows_range(value.saturating_sub(starved_ms), value).is_none() {
+                    tally.mark_check_undecided(format!(
+                        "{name} is {value}, but a worker waited up to {starved_ms} ms for a CPU"
+                    ));
+                    continue;
+                }
             }
             // A total, a duration or a count of zero cannot be attributed to any event.
             if events.is_empty() {

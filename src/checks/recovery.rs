@@ -12,6 +12,7 @@ use super::{Check, Finding, Scope};
 use crate::evidence::History;
 use crate::evidence::cursor::Cursor;
 use crate::evidence::event::{Event, Record, SettleStep};
+use crate::evidence::starvation::Starvation;
 use crate::names::{EvidenceSource, Role};
 use crate::spec::duration::DurationSpec;
 
@@ -31,6 +32,8 @@ pub(crate) struct Recovery {
     destination: String,
     /// The lower bound: how long it was seen to make no progress, excluding pauses of the runner.
     stalled_ms: u64,
+    /// How much of that time a worker waited for a CPU.
+    starved_ms: u64,
     /// The upper bound. `None` if another fault or the end of the phase came first.
     pub(crate) within_ms: Option<u64>,
 }
@@ -49,13 +52,19 @@ impl Check for RecoverySpec {
         };
         let mut measured = 0;
         let mut longest_ms = 0;
-        for Recovery { fault, destination, stalled_ms, within_ms } in
+        for Recovery { fault, destination, stalled_ms, starved_ms, within_ms } in
             measure_recoveries(history.records())
         {
             let subject = format!("after `{fault}`, `{destination}`");
             match within_ms {
-                _ if stalled_ms > limit_ms => {
+                _ if stalled_ms.saturating_sub(starved_ms) > limit_ms => {
                     tally.fail_check(format!("{subject} acknowledged nothing for {stalled_ms} ms"));
+                }
+                _ if stalled_ms > limit_ms => {
+                    tally.mark_check_undecided(format!(
+                        "{subject} acknowledged nothing for {stalled_ms} ms, but a worker waited \
+                         {starved_ms} ms for a CPU"
+                    ));
                 }
                 Some(ms) if ms > limit_ms => {
                     tally.mark_check_undecided(format!(
@@ -85,6 +94,7 @@ pub(crate) fn measure_recoveries(records: &[Record]) -> Vec<Recovery> {
         _ => None,
     });
     let pauses: RunnerPauses = pauses.collect();
+    let starvation = Starvation::of_all_processes(records);
     let mut measured = Vec::new();
     let mut last_to_end: Option<&FaultWindow> = None;
     for (index, fault) in faults.iter().enumerate() {
@@ -93,7 +103,7 @@ pub(crate) fn measure_recoveries(records: &[Record]) -> Vec<Recovery> {
         let next_fault_us = faults.get(index + 1).map_or(u64::MAX, |next| next.from_us);
         let after = &timeline[timeline.partition_point(|record| record.at_us < last.to_us)..];
         let fault_free = &after[..after.partition_point(|record| record.at_us < next_fault_us)];
-        measured.extend(measure(&last.fault, fault_free, &pauses));
+        measured.extend(measure(&last.fault, fault_free, &pauses, &starvation));
     }
     measured
 }
@@ -126,7 +136,12 @@ fn records_while_consuming(records: &[Record]) -> Vec<&Record> {
 }
 
 /// Progress is relative to the first sample: an earlier one would count ACKs from before the fault.
-fn measure(fault: &str, fault_free: &[&Record], pauses: &RunnerPauses) -> Vec<Recovery> {
+fn measure(
+    fault: &str,
+    fault_free: &[&Record],
+    pauses: &RunnerPauses,
+    starvation: &Starvation,
+) -> Vec<Recovery> {
     let mut by_destination: BTreeMap<&str, (Recovery, u64, &Cursor)> = BTreeMap::new();
     for record in fault_free {
         let Event::Sampled { destination, cursor, backlog, .. } = &record.event else {
@@ -155,6 +170,7 @@ fn measure(fault: &str, fault_free: &[&Record], pauses: &RunnerPauses) -> Vec<Re
             });
             let elapsed_us = record.at_us - *first_us;
             recovery.stalled_ms = paused_us.fold(elapsed_us, u64::saturating_sub) / 1000;
+            recovery.starved_ms = starvation.during(*first_us, record.at_us) / 1000;
             *previous = cursor;
         }
     }

@@ -17,6 +17,8 @@ pub(crate) mod script;
 pub(crate) mod table;
 pub(crate) mod trace;
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 
 pub use self::fault::{FaultProbe, FaultStage, FaultStep, ProbeTiming};
@@ -146,6 +148,12 @@ pub enum Event {
     /// Writes were missing, and the service kept querying its database for `quiet_s` seconds
     /// without making them.
     StillPolling { quiet_s: u64 },
+    /// Long after their last write in a fault-free run, the services still wanted this share of a
+    /// CPU each, and had this many transactions with work. Other units take that for idling.
+    BusyWhenIdle { cpu_percent: BTreeMap<String, u32>, transactions: u64 },
+    /// The runner did not wait for the proof of a stall: the workload has a deliberately bad
+    /// message, or else the service had already stalled in another unit.
+    WaitShortened { has_bad_message: bool },
     /// The service has handled the set-up messages of one topic, with this many writes so far.
     SetUp { writes: u64 },
     /// A fault had sent these events to the service's DLQ, and they were published again.
@@ -296,6 +304,9 @@ pub enum Event {
     /// The runner itself was not scheduled for `gap_us`, which is at least [`MIN_GAP_US`].
     /// `ended_us` is on the clock of [`Record::at_us`].
     Gap { gap_us: u64, ended_us: u64 },
+    /// In the `period_us` before this record, a process waited for a CPU, or the runner was
+    /// suspended, for `starved_us`. `while_ready_us` leaves out the processes that were starting.
+    Starved { period_us: u64, starved_us: u64, while_ready_us: u64 },
     /// The machine's load: the unit's longest `Gap`, the one-minute load average, and the CPU
     /// time that the hypervisor stole during the unit.
     Health { largest_gap_us: u64, load_1m: f64, steal_ticks: u64 },

@@ -11,6 +11,7 @@ pub mod recorder;
 pub mod secrets;
 mod slices;
 pub(crate) mod source;
+pub(crate) mod starvation;
 pub(crate) mod store;
 
 pub use hashing::{root_hash, sha256_of_file};

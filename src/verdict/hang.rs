@@ -11,6 +11,7 @@ use super::{FaultReport, timers};
 use crate::checks::format_fault;
 use crate::evidence::History;
 use crate::evidence::event::{AttestedComponent, Event, Process};
+use crate::evidence::starvation::Starvation;
 use crate::names::{Cause, Role};
 use crate::plan::Unit;
 use crate::spec::FaultSpec;
@@ -20,7 +21,7 @@ use crate::suite::model::WorkerSpec;
 const HANG_MS: u64 = 20_000;
 /// The same after a server outage: clients back off for up to 60 s before they reconnect.
 const HANG_AFTER_OUTAGE_MS: u64 = 70_000;
-/// Above this load, a worker may just not have been scheduled.
+/// Above this load, the servers, whose starvation is not measured, may not have been scheduled.
 const MAX_LOAD_PER_CPU: f64 = 3.0;
 
 /// The parts of a unit's evidence that can show a hang.
@@ -47,6 +48,11 @@ impl HangEvidence<'_> {
         if self.unit.programs().next().is_some() {
             return Some(Err(EvidenceProblem::new(Cause::RunnerError, symptom)));
         }
+        if let Some(starved_s) = self.explaining_starvation_s() {
+            let reason =
+                format!("{symptom}, but a worker waited {starved_s} s for a CPU; lower `--jobs`");
+            return Some(Err(EvidenceProblem::new(Cause::Deadline, reason)));
+        }
         let cpus = self.cpus;
         if let Some(load) = load_average(self.history)
             && load > MAX_LOAD_PER_CPU * f64::from(cpus)
@@ -58,6 +64,27 @@ impl HangEvidence<'_> {
             return Some(Err(EvidenceProblem::new(Cause::Deadline, reason)));
         }
         Some(Ok(format!("the client hung: {symptom}")))
+    }
+
+    /// The starvation, if it took half of the time for stopping or for publishing. `quiet_ms`
+    /// already excludes it.
+    fn explaining_starvation_s(&self) -> Option<u64> {
+        let mut stops = self.history.global_records().filter_map(|record| match record.event {
+            Event::StopIgnored { waited_s, .. } => {
+                Some(record.at_us.saturating_sub(waited_s.saturating_mul(1_000_000))..record.at_us)
+            }
+            _ => None,
+        });
+        let period_us = stops.next().or_else(|| {
+            self.expired_publishes()?;
+            let mut records = self.history.global_records();
+            let ready = records.find(|record| matches!(record.event, Event::ClaimReady { .. }))?;
+            let exit = records.find(|record| matches!(record.event, Event::WorkerExited { .. }))?;
+            Some(ready.at_us..exit.at_us)
+        })?;
+        let starvation = Starvation::of_all_processes(self.history.records());
+        let starved_us = starvation.during(period_us.start, period_us.end);
+        (starved_us > (period_us.end - period_us.start) / 2).then_some(starved_us / 1_000_000)
     }
 
     /// A worker finishes its delivery before it stops. `Err` if a timer or a fault can delay that.

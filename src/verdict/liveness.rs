@@ -15,22 +15,23 @@ use crate::evidence::History;
 use crate::evidence::cursor::Cursor;
 use crate::evidence::event::{Event, Exit, Process, ReadKind, Record, SettleStep};
 use crate::evidence::source::LoadedHistory;
+use crate::evidence::starvation::Starvation;
 use crate::names::setting_names::SettingNames;
 use crate::names::{CallOutcome, Operation, Role, TopicRole};
 use crate::plan::Unit;
 use crate::suite::model::WorkerSpec;
 
 /// Exits in a row with the same message that make a crash loop.
-const CRASH_LOOP_EXITS: usize = 3;
+pub(crate) const CRASH_LOOP_EXITS: usize = 3;
 /// Deliveries to one service after which a redelivery delay no longer explains a pause.
 const REDELIVERY_LOOP: usize = 10;
 /// A service's timers are unknown. It has stalled after this many times its slowest earlier step.
-const SLOWEST_STEP_FACTOR: u64 = 3;
+pub(crate) const SLOWEST_STEP_FACTOR: u64 = 3;
 /// The shortest stall of a service. It covers the usual auto-commit interval of 5 s.
 const MIN_SERVICE_STALL_MS: u64 = 10_000;
 /// The same without an earlier step to compare with, or after a possible negative ACK: Pulsar
 /// clients delay that redelivery by 60 s.
-const UNKNOWN_DELAY_MS: u64 = 70_000;
+pub(crate) const UNKNOWN_DELAY_MS: u64 = 70_000;
 
 /// The work that a unit had left when its time ran out.
 #[derive(Debug)]
@@ -198,12 +199,19 @@ impl Backlog {
             return None;
         }
         let deadline = setting_names.deadline;
+        let events = format_ids(&self.events);
         let reason = match state {
-            WorkState::Advancing | WorkState::NotDue => format!(
-                "time ran out with {} unfinished, but {reason}; raise {deadline} (now {})",
-                format_ids(&self.events),
-                unit.limits.deadline_s
-            ),
+            WorkState::Advancing | WorkState::NotDue => match why_shortened(history) {
+                Some(why) => format!(
+                    "the wait for {events} ended after {} s without progress, because {why}",
+                    self.quiet_ms / 1000
+                ),
+                None => format!(
+                    "time ran out with {events} unfinished, but {reason}; raise {deadline} \
+                     (now {})",
+                    unit.limits.deadline_s
+                ),
+            },
             WorkState::Stalled => {
                 format!("{reason} (raise {deadline} if such a pause is expected)")
             }
@@ -211,6 +219,17 @@ impl Backlog {
         };
         Some(UnfinishedWork { events: self.events, state, reason, quiet_ms: self.quiet_ms })
     }
+}
+
+/// Why the runner did not wait for the proof of a stall.
+fn why_shortened(history: &History) -> Option<&'static str> {
+    history.global_events().find_map(|event| match event {
+        Event::WaitShortened { has_bad_message: true } => Some("the workload has a bad message"),
+        Event::WaitShortened { has_bad_message: false } => {
+            Some("the service had stalled in another scenario; run this one alone for a verdict")
+        }
+        _ => None,
+    })
 }
 
 /// The sequence number at which the final read found the event's first unacknowledged message.
@@ -247,11 +266,12 @@ struct PendingEvent<'a> {
 /// What a unit's workers had done by its first timeout.
 #[derive(Default)]
 struct Activity<'a> {
+    starvation: Starvation,
     last_progress_us: u64,
     timeout_us: u64,
     /// The wait for each step of a service.
     step_waits_ms: Vec<u64>,
-    /// Time without any progress, less the time in which the runner itself was suspended.
+    /// Time without any progress, less starvation and the suspensions of the runner.
     quiet_ms: u64,
     slowest_step_ms: Option<u64>,
     /// Processes that became ready, and that the runner has not ended.
@@ -267,6 +287,7 @@ impl<'a> Activity<'a> {
         let records = history.records();
         let timeout_index = records.iter().position(|record| is_timeout(&record.event))?;
         let mut activity = Self {
+            starvation: Starvation::of_all_processes(records),
             last_progress_us: records.first()?.at_us,
             timeout_us: records[timeout_index].at_us,
             ..Self::default()
@@ -274,7 +295,6 @@ impl<'a> Activity<'a> {
         let mut failpoints = BTreeSet::new();
         let mut fault_stages = HashSet::new();
         for Record { at_us, event, .. } in &records[..timeout_index] {
-            let pause_ms = at_us.saturating_sub(activity.last_progress_us) / 1000;
             let is_progress = match event {
                 Event::ClaimAt(hit) => {
                     failpoints.insert((&hit.process.worker, hit.point, &hit.event))
@@ -284,7 +304,7 @@ impl<'a> Activity<'a> {
                     activity.exits.clear();
                     fault_stages.insert((&step.fault, std::mem::discriminant(&step.stage)))
                 }
-                _ => activity.observe(event, pause_ms),
+                _ => activity.observe(event, *at_us),
             };
             if is_progress {
                 activity.last_progress_us = *at_us;
@@ -296,10 +316,12 @@ impl<'a> Activity<'a> {
     /// Measures the pauses against the progress on all events, not only those of one slice.
     fn with_pauses(self, history: &History, progress: &Progress) -> Self {
         let quiet_period = progress.last_progress_us..=self.timeout_us;
-        let mut quiet_us = self.timeout_us.saturating_sub(progress.last_progress_us);
+        let mut quiet_us = self.unstarved_us(progress.last_progress_us, self.timeout_us);
         for event in history.events() {
+            // Recorded starvation includes the suspensions.
             if let Event::Gap { gap_us, ended_us } = event
                 && quiet_period.contains(ended_us)
+                && !self.starvation.is_recorded()
             {
                 quiet_us = quiet_us.saturating_sub(*gap_us);
             }
@@ -308,8 +330,12 @@ impl<'a> Activity<'a> {
         Self { quiet_ms: quiet_us / 1000, slowest_step_ms, ..self }
     }
 
+    fn unstarved_us(&self, from_us: u64, to_us: u64) -> u64 {
+        to_us.saturating_sub(from_us).saturating_sub(self.starvation.during(from_us, to_us))
+    }
+
     /// Returns whether the record is progress.
-    fn observe(&mut self, event: &'a Event, pause_ms: u64) -> bool {
+    fn observe(&mut self, event: &'a Event, at_us: u64) -> bool {
         match event {
             Event::WorkerStarted { .. } => true,
             Event::ClaimReady { process } | Event::Subscribed { process } => {
@@ -321,6 +347,7 @@ impl<'a> Activity<'a> {
                 self.published.insert(&result.event)
             }
             Event::Progressed { .. } => {
+                let pause_ms = self.unstarved_us(self.last_progress_us, at_us) / 1000;
                 self.step_waits_ms.push(pause_ms);
                 self.exits.clear();
                 true

@@ -8,6 +8,7 @@ use super::validity::EvidenceProblem;
 use crate::checks::{Finding, FindingResult, format_ids};
 use crate::evidence::History;
 use crate::evidence::event::Event;
+use crate::evidence::starvation::Starvation;
 use crate::names::Cause;
 use crate::plan::Unit;
 
@@ -57,9 +58,65 @@ pub(super) fn withdraw_violations(
     }
 }
 
-/// The events that reached the ACK timeout on an overloaded machine, although the scenario's
-/// delays stay below it.
+/// The events that reached the ACK timeout for lack of CPU time.
 pub(super) fn delayed_by_overload(
+    unit: &Unit,
+    history: &History,
+    cpus: u32,
+    findings: &[Finding],
+) -> Option<(BTreeSet<String>, EvidenceProblem)> {
+    let by_load = delayed_by_load(unit, history, cpus, findings);
+    let Some((mut late_events, problem)) = delayed_by_starvation(unit, history, findings) else {
+        return by_load;
+    };
+    late_events.extend(by_load.into_iter().flat_map(|(events, _)| events));
+    Some((late_events, problem))
+}
+
+/// The events that were late or redelivered while a worker starved for half of the time that the
+/// scenario's delays leave of the ACK timeout.
+fn delayed_by_starvation(
+    unit: &Unit,
+    history: &History,
+    findings: &[Finding],
+) -> Option<(BTreeSet<String>, EvidenceProblem)> {
+    let limit_ms = unit.scope.ack_timeout_ms?;
+    let planned_ms = unit.waits.iter().map(|wait| wait.ms).fold(0, u64::saturating_add);
+    let is_planned_in_time = planned_ms < limit_ms;
+    let spare_ms = if is_planned_in_time { limit_ms - planned_ms } else { limit_ms };
+    let starvation = Starvation::of_ready_processes(history.records());
+    let mut late_events = BTreeSet::new();
+    for finding in findings {
+        let min_deliveries = match finding.check.as_str() {
+            "within_limit" if is_planned_in_time => 1,
+            "deliveries" => 2,
+            _ => continue,
+        };
+        for event in &finding.events {
+            let deliveries_us = history.delivery_times(event);
+            let was_starved = deliveries_us.iter().any(|at_us| {
+                let timeout_us = at_us.saturating_add(limit_ms.saturating_mul(1000));
+                starvation.during(*at_us, timeout_us) / 1000 > spare_ms / 2
+            });
+            if was_starved && deliveries_us.len() >= min_deliveries {
+                late_events.insert(event.clone());
+            }
+        }
+    }
+    if late_events.is_empty() {
+        return None;
+    }
+    let reason = format!(
+        "{} may have reached the ACK timeout of {limit_ms} ms because a worker waited for a CPU; \
+         lower `--jobs` or raise the timeout",
+        format_ids(&late_events)
+    );
+    Some((late_events, EvidenceProblem::new(Cause::Deadline, reason)))
+}
+
+/// The events that reached the ACK timeout on an overloaded machine, although the scenario's
+/// delays stay below it. A handler also waits for the servers, whose starvation is not measured.
+fn delayed_by_load(
     unit: &Unit,
     history: &History,
     cpus: u32,

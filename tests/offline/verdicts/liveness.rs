@@ -259,3 +259,39 @@ fn refused_publish_fails_and_one_with_an_unknown_outcome_is_named() {
     assert_outcome(&refused, Outcome::Fail, None, "publish refused: e-0003");
     assert_outcome(&judge_publish(CallOutcome::Unknown), Outcome::Pass, None, "or found: e-0003");
 }
+
+/// A worker waited for a CPU for this much of the last `period_s`.
+fn starved(starved_s: u64, period_s: u64) -> Event {
+    let starved_us = starved_s * 1_000_000;
+    Event::Starved { period_us: period_s * 1_000_000, starved_us, while_ready_us: starved_us }
+}
+
+fn judge_pause(pause_s: u64, then: Event) -> CellReport {
+    let mut fixture = timed_out_run(0, &json!({}));
+    insert_before_settling(&mut fixture, pause_s * 1000, vec![then]);
+    fixture.cell_report()
+}
+
+#[test]
+fn starved_time_is_no_part_of_a_stall() {
+    assert_late(&judge_pause(55, starved(48, 55)), "last made progress 7 s earlier");
+    assert_outcome(&judge_pause(55, starved(5, 55)), Outcome::Fail, None, "e-0002 for 50 s");
+}
+
+#[test]
+fn shortened_wait_is_inconclusive_and_says_why() {
+    let report = judge_pause(15, Event::WaitShortened { has_bad_message: false });
+    assert_late(&report, "had stalled in another scenario");
+}
+
+#[test]
+fn worker_that_starves_after_sigterm_has_not_hung() {
+    let judge_stop = |starved_s: u64| {
+        let mut fixture = RunFixture::new();
+        let records = vec![starved(starved_s, 30), sigterm_ignored()];
+        insert_before_settling(&mut fixture, 30_000, records);
+        fixture.cell_report()
+    };
+    assert_late(&judge_stop(25), "waited 25 s for a CPU");
+    assert_outcome(&judge_stop(2), Outcome::Fail, None, "30 s after SIGTERM");
+}
