@@ -24,6 +24,8 @@ pub struct Deadline {
     /// The time that is granted after each sign of progress.
     extension: Duration,
     hard_limit: Instant,
+    /// The time that did not count. It is added to `at` and `hard_limit`.
+    postponement: Arc<Mutex<Duration>>,
 }
 
 impl Deadline {
@@ -31,28 +33,51 @@ impl Deadline {
     pub fn within(limit: Duration) -> Self {
         let now = Instant::now();
         let at = Arc::new(Mutex::new(now + limit));
-        Self { at, extension: limit / 2, hard_limit: now + limit * MAX_DEADLINE_FACTOR }
+        let hard_limit = now + limit * MAX_DEADLINE_FACTOR;
+        Self { at, extension: limit / 2, hard_limit, postponement: Arc::default() }
     }
 
     pub fn note_progress(&self) {
+        let extended = Instant::now() + self.extension - self.postponement();
         let mut at = self.at.lock().unwrap_or_else(PoisonError::into_inner);
-        *at = (Instant::now() + self.extension).clamp(*at, self.hard_limit);
+        *at = extended.clamp(*at, self.hard_limit);
     }
 
     /// The current expiry time.
     pub fn at(&self) -> Instant {
-        *self.at.lock().unwrap_or_else(PoisonError::into_inner)
+        let at = *self.at.lock().unwrap_or_else(PoisonError::into_inner);
+        at + self.postponement()
     }
 
     /// Whether it cannot be extended further. A timeout then means slow work, not stuck work.
     pub fn is_at_hard_limit(&self) -> bool {
-        self.at() == self.hard_limit
+        *self.at.lock().unwrap_or_else(PoisonError::into_inner) == self.hard_limit
+    }
+
+    fn postponement(&self) -> Duration {
+        *self.postponement.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Gives back time that the work could not use, in total up to three times the limit.
+    #[cfg(any(test, feature = "servers"))]
+    pub(crate) fn postpone(&self, lost: Duration) {
+        let limit = self.extension * 2;
+        let mut total = self.postponement.lock().unwrap_or_else(PoisonError::into_inner);
+        *total = (*total + lost).min(limit * MAX_DEADLINE_FACTOR);
+    }
+
+    /// A deadline at `end` that is postponed together with this one, but ignores progress.
+    #[cfg(any(test, feature = "servers"))]
+    pub(crate) fn timer(&self, end: Instant) -> Self {
+        let postponement = Arc::clone(&self.postponement);
+        Self { postponement, ..Self::from(end - self.postponement()) }
     }
 }
 
 impl From<Instant> for Deadline {
-    fn from(at: Instant) -> Self {
-        Self { at: Arc::new(Mutex::new(at)), extension: Duration::ZERO, hard_limit: at }
+    fn from(end: Instant) -> Self {
+        let at = Arc::new(Mutex::new(end));
+        Self { at, extension: Duration::ZERO, hard_limit: end, postponement: Arc::default() }
     }
 }
 
@@ -182,6 +207,18 @@ mod tests {
         let due = Deadline { extension: Duration::from_secs(90), ..due };
         due.note_progress();
         assert!(due.is_at_hard_limit() && due.at() == first);
+    }
+
+    #[test]
+    fn lost_time_postpones_a_deadline_and_its_timers_up_to_a_limit() {
+        let deadline = Deadline::within(Duration::from_secs(60));
+        let first = deadline.at();
+        deadline.postpone(Duration::from_secs(10));
+        let timer = deadline.timer(first);
+        assert_eq!(timer.at(), first);
+        deadline.postpone(Duration::from_secs(1000));
+        assert_eq!(deadline.at(), first + Duration::from_secs(180));
+        assert_eq!(timer.at(), first + Duration::from_secs(170));
     }
 
     fn soon() -> Instant {

@@ -3,6 +3,8 @@
 #[cfg(feature = "servers")]
 pub(crate) mod container;
 #[cfg(feature = "servers")]
+pub(crate) mod cpu;
+#[cfg(feature = "servers")]
 pub(crate) mod namespace;
 mod sock_diag;
 pub mod sockets;

@@ -3,6 +3,7 @@
 //! Start at `execute` for the whole run, and at `lifecycle` for one unit. This module only records:
 //! it reads no finding and never retries a unit.
 
+mod activity;
 pub(crate) mod admission;
 mod conditions;
 pub mod context;

@@ -6,9 +6,9 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use super::context::{UnitContext, abort};
-use super::feed;
 use super::subjects::service;
 use super::subjects::service::quiescence::PAUSE_MAX;
+use super::{activity, feed};
 use crate::checks::ExtraEvidence;
 use crate::effects::postgres::audit::EffectCounter;
 use crate::evidence::event::Event;
@@ -20,10 +20,17 @@ use crate::wait;
 /// Seconds over which the delivery rate is averaged.
 const RATE_WINDOW_S: usize = 5;
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(250);
+/// Open transactions matter only once a service seems to have finished.
+const SAMPLE_TRANSACTIONS_AFTER: Duration = Duration::from_millis(750);
 
 /// Runs until the unit ends.
 pub(super) async fn watch(context: Arc<UnitContext>) {
-    tokio::join!(report_status(&context), watch_offsets(&context), watch_progress(&context));
+    tokio::join!(
+        report_status(&context),
+        watch_offsets(&context),
+        watch_progress(&context),
+        activity::watch(&context)
+    );
 }
 
 async fn report_status(context: &UnitContext) {
@@ -125,11 +132,18 @@ async fn watch_progress(context: &UnitContext) {
         let current_acks = count_acknowledged(context).await;
         let acknowledged = current_acks.max(recorded_acks);
         progress.note_sampled(effects, acknowledged);
+        if has_services && progress.supervisor.rested_for() > SAMPLE_TRANSACTIONS_AFTER {
+            activity::sample_transactions(context).await;
+        }
         let supervised = progress.supervisor.supervised.lock().await;
         if supervised.is_empty() {
             continue;
         }
-        if effects != recorded_effects || acknowledged != recorded_acks {
+        let has_progressed = effects != recorded_effects || acknowledged != recorded_acks;
+        if has_services && context.unit.chaos().is_none() {
+            service::stall::note_sample(context, has_progressed);
+        }
+        if has_progressed {
             recorded_effects = effects;
             recorded_acks = acknowledged;
             stalled_since = Instant::now();

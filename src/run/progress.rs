@@ -37,6 +37,7 @@ pub struct UnitProgress {
     pub(super) feed: super::feed::WorkloadFeed,
     state: Mutex<State>,
     pub(super) supervisor: super::supervisor_state::SupervisorState,
+    pub(super) activity: super::activity::UnitActivity,
     pub(super) chaos: super::triggers::chaos::ChaosState,
     pub(super) http: super::triggers::http::HttpState,
     pub(super) store_commands: super::subjects::service::store_commands::BuiltCommands,

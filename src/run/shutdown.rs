@@ -2,6 +2,7 @@
 
 use std::time::{Duration, Instant};
 
+use super::activity::Stopwatch;
 use super::context::UnitContext;
 use crate::env::EnvError;
 use crate::evidence::event::Event;
@@ -36,6 +37,7 @@ pub async fn stop_workers(context: &UnitContext, only: Option<&str>) -> Result<S
         // A worker that has just been reaped needs no signal.
         let _ = worker.terminate();
     }
+    let since_signal = Stopwatch::start(context);
     let grace_end = Instant::now() + GRACE;
     let hang_deadline = Instant::now() + HANG_TIMEOUT;
     let mut late = Vec::new();
@@ -54,7 +56,9 @@ pub async fn stop_workers(context: &UnitContext, only: Option<&str>) -> Result<S
                 worker.kill_process_tree();
             }
         } else if uses_protocol && context.wait_for_exit(process, hang_deadline).await.is_ok() {
-            late.push(process.to_string());
+            if since_signal.unstarved(context) > GRACE {
+                late.push(process.to_string());
+            }
             worker.kill_process_tree();
         } else {
             if uses_protocol {

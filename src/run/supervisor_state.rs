@@ -8,6 +8,8 @@ use std::time::{Duration, Instant};
 use tokio::sync::Mutex as AsyncMutex;
 
 use super::subjects::service::consumption::Consumption;
+use super::subjects::service::requests::Requests;
+use super::subjects::service::stall::StallWatch;
 use crate::evidence::event::Process;
 use crate::wire::Resource;
 
@@ -21,6 +23,8 @@ pub(super) struct SupervisorState {
     /// Held while a fault of the current phase is active.
     pub outage: AsyncMutex<()>,
     pub consumption: Consumption,
+    pub requests: Requests,
+    pub stall: StallWatch,
     state: Mutex<State>,
 }
 
@@ -32,6 +36,8 @@ struct State {
     /// Instances that another one has replaced.
     retired: BTreeSet<Process>,
     last_progress: Option<Instant>,
+    starved_since_progress: Duration,
+    rested_since_progress: Duration,
     has_audit_begun: bool,
     /// The topics and groups in each worker's requests, and when the last new one appeared.
     requested: BTreeMap<String, (BTreeSet<Resource>, Instant)>,
@@ -76,12 +82,34 @@ impl SupervisorState {
     }
 
     pub(super) fn note_progress(&self) {
-        self.lock().last_progress = Some(Instant::now());
+        let mut state = self.lock();
+        state.last_progress = Some(Instant::now());
+        state.starved_since_progress = Duration::ZERO;
+        state.rested_since_progress = Duration::ZERO;
     }
 
-    /// The time since the last start, first delivery, write or ACK.
+    pub(super) fn note_sample(&self, starved: Duration, rested: Duration) {
+        let mut state = self.lock();
+        state.starved_since_progress += starved;
+        state.rested_since_progress += rested;
+    }
+
+    /// The time since the last start, subscription, first delivery, write or ACK, less starvation.
     pub(super) fn idle_for(&self) -> Duration {
-        self.lock().last_progress.map(|time| time.elapsed()).unwrap_or_default()
+        let state = self.lock();
+        let elapsed = state.last_progress.map(|time| time.elapsed()).unwrap_or_default();
+        elapsed.saturating_sub(state.starved_since_progress)
+    }
+
+    /// The part of `idle_for` in which no service computed.
+    pub(super) fn rested_for(&self) -> Duration {
+        let rested = self.lock().rested_since_progress;
+        rested.min(self.idle_for())
+    }
+
+    /// Whether the services have rested for this long, or have spun for twice as long.
+    pub(super) fn has_paused_for(&self, time: Duration) -> bool {
+        self.rested_for() > time || self.idle_for() > time * 2
     }
 
     /// Returns true only the first time.

@@ -2,13 +2,14 @@
 
 use std::time::{Duration, Instant};
 
+use super::activity;
 use super::context::{UnitContext, abort};
 use crate::evidence::event::{Event, Process};
 use crate::names::{Cause, TopicRole};
 use crate::suite::model::PhaseEndCondition;
 use crate::wait::{self, PollOutcome};
 
-/// The time for a worker to send `hello`, which includes its start on a busy machine.
+/// The time for a worker to send `hello`, not counting its waits for a CPU.
 const HELLO_TIMEOUT: Duration = Duration::from_secs(30);
 const LOCAL_CONDITION_INTERVAL: Duration = Duration::from_millis(20);
 
@@ -32,7 +33,8 @@ pub(super) async fn record_wait<F: Future<Output = PollOutcome<()>>>(
     let interval =
         if is_local(condition) { LOCAL_CONDITION_INTERVAL } else { context.poll_interval() };
     let outcome = wait::until(&label, context.deadline.clone(), interval, || async {
-        if let Some(process) = context.progress().overdue_hello(HELLO_TIMEOUT) {
+        let starved = activity::starved_for(context).min(HELLO_TIMEOUT * wait::MAX_DEADLINE_FACTOR);
+        if let Some(process) = context.progress().overdue_hello(HELLO_TIMEOUT + starved) {
             let seconds = HELLO_TIMEOUT.as_secs();
             let detail = format!("{process} did not send `hello` within {seconds} s");
             abort(context, Cause::RunnerError, "worker protocol", detail);

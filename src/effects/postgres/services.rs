@@ -215,6 +215,20 @@ impl UnitDatabase {
         Ok(self.fetch_count(sqlx::query(sql), "list lock waits").await? > 0)
     }
 
+    /// Counts the services' transactions that have written or locked a row, or run a statement.
+    /// One that has only read may stay open for ever, and so may a standby's wait for a lock.
+    pub(crate) async fn count_working_transactions(&self) -> Result<u64, EnvError> {
+        let sql = "SELECT count(*) FROM pg_stat_activity \
+                   WHERE (starts_with(usename::text, $1) \
+                   OR datname = $2 AND usename <> current_user) \
+                   AND backend_type = 'client backend' \
+                   AND wait_event_type IS DISTINCT FROM 'Lock' \
+                   AND (backend_xid IS NOT NULL OR state = 'active')";
+        let dedicated_name = self.dedicated.as_ref().map(|database| &database.name);
+        let query = sqlx::query(sql).bind(&self.prefix).bind(dedicated_name);
+        self.fetch_count(query, "count open transactions").await
+    }
+
     /// Creates a login for one process. It has access only to the services' tables.
     pub async fn create_login(&self, process: &Process) -> Result<ServiceLogin, EnvError> {
         let user = format!("{}{}.{}", self.prefix, process.worker, process.incarnation);

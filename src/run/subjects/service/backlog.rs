@@ -6,8 +6,8 @@ use super::workers_in_role;
 use crate::env::EnvError;
 use crate::evidence::event::Process;
 use crate::faults::target::{Proxy, Target};
-use crate::names::{BrokerKind, Role};
-use crate::run::context::{LOCAL_POLL_INTERVAL, UnitContext};
+use crate::names::{BrokerKind, Cause, Role};
+use crate::run::context::{LOCAL_POLL_INTERVAL, UnitContext, abort};
 use crate::run::subjects::start_worker;
 use crate::run::workload;
 use crate::spec::cut::{NetworkFault, ServerRole};
@@ -15,8 +15,10 @@ use crate::wait::{self, PollOutcome};
 
 /// Longer than the 500 ms for which a Kafka broker usually keeps a fetch waiting.
 const FETCH_TIMEOUT: Duration = Duration::from_secs(2);
-/// How long the other instances may take after the first one has subscribed.
-const INSTANCE_TIMEOUT: Duration = Duration::from_secs(30);
+/// An instance that rests for this long without subscribing stands by, as with leader election.
+const STANDBY_REST: Duration = Duration::from_secs(30);
+/// The same for a group member. A cooperative rebalance gives it partitions in a second round.
+const MEMBER_REST: Duration = Duration::from_secs(10);
 
 /// Runs the producers among `workers` while no message is delivered, and removes them.
 pub(super) async fn build_up(
@@ -24,6 +26,10 @@ pub(super) async fn build_up(
     workers: &mut Vec<String>,
 ) -> Result<(), EnvError> {
     wait_for_all_instances(context).await;
+    if context.progress().halt_reason().is_some() {
+        workers.clear();
+        return Ok(());
+    }
     // In a backlog, the service would choose the order of the topics.
     if workload::goes_topic_by_topic(&context.unit) {
         return Ok(());
@@ -39,13 +45,28 @@ pub(super) async fn build_up(
     for worker in workers.extract_if(.., is_producer).collect::<Vec<_>>() {
         producers.extend(start_worker(context, &worker).await?);
     }
-    for producer in &producers {
-        context.wait_for_exit(producer, context.deadline().at()).await?;
-    }
+    wait_until_published(context, &producers).await?;
     for consumer in &consumers {
         context.heal(ServerRole::Broker, Some(consumer));
     }
     Ok(())
+}
+
+/// A producer does not exit while the end of its workload is held back.
+async fn wait_until_published(
+    context: &UnitContext,
+    producers: &[Process],
+) -> Result<(), EnvError> {
+    let progress = context.progress();
+    let published = wait::until("the backlog", context.deadline(), LOCAL_POLL_INTERVAL, || async {
+        let confirmed = progress.confirmed_events();
+        let is_over =
+            progress.feed.held_back_after().is_some_and(|last| confirmed >= last as usize)
+                || producers.iter().all(|producer| progress.exit_status(producer).is_some())
+                || progress.halt_reason().is_some();
+        PollOutcome::when(is_over, || format!("{confirmed} publishes are acknowledged"))
+    });
+    published.await.map_err(|timeout| EnvError::new("worker", timeout))
 }
 
 fn running_consumers(context: &UnitContext) -> Vec<Process> {
@@ -56,16 +77,27 @@ fn running_consumers(context: &UnitContext) -> Vec<Process> {
 /// Each instance must have its share of the partitions before the backlog arrives.
 async fn wait_for_all_instances(context: &UnitContext) {
     let progress = context.progress();
-    let deadline = Instant::now() + INSTANCE_TIMEOUT;
-    let subscribed = wait::until("every instance", deadline, LOCAL_POLL_INTERVAL, || async {
-        let mut workers = workers_in_role(context, Role::Consumer);
-        let is_restarting = workers.any(|worker| progress.supervisor.is_restarting(worker));
-        let are_ready = running_consumers(context).iter().all(|process| progress.is_ready(process));
-        PollOutcome::when(are_ready && !is_restarting, String::new)
-    });
-    // An instance may stand by on purpose, as with leader election.
-    let _ = subscribed.await;
-    context.deadline.note_progress();
+    let assigned =
+        wait::until("every instance", context.deadline(), LOCAL_POLL_INTERVAL, || async {
+            let mut workers = workers_in_role(context, Role::Consumer);
+            let is_restarting = workers.any(|worker| progress.supervisor.is_restarting(worker));
+            let are_assigned =
+                running_consumers(context).iter().all(|process| has_its_share(context, process));
+            let is_over = are_assigned && !is_restarting || progress.halt_reason().is_some();
+            PollOutcome::when(is_over, || "an instance has no assignment yet")
+        });
+    match assigned.await {
+        Ok(()) => context.deadline.note_progress(),
+        Err(timeout) => abort(context, Cause::Deadline, "backlog", timeout.to_string()),
+    }
+}
+
+/// Whether an instance fetches with its latest assignment, or stands by.
+fn has_its_share(context: &UnitContext, process: &Process) -> bool {
+    let supervisor = &context.progress().supervisor;
+    let rest = if supervisor.consumption.has_joined(process) { MEMBER_REST } else { STANDBY_REST };
+    !supervisor.consumption.awaits_assignment(process)
+        && (context.progress().is_ready(process) || supervisor.has_paused_for(rest))
 }
 
 async fn block_deliveries(context: &UnitContext, consumer: &Process) {
@@ -77,10 +109,11 @@ async fn block_deliveries(context: &UnitContext, consumer: &Process) {
     context.cut(ServerRole::Broker, Some(consumer), NetworkFault::SilentToServer);
     let consumption = &context.progress().supervisor.consumption;
     let earlier_fetches = consumption.fetch_count(consumer);
-    let deadline = Instant::now() + FETCH_TIMEOUT;
+    let deadline = context.deadline.timer(Instant::now() + FETCH_TIMEOUT);
     let blocked = wait::until("the next fetch", deadline, LOCAL_POLL_INTERVAL, || async {
         PollOutcome::when(consumption.fetch_count(consumer) > earlier_fetches, String::new)
     });
-    // With longer fetches, the backlog arrives in two parts.
+    // With longer fetches, the backlog arrives in two parts. Waiting for them could end the
+    // consumer's session, because its heartbeats are blocked too.
     let _ = blocked.await;
 }

@@ -25,20 +25,58 @@ const DELIVERY_WITHIN: Duration = Duration::from_secs(70);
 
 /// Kafka responses that admit a member to its group.
 const JOIN_RESPONSES: [&str; 4] = [
-    "SyncGroupResponse",
+    SYNC_GROUP_RESPONSE,
     "ConsumerGroupHeartbeatResponse",
     "ShareGroupHeartbeatResponse",
     "StreamsGroupHeartbeatResponse",
 ];
 /// Kafka requests with which a consumer asks to join its group.
 const JOIN_REQUESTS: [&str; 4] = [
-    "JoinGroupRequest",
+    JOIN_GROUP,
     "ConsumerGroupHeartbeatRequest",
     "ShareGroupHeartbeatRequest",
     "StreamsGroupHeartbeatRequest",
 ];
+const JOIN_GROUP: &str = "JoinGroupRequest";
+const SYNC_GROUP_RESPONSE: &str = "SyncGroupResponse";
 const OFFSET_FETCH: &str = "OffsetFetchRequest";
 const SUBSCRIBE: &str = "Subscribe";
+const HEARTBEAT_RESPONSE: &str = "HeartbeatResponse";
+const REBALANCE_IN_PROGRESS: u8 = 27;
+
+/// How far a member of a Kafka group has got with the rebalance that a new instance causes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum RebalanceStage {
+    /// The new instance has yet to ask to join.
+    Expected,
+    Begun,
+    /// The coordinator has told the member.
+    Announced,
+    Assigned,
+}
+
+impl RebalanceStage {
+    /// The stage after one of the member's own frames. The newer group protocols do everything in
+    /// heartbeats: one response revokes partitions, and the next follows the member's reaction.
+    fn after(self, frame: &Frame) -> Self {
+        let has_assignment = JOIN_RESPONSES.contains(&frame.kind.as_str());
+        let is_announcement = match frame.kind.as_str() {
+            // The error code is the last field. From version 4, an empty list of tags follows it.
+            HEARTBEAT_RESPONSE => matches!(
+                frame.bytes.as_slice(),
+                [.., 0, REBALANCE_IN_PROGRESS] | [.., 0, REBALANCE_IN_PROGRESS, 0]
+            ),
+            JOIN_GROUP => true,
+            SYNC_GROUP_RESPONSE => false,
+            _ => has_assignment,
+        };
+        match self {
+            Self::Begun if is_announcement => Self::Announced,
+            Self::Announced if has_assignment => Self::Assigned,
+            _ => self,
+        }
+    }
+}
 
 /// Something that a service was seen to do.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -55,13 +93,35 @@ pub(in crate::run) struct Consumption(Mutex<State>);
 #[derive(Debug, Default)]
 struct State {
     activities_by_worker: BTreeMap<String, BTreeSet<Activity>>,
-    /// Processes that have asked to join their Kafka group.
+    /// Processes that have asked to join their Kafka group or Pulsar subscription.
     applicants: BTreeSet<Process>,
     group_members: BTreeSet<Process>,
+    /// Processes whose latest request to join has not led to an assignment yet.
+    unassigned: BTreeSet<Process>,
+    rebalances: BTreeMap<Process, RebalanceStage>,
     /// The number of requests for messages that each process has sent.
     fetches: BTreeMap<Process, u64>,
     /// Destinations whose consumers track their own position.
     self_managed: BTreeSet<String>,
+}
+
+impl State {
+    fn follow_rebalance(&mut self, process: &Process, frame: &Frame) {
+        if let Some(stage) = self.rebalances.get_mut(process) {
+            *stage = stage.after(frame);
+        }
+        let kind = frame.kind.as_str();
+        if kind == JOIN_GROUP {
+            self.unassigned.insert(process.clone());
+        } else if kind == SYNC_GROUP_RESPONSE {
+            self.unassigned.remove(process);
+        }
+        if JOIN_REQUESTS.contains(&kind) && self.applicants.insert(process.clone()) {
+            for stage in self.rebalances.values_mut() {
+                *stage = RebalanceStage::Begun.max(*stage);
+            }
+        }
+    }
 }
 
 impl Consumption {
@@ -79,6 +139,21 @@ impl Consumption {
 
     pub(super) fn has_asked_to_join(&self, process: &Process) -> bool {
         self.lock().applicants.contains(process)
+    }
+
+    pub(super) fn awaits_assignment(&self, process: &Process) -> bool {
+        self.lock().unassigned.contains(process)
+    }
+
+    /// Follows the next rebalance of a process, if it is in a Kafka group.
+    pub(super) fn expect_rebalance(&self, member: &Process) {
+        if self.has_joined(member) {
+            self.lock().rebalances.insert(member.clone(), RebalanceStage::Expected);
+        }
+    }
+
+    pub(super) fn rebalance_stage(&self, member: &Process) -> Option<RebalanceStage> {
+        self.lock().rebalances.get(member).copied()
     }
 
     pub(super) fn note_evicted(&self, process: &Process) {
@@ -101,11 +176,14 @@ impl Consumption {
 /// Whether [`observe`] needs broker frames of this kind.
 pub(super) fn observes(kind: &str) -> bool {
     let is_join = JOIN_REQUESTS.contains(&kind) || JOIN_RESPONSES.contains(&kind);
-    is_join || [OFFSET_FETCH, SUBSCRIBE].contains(&kind) || kind_matches(kind, ACK)
+    is_join
+        || [OFFSET_FETCH, SUBSCRIBE, HEARTBEAT_RESPONSE].contains(&kind)
+        || kind_matches(kind, ACK)
 }
 
 pub(super) fn observe(context: &UnitContext, process: &Process, frame: &Frame) {
     let consumption = &context.progress().supervisor.consumption;
+    consumption.lock().follow_rebalance(process, frame);
     let activity = match frame.kind.as_str() {
         kind if JOIN_RESPONSES.contains(&kind) => {
             if consumption.lock().group_members.insert(process.clone()) {
@@ -113,11 +191,10 @@ pub(super) fn observe(context: &UnitContext, process: &Process, frame: &Frame) {
             }
             return;
         }
-        kind if JOIN_REQUESTS.contains(&kind) => {
+        SUBSCRIBE => {
             consumption.lock().applicants.insert(process.clone());
-            return;
+            return note_subscription_type(context, process, frame);
         }
-        SUBSCRIBE => return note_subscription_type(context, process, frame),
         OFFSET_FETCH => Activity::FetchesOffsets,
         kind if kind_matches(kind, ACK) => Activity::Acknowledges,
         _ if wire::changes_schema(frame) && context.progress().events_received() == 0 => {
@@ -181,7 +258,7 @@ pub(super) fn detect_self_managed(context: &UnitContext, destination: &str) {
     }
 }
 
-fn is_first_reference(context: &UnitContext) -> bool {
+pub(super) fn is_first_reference(context: &UnitContext) -> bool {
     context.unit.state_check().is_some_and(|spec| spec.references.is_empty())
 }
 
@@ -240,4 +317,30 @@ pub(super) fn has_caught_up(context: &UnitContext, settle_time: Duration) -> Pol
     PollOutcome::when(context.progress().supervisor.idle_for() >= required, || {
         format!("the service is active, with {undelivered} events to fetch")
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::RebalanceStage::{Announced, Assigned, Begun, Expected};
+    use super::*;
+
+    #[test]
+    fn a_rebalance_is_announced_only_by_a_heartbeat_with_its_error() {
+        let [member, peer] = ["consumer", "consumer-2"]
+            .map(|worker| Process { worker: worker.to_owned(), incarnation: 1 });
+        let mut state = State::default();
+        state.rebalances.insert(member.clone(), Expected);
+        for (process, kind, bytes, stage) in [
+            (&member, HEARTBEAT_RESPONSE, vec![0, 0, 0], Expected),
+            (&peer, JOIN_GROUP, vec![], Begun),
+            (&member, HEARTBEAT_RESPONSE, vec![0, 27, 0, 0], Begun),
+            (&member, HEARTBEAT_RESPONSE, vec![0, 27, 0], Announced),
+            (&peer, SYNC_GROUP_RESPONSE, vec![], Announced),
+            (&member, SYNC_GROUP_RESPONSE, vec![], Assigned),
+        ] {
+            let frame = Frame { kind: kind.to_owned(), id: None, events: Vec::new(), bytes };
+            state.follow_rebalance(process, &frame);
+            assert_eq!(state.rebalances[&member], stage, "{process} {kind}");
+        }
+    }
 }

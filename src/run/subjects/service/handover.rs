@@ -1,24 +1,34 @@
 //! Moves a service's work to another instance without waiting for its session or ACK timeout.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-use super::consumption::Activity;
+use super::consumption::{Activity, RebalanceStage};
+use super::requests;
 use crate::brokers::kafka::members;
 use crate::env::EnvError;
 use crate::evidence::event::{Event, Process};
 use crate::faults::target::{Outcome, Progress, Proxy, Target};
-use crate::names::{BrokerKind, TopicRole};
+use crate::names::{BrokerKind, Role, TopicRole};
+use crate::run::activity;
 use crate::run::context::UnitContext;
 use crate::run::subjects::start_process;
 use crate::spec::FaultSpec;
 use crate::spec::cut::{NetworkFault, ServerRole};
 use crate::spec::frame::FrameAction;
+use crate::spec::interaction::Action;
 use crate::wait::{self, PollOutcome};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
-/// How long a second instance may make no progress, for example behind a lock in another service.
-const IDLE_LIMIT: Duration = Duration::from_secs(10);
+/// A second instance that rests for this much longer than the first one did is waiting for it, for
+/// example behind a lock in another system.
+const REST_LIMIT: Duration = Duration::from_secs(10);
+/// The same after its request has shown how far it has got.
+const REST_AFTER_REQUEST: Duration = Duration::from_secs(3);
+/// The most rest of the first instance that is added to those limits.
+const MAX_USUAL_REST: Duration = Duration::from_secs(60);
+/// Longer than the default heartbeat interval of each group protocol.
+const HEARTBEAT_WITHIN: Duration = Duration::from_secs(6);
 
 /// Empties the Kafka groups that a service has joined.
 pub(in crate::run) async fn evict(context: &UnitContext, worker: &str) {
@@ -54,6 +64,7 @@ pub(in crate::run) fn disconnect(context: &UnitContext, process: &Process) {
 pub(super) fn target_worker(fault: &FaultSpec) -> Option<&str> {
     match fault {
         FaultSpec::Frame(spec) if spec.action == FrameAction::HandOver => Some(&spec.worker),
+        FaultSpec::Interaction(spec) if spec.action == Action::TakeOver => Some(&spec.at.worker),
         _ => None,
     }
 }
@@ -131,15 +142,107 @@ pub(in crate::run) async fn rebalance(
         context.progress().supervisor.retire(busy);
         disconnect(context, busy);
     }
-    let second = start_instance(context, context.worker_name(busy)).await?;
     let consumption = &context.progress().supervisor.consumption;
-    let has_joined = |process: &Process| {
-        let is_connected =
-            consumption.has_asked_to_join(process) || context.progress().is_ready(process);
-        process.worker == second.worker && is_connected
-    };
+    consumption.expect_rebalance(busy);
+    let second = start_instance(context, context.worker_name(busy)).await?;
+    let has_joined =
+        |process: &Process| process.worker == second.worker && has_subscribed(context, process);
     let joined = wait_for_instance(context, "a second instance to subscribe", has_joined).await;
-    Ok(joined.map(|process| format!("{process} subscribed")))
+    let announcement = wait_for_announcement(context, busy).await;
+    Ok(joined.map(|process| format!("{process} subscribed{announcement}")))
+}
+
+/// Kafka answers a request to join only after the other members have reacted. Pulsar can refuse it.
+fn has_subscribed(context: &UnitContext, process: &Process) -> bool {
+    let has_groups = context.unit.broker.semantics().assigns_partitions;
+    context.progress().is_ready(process)
+        || has_groups && context.progress().supervisor.consumption.has_asked_to_join(process)
+}
+
+/// Starts a second instance beside `busy`, which stays connected. Returns when the two have got as
+/// far with dividing the work as they can while a request of `busy` is held.
+pub(in crate::run) async fn start_peer(
+    context: &UnitContext,
+    busy: &Process,
+) -> Result<Outcome, EnvError> {
+    let progress = context.progress();
+    let is_consumer = context.role(busy) == Some(Role::Consumer);
+    if is_consumer {
+        progress.supervisor.consumption.expect_rebalance(busy);
+    }
+    let peer = start_instance(context, context.worker_name(busy)).await?;
+    // If an exclusive subscription or lock makes it exit, it would do so after each restart.
+    progress.supervisor.retire(&peer);
+    let outcome = wait_for_peer(context, &peer).await;
+    let has_groups = context.unit.broker.semantics().assigns_partitions;
+    let can_get_messages = is_consumer && (has_groups || progress.is_ready(&peer));
+    if can_get_messages && progress.exit_status(&peer).is_none() {
+        progress.supervisor.reinstate(&peer);
+    }
+    let announcement = wait_for_announcement(context, busy).await;
+    Ok(outcome.map(|arrival| format!("{arrival}{announcement}")))
+}
+
+/// Whether a second instance has asked to join, and `busy` has yet to get its new assignment.
+pub(in crate::run) fn is_rebalancing(context: &UnitContext, busy: &Process) -> bool {
+    let stage = context.progress().supervisor.consumption.rebalance_stage(busy);
+    matches!(stage, Some(RebalanceStage::Begun | RebalanceStage::Announced))
+        && context.progress().exit_status(busy).is_none()
+}
+
+async fn wait_for_peer(context: &UnitContext, peer: &Process) -> Outcome {
+    let progress = context.progress();
+    let usual_rest = activity::rested_for(context).min(MAX_USUAL_REST);
+    let arrived =
+        if context.role(peer) == Some(Role::Consumer) { "subscribed" } else { "connected" };
+    context.deadline.note_progress();
+    let outcome = wait::until("a second instance", context.deadline(), POLL_INTERVAL, || async {
+        if has_subscribed(context, peer) {
+            return PollOutcome::Done(Ok(format!("{peer} {arrived}")));
+        }
+        let has_asked = progress.supervisor.consumption.has_asked_to_join(peer);
+        let has_queried = progress.statements().contains_key(peer);
+        let rested = progress.supervisor.rested_for();
+        let is_waiting = rested > REST_AFTER_REQUEST;
+        let is_blocked =
+            is_waiting && has_queried && context.postgres().has_lock_wait().await.unwrap_or(false);
+        let ending = if progress.exit_status(peer).is_some() {
+            "exited"
+        } else if is_blocked {
+            "waited for a database lock"
+        } else if has_asked && is_waiting || rested > REST_LIMIT + usual_rest {
+            "stood by"
+        } else if let Some(reason) = progress.halt_reason() {
+            return PollOutcome::Done(Err(reason));
+        } else {
+            return PollOutcome::NotYet(format!("{peer} was still starting"));
+        };
+        PollOutcome::Done(if has_asked || has_queried {
+            Ok(format!("{peer} connected and {ending}"))
+        } else {
+            Err(format!("{peer} {ending} without a subscription or a statement"))
+        })
+    });
+    outcome.await.unwrap_or_else(|timeout| Err(timeout.last_seen))
+}
+
+/// Waits until `busy` knows of a rebalance that has begun. Returns the end of the receipt.
+async fn wait_for_announcement(context: &UnitContext, busy: &Process) -> String {
+    let stage = || context.progress().supervisor.consumption.rebalance_stage(busy);
+    let timer = context.deadline.timer(Instant::now() + HEARTBEAT_WITHIN);
+    // Some clients send heartbeats only between messages, or behind the held request.
+    let _ = wait::until("a heartbeat", timer, POLL_INTERVAL, || async {
+        let is_unaware = is_rebalancing(context, busy) && stage() == Some(RebalanceStage::Begun);
+        PollOutcome::when(!is_unaware, String::new)
+    })
+    .await;
+    match stage() {
+        None | Some(RebalanceStage::Expected) => String::new(),
+        Some(RebalanceStage::Begun) => format!(", and no heartbeat told {busy} while it was busy"),
+        Some(RebalanceStage::Announced | RebalanceStage::Assigned) => {
+            format!(", and {busy} was told of the rebalance")
+        }
+    }
 }
 
 /// Disconnects the instances that have the work, and gives it to those that were disconnected
@@ -215,6 +318,9 @@ async fn wait_for_takeover(
     let position = super::position_of_event(context, event).await;
     let consumption = &progress.supervisor.consumption;
     let runs_ddl = consumption.has_seen(context.worker_name(slow), Activity::MigratesAtStart);
+    // A handler that sleeps, or calls a system that the proxy cannot see, will do so again.
+    let usual_rest = requests::rest_while_handling(context).min(MAX_USUAL_REST);
+    context.deadline.note_progress();
     let not_redelivered = || format!("{event} was not redelivered to a second instance");
     let outcome = wait::until("a handover", context.deadline(), POLL_INTERVAL, || async {
         let cursor = context.broker.cursor(&context.names, TopicRole::Source, &group).await;
@@ -224,10 +330,16 @@ async fn wait_for_takeover(
         };
         let receivers = progress.later_receivers(event, slow);
         let is_blocked = context.postgres().has_lock_wait().await.unwrap_or(false);
-        let is_idle = progress.supervisor.idle_for() > IDLE_LIMIT;
+        let has_reached =
+            receivers.iter().any(|receiver| requests::has_reached(context, receiver, event));
+        let rest_limit = if has_reached { REST_AFTER_REQUEST } else { REST_LIMIT };
+        let is_idle = requests::standstill(context) > rest_limit + usual_rest
+            && (requests::is_retrying(context) || !activity::is_computing(context));
         // A new instance can prefetch the event while its start-up waits for the lock.
         let is_starting = receivers.is_empty()
-            || runs_ddl && receivers.iter().all(|receiver| !standbys.contains(receiver));
+            || runs_ddl
+                && !has_reached
+                && receivers.iter().all(|receiver| !standbys.contains(receiver));
         let received = |then| Ok(format!("a second instance received {event} and {then}"));
         // A service that stores its own offsets may lock them as soon as it gets its partitions.
         let mut instances = context.running_instances(context.worker_name(slow)).into_iter();
@@ -246,8 +358,12 @@ async fn wait_for_takeover(
             received("acknowledged it")
         } else if is_blocked && !is_starting {
             received("waited for a database lock")
-        } else if is_idle || progress.halt_reason().is_some() {
-            received("made no further progress")
+        } else if has_reached && (is_idle || progress.halt_reason().is_some()) {
+            received("sent a request for it")
+        } else if is_idle {
+            received("came to rest")
+        } else if let Some(reason) = progress.halt_reason() {
+            Err(reason)
         } else {
             return PollOutcome::NotYet(format!("a second instance was still handling {event}"));
         })

@@ -10,6 +10,8 @@ pub(in crate::run) mod handover;
 pub(in crate::run) mod provision;
 pub(in crate::run) mod quiescence;
 mod redrive;
+pub(in crate::run) mod requests;
+pub(in crate::run) mod stall;
 pub(in crate::run) mod store_commands;
 
 use std::time::{Duration, Instant};
@@ -28,13 +30,13 @@ use crate::names::event_id::event_id;
 use crate::names::{Position, Role, TopicRole};
 use crate::proxy::TcpProxy;
 use crate::run::context::{LOCAL_POLL_INTERVAL, UnitContext, count_delivery};
-use crate::run::feed;
 use crate::run::waiting::{self, all_processes_have, backlog_is_empty};
+use crate::run::{activity, feed};
 use crate::spec::FaultSpec;
 use crate::suite::model::{PhaseEndCondition, WorkerSpec};
 use crate::suite::program::DEFAULT_PUBLISH_TIMEOUT_S;
 use crate::wait::{self, PollOutcome};
-use crate::wire::{self, Frame};
+use crate::wire::{self, Frame, Resource};
 
 pub(super) struct Service<'a> {
     context: &'a UnitContext,
@@ -53,6 +55,7 @@ impl Subject for Service<'_> {
             compose.start(context).await?;
         }
         consumption::inherit_self_managed(context, &references);
+        activity::inherit_idle_level(context, &references);
         provision::commit_initial_offsets(context).await?;
         provision::prepare_inputs(context).await
     }
@@ -181,10 +184,12 @@ impl Subject for Service<'_> {
             note_ready(context, process);
         }
         if !wire::is_delivery(&frame.kind) {
-            return;
+            return requests::note_request(context, process, &frame.events);
         }
         for event in context.planned_events(frame) {
-            if !context.progress().has_received(process, &event) {
+            let is_repeated = context.progress().has_received(process, &event);
+            requests::note_delivery(context, is_repeated);
+            if !is_repeated {
                 context.progress().supervisor.note_progress();
             } else if are_requests_failing(context) {
                 // Retries without a pause would reach the delivery cap during the outage.
@@ -217,16 +222,19 @@ impl Subject for Service<'_> {
         let context = self.context;
         consumption::detect_self_managed(context, destination);
         consumption::detect_unread_topic(context, destination, group).await;
-        match context.unit.state_check() {
-            Some(check)
-                if context.progress().supervisor.consumption.is_self_managed(destination) =>
-            {
-                consumption::has_caught_up(context, quiescence::settle_time(check))
-            }
+        let Some(check) = context.unit.state_check() else {
+            return backlog_is_empty(context, TopicRole::Source, destination, group).await;
+        };
+        let outcome = if context.progress().supervisor.consumption.is_self_managed(destination) {
+            consumption::has_caught_up(context, quiescence::settle_time(check))
+        } else {
             // The user of `try` knows the group, but not the suite's name for it.
-            Some(_) => backlog_is_empty(context, TopicRole::Source, group, group).await,
-            None => backlog_is_empty(context, TopicRole::Source, destination, group).await,
+            backlog_is_empty(context, TopicRole::Source, group, group).await
+        };
+        if matches!(outcome, PollOutcome::NotYet(_)) {
+            stall::halt_if_stalled(context, destination);
         }
+        outcome
     }
 
     async fn has_redriven(&self) -> PollOutcome<()> {
@@ -241,7 +249,8 @@ impl Subject for Service<'_> {
         backlog_is_empty(context, TopicRole::DeadLetter, "redriver", group).await
     }
 
-    /// Whether a consumer has exited on a poison message, or held it beyond its publish timeout.
+    /// Whether a consumer has exited on a poison message, or has asked the broker for the DLQ and
+    /// then held the message beyond its publish timeout.
     fn has_attempted_dlq_publish(&self) -> bool {
         let context = self.context;
         let progress = context.progress();
@@ -252,15 +261,15 @@ impl Subject for Service<'_> {
         });
         let timeout_s = context.unit.programs().find_map(|program| program.publish_timeout_s);
         let timeout = Duration::from_secs(timeout_s.unwrap_or(DEFAULT_PUBLISH_TIMEOUT_S).into());
-        let is_late = progress.supervisor.idle_for() > timeout;
-        receivers.iter().any(|worker| is_late || progress.exit_status(&worker.process).is_some())
+        let is_late = progress.supervisor.has_paused_for(timeout);
+        receivers.iter().map(|worker| &worker.process).any(|process| {
+            progress.exit_status(process).is_some()
+                || is_late && has_asked_for_dlq(context, process, timeout)
+        })
     }
 
     fn is_idle(&self) -> bool {
-        let context = self.context;
-        let idle_for = context.progress().supervisor.idle_for();
-        context.unit.state_check().is_some_and(|check| idle_for > quiescence::settle_time(check))
-            && find_starting(context).is_none()
+        quiescence::is_idle(self.context)
     }
 
     fn explain_timeout(&self, waited: Duration) {
@@ -313,9 +322,24 @@ fn have_subscribed(context: &UnitContext) -> PollOutcome<()> {
     }
 }
 
+/// Whether the worker of a process named the DLQ in a request, at least `age` ago.
+fn has_asked_for_dlq(context: &UnitContext, process: &Process, age: Duration) -> bool {
+    // Pulsar clients may leave out the scheme.
+    let dlq = context.names.dead_letter.rsplit("://").next();
+    let worker = context.worker_name(process);
+    let requested = context.progress().supervisor.requested_resources(worker, age);
+    requested.iter().any(|resource| match resource {
+        Resource::Topic(topic) => topic.rsplit("://").next() == dlq,
+        Resource::Group(_) => false,
+    })
+}
+
 fn are_requests_failing(context: &UnitContext) -> bool {
-    let mut outages =
-        context.unit.faults.iter().filter(|fault| matches!(fault, FaultSpec::Outage(_)));
+    let mut outages = context.unit.faults.iter().filter(|fault| match fault {
+        FaultSpec::Outage(_) => true,
+        FaultSpec::Interaction(spec) => spec.action.keeps_failing(),
+        _ => false,
+    });
     outages.any(|fault| context.progress().is_frame_held(fault.id()))
         || context.progress().chaos.disrupts_database()
         || context.progress().http.has_outage()
@@ -330,6 +354,7 @@ pub(in crate::run) fn note_ready(context: &UnitContext, process: &Process) {
     if !context.progress().is_ready(process) {
         context.recorder.record(Event::Subscribed { process: process.clone() });
         context.progress().note_ready(process.clone());
+        context.progress().supervisor.note_progress();
         context.deadline.note_progress();
     }
 }

@@ -4,15 +4,18 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use super::find_starting;
+use super::{find_starting, requests};
 use crate::checks::state::{StateSpec, recorded_tables};
 use crate::effects;
 use crate::env::EnvError;
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::evidence::event::table::{Table, TableKind};
+use crate::names::Cause;
+use crate::plan::UnitKind;
 use crate::process::sockets;
-use crate::run::context::UnitContext;
+use crate::run::activity::{self, Stopwatch};
+use crate::run::context::{UnitContext, abort};
 use crate::run::user_data;
 use crate::spec::FaultSpec;
 use crate::spec::admin::AdminAction;
@@ -24,6 +27,9 @@ pub(in crate::run) const PAUSE_MAX: Duration = Duration::from_secs(80);
 const DEFAULT_SETTLE_S: u16 = 6;
 /// Enough once the service has written as much as it does without faults.
 const SHORT_SETTLE_TIME: Duration = Duration::from_secs(1);
+/// If no write is known to be missing, activity that outlasts the settle time by this much may be
+/// how the service idles: it spins, or keeps a row locked.
+const IDLE_ACTIVITY_AFTER: Duration = Duration::from_secs(20);
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// By table, a value that each write changes: their count, or else a fingerprint of the rows.
@@ -57,16 +63,69 @@ pub(in crate::run) async fn has_written_all(context: &UnitContext, references: &
     !spec.lacks_writes(&tables, &Vec::from_iter(references))
 }
 
+/// Evidence that a service has not finished, although it writes nothing.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Work {
+    Call,
+    Computation,
+    Transaction,
+}
+
+impl Work {
+    fn find(context: &UnitContext) -> Option<Self> {
+        if requests::has_pending_call(context) {
+            Some(Self::Call)
+        } else if activity::is_computing(context) {
+            Some(Self::Computation)
+        } else {
+            activity::has_open_transaction(context).then_some(Self::Transaction)
+        }
+    }
+
+    fn describe(self) -> &'static str {
+        match self {
+            Self::Call => "was still waiting for an HTTP response",
+            Self::Computation => "was still computing",
+            Self::Transaction => "still had an open transaction",
+        }
+    }
+}
+
+/// Whether the service has rested for so long that no more requests are expected.
+pub(super) fn is_idle(context: &UnitContext) -> bool {
+    let Some(spec) = context.unit.state_check() else { return false };
+    let required = match Work::find(context) {
+        None => settle_time(spec),
+        Some(Work::Computation) if requests::is_retrying(context) => settle_time(spec),
+        Some(Work::Transaction) => settle_time(spec) + IDLE_ACTIVITY_AFTER,
+        Some(Work::Call | Work::Computation) => return false,
+    };
+    requests::standstill(context) > required && find_starting(context).is_none()
+}
+
+/// Makes the unit inconclusive, because the work that is missing may only be late.
+fn give_up(context: &UnitContext, work: Option<Work>) -> EnvError {
+    let state = work.map_or("had been too busy or starved of CPU time to settle", Work::describe);
+    let detail =
+        format!("at the deadline, the service {state}; raise the time limit or lower `--jobs`");
+    abort(context, Cause::Deadline, "settle", detail.clone());
+    EnvError::new("settle", detail)
+}
+
 /// A period in which the service wrote nothing.
 struct QuietPeriod {
     writes: Writes,
-    since: Instant,
+    since: Stopwatch,
     statements_before: u64,
 }
 
 impl QuietPeriod {
     fn from_now(context: &UnitContext, writes: Writes) -> Self {
-        Self { writes, since: Instant::now(), statements_before: count_statements(context) }
+        Self {
+            writes,
+            since: Stopwatch::start(context),
+            statements_before: count_statements(context),
+        }
     }
 
     /// Whether the service has sent SQL statements during the period.
@@ -76,7 +135,7 @@ impl QuietPeriod {
 }
 
 /// The response to the last ACK can trigger a fault after the broker has shown an empty backlog.
-fn has_active_fault(context: &UnitContext) -> bool {
+pub(super) fn has_active_fault(context: &UnitContext) -> bool {
     let progress = context.progress();
     let mut ids = context.unit.faults.iter().map(FaultSpec::id);
     ids.any(|id| progress.is_triggered(id) && !progress.is_fault_finished(id))
@@ -99,9 +158,9 @@ pub(super) async fn wait_until_finished(context: &UnitContext) -> Result<(), Env
         if !may_have_pending_work(context, spec, &references, &quiet).await? {
             break;
         }
-        if !writes_again(context, spec, &quiet).await {
+        if !writes_again(context, spec, &quiet).await? {
             if quiet.has_polled(context) {
-                let quiet_s = quiet.since.elapsed().as_secs();
+                let quiet_s = quiet.since.unstarved(context).as_secs();
                 context.recorder.record(Event::StillPolling { quiet_s });
             }
             break;
@@ -129,25 +188,67 @@ async fn wait_until_quiet(
     let reference = references.first().filter(|_| may_shorten);
     let expected = reference.map(|history| count_writes(spec, recorded_tables(history)));
     let quiet = Mutex::new(QuietPeriod::from_now(context, Writes::new()));
-    let deadline = context.deadline.at().max(Instant::now() + settle_time(spec) * 3);
+    let lock_quiet = || quiet.lock().unwrap_or_else(PoisonError::into_inner);
+    let earliest_end = Instant::now() + settle_time(spec) * 3 + IDLE_ACTIVITY_AFTER;
+    let deadline = context.deadline.timer(context.deadline.at().max(earliest_end));
     let waited = wait::until("the service to stop writing", deadline, POLL_INTERVAL, || async {
+        let since = lock_quiet().since;
+        let quiet_for = since.unstarved(context);
+        let is_complete = expected.as_ref() == Some(&lock_quiet().writes);
+        let is_due = is_complete && quiet_for >= SHORT_SETTLE_TIME
+            || since.rested(context) >= settle_time(spec);
+        let is_overdue = quiet_for >= settle_time(spec) + IDLE_ACTIVITY_AFTER;
+        // This comes first, so that a transaction is seen either as open or by its writes.
+        if is_due || is_overdue {
+            activity::sample_transactions(context).await;
+        }
+        let work = Work::find(context);
         let writes = match current_writes(context, spec).await {
+            _ if context.progress().halt_reason().is_some() => return PollOutcome::Done(()),
             Ok(writes) => writes,
-            Err(_) if context.progress().halt_reason().is_some() => return PollOutcome::Done(()),
             Err(error) => return PollOutcome::NotYet(error.to_string()),
         };
-        let is_complete = expected.as_ref() == Some(&writes);
-        let required = if is_complete { SHORT_SETTLE_TIME } else { settle_time(spec) };
-        let mut quiet = quiet.lock().unwrap_or_else(PoisonError::into_inner);
-        if writes != quiet.writes || find_starting(context).is_some() || has_active_fault(context) {
-            *quiet = QuietPeriod::from_now(context, writes);
+        let observation = format!("writes by table: {writes:?}");
+        let has_written = writes != lock_quiet().writes;
+        if has_written || find_starting(context).is_some() || has_active_fault(context) {
+            *lock_quiet() = QuietPeriod::from_now(context, writes);
+            return PollOutcome::NotYet(observation);
         }
-        let is_over =
-            quiet.since.elapsed() >= required || context.progress().halt_reason().is_some();
-        PollOutcome::when(is_over, || format!("writes by table: {:?}", quiet.writes))
+        let is_over = match work {
+            None => is_due,
+            Some(work) => is_overdue && accept_lasting(context, spec, references, work).await,
+        };
+        PollOutcome::when(is_over, || observation)
     });
-    waited.await.map_err(|error| EnvError::new("settle", error))?;
+    if let Err(timeout) = waited.await {
+        let work = Work::find(context);
+        let has_stopped_writing = lock_quiet().since.elapsed() > settle_time(spec);
+        let is_busy = work.is_some() || has_stopped_writing;
+        return Err(if is_busy {
+            give_up(context, work)
+        } else {
+            EnvError::new("settle", timeout)
+        });
+    }
     Ok(quiet.into_inner().unwrap_or_else(PoisonError::into_inner))
+}
+
+/// Decides whether activity that has long gone on without a write is how the service idles.
+async fn accept_lasting(
+    context: &UnitContext,
+    spec: &StateSpec,
+    references: &[History],
+    work: Work,
+) -> bool {
+    match work {
+        Work::Computation | Work::Transaction if context.unit.kind == UnitKind::Baseline => {
+            activity::accept_as_idle(context);
+            true
+        }
+        // A handler that recognises a duplicate may return without ending its transaction.
+        Work::Transaction => spec.withheld.is_some() || has_written_all(context, references).await,
+        Work::Call | Work::Computation => false,
+    }
 }
 
 /// Whether work is missing that the service may still do.
@@ -175,17 +276,24 @@ async fn may_have_pending_work(
 }
 
 /// Whether the service writes again within the longest pause that it is allowed.
-async fn writes_again(context: &UnitContext, spec: &StateSpec, quiet: &QuietPeriod) -> bool {
-    let resumed = wait::until("pending work", quiet.since + PAUSE_MAX, POLL_INTERVAL, || async {
+async fn writes_again(
+    context: &UnitContext,
+    spec: &StateSpec,
+    quiet: &QuietPeriod,
+) -> Result<bool, EnvError> {
+    let earliest_end = Instant::now() + PAUSE_MAX + IDLE_ACTIVITY_AFTER;
+    let deadline = context.deadline.timer(context.deadline.at().max(earliest_end));
+    let resumed = wait::until("pending work", deadline, POLL_INTERVAL, || async {
+        let is_over = quiet.since.unstarved(context) >= PAUSE_MAX && Work::find(context).is_none();
         match current_writes(context, spec).await {
             Ok(writes) if writes != quiet.writes => PollOutcome::Done(true),
-            _ if context.progress().halt_reason().is_some() => PollOutcome::Done(false),
+            _ if is_over || context.progress().halt_reason().is_some() => PollOutcome::Done(false),
             _ => PollOutcome::NotYet(String::from("no write")),
         }
     });
-    let has_resumed = resumed.await.unwrap_or(false);
+    let has_resumed = resumed.await.map_err(|_| give_up(context, Work::find(context)))?;
     if has_resumed {
         context.deadline.note_progress();
     }
-    has_resumed
+    Ok(has_resumed)
 }

@@ -15,9 +15,9 @@ use crate::evidence::secrets::resolve_references;
 use crate::names::event_id::event_id;
 use crate::names::{Position, TopicRole};
 use crate::run::context::UnitContext;
-use crate::run::feed;
 use crate::run::triggers::chaos;
 use crate::run::waiting::{all_processes_have, backlog_is_empty};
+use crate::run::{activity, feed};
 use crate::suite::model::WorkerSpec;
 use crate::suite::workload_subset::includes_repeat_publishes;
 use crate::wait::PollOutcome;
@@ -27,6 +27,15 @@ pub(super) struct ProtocolWorker<'a>(pub &'a UnitContext);
 
 #[async_trait]
 impl Subject for ProtocolWorker<'_> {
+    async fn prepare(&self) -> Result<(), EnvError> {
+        let unit = &self.0.unit;
+        // Beside a service there is only ackproof's producer, and a long workload never rests.
+        if unit.programs().next().is_none() && !feed::is_streamed(unit) {
+            activity::wait_for_start_slot(self.0).await;
+        }
+        Ok(())
+    }
+
     async fn start_process(
         &self,
         worker: &str,

@@ -1,0 +1,291 @@
+//! Samples whether a unit's processes compute, wait for a CPU or rest, so that no wait mistakes a
+//! slow process for one that has finished.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{LazyLock, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+use tokio::sync::{Semaphore, SemaphorePermit};
+
+use super::context::UnitContext;
+use crate::evidence::History;
+use crate::evidence::event::{Event, Process};
+use crate::process::cpu::{COMPUTING_PERCENT, CpuSample, TreeSampler};
+use crate::wait;
+
+const MIN_INTERVAL: Duration = Duration::from_millis(250);
+const MAX_INTERVAL: Duration = Duration::from_secs(1);
+/// A sample reads one file for each thread, so many threads are sampled less often.
+const INTERVAL_PER_THREAD_MS: u64 = 8;
+/// A sample that is this late shows that the runner was suspended, and with it the proxy.
+const SUSPENSION: Duration = Duration::from_secs(1);
+/// Less starvation is carried over to the next record.
+const MIN_RECORDED: Duration = Duration::from_millis(50);
+const MAX_START_SLOT_TIME: Duration = Duration::from_secs(20);
+
+/// Many JVMs that start at once would delay the running consumers past their poll intervals.
+static START_SLOTS: LazyLock<Semaphore> = LazyLock::new(|| {
+    let cpus = std::thread::available_parallelism().map_or(1, usize::from);
+    Semaphore::new((cpus * 3).div_ceil(2))
+});
+
+/// The latest samples of a unit.
+#[derive(Debug, Default)]
+pub(super) struct UnitActivity(Mutex<State>);
+
+#[derive(Debug, Default)]
+struct State {
+    starved: Duration,
+    rested: Duration,
+    /// By service, the CPU demand of its busiest instance.
+    cpu_percent: BTreeMap<String, u32>,
+    idle_cpu_percent: BTreeMap<String, u32>,
+    transactions: u64,
+    idle_transactions: u64,
+    start_slot: Option<SemaphorePermit<'static>>,
+}
+
+impl State {
+    fn is_computing(&self) -> bool {
+        self.cpu_percent.iter().any(|(service, percent)| {
+            let idle_percent = self.idle_cpu_percent.get(service).copied().unwrap_or(0);
+            percent.saturating_sub(idle_percent) > COMPUTING_PERCENT + idle_percent / 2
+        })
+    }
+}
+
+fn state_of(context: &UnitContext) -> MutexGuard<'_, State> {
+    context.progress().activity.0.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// The total time in which some process of the unit had work, and waited for a CPU.
+pub(in crate::run) fn starved_for(context: &UnitContext) -> Duration {
+    state_of(context).starved
+}
+
+/// The total time in which no service computed and no process starved.
+pub(in crate::run) fn rested_for(context: &UnitContext) -> Duration {
+    state_of(context).rested
+}
+
+/// Whether a service wants clearly more CPU time than when it idles.
+pub(in crate::run) fn is_computing(context: &UnitContext) -> bool {
+    state_of(context).is_computing()
+}
+
+/// Whether more transactions had work at the latest sample than when the services idle.
+pub(in crate::run) fn has_open_transaction(context: &UnitContext) -> bool {
+    let state = state_of(context);
+    state.transactions > state.idle_transactions
+}
+
+pub(in crate::run) async fn sample_transactions(context: &UnitContext) {
+    if let Ok(count) = context.postgres().count_working_transactions().await {
+        state_of(context).transactions = count;
+    }
+}
+
+/// Takes the latest sample as the way in which the services idle.
+pub(in crate::run) fn accept_as_idle(context: &UnitContext) {
+    let mut state = state_of(context);
+    let cpu_percent = state.cpu_percent.clone();
+    let transactions = state.transactions;
+    state.idle_cpu_percent.clone_from(&cpu_percent);
+    state.idle_transactions = transactions;
+    context.recorder.record(Event::BusyWhenIdle { cpu_percent, transactions });
+}
+
+/// Uses the result of the fault-free runs, because after a fault any activity may be recovery.
+pub(in crate::run) fn inherit_idle_level(context: &UnitContext, references: &[History]) {
+    for event in references.iter().flat_map(History::events) {
+        if let Event::BusyWhenIdle { cpu_percent, transactions } = event {
+            let mut state = state_of(context);
+            state.idle_cpu_percent.clone_from(cpu_percent);
+            state.idle_transactions = *transactions;
+        }
+    }
+}
+
+/// Waits until few other units are starting. The unit keeps its slot until its workers first rest.
+pub(in crate::run) async fn wait_for_start_slot(context: &UnitContext) {
+    let queued = Instant::now();
+    // The deadline can be postponed only so far, so the unit then starts without a slot.
+    let limit = context.deadline.at().saturating_duration_since(queued);
+    let slot = tokio::time::timeout(limit, START_SLOTS.acquire()).await;
+    state_of(context).start_slot = slot.ok().and_then(Result::ok);
+    context.deadline.postpone(queued.elapsed());
+}
+
+/// Measures the time that a unit's processes could use.
+#[derive(Debug, Clone, Copy)]
+pub(in crate::run) struct Stopwatch {
+    started: Instant,
+    starved_before: Duration,
+    rested_before: Duration,
+}
+
+impl Stopwatch {
+    pub(in crate::run) fn start(context: &UnitContext) -> Self {
+        let state = state_of(context);
+        Self { started: Instant::now(), starved_before: state.starved, rested_before: state.rested }
+    }
+
+    pub(in crate::run) fn elapsed(&self) -> Duration {
+        self.started.elapsed()
+    }
+
+    pub(in crate::run) fn unstarved(&self, context: &UnitContext) -> Duration {
+        self.started.elapsed().saturating_sub(starved_for(context) - self.starved_before)
+    }
+
+    pub(in crate::run) fn rested(&self, context: &UnitContext) -> Duration {
+        self.started.elapsed().min(rested_for(context) - self.rested_before)
+    }
+}
+
+/// Runs until the unit ends.
+pub(super) async fn watch(context: &UnitContext) {
+    let started = Instant::now();
+    let mut sampled_at = started;
+    let mut trees = Trees::default();
+    let mut unrecorded = StarvedPeriod::default();
+    // It tells the judge that the unit was sampled, even if it never starves.
+    unrecorded.record(context);
+    loop {
+        let interval = trees.interval();
+        wait::sleep_until(sampled_at + interval).await;
+        let length = sampled_at.elapsed();
+        let samples = trees.sample(context, sampled_at);
+        sampled_at += length;
+        let lateness = length.saturating_sub(interval);
+        let suspended = if lateness > SUSPENSION { lateness } else { Duration::ZERO };
+        let period = StarvedPeriod::of(context, &samples, length, suspended);
+        publish(context, &samples, &period);
+        unrecorded.append(&period);
+        // Periods grow with the elapsed time, so that even a day has fewer than 10,000 records.
+        let is_due = unrecorded.length >= started.elapsed() / 1000;
+        if is_due && unrecorded.starved >= MIN_RECORDED && !trees.samplers.is_empty() {
+            unrecorded.record(context);
+        }
+        let is_starting = context.started_processes().is_empty()
+            || samples.values().any(|sample| sample.demand_percent > COMPUTING_PERCENT);
+        if !is_starting || started.elapsed() > MAX_START_SLOT_TIME {
+            drop(state_of(context).start_slot.take());
+        }
+    }
+}
+
+type Samples = BTreeMap<Process, CpuSample>;
+
+fn is_service(context: &UnitContext, process: &Process) -> bool {
+    context.worker_spec(process).is_some_and(|spec| spec.program.is_some())
+}
+
+/// Makes a sample visible to the unit's waits.
+fn publish(context: &UnitContext, samples: &Samples, period: &StarvedPeriod) {
+    let mut cpu_percent = BTreeMap::<String, u32>::new();
+    for (process, sample) in samples.iter().filter(|(process, _)| is_service(context, process)) {
+        let highest = cpu_percent.entry(context.worker_name(process).to_owned()).or_default();
+        *highest = sample.demand_percent.max(*highest);
+    }
+    let mut state = state_of(context);
+    state.cpu_percent = cpu_percent;
+    let rested = if state.is_computing() { Duration::ZERO } else { period.length - period.starved };
+    state.starved += period.starved;
+    state.rested += rested;
+    drop(state);
+    context.progress().supervisor.note_sample(period.starved, rested);
+    context.deadline.postpone(period.starved);
+}
+
+/// The process trees of a unit's running workers.
+#[derive(Default)]
+struct Trees {
+    samplers: BTreeMap<Process, TreeSampler>,
+    /// Finding detached processes reads all of `/proc`, so it is done once for each service.
+    searched: BTreeSet<Process>,
+}
+
+impl Trees {
+    fn interval(&self) -> Duration {
+        let threads: usize = self.samplers.values().map(TreeSampler::thread_count).sum();
+        let interval = Duration::from_millis(threads as u64 * INTERVAL_PER_THREAD_MS);
+        interval.clamp(MIN_INTERVAL, MAX_INTERVAL)
+    }
+
+    fn sample(&mut self, context: &UnitContext, since: Instant) -> Samples {
+        let running = context.running_processes();
+        self.samplers.retain(|process, _| running.iter().any(|live| live.process == *process));
+        let mut samples = Samples::new();
+        for worker in &running {
+            let process = &worker.process;
+            let entry = self.samplers.entry(process.clone());
+            let sampler = entry.or_insert_with(|| TreeSampler::new(worker.pid, since));
+            let has_started = is_service(context, process) && context.progress().is_ready(process);
+            if has_started && self.searched.insert(process.clone()) {
+                sampler.adopt(worker.pids());
+            }
+            samples.extend(sampler.sample().map(|sample| (process.clone(), sample)));
+        }
+        samples
+    }
+}
+
+/// The content of an [`Event::Starved`].
+#[derive(Default)]
+struct StarvedPeriod {
+    length: Duration,
+    starved: Duration,
+    while_ready: Duration,
+}
+
+impl StarvedPeriod {
+    fn of(context: &UnitContext, samples: &Samples, length: Duration, suspended: Duration) -> Self {
+        let mut period = Self { length, starved: suspended, while_ready: suspended };
+        for (process, sample) in samples {
+            let starved = sample.starved.min(length);
+            period.starved = period.starved.max(starved);
+            if context.progress().is_ready(process) {
+                period.while_ready = period.while_ready.max(starved);
+            }
+        }
+        period
+    }
+
+    fn append(&mut self, next: &Self) {
+        // Starvation that begins now must not be spread over the calm time before it.
+        if next.starved >= MIN_RECORDED && self.starved < MIN_RECORDED {
+            self.length = self.starved;
+        }
+        self.length += next.length;
+        self.starved += next.starved;
+        self.while_ready += next.while_ready;
+    }
+
+    fn record(&mut self, context: &UnitContext) {
+        let Self { length, starved, while_ready } = std::mem::take(self);
+        context.recorder.record(Event::Starved {
+            period_us: wait::micros(length),
+            starved_us: wait::micros(starved),
+            while_ready_us: wait::micros(while_ready),
+        });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn computes(percent: u32, idle_percent: u32) -> bool {
+        let of_consumer = |percent: u32| BTreeMap::from([(String::from("consumer"), percent)]);
+        let cpu_percent = of_consumer(percent);
+        let idle_cpu_percent = of_consumer(idle_percent);
+        State { cpu_percent, idle_cpu_percent, ..State::default() }.is_computing()
+    }
+
+    #[test]
+    fn a_service_computes_only_if_it_is_clearly_busier_than_when_it_idles() {
+        assert!(computes(100, 0) && computes(200, 100));
+        assert!(!computes(10, 0) && !computes(120, 100));
+    }
+}
