@@ -39,12 +39,13 @@ pub(crate) mod state;
 mod sweep_coverage;
 pub mod timeline;
 mod timers;
+mod unfired;
 mod unit;
 mod validity;
 
 pub use run_report::{cell_has_failed, judge};
 #[cfg(feature = "servers")]
-pub(crate) use run_report::{cell_has_failed_from, cell_outcome};
+pub(crate) use run_report::{cell_has_failed_from, cell_outcome, lacks_only_its_fault};
 pub(crate) use run_report::{count_outcomes, judge_from};
 
 /// Version of the report document.

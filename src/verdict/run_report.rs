@@ -103,11 +103,39 @@ pub(crate) fn cell_outcome(
     run: &RunRecord,
     source: HistorySource<'_>,
 ) -> Outcome {
+    cell_report(cell, &judge_units_of(plan, cell, run, source), run).outcome
+}
+
+/// Whether a cell is inconclusive only because a fault of its subject was not confirmed, so that
+/// another attempt cannot hide a failure or a difference.
+#[cfg(feature = "servers")]
+pub(crate) fn lacks_only_its_fault(
+    plan: &Plan,
+    cell: &Cell,
+    run: &RunRecord,
+    source: HistorySource<'_>,
+) -> bool {
+    let subjects = judge_units(plan, run, source, |unit| unit.id == cell.subject);
+    let Some(subject) = subjects.get(cell.subject.as_str()) else { return false };
+    if subject.unconfirmed_fault().is_none() || !subject.is_unsuspicious() {
+        return false;
+    }
+    let report = cell_report(cell, &judge_units_of(plan, cell, run, source), run);
+    report.cause == Some(crate::names::Cause::FaultNotLanded)
+        && report.controls.iter().all(|control| control.caught)
+}
+
+#[cfg(feature = "servers")]
+fn judge_units_of<'a>(
+    plan: &'a Plan,
+    cell: &Cell,
+    run: &RunRecord,
+    source: HistorySource<'_>,
+) -> JudgedUnits<'a> {
     let control_ids = cell.controls.iter().map(|control| &control.unit);
     let unit_ids: Vec<String> =
         cell.subject_ids().chain(control_ids).cloned().chain(cell.baseline_ids()).collect();
-    let units = judge_units(plan, run, source, |unit| unit_ids.contains(&unit.id));
-    cell_report(cell, &units, run).outcome
+    judge_units(plan, run, source, |unit| unit_ids.contains(&unit.id))
 }
 
 pub(crate) fn count_outcomes(plan: &Plan, cells: &[CellReport]) -> Summary {

@@ -7,6 +7,7 @@ use super::facts::{UnitFacts, can_slice};
 use super::liveness::{UnfinishedWork, WorkState};
 use super::metrics::{self, EventCounters};
 use super::timeline::{Timeline, build_timeline};
+use super::unfired::UnfiredFault;
 use super::validity::EvidenceProblem;
 use super::{
     Counts, Durations, EventAnomalies, FaultReport, RunRecord, chaos, hang, script, slowness, state,
@@ -39,6 +40,7 @@ pub(super) struct JudgedUnit<'a> {
     pub problems: Vec<EvidenceProblem>,
     /// Set if the unit is judged by its final state.
     pub state: Option<EventAttribution>,
+    unfired: Option<UnfiredFault>,
     /// Set if the unit was too slow to finish. It cannot pass, although nothing may be wrong.
     too_slow: Option<EvidenceProblem>,
     /// Work that a running worker demonstrably did not do.
@@ -101,6 +103,7 @@ impl<'a> JudgedUnit<'a> {
             faults: Vec::new(),
             problems,
             state: None,
+            unfired: None,
             too_slow: None,
             stalled: None,
             hang: None,
@@ -131,6 +134,9 @@ impl<'a> JudgedUnit<'a> {
             affected_events: facts.sets,
             findings: facts.findings,
             faults: facts.faults,
+            unfired: attribution
+                .as_ref()
+                .and_then(|events| UnfiredFault::find(unit, history, events)),
             state: attribution,
             incomplete: chaos::too_few_events(unit, &facts.counters),
             ..Self::with_problems(unit, facts.problems)
@@ -172,8 +178,10 @@ impl<'a> JudgedUnit<'a> {
         if let Some(finding) = proxy_bypass {
             self.problems.push(EvidenceProblem::new(Cause::Environment, describe_finding(finding)));
         }
-        if is_lost_during_cut(self.unit, &self.faults, marks) && self.findings.iter().any(is_failed)
-        {
+        let has_failed_during_cut = is_lost_during_cut(self.unit, &self.faults, marks)
+            && self.findings.iter().any(is_failed);
+        // A fault that never fired has nothing to heal.
+        if has_failed_during_cut || self.unfired.is_some() {
             self.problems.retain(|problem| problem.cause != Cause::HealNotVerified);
         }
     }
@@ -285,10 +293,25 @@ impl<'a> JudgedUnit<'a> {
             return UnitStatus::Invalid(problem.clone());
         }
         let failures = self.failures(excused);
-        if !failures.is_empty() {
-            return UnitStatus::Failed(failures.join("; "));
+        if failures.is_empty() {
+            return self.obstacle_to_pass().map_or(UnitStatus::Passed, UnitStatus::Inconclusive);
         }
-        self.obstacle_to_pass().map_or(UnitStatus::Passed, UnitStatus::Inconclusive)
+        let reason = failures.join("; ");
+        let is_crash_loop =
+            self.stalled.as_ref().is_some_and(|work| work.state == WorkState::CrashLoop);
+        match self.unfired {
+            Some(unfired) => unfired.status(&reason, is_crash_loop),
+            None => UnitStatus::Failed(reason),
+        }
+    }
+
+    /// Whether nothing speaks against the subject. An undecided `state` check can be a difference.
+    #[cfg(feature = "servers")]
+    pub(super) fn is_unsuspicious(&self) -> bool {
+        let mut comparisons = self.findings.iter().filter(|finding| finding.check == "state");
+        comparisons.all(|finding| finding.result == FindingResult::Holds)
+            && self.stalled.is_none()
+            && self.failures(&BTreeSet::new()).is_empty()
     }
 
     /// The reasons for a failure: a hang, a stall, and then the checks.
