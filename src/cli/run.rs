@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use super::{exit, output};
 use crate::drivers::pipeline::Pipeline;
 use crate::drivers::pipeline::options::RunOptions;
-use crate::drivers::pipeline::second_stage::SecondStage;
+use crate::drivers::pipeline::stages::SecondStage;
 use crate::drivers::planning::{self, RunnablePlan};
 use crate::plan::Request;
 use crate::saved;
@@ -52,7 +52,8 @@ pub async fn run_plan(
     runnable: &RunnablePlan,
     second_stage: Option<SecondStage>,
 ) -> u8 {
-    let pipeline = Pipeline { second_stage, ..Pipeline::new(runnable, options, command) };
+    let extend_plan = second_stage.map(SecondStage::into_extender);
+    let pipeline = Pipeline { extend_plan, ..Pipeline::new(runnable, options, command) };
     let finished = match pipeline.run().await {
         Ok(finished) => finished,
         Err(error) => return output::report_error(error),

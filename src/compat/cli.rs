@@ -114,7 +114,7 @@ pub(crate) mod run {
     pub use crate::drivers::pipeline::options::{
         KnownDeviations as Known, OnFailure, ProgressOutput as Shown, RunOptions as Manner,
     };
-    pub use crate::drivers::pipeline::second_stage::SecondStage as Growth;
+    pub use crate::drivers::pipeline::stages::SecondStage as Growth;
 }
 
 pub mod select {

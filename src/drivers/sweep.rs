@@ -4,7 +4,7 @@
 use std::path::{Path, PathBuf};
 
 use super::pipeline::options::RunOptions;
-use super::pipeline::second_stage::FirstStage;
+use super::pipeline::stages::FinishedStages;
 use super::pipeline::{FinishedRun, Pipeline};
 use super::planning::RunnablePlan;
 use super::{Error, planning, render_problems};
@@ -43,8 +43,11 @@ impl Sweep {
         let (recording_plan, target) = crash::plan_recording(&plan).map_err(Error::Usage)?;
         let recording = RunnablePlan { plan: recording_plan, manifests };
         Pipeline::new(&recording, options, command)
-            .with_second_stage("cannot plan the crash-point sweep", move |first_stage| {
-                self.plan_crash_points(&plan, &target, first_stage)
+            .with_stages("cannot plan the crash-point sweep", move |finished| {
+                match finished.count {
+                    1 => self.plan_crash_points(&plan, &target, finished),
+                    _ => Ok(None),
+                }
             })
             .run()
             .await
@@ -55,7 +58,7 @@ impl Sweep {
         &self,
         suite_plan: &Plan,
         target: &SweepTarget,
-        first_stage: &FirstStage,
+        first_stage: &FinishedStages,
     ) -> Result<Option<Plan>, String> {
         let SweepTarget { recording, event, worker, .. } = target;
         let unit = first_stage.plan.units.iter().find(|unit| unit.id == *recording);

@@ -6,7 +6,6 @@ mod unit_task;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
-use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
@@ -30,7 +29,7 @@ use crate::verdict::{ServerRun, UnitRun, WorkerRun};
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum NextAction {
     Continue,
-    /// Running units finish, but no other unit starts.
+    /// No other unit starts. Running units finish, except in a run with stages.
     StartNoMore,
 }
 
@@ -40,6 +39,10 @@ pub type UnitEndedHook = Box<dyn Fn(&str) -> NextAction + Send + Sync>;
 /// Called once when every unit has ended. Returns more units, which are derived from the recorded
 /// histories and run on the same servers.
 pub type NextStageHook = Box<dyn FnOnce() -> Result<Vec<Unit>, EnvError> + Send + Sync>;
+
+/// Called whenever every unit has ended. Returns the next stage's units, or `None` to end the run.
+pub(crate) type StagePlanner<'a> =
+    Box<dyn FnMut() -> Result<Option<Vec<Unit>>, EnvError> + Send + 'a>;
 
 /// The inputs of a run, apart from its plan.
 pub struct RunSetup {
@@ -89,7 +92,9 @@ struct SharedState {
     checkpoint: Mutex<Checkpoint>,
     /// The peak memory of any one process of a worker, by manifest name.
     peak_kib: Mutex<BTreeMap<String, u64>>,
-    start_no_more: AtomicBool,
+    start_no_more: watch::Sender<bool>,
+    /// The units of such a run test one subject, so after a failure the running ones are cancelled.
+    has_stages: bool,
 }
 
 impl SharedState {
@@ -97,25 +102,50 @@ impl SharedState {
         self.checkpoint.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    fn snapshot(&self) -> Checkpoint {
+        self.checkpoint().clone()
+    }
+
     fn is_cancelled(&self) -> bool {
         *self.setup.cancel.borrow()
+    }
+
+    fn is_ending(&self) -> bool {
+        self.is_cancelled() || *self.start_no_more.borrow()
+    }
+
+    async fn wait_for_fail_fast(&self) {
+        // This cannot fail, because the sender lives as long as `self`.
+        let _ = self.start_no_more.subscribe().wait_for(|is_set| *is_set).await;
+    }
+
+    async fn wait_for_cancellation(&self) {
+        let _ = self.setup.cancel.clone().wait_for(|is_cancelled| *is_cancelled).await;
     }
 }
 
 /// Runs all units of a plan. The error of a unit is recorded in its history, and is not returned.
 pub async fn execute(
     plan: &Plan,
-    setup: RunSetup,
-    progress: ProgressSender,
-) -> Result<ExecutedRun, EnvError> {
-    execute_with_checkpoints(plan, setup, progress, &|_| {}).await
-}
-
-/// Like [`execute`], and calls `save` whenever units have ended or the plan has grown.
-pub(crate) async fn execute_with_checkpoints(
-    plan: &Plan,
     mut setup: RunSetup,
     progress: ProgressSender,
+) -> Result<ExecutedRun, EnvError> {
+    let stages = setup.next.take().map(one_more_stage);
+    execute_with_checkpoints(plan, setup, progress, stages, &|_| {}).await
+}
+
+fn one_more_stage(hook: NextStageHook) -> StagePlanner<'static> {
+    let mut remaining = Some(hook);
+    Box::new(move || remaining.take().map(|plan_stage| plan_stage()).transpose())
+}
+
+/// Like [`execute`], with `stages` in place of `setup.next`. Calls `save` whenever units have ended
+/// or the plan has grown.
+pub(crate) async fn execute_with_checkpoints(
+    plan: &Plan,
+    setup: RunSetup,
+    progress: ProgressSender,
+    stages: Option<StagePlanner<'_>>,
     save: &impl Fn(Checkpoint),
 ) -> Result<ExecutedRun, EnvError> {
     create_folder(&setup.out.join("histories"))?;
@@ -123,7 +153,6 @@ pub(crate) async fn execute_with_checkpoints(
     let leases = distinct_leases(plan);
     let logs = ServerLogs::in_folder(setup.out.join("logs"));
     let servers = ServerPool::boot_with_logs(leases, &setup.boot, &progress, logs.clone());
-    let next_stage = setup.next.take();
     let spawner = Spawner::start()?.with_labels(setup.boot.labels.clone());
     let shared = Arc::new(SharedState {
         servers: servers.clone(),
@@ -136,27 +165,44 @@ pub(crate) async fn execute_with_checkpoints(
         progress,
         checkpoint: Mutex::default(),
         peak_kib: Mutex::default(),
-        start_no_more: AtomicBool::new(false),
+        start_no_more: watch::Sender::new(false),
+        has_stages: stages.is_some(),
     });
 
     let mut units = longest_first(&plan.units);
     run_in_parallel(&shared, &units, 0, save).await;
-    let next_stage = next_stage.filter(|_| !shared.is_cancelled());
-    let added_units = next_stage.map_or_else(|| Ok(Vec::new()), |plan_stage| plan_stage());
-    if let Ok(added_units) = &added_units {
-        let first = units.len();
-        units.extend(longest_first(added_units));
-        run_in_parallel(&shared, &units, first, save).await;
-    }
+    let planned = match stages {
+        Some(plan_stage) => run_later_stages(&shared, &mut units, plan_stage, save).await,
+        None => Ok(()),
+    };
 
     shared.call_workers.clear();
     let server_runs = shut_down(&servers, &logs).await;
     let unit_runs = std::mem::take(&mut shared.checkpoint().units);
     let workers = worker_runs(&shared, &units, &unit_runs);
     // This error is returned only now, after the servers were removed.
-    added_units?;
+    planned?;
     let cancelled = shared.is_cancelled();
     Ok(ExecutedRun { servers: server_runs, workers, units: unit_runs, cancelled })
+}
+
+/// Adds the units of each stage to `units`, and runs them.
+async fn run_later_stages(
+    shared: &Arc<SharedState>,
+    units: &mut Vec<Unit>,
+    mut plan_stage: StagePlanner<'_>,
+    save: &impl Fn(Checkpoint),
+) -> Result<(), EnvError> {
+    while !shared.is_ending() {
+        let stage = plan_stage()?;
+        // The plan may have been replaced even if no stage follows.
+        save(shared.snapshot());
+        let Some(added_units) = stage else { break };
+        let first = units.len();
+        units.extend(longest_first(&added_units));
+        run_in_parallel(shared, units, first, save).await;
+    }
+    Ok(())
 }
 
 fn distinct_leases(plan: &Plan) -> BTreeSet<Lease> {
@@ -187,8 +233,6 @@ async fn run_in_parallel(
     first: usize,
     save: &impl Fn(Checkpoint),
 ) {
-    let snapshot = || shared.checkpoint().clone();
-    save(snapshot());
     shared.admission.add_pending(&units[first..], shared.setup.jobs, &shared.setup.out);
     let mut tasks = JoinSet::new();
     for (index, unit) in units.iter().enumerate().skip(first) {
@@ -199,7 +243,10 @@ async fn run_in_parallel(
         for error in also_ended.chain([ended]).filter_map(Result::err) {
             tracing::error!(%error, "a unit's task failed; its history is not sealed");
         }
-        save(snapshot());
+        // A save waits for the disk twice, so the units that end a run early share one.
+        if !shared.is_ending() || tasks.is_empty() {
+            save(shared.snapshot());
+        }
     }
 }
 

@@ -8,22 +8,22 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use super::options::OnFailure;
 use super::output_dir::planned_histories;
 use crate::evidence::source::{HistoryFiles, HistorySource};
-use crate::plan::Plan;
+use crate::plan::{Cell, Plan};
 use crate::run::execute::{NextAction, UnitEndedHook};
 use crate::verdict::{self, RunRecord};
 
 /// Watches for the first failed cell of a run.
 #[derive(Debug)]
 pub struct FirstFailure {
-    plan: Plan,
-    histories: HistoryFiles,
     /// The run record from before the first unit.
     run: RunRecord,
     state: Mutex<State>,
 }
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 struct State {
+    plan: Plan,
+    histories: HistoryFiles,
     ended_units: BTreeSet<String>,
     failed_cell: Option<String>,
 }
@@ -41,7 +41,13 @@ impl FirstFailure {
     /// `out` is the run's output directory.
     pub fn new(plan: &Plan, out: &Path, run: RunRecord) -> Self {
         let histories = planned_histories(out, plan);
-        Self { plan: plan.clone(), histories, run, state: Mutex::default() }
+        let state = State {
+            plan: plan.clone(),
+            histories,
+            ended_units: BTreeSet::new(),
+            failed_cell: None,
+        };
+        Self { run, state: Mutex::new(state) }
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
@@ -53,21 +59,39 @@ impl FirstFailure {
         self.state().failed_cell.clone()
     }
 
+    /// Watches an extended plan, and judges its new cells whose units have already ended.
+    pub(super) fn follow(&self, plan: Plan, out: &Path) {
+        let mut state = self.state();
+        state.histories = planned_histories(out, &plan);
+        let previous = std::mem::replace(&mut state.plan, plan);
+        state.look_for_failure(&self.run, |cell| !previous.cells.contains(cell));
+    }
+
     /// Judges the cells that were waiting only for this unit.
     pub fn unit_ended(&self, unit: &str) -> NextAction {
         let mut state = self.state();
         state.ended_units.insert(unit.to_owned());
-        if state.failed_cell.is_none() {
-            let mut complete = self.plan.cells.iter().filter(|cell| {
-                let mut needed = cell.subject_ids().cloned().chain(cell.baseline_ids());
-                needed.clone().any(|id| id == unit)
-                    && needed.all(|id| state.ended_units.contains(&id))
-            });
-            let source = HistorySource::Disk(&self.histories);
-            let failed = complete
-                .find(|cell| verdict::cell_has_failed_from(&self.plan, cell, &self.run, source));
-            state.failed_cell = failed.map(|cell| cell.id.clone());
-        }
+        state.look_for_failure(&self.run, |cell| deciding_units(cell).any(|id| id == unit));
         if state.failed_cell.is_some() { NextAction::StartNoMore } else { NextAction::Continue }
     }
+}
+
+impl State {
+    fn look_for_failure(&mut self, run: &RunRecord, is_selected: impl Fn(&Cell) -> bool) {
+        if self.failed_cell.is_some() {
+            return;
+        }
+        let source = HistorySource::Disk(&self.histories);
+        let failed = self.plan.cells.iter().find(|cell| {
+            is_selected(cell)
+                && deciding_units(cell).all(|id| self.ended_units.contains(&id))
+                && verdict::cell_has_failed_from(&self.plan, cell, run, source)
+        });
+        self.failed_cell = failed.map(|cell| cell.id.clone());
+    }
+}
+
+/// A failure needs no negative control, so it stands if the controls are skipped or cancelled.
+fn deciding_units(cell: &Cell) -> impl Iterator<Item = String> {
+    cell.subject_ids().cloned().chain(cell.baseline_ids())
 }

@@ -1,7 +1,7 @@
 //! Judges each cell as soon as its units have ended, for the progress display. The final verdicts
 //! are still computed afterwards, from all the evidence.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
@@ -25,7 +25,8 @@ struct State {
     histories: HistoryFiles,
     /// The duration of each unit that has ended, in milliseconds.
     ended_units: BTreeMap<String, u64>,
-    reported_cells: BTreeSet<String>,
+    /// The subject of each cell whose verdict was shown.
+    reported_cells: BTreeMap<String, String>,
 }
 
 /// What the units that have ended show about a cell.
@@ -42,10 +43,6 @@ impl LiveVerdicts {
         Self { out: out.to_owned(), run, state: Mutex::default() }
     }
 
-    pub(super) fn out(&self) -> &Path {
-        &self.out
-    }
-
     fn state(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -54,20 +51,34 @@ impl LiveVerdicts {
     pub(super) fn follow(&self, plan: Plan) {
         let mut state = self.state();
         state.histories = planned_histories(&self.out, &plan);
+        // A cell that is repeated gets another verdict.
+        state.reported_cells.retain(|id, subject| {
+            plan.cells.iter().any(|cell| cell.id == *id && cell.subject == *subject)
+        });
         state.plan = Some(plan);
     }
 
     /// The verdicts that were waiting only for this unit. This reads histories, so it blocks.
     pub(super) fn unit_ended(&self, unit: &str, took_ms: u64) -> Vec<CellVerdict> {
+        self.state().ended_units.insert(unit.to_owned(), took_ms);
+        self.new_verdicts(Some(unit))
+    }
+
+    /// The verdicts of the cells whose units ended before those cells were planned.
+    pub(super) fn catch_up(&self) -> Vec<CellVerdict> {
+        self.new_verdicts(None)
+    }
+
+    /// Judges the cells that need this unit, or else all cells.
+    fn new_verdicts(&self, unit: Option<&str>) -> Vec<CellVerdict> {
         let mut guard = self.state();
         let state = &mut *guard;
-        state.ended_units.insert(unit.to_owned(), took_ms);
         let Some(plan) = &state.plan else { return Vec::new() };
         let cells: Vec<&Cell> =
             plan.cells.iter().filter(|cell| cell.unsupported.is_none()).collect();
         let mut verdicts = Vec::new();
         for cell in &cells {
-            if state.reported_cells.contains(&cell.id) {
+            if state.reported_cells.contains_key(&cell.id) {
                 continue;
             }
             let outcome = match self.status(state, plan, cell, unit) {
@@ -75,7 +86,7 @@ impl LiveVerdicts {
                 CellStatus::Decided(outcome) => Some(outcome),
                 CellStatus::TooLarge => None,
             };
-            state.reported_cells.insert(cell.id.clone());
+            state.reported_cells.insert(cell.id.clone(), cell.subject.clone());
             verdicts.push(CellVerdict {
                 ordinal: state.reported_cells.len(),
                 total: cells.len(),
@@ -89,14 +100,21 @@ impl LiveVerdicts {
     }
 
     /// A failure needs the subject and the baseline. Any other outcome also needs the controls.
-    fn status(&self, state: &State, plan: &Plan, cell: &Cell, ended_unit: &str) -> CellStatus {
+    fn status(
+        &self,
+        state: &State,
+        plan: &Plan,
+        cell: &Cell,
+        ended_unit: Option<&str>,
+    ) -> CellStatus {
         let main_units: Vec<String> =
             cell.subject_ids().cloned().chain(cell.baseline_ids()).collect();
         let controls: Vec<String> =
             cell.controls.iter().map(|control| control.unit.clone()).collect();
         let have_ended = |ids: &[String]| ids.iter().all(|id| state.ended_units.contains_key(id));
-        let is_main_unit = main_units.iter().any(|id| id == ended_unit);
-        let is_control = controls.iter().any(|id| id == ended_unit);
+        let is_new = |id: &String| ended_unit.is_none_or(|unit| unit == id.as_str());
+        let is_main_unit = main_units.iter().any(is_new);
+        let is_control = controls.iter().any(is_new);
         if !(is_main_unit || is_control) || !have_ended(&main_units) {
             return CellStatus::Pending;
         }
@@ -165,11 +183,23 @@ mod tests {
         verdicts.follow(plan.clone());
         let known = plan.units.iter().flat_map(|unit| verdicts.unit_ended(&unit.id, 0));
         let mut live: Vec<_> = known.map(|verdict| (verdict.name, verdict.outcome)).collect();
-        let cells = saved::judge(verdicts.out()).expect("a report").cells.into_iter();
+        let cells = saved::judge(&verdicts.out).expect("a report").cells.into_iter();
         let mut expected: Vec<_> = cells.map(|cell| (cell.id, Some(cell.outcome))).collect();
         live.sort();
         expected.sort();
         assert_eq!(live, expected);
+    }
+
+    #[test]
+    fn a_cell_whose_units_ran_in_an_earlier_stage_gets_its_verdict_once() {
+        let (_runs, plan, verdicts) = saved_sweep();
+        for unit in &plan.units {
+            assert!(verdicts.unit_ended(&unit.id, 0).is_empty());
+        }
+        for expected in [plan.cells.len(), 0] {
+            verdicts.follow(plan.clone());
+            assert_eq!(verdicts.catch_up().len(), expected);
+        }
     }
 
     #[test]

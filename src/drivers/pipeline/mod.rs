@@ -15,7 +15,7 @@ pub mod programs;
 pub(crate) mod progress;
 pub(crate) mod reaper;
 pub(crate) mod record;
-pub(crate) mod second_stage;
+pub(crate) mod stages;
 mod worker_builds;
 
 use std::collections::BTreeMap;
@@ -27,10 +27,10 @@ use tokio::sync::watch;
 
 use self::fail_fast::FirstFailure;
 use self::live_verdicts::LiveVerdicts;
-use self::options::RunOptions;
+use self::options::{OnFailure, RunOptions};
 use self::reaper::Reaper;
 use self::record::RecordWriter;
-use self::second_stage::SecondStage;
+use self::stages::PlanExtender;
 use super::planning::{RunnablePlan, secrets};
 use super::{Error, stderr};
 use crate::checks::format_count;
@@ -43,7 +43,7 @@ use crate::env::run_lock::RunLock;
 use crate::env::settings::ServerSettings;
 use crate::run::ProgressSender;
 use crate::run::execute::checkpoint::Checkpoint;
-use crate::run::execute::{RunSetup, execute_with_checkpoints};
+use crate::run::execute::{RunSetup, StagePlanner, execute_with_checkpoints};
 use crate::run::servers::BootSetup;
 use crate::saved;
 use crate::verdict::{RunRecord, RunReport};
@@ -54,7 +54,8 @@ pub(crate) struct Pipeline<'a> {
     pub(crate) options: &'a RunOptions,
     /// The command line that the reports give for repeating the run.
     pub(crate) command: Vec<String>,
-    pub(crate) second_stage: Option<SecondStage>,
+    /// Set if the run has several stages.
+    pub(crate) extend_plan: Option<PlanExtender>,
     /// Cancels the run after this long.
     pub(crate) time_limit: Option<Duration>,
 }
@@ -71,7 +72,7 @@ impl<'a> Pipeline<'a> {
         options: &'a RunOptions,
         command: Vec<String>,
     ) -> Self {
-        Self { runnable, options, command, second_stage: None, time_limit: None }
+        Self { runnable, options, command, extend_plan: None, time_limit: None }
     }
 
     pub(crate) async fn run(self) -> Result<FinishedRun, Error> {
@@ -129,11 +130,10 @@ impl<'a> Pipeline<'a> {
         record.plan_sha256 = output_dir::write_plan(out, plan).map_err(|e| e.to_string())?;
         record.host = record::host(engine.as_ref().ok());
         let first_failure = Arc::new(FirstFailure::new(plan, out, record.clone()));
-        let (next, extended_plan_sha256) =
-            self.second_stage.take().map(|stage| (stage.next, stage.plan_sha256)).unzip();
-        let record_writer = RecordWriter { out, initial: record, extended_plan_sha256, epoch };
+        let record_writer = RecordWriter::new(out, record, epoch);
         let save = |checkpoint| record_writer.save_checkpoint(checkpoint);
         save(Checkpoint::default());
+        let stages = self.stage_planner(&record_writer, &first_failure, verdicts, notices.clone());
 
         let setup = RunSetup {
             boot: boot_setup(),
@@ -146,10 +146,10 @@ impl<'a> Pipeline<'a> {
             },
             cancel,
             after_unit: fail_fast::after_unit(&first_failure, options.on_failure),
-            next: next.map(|next| progress::follow_next_stage(next, verdicts, notices.clone())),
+            next: None,
             epoch,
         };
-        let executed = execute_with_checkpoints(plan, setup, notices, &save)
+        let executed = execute_with_checkpoints(plan, setup, notices, stages, &save)
             .await
             .map_err(|e| e.to_string())?;
         progress_task.await.map_err(|e| e.to_string())?;
@@ -161,10 +161,37 @@ impl<'a> Pipeline<'a> {
         judge_and_report(out)
     }
 
+    /// Makes the run record, the display and `--fail-fast` follow each extension of the plan.
+    fn stage_planner<'run>(
+        &mut self,
+        record_writer: &'run RecordWriter<'run>,
+        first_failure: &'run FirstFailure,
+        verdicts: Arc<LiveVerdicts>,
+        notices: ProgressSender,
+    ) -> Option<StagePlanner<'run>> {
+        let mut extend_plan = self.extend_plan.take()?;
+        let on_failure = self.options.on_failure;
+        let out = record_writer.out;
+        Some(Box::new(move || {
+            let Some(stage) = extend_plan(out, &record_writer.initial)? else { return Ok(None) };
+            if let Some(sha256) = stage.plan_sha256 {
+                record_writer.set_plan_sha256(sha256);
+            }
+            // An unreadable plan is reported when the run is judged.
+            if let Ok(plan) = saved::read_plan(out) {
+                progress::follow(&plan, &verdicts, &notices);
+                if on_failure == OnFailure::StartNoMore {
+                    first_failure.follow(plan, out);
+                }
+            }
+            Ok(first_failure.failed_cell().is_none().then_some(stage.units))
+        }))
+    }
+
     /// The cells of a first stage only record traffic, so they get no verdict during the run.
     fn live_verdicts(&self, out: &Path, record: &RunRecord) -> Arc<LiveVerdicts> {
         let verdicts = LiveVerdicts::new(out, record.clone());
-        if self.second_stage.is_none() {
+        if self.extend_plan.is_none() {
             verdicts.follow(self.runnable.plan.clone());
         }
         Arc::new(verdicts)

@@ -44,7 +44,7 @@ impl RunOptions {
 pub enum OnFailure {
     /// Runs the remaining units.
     GoOn,
-    /// `--fail-fast`: lets the running units finish, and starts no others.
+    /// `--fail-fast`: starts no other unit. Running units finish, except in a run with stages.
     StartNoMore,
 }
 

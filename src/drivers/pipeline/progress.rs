@@ -9,12 +9,9 @@ use tokio::task::{JoinHandle, spawn_blocking};
 
 use super::live_verdicts::LiveVerdicts;
 use super::options::ProgressOutput;
-use crate::env::EnvError;
-use crate::plan::{Plan, Unit};
-use crate::reports::progress::{Progress, ProgressEvent};
+use crate::plan::Plan;
+use crate::reports::progress::{Progress, ProgressEvent, UnitEnding};
 use crate::run::ProgressSender;
-use crate::run::execute::NextStageHook;
-use crate::saved;
 
 /// Process-wide, like the log level: both configure standard error.
 static VERBOSE: AtomicBool = AtomicBool::new(false);
@@ -38,14 +35,22 @@ pub(super) fn start(
     let task = tokio::spawn(async move {
         while let Some(event) = events.recv().await {
             display.show(&event);
-            if output == ProgressOutput::Everything
-                && let ProgressEvent::UnitEnded { unit, took_ms, .. } = event
-            {
-                let verdicts = Arc::clone(&verdicts);
-                let known = spawn_blocking(move || verdicts.unit_ended(&unit, took_ms)).await;
-                for verdict in known.unwrap_or_default() {
-                    display.show(&ProgressEvent::CellJudged { verdict });
+            if output == ProgressOutput::Nothing {
+                continue;
+            }
+            let verdicts = Arc::clone(&verdicts);
+            let known = match event {
+                // A cancelled unit decides nothing, and judging its cells would delay the exit.
+                ProgressEvent::UnitEnded { unit, took_ms, ending }
+                    if !matches!(ending, UnitEnding::Cancelled) =>
+                {
+                    spawn_blocking(move || verdicts.unit_ended(&unit, took_ms))
                 }
+                ProgressEvent::PlanReady { .. } => spawn_blocking(move || verdicts.catch_up()),
+                _ => continue,
+            };
+            for verdict in known.await.unwrap_or_default() {
+                display.show(&ProgressEvent::CellJudged { verdict });
             }
         }
         display.finish();
@@ -54,23 +59,10 @@ pub(super) fn start(
     (notices, task)
 }
 
-/// Makes the display and the verdicts follow the plan that `next_stage` writes.
-pub(super) fn follow_next_stage(
-    next_stage: NextStageHook,
-    verdicts: Arc<LiveVerdicts>,
-    notices: ProgressSender,
-) -> NextStageHook {
-    Box::new(move || -> Result<Vec<Unit>, EnvError> {
-        let added_units = next_stage()?;
-        // An unreadable plan is reported when the run is judged.
-        if !added_units.is_empty()
-            && let Ok(plan) = saved::read_plan(verdicts.out())
-        {
-            announce_plan(&notices, &plan);
-            verdicts.follow(plan);
-        }
-        Ok(added_units)
-    })
+/// Makes the display and the verdicts follow an extended plan.
+pub(super) fn follow(plan: &Plan, verdicts: &LiveVerdicts, notices: &ProgressSender) {
+    verdicts.follow(plan.clone());
+    announce_plan(notices, plan);
 }
 
 fn announce_plan(notices: &ProgressSender, plan: &Plan) {

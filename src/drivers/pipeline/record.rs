@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::path::Path;
-use std::sync::{Arc, OnceLock};
+use std::sync::{Mutex, PoisonError};
 use std::time::Instant;
 
 use super::options::KnownDeviations;
@@ -65,15 +65,23 @@ pub fn cpu_count() -> usize {
 pub(super) struct RecordWriter<'a> {
     pub(super) out: &'a Path,
     pub(super) initial: RunRecord,
-    /// Set when a second stage has replaced the plan.
-    pub(super) extended_plan_sha256: Option<Arc<OnceLock<String>>>,
-    pub(super) epoch: Instant,
+    /// Each stage replaces the plan.
+    plan_sha256: Mutex<String>,
+    epoch: Instant,
 }
 
-impl RecordWriter<'_> {
+impl<'a> RecordWriter<'a> {
+    pub(super) fn new(out: &'a Path, initial: RunRecord, epoch: Instant) -> Self {
+        let plan_sha256 = Mutex::new(initial.plan_sha256.clone());
+        Self { out, initial, plan_sha256, epoch }
+    }
+
+    pub(super) fn set_plan_sha256(&self, sha256: String) {
+        *self.plan_sha256.lock().unwrap_or_else(PoisonError::into_inner) = sha256;
+    }
+
     fn current(&self) -> RunRecord {
-        let extended = self.extended_plan_sha256.as_ref().and_then(|sha256| sha256.get());
-        let plan_sha256 = extended.unwrap_or(&self.initial.plan_sha256).clone();
+        let plan_sha256 = self.plan_sha256.lock().unwrap_or_else(PoisonError::into_inner).clone();
         RunRecord { plan_sha256, duration_ms: millis(self.epoch.elapsed()), ..self.initial.clone() }
     }
 

@@ -2,10 +2,10 @@
 //! runs the scenario, cleans up and seals the history.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::Ordering;
 use std::sync::{Arc, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 
+use tokio::sync::SemaphorePermit;
 use tokio::sync::mpsc::{self, UnboundedSender};
 use tokio::task::JoinSet;
 
@@ -23,11 +23,12 @@ use crate::evidence::store::history_path;
 use crate::names::Cause;
 use crate::plan::{LeaseKind, Unit};
 use crate::reports::progress::{ProgressEvent, UnitEnding};
+use crate::run::admission::AdmissionGuard;
 use crate::run::context::{UnitContext, WorkerBuild};
 use crate::run::proxies::UnitProxies;
 use crate::run::script::ScriptUnit;
 use crate::run::script::pool::WorkerKey;
-use crate::run::servers::{ClassifiedError, Server};
+use crate::run::servers::{ClassifiedError, Server, ServerReservation};
 use crate::run::subjects::service::compose::ComposeUnit;
 use crate::run::subjects::service::provision;
 use crate::run::subjects::worker::messages;
@@ -43,12 +44,12 @@ use crate::workers::live::WorkerMessage;
 /// Runs the unit that is at `index` among the `total` units planned so far.
 pub(super) async fn run(shared: Arc<SharedState>, mut unit: Unit, index: usize, total: usize) {
     provision::assign_id_scope(&mut unit, &shared.setup.boot.run, index);
-    let admission = shared.admission.admit(&unit, index, &shared.setup.out).await;
-    // This comes before the job slot, so that a unit that waits for a server blocks no other unit.
-    let _reservation = shared.servers.reserve(&unit).await;
-    let Ok(_job_slot) = shared.job_slots.acquire().await else { return };
-    admission.note_started();
-    if shared.is_cancelled() || shared.start_no_more.load(Ordering::SeqCst) {
+    let (admission, _reservation, _job_slot) = tokio::select! {
+        permits = wait_for_start(&shared, &unit, index) => permits,
+        () = shared.wait_for_cancellation() => return,
+        () = shared.wait_for_fail_fast() => return,
+    };
+    if shared.is_ending() {
         return;
     }
 
@@ -101,13 +102,27 @@ pub(super) async fn run(shared: Arc<SharedState>, mut unit: Unit, index: usize, 
     shared.checkpoint().units.insert(id.clone(), unit_run);
     shared.checkpoint().has_result |= matches!(ending, UnitEnding::Recorded);
     if (shared.setup.after_unit)(&id) == NextAction::StartNoMore {
-        shared.start_no_more.store(true, Ordering::SeqCst);
+        shared.start_no_more.send_replace(true);
     }
     // A unit that lacks a server or a worker never started. That error was already reported once.
     if started.is_some() {
         let event = ProgressEvent::UnitEnded { unit: id, ending, took_ms: duration_ms };
         let _ = shared.progress.send(event);
     }
+}
+
+async fn wait_for_start<'a>(
+    shared: &'a SharedState,
+    unit: &Unit,
+    index: usize,
+) -> (AdmissionGuard<'a>, ServerReservation, Option<SemaphorePermit<'a>>) {
+    let admission = shared.admission.admit(unit, index, &shared.setup.out).await;
+    // This comes before the job slot, so that a unit that waits for a server blocks no other unit.
+    let reservation = shared.servers.reserve(unit).await;
+    // The semaphore is never closed.
+    let job_slot = shared.job_slots.acquire().await.ok();
+    admission.note_started();
+    (admission, reservation, job_slot)
 }
 
 /// A unit that has a job slot and an open history.
@@ -158,6 +173,10 @@ impl UnitTask<'_> {
         let outcome = tokio::select! {
             () = cancelled => {
                 let error = EnvError::new("interrupted", "the run was stopped by a signal");
+                Err(ClassifiedError { cause: Cause::Cancelled, error })
+            }
+            () = self.shared.wait_for_fail_fast(), if self.shared.has_stages => {
+                let error = EnvError::new("cancelled", "another cell failed (--fail-fast)");
                 Err(ClassifiedError { cause: Cause::Cancelled, error })
             }
             outcome = self.run_on_servers(unit, &mut dedicated, &mut network) => outcome,

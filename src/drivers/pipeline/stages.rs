@@ -1,0 +1,138 @@
+//! Runs whose plan grows. `try` and `sweep` plan each stage from the histories of the earlier ones.
+//! All stages use the same servers and output directory, and are judged once, as one run.
+
+use std::path::Path;
+use std::sync::{Arc, OnceLock};
+
+use super::{Pipeline, output_dir};
+use crate::env::EnvError;
+use crate::evidence::History;
+use crate::evidence::source::{HistoryFiles, HistorySource};
+use crate::plan::{Cell, Plan, Unit};
+use crate::run::execute::NextStageHook;
+use crate::verdict::{self, RunRecord};
+
+/// Extends a run when all units of its initial plan have ended.
+pub struct SecondStage {
+    /// Replaces `plan.json` with the extended plan, and returns the new units.
+    pub next: NextStageHook,
+    /// The hash of the extended plan, once `next` has written it.
+    pub plan_sha256: Arc<OnceLock<String>>,
+}
+
+/// Replaces `plan.json` in the output directory with the extended plan. `None` ends the run.
+pub(crate) type PlanExtender =
+    Box<dyn FnMut(&Path, &RunRecord) -> Result<Option<Stage>, EnvError> + Send + Sync>;
+
+/// A stage that is planned and has not run.
+pub(crate) struct Stage {
+    pub(super) units: Vec<Unit>,
+    /// The hash of `plan.json`, if it was replaced.
+    pub(super) plan_sha256: Option<String>,
+}
+
+impl SecondStage {
+    pub(crate) fn into_extender(self) -> PlanExtender {
+        let mut remaining = Some(self);
+        Box::new(move |_: &Path, _: &RunRecord| {
+            let Some(Self { next, plan_sha256 }) = remaining.take() else { return Ok(None) };
+            let units = next()?;
+            Ok(Some(Stage { units, plan_sha256: plan_sha256.get().cloned() }))
+        })
+    }
+}
+
+/// The stages of a run that have ended.
+pub(crate) struct FinishedStages {
+    /// The plan so far. All of its units have ended.
+    pub(crate) plan: Plan,
+    /// The number of stages, including those that added no unit.
+    pub(crate) count: usize,
+    histories: HistoryFiles,
+    /// The run record from before the first unit.
+    run: RunRecord,
+}
+
+impl FinishedStages {
+    fn new(plan: Plan, count: usize, out: &Path, run: &RunRecord) -> Self {
+        let histories = output_dir::planned_histories(out, &plan);
+        Self { plan, count, histories, run: run.clone() }
+    }
+
+    fn source(&self) -> HistorySource<'_> {
+        HistorySource::Disk(&self.histories)
+    }
+
+    /// `None` if the unit left no readable history.
+    pub(crate) fn history(&self, unit: &Unit) -> Option<History> {
+        let history = self.source().load_whole(&unit.id)?.ok()?;
+        Some(history.into_owned())
+    }
+
+    pub(crate) fn has_unit(&self, id: &str) -> bool {
+        self.plan.units.iter().any(|unit| unit.id == id)
+    }
+
+    pub(crate) fn has_failed(&self, cell: &Cell) -> bool {
+        verdict::cell_has_failed_from(&self.plan, cell, &self.run, self.source())
+    }
+
+    /// The plan with a new subject for each cell that lacks only the confirmation of its fault, or
+    /// `None` if there is no such cell. No cell is repeated twice.
+    pub(crate) fn repeat_unconfirmed(&self) -> Option<Plan> {
+        let units = &self.plan.units;
+        let mut plan = self.plan.clone();
+        for cell in &mut plan.cells {
+            let Some(subject) = units.iter().find(|unit| unit.id == cell.subject) else { continue };
+            let is_repeated =
+                cell.rate.is_some() || units.iter().any(|unit| repeat_id(unit) == cell.subject);
+            if !is_repeated
+                && verdict::lacks_only_its_fault(&self.plan, cell, &self.run, self.source())
+            {
+                cell.subject = repeat_id(subject);
+                plan.units.push(Unit { id: repeat_id(subject), ..subject.clone() });
+            }
+        }
+        (plan.units.len() > units.len()).then_some(plan)
+    }
+
+    /// Keeps each finished unit as it ran, even if no cell of `next` needs it, because its history
+    /// is part of the output. The new units follow.
+    fn extended_by(&self, mut next: Plan) -> Plan {
+        next.units.retain(|unit| !self.has_unit(&unit.id));
+        next.units.splice(..0, self.plan.units.iter().cloned());
+        next
+    }
+}
+
+fn repeat_id(unit: &Unit) -> String {
+    format!("{}+repeat", unit.id)
+}
+
+impl Pipeline<'_> {
+    /// Calls `plan_next` after each stage, until it returns `None`. It returns the plan of the
+    /// whole run, whose new units are the next stage. They can use only the servers and workers of
+    /// the first stage. Errors are reported under `error_context`.
+    pub(crate) fn with_stages<F>(self, error_context: &'static str, mut plan_next: F) -> Self
+    where
+        F: FnMut(&FinishedStages) -> Result<Option<Plan>, String> + Send + Sync + 'static,
+    {
+        let mut plan = self.runnable.plan.clone();
+        let mut count = 0;
+        let extend_plan: PlanExtender = Box::new(move |out: &Path, run: &RunRecord| {
+            count += 1;
+            let finished = FinishedStages::new(plan.clone(), count, out, run);
+            let next = plan_next(&finished).map_err(|e| EnvError::new(error_context, e))?;
+            let Some(next) = next else { return Ok(None) };
+            plan = finished.extended_by(next);
+            let sha256 =
+                output_dir::write_plan(out, &plan).map_err(|e| EnvError::new(error_context, e))?;
+            let units = plan.units[finished.plan.units.len()..].to_vec();
+            Ok(Some(Stage { units, plan_sha256: Some(sha256) }))
+        });
+        Self { extend_plan: Some(extend_plan), ..self }
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,102 @@
+//! Plans further stages for saved runs of `try`, with and without the records of their faults.
+
+use std::fs;
+use std::path::PathBuf;
+
+use serde_json::{Value, json};
+use tempfile::TempDir;
+
+use super::*;
+use crate::drivers::pipeline::fail_fast::FirstFailure;
+use crate::run::execute::NextAction;
+use crate::saved;
+
+const FAULT_RECORDS: [&str; 3] = ["fault", "intercepted", "probe"];
+
+/// A saved run, reduced to its cell that kills the service.
+fn saved_try(name: &str) -> (TempDir, PathBuf, FinishedStages) {
+    let runs = tempfile::tempdir().unwrap();
+    let mut tar = std::process::Command::new("tar");
+    tar.args(["-xzf", "fixtures/saved-runs-513970e8.tar.gz", "-C"]).arg(runs.path());
+    assert!(tar.status().unwrap().success());
+    let out = runs.path().join(name).join("out");
+    let mut plan = saved::read_plan(&out).unwrap();
+    plan.cells.retain(|cell| cell.scenario.starts_with("try/killed"));
+    let finished = FinishedStages::new(plan, 2, &out, &saved::read_run_record(&out).unwrap());
+    (runs, out, finished)
+}
+
+fn subject_file(finished: &FinishedStages) -> PathBuf {
+    finished.histories[&finished.plan.cells[0].subject].clone().unwrap()
+}
+
+/// Overwrites the subject's records of these types, which keeps the sequence numbers valid.
+fn erase(finished: &FinishedStages, types: &[&str]) {
+    let path = subject_file(finished);
+    let filler = json!({"listening": {"ports": []}});
+    let mut edited = String::new();
+    for line in fs::read_to_string(&path).unwrap().lines() {
+        let mut record: Value = serde_json::from_str(line).unwrap();
+        if types.iter().any(|name| record["event"].get(*name).is_some()) {
+            record["event"] = filler.clone();
+        }
+        edited.push_str(&record.to_string());
+        edited.push('\n');
+    }
+    fs::write(path, edited).unwrap();
+}
+
+#[test]
+fn a_cell_that_lacks_only_its_fault_is_repeated_once() {
+    let (_runs, out, finished) = saved_try("try-pass");
+    assert_eq!(finished.repeat_unconfirmed(), None);
+    erase(&finished, &FAULT_RECORDS);
+    let plan = finished.repeat_unconfirmed().unwrap();
+    assert_eq!(plan.units.len(), finished.plan.units.len() + 1);
+
+    let repeated = FinishedStages::new(plan, 3, &out, &finished.run);
+    let first_id = &finished.plan.cells[0].subject;
+    let second_id = &repeated.plan.cells[0].subject;
+    assert_ne!(first_id, second_id);
+    let history = fs::read_to_string(subject_file(&finished)).unwrap();
+    fs::write(subject_file(&repeated), history.replace(first_id, second_id)).unwrap();
+    assert_eq!(repeated.repeat_unconfirmed(), None);
+}
+
+#[test]
+fn a_difference_without_a_fault_is_never_repeated_and_fails_only_with_evidence() {
+    let (_runs, _, mut finished) = saved_try("try-fail");
+    let cell = finished.plan.cells[0].clone();
+    assert!(finished.has_failed(&cell));
+
+    erase(&finished, &FAULT_RECORDS);
+    let subject = finished.plan.units.iter_mut().find(|unit| unit.id == cell.subject).unwrap();
+    subject.workers.get_mut("consumer").unwrap().count = 2;
+    assert!(finished.has_failed(&cell), "two instances got every event");
+    assert_eq!(finished.repeat_unconfirmed(), None);
+
+    erase(&finished, &["delivered"]);
+    assert!(!finished.has_failed(&cell));
+    assert_eq!(finished.repeat_unconfirmed(), None);
+}
+
+#[test]
+fn finished_units_stay_in_the_plan() {
+    let (_runs, _, finished) = saved_try("try-pass");
+    let next = Plan { units: Vec::new(), ..finished.plan.clone() };
+    assert_eq!(finished.extended_by(next), finished.plan);
+}
+
+#[test]
+fn fail_fast_judges_a_cell_that_is_planned_after_its_units() {
+    for (name, has_failure) in [("try-fail", true), ("try-pass", false)] {
+        let (_runs, out, finished) = saved_try(name);
+        let first_stage = Plan { cells: Vec::new(), ..finished.plan.clone() };
+        let first_failure = FirstFailure::new(&first_stage, &out, finished.run);
+        for unit in &first_stage.units {
+            assert_eq!(first_failure.unit_ended(&unit.id), NextAction::Continue);
+        }
+        first_failure.follow(finished.plan, &out);
+        assert_eq!(first_failure.failed_cell().is_some(), has_failure, "{name}");
+    }
+}
