@@ -62,21 +62,24 @@ impl Drop for AdmissionGuard<'_> {
 
 impl Admission {
     /// Announces the units of a stage. `jobs` is how many may run at once.
-    pub(super) fn add_pending(&self, units: &[Unit], jobs: usize, out: &Path) {
+    pub(super) fn add_pending(&self, units: &[Unit], jobs: usize) {
         let ids = units.iter().map(|unit| unit.id.clone());
         self.pending.send_modify(|pending| pending.extend(ids));
         let claimants = units.iter().filter(|unit| needs_broker_to_itself(unit)).count();
         let worthwhile = (units.len() / UNITS_PER_EXTRA_BROKER).min(claimants);
         let extra_brokers = worthwhile.min(MAX_EXTRA_BROKERS).min(jobs.saturating_sub(1));
         self.extra_brokers.store(extra_brokers, Ordering::Relaxed);
-        // All scenarios of a service have the same ports, so its first one is enough.
-        let mut seen = BTreeSet::new();
-        for unit in units.iter().filter(|unit| unit.kind == UnitKind::Subject) {
-            let Some(command) = command_of(unit).filter(|command| seen.insert(command.clone()))
-            else {
-                continue;
-            };
-            let references = fault_free_runs(unit, out);
+    }
+
+    /// All workloads of a service have the same ports, so one pair of fault-free runs is enough.
+    pub(super) fn learn_ports(&self, finished: &[Unit], out: &Path) {
+        for unit in finished.iter().filter(|unit| unit.is_reference()) {
+            let is_unknown = |command: &String| !self.without_fixed_port().contains(command);
+            let Some(command) = command_of(unit).filter(is_unknown) else { continue };
+            // The second run of a pair refers to the first.
+            let mut references = fault_free_runs(unit, out);
+            let own_path = out.join(history_path(&unit.id, unit.workload.events));
+            references.extend(History::read_global(&own_path).ok());
             if references.len() == 2 && fixed_port(&references).is_none() {
                 self.without_fixed_port().insert(command);
             }

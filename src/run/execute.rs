@@ -21,8 +21,9 @@ use crate::containers::server_logs::ServerLogs;
 use crate::env::EnvError;
 use crate::env::health::HealthMonitor;
 use crate::names::BrokerKind;
-use crate::plan::{Plan, Unit};
+use crate::plan::{Plan, Unit, UnitKind};
 use crate::process::spawner::{ProcessSpec, Spawner};
+use crate::spec::FaultSpec;
 use crate::verdict::{ServerRun, UnitRun, WorkerRun};
 
 /// The caller's decision after a unit has ended.
@@ -220,10 +221,35 @@ fn create_folder(path: &Path) -> Result<(), EnvError> {
 fn longest_first(units: &[Unit]) -> Vec<Unit> {
     let mut units = units.to_vec();
     units.sort_by_key(|unit| {
-        let waits_ms: u64 = unit.waits.iter().map(|wait| wait.ms).sum();
-        std::cmp::Reverse((unit.is_reference(), waits_ms))
+        // The cells of a service share their control, and none can pass before it has ended.
+        let is_shared_control =
+            matches!(unit.kind, UnitKind::Control(_)) && unit.state_check().is_some();
+        std::cmp::Reverse((unit.is_reference(), is_shared_control, expected_wait_ms(unit)))
     });
     units
+}
+
+/// The planned waits, and for a service a rough time for each start of a server or process.
+fn expected_wait_ms(unit: &Unit) -> u64 {
+    const SERVER_RESTART_MS: u64 = 40_000;
+    const PROCESS_START_MS: u64 = 5_000;
+    let planned_ms: u64 = unit.waits.iter().map(|wait| wait.ms).sum();
+    if unit.state_check().is_none() {
+        return planned_ms;
+    }
+    let mut starts: u64 = unit.workers.values().map(|worker| u64::from(worker.count)).sum();
+    let mut faults_ms = 0;
+    for fault in &unit.faults {
+        starts += u64::from(fault.scaled_worker().or(fault.restarted_worker()).is_some());
+        if fault.takes_down(unit.server.kind) {
+            faults_ms += SERVER_RESTART_MS;
+        }
+        if let FaultSpec::Interaction(spec) = fault {
+            faults_ms += spec.lasts.and_then(|lasts| lasts.to_millis(None)).unwrap_or(0);
+        }
+    }
+    // The planned waits can include the durations of the faults.
+    planned_ms.max(faults_ms) + starts * PROCESS_START_MS
 }
 
 /// Runs `units[first..]`, and returns when all of them have ended.
@@ -233,7 +259,8 @@ async fn run_in_parallel(
     first: usize,
     save: &impl Fn(Checkpoint),
 ) {
-    shared.admission.add_pending(&units[first..], shared.setup.jobs, &shared.setup.out);
+    shared.admission.learn_ports(&units[..first], &shared.setup.out);
+    shared.admission.add_pending(&units[first..], shared.setup.jobs);
     let mut tasks = JoinSet::new();
     for (index, unit) in units.iter().enumerate().skip(first) {
         tasks.spawn(unit_task::run(Arc::clone(shared), unit.clone(), index, units.len()));
