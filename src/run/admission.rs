@@ -1,6 +1,7 @@
 //! Decides when a unit may start, and on which broker. It starts after the fault-free runs that it
 //! is compared with, and alone if it would collide with another unit over a port or a store. A unit
-//! with fixed topic names, or one that restarts the broker, needs a broker to itself.
+//! with fixed topic names, or one that restarts the broker, needs a broker to itself. Redrivers
+//! with the same Kafka group take turns on each broker.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -13,6 +14,7 @@ use tokio::sync::{OwnedRwLockReadGuard, OwnedRwLockWriteGuard, RwLock, watch};
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::evidence::store::history_path;
+use crate::names::Role;
 use crate::plan::external::cluster_file_of;
 use crate::plan::{LeaseKind, Unit, UnitKind};
 use crate::suite::program::ProgramSpec;
@@ -33,6 +35,8 @@ pub(super) struct Admission {
     extra_brokers: AtomicUsize,
     /// The commands of the services whose fault-free runs showed no fixed listening port.
     without_fixed_port: Mutex<BTreeSet<String>>,
+    /// By the command of a redriver that has run, whether its group has a fixed name.
+    redrive_groups: Mutex<BTreeMap<String, bool>>,
 }
 
 /// Held while a unit runs.
@@ -65,7 +69,7 @@ impl Admission {
     pub(super) fn add_pending(&self, units: &[Unit], jobs: usize) {
         let ids = units.iter().map(|unit| unit.id.clone());
         self.pending.send_modify(|pending| pending.extend(ids));
-        let claimants = units.iter().filter(|unit| needs_broker_to_itself(unit)).count();
+        let claimants = units.iter().filter(|unit| self.claims_broker(unit)).count();
         let worthwhile = (units.len() / UNITS_PER_EXTRA_BROKER).min(claimants);
         let extra_brokers = worthwhile.min(MAX_EXTRA_BROKERS).min(jobs.saturating_sub(1));
         self.extra_brokers.store(extra_brokers, Ordering::Relaxed);
@@ -106,6 +110,7 @@ impl Admission {
             || unit.programs().any(declares_fixed_resources)
             || unit.programs().any(shares_outside_store);
         // Every unit takes its locks in this order, which prevents deadlocks.
+        guard.exclusive.extend(self.lock_unknown_redriver(unit).await);
         if let Some(command) = command_of(unit) {
             let may_have_fixed_port = unit.is_reference()
                 && unit.programs().any(|program| program.compose.is_none())
@@ -120,7 +125,11 @@ impl Admission {
         if unit.state_check().is_some() && unit.lease == LeaseKind::Shared {
             self.wait_for_turn(priority).await;
         }
-        if needs_broker_to_itself(unit) {
+        if self.claims_broker(unit) {
+            // Only other redrivers are in its way, so the units behind it need not wait.
+            if !needs_broker_to_itself(unit) {
+                guard.note_started();
+            }
             let (copy, lock) = self.claim_broker(unit, runs_alone).await;
             guard.broker_copy = copy;
             guard.exclusive.push(lock);
@@ -134,6 +143,29 @@ impl Admission {
             }
         }
         guard
+    }
+
+    pub(super) fn note_redrive_group(&self, unit: &Unit, is_fixed: bool) {
+        if let Some(command) = redrive_command(unit) {
+            *self.redrive_groups().entry(command).or_default() |= is_fixed;
+        }
+    }
+
+    fn redrive_groups(&self) -> MutexGuard<'_, BTreeMap<String, bool>> {
+        self.redrive_groups.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// The units of a redriver run one at a time, until one of them has shown its group.
+    async fn lock_unknown_redriver(&self, unit: &Unit) -> Option<OwnedRwLockWriteGuard<()>> {
+        let command = redrive_command(unit)?;
+        let lock = self.named_lock(format!("redriver {command}")).write_owned().await;
+        let is_known = self.redrive_groups().contains_key(&command);
+        (!is_known).then_some(lock)
+    }
+
+    fn claims_broker(&self, unit: &Unit) -> bool {
+        let has_fixed_group = |command: String| self.redrive_groups().get(&command) == Some(&true);
+        needs_broker_to_itself(unit) || redrive_command(unit).is_some_and(has_fixed_group)
     }
 
     async fn wait_for_predecessors(&self, unit: &Unit) {
@@ -164,7 +196,8 @@ impl Admission {
         let extra_brokers = self.extra_brokers.load(Ordering::Relaxed);
         let last = if can_be_copied && !runs_alone { extra_brokers } else { 0 };
         // A restart of the shared broker would make all other units wait.
-        let first = if unit.has_fixed_names() { 0 } else { last.min(1) };
+        let first =
+            if takes_broker_down(unit) && !unit.has_fixed_names() { last.min(1) } else { 0 };
         let claims = (first..=last).map(|copy| {
             let lock = self.named_lock(format!("{} copy {copy}", unit.server.kind));
             Box::pin(async move { (copy, lock.write_owned().await) })
@@ -192,7 +225,19 @@ fn needs_broker_to_itself(unit: &Unit) -> bool {
 
 /// Identifies the unit's service.
 fn command_of(unit: &Unit) -> Option<String> {
-    unit.programs().next().map(|program| format!("{:?} {:?}", program.image, program.command))
+    unit.programs().next().map(identify)
+}
+
+/// Identifies the unit's redriver if it can collide with another. A Kafka group spans the topics of
+/// all units, but a Pulsar subscription belongs to one topic.
+fn redrive_command(unit: &Unit) -> Option<String> {
+    let redriver = unit.workers.values().find(|worker| worker.role == Role::Redriver)?;
+    let can_collide = unit.broker.semantics().assigns_partitions && !unit.has_fixed_names();
+    redriver.program.as_ref().filter(|_| can_collide).map(identify)
+}
+
+fn identify(program: &ProgramSpec) -> String {
+    format!("{:?} {:?}", program.image, program.command)
 }
 
 fn declares_fixed_resources(program: &ProgramSpec) -> bool {

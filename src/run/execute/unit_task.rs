@@ -30,7 +30,7 @@ use crate::run::script::ScriptUnit;
 use crate::run::script::pool::WorkerKey;
 use crate::run::servers::{ClassifiedError, Server, ServerReservation};
 use crate::run::subjects::service::compose::ComposeUnit;
-use crate::run::subjects::service::provision;
+use crate::run::subjects::service::{provision, redriver};
 use crate::run::subjects::worker::messages;
 use crate::run::triggers::chaos;
 use crate::run::{feed, reads, runtime, user_data, workload};
@@ -243,6 +243,9 @@ impl UnitTask<'_> {
         context.server.run_until_gateway_fails(scenario).await?;
         drop(dispatcher);
         note_peak_memory(shared, &context);
+        if let Some(is_fixed) = redriver::has_fixed_group(&context) {
+            shared.admission.note_redrive_group(&context.unit, is_fixed);
+        }
         remove_topics_and_schema(&context).await;
         Ok(())
     }
