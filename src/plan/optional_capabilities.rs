@@ -3,7 +3,7 @@
 use super::ClientPin;
 use super::request::Request;
 use super::unit::UnitTarget;
-use crate::spec::script;
+use crate::spec::{FaultSpec, script};
 use crate::suite::manifest::{ClientManifest, MissingCapability};
 use crate::suite::model::Scenario;
 use crate::suite::vocabulary::{OPTIONAL_CAPABILITIES, capability_applies_to};
@@ -25,9 +25,13 @@ pub(super) fn missing_capability(
         clients.find(|client| ClientPin::from_manifest(client) == producer.client)
     });
     let programs = || scenario.workers.values().filter_map(|worker| worker.value.program.as_ref());
+    let holds_back_events = scenario.faults.iter().any(
+        |fault| matches!(&fault.value, FaultSpec::Interaction(spec) if spec.later_events.is_some()),
+    );
     let is_needed = |name: &str| {
         scenario.needs.iter().any(|need| need.value == name)
             || (name == script::CAPABILITY && scenario.workload.script.is_some())
+            || (name == "streamed_workload" && holds_back_events)
             || programs().flat_map(|program| &program.samples).any(|sample| sample.needs(name))
             || scenario
                 .workload

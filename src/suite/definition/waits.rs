@@ -108,6 +108,9 @@ fn fault_wait(
         }
         FaultSpec::Outage(spec) => outage(spec.lasts, format!("outage {}: its duration", spec.id)),
         FaultSpec::Http(spec) => outage(spec.lasts?, format!("http {}: its duration", spec.id)),
+        FaultSpec::Interaction(spec) => {
+            outage(spec.lasts?, format!("interaction {}: its duration", spec.id))
+        }
         FaultSpec::Restart(spec) => {
             outage(spec.down_for, format!("restart {}: server downtime", spec.id))
         }

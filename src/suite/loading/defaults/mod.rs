@@ -143,7 +143,9 @@ fn complete_faults(scenario: &mut Value, events: u32) {
         }
         if let Some(trigger) = spec.get_mut("at").filter(|trigger| trigger.is_object()) {
             merge(trigger, &worker);
-            insert(trigger, "which", &json!({"event": event}));
+            if kind.as_str() != "interaction" {
+                insert(trigger, "which", &json!({"event": event}));
+            }
         }
         for pointer in ["/when", "/begins/at"] {
             let Some(trigger) = spec.pointer_mut(pointer) else { continue };

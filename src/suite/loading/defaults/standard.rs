@@ -47,7 +47,7 @@ fn clause(kind: &str, spec: &Value) -> &'static str {
         "terminate" => "LIFE-3",
         "stall" | "freeze" | "handover" => "LIFE-2",
         "barrier" => "INB-2",
-        "cut" | "restart" | "frame" | "outage" | "http" => "LIFE-1",
+        "cut" | "restart" | "frame" | "outage" | "http" | "interaction" => "LIFE-1",
         "swap" => "VER-1",
         _ => "INB-1",
     }

@@ -209,6 +209,9 @@ fn validate_during(validator: &mut Validator, check_route: &YamlPath, id: &str) 
         | FaultSpec::Frame(_) => {
             format!("fault `{id}` is instantaneous, so nothing can happen during it")
         }
+        FaultSpec::Interaction(_) => {
+            format!("`{id}` is an `interaction` fault, which `during` does not support")
+        }
         FaultSpec::Chaos(_) => {
             format!("`{id}` is a schedule of faults: `during` requires a single one")
         }

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use super::bounds::Bounds;
 use super::events::{validate_event, validate_failpoint};
 use super::frames::{validate_downtime_frame, validate_frame, validate_outage};
-use super::{chaos, http, stalls};
+use super::{chaos, http, interaction, stalls};
 use crate::names::{BrokerKind, Failpoint, Role, ServerKind, TopicRole, serialized_name};
 use crate::spec::admin::{AdminAction, AdminSpec};
 use crate::spec::barrier::BarrierSpec;
@@ -49,6 +49,7 @@ pub(super) fn validate(validator: &mut Validator) {
             FaultSpec::Frame(spec) => validate_frame(validator, &route, spec, validator.brokers()),
             FaultSpec::Chaos(spec) => chaos::validate(validator, &route, spec),
             FaultSpec::Http(spec) => http::validate_fault(validator, &route, spec),
+            FaultSpec::Interaction(spec) => interaction::validate(validator, &route, spec),
             FaultSpec::Skew(spec) => {
                 validator.require_worker(&route.key("worker"), &spec.worker);
             }

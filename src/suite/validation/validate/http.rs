@@ -34,13 +34,17 @@ pub(super) fn validate_program(validator: &mut Validator, route: &YamlPath, prog
     }
 }
 
-pub(super) fn validate_fault(validator: &mut Validator, route: &YamlPath, spec: &HttpFaultSpec) {
+pub(super) fn require_endpoint(validator: &mut Validator, route: &YamlPath, name: &str) {
     let endpoints = declared_endpoints(validator);
-    if endpoints.iter().all(|endpoint| endpoint.name != spec.endpoint) {
-        let message = format!("no program has the HTTP endpoint `{}`", spec.endpoint);
-        let help = suggest(&spec.endpoint, endpoints.iter().map(|endpoint| endpoint.name.as_str()));
-        validator.report_with_suggestion(Rule::OutOfBounds, &route.key("endpoint"), message, help);
+    if endpoints.iter().all(|endpoint| endpoint.name != name) {
+        let message = format!("no program has the HTTP endpoint `{name}`");
+        let help = suggest(name, endpoints.iter().map(|endpoint| endpoint.name.as_str()));
+        validator.report_with_suggestion(Rule::OutOfBounds, route, message, help);
     }
+}
+
+pub(super) fn validate_fault(validator: &mut Validator, route: &YamlPath, spec: &HttpFaultSpec) {
+    require_endpoint(validator, &route.key("endpoint"), &spec.endpoint);
     if let Some(event) = spec.event {
         validator.require_event(&route.key("event"), event);
     }

@@ -16,6 +16,7 @@ mod follow_on_errors;
 mod frames;
 mod handler;
 mod http;
+mod interaction;
 mod libraries;
 mod matrix;
 mod options;
