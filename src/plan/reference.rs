@@ -11,6 +11,7 @@ use crate::checks::state::StateSpec;
 use crate::checks::{CheckSpec, PinSubject};
 use crate::evidence::hashing::sha256_of;
 use crate::names::Role;
+use crate::suite::handler::EventSelector;
 use crate::suite::model::{Phase, PhaseEndCondition, ResourcePresence};
 
 const ID_PREFIX: &str = "fault-free-";
@@ -31,6 +32,11 @@ impl Unit {
             CheckSpec::State(spec) => Some(spec),
             _ => None,
         })
+    }
+
+    /// Whether the last event of the workload is a message that the service need not handle.
+    pub(crate) fn has_bad_message(&self) -> bool {
+        self.state_check().is_some_and(|spec| spec.bad_message_before.is_some())
     }
 
     /// Whether this is a fault-free run that other units are compared with.
@@ -89,7 +95,7 @@ fn withholding_control(control: &Unit, reference: &Unit) -> Option<Unit> {
     let event = state.withheld?;
     let id = format!("{}~without-{event}", reference.id);
     let mut unit = Unit { id, kind: control.kind.clone(), records: None, ..reference.clone() };
-    unit.update_state_check(|spec| spec.clone_from(state));
+    unit.update_state_check(|spec| *spec = StateSpec { bad_message_before: None, ..state.clone() });
     Some(unit)
 }
 
@@ -106,10 +112,17 @@ fn adapt_service_unit(unit: &mut Unit) {
 /// The subject without faults: one instance of each consumer and relay receives every event once.
 /// Returns `None` if the subject has no `state` check.
 fn reference_unit(subject: &Unit, baseline_id: &str) -> Option<Unit> {
-    let state =
-        StateSpec { references: Vec::new(), withheld: None, ..subject.state_check()?.clone() };
+    let state = StateSpec {
+        references: Vec::new(),
+        withheld: None,
+        bad_message_before: None,
+        ..subject.state_check()?.clone()
+    };
     let mut unit = subject.clone();
     keep_essential_workers(&mut unit);
+    if subject.has_bad_message() {
+        remove_bad_message(&mut unit);
+    }
     if let Some(dlq) = &mut unit.topology.dead_letter {
         dlq.topic = ResourcePresence::Created;
         dlq.subscription = ResourcePresence::Created;
@@ -147,6 +160,22 @@ fn reference_unit(subject: &Unit, baseline_id: &str) -> Option<Unit> {
     let target = baseline_id.split_once('@').map_or("", |(_, target)| target);
     let id = format!("{ID_PREFIX}{}@{target}", &hash[..8]);
     Some(Unit { id, kind: UnitKind::Baseline, seed: 1, ..unit })
+}
+
+fn remove_bad_message(unit: &mut Unit) {
+    let workload = &mut unit.workload;
+    let bad_event = workload.events;
+    let selector = EventSelector::Events(vec![bad_event]);
+    workload.events = bad_event.saturating_sub(1);
+    workload.bytes.retain(|raw| raw.event != bad_event);
+    workload.attributes.retain(|rule| rule.of != selector);
+    workload.poison.retain(|event| *event != bad_event);
+    // In one partition, a backlog only serves to put good events into the poll of the bad message.
+    if unit.topology.partitions == 1 {
+        for program in unit.workers.values_mut().filter_map(|worker| worker.program.as_mut()) {
+            program.backlog = false;
+        }
+    }
 }
 
 /// Keeps one producer, one service for each destination, the service's relays, and their groups.

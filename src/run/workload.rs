@@ -121,7 +121,19 @@ fn is_second_reference(unit: &Unit) -> bool {
     unit.state_check().is_some_and(|check| check.references.len() == 1)
 }
 
+/// If the n-th event is a bad message, the good event that follows it.
+fn successor_of_bad_message(unit: &Unit, ordinal: u32) -> Option<u32> {
+    if ordinal != unit.workload.events {
+        return None;
+    }
+    unit.state_check()?.bad_message_before
+}
+
 fn publish_order(unit: &Unit) -> Box<dyn Iterator<Item = u32> + Send> {
+    let last = unit.workload.events;
+    if let Some(successor) = successor_of_bad_message(unit, last) {
+        return Box::new((1..successor).chain([last]).chain(successor..last));
+    }
     if !goes_topic_by_topic(unit) {
         return order_of_keys(unit);
     }
@@ -168,7 +180,8 @@ pub fn repeat_publishes(unit: &Unit) -> impl Iterator<Item = (PlannedEvent, Work
 pub(super) fn generate(unit: &Unit, ordinal: u32) -> (PlannedEvent, WorkItem) {
     let workload = &unit.workload;
     let id = event_id(ordinal);
-    let key = nth_key((ordinal - 1) % workload.keys.max(1) + 1);
+    let is_bad = successor_of_bad_message(unit, ordinal).is_some();
+    let key = nth_key(if is_bad { ordinal } else { (ordinal - 1) % workload.keys.max(1) + 1 });
     let amount = amount(unit, ordinal);
     let raw_payload = workload.bytes.iter().find(|raw| raw.event == ordinal);
     let sample = sample(unit, ordinal);
@@ -187,13 +200,14 @@ pub(super) fn generate(unit: &Unit, ordinal: u32) -> (PlannedEvent, WorkItem) {
     };
     let properties = properties(unit, ordinal, &key, amount);
     let text_key = match sample {
+        _ if is_bad => Some(fill_template(unit, unused_key(sample), ordinal, &key, amount)),
         Some(sample) if sample.null_key || sample.key_base64.is_some() => None,
         Some(SampleMessage { key: Some(template), .. }) => {
             Some(fill_template(unit, template, id_ordinal(unit, ordinal), &key, amount))
         }
         _ => Some(key),
     };
-    let key_base64 = sample.and_then(|sample| sample.key_base64.clone());
+    let key_base64 = sample.filter(|_| !is_bad).and_then(|sample| sample.key_base64.clone());
     let binary_key = key_base64.as_ref().and_then(|encoded| STANDARD.decode(encoded).ok());
     // The runner reads a binary key back in this form. No key is recorded as an empty one.
     let binary_key = String::from_utf8_lossy(&binary_key.unwrap_or_default()).into_owned();
@@ -222,6 +236,20 @@ pub(super) fn generate(unit: &Unit, ordinal: u32) -> (PlannedEvent, WorkItem) {
         schema: None,
     };
     (planned, item)
+}
+
+/// The template of a key that no good event has, in the form of the sample's key.
+fn unused_key(sample: Option<&SampleMessage>) -> &str {
+    let Some(key) = sample.and_then(|sample| sample.key.as_deref()) else { return "{key}" };
+    if MESSAGE_PLACEHOLDERS.iter().any(|name| key.contains(&format!("{{{name}}}"))) {
+        key
+    } else if key.parse::<u64>().is_ok() {
+        "{integer}"
+    } else if key.split('-').map(str::len).eq([8, 4, 4, 4, 12]) {
+        "{uuid}"
+    } else {
+        "{key}"
+    }
 }
 
 /// The headers of every event, and then those of its sample.
@@ -348,13 +376,16 @@ pub(super) fn event_topics(unit: &Unit) -> BTreeSet<Option<&str>> {
     samples(unit).iter().map(|sample| sample.topic.as_deref()).collect()
 }
 
+/// A bad message has the topic and headers of its successor, so that it reaches the same handler.
 fn sample(unit: &Unit, ordinal: u32) -> Option<&SampleMessage> {
+    let ordinal = successor_of_bad_message(unit, ordinal).unwrap_or(ordinal);
     sample_for_event(samples(unit), ordinal).map(|(sample, _)| sample)
 }
 
-/// The event whose id fills the placeholders of the n-th event. A poison event has its own.
+/// The event whose id fills the placeholders of the n-th event. Poison and bad ones have their own.
 fn id_ordinal(unit: &Unit, ordinal: u32) -> u32 {
     match sample_for_event(samples(unit), ordinal) {
+        _ if successor_of_bad_message(unit, ordinal).is_some() => ordinal,
         Some((_, id_ordinal)) if poison_template(unit, ordinal).is_none() => id_ordinal,
         _ => ordinal,
     }

@@ -6,7 +6,7 @@ use super::{ControlReport, Counts, EventAnomalies, SourcedCount};
 use crate::checks::state::EventAttribution;
 use crate::checks::state::order::{breaks_key_order, spans_topics};
 use crate::checks::state::sources::{CAVEAT, add_caveat, caveats_of, uses_database};
-use crate::checks::{AlwaysOn, Finding};
+use crate::checks::{AlwaysOn, Finding, FindingResult};
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::evidence::source::HistorySource;
@@ -37,6 +37,9 @@ pub(super) fn compare(
     if history.self_managed_destinations().next().is_some() {
         findings.retain(|finding| finding.check != "offsets");
     }
+    if rests_at_bad_message(unit, history) {
+        findings.retain(|finding| !reports_standstill(finding));
+    }
     let reference = |index: usize| match spec.references.get(index) {
         Some(id) => source.load_whole(id)?.ok(),
         None => (unit.kind == UnitKind::Baseline).then_some(Cow::Borrowed(history)),
@@ -54,6 +57,20 @@ pub(super) fn compare(
     }
     *findings.iter_mut().find(|finding| finding.check == "state")? = comparison;
     Some(attribution)
+}
+
+/// Whether the service has stopped at a bad message. That is a risk, and not unfinished work.
+pub(super) fn rests_at_bad_message(unit: &Unit, history: &History) -> bool {
+    unit.state_check().is_some_and(|spec| spec.rests_at_bad_message(history))
+}
+
+fn reports_standstill(finding: &Finding) -> bool {
+    let check = finding.check.as_str();
+    match finding.result {
+        FindingResult::Holds => false,
+        FindingResult::Violated => check == "drained" || check == AlwaysOn::HotLoop.name(),
+        FindingResult::Indeterminate => check == AlwaysOn::Settled.name(),
+    }
 }
 
 /// The limits of the evidence, in the findings of a cell's subject and of its negative controls.

@@ -4,9 +4,8 @@
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
 
-use super::comparison::Comparison;
-use super::dead_letters::{diverted_events, redriven_events};
-use super::{StateSpec, order, recorded_tables, written_tables};
+use super::dead_letters::redriven_events;
+use super::{StateSpec, order, written_tables};
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::evidence::event::table::TableKind;
@@ -69,7 +68,7 @@ impl StateSpec {
         references: [&History; 2],
         is_ordered: bool,
     ) -> StateChanges {
-        let diverted = diverted_events(recorded_tables(history), references[0]);
+        let diverted = self.diverted(history, references[0]);
         let is_polling = |event: &Event| matches!(event, Event::StillPolling { .. });
         let mut changes = StateChanges {
             dead_lettered: &diverted | &redriven_events(history),
@@ -84,7 +83,7 @@ impl StateSpec {
                 changes.ignored.push(first.label());
                 continue;
             }
-            let comparison = Comparison::of(&versions, histories, &self.ignore);
+            let comparison = self.comparison(&versions, histories);
             let is_judged = self.judges(first);
             let is_written_without_faults = first.writes > 0 || second.writes > 0;
             if is_judged && is_written_without_faults {

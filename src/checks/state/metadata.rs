@@ -24,7 +24,7 @@ pub(super) fn is_delivery_metadata(kind: TableKind, column: &str) -> bool {
     }
 }
 
-fn contains_any(name: &str, word_lists: &[&str]) -> bool {
+pub(super) fn contains_any(name: &str, word_lists: &[&str]) -> bool {
     let mut plain = name.to_ascii_lowercase();
     plain.retain(|character| character.is_ascii_alphanumeric());
     word_lists.iter().flat_map(|list| list.split(' ')).any(|word| plain.contains(word))

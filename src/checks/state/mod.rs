@@ -1,6 +1,7 @@
 //! Check `state`: faults do not change the final state of a service. The state is compared with two
 //! fault-free runs, called references, which also show the columns that vary without a fault.
 
+mod bad_message;
 #[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) mod changes;
 mod comparison;
@@ -27,8 +28,7 @@ use std::collections::BTreeSet;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use self::comparison::Comparison;
-use self::dead_letters::{diverted_events, dlq_events, redriven_events};
+use self::dead_letters::{dlq_events, redriven_events};
 use self::diff::{Difference, rows};
 use self::times::{RunPeriod, TimedValue};
 use super::finding::{Tally, format_count, format_ids};
@@ -57,6 +57,11 @@ pub struct StateSpec {
     /// Seconds without a write after which background work counts as finished. Defaults to 6.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) settle_s: Option<u16>,
+    /// Treats the last event of the workload as a bad message, such as a tombstone. It gets a key
+    /// of its own, and is published before this event (1-based). Only the other events are judged.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1))]
+    pub(crate) bad_message_before: Option<u32>,
     /// Set by the planner: the fault-free units that run before this one.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(skip)]
@@ -216,7 +221,9 @@ impl StateSpec {
     ) -> (Finding, EventAttribution) {
         let mut tally = self.tally();
         let histories = [history, references[0], references[1]];
-        let unfinished = histories.into_iter().find_map(|run| unfinished_reason(run, names));
+        let to_finish =
+            if self.rests_at_bad_message(history) { &references[..] } else { &histories[..] };
+        let unfinished = to_finish.iter().find_map(|run| unfinished_reason(run, names));
         let unusable = unfinished.or_else(|| self.unusable_probe(histories, names));
         if let Some(reason) = unusable.or_else(|| self.unusable_reason(references[0], names)) {
             return (tally.finish_undecided(reason), EventAttribution::default());
@@ -233,7 +240,7 @@ impl StateSpec {
                 ignored.push(reference.label());
                 continue;
             }
-            let comparison = Comparison::of(&versions, histories, &self.ignore);
+            let comparison = self.comparison(&versions, histories);
             if !self.judges(reference) {
                 let warnings = comparison.differences.unwrap_or_default().into_iter().take(3);
                 notes.extend(warnings.map(|difference| format!("; warning: {}", difference.text)));
@@ -253,7 +260,7 @@ impl StateSpec {
                 Ok(diffs) => differences.extend(diffs),
             }
         }
-        let diverted = &diverted_events(recorded_tables(history), references[0]) - &redriven;
+        let diverted = &self.diverted(history, references[0]) - &redriven;
         if !diverted.is_empty() && differences.is_empty() {
             notes.push(format!("; warning: also in the DLQ: {}", format_ids(&diverted)));
         }

@@ -9,6 +9,7 @@ use crate::suite::program::ProgramSpec;
 use crate::suite::rule::Rule;
 use crate::suite::source::YamlPath;
 use crate::suite::validator::Validator;
+use crate::suite::workload::PublishAttribute;
 
 pub(super) fn validate(
     validator: &mut Validator,
@@ -63,6 +64,9 @@ pub(super) fn validate(
 }
 
 pub(super) fn validate_state_check(validator: &mut Validator, route: &YamlPath, spec: &StateSpec) {
+    if let Some(successor) = spec.bad_message_before {
+        validate_bad_message(validator, &route.key("bad_message_before"), successor);
+    }
     let check_names = || validator.checks().map(CheckSpec::name);
     let programs = || validator.consumers().filter_map(|(_, consumer)| consumer.program.as_ref());
     let counts_effects = check_names().any(|name| matches!(name, "effects" | "conserved" | "lost"));
@@ -78,4 +82,21 @@ pub(super) fn validate_state_check(validator: &mut Validator, route: &YamlPath, 
         return;
     };
     validator.report(Rule::NothingToExamine, route, message);
+}
+
+fn validate_bad_message(validator: &mut Validator, route: &YamlPath, successor: u32) {
+    let workload = &validator.scenario.workload;
+    let last = workload.events;
+    let mut rules = workload.attributes.iter().filter(|rule| rule.of.matches(last, workload));
+    let is_null = rules.any(|rule| rule.has == PublishAttribute::NullValue);
+    let message = if !(1..last).contains(&successor) {
+        format!("unknown good event {successor}: the bad message is the last one, event {last}")
+    } else if !is_null && workload.bytes.iter().all(|raw| raw.event != last) {
+        format!("event {last} is not a bad message: give it `bytes` or the attribute `null_value`")
+    } else if validator.faults().next().is_some() {
+        String::from("a bad message would excuse a stall that a fault causes: remove `faults`")
+    } else {
+        return;
+    };
+    validator.report(Rule::OutOfBounds, route, message);
 }

@@ -1,0 +1,248 @@
+//! Compares a run that has a bad message with fault-free runs that lack it. The service may write
+//! anything about that message, and may stop at it. Only harm to the good events counts.
+
+use std::collections::BTreeSet;
+
+use super::changes::RowChange;
+use super::comparison::Comparison;
+use super::dead_letters::diverted_events;
+use super::diff::{Difference, rows};
+use super::metadata::contains_any;
+use super::{StateSpec, recorded_tables, written_tables};
+use crate::checks::queries::{final_reads_done, retry_topic_backlog, source_positions};
+use crate::evidence::History;
+use crate::evidence::event::table::Table;
+use crate::evidence::event::{Event, ReadKind, Record, SettleStep};
+use crate::evidence::secrets::is_generated;
+use crate::names::TopicRole;
+use crate::names::event_id::ordinal_of;
+
+/// Parts of the names of values that one more message rightly changes: it shifts the offsets of
+/// the events behind it, and may be counted.
+const BOOKKEEPING_WORDS: &str = "offset error fail invalid skip reject malformed tombstone";
+/// One exit is a way to skip a message, if the client commits when it closes.
+const MIN_EXITS: usize = 2;
+/// A service that acknowledged a message more recently than this was only slow.
+const MIN_PAUSE_US: u64 = 5_000_000;
+
+/// How a service showed that it would not finish its work.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Standstill {
+    CrashLoop { exits: usize },
+    RedeliveryLoop,
+    Stall,
+}
+
+/// The bad message of a run, and what became of the work around it.
+pub(super) struct BadMessage {
+    pub(super) event: String,
+    /// Set if good events may still be waiting.
+    pub(super) standstill: Option<Standstill>,
+    /// Whether good events are waiting or in the DLQ, so that their rows cannot be expected.
+    is_state_partial: bool,
+    /// The events that were acknowledged without any effect.
+    pub(super) dropped: BTreeSet<String>,
+}
+
+impl StateSpec {
+    fn bad_event<'a>(&self, history: &'a History) -> Option<&'a String> {
+        self.bad_message_before?;
+        history.planned_events().last().map(|planned| &planned.event)
+    }
+
+    /// Whether the run has a bad message, and more time would not have changed its state.
+    pub(crate) fn rests_at_bad_message(&self, history: &History) -> bool {
+        self.bad_message_before.is_some() && standstill(history).is_some()
+    }
+
+    /// The good events that are in the DLQ only in this run.
+    pub(super) fn diverted(&self, history: &History, reference: &History) -> BTreeSet<String> {
+        let mut events = diverted_events(recorded_tables(history), reference);
+        if let Some(bad_event) = self.bad_event(history) {
+            events.remove(bad_event);
+        }
+        events
+    }
+
+    /// Compares one table. Both arrays hold the run first, and then its two references.
+    pub(super) fn comparison(&self, versions: &[Table; 3], histories: [&History; 3]) -> Comparison {
+        let Some(bad) = BadMessage::of(self, histories) else {
+            return Comparison::of(versions, histories, &self.ignore);
+        };
+        let mut comparison = bad.compare_good_events(self, versions, histories);
+        if bad.is_state_partial
+            && let Ok(differences) = &mut comparison.differences
+        {
+            differences.retain(|Difference { events, .. }| {
+                !events.duplicated.is_empty() || !events.lost.is_disjoint(&bad.dropped)
+            });
+        }
+        comparison
+    }
+}
+
+impl BadMessage {
+    pub(super) fn of(spec: &StateSpec, histories: [&History; 3]) -> Option<Self> {
+        let history = histories[0];
+        let event = spec.bad_event(history)?.clone();
+        let acknowledged = acknowledged_events(history);
+        let with_effects = events_with_effects(history);
+        let is_unacknowledged = |id: &String| *id != event && !acknowledged.contains(id);
+        let has_backlog = history.planned_events().any(|planned| is_unacknowledged(&planned.event));
+
+        // Work that waits in a table, or behind the service's own offsets, leaves no backlog.
+        let is_behind = |id: &String| *id != event && ordinal_of(id) >= spec.bad_message_before;
+        let is_self_managed = history.self_managed_destinations().next().is_some();
+        let may_wait_unseen = if is_self_managed {
+            !with_effects.iter().any(is_behind)
+        } else {
+            history.events().any(|event| matches!(event, Event::StillPolling { .. }))
+        };
+        let tables: Vec<Table> = recorded_tables(history).cloned().collect();
+        let waits_unseen = may_wait_unseen && spec.lacks_writes(&tables, &histories[1..]);
+        let standstill = standstill(history)
+            .filter(|kind| has_backlog || *kind != Standstill::Stall)
+            .or(waits_unseen.then_some(Standstill::Stall));
+        let has_dead_letters = !spec.diverted(history, histories[1]).is_empty();
+        let is_state_partial = standstill.is_some() || has_dead_letters;
+        Some(Self { event, standstill, is_state_partial, dropped: &acknowledged - &with_effects })
+    }
+
+    /// The good events whose rows are missing. `None` if the state is that of the fault-free runs,
+    /// and empty if the rows that differ name no event.
+    pub(super) fn unfinished_events(
+        &self,
+        spec: &StateSpec,
+        histories: [&History; 3],
+    ) -> Option<BTreeSet<String>> {
+        let mut differences = Vec::new();
+        for versions in written_tables(histories).iter().filter(|tables| spec.judges(&tables[1])) {
+            let comparison = self.compare_good_events(spec, versions, histories);
+            differences.extend(comparison.differences.unwrap_or_default());
+        }
+        let missing = differences.iter().flat_map(|difference| &difference.events.lost);
+        (!differences.is_empty()).then(|| missing.cloned().collect())
+    }
+
+    fn compare_good_events(
+        &self,
+        spec: &StateSpec,
+        versions: &[Table; 3],
+        histories: [&History; 3],
+    ) -> Comparison {
+        let reference = &versions[1];
+        let columns = versions.iter().flat_map(rows).flat_map(|row| row.values.keys());
+        let bookkeeping: BTreeSet<String> = columns
+            .filter(|column| contains_any(column, &[BOOKKEEPING_WORDS]))
+            .map(|column| format!("{}.{column}", reference.label()))
+            .collect();
+        let ignore: Vec<String> = spec.ignore.iter().chain(&bookkeeping).cloned().collect();
+        let mut comparison = Comparison::of(versions, histories, &ignore);
+        // Reports list ignored columns for the whole run, whose other scenarios compare these.
+        comparison
+            .ignored
+            .retain(|column| !bookkeeping.iter().any(|name| name.eq_ignore_ascii_case(column)));
+        if let Ok(differences) = &mut comparison.differences {
+            differences.retain(|difference| !self.explains(&difference.change));
+            if reference.writes == 0 || counts_one_more_message(differences) {
+                differences.clear();
+            }
+        }
+        comparison
+    }
+
+    fn explains(&self, change: &RowChange) -> bool {
+        match change {
+            RowChange::Count { expected, events, .. } => {
+                *expected == 0 && events.iter().all(|event| *event == self.event)
+            }
+            RowChange::Value { key, .. } => contains_any(key, &[BOOKKEEPING_WORDS]),
+        }
+    }
+}
+
+/// Whether the only change is one more in a single row that belongs to no good event or key.
+fn counts_one_more_message(differences: &[Difference]) -> bool {
+    let mut keys = BTreeSet::new();
+    let are_increments = differences.iter().all(|difference| match &difference.change {
+        RowChange::Count { events, expected, actual, .. } => {
+            differences.len() == 1 && events.is_empty() && *expected > 1 && *actual == expected + 1
+        }
+        RowChange::Value { key, expected, actual, .. } => {
+            keys.insert(key.clone());
+            let numbers = actual.parse::<i64>().ok().zip(expected.parse::<i64>().ok());
+            let step = numbers.and_then(|(actual, expected)| actual.checked_sub(expected));
+            step == Some(1) && !is_generated(key)
+        }
+    });
+    are_increments && keys.len() <= 1
+}
+
+/// What the service did between its last acknowledgment and the end of the wait for it.
+fn standstill(history: &History) -> Option<Standstill> {
+    if !final_reads_done(history) {
+        return None;
+    }
+    let is_delivery = |record: &Record| matches!(record.event, Event::Delivered { .. });
+    let mut records = history.records().iter().skip_while(|record| !is_delivery(record));
+    let mut progress_us = records.next()?.at_us;
+    let mut most_acknowledged = 0;
+    let mut exits = 0;
+    let mut is_stalled = false;
+    for Record { at_us, event, .. } in records {
+        match event {
+            Event::Progressed { acknowledged, .. } if *acknowledged > most_acknowledged => {
+                most_acknowledged = *acknowledged;
+                progress_us = *at_us;
+                exits = 0;
+            }
+            Event::ProgramExited { .. } => exits += 1,
+            Event::CapReached { .. } => return Some(Standstill::RedeliveryLoop),
+            Event::Waited { met: false, .. }
+            | Event::Settle { step: SettleStep::Expected, done: false, .. } => {
+                is_stalled = at_us.saturating_sub(progress_us) >= MIN_PAUSE_US;
+            }
+            _ => {}
+        }
+    }
+    if exits >= MIN_EXITS {
+        return Some(Standstill::CrashLoop { exits });
+    }
+    is_stalled.then_some(Standstill::Stall)
+}
+
+/// The events that the broker will not deliver again.
+fn acknowledged_events(history: &History) -> BTreeSet<String> {
+    let mut positions_by_event = source_positions(history);
+    for event in history.global_events() {
+        if let Event::Stands { topic: TopicRole::Source, why: ReadKind::Final, cursor, .. } = event
+        {
+            positions_by_event.retain(|_, positions| {
+                !positions.is_empty() && positions.iter().all(|at| cursor.acknowledges(at))
+            });
+        }
+    }
+    let retried = retry_topic_backlog(history);
+    for event in retried.iter().filter_map(|(entry, _)| entry.event.as_ref()) {
+        positions_by_event.remove(event);
+    }
+    positions_by_event.into_keys().collect()
+}
+
+/// The events that any table, topic or endpoint has named, even in a row that is gone.
+pub(super) fn events_with_effects(history: &History) -> BTreeSet<String> {
+    let mut events = BTreeSet::new();
+    for event in history.events() {
+        match event {
+            Event::Table(table) => {
+                events.extend(rows(table).iter().flat_map(|row| &row.events).cloned());
+            }
+            Event::Committed(write) if !write.event.is_empty() => {
+                events.insert(write.event.clone());
+            }
+            Event::HttpCall(call) if call.is_effect => events.extend(call.events.iter().cloned()),
+            _ => {}
+        }
+    }
+    events
+}
