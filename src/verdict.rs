@@ -28,6 +28,7 @@ mod hang;
 mod known_issues;
 mod liveness;
 mod metrics;
+pub(crate) mod notices;
 mod pass_rate;
 mod receipts;
 mod run_report;

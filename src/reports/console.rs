@@ -7,7 +7,9 @@ use std::io::IsTerminal;
 use std::path::Path;
 
 use super::text::{self, escape_line, escape_short};
-use super::{HTML_FILE, JSON_FILE, JUNIT_FILE, SUMMARY_FILE, control_kinds, crash_map, wording};
+use super::{
+    HTML_FILE, JSON_FILE, JUNIT_FILE, SUMMARY_FILE, control_kinds, crash_map, notices, wording,
+};
 use crate::names::Outcome;
 use crate::verdict::crash_map::CrashMap;
 use crate::verdict::state::caveats;
@@ -82,6 +84,7 @@ pub fn render(report: &RunReport, output_dir: &Path, style: Style) -> String {
         lines.extend(crash_map::sentences(map));
     }
     lines.push(String::new());
+    lines.extend(notices::lines(report).iter().map(|line| escape_line(line)));
     for caveat in state_caveats(report) {
         lines.push(format!("warning: {}", escape_line(caveat)));
     }

@@ -8,8 +8,9 @@ use std::time::Duration;
 use quick_junit::{NonSuccessKind, Property, Report, TestCase, TestCaseStatus, TestSuite};
 
 use super::text::{self, escape_line};
-use super::{control_kinds, long_runs, wording};
+use super::{control_kinds, long_runs, notices, wording};
 use crate::names::{Cause, Outcome};
+use crate::verdict::notices::Notice;
 use crate::verdict::{CellReport, RunReport};
 
 mod names;
@@ -79,6 +80,11 @@ fn test_suite(
             suite.add_property(escaped_property(name, &value));
         }
     }
+    for group in notices::groups(report) {
+        if group.cells.iter().any(|cell| cell.property == name) {
+            suite.add_property(escaped_property(&group.finding.check, &group.line()));
+        }
+    }
     for server in &run.servers {
         let name = format!("server.{}-{}", server.kind, server.pin);
         let image = format!("{} ({}, {})", server.image, server.source, server.digest);
@@ -116,6 +122,11 @@ fn test_case(name: &str, cell: &CellReport, report: &RunReport) -> TestCase {
     }
     if name != cell.id {
         case.add_property(escaped_property("id", &cell.id));
+    }
+    for finding in &cell.findings {
+        if matches!(Notice::of(finding), Some(Notice::Risk(_))) {
+            case.add_property(escaped_property(&finding.check, &finding.observed));
+        }
     }
     for property in cell_properties(cell) {
         case.add_property(property);

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use super::wording::{self, format_seconds};
-use super::{Diagnostics, control_kinds, crash_map, long_runs, text};
+use super::{Diagnostics, control_kinds, crash_map, long_runs, notices, text};
 use crate::names::Outcome;
 use crate::verdict::command::shell_line;
 use crate::verdict::{CellReport, RunReport, WorkerRun};
@@ -21,6 +21,7 @@ pub(super) fn render_with(report: &RunReport, diagnostics: &Diagnostics) -> Stri
     parts.push(outcome_table(report));
     parts.extend(section("Failures", explanations(report, Outcome::Fail)));
     parts.extend(section("Inconclusive", explanations(report, Outcome::Inconclusive)));
+    parts.extend(section("Risks and warnings", risks_and_warnings(report)));
     parts.extend(section("Expected losses observed", expected_losses(report)));
     parts.extend(section("Known deviations", known_deviations(report)));
     parts.extend(section("Version-specific expectations", expectations(report)));
@@ -94,6 +95,10 @@ fn event_count(cell: &CellReport, events: &BTreeSet<String>) -> String {
         0 => String::from("no"),
         count => format!("**{}**", long_runs::format_event_count(count)),
     }
+}
+
+fn risks_and_warnings(report: &RunReport) -> Vec<String> {
+    notices::lines(report).iter().map(|line| format!("- {}", escape(line))).collect()
 }
 
 fn crash_points(report: &RunReport) -> Vec<String> {

@@ -23,6 +23,7 @@ pub mod junit;
 pub mod logs;
 mod long_runs;
 pub mod markdown;
+mod notices;
 pub mod progress;
 #[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) mod service;

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use super::text::{self, escape_line, escape_short};
-use super::{control_kinds, long_runs};
+use super::{control_kinds, long_runs, notices};
 use crate::checks::{Finding, FindingResult, source_label};
 use crate::names::setting_names::SettingNames;
 use crate::names::{Cause, Outcome};
@@ -261,8 +261,8 @@ pub(super) fn variable_values(cell: &CellReport) -> Option<String> {
 
 /// The failed findings, then the inconclusive ones.
 pub fn problem_findings(cell: &CellReport) -> Vec<&Finding> {
-    let mut findings: Vec<_> =
-        cell.findings.iter().filter(|finding| finding.result != FindingResult::Holds).collect();
+    let mut findings: Vec<_> = notices::deciding_findings(cell).collect();
+    findings.retain(|finding| finding.result != FindingResult::Holds);
     findings.sort_by_key(|finding| finding.result);
     findings
 }

@@ -12,7 +12,7 @@ use super::{
     CellReport, ControlReport, EventAnomalies, ExpectationReport, HistoryRef, RateReport,
     RunRecord, chaos, state, sweep_coverage,
 };
-use crate::checks::format_count;
+use crate::checks::{Finding, format_count};
 use crate::evidence::History;
 use crate::evidence::event::{AttestedComponent, Event};
 use crate::names::{Cause, EvidenceSource, Outcome, ServerKind};
@@ -115,7 +115,9 @@ pub(super) fn cell_report(cell: &Cell, units: &JudgedUnits<'_>, run: &RunRecord)
         counts: details.counts,
         ages: details.durations,
         faults: subject.map(|subject| subject.faults.clone()).unwrap_or_default(),
-        findings: subject.map(|subject| subject.findings.clone()).unwrap_or_default(),
+        findings: subject
+            .map(|subject| findings_and_notices(cell, subject, units))
+            .unwrap_or_default(),
         controls,
         known: known.map(|known| known.issues).unwrap_or_default(),
         expectations: cell.expectations.iter().map(expectation_report).collect(),
@@ -125,6 +127,25 @@ pub(super) fn cell_report(cell: &Cell, units: &JudgedUnits<'_>, run: &RunRecord)
         course: details.timeline,
         reproduce: rerun_command(cell, run),
     }
+}
+
+/// The subject's findings, and then one notice of each kind from it and its fault-free runs.
+fn findings_and_notices(
+    cell: &Cell,
+    subject: &JudgedUnit<'_>,
+    units: &JudgedUnits<'_>,
+) -> Vec<Finding> {
+    let mut findings = subject.findings.clone();
+    if subject.invalidating_problem().is_none() {
+        findings.extend_from_slice(&subject.details.notices);
+    }
+    let baselines = cell.baseline_ids().filter_map(|id| units.get(id.as_str()));
+    for notice in baselines.flat_map(|baseline| &baseline.details.notices) {
+        if findings.iter().all(|finding| finding.check != notice.check) {
+            findings.push(notice.clone());
+        }
+    }
+    findings
 }
 
 /// Whether a cell fails by its subject and its baseline alone. No control can change that.

@@ -15,6 +15,7 @@ mod message_tests;
 mod metadata;
 pub(crate) mod order;
 pub(crate) mod pending;
+pub(crate) mod risks;
 #[cfg(test)]
 mod source_tests;
 pub(crate) mod sources;
@@ -22,6 +23,7 @@ pub(crate) mod sources;
 mod tests;
 mod timed_columns;
 mod times;
+pub(crate) mod warnings;
 
 use std::collections::BTreeSet;
 
@@ -30,6 +32,7 @@ use serde::{Deserialize, Serialize};
 
 use self::dead_letters::{dlq_events, redriven_events};
 use self::diff::{Difference, rows};
+use self::risks::Risk;
 use self::times::{RunPeriod, TimedValue};
 use super::finding::{Tally, format_count, format_ids};
 use super::queries::final_reads_done;
@@ -57,6 +60,9 @@ pub struct StateSpec {
     /// Seconds without a write after which background work counts as finished. Defaults to 6.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) settle_s: Option<u16>,
+    /// The risks that fail the cell if they are observed. Others are only reported.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) deny: Vec<Risk>,
     /// Treats the last event of the workload as a bad message, such as a tombstone. It gets a key
     /// of its own, and is published before this event (1-based). Only the other events are judged.
     #[serde(default, skip_serializing_if = "Option::is_none")]

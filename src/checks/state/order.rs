@@ -17,7 +17,7 @@ pub(super) fn is_same_order(histories: [&History; 3], is_promised: bool) -> bool
 }
 
 /// The topic of each event whose publish was acknowledged.
-fn topics_by_event(history: &History) -> BTreeMap<&str, &str> {
+pub(super) fn topics_by_event(history: &History) -> BTreeMap<&str, &str> {
     let results = history.call_results(Operation::Publish);
     results
         .filter_map(|result| {

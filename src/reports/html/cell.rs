@@ -9,6 +9,7 @@ use super::{badge, diagram, plots};
 use crate::checks::{Finding, FindingResult, format_count, source_label};
 use crate::names::Outcome;
 use crate::reports::logs::LogTail;
+use crate::reports::notices::deciding_findings;
 use crate::reports::service_details::Service;
 use crate::reports::text::{self, escape_line};
 use crate::reports::wording::{self, format_seconds};
@@ -236,7 +237,7 @@ fn delivery_histogram(cell: &CellReport) -> Markup {
 
 fn passed_checks(cell: &CellReport) -> Markup {
     let passed: Vec<_> =
-        cell.findings.iter().filter(|finding| finding.result == FindingResult::Holds).collect();
+        deciding_findings(cell).filter(|finding| finding.result == FindingResult::Holds).collect();
     html! {
         @if !passed.is_empty() && !wording::was_interrupted(cell) {
             details {

@@ -13,7 +13,7 @@ use sha2::{Digest, Sha256};
 use super::logs::LogTail;
 use super::text::{self, escape_line, escape_short};
 use super::wording::{self, format_seconds};
-use super::{Diagnostics, JSON_FILE, control_kinds, crash_map};
+use super::{Diagnostics, JSON_FILE, control_kinds, crash_map, notices};
 use crate::checks::FindingResult;
 use crate::names::Outcome;
 use crate::verdict::command::shell_line;
@@ -65,6 +65,7 @@ pub(super) fn render_with(report: &RunReport, diagnostics: &Diagnostics) -> Stri
                 (page_header(report, service.as_deref(), headline))
                 main {
                     (problem_list(&cells))
+                    (risks_and_warnings(report))
                     (crash_points(report))
                     (grid::render(report, diagnostics))
                     section aria-labelledby="cells" {
@@ -99,6 +100,18 @@ fn cell_sections(cells: &[IndexedCell<'_>], diagnostics: &Diagnostics) -> Markup
         if bytes_left.is_some() { full } else { cell::short_section(index, cell).into_string() }
     });
     PreEscaped(sections.collect())
+}
+
+fn risks_and_warnings(report: &RunReport) -> Markup {
+    let lines = notices::lines(report);
+    html! {
+        @if !lines.is_empty() {
+            section aria-labelledby="risks" {
+                h2 id="risks" { "Risks and warnings" }
+                ul { @for line in &lines { li { (escape_line(line)) } } }
+            }
+        }
+    }
 }
 
 fn broker_errors(diagnostics: &Diagnostics) -> Markup {

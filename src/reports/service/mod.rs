@@ -6,6 +6,7 @@ mod failures;
 mod groups;
 mod hints;
 mod page;
+mod risks;
 mod rows;
 mod symptom;
 #[cfg(test)]
@@ -61,14 +62,18 @@ fn scenario_count(count: usize) -> String {
 impl ServiceReport<'_> {
     pub(crate) fn render(&self, style: Style) -> String {
         let mut page = Page::new(style);
-        for group in groups::group_failures(&self.run.cells, self.changes) {
+        let mut diagnosed = self.run.cells.clone();
+        diagnosed.retain(|cell| !risks::fails_only_by_risks(cell));
+        for group in groups::group_failures(&diagnosed, self.changes) {
             self.write_failure(&mut page, &group);
         }
+        self.write_risks(&mut page);
         for group in groups::group_by_reason(&self.cells_with(Outcome::Inconclusive)) {
             self.write_inconclusive(&mut page, &group);
         }
         page.start_section();
         self.write_passes(&mut page);
+        self.write_warnings(&mut page);
         self.write_columns(&mut page);
         self.write_gaps(&mut page);
         page.start_section();

@@ -40,6 +40,12 @@ impl Page {
         self.lines.push(self.style.paint(outcome, &heading));
     }
 
+    /// Starts the section of a risk that is not denied, in the colour of a known issue.
+    pub(super) fn risk_heading(&mut self, text: &str) {
+        self.start_section();
+        self.lines.push(self.style.paint(Outcome::Known, &format!("RISK: {}", escape_line(text))));
+    }
+
     /// Adds wrapped text, or nothing if it is empty. Text that is too long loses its middle,
     /// because a stack trace names its error at either end.
     pub(super) fn field(&mut self, label: &str, text: &str, max_lines: usize) {

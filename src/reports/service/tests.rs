@@ -147,6 +147,24 @@ fn unchanged(name: &str) -> TableChanges {
 }
 
 #[test]
+fn a_risk_has_its_own_section_whether_or_not_it_is_denied() {
+    let mut run = Run::new();
+    run.fail_check("sigterm", "risk.reordering");
+    let denied = run.prose();
+    assert!(denied.contains("FAIL: events of one key overtake each other"), "{denied}");
+    assert_eq!(denied.matches("FAIL:").count(), 1, "{denied}");
+
+    run.cell("sigterm").outcome = Outcome::Pass;
+    run.cell("sigterm").findings[0].result = FindingResult::Holds;
+    assert!(run.prose().contains("RISK: events of one key overtake each other"));
+
+    run.cell("sigterm").findings[0].check = String::from("deny.reordering");
+    assert!(!run.prose().contains("reordering"));
+    run.cell("sigterm").findings[0].result = FindingResult::Indeterminate;
+    assert!(run.prose().contains("`reordering` is denied, but no scenario gave evidence"));
+}
+
+#[test]
 fn a_failure_shows_its_simplest_scenario_with_a_diff_a_fix_and_a_command() {
     let tables = [value("balance", "157", Ordering::Greater), copies("payments", 2, 1)];
     let mut run = Run::new().fail("published-twice killed-before-ack", &tables);

@@ -1,0 +1,238 @@
+//! Finds risks: observed behaviour that hurts most services, but that a team may have chosen.
+
+mod copies;
+mod reordering;
+#[cfg(test)]
+mod tests;
+mod waiting;
+
+use std::collections::BTreeSet;
+use std::fmt;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::bad_message::{BadMessage, Standstill};
+use super::{StateSpec, written_tables};
+use crate::checks::format_ids;
+use crate::evidence::History;
+use crate::evidence::event::table::{Table, TableKind};
+use crate::names::interaction::Interaction;
+use crate::spec::FaultSpec;
+
+/// Behaviour that is reported, but fails a cell only if it is denied.
+#[derive(
+    Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
+)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Risk {
+    /// A null value stops the events behind it.
+    Tombstone,
+    /// An unparsable value stops the events behind it, or vanishes although the service has a DLQ.
+    Malformed,
+    /// One event that keeps failing holds up other keys.
+    BlockingRetry,
+    /// An HTTP request that gets no response is not given up.
+    NoTimeout,
+    /// Events of one key take effect in another order than without faults.
+    Reordering,
+    /// A message is published again with a new id, or by a transactional producer.
+    OutputCopies,
+}
+
+impl Risk {
+    pub(crate) const ALL: [Self; 6] = [
+        Self::Tombstone,
+        Self::Malformed,
+        Self::BlockingRetry,
+        Self::NoTimeout,
+        Self::Reordering,
+        Self::OutputCopies,
+    ];
+
+    /// Its name in `--deny` and in reports.
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Self::Tombstone => "tombstone",
+            Self::Malformed => "malformed",
+            Self::BlockingRetry => "blocking-retry",
+            Self::NoTimeout => "no-timeout",
+            Self::Reordering => "reordering",
+            Self::OutputCopies => "output-copies",
+        }
+    }
+}
+
+/// The observation that shows a risk. It has none of the user's values.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Evidence {
+    Stopped {
+        standstill: Standstill,
+        waiting: BTreeSet<String>,
+    },
+    Vanished {
+        event: String,
+    },
+    Blocked {
+        request: Interaction,
+        event: String,
+        lasted_s: u64,
+        waiting: BTreeSet<String>,
+    },
+    KeptWaiting {
+        request: Interaction,
+        waited_s: u64,
+    },
+    Overtaken {
+        place: String,
+        earlier: String,
+        later: String,
+    },
+    /// Without a column that has a `new_id`, the producer is transactional.
+    Copied {
+        topic: String,
+        events: BTreeSet<String>,
+        new_id: Option<String>,
+    },
+}
+
+/// What one run shows about one risk.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Assessment {
+    NoEvidence,
+    Absent,
+    Observed(Evidence),
+}
+
+impl Assessment {
+    /// Combines the assessments of several faults or tables. The first observation counts.
+    fn strongest(assessments: impl Iterator<Item = Self>) -> Self {
+        assessments.fold(Self::NoEvidence, |strongest, next| match (&strongest, &next) {
+            (Self::Observed(_), _) | (_, Self::NoEvidence) => strongest,
+            _ => next,
+        })
+    }
+}
+
+/// A run whose faults are confirmed, with the parts of its plan that risks depend on.
+pub(crate) struct RiskRun<'a> {
+    pub(crate) spec: &'a StateSpec,
+    /// The run, and then its two references.
+    pub(crate) histories: [&'a History; 3],
+    pub(crate) faults: &'a [FaultSpec],
+    /// The risk that its bad message tests.
+    pub(crate) bad_message: Option<Risk>,
+    pub(crate) is_partitioned: bool,
+    /// Whether the scenario itself may repeat or reorder any input, as a replay or redrive does.
+    pub(crate) disturbs_input: bool,
+}
+
+impl RiskRun<'_> {
+    pub(crate) fn assess(&self, risk: Risk) -> Assessment {
+        let faults = self.faults.iter().filter_map(|fault| match fault {
+            FaultSpec::Interaction(spec) => Some(spec),
+            _ => None,
+        });
+        match risk {
+            Risk::Tombstone | Risk::Malformed => self.assess_bad_message(risk),
+            Risk::BlockingRetry => Assessment::strongest(
+                faults.filter_map(|fault| waiting::blocking_retry(fault, self.histories)),
+            ),
+            Risk::NoTimeout => Assessment::strongest(
+                faults.filter_map(|fault| waiting::no_timeout(fault, self.histories[0])),
+            ),
+            Risk::Reordering | Risk::OutputCopies
+                if self.faults.is_empty() || self.disturbs_input =>
+            {
+                Assessment::NoEvidence
+            }
+            Risk::Reordering => reordering::assess(self),
+            Risk::OutputCopies => copies::assess(self),
+        }
+    }
+
+    fn assess_bad_message(&self, risk: Risk) -> Assessment {
+        let bad = BadMessage::of(self.spec, self.histories);
+        let Some(bad) = bad.filter(|_| self.bad_message == Some(risk)) else {
+            return Assessment::NoEvidence;
+        };
+        if !self.histories[0].published_positions().contains_key(&bad.event) {
+            return Assessment::NoEvidence;
+        }
+        if let Some(waiting) = bad.unfinished_events(self.spec, self.histories) {
+            return bad.standstill.map_or(Assessment::NoEvidence, |standstill| {
+                Assessment::Observed(Evidence::Stopped { standstill, waiting })
+            });
+        }
+        if risk == Risk::Malformed && bad.dropped.contains(&bad.event) && self.has_unused_dlq() {
+            return Assessment::Observed(Evidence::Vanished { event: bad.event });
+        }
+        Assessment::Absent
+    }
+
+    /// The value has no event id, so any new dead letter or row of an error table may be its copy.
+    fn has_unused_dlq(&self) -> bool {
+        let is_dlq = |table: &Table| table.kind == TableKind::Dlq;
+        let may_have_copy = |[table, reference, _]: &[Table; 3]| {
+            table.writes > reference.writes && (is_dlq(table) || reference.writes == 0)
+        };
+        super::recorded_tables(self.histories[0]).any(is_dlq)
+            && !written_tables(self.histories).iter().any(may_have_copy)
+    }
+}
+
+impl Evidence {
+    pub(crate) fn events(&self) -> BTreeSet<String> {
+        match self {
+            Self::Stopped { waiting, .. } | Self::Blocked { waiting, .. } => waiting.clone(),
+            Self::Vanished { event } => BTreeSet::from([event.clone()]),
+            Self::KeptWaiting { .. } => BTreeSet::new(),
+            Self::Overtaken { earlier, later, .. } => [earlier.clone(), later.clone()].into(),
+            Self::Copied { events, .. } => events.clone(),
+        }
+    }
+}
+
+fn ids_or(events: &BTreeSet<String>, otherwise: &str) -> String {
+    if events.is_empty() { otherwise.to_owned() } else { format_ids(events) }
+}
+
+impl fmt::Display for Evidence {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Stopped { standstill, waiting } => {
+                let reaction = match standstill {
+                    Standstill::CrashLoop { exits } => format!("exited {exits} times in a row"),
+                    Standstill::RedeliveryLoop => String::from("was in a redelivery loop"),
+                    Standstill::Stall => String::from("stalled"),
+                };
+                let waiting = ids_or(waiting, "the good events");
+                write!(f, "the service {reaction}, and did not finish {waiting}")
+            }
+            Self::Vanished { event } => {
+                write!(f, "the unparsable message {event} was acknowledged, but is not in the DLQ")
+            }
+            Self::Blocked { request, event, lasted_s, waiting } => write!(
+                f,
+                "{request} failed only for {event}, for {lasted_s} s, and events of other keys \
+                 waited: {}",
+                format_ids(waiting)
+            ),
+            Self::KeptWaiting { request, waited_s } => write!(
+                f,
+                "`{}` still waited for the response to {request} after {waited_s} s",
+                request.worker
+            ),
+            Self::Overtaken { place, earlier, later } => {
+                write!(f, "{later} reached {place} before {earlier}, an earlier event of its key")
+            }
+            Self::Copied { topic, events, new_id } => {
+                write!(f, "{topic} has a copy of the message for {}", ids_or(events, "an event"))?;
+                match new_id {
+                    Some(column) => write!(f, ", with another `{column}`"),
+                    None => f.write_str(", although the producer is transactional"),
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,260 @@
+//! A faulty and a correct history for each risk and warning, and for bad messages.
+
+use serde_json::{Value, json};
+
+use super::*;
+use crate::checks::FindingResult::{self, Holds, Indeterminate, Violated};
+use crate::checks::state::tests::table;
+use crate::checks::state::warnings::{self, Warning, WarningKind};
+use crate::names::event_id::event_id;
+use crate::names::setting_names::SettingNames;
+
+/// A record, with its time in seconds.
+type Timed = (u64, Value);
+
+const ALL_PAID: &str = "order=e-0001, order=e-0002, order=e-0003";
+
+fn process() -> Value {
+    json!({"worker": "consumer", "incarnation": 1})
+}
+
+/// Every event is published and delivered at once. Odd and even events have different keys.
+fn history(events: u32, extra: &[Timed]) -> History {
+    let mut records: Vec<Timed> = Vec::new();
+    for ordinal in 1..=events {
+        let event = event_id(ordinal);
+        let planned = json!({
+            "event": event, "key": format!("k-{}", ordinal % 2), "payload_sha256": "",
+            "properties": {}, "poison": false,
+        });
+        // The fourth event is the bad message, which comes second.
+        let offset = [0, 2, 3, 1][ordinal as usize - 1];
+        let published = json!({
+            "process": process(), "operation": "publish", "event": event, "outcome": "ok",
+            "position": format!("in/0@{offset}"),
+        });
+        records.push((0, json!({"planned": planned})));
+        records.push((0, json!({"claim_result": published})));
+        records.push((0, json!({"delivered": {"process": process(), "event": event}})));
+    }
+    records.extend_from_slice(extra);
+    records.push((99, json!({"settle": {"step": "final_reads", "done": true, "detail": ""}})));
+    records.sort_by_key(|(at_s, _)| *at_s);
+    let mut lines = Vec::new();
+    for (seq, (at_s, event)) in records.into_iter().enumerate() {
+        lines.push(json!({"seq": seq, "at_us": at_s * 1_000_000, "event": event}).to_string());
+    }
+    History::parse(&lines.join("\n")).expect("a history")
+}
+
+fn stored(kind: TableKind, name: &str, rows: &str) -> Timed {
+    let table = Table { kind, ..table(name, rows) };
+    (90, json!({"table": table}))
+}
+
+fn payments(rows: &str) -> Timed {
+    stored(TableKind::Database, "payments", rows)
+}
+
+fn output(rows: &str) -> Timed {
+    stored(TableKind::Output, "out", rows)
+}
+
+fn offset(next: i64) -> Timed {
+    let cursor = json!({"committed": [[0, next]]});
+    let read = json!({"topic": "source", "destination": "work", "why": "final", "cursor": cursor});
+    (90, json!({"stands": read}))
+}
+
+fn crash() -> Timed {
+    (1, json!({"program_exited": {"process": process(), "exit": {"code": 1}, "output": ""}}))
+}
+
+fn timeout(at_s: u64) -> Timed {
+    (at_s, json!({"settle": {"step": "expected", "done": false, "detail": ""}}))
+}
+
+fn commit(ordinal: u32, at_s: u64) -> Timed {
+    let write = json!({
+        "event": event_id(ordinal), "committed_us": at_s * 1_000_000, "changes": ["INSERT t"],
+    });
+    (90, json!({"committed": write}))
+}
+
+fn stage(at_s: u64, stage: Value) -> Timed {
+    (at_s, json!({"fault": {"fault": "fault", "stage": stage}}))
+}
+
+/// Whether the risk is observed. `None` without evidence.
+fn shows(risk: Risk, spec: &StateSpec, action: &str, histories: [&History; 3]) -> Option<bool> {
+    let at = json!({"worker": "consumer", "dependency": "http", "operation": "call"});
+    let fault = json!({"interaction": {"id": "fault", "at": at, "event": 1, "action": action}});
+    let faults: [FaultSpec; 1] = [serde_json::from_value(fault).expect("a fault")];
+    let run = RiskRun {
+        spec,
+        histories,
+        faults: &faults,
+        bad_message: Some(risk),
+        is_partitioned: false,
+        disturbs_input: false,
+    };
+    match run.assess(risk) {
+        Assessment::NoEvidence => None,
+        Assessment::Absent => Some(false),
+        Assessment::Observed(_) => Some(true),
+    }
+}
+
+fn after_fault(risk: Risk, action: &str, runs: [&[Timed]; 3]) -> Option<bool> {
+    let histories = runs.map(|records| history(3, records));
+    shows(risk, &StateSpec::default(), action, histories.each_ref())
+}
+
+fn after_bad_message(records: &[Timed], usual: &[Timed]) -> (FindingResult, Option<bool>) {
+    let spec = StateSpec { bad_message_before: Some(2), ..StateSpec::default() };
+    let run = history(4, records);
+    let reference = history(3, usual);
+    let (finding, _) = spec.compare(&run, [&reference; 2], true, SettingNames::KEYS);
+    (finding.result, shows(Risk::Malformed, &spec, "error", [&run, &reference, &reference]))
+}
+
+#[test]
+fn stopping_at_a_bad_message_is_a_risk_and_harming_a_neighbour_is_a_failure() {
+    let judge = |records: &[Timed]| after_bad_message(records, &[payments(ALL_PAID)]);
+    let first = || payments("order=e-0001");
+    assert_eq!(judge(&[payments(ALL_PAID), offset(4)]), (Holds, Some(false)));
+    assert_eq!(judge(&[payments(ALL_PAID), offset(1), timeout(30)]), (Holds, Some(false)));
+    assert_eq!(judge(&[first(), offset(1), crash(), crash(), timeout(2)]), (Holds, Some(true)));
+    assert_eq!(judge(&[first(), offset(1), timeout(30)]), (Holds, Some(true)));
+    assert_eq!(judge(&[first(), offset(1), timeout(2)]), (Indeterminate, None));
+    assert_eq!(judge(&[first(), offset(4)]), (Violated, None));
+    assert_eq!(judge(&[payments(""), offset(1), timeout(30)]).0, Violated);
+    let repeated = payments("order=e-0001, order=e-0001");
+    assert_eq!(judge(&[repeated, offset(0), timeout(30)]).0, Violated);
+}
+
+#[test]
+fn a_bad_message_may_be_recorded_and_counted() {
+    for (usual, actual, expected) in [
+        ("order=e-0001", "order=e-0001, order=e-0004", Holds),
+        ("order=e-0002 offset=1", "order=e-0002 offset=2", Holds),
+        ("name=seen total=3", "name=seen total=4", Holds),
+        ("name=seen total=3", "name=seen total=2", Violated),
+        ("name=k-1 total=2", "name=k-1 total=3", Violated),
+    ] {
+        let (result, _) = after_bad_message(&[payments(actual), offset(4)], &[payments(usual)]);
+        assert_eq!(result, expected, "{actual}");
+    }
+}
+
+#[test]
+fn an_unparsable_message_must_reach_a_declared_dlq() {
+    let run = |dlq: &str| [payments(ALL_PAID), stored(TableKind::Dlq, "dlq", dlq), offset(4)];
+    assert_eq!(after_bad_message(&run(""), &run("")), (Holds, Some(true)));
+    assert_eq!(after_bad_message(&run("value=x"), &run("")), (Holds, Some(false)));
+}
+
+#[test]
+fn only_a_long_wait_shows_a_missing_timeout() {
+    for (held_s, gave_up, expected) in
+        [(30, false, Some(true)), (5, true, Some(false)), (3, false, None)]
+    {
+        let held_us: u64 = held_s * 1_000_000;
+        let held =
+            json!({"process": process(), "held_us": held_us, "until": "", "reached": gave_up});
+        let run = [stage(held_s, json!({"held": held}))];
+        assert_eq!(after_fault(Risk::NoTimeout, "no_response", [&run, &[], &[]]), expected);
+        assert_eq!(after_fault(Risk::NoTimeout, "delay", [&run, &[], &[]]), None);
+    }
+}
+
+#[test]
+fn a_retry_blocks_if_another_key_waits_longer_than_without_faults() {
+    for (finished_s, usual_s, expected) in [(12, 1, Some(true)), (2, 1, Some(false)), (12, 9, None)]
+    {
+        let run = [
+            stage(1, json!({"triggered": {}})),
+            stage(11, json!({"outage_ended": {"lasted_ms": 10_000}})),
+            commit(2, finished_s),
+            commit(3, 12),
+        ];
+        let usual = [commit(2, usual_s)];
+        assert_eq!(
+            after_fault(Risk::BlockingRetry, "lasting_error", [&run, &usual, &usual]),
+            expected
+        );
+    }
+}
+
+#[test]
+fn only_first_effects_within_a_key_can_be_reordered() {
+    let judge = |run: &[Timed], usual: &[Timed]| {
+        after_fault(Risk::Reordering, "error", [run, usual, usual])
+    };
+    let usual = [output(ALL_PAID)];
+    let swapped = || output("order=e-0002, order=e-0003, order=e-0001");
+    let repeated = output("order=e-0002, order=e-0001, order=e-0003, order=e-0001");
+    let redrive = (50, json!({"redriven": {"events": ["e-0001"]}}));
+    assert_eq!(judge(&[swapped()], &usual), Some(true));
+    assert_eq!(judge(&[repeated], &usual), Some(false));
+    assert_eq!(judge(&[swapped(), redrive], &usual), None);
+    assert_eq!(judge(&[swapped()], &[swapped()]), None);
+    let usual = [commit(1, 1), commit(3, 2)];
+    assert_eq!(judge(&[commit(3, 1), commit(1, 2)], &usual), Some(true));
+    assert_eq!(judge(&[commit(3, 1), commit(1, 1)], &usual), Some(false));
+}
+
+#[test]
+fn a_copy_is_a_risk_with_a_new_id_or_from_a_transactional_producer() {
+    let judge = |run: &[Timed], operation: &str| {
+        let observed = json!({
+            "interaction": {"worker": "consumer", "dependency": "broker", "operation": operation},
+            "requests": 1, "has_ids": false, "requests_by_event": {}, "first_times_us": [],
+            "last_us": 0,
+        });
+        let first = [output("event=e-0001 id=a"), (90, json!({"interacted": observed}))];
+        after_fault(Risk::OutputCopies, "error", [run, &first, &[output("event=e-0001 id=b")]])
+    };
+    let same_id = [output("event=e-0001 id=c, event=e-0001 id=c")];
+    let new_id = || output("event=e-0001 id=c, event=e-0001 id=d");
+    let redrive = (50, json!({"redriven": {"events": ["e-0001"]}}));
+    assert_eq!(judge(&same_id, "publish"), Some(false));
+    assert_eq!(judge(&same_id, "commit"), Some(true));
+    assert_eq!(judge(&[new_id()], "publish"), Some(true));
+    assert_eq!(judge(&[new_id(), redrive], "commit"), None);
+}
+
+#[test]
+fn a_fault_free_run_gets_warnings_only_for_unusual_behaviour() {
+    let sql_error = |state: &str| {
+        let step = json!({
+            "event": "e-0001", "process": process(), "action": {"sql_error": state}, "count": 1,
+            "first_us": 0, "last_us": 0,
+        });
+        (90, json!({"traced": step}))
+    };
+    let call = |status: u16, changes_body: bool| {
+        let call = json!({
+            "endpoint": "pay", "method": "PUT", "events": [], "is_write": true, "status": status,
+            "is_effect": false, "changes_body": changes_body,
+        });
+        (1, json!({"http_call": call}))
+    };
+    for (record, expected) in [
+        (payments(ALL_PAID), None),
+        (payments("order=e-0002, order=e-0003"), None),
+        (payments("order=e-0001, order=e-0003"), Some(WarningKind::UnfinishedWork)),
+        (stored(TableKind::Dlq, "dlq", "event=e-0001"), Some(WarningKind::UnfinishedWork)),
+        (crash(), Some(WarningKind::Crash)),
+        (sql_error("23505"), None),
+        (sql_error("42P01"), Some(WarningKind::RefusedRequest)),
+        (call(409, false), None),
+        (call(500, false), Some(WarningKind::RefusedRequest)),
+        (call(200, true), Some(WarningKind::ChangedBody)),
+    ] {
+        let run = history(3, &[record]);
+        let mut found = warnings::of_fault_free_run(&run, true);
+        found.extend(warnings::changed_body(&run));
+        assert_eq!(found.first().map(Warning::kind), expected, "{found:?}");
+    }
+}

@@ -1,0 +1,200 @@
+//! Finds what a comparison cannot show: problems of the fault-free run itself, and requests that
+//! only a recording endpoint accepts. They never change a verdict.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+
+use super::bad_message::events_with_effects;
+use super::dead_letters::dlq_events;
+use super::diff::rows;
+use super::recorded_tables;
+use crate::checks::{format_count, format_ids};
+use crate::evidence::History;
+use crate::evidence::event::trace::TracedAction;
+use crate::evidence::event::{Event, Exit, Process};
+use crate::names::EventSet;
+
+/// Correct services provoke these: a unique violation, a serialization failure, a deadlock, a
+/// lock that is taken, and any statement after one of them.
+const ROUTINE_SQL_STATES: [&str; 5] = ["23505", "40001", "40P01", "55P03", "25P02"];
+/// Likewise "not found" and "already exists".
+const ROUTINE_STATUSES: [u16; 2] = [404, 409];
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum WarningKind {
+    Crash,
+    RefusedRequest,
+    UnfinishedWork,
+    ChangedBody,
+}
+
+impl WarningKind {
+    pub(crate) const ALL: [Self; 4] =
+        [Self::Crash, Self::RefusedRequest, Self::UnfinishedWork, Self::ChangedBody];
+
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Self::Crash => "crash",
+            Self::RefusedRequest => "refused-request",
+            Self::UnfinishedWork => "unfinished-work",
+            Self::ChangedBody => "changed-body",
+        }
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Warning {
+    Crashed { process: Process, exit: Exit, exits: usize },
+    Refused { refusals: BTreeSet<Refusal>, events: BTreeSet<String> },
+    Unfinished { dead_lettered: BTreeSet<String>, without_effect: BTreeSet<String> },
+    ChangedBody { endpoint: String, events: BTreeSet<String> },
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Refusal {
+    Sql { state: String },
+    Http { endpoint: String, status: u16 },
+}
+
+/// `are_alike` is whether all events come from one template.
+pub(crate) fn of_fault_free_run(history: &History, are_alike: bool) -> Vec<Warning> {
+    let warnings = [crashes(history), refusals(history), unfinished_work(history, are_alike)];
+    warnings.into_iter().flatten().collect()
+}
+
+pub(crate) fn changed_body(history: &History) -> Option<Warning> {
+    history.events().find_map(|event| match event {
+        Event::HttpCall(call) if call.changes_body => Some(Warning::ChangedBody {
+            endpoint: call.endpoint.clone(),
+            events: call.events.iter().cloned().collect(),
+        }),
+        _ => None,
+    })
+}
+
+/// A process may exit at start-up because another one has not yet created its tables.
+fn crashes(history: &History) -> Option<Warning> {
+    let at_work = history.events().skip_while(|event| !matches!(event, Event::Delivered { .. }));
+    let mut crashes = at_work.filter_map(|event| match event {
+        Event::ProgramExited { process, exit, .. } if *exit != Exit::Code(0) => {
+            Some((process.clone(), *exit))
+        }
+        _ => None,
+    });
+    let (process, exit) = crashes.next()?;
+    Some(Warning::Crashed { process, exit, exits: 1 + crashes.count() })
+}
+
+fn refusals(history: &History) -> Option<Warning> {
+    let mut refused: Vec<(Refusal, &[String])> = Vec::new();
+    for event in history.events() {
+        match event {
+            Event::Traced(step) => {
+                if let TracedAction::SqlError(state) = &step.action
+                    && !ROUTINE_SQL_STATES.contains(&state.as_str())
+                {
+                    let refusal = Refusal::Sql { state: state.clone() };
+                    refused.push((refusal, std::slice::from_ref(&step.event)));
+                }
+            }
+            Event::HttpCall(call) if is_refusal(&call.method, call.status) => {
+                let refusal =
+                    Refusal::Http { endpoint: call.endpoint.clone(), status: call.status };
+                refused.push((refusal, call.events.as_slice()));
+            }
+            _ => {}
+        }
+    }
+    // A poison message is meant to be refused, and takes the rest of its batch with it.
+    let poison = history.event_ids(EventSet::Poison);
+    let of_poison = refused.iter().filter(|(_, ids)| ids.iter().any(|id| poison.contains(id)));
+    let intended: BTreeSet<Refusal> = of_poison.map(|(refusal, _)| refusal.clone()).collect();
+    refused.retain(|(refusal, _)| !intended.contains(refusal));
+    let events = refused.iter().flat_map(|(_, ids)| ids.iter().cloned()).collect();
+    let refusals: BTreeSet<Refusal> = refused.into_iter().map(|(refusal, _)| refusal).collect();
+    (!refusals.is_empty()).then_some(Warning::Refused { refusals, events })
+}
+
+fn is_refusal(method: &str, status: u16) -> bool {
+    let is_unknown_route = method == "POST" && status == 404;
+    is_unknown_route || status >= 400 && !ROUTINE_STATUSES.contains(&status)
+}
+
+fn unfinished_work(history: &History, are_alike: bool) -> Option<Warning> {
+    let valid = history.event_ids(EventSet::Healthy);
+    let dead_lettered = &dlq_events(recorded_tables(history)) & &valid;
+    let with_effects = events_with_effects(history);
+    // Otherwise the service filters its events, or stores only some of their ids.
+    let is_effect_usual = are_alike && with_effects.len() * 2 > valid.len();
+    let mut without_effect = if is_effect_usual { &valid - &with_effects } else { BTreeSet::new() };
+    // A service that keeps only the latest event of each key may skip the earlier ones of a batch.
+    let stored = recorded_tables(history).flat_map(rows).flat_map(|row| &row.events);
+    let stored: BTreeSet<&String> = stored.collect();
+    let latest_by_key: BTreeMap<&String, &String> =
+        history.planned_events().map(|planned| (&planned.key, &planned.event)).collect();
+    let latest: BTreeSet<&String> = latest_by_key.into_values().collect();
+    if stored.is_subset(&latest) {
+        without_effect.retain(|event| latest.contains(event));
+    }
+    let is_unfinished = !dead_lettered.is_empty() || !without_effect.is_empty();
+    is_unfinished.then_some(Warning::Unfinished { dead_lettered, without_effect })
+}
+
+impl Warning {
+    pub(crate) fn kind(&self) -> WarningKind {
+        match self {
+            Self::Crashed { .. } => WarningKind::Crash,
+            Self::Refused { .. } => WarningKind::RefusedRequest,
+            Self::Unfinished { .. } => WarningKind::UnfinishedWork,
+            Self::ChangedBody { .. } => WarningKind::ChangedBody,
+        }
+    }
+
+    pub(crate) fn events(&self) -> BTreeSet<String> {
+        match self {
+            Self::Crashed { .. } => BTreeSet::new(),
+            Self::Refused { events, .. } | Self::ChangedBody { events, .. } => events.clone(),
+            Self::Unfinished { dead_lettered, without_effect } => dead_lettered | without_effect,
+        }
+    }
+}
+
+impl fmt::Display for Refusal {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Sql { state } => write!(f, "SQLSTATE {state}"),
+            Self::Http { endpoint, status } => write!(f, "status {status} from `{endpoint}`"),
+        }
+    }
+}
+
+impl fmt::Display for Warning {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Crashed { process, exit, exits } => {
+                let times = format_count(*exits as u64, "time");
+                write!(f, "without faults, the service crashed {times}: {process} with {exit}")
+            }
+            Self::Refused { refusals, events } => {
+                let errors: Vec<String> = refusals.iter().map(ToString::to_string).collect();
+                write!(f, "without faults, requests failed with {}", errors.join(", "))?;
+                if events.is_empty() { Ok(()) } else { write!(f, ", for {}", format_ids(events)) }
+            }
+            Self::Unfinished { dead_lettered, without_effect } => {
+                let fates = [
+                    (dead_lettered, "went to the DLQ"),
+                    (without_effect, "had no effect, unlike the other events"),
+                ];
+                let observed = fates.into_iter().filter(|(events, _)| !events.is_empty());
+                let parts: Vec<String> =
+                    observed.map(|(ids, fate)| format!("{} {fate}", format_ids(ids))).collect();
+                write!(f, "without faults, {}", parts.join(", and "))
+            }
+            Self::ChangedBody { endpoint, .. } => write!(
+                f,
+                "a request to `{endpoint}` repeated an idempotency key with another body, which \
+                 real APIs reject; send the same body in every attempt"
+            ),
+        }
+    }
+}

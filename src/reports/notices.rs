@@ -1,0 +1,85 @@
+//! Collects the risks and warnings of a run, each once, and has the sentences that reports share.
+
+use std::collections::BTreeMap;
+
+use crate::checks::{Finding, FindingResult, format_count};
+use crate::names::Outcome;
+use crate::verdict::notices::Notice;
+use crate::verdict::{CellReport, RunReport};
+
+/// One risk or warning, with the cells that show it.
+pub(super) struct NoticeGroup<'a> {
+    /// A denial stands for a denied risk about which no cell has evidence.
+    pub(super) notice: Notice,
+    /// That of the first cell.
+    pub(super) finding: &'a Finding,
+    /// Never empty. Those that fail because of it come first.
+    pub(super) cells: Vec<&'a CellReport>,
+}
+
+pub(super) fn groups(report: &RunReport) -> Vec<NoticeGroup<'_>> {
+    let mut by_notice: BTreeMap<Notice, Vec<(&CellReport, &Finding)>> = BTreeMap::new();
+    let mut tested = Vec::new();
+    for cell in &report.cells {
+        for finding in &cell.findings {
+            let Some(notice) = Notice::of(finding) else { continue };
+            by_notice.entry(notice).or_default().push((cell, finding));
+            if let Notice::Risk(risk) | Notice::Denial(risk) = notice
+                && finding.result != FindingResult::Indeterminate
+            {
+                tested.push(Notice::Denial(risk));
+            }
+        }
+    }
+    by_notice.retain(|notice, _| !tested.contains(notice));
+    let mut groups = Vec::new();
+    for (notice, mut shown) in by_notice {
+        shown.sort_by_key(|(cell, finding)| (!fails(cell, finding), cell.faults.len()));
+        let cells = shown.iter().map(|(cell, _)| *cell).collect();
+        groups.push(NoticeGroup { notice, finding: shown[0].1, cells });
+    }
+    groups
+}
+
+fn fails(cell: &CellReport, finding: &Finding) -> bool {
+    cell.outcome == Outcome::Fail && finding.result == FindingResult::Violated
+}
+
+/// One unescaped line for each risk and warning.
+pub(super) fn lines(report: &RunReport) -> Vec<String> {
+    groups(report).iter().map(NoticeGroup::line).collect()
+}
+
+/// The findings of a cell's checks, and its denied risks that were observed.
+pub(super) fn deciding_findings(cell: &CellReport) -> impl Iterator<Item = &Finding> {
+    let findings = cell.findings.iter();
+    findings.filter(|finding| {
+        finding.result == FindingResult::Violated || Notice::of(finding).is_none()
+    })
+}
+
+impl NoticeGroup<'_> {
+    pub(super) fn is_failure(&self) -> bool {
+        fails(self.cells[0], self.finding)
+    }
+
+    pub(super) fn evidence(&self) -> String {
+        match self.notice {
+            Notice::Denial(risk) => {
+                format!("`{}` is denied, but no scenario gave evidence about it", risk.name())
+            }
+            Notice::Risk(_) | Notice::Warning(_) => self.finding.observed.clone(),
+        }
+    }
+
+    pub(super) fn line(&self) -> String {
+        let evidence = self.evidence();
+        let Notice::Risk(risk) = self.notice else { return format!("warning: {evidence}") };
+        let label = if self.is_failure() { "denied risk" } else { "risk" };
+        let mut cells = self.cells[0].scenario.clone();
+        if self.cells.len() > 1 {
+            cells += &format!(" and {}", format_count(self.cells.len() as u64 - 1, "more cell"));
+        }
+        format!("{label} {}: {evidence} (in {cells})", risk.name())
+    }
+}

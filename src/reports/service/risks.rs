@@ -1,0 +1,92 @@
+//! Writes one section for each observed risk, with its evidence and its fix, and the warnings.
+
+use super::page::{Page, UNLIMITED};
+use super::{MAX_LIST_LINES, ServiceReport, scenario_count, scenario_name, scenario_names};
+use crate::checks::FindingResult;
+use crate::checks::state::risks::Risk;
+use crate::names::Outcome;
+use crate::reports::notices;
+use crate::verdict::CellReport;
+use crate::verdict::notices::Notice;
+
+struct Advice {
+    headline: &'static str,
+    fix: &'static str,
+}
+
+fn advice(risk: Risk) -> Advice {
+    match risk {
+        Risk::Tombstone => Advice {
+            headline: "a message without a value stops the events behind it",
+            fix: "Check for a null or empty value before you parse it. Skip the message or delete \
+                its key, and acknowledge it.",
+        },
+        Risk::Malformed => Advice {
+            headline: "an unparsable message is not set aside",
+            fix: "Catch the parse error of each message, send that message to a DLQ, and then \
+                acknowledge it.",
+        },
+        Risk::BlockingRetry => Advice {
+            headline: "one failing event holds up other keys",
+            fix: "Retry each key separately, or limit the retries and then move the event to a \
+                retry topic or DLQ.",
+        },
+        Risk::NoTimeout => Advice {
+            headline: "an HTTP request without a response is not given up",
+            fix: "Set a timeout on the request, and retry with the same idempotency key. If it \
+                has a longer timeout, set `--outage` above that.",
+        },
+        Risk::Reordering => Advice {
+            headline: "events of one key overtake each other",
+            fix: "While an event waits for a retry, hold back the later events of its key.",
+        },
+        Risk::OutputCopies => Advice {
+            headline: "readers get a copy that they cannot recognise or do not expect",
+            fix: "Derive the id of a message from its event, or store it in the outbox. With Kafka \
+                transactions, commit the consumer's offsets in the transaction.",
+        },
+    }
+}
+
+/// Whether denied risks are the only failures of the cell, so that it needs no diagnosis.
+pub(super) fn fails_only_by_risks(cell: &CellReport) -> bool {
+    let failed = cell.findings.iter().filter(|finding| finding.result == FindingResult::Violated);
+    let mut kinds = failed.map(Notice::of).peekable();
+    kinds.peek().is_some() && kinds.all(|kind| kind.is_some())
+}
+
+impl ServiceReport<'_> {
+    pub(super) fn write_risks(&self, page: &mut Page) {
+        for group in notices::groups(self.run) {
+            let Notice::Risk(risk) = group.notice else { continue };
+            let [first, others @ ..] = group.cells.as_slice() else { continue };
+            let Advice { headline, fix } = advice(risk);
+            let heading = format!("{headline} ({})", scenario_count(group.cells.len()));
+            let name = risk.name();
+            let status = if group.is_failure() {
+                page.heading(Outcome::Fail, &heading);
+                format!("{name}, which `--deny` makes a failure")
+            } else {
+                page.risk_heading(&heading);
+                format!("{name}; it is a failure only with `--deny {name}`")
+            };
+            page.field("Risk", &status, UNLIMITED);
+            let scenario = format!("{}: {}", scenario_name(first), first.title);
+            page.field("Scenario", &scenario, UNLIMITED);
+            page.field("Evidence", &group.evidence(), UNLIMITED);
+            page.field("Also in", &scenario_names(others), MAX_LIST_LINES);
+            page.field("Usual fix", fix, UNLIMITED);
+            if group.is_failure() {
+                self.write_rerun(page, first);
+            }
+        }
+    }
+
+    pub(super) fn write_warnings(&self, page: &mut Page) {
+        for group in notices::groups(self.run) {
+            if !matches!(group.notice, Notice::Risk(_)) {
+                page.field("Warning", &group.evidence(), UNLIMITED);
+            }
+        }
+    }
+}

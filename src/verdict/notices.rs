@@ -1,0 +1,180 @@
+//! Turns the risks and warnings of a service into notices. The report types cannot grow, so a
+//! notice travels as a finding whose `check` names its kind. Only a denied risk decides a verdict.
+
+use std::collections::BTreeSet;
+
+use super::FaultReport;
+use crate::checks::queries::final_reads_done;
+use crate::checks::state::StateSpec;
+use crate::checks::state::risks::{Assessment, Risk, RiskRun};
+use crate::checks::state::warnings::{self, Warning, WarningKind};
+use crate::checks::{Finding, FindingResult};
+use crate::evidence::History;
+use crate::evidence::event::Event;
+use crate::evidence::source::HistorySource;
+use crate::names::{EvidenceSource, Role};
+use crate::plan::{Unit, UnitKind};
+use crate::spec::FaultSpec;
+use crate::spec::admin::AdminAction;
+
+/// The kind of a finding that is not the result of a check.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Notice {
+    /// The risk was observed. The finding is violated if the risk is denied.
+    Risk(Risk),
+    /// A denied risk was not observed. The finding is indeterminate if the run could not show it.
+    Denial(Risk),
+    Warning(WarningKind),
+}
+
+impl Notice {
+    pub(crate) fn of(finding: &Finding) -> Option<Self> {
+        let name = finding.check.split_once('.')?;
+        let risks = Risk::ALL.into_iter().flat_map(|risk| [Self::Risk(risk), Self::Denial(risk)]);
+        risks.chain(WarningKind::ALL.map(Self::Warning)).find(|notice| notice.name() == name)
+    }
+
+    fn name(self) -> (&'static str, &'static str) {
+        match self {
+            Self::Risk(risk) => ("risk", risk.name()),
+            Self::Denial(risk) => ("deny", risk.name()),
+            Self::Warning(kind) => ("warning", kind.name()),
+        }
+    }
+
+    pub(crate) fn to_finding(self, result: FindingResult, observed: String) -> Finding {
+        let (category, name) = self.name();
+        let noun = if matches!(self, Self::Warning(_)) { "warning" } else { "risk" };
+        Finding {
+            check: format!("{category}.{name}"),
+            result,
+            examined: u64::from(result != FindingResult::Indeterminate),
+            expected: format!("no `{name}` {noun}"),
+            observed,
+            events: BTreeSet::new(),
+            grade: EvidenceSource::Wire,
+        }
+    }
+}
+
+pub(super) fn of_unit(
+    unit: &Unit,
+    history: &History,
+    source: HistorySource<'_>,
+    faults: &[FaultReport],
+) -> Vec<Finding> {
+    let Some(spec) = unit.state_check() else { return Vec::new() };
+    // The histories of older releases have no interactions, and keep their reports.
+    let has_interactions = history.events().any(|event| matches!(event, Event::Interacted(_)));
+    if !has_interactions && !unit.has_bad_message() && spec.deny.is_empty() {
+        return Vec::new();
+    }
+    let mut notices: Vec<Finding> = match unit.kind {
+        UnitKind::Control(_) => return Vec::new(),
+        UnitKind::Baseline => {
+            let are_alike = unit
+                .programs()
+                .all(|program| program.samples.len() <= 1 && program.samples_file.is_none());
+            warnings::of_fault_free_run(history, are_alike).iter().map(warning_notice).collect()
+        }
+        UnitKind::Subject => {
+            let is_confirmed = unit.chaos().is_some() || faults.iter().all(|fault| fault.landed);
+            let is_usable = is_confirmed && final_reads_done(history);
+            let assessments = if is_usable { assess(unit, spec, history, source) } else { None };
+            let assessments = assessments.unwrap_or([const { Assessment::NoEvidence }; 6]);
+            let by_risk = Risk::ALL.into_iter().zip(assessments);
+            Vec::from_iter(by_risk.filter_map(|(risk, assessment)| {
+                risk_notice(risk, &assessment, spec.deny.contains(&risk))
+            }))
+        }
+    };
+    notices.extend(warnings::changed_body(history).as_ref().map(warning_notice));
+    notices
+}
+
+/// In the order of [`Risk::ALL`]. `None` without both fault-free runs.
+fn assess(
+    unit: &Unit,
+    spec: &StateSpec,
+    history: &History,
+    source: HistorySource<'_>,
+) -> Option<[Assessment; 6]> {
+    let [first_id, second_id] = spec.references.as_slice() else { return None };
+    let first = source.load_whole(first_id)?.ok()?;
+    let second = source.load_whole(second_id)?.ok()?;
+    let mut raw_payloads = unit.workload.bytes.iter().filter(|raw| !raw.base64.is_empty());
+    let has_value = raw_payloads.any(|raw| raw.event == unit.workload.events);
+    let bad_message = if has_value { Risk::Malformed } else { Risk::Tombstone };
+    let run = RiskRun {
+        spec,
+        histories: [history, first.as_ref(), second.as_ref()],
+        faults: &unit.faults,
+        bad_message: unit.has_bad_message().then_some(bad_message),
+        is_partitioned: unit.topology.partitions > 1,
+        disturbs_input: disturbs_input(unit),
+    };
+    Some(Risk::ALL.map(|risk| run.assess(risk)))
+}
+
+/// A restarted producer publishes every event again.
+fn disturbs_input(unit: &Unit) -> bool {
+    let is_producer =
+        |name: &str| unit.workers.get(name).is_some_and(|worker| worker.role == Role::Producer);
+    let repeats_events = |fault: &FaultSpec| match fault {
+        FaultSpec::Admin(spec) => spec.action == AdminAction::Rewind,
+        _ => fault.triggering_worker().is_some_and(is_producer),
+    };
+    unit.workers.values().any(|worker| worker.role == Role::Redriver)
+        || unit.faults.iter().any(repeats_events)
+}
+
+fn risk_notice(risk: Risk, assessment: &Assessment, is_denied: bool) -> Option<Finding> {
+    let (result, observed) = match assessment {
+        Assessment::Observed(evidence) => {
+            let result = if is_denied { FindingResult::Violated } else { FindingResult::Holds };
+            let finding = Notice::Risk(risk).to_finding(result, evidence.to_string());
+            return Some(Finding { events: evidence.events(), ..finding });
+        }
+        Assessment::Absent => (FindingResult::Holds, "not observed"),
+        Assessment::NoEvidence => (FindingResult::Indeterminate, "no evidence in this scenario"),
+    };
+    is_denied.then(|| Notice::Denial(risk).to_finding(result, observed.to_owned()))
+}
+
+fn warning_notice(warning: &Warning) -> Finding {
+    let notice = Notice::Warning(warning.kind());
+    let finding = notice.to_finding(FindingResult::Holds, warning.to_string());
+    Finding { events: warning.events(), ..finding }
+}
+
+/// One reason for a failure for each denied risk that was observed.
+pub(super) fn failures(notices: &[Finding]) -> impl Iterator<Item = String> {
+    notices.iter().filter_map(|finding| match Notice::of(finding)? {
+        Notice::Risk(risk) if finding.result == FindingResult::Violated => {
+            Some(format!("denied risk `{}`: {}", risk.name(), finding.observed))
+        }
+        _ => None,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::checks::state::risks::Evidence;
+
+    #[test]
+    fn a_risk_fails_only_if_it_is_denied_and_observed() {
+        let observed = Assessment::Observed(Evidence::Vanished { event: String::from("e-0011") });
+        let risk = Risk::Malformed;
+        for (assessment, is_denied, kind, failure_count) in [
+            (observed.clone(), true, Some(Notice::Risk(risk)), 1),
+            (observed, false, Some(Notice::Risk(risk)), 0),
+            (Assessment::NoEvidence, true, Some(Notice::Denial(risk)), 0),
+            (Assessment::Absent, false, None, 0),
+        ] {
+            let notices = Vec::from_iter(risk_notice(risk, &assessment, is_denied));
+            assert_eq!(notices.first().and_then(Notice::of), kind);
+            assert_eq!(failures(&notices).count(), failure_count);
+        }
+    }
+}
