@@ -281,7 +281,9 @@ fn adapt_try_option(argument: Arg) -> Arg {
         "relay" => argument.help("Run this outbox relay beside the consumer"),
         "timeout" => argument.help("Allow this long for each seed. The default grows with the run"),
         "outage" => argument.help("Keep the database unreachable this long [default: 10]"),
-        "only" | "list" | "redrive" | "producer" | "publish_timeout" => argument.hide(true),
+        "only" | "list" | "thorough" | "fail_fast" | "redrive" | "producer" | "publish_timeout" => {
+            argument.hide(true)
+        }
         _ => argument,
     }
 }

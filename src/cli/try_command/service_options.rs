@@ -5,6 +5,7 @@ use std::num::{NonZeroU16, NonZeroUsize};
 use std::path::PathBuf;
 
 use clap::Args;
+use clap::builder::PossibleValuesParser;
 
 use super::TryArguments;
 use super::compose_options::ComposeOptions;
@@ -15,6 +16,7 @@ use super::messages::inputs::InputOptions;
 use super::messages::{MessageOptions, Messages};
 use super::probe_options::ProbeOptions;
 use crate::checks::state::StateSpec;
+use crate::checks::state::risks::Risk;
 use crate::cli::output;
 use crate::drivers::pipeline::programs;
 use crate::drivers::planning::worker_dirs;
@@ -28,6 +30,7 @@ use crate::suite::program::ProgramSpec;
 /// Each of the five keys has two events.
 const TEMPLATE_EVENTS: usize = 10;
 const DEFAULT_OUTAGE_S: u16 = 10;
+const ALL_RISKS: &str = "all";
 
 #[derive(Debug, Default, PartialEq, Eq, Args)]
 pub(crate) struct ServiceOptions {
@@ -123,6 +126,15 @@ pub(crate) struct ServiceOptions {
     /// Allow this long for each scenario, including start-up [default: 180].
     #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u32).range(10..=3600))]
     pub(crate) timeout: Option<u32>,
+    /// Fail if one of these risks is observed, instead of only reporting it.
+    #[arg(long, value_name = "RISK", value_delimiter = ',', value_parser = risk_parser())]
+    deny: Vec<String>,
+    /// Run every combination of interaction and action, including equivalent ones.
+    #[arg(long)]
+    pub(super) thorough: bool,
+    /// Start no more scenarios after the first failure.
+    #[arg(long)]
+    pub(super) fail_fast: bool,
     /// Run only the scenarios whose names start with these.
     #[arg(long, value_name = "SCENARIO", value_delimiter = ',')]
     pub(super) only: Vec<String>,
@@ -174,6 +186,8 @@ impl ServiceOptions {
         let options = [
             ("--only", !self.only.is_empty()),
             ("--list", self.list),
+            ("--thorough", self.thorough),
+            ("--fail-fast", self.fail_fast),
             ("--redrive", self.redrive.is_some()),
             ("--producer", self.producer.is_some()),
             ("--publish-timeout", self.publish_timeout.is_some()),
@@ -285,11 +299,14 @@ impl ServiceOptions {
 
     fn state_check(&self, arguments: &TryArguments) -> StateSpec {
         let tables = arguments.effects.iter().flat_map(|list| list.split(','));
+        let is_denied =
+            |risk: &Risk| self.deny.iter().any(|name| name == ALL_RISKS || name == risk.name());
         StateSpec {
             tables: tables.map(|table| table.trim().to_owned()).collect(),
             ignore: self.ignore.clone(),
             dead_letter_tables: self.dlq_table.clone(),
             settle_s: self.settle.map(Into::into),
+            deny: Risk::ALL.into_iter().filter(is_denied).collect(),
             ..StateSpec::default()
         }
     }
@@ -311,6 +328,10 @@ impl ServiceOptions {
             ..program
         }
     }
+}
+
+fn risk_parser() -> PossibleValuesParser {
+    PossibleValuesParser::new(Risk::ALL.into_iter().map(Risk::name).chain([ALL_RISKS]))
 }
 
 /// The schema must define every table and column that `--effects` names.

@@ -42,7 +42,7 @@ pub(super) const NEEDS_SERVERS: &[(&str, &str)] = &[
     ("jobs", "run rerun sweep bisect try chaos"),
     ("verbose", "run rerun sweep bisect try chaos"),
     ("keep", "run rerun sweep bisect"),
-    ("fail_fast", "run rerun"),
+    ("fail_fast", "run rerun try chaos"),
     ("only", "try chaos"),
     ("compose", "try chaos"),
     ("service", "try chaos"),
@@ -164,7 +164,9 @@ const TRY: &[Row] = &[
     ("dlq_table", "", "--dlq-table failed"),
     ("settle", "", "--settle 11"),
     ("outage", "", "--outage 33"),
+    ("deny", "", "--deny reordering"),
     ("list", "", "--list"),
+    ("thorough", "--list", "--list --thorough"),
     ("timeout", "", "--timeout 77"),
     ("pins", "", "--pin postgres=15"),
 ];
