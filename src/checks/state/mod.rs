@@ -218,6 +218,12 @@ impl StateSpec {
         }
     }
 
+    /// Why one of the states is not final. The first run may end at its bad message.
+    fn unfinished_run(&self, histories: [&History; 3], names: SettingNames) -> Option<String> {
+        let excused = usize::from(self.rests_at_bad_message(histories[0]));
+        histories.into_iter().skip(excused).find_map(|run| unfinished_reason(run, names))
+    }
+
     fn compare_tables(
         &self,
         history: &History,
@@ -227,9 +233,7 @@ impl StateSpec {
     ) -> (Finding, EventAttribution) {
         let mut tally = self.tally();
         let histories = [history, references[0], references[1]];
-        let to_finish =
-            if self.rests_at_bad_message(history) { &references[..] } else { &histories[..] };
-        let unfinished = to_finish.iter().find_map(|run| unfinished_reason(run, names));
+        let unfinished = self.unfinished_run(histories, names);
         let unusable = unfinished.or_else(|| self.unusable_probe(histories, names));
         if let Some(reason) = unusable.or_else(|| self.unusable_reason(references[0], names)) {
             return (tally.finish_undecided(reason), EventAttribution::default());
