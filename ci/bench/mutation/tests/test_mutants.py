@@ -1,0 +1,75 @@
+"""Checks the generated mutants and their labels, without ackproof or a server."""
+
+import ast
+import threading
+import unittest
+
+from operators import OPERATORS, mutate
+from services.runtime import Client, request
+from subjects import SERVICES, Kind, Subject, all_subjects, harmless_names
+from tests.fakes import Servers
+
+SUBJECTS = list(all_subjects())
+MUTANTS = [subject for subject in SUBJECTS if subject.kind is not Kind.ORIGINAL]
+ORIGINALS = {subject.design.name: subject for subject in SUBJECTS if subject not in MUTANTS}
+
+
+def is_harmed_by_a_fault(subject: Subject) -> bool:
+    fault_free = Servers()
+    expected = fault_free.final_state(subject)
+    for number in range(1, fault_free.requests + 1):
+        for servers in (Servers(error_at=number), Servers(kill_at=number)):
+            if servers.final_state(subject) != expected:
+                return True
+    # Kafka transactions do not promise to filter a duplicate in their input.
+    deduplicates = subject.design.name != "transactions"
+    return deduplicates and Servers(has_duplicate=True).final_state(subject) != expected
+
+
+class MutantsTest(unittest.TestCase):
+    def test_there_are_enough_mutants_of_every_operator(self) -> None:
+        self.assertGreaterEqual(len(MUTANTS), 60)
+        self.assertEqual({mutant.name.split("/")[-1] for mutant in MUTANTS}, set(OPERATORS))
+
+    def test_names_are_unique_and_include_the_harmless_ones(self) -> None:
+        names = {mutant.name for mutant in MUTANTS}
+        self.assertEqual(len(names), len(MUTANTS))
+        self.assertLessEqual(harmless_names(), names)
+
+    def test_each_mutant_differs_from_all_other_programs(self) -> None:
+        sources = [file.read_text() for file in SERVICES.glob("*.py")]
+        sources += [source for mutant in MUTANTS for source in mutant.changed_files.values()]
+        self.assertEqual(len({ast.dump(ast.parse(source)) for source in sources}), len(sources))
+
+    def test_an_unsupported_statement_is_refused(self) -> None:
+        with self.assertRaisesRegex(ValueError, "cannot mutate"):
+            list(mutate("def handle():\n    while True: db.commit()"))
+
+    def test_without_faults_a_mutant_works_like_its_original(self) -> None:
+        for mutant in MUTANTS:
+            with self.subTest(mutant.name):
+                expected = Servers().final_state(ORIGINALS[mutant.design.name])
+                self.assertIsNotNone(expected)
+                self.assertEqual(Servers().final_state(mutant), expected)
+
+    def test_a_fault_harms_exactly_the_harmful_mutants(self) -> None:
+        for subject in SUBJECTS:
+            with self.subTest(subject.name):
+                self.assertEqual(is_harmed_by_a_fault(subject), subject.kind is Kind.HARMFUL)
+
+    def test_a_submitted_request_blocks_only_later_requests(self) -> None:
+        sent = []
+        response = threading.Event()
+
+        class Recorder(Client):
+            @request
+            def send(self, name: str) -> None:
+                response.wait(10)
+                sent.append(name)
+
+        client = Recorder()
+        client.submit(client.send, "first")
+        self.assertEqual(sent, [])
+        response.set()
+        client.send("second")
+        self.assertEqual(sent, ["first", "second"])
