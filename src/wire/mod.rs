@@ -2,7 +2,7 @@
 //! The proxy uses this to inject a fault at a particular frame.
 
 mod classify;
-mod compression;
+pub(crate) mod compression;
 mod error;
 mod event_filter;
 mod event_index;
@@ -127,8 +127,9 @@ impl ParsedFrame {
             let mut is_first = is_first.into_iter();
             self.events.retain(|_| is_first.next() == Some(true));
         }
-        let frame = Frame { kind: self.kind, id: self.id, events: self.events, bytes: bytes.to_vec() };
-InterceptedFrame { frame, meaning: self.meaning }
+        let frame =
+            Frame { kind: self.kind, id: self.id, events: self.events, bytes: bytes.to_vec() };
+        InterceptedFrame { frame, meaning: self.meaning }
     }
 }
 
@@ -298,7 +299,11 @@ impl ConnectionParser {
     }
 
     /// Like `parse_frames`, with the meaning of each frame.
-    pub(crate) fn intercept(&mut self, direction: Direction, index: &mut EventIndex) -> Vec<InterceptedFrame> {
+    pub(crate) fn intercept(
+        &mut self,
+        direction: Direction,
+        index: &mut EventIndex,
+    ) -> Vec<InterceptedFrame> {
         let mut buffer = std::mem::take(&mut self.buffers[direction as usize]);
         let mut frames = Vec::new();
         let mut start = 0;

@@ -15,7 +15,9 @@ pub(crate) enum Refusal {
 /// The request kinds that can be refused.
 pub(crate) fn request_kinds(server: ServerKind) -> &'static [&'static str] {
     match server {
-        ServerKind::Kafka => &["ProduceRequest", "OffsetCommitRequest", "TxnOffsetCommitRequest", "EndTxnRequest"],
+        ServerKind::Kafka => {
+            &["ProduceRequest", "OffsetCommitRequest", "TxnOffsetCommitRequest", "EndTxnRequest"]
+        }
         ServerKind::Pulsar => &["Send"],
         ServerKind::Postgres => &[],
     }

@@ -17,8 +17,8 @@ pub(super) fn txn_commits(
     index: &EventIndex,
 ) -> Option<(String, Vec<OffsetCommit>)> {
     let mut body = BodyReader::of_request(api.if_version(0..=6)?, rest)?;
-let (transactional_id, group) = txn_commit_ids(&mut body)?;
-Some((transactional_id, body.offsets(&group, index)?))
+    let (transactional_id, group) = txn_commit_ids(&mut body)?;
+    Some((transactional_id, body.offsets(&group, index)?))
 }
 
 /// Reads a `TxnOffsetCommit` request up to its topics, and returns its transactional id and group.

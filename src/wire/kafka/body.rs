@@ -3,12 +3,12 @@
 
 use std::collections::BTreeMap;
 
-use crate::names::interaction::Operation;
-use crate::wire::operation::{FrameOperation, Side};
 use super::api::{self, Api};
 use super::record::record_events;
+use crate::names::interaction::Operation;
 use crate::wire::Resource;
 use crate::wire::event_index::{EventIndex, OffsetCommit, TopicPartition};
+use crate::wire::operation::{FrameOperation, Side};
 use crate::wire::primitives::{lossy_string, take, take_array, take_varint};
 
 /// The publishes of a `Produce` request, one for each topic.

@@ -12,8 +12,6 @@ mod response_tests;
 
 use std::collections::BTreeMap;
 
-use crate::names::interaction::Operation;
-use crate::wire::operation::{FrameOperation, Side};
 use self::api::{
     Api, END_TXN, FETCH, METADATA, OFFSET_COMMIT, PRODUCE, SHARE_ACKNOWLEDGE, SHARE_FETCH,
     TXN_OFFSET_COMMIT,
@@ -23,6 +21,8 @@ use super::event_index::{EventIndex, OffsetCommit, TopicPartition};
 use super::primitives::take_array;
 use super::{BrokerError, Direction, Dissector, ParsedFrame};
 use crate::names::ACK;
+use crate::names::interaction::Operation;
+use crate::wire::operation::{FrameOperation, Side};
 
 /// Bounds the state of a connection. Some requests never get a response (`Produce` with `acks=0`).
 const PENDING_MAX: usize = 1 << 14;
@@ -119,8 +119,8 @@ impl KafkaDissector {
         let mut events = Vec::new();
         let mut commits = Vec::new();
         let mut transactional_id = String::new();
-let mut operations = Vec::new();
-let mut commits_transaction = false;
+        let mut operations = Vec::new();
+        let mut commits_transaction = false;
         match api.key {
             FETCH => {
                 if self.fetch_offsets.len() > PENDING_MAX {
@@ -130,17 +130,21 @@ let mut commits_transaction = false;
                 self.fetch_offsets.extend(offsets);
             }
             PRODUCE => {
-operations = body::publishes(api, rest, index).unwrap_or_default();
-events.extend(operations.iter().flat_map(|publish| publish.events.clone()));}
+                operations = body::publishes(api, rest, index).unwrap_or_default();
+                events.extend(operations.iter().flat_map(|publish| publish.events.clone()));
+            }
             OFFSET_COMMIT => commits = body::offset_commits(api, rest, index).unwrap_or_default(),
             TXN_OFFSET_COMMIT => {
                 (transactional_id, commits) =
                     acks::txn_commits(api, rest, index).unwrap_or_default();
             }
             END_TXN => {
-(transactional_id, commits_transaction) = acks::end_txn_request(api, rest).unwrap_or_default();
-if commits_transaction { commits.clone_from(index.pending_commits(&transactional_id)); }
-}
+                (transactional_id, commits_transaction) =
+                    acks::end_txn_request(api, rest).unwrap_or_default();
+                if commits_transaction {
+                    commits.clone_from(index.pending_commits(&transactional_id));
+                }
+            }
             SHARE_FETCH | SHARE_ACKNOWLEDGE => {
                 events = acks::share_acked_events(api, rest, index).unwrap_or_default();
             }
@@ -148,18 +152,28 @@ if commits_transaction { commits.clone_from(index.pending_commits(&transactional
         }
         events.extend(commits.iter().flat_map(|commit| index.events_covered_by(commit)));
         if commits_transaction {
-operations.push(FrameOperation::new(Operation::Commit, Side::Request, &events));
-} else if matches!(api.key, OFFSET_COMMIT | TXN_OFFSET_COMMIT | SHARE_FETCH | SHARE_ACKNOWLEDGE) {
-operations.push(FrameOperation::new(Operation::Acknowledge, Side::Request, &events));
-}
-let meaning = operations.iter().cloned().collect();
-let request = PendingRequest { api, events: events.clone(), commits, transactional_id, operations };
+            operations.push(FrameOperation::new(Operation::Commit, Side::Request, &events));
+        } else if matches!(
+            api.key,
+            OFFSET_COMMIT | TXN_OFFSET_COMMIT | SHARE_FETCH | SHARE_ACKNOWLEDGE
+        ) {
+            operations.push(FrameOperation::new(Operation::Acknowledge, Side::Request, &events));
+        }
+        let meaning = operations.iter().cloned().collect();
+        let request =
+            PendingRequest { api, events: events.clone(), commits, transactional_id, operations };
         self.pending.insert(id, request);
         if self.pending.len() > PENDING_MAX {
             self.pending.pop_first();
         }
         let resources = body::resources(api, rest).unwrap_or_default();
-        Some(ParsedFrame { kind: api.request_kind(), id: Some(id.into()), events, resources, meaning })
+        Some(ParsedFrame {
+            kind: api.request_kind(),
+            id: Some(id.into()),
+            events,
+            resources,
+            meaning,
+        })
     }
 
     fn parse_response(&mut self, frame: &[u8], index: &mut EventIndex) -> Option<ParsedFrame> {
@@ -195,10 +209,11 @@ let request = PendingRequest { api, events: events.clone(), commits, transaction
         for commit in commits {
             index.mark_committed(commit);
         }
-        let delivery = matches!(api.key, FETCH | SHARE_FETCH).then(|| FrameOperation::new(Operation::Deliver, Side::OneWay, &events));
-let completed = operations.into_iter().map(FrameOperation::into_response);
-let meaning = completed.chain(delivery).collect();
-let kind = api.response_kind();
+        let delivery = matches!(api.key, FETCH | SHARE_FETCH)
+            .then(|| FrameOperation::new(Operation::Deliver, Side::OneWay, &events));
+        let completed = operations.into_iter().map(FrameOperation::into_response);
+        let meaning = completed.chain(delivery).collect();
+        let kind = api.response_kind();
         Some(ParsedFrame { kind, id: Some(id.into()), events, resources: Vec::new(), meaning })
     }
 }

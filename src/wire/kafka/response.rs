@@ -1,7 +1,7 @@
 //! Builds the response to a request in place of the broker: a success, or an error.
 
 use super::acks;
-use super::api::{END_TXN, TXN_OFFSET_COMMIT, Api, FETCH, HEARTBEAT, OFFSET_COMMIT, PRODUCE};
+use super::api::{Api, END_TXN, FETCH, HEARTBEAT, OFFSET_COMMIT, PRODUCE, TXN_OFFSET_COMMIT};
 use super::body::BodyReader;
 use crate::wire::{BrokerError, EventIndex};
 
@@ -34,11 +34,11 @@ impl Outcome {
             Self::Success => 0,
             Self::Retriable(error) => error.code(),
             Self::Refused if api.key == PRODUCE => TOPIC_AUTHORIZATION_FAILED,
-// After these four, the application has to abort its transaction.
-Self::Refused if api.key == END_TXN && api.version >= 4 => TRANSACTION_ABORTABLE,
-Self::Refused if api.key == END_TXN => INVALID_PRODUCER_ID_MAPPING,
-Self::Refused if api.key == TXN_OFFSET_COMMIT && api.version >= 3 => ILLEGAL_GENERATION,
-Self::Refused if api.key == TXN_OFFSET_COMMIT => GROUP_AUTHORIZATION_FAILED,
+            // After these four, the application has to abort its transaction.
+            Self::Refused if api.key == END_TXN && api.version >= 4 => TRANSACTION_ABORTABLE,
+            Self::Refused if api.key == END_TXN => INVALID_PRODUCER_ID_MAPPING,
+            Self::Refused if api.key == TXN_OFFSET_COMMIT && api.version >= 3 => ILLEGAL_GENERATION,
+            Self::Refused if api.key == TXN_OFFSET_COMMIT => GROUP_AUTHORIZATION_FAILED,
             // This is the usual cause of a failed commit, but only classic groups have it.
             Self::Refused if is_classic_member(api, request)? => {
                 BrokerError::RebalanceInProgress.code()
@@ -82,17 +82,17 @@ pub fn build(api: Api, id: u32, rest: &[u8], outcome: Outcome) -> Option<Vec<u8>
             response.request.commit_group()?;
             response.write_since(3, &[0; 4]); // throttle time
             response.write_commit_results()?;
-}
-TXN_OFFSET_COMMIT if (0..=6).contains(&api.version) => {
-acks::txn_commit_ids(&mut response.request)?;
-response.bytes.extend([0; 4]); // throttle time
-response.write_commit_results()?;
-}
-END_TXN if acks::end_txn_request(api, rest).is_some_and(|(_, is_commit)| is_commit) => {
-response.bytes.extend([0; 4]); // throttle time
-response.write_error_code();
-response.write_since(5, &[0xff; 10]); // no new producer id or epoch
-}
+        }
+        TXN_OFFSET_COMMIT if (0..=6).contains(&api.version) => {
+            acks::txn_commit_ids(&mut response.request)?;
+            response.bytes.extend([0; 4]); // throttle time
+            response.write_commit_results()?;
+        }
+        END_TXN if acks::end_txn_request(api, rest).is_some_and(|(_, is_commit)| is_commit) => {
+            response.bytes.extend([0; 4]); // throttle time
+            response.write_error_code();
+            response.write_since(5, &[0xff; 10]); // no new producer id or epoch
+        }
         HEARTBEAT if (0..=4).contains(&api.version) => {
             response.write_since(1, &[0; 4]); // throttle time
             response.write_error_code();
@@ -155,10 +155,14 @@ impl<'a> ResponseWriter<'a> {
     }
 
     fn write_commit_results(&mut self) -> Option<()> {
-self.for_each_partition(|response| { response.request.commit_offset()?; response.write_error_code(); Some(()) })
-}
+        self.for_each_partition(|response| {
+            response.request.commit_offset()?;
+            response.write_error_code();
+            Some(())
+        })
+    }
 
-fn write_error_code(&mut self) {
+    fn write_error_code(&mut self) {
         self.bytes.extend([0, self.error_code]);
     }
 

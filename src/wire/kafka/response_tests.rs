@@ -7,9 +7,12 @@ use kafka_protocol::messages::offset_commit_request::{
     OffsetCommitRequestPartition, OffsetCommitRequestTopic,
 };
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
+use kafka_protocol::messages::txn_offset_commit_request::{
+    TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic,
+};
 use kafka_protocol::messages::{
-    FetchRequest, HeartbeatRequest, OffsetCommitRequest, ProduceRequest, RequestHeader,
-    ResponseHeader,
+    EndTxnRequest, FetchRequest, HeartbeatRequest, OffsetCommitRequest, ProduceRequest,
+    RequestHeader, ResponseHeader, TxnOffsetCommitRequest,
 };
 use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion, Request, StrBytes};
 
@@ -23,6 +26,13 @@ const BASE_SEQUENCE_LOW_BYTE: usize = 56;
 
 /// The decoded error response in each version, or `None` if the proxy builds none for a version.
 fn responses<R: Request>(request: &R, error: BrokerError) -> Option<Vec<R::Response>> {
+    decoded(request, |frame| super::error_response(frame, error))
+}
+
+fn decoded<R: Request>(
+    request: &R,
+    build: impl Fn(&[u8]) -> Option<Vec<u8>>,
+) -> Option<Vec<R::Response>> {
     let respond = |version| {
         let mut frame = vec![0_u8; LENGTH_PREFIX_BYTES];
         let header = RequestHeader::default()
@@ -31,8 +41,7 @@ fn responses<R: Request>(request: &R, error: BrokerError) -> Option<Vec<R::Respo
             .with_correlation_id(CORRELATION_ID);
         header.encode(&mut frame, R::header_version(version)).unwrap();
         request.encode(&mut frame, version).unwrap();
-        let mut bytes =
-            bytes::Bytes::from(super::error_response(&frame, error)?).slice(LENGTH_PREFIX_BYTES..);
+        let mut bytes = bytes::Bytes::from(build(&frame)?).slice(LENGTH_PREFIX_BYTES..);
         let header = ResponseHeader::decode(&mut bytes, R::Response::header_version(version));
         let response = R::Response::decode(&mut bytes, version).unwrap();
         assert_eq!(
@@ -92,4 +101,24 @@ fn no_response_is_built_if_a_broker_could_not_return_the_error() {
         assert!(responses(&commit(member), BrokerError::RebalanceInProgress).is_none());
         assert!(responses(&commit(member), BrokerError::NotCoordinator).is_some());
     }
+}
+
+#[test]
+fn a_transaction_is_refused_with_an_error_that_its_version_has() {
+    let commit = EndTxnRequest::default().with_committed(true);
+    let refusals = decoded(&commit, super::refusal).unwrap();
+    let codes: Vec<i16> = refusals.iter().map(|response| response.error_code).collect();
+    assert_eq!(codes, [49, 49, 49, 49, 120, 120]);
+    assert!(decoded(&commit.with_committed(false), super::refusal).is_none());
+
+    let partitions = vec![TxnOffsetCommitRequestPartition::default()];
+    let topic = TxnOffsetCommitRequestTopic::default().with_partitions(partitions);
+    let refusals =
+        decoded(&TxnOffsetCommitRequest::default().with_topics(vec![topic]), super::refusal);
+    let codes: Vec<i16> = refusals
+        .unwrap()
+        .iter()
+        .map(|response| response.topics[0].partitions[0].error_code)
+        .collect();
+    assert_eq!(codes[..6], [30, 30, 30, 22, 22, 22]);
 }

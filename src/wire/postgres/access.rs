@@ -13,8 +13,15 @@ const NAME_MAX: usize = 63;
 const EVENTS_MAX: usize = 1 << 12;
 const WRITE_COMMANDS: [&[u8]; 4] = [b"INSERT", b"UPDATE", b"DELETE", b"MERGE"];
 /// Drivers and pools call these by themselves.
-const SESSION_FUNCTIONS: [&str; 7] =
-    ["version", "now", "cast", "set_config", "current_setting", "current_schema", "current_database"];
+const SESSION_FUNCTIONS: [&str; 7] = [
+    "version",
+    "now",
+    "cast",
+    "set_config",
+    "current_setting",
+    "current_schema",
+    "current_database",
+];
 
 /// A statement that reads or writes a table, or calls a function.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -76,7 +83,8 @@ fn name_at(mut tokens: &[&[u8]]) -> Option<String> {
     let token = str::from_utf8(tokens.first()?).ok()?;
     let is_value = token.contains('\'') || token.starts_with('$');
     let name = token.rsplit('.').next()?.trim_matches('"');
-    let is_name = !is_value && name.starts_with(|first: char| first.is_alphabetic() || first == '_');
+    let is_name =
+        !is_value && name.starts_with(|first: char| first.is_alphabetic() || first == '_');
     is_name.then(|| name.to_lowercase().chars().take(NAME_MAX).collect())
 }
 

@@ -54,7 +54,7 @@ pub(super) struct PulsarDissector {
     pending_acks: BTreeMap<u64, Vec<String>>,
     /// By consumer and entry: the delivered events that no ACK has covered yet, in batch order.
     unacknowledged: BTreeMap<(u64, EntryId), Vec<String>>,
-operations: operations::Translator,
+    operations: operations::Translator,
 }
 
 impl Dissector for PulsarDissector {
@@ -100,7 +100,7 @@ impl Dissector for PulsarDissector {
         };
         let resources = named_resources(command_type, &body);
         let meaning = self.operations.translate(command_type, &body, &events).into_iter().collect();
-Some(ParsedFrame { kind: name.to_owned(), id, events, resources, meaning })
+        Some(ParsedFrame { kind: name.to_owned(), id, events, resources, meaning })
     }
 
     fn success_response(&self, request: &[u8]) -> Option<Vec<u8>> {
