@@ -1,8 +1,8 @@
 //! Groups failed scenarios by their likely cause, and other scenarios by their reason.
 
-use super::diagnoses::{DIAGNOSES, Diagnosis};
+use super::diagnoses::{Classes, DIAGNOSES, Diagnosis};
 use super::symptom::Symptom;
-use super::{ChangesByCell, scenario_name};
+use super::{ChangesByCell, ClassesByScenario, FaultClass, scenario_name};
 use crate::checks::state::changes::TableChanges;
 use crate::names::Outcome;
 use crate::verdict::CellReport;
@@ -11,6 +11,8 @@ pub(super) struct Failure<'a> {
     pub(super) cell: &'a CellReport,
     pub(super) tables: &'a [TableChanges],
     pub(super) symptom: Symptom,
+    /// `None` if no fault was confirmed, so that none is blamed.
+    class: Option<FaultClass>,
 }
 
 pub(super) struct FailureGroup<'a> {
@@ -23,18 +25,22 @@ pub(super) struct FailureGroup<'a> {
 pub(super) fn group_failures<'a>(
     cells: &'a [CellReport],
     changes: &'a ChangesByCell,
+    classes: &ClassesByScenario,
 ) -> Vec<FailureGroup<'a>> {
+    let class_of = |cell: &CellReport| classes.get(scenario_name(cell)).copied();
     let mut remaining: Vec<Failure<'a>> = Vec::new();
     for cell in cells.iter().filter(|cell| cell.outcome == Outcome::Fail) {
         let tables = changes.get(&cell.id).map(|state| state.tables.as_slice()).unwrap_or_default();
-        remaining.push(Failure { cell, tables, symptom: Symptom::of_cell(cell, tables) });
+        let is_confirmed = cell.faults.is_empty() || cell.faults.iter().any(|fault| fault.landed);
+        let class = class_of(cell).filter(|_| is_confirmed);
+        remaining.push(Failure { cell, tables, class, symptom: Symptom::of_cell(cell, tables) });
     }
-    let has_passed = |name: &str| {
-        cells.iter().any(|cell| cell.outcome == Outcome::Pass && scenario_name(cell) == name)
+    let has_passed = |class: FaultClass| {
+        cells.iter().any(|cell| cell.outcome == Outcome::Pass && class_of(cell) == Some(class))
     };
     let mut groups = Vec::new();
     for diagnosis in DIAGNOSES {
-        if diagnosis.needs_pass.is_some_and(|name| !has_passed(name)) {
+        if diagnosis.needs_pass.is_some_and(|class| !has_passed(class)) {
             continue;
         }
         let evidence = remaining.iter().filter(|failure| failure.shows(diagnosis));
@@ -58,10 +64,12 @@ impl Failure<'_> {
         self.shows(diagnosis) || self.matches(diagnosis, diagnosis.also_explains)
     }
 
-    fn matches(&self, diagnosis: &Diagnosis, prefixes: &[&str]) -> bool {
-        let name = scenario_name(self.cell);
-        diagnosis.symptoms.contains(&self.symptom)
-            && prefixes.iter().any(|prefix| name.starts_with(*prefix))
+    fn matches(&self, diagnosis: &Diagnosis, classes: Classes) -> bool {
+        let has_class = match classes {
+            Classes::All => true,
+            Classes::Only(listed) => self.class.is_some_and(|class| listed.contains(&class)),
+        };
+        has_class && diagnosis.symptoms.contains(&self.symptom)
     }
 
     /// The number of faults, and then of changed rows.

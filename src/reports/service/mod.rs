@@ -3,6 +3,7 @@
 
 mod diagnoses;
 mod failures;
+mod fault_class;
 mod groups;
 mod hints;
 mod page;
@@ -15,6 +16,7 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
+pub(crate) use self::fault_class::{ClassesByScenario, FaultClass};
 use self::page::{Page, UNLIMITED};
 use super::console::{Style, state_caveats};
 use super::{HTML_FILE, wording};
@@ -36,6 +38,7 @@ pub(crate) type ChangesByCell = BTreeMap<String, StateChanges>;
 pub(crate) struct ServiceReport<'a> {
     pub(crate) run: &'a RunReport,
     pub(crate) changes: &'a ChangesByCell,
+    pub(crate) classes: &'a ClassesByScenario,
     /// The lines of "Not tested". `None` if the run ended after its fault-free runs.
     pub(crate) untested: Option<&'a [String]>,
     /// Whether the user has said where the service puts its dead letters.
@@ -64,11 +67,16 @@ impl ServiceReport<'_> {
         let mut page = Page::new(style);
         let mut diagnosed = self.run.cells.clone();
         diagnosed.retain(|cell| !risks::fails_only_by_risks(cell));
-        for group in groups::group_failures(&diagnosed, self.changes) {
+        for group in groups::group_failures(&diagnosed, self.changes, self.classes) {
             self.write_failure(&mut page, &group);
         }
         self.write_risks(&mut page);
-        for group in groups::group_by_reason(&self.cells_with(Outcome::Inconclusive)) {
+        let mut inconclusive = self.cells_with(Outcome::Inconclusive);
+        if self.run.run.stopped_after.is_some() {
+            // The user asked for this with `--fail-fast`, and the summary counts them.
+            inconclusive.retain(|cell| cell.cause != Some(Cause::Cancelled));
+        }
+        for group in groups::group_by_reason(&inconclusive) {
             self.write_inconclusive(&mut page, &group);
         }
         page.start_section();

@@ -2,7 +2,7 @@
 
 use std::cmp::Ordering;
 
-use super::diagnoses::DIAGNOSES;
+use super::diagnoses::{Classes, DIAGNOSES};
 use super::*;
 use crate::checks::state::changes::{RowChange, TableChanges};
 use crate::checks::{Finding, FindingResult};
@@ -10,12 +10,42 @@ use crate::evidence::event::table::TableKind;
 use crate::names::EvidenceSource;
 use crate::verdict::{FaultReport, Summary};
 
-const SCENARIOS: &str = "published-twice old-event replay killed-at-work killed-before-commit \
-    killed-after-commit killed-before-ack killed-after-ack sigterm new-group connection-lost \
-    commit-unknown statement-fails commit-fails statement-timeout read-only keeps-failing \
-    database-outage ack-refused output-refused dlq-refused broker-restart missing-dlq ack-timeout \
-    rebalance-and-back partitions-killed partitions-statement-fails failing-then-sigterm \
-    failing-then-killed failing-then-rebalance";
+const SCENARIOS: &[(&str, FaultClass)] = &[
+    ("published-twice", FaultClass::Duplicate),
+    ("old-event", FaultClass::Replay),
+    ("replay", FaultClass::Replay),
+    ("killed-at-work", FaultClass::KilledAtWork),
+    ("killed-before-commit", FaultClass::KilledAtCommit),
+    ("killed-after-commit", FaultClass::KilledAtCommit),
+    ("killed-before-ack", FaultClass::KilledAtAck),
+    ("killed-after-ack", FaultClass::KilledAtAck),
+    ("sigterm", FaultClass::Sigterm),
+    ("new-group", FaultClass::NewGroup),
+    ("connection-lost", FaultClass::SqlError),
+    ("commit-unknown", FaultClass::SqlError),
+    ("statement-fails", FaultClass::SqlError),
+    ("commit-fails", FaultClass::SqlError),
+    ("statement-timeout", FaultClass::SqlError),
+    ("read-only", FaultClass::LastingSqlError),
+    ("keeps-failing", FaultClass::LastingSqlError),
+    ("database-outage", FaultClass::LastingSqlError),
+    ("ack-refused", FaultClass::FailedAck),
+    ("output-refused", FaultClass::Publish),
+    ("dlq-refused", FaultClass::DeadLetter),
+    ("broker-restart", FaultClass::BrokerOutage),
+    ("missing-dlq", FaultClass::DeadLetter),
+    ("ack-timeout", FaultClass::SecondInstance),
+    ("rebalance-and-back", FaultClass::SecondInstance),
+    ("partitions-killed", FaultClass::Partitions),
+    ("partitions-statement-fails", FaultClass::Partitions),
+    ("failing-then-sigterm", FaultClass::InterruptedRetry),
+    ("failing-then-killed", FaultClass::InterruptedRetry),
+    ("failing-then-rebalance", FaultClass::InterruptedRetry),
+];
+
+fn scenario_names() -> Vec<&'static str> {
+    SCENARIOS.iter().map(|(name, _)| *name).collect()
+}
 
 /// A run in which every scenario passes until a test changes it.
 struct Run {
@@ -32,7 +62,7 @@ impl Run {
         let fault: FaultReport = template.faults[0].clone();
         report.cells.clear();
         let mut changes = ChangesByCell::new();
-        for name in SCENARIOS.split(' ') {
+        for &(name, _) in SCENARIOS {
             let has_fault = !["published-twice", "old-event"].contains(&name);
             report.cells.push(CellReport {
                 id: name.to_owned(),
@@ -95,6 +125,7 @@ impl Run {
         let report = ServiceReport {
             run: &self.report,
             changes: &self.changes,
+            classes: &SCENARIOS.iter().map(|(name, class)| (name.to_string(), *class)).collect(),
             untested: Some(untested.as_slice()),
             has_dlq: self.has_dlq,
             output_dir: Path::new("try/out"),
@@ -201,7 +232,8 @@ fn one_bug_that_fails_every_scenario_fits_in_40_lines() {
     let RowChange::Count { fields, .. } = &mut wide.rows[0] else { panic!("a count") };
     fields.push(format!("note=\n{}", "x".repeat(500)));
     wide.rows = vec![wide.rows[0].clone(); 11];
-    let text = Run::new().fail(SCENARIOS, &[wide, copies("ledger", 2, 1)]).render();
+    let text =
+        Run::new().fail(&scenario_names().join(" "), &[wide, copies("ledger", 2, 1)]).render();
     assert!(text.lines().count() <= 30, "\"Not tested\" needs up to 10 more lines: {text}");
     assert_eq!(text.matches("FAIL: ").count(), 1, "{text}");
     assert!(text.contains("xx… (2 rows, expected 1)\n"), "{text}");
@@ -260,7 +292,7 @@ fn no_failure_is_left_without_a_diagnosis() {
     for symptom in DIAGNOSES.iter().flat_map(|diagnosis| diagnosis.symptoms) {
         let last = DIAGNOSES.iter().rfind(|diagnosis| diagnosis.symptoms.contains(symptom));
         let last = last.expect("a diagnosis");
-        assert!(last.shown_by == [""] && last.needs_pass.is_none(), "{symptom:?}");
+        assert!(last.shown_by == Classes::All && last.needs_pass.is_none(), "{symptom:?}");
     }
 }
 
@@ -339,7 +371,7 @@ fn a_pass_names_its_scenarios_and_gives_each_warning_once() {
         run.state(name).tables = vec![TableChanges { is_judged: false, ..copies("log", 2, 1) }];
     }
     let text = run.prose();
-    assert!(text.starts_with(&format!("Passed: {} ", SCENARIOS.replace(' ', ", "))), "{text}");
+    assert!(text.starts_with(&format!("Passed: {} ", scenario_names().join(", "))), "{text}");
     for part in [
         "redrive: e-0002, e-0007 (in read-only, keeps-failing)",
         "`--effects` leaves out: log ",
