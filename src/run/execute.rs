@@ -45,6 +45,13 @@ pub type NextStageHook = Box<dyn FnOnce() -> Result<Vec<Unit>, EnvError> + Send 
 pub(crate) type StagePlanner<'a> =
     Box<dyn FnMut() -> Result<Option<Vec<Unit>>, EnvError> + Send + 'a>;
 
+/// The order in which the units of a later stage start.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum StartOrder {
+    LongestFirst,
+    FirstFailureSoonest,
+}
+
 /// The inputs of a run, apart from its plan.
 pub struct RunSetup {
     pub boot: BootSetup,
@@ -132,7 +139,7 @@ pub async fn execute(
     progress: ProgressSender,
 ) -> Result<ExecutedRun, EnvError> {
     let stages = setup.next.take().map(one_more_stage);
-    execute_with_checkpoints(plan, setup, progress, stages, &|_| {}).await
+    execute_with_checkpoints(plan, setup, progress, stages, StartOrder::LongestFirst, &|_| {}).await
 }
 
 fn one_more_stage(hook: NextStageHook) -> StagePlanner<'static> {
@@ -147,6 +154,7 @@ pub(crate) async fn execute_with_checkpoints(
     setup: RunSetup,
     progress: ProgressSender,
     stages: Option<StagePlanner<'_>>,
+    order: StartOrder,
     save: &impl Fn(Checkpoint),
 ) -> Result<ExecutedRun, EnvError> {
     create_folder(&setup.out.join("histories"))?;
@@ -173,7 +181,7 @@ pub(crate) async fn execute_with_checkpoints(
     let mut units = longest_first(&plan.units);
     run_in_parallel(&shared, &units, 0, save).await;
     let planned = match stages {
-        Some(plan_stage) => run_later_stages(&shared, &mut units, plan_stage, save).await,
+        Some(plan_stage) => run_later_stages(&shared, &mut units, plan_stage, order, save).await,
         None => Ok(()),
     };
 
@@ -192,6 +200,7 @@ async fn run_later_stages(
     shared: &Arc<SharedState>,
     units: &mut Vec<Unit>,
     mut plan_stage: StagePlanner<'_>,
+    order: StartOrder,
     save: &impl Fn(Checkpoint),
 ) -> Result<(), EnvError> {
     while !shared.is_ending() {
@@ -200,7 +209,10 @@ async fn run_later_stages(
         save(shared.snapshot());
         let Some(added_units) = stage else { break };
         let first = units.len();
-        units.extend(longest_first(&added_units));
+        units.extend(match order {
+            StartOrder::LongestFirst => longest_first(&added_units),
+            StartOrder::FirstFailureSoonest => first_failure_soonest(added_units),
+        });
         run_in_parallel(shared, units, first, save).await;
     }
     Ok(())
@@ -225,6 +237,17 @@ fn longest_first(units: &[Unit]) -> Vec<Unit> {
         let is_shared_control =
             matches!(unit.kind, UnitKind::Control(_)) && unit.state_check().is_some();
         std::cmp::Reverse((unit.is_reference(), is_shared_control, expected_wait_ms(unit)))
+    });
+    units
+}
+
+/// The quick scenarios whose fault-free runs have ended start first. Controls come last,
+/// because a failure needs none, and so does a unit that needs a server of its own.
+fn first_failure_soonest(mut units: Vec<Unit>) -> Vec<Unit> {
+    units.sort_by_key(|unit| {
+        let restarts_broker = unit.faults.iter().any(|fault| fault.takes_down(unit.server.kind));
+        let is_control = matches!(unit.kind, UnitKind::Control(_));
+        (is_control, restarts_broker, unit.is_reference(), expected_wait_ms(unit))
     });
     units
 }

@@ -43,7 +43,7 @@ use crate::env::run_lock::RunLock;
 use crate::env::settings::ServerSettings;
 use crate::run::ProgressSender;
 use crate::run::execute::checkpoint::Checkpoint;
-use crate::run::execute::{RunSetup, StagePlanner, execute_with_checkpoints};
+use crate::run::execute::{RunSetup, StagePlanner, StartOrder, execute_with_checkpoints};
 use crate::run::servers::BootSetup;
 use crate::saved;
 use crate::verdict::{RunRecord, RunReport};
@@ -149,9 +149,10 @@ impl<'a> Pipeline<'a> {
             next: None,
             epoch,
         };
-        let executed = execute_with_checkpoints(plan, setup, notices, stages, &save)
-            .await
-            .map_err(|e| e.to_string())?;
+        let executed =
+            execute_with_checkpoints(plan, setup, notices, stages, start_order(options), &save)
+                .await
+                .map_err(|e| e.to_string())?;
         progress_task.await.map_err(|e| e.to_string())?;
         record_writer.save_final(executed, first_failure.failed_cell())?;
         drop(run_lock);
@@ -209,6 +210,13 @@ impl<'a> Pipeline<'a> {
             Some(limit) => interrupt::with_time_limit(signal, limit),
             None => signal,
         }
+    }
+}
+
+fn start_order(options: &RunOptions) -> StartOrder {
+    match options.on_failure {
+        OnFailure::GoOn => StartOrder::LongestFirst,
+        OnFailure::StartNoMore => StartOrder::FirstFailureSoonest,
     }
 }
 
