@@ -244,10 +244,7 @@ impl<'a> SourceTopic<'a> {
                 payloads.entry(&planned.event).or_default().push(&planned.payload_sha256);
             }
         }
-        // A reference worker takes an event's id from a header that a user's producer need not set.
-        let mut producers = unit.workers.values().filter(|spec| spec.role == Role::Producer);
-        let has_id_headers =
-            unit.state_check().is_none() || producers.all(|spec| spec.program.is_none());
+        let has_id_headers = unit.has_id_headers();
         let mut events_by_position = FxHashMap::default();
         for entry in committed_entries(history, TopicRole::Source) {
             let Some(event) = entry.event.as_deref() else { continue };
