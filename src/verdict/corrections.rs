@@ -9,6 +9,7 @@ use super::metrics::EventCounters;
 use super::receipts::{fault_reports, is_unconfirmed_service_kill};
 use super::self_reports::is_outside_workload;
 use super::sweep_coverage::missed_crash_points;
+use super::unfired::has_unfired_fault;
 use super::unit::is_lost_during_cut;
 use crate::checks::aborted_reads::aborted_reads;
 use crate::checks::queries::{PublishStatus, publish_status_by_event};
@@ -17,6 +18,7 @@ use crate::checks::{CheckSpec, FindingResult};
 use crate::evidence::History;
 use crate::evidence::event::ReadKind;
 use crate::evidence::source::HistorySource;
+use crate::names::Role;
 use crate::names::{CallOutcome, Operation};
 use crate::plan::{Cell, Plan, Unit, UnitKind};
 use crate::spec::FaultSpec;
@@ -39,8 +41,24 @@ pub(crate) fn applicable_rules(
         if revision < 3 {
             rules.extend(corrected_in_revision_3(cell, unit, source));
         }
+        if revision < 4 && unit.state_check().is_some() {
+            rules.extend(corrected_in_revision_4(unit, source));
+        }
     }
     rules.into_iter().collect()
+}
+
+fn corrected_in_revision_4(unit: &Unit, source: HistorySource<'_>) -> Vec<&'static str> {
+    let Some(Ok(history)) = source.load_whole(&unit.id) else { return Vec::new() };
+    let has_worker = |role, is_program| {
+        unit.workers.values().any(|spec| spec.role == role && spec.program.is_some() == is_program)
+    };
+    let may_lack_id_headers = has_worker(Role::Producer, true) && has_worker(Role::Consumer, false);
+    let rules = [
+        (has_unfired_fault(unit, &history), "a fault that did not fire is not blamed"),
+        (may_lack_id_headers, "a program's messages need no id header"),
+    ];
+    rules.into_iter().filter_map(|(applies, rule)| applies.then_some(rule)).collect()
 }
 
 fn corrected_in_revision_3(
