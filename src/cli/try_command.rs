@@ -25,9 +25,10 @@ use super::{exit, output};
 use crate::containers::image::ImageChoice;
 use crate::drivers::Error;
 use crate::drivers::generated::Workspace;
-use crate::drivers::pipeline::options::{ProgressOutput, RunOptions};
+use crate::drivers::pipeline::options::{OnFailure, ProgressOutput, RunOptions};
 use crate::drivers::pipeline::progress;
 use crate::drivers::planning::worker_dirs;
+use crate::drivers::service::selection::Selection;
 use crate::drivers::service::{ServiceResults, ServiceTest, state_changes};
 use crate::names::BrokerKind;
 use crate::reports::console::Style;
@@ -92,6 +93,11 @@ impl TryArguments {
             images: self.images,
             jobs: service_options.jobs.map(Into::into),
             progress: if self.quiet { ProgressOutput::Nothing } else { ProgressOutput::Everything },
+            on_failure: if service_options.fail_fast {
+                OnFailure::StartNoMore
+            } else {
+                OnFailure::GoOn
+            },
             ..RunOptions::new(self.dir.join("out"))
         };
         let pins = service_options.pins.clone();
@@ -107,7 +113,10 @@ impl TryArguments {
         }
         Ok(ServiceTest {
             service: service_options.to_service(self, broker, message)?,
-            only: service_options.only.clone(),
+            selection: Selection {
+                only: service_options.only.clone(),
+                is_thorough: service_options.thorough,
+            },
             workspace: self.workspace(service_options),
         })
     }
@@ -127,9 +136,15 @@ pub(super) async fn run_with(
     let test = arguments.to_test(service_options).map_err(Error::Usage)?;
     if service_options.list {
         let scenarios = test.list().map_err(Error::Usage)?;
+        if scenarios.is_empty() {
+            output::message(
+                "a typical service has no such scenario; a run finds the names of your tables, \
+                 topics and routes",
+            );
+        }
         return Ok(output::print_result(&format_scenarios(&scenarios), exit::OK));
     }
-    let ServiceResults { run: finished, untested } = test.run().await?;
+    let ServiceResults { run: finished, untested, classes } = test.run().await?;
     let code = if progress::is_verbose() {
         output::print_run_summary(&finished.report, &finished.dir)
     } else {
@@ -140,6 +155,7 @@ pub(super) async fn run_with(
     let report = ServiceReport {
         run: &finished.report,
         changes: &changes,
+        classes: &classes,
         untested: untested.as_deref(),
         has_dlq: test.service.has_dlq(),
         output_dir: &finished.dir,

@@ -9,7 +9,7 @@ use crate::env::{BlockedPair, EnvError, Traffic};
 use crate::evidence::Recorder;
 use crate::evidence::event::{At, Exit, Probe, ProbeWhen, Process};
 use crate::faults::target::{
-    Outcome, Probes, Processes, Progress, Proxy, ServerControl, Servers, Target,
+    Outcome, Probes, Processes, Progress, Proxy, Requests, ServerControl, Servers, Target,
 };
 #[cfg(feature = "servers")]
 use crate::run::context::UnitContext;
@@ -118,6 +118,18 @@ impl Processes for GroundTarget<'_> {
         Err(EnvError::new(format!("cannot rebalance {busy}"), "not supported"))
     }
 
+    async fn start_peer(&self, busy: &Process) -> Result<Outcome, EnvError> {
+        self.rebalance(busy).await
+    }
+
+    fn is_rebalancing(&self, _busy: &Process) -> bool {
+        false
+    }
+
+    fn has_exited(&self, _process: &Process) -> bool {
+        false
+    }
+
     async fn switch_instance(&self, worker: &str) -> Result<Outcome, EnvError> {
         Err(EnvError::new(format!("cannot hand over from {worker}"), "not supported"))
     }
@@ -155,6 +167,32 @@ impl Proxy for GroundTarget<'_> {
     fn release_frame(&self, fault: &str) {
         self.0.release_frame(fault);
     }
+}
+
+/// The released trait shows nothing of a service's requests, and no released fault needs them.
+#[async_trait]
+impl Requests for GroundTarget<'_> {
+    fn failed_requests(&self, _fault: &str) -> u32 {
+        0
+    }
+
+    fn is_abandoned(&self, _fault: &str) -> bool {
+        false
+    }
+
+    fn has_sent_ack(&self, _process: &Process, _event: &str) -> bool {
+        false
+    }
+
+    fn starved_for(&self) -> Duration {
+        Duration::ZERO
+    }
+
+    fn is_computing(&self) -> bool {
+        false
+    }
+
+    async fn publish_later_events(&self) {}
 }
 
 impl Servers for GroundTarget<'_> {
@@ -225,6 +263,10 @@ impl Progress for GroundTarget<'_> {
 
     fn worker_name<'a>(&'a self, process: &'a Process) -> &'a str {
         self.0.worker_of(process)
+    }
+
+    fn is_consumer(&self, _process: &Process) -> bool {
+        false
     }
 
     fn process_count(&self, worker: &str) -> u32 {

@@ -8,7 +8,9 @@ use std::time::{Duration, Instant};
 use async_trait::async_trait;
 use tempfile::TempDir;
 
-use super::target::{Outcome, Probes, Processes, Progress, Proxy, Requests, ServerControl, Servers, Target};
+use super::target::{
+    Outcome, Probes, Processes, Progress, Proxy, Requests, ServerControl, Servers, Target,
+};
 use crate::brokers::{Attestation, Broker, UnitNames};
 use crate::env::{EnvError, LockWait, TrafficCounters};
 use crate::evidence::Recorder;
@@ -160,13 +162,20 @@ impl Processes for FakeUnit {
         Ok(Ok(String::new()))
     }
 
-    async fn start_peer(&self, _busy: &Process) -> Result<Outcome, EnvError> { self.log_call("start peer"); Ok(Ok(String::new())) }
+    async fn start_peer(&self, _busy: &Process) -> Result<Outcome, EnvError> {
+        self.log_call("start peer");
+        Ok(Ok(String::new()))
+    }
 
-fn is_rebalancing(&self, _busy: &Process) -> bool { false }
+    fn is_rebalancing(&self, _busy: &Process) -> bool {
+        false
+    }
 
-fn has_exited(&self, _process: &Process) -> bool { false }
+    fn has_exited(&self, _process: &Process) -> bool {
+        false
+    }
 
-async fn switch_instance(&self, _worker: &str) -> Result<Outcome, EnvError> {
+    async fn switch_instance(&self, _worker: &str) -> Result<Outcome, EnvError> {
         self.log_call("switch instance");
         Ok(Ok(String::new()))
     }
@@ -209,17 +218,29 @@ impl Proxy for FakeUnit {
 
 #[async_trait]
 impl Requests for FakeUnit {
-fn failed_requests(&self, _fault: &str) -> u32 { 1 }
+    fn failed_requests(&self, _fault: &str) -> u32 {
+        1
+    }
 
-fn is_abandoned(&self, _fault: &str) -> bool { false }
+    fn is_abandoned(&self, _fault: &str) -> bool {
+        false
+    }
 
-fn has_sent_ack(&self, _process: &Process, _event: &str) -> bool { false }
+    fn has_sent_ack(&self, _process: &Process, _event: &str) -> bool {
+        false
+    }
 
-fn starved_for(&self) -> Duration { Duration::ZERO }
+    fn starved_for(&self) -> Duration {
+        Duration::ZERO
+    }
 
-fn is_computing(&self) -> bool { false }
+    fn is_computing(&self) -> bool {
+        false
+    }
 
-async fn publish_later_events(&self) { self.log_call("publish"); }
+    async fn publish_later_events(&self) {
+        self.log_call("publish");
+    }
 }
 
 impl Servers for FakeUnit {
@@ -313,9 +334,11 @@ impl Progress for FakeUnit {
         &process.worker
     }
 
-    fn is_consumer(&self, _process: &Process) -> bool { true }
+    fn is_consumer(&self, _process: &Process) -> bool {
+        true
+    }
 
-fn process_count(&self, _worker: &str) -> u32 {
+    fn process_count(&self, _worker: &str) -> u32 {
         1
     }
 

@@ -114,22 +114,22 @@ impl<'a> Injection<'a> {
     }
 
     /// Gives the unit's processes this much time on a CPU, and lets them finish what they are
-/// computing, unless `is_over` ends the wait. Returns false if they stay busy or starved.
-pub async fn let_run(self, duration: Duration, is_over: impl Fn() -> bool) -> bool {
-let started = Instant::now();
-let starved_before = self.unit.starved_for();
-let deadline = started + duration + MAX_OVERRUN;
-let has_run = wait::until("a fault's duration", deadline, RUN_POLL_INTERVAL, || async {
-// The fault's duration is not a stall.
-self.unit.deadline().note_progress();
-let starved = self.unit.starved_for().saturating_sub(starved_before);
-let is_at_rest = started.elapsed() >= duration + starved && !self.unit.is_computing();
-PollOutcome::when(duration.is_zero() || is_at_rest || is_over(), String::new)
-});
-has_run.await.is_ok()
-}
+    /// computing, unless `is_over` ends the wait. Returns false if they stay busy or starved.
+    pub async fn let_run(self, duration: Duration, is_over: impl Fn() -> bool) -> bool {
+        let started = Instant::now();
+        let starved_before = self.unit.starved_for();
+        let deadline = started + duration + MAX_OVERRUN;
+        let has_run = wait::until("a fault's duration", deadline, RUN_POLL_INTERVAL, || async {
+            // The fault's duration is not a stall.
+            self.unit.deadline().note_progress();
+            let starved = self.unit.starved_for().saturating_sub(starved_before);
+            let is_at_rest = started.elapsed() >= duration + starved && !self.unit.is_computing();
+            PollOutcome::when(duration.is_zero() || is_at_rest || is_over(), String::new)
+        });
+        has_run.await.is_ok()
+    }
 
-/// Waits for the midpoint of the current phase. Without it, the fault stays unconfirmed.
+    /// Waits for the midpoint of the current phase. Without it, the fault stays unconfirmed.
     pub async fn reaches_midpoint(self) -> bool {
         let midpoint = self.unit.phase_midpoint(self.unit.events_reached());
         let condition = format!("the phase midpoint that triggers fault {}", self.id);

@@ -46,8 +46,8 @@ pub(crate) async fn inject(
         Action::Join => fault.join().await,
         Action::TakeOver => fault.take_over().await,
     }?;
-injection.record_healing(Ok::<_, EnvError>(String::from("requests are served again")));
-Ok(())
+    injection.record_healing(Ok::<_, EnvError>(String::from("requests are served again")));
+    Ok(())
 }
 
 #[derive(Clone, Copy)]
@@ -83,7 +83,8 @@ impl ActiveFault<'_> {
     async fn confirm_failure(&self) -> bool {
         let Injection { id, unit } = self.injection;
         let has_failed = || unit.failed_requests(id) > 0;
-        let is_over = || async { PollOutcome::when(has_failed() || self.has_exited(), String::new) };
+        let is_over =
+            || async { PollOutcome::when(has_failed() || self.has_exited(), String::new) };
         let _ = self.injection.wait_for("the request to fail", is_over).await;
         if !has_failed() {
             let reason = String::from("the client did not get the error");
@@ -131,7 +132,8 @@ impl ActiveFault<'_> {
         let unit = self.injection.unit;
         let event = self.spec.event.map(event_id).filter(|_| unit.is_consumer(self.process));
         let mut deliveries = unit.acknowledged_by(self.process).into_iter();
-        if let Some(delivery) = deliveries.find(|delivery| Some(&delivery.event) == event.as_ref()) {
+        if let Some(delivery) = deliveries.find(|delivery| Some(&delivery.event) == event.as_ref())
+        {
             self.injection.record_probe(ProbeTiming::After, &delivery).await?;
         }
         Ok(())
@@ -215,7 +217,10 @@ mod tests {
     #[tokio::test]
     async fn a_request_stays_held_until_its_action_is_done_and_traffic_precedes_the_restart() {
         assert_eq!(calls("kill_before").await, ["kill", "release", "publish", "restart"]);
-        assert_eq!(calls("terminate").await, ["terminate", "release", "kill", "publish", "restart"]);
+        assert_eq!(
+            calls("terminate").await,
+            ["terminate", "release", "kill", "publish", "restart"]
+        );
         assert_eq!(calls("join").await, ["publish", "start peer", "release"]);
         assert_eq!(calls("take_over").await, ["publish", "hand over e-0001", "heal", "release"]);
     }

@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 
-use crate::spec::terminate::GRACE;
 use super::Injector;
 use super::injection::Injection;
 use super::target::Target;
@@ -13,6 +12,7 @@ use crate::evidence::event::{FailpointHit, FaultStage, ProbeTiming, Process};
 use crate::names::Failpoint;
 use crate::spec::kill::SIGKILL;
 pub use crate::spec::kill::{AfterKill, EarlierAcks, KillSpec};
+use crate::spec::terminate::GRACE;
 use crate::wait::{self, PollOutcome};
 
 const ACK_POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -26,7 +26,10 @@ pub(crate) async fn inject(injection: Injection<'_>, process: &Process) -> Resul
 
 /// A process may exit when its hanging request times out, which leaves nothing to kill. Returns
 /// whether the restart is up to the fault.
-pub(super) async fn unless_exited(injection: Injection<'_>, process: &Process) -> Result<bool, EnvError> {
+pub(super) async fn unless_exited(
+    injection: Injection<'_>,
+    process: &Process,
+) -> Result<bool, EnvError> {
     if injection.unit.has_exited(process) {
         injection.record_action("kill", Ok(format!("{process} had exited by itself")));
         return Ok(false);
@@ -38,7 +41,11 @@ pub(super) async fn unless_exited(injection: Injection<'_>, process: &Process) -
 }
 
 /// Records that a signal failed only because the process had exited.
-pub(super) async fn accept_own_exit(injection: Injection<'_>, process: &Process, signal_error: EnvError) -> Result<(), EnvError> {
+pub(super) async fn accept_own_exit(
+    injection: Injection<'_>,
+    process: &Process,
+    signal_error: EnvError,
+) -> Result<(), EnvError> {
     let exit = injection.unit.exit_within(process, GRACE).await.ok_or(signal_error)?;
     injection.record_action("interrupt", Ok(format!("{process} had exited with {exit}")));
     Ok(())

@@ -29,13 +29,13 @@ pub mod withhold;
 
 use async_trait::async_trait;
 
-use crate::spec::interaction::InteractionFault;
 use self::target::Target;
 use crate::env::EnvError;
 use crate::evidence::event::{FailpointHit, Process};
 pub use crate::spec::FaultSpec;
 use crate::spec::chaos::ChaosSpec;
 use crate::spec::http::HttpFaultSpec;
+use crate::spec::interaction::InteractionFault;
 use crate::spec::skew::SkewSpec;
 
 /// The occasions on which a fault can act. A fault implements those that concern it.
@@ -124,7 +124,7 @@ impl FaultSpec {
             Self::Outage(spec) => spec,
             Self::Handover(spec) => spec,
             Self::Http(spec) => spec,
-Self::Interaction(spec) => spec,
+            Self::Interaction(spec) => spec,
         }
     }
 }

@@ -75,7 +75,8 @@ impl ActiveOutage<'_> {
     /// Whether a slow or starved service has had its attempts, or has given the event up.
     fn has_exhausted_retries(&self) -> bool {
         let Injection { id, unit } = self.injection;
-        let refused_connections = self.unreachable.map_or(0, |(server, _)| unit.traffic(server).met);
+        let refused_connections =
+            self.unreachable.map_or(0, |(server, _)| unit.traffic(server).met);
         u64::from(unit.failed_requests(id)) + refused_connections >= self.min_attempts
             || self.event.is_some_and(|event| unit.has_sent_ack(self.process, &event_id(event)))
     }

@@ -45,11 +45,11 @@ pub(crate) trait Processes: Send + Sync {
     /// broker starts to divide the work again.
     async fn rebalance(&self, busy: &Process) -> Result<Outcome, EnvError>;
     /// Starts a second instance beside a healthy one, and waits until the broker knows of it.
-async fn start_peer(&self, busy: &Process) -> Result<Outcome, EnvError>;
-/// Whether the process still waits for its new partitions after `start_peer`.
-fn is_rebalancing(&self, busy: &Process) -> bool;
-fn has_exited(&self, process: &Process) -> bool;
-/// Moves all work of a service to its other instance, which is started if there is none.
+    async fn start_peer(&self, busy: &Process) -> Result<Outcome, EnvError>;
+    /// Whether the process still waits for its new partitions after `start_peer`.
+    fn is_rebalancing(&self, busy: &Process) -> bool;
+    fn has_exited(&self, process: &Process) -> bool;
+    /// Moves all work of a service to its other instance, which is started if there is none.
     async fn switch_instance(&self, worker: &str) -> Result<Outcome, EnvError>;
     /// Resumes a handler that is paused at a failpoint.
     fn resume(&self, paused: &FailpointHit);
@@ -118,7 +118,7 @@ pub(crate) trait Progress: Send + Sync {
     /// The name of the scenario's worker that a process belongs to.
     fn worker_name<'a>(&'a self, process: &'a Process) -> &'a str;
     fn is_consumer(&self, process: &Process) -> bool;
-fn process_count(&self, worker: &str) -> u32;
+    fn process_count(&self, worker: &str) -> u32;
     /// False for an unmodified service, which is only observed from outside.
     fn reports_progress(&self, process: &Process) -> bool;
     fn last_failpoint(&self, process: &Process) -> Option<FailpointHit>;

@@ -15,12 +15,12 @@ use tokio::net::TcpStream;
 use tokio::net::tcp::{ReadHalf, WriteHalf};
 use tokio::sync::Mutex as AsyncMutex;
 
-use crate::wire::operation::InterceptedFrame;
 use super::action::FrameInjection;
 use super::capture::TrafficCapture;
 use super::lock;
 use super::unit_connections::{ConnectionControl, NetworkCondition, RateLimit};
 use crate::wait;
+use crate::wire::operation::InterceptedFrame;
 use crate::wire::refusal::ClosedProducer;
 use crate::wire::{ConnectionParser, Direction, Frame};
 
@@ -239,7 +239,11 @@ impl<'a> Connection<'a> {
     }
 
     /// Applies faults to their frames, and writes the frames between them in batches.
-    async fn forward_frames(&self, direction: Direction, frames: Vec<InterceptedFrame>) -> Result<()> {
+    async fn forward_frames(
+        &self,
+        direction: Direction,
+        frames: Vec<InterceptedFrame>,
+    ) -> Result<()> {
         let Some(control) = self.control else { return Ok(()) };
         let mut batch = Vec::new();
         for InterceptedFrame { frame, meaning } in frames {

@@ -10,13 +10,13 @@ use async_trait::async_trait;
 use tokio::net::TcpStream;
 use tokio::sync::watch;
 
-use crate::wire::operation::Meaning;
 use super::action::FrameInjection;
 use super::lock;
 use crate::env::TrafficCounters;
 use crate::evidence::event::Process;
 use crate::names::ServerKind;
 use crate::process::sockets::SocketOwner;
+use crate::wire::operation::Meaning;
 use crate::wire::{Direction, EventIndex, Frame, FrameSummary, Resource};
 
 /// The proxy's callbacks into a unit.
@@ -154,7 +154,7 @@ impl UnitConnections {
         Self {
             server,
             hooks,
-frame_hook: OnceLock::new(),
+            frame_hook: OnceLock::new(),
             conditions: watch::Sender::new(Conditions {
                 unit_wide: NetworkCondition::Whole,
                 by_process: BTreeMap::new(),
@@ -290,10 +290,10 @@ impl ConnectionControl {
     }
 
     pub fn injection_for(&self, frame: &Frame, meaning: &Meaning) -> Option<FrameInjection> {
-match self.unit.frame_hook.get() {
-Some(hook) => hook(self.unit.server, &self.process, frame, meaning),
-None => self.unit.hooks.strike(self.unit.server, &self.process, frame),
-}
+        match self.unit.frame_hook.get() {
+            Some(hook) => hook(self.unit.server, &self.process, frame, meaning),
+            None => self.unit.hooks.strike(self.unit.server, &self.process, frame),
+        }
     }
 
     pub async fn hold(&self, injection: &FrameInjection, frame: &Frame) {

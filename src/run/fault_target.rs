@@ -6,9 +6,10 @@ use std::time::{Duration, Instant};
 use async_trait::async_trait;
 
 use super::activity;
-use super::triggers::interaction::later_events;
 use super::context::{LOCAL_POLL_INTERVAL, UnitContext};
 use super::subjects::service::handover;
+use super::subjects::service::redriver;
+use super::triggers::interaction::later_events;
 use super::{outbox, subjects};
 use crate::brokers::{Broker, UnitNames};
 use crate::env::{EnvError, LockWait, TrafficCounters};
@@ -56,8 +57,9 @@ impl UnitContext {
         destination: &str,
         position: &Position,
     ) -> Result<bool, EnvError> {
+        let redrive_group = redriver::groups(self).pop();
         let (topic, group) = if role == Some(Role::Redriver) {
-            (TopicRole::DeadLetter, self.names.redriver.as_str())
+            (TopicRole::DeadLetter, redrive_group.as_deref().unwrap_or(&self.names.redriver))
         } else {
             (TopicRole::Source, self.names.destinations.get(destination).map_or("", String::as_str))
         };
@@ -167,13 +169,19 @@ impl Processes for UnitContext {
         handover::rebalance(self, busy).await
     }
 
-    async fn start_peer(&self, busy: &Process) -> Result<Outcome, EnvError> { handover::start_peer(self, busy).await }
+    async fn start_peer(&self, busy: &Process) -> Result<Outcome, EnvError> {
+        handover::start_peer(self, busy).await
+    }
 
-fn is_rebalancing(&self, busy: &Process) -> bool { handover::is_rebalancing(self, busy) }
+    fn is_rebalancing(&self, busy: &Process) -> bool {
+        handover::is_rebalancing(self, busy)
+    }
 
-fn has_exited(&self, process: &Process) -> bool { self.progress().exit_status(process).is_some() }
+    fn has_exited(&self, process: &Process) -> bool {
+        self.progress().exit_status(process).is_some()
+    }
 
-async fn switch_instance(&self, worker: &str) -> Result<Outcome, EnvError> {
+    async fn switch_instance(&self, worker: &str) -> Result<Outcome, EnvError> {
         handover::switch_instance(self, worker).await
     }
 
@@ -224,19 +232,30 @@ impl Proxy for UnitContext {
 
 #[async_trait]
 impl Requests for UnitContext {
-fn failed_requests(&self, fault: &str) -> u32 { self.progress().failure_count(fault) }
+    fn failed_requests(&self, fault: &str) -> u32 {
+        self.progress().failure_count(fault)
+    }
 
-fn is_abandoned(&self, fault: &str) -> bool { self.progress().is_abandoned(fault) }
+    fn is_abandoned(&self, fault: &str) -> bool {
+        self.progress().is_abandoned(fault)
+    }
 
-fn has_sent_ack(&self, process: &Process, event: &str) -> bool {
-let worker = self.worker_name(process);
-self.proxies().is_some_and(|proxies| proxies.requests.has_acknowledged(worker, event)) }
+    fn has_sent_ack(&self, process: &Process, event: &str) -> bool {
+        let worker = self.worker_name(process);
+        self.proxies().is_some_and(|proxies| proxies.requests.has_acknowledged(worker, event))
+    }
 
-fn starved_for(&self) -> Duration { activity::starved_for(self) }
+    fn starved_for(&self) -> Duration {
+        activity::starved_for(self)
+    }
 
-fn is_computing(&self) -> bool { activity::is_computing(self) }
+    fn is_computing(&self) -> bool {
+        activity::is_computing(self)
+    }
 
-async fn publish_later_events(&self) { later_events::publish_all_but_last(self).await; }
+    async fn publish_later_events(&self) {
+        later_events::publish_all_but_last(self).await;
+    }
 }
 
 impl Servers for UnitContext {
@@ -360,9 +379,11 @@ impl Progress for UnitContext {
         UnitContext::worker_name(self, process)
     }
 
-    fn is_consumer(&self, process: &Process) -> bool { self.role(process) == Some(Role::Consumer) }
+    fn is_consumer(&self, process: &Process) -> bool {
+        self.role(process) == Some(Role::Consumer)
+    }
 
-fn process_count(&self, worker: &str) -> u32 {
+    fn process_count(&self, worker: &str) -> u32 {
         self.unit.workers.get(worker).map_or(0, |spec| spec.count)
     }
 

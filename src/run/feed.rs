@@ -69,9 +69,11 @@ impl WorkloadFeed {
     }
 
     /// The last event that may be published, if later ones are held back.
-pub(super) fn held_back_after(&self) -> Option<u32> { self.lock().allowed_up_to.filter(|ordinal| *ordinal < u32::MAX) }
+    pub(super) fn held_back_after(&self) -> Option<u32> {
+        self.lock().allowed_up_to.filter(|ordinal| *ordinal < u32::MAX)
+    }
 
-/// Ends the workload after the events that are already recorded as planned.
+    /// Ends the workload after the events that are already recorded as planned.
     pub(super) fn end_early(&self) {
         self.lock().ended_early = true;
     }
@@ -145,8 +147,9 @@ pub(super) fn is_streamed(unit: &Unit) -> bool {
 }
 
 fn is_sent_in_parts(unit: &Unit) -> bool {
-let mut later_events = unit.faults.iter().filter_map(|fault| fault.as_interaction()?.later_events);
-is_streamed(unit) || workload::goes_topic_by_topic(unit) || later_events.next().is_some()
+    let mut later_events =
+        unit.faults.iter().filter_map(|fault| fault.as_interaction()?.later_events);
+    is_streamed(unit) || workload::goes_topic_by_topic(unit) || later_events.next().is_some()
 }
 
 pub(super) fn streams_to(context: &UnitContext, spec: &WorkerSpec) -> bool {

@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use super::context::{UnitContext, abort};
 use super::subjects::service;
 use super::subjects::service::quiescence::PAUSE_MAX;
+use super::triggers::interaction;
 use super::{activity, feed};
 use crate::checks::ExtraEvidence;
 use crate::effects::postgres::audit::EffectCounter;
@@ -121,6 +122,7 @@ async fn watch_progress(context: &UnitContext) {
     let interval = if is_timed { PROGRESS_INTERVAL } else { context.poll_interval() };
     while progress.halt_reason().is_none() {
         wait_for_next_sample(started, interval).await;
+        interaction::wait_for_traffic(context).await;
         if has_services && context.unit.workers.values().any(|spec| spec.redrive.is_some()) {
             // The next sample catches up if the database is down.
             let _ = context.postgres().mirror_effects().await;

@@ -9,12 +9,12 @@ use std::sync::{Arc, OnceLock, Weak};
 
 use async_trait::async_trait;
 
-use crate::wire::operation::{Meaning, can_have_operations};
-use super::request_log::RequestLog;
 use super::context::UnitContext;
 use super::event_trace::{self, EventTrace};
 use super::frame_buffer::FrameBuffer;
+use super::request_log::RequestLog;
 use super::subjects::service::compose::ComposeUnit;
+use super::subjects::service::redriver;
 use super::subjects::{self, service};
 use super::triggers::{chaos, frame, interaction};
 use super::workload;
@@ -30,6 +30,7 @@ use crate::proxy::{
 };
 use crate::spec::FaultSpec;
 use crate::spec::cut::{NetworkFault, ServerRole};
+use crate::wire::operation::{Meaning, can_have_operations};
 use crate::wire::{self, Direction, Frame, FrameSummary, Resource};
 
 /// A unit's proxied connections to its broker and its database.
@@ -57,18 +58,20 @@ impl UnitProxies {
             let database =
                 context.database.register_unit(Box::new(UnitHooks(Arc::downgrade(context))));
             for connections in [&broker, &database] {
-let hooks = UnitHooks(Arc::downgrade(context));
-connections.set_frame_hook(Box::new(move |server, process, frame, meaning| hooks.on_frame(server, process, frame, meaning)));
-}
-let requests = RequestLog::default();
-let (frames, trace) = (FrameBuffer::default(), EventTrace::default());
+                let hooks = UnitHooks(Arc::downgrade(context));
+                connections.set_frame_hook(Box::new(move |server, process, frame, meaning| {
+                    hooks.on_frame(server, process, frame, meaning)
+                }));
+            }
+            let requests = RequestLog::default();
+            let (frames, trace) = (FrameBuffer::default(), EventTrace::default());
             let compose = OnceLock::new();
             let _ = context.lanes.set(Self { broker, database, frames, trace, requests, compose });
         }
     }
 
     /// Records the frames that the proxy saw around each fault, the traced steps and the
-/// interactions.
+    /// interactions.
     pub fn record_frames(&self, recorder: &Recorder) {
         for frame in self.frames.around_triggers(&recorder.triggers()) {
             recorder.record(Event::FrameSeen(frame));
@@ -76,7 +79,9 @@ let (frames, trace) = (FrameBuffer::default(), EventTrace::default());
         for step in self.trace.take_steps() {
             recorder.record(Event::Traced(step));
         }
-for interaction in self.requests.take_interactions() { recorder.record(Event::Interacted(interaction)); }
+        for interaction in self.requests.take_interactions() {
+            recorder.record(Event::Interacted(interaction));
+        }
     }
 
     fn connections_to(&self, server: ServerRole) -> &UnitConnections {
@@ -147,7 +152,13 @@ fn service_by_tag(context: &UnitContext, owner: &SocketOwner) -> Option<Process>
 struct UnitHooks(Weak<UnitContext>);
 
 impl UnitHooks {
-fn on_frame(&self, server: ServerKind, process: &Process, frame: &Frame, meaning: &Meaning) -> Option<FrameInjection> {
+    fn on_frame(
+        &self,
+        server: ServerKind,
+        process: &Process,
+        frame: &Frame,
+        meaning: &Meaning,
+    ) -> Option<FrameInjection> {
         let context = self.0.upgrade()?;
         if server == ServerKind::Postgres && is_sql_statement(&frame.kind) {
             context.progress().note_statement(process);
@@ -157,20 +168,21 @@ fn on_frame(&self, server: ServerKind, process: &Process, frame: &Frame, meaning
             return None;
         }
         feature_evidence::record(&context, process, frame);
-        if let Some(injection) = chaos::frames::on_frame(&context, server, process, frame, meaning) {
+        if let Some(injection) = chaos::frames::on_frame(&context, server, process, frame, meaning)
+        {
             return Some(injection);
         }
         if context.unit.records.as_deref() == Some(context.worker_name(process)) {
             record_frame(&context, server, process, frame);
         }
-        let injection = interaction::frames::on_frame(&context, server, process, frame, meaning).or_else(|| frame::on_frame(&context, server, process, frame, meaning));
+        let injection = interaction::frames::on_frame(&context, server, process, frame, meaning)
+            .or_else(|| frame::on_frame(&context, server, process, frame, meaning));
         match &injection {
             Some(injection) => record_interception(&context, &injection.fault),
             None => subjects::of_process(&context, process).observe_frame(process, frame),
         }
-        injection
+        injection.or_else(|| redriver::pause_subscribe(&context, process, frame))
     }
-
 }
 
 #[async_trait]
@@ -197,11 +209,11 @@ impl ProxyHooks for UnitHooks {
         let counts_statements = server == ServerKind::Postgres
             && (unit.needs_evidence(ExtraEvidence::Statements) || unit.state_check().is_some());
         let subjects = subjects::of_unit(&context);
-let logs_requests = interaction::is_observed(&context);
+        let logs_requests = interaction::is_observed(&context);
         kinds.extend(wire::frame_kinds(server).into_iter().filter(|kind| {
             unit.records.is_some()
                 || feature_evidence::wants(unit, kind)
-|| logs_requests && can_have_operations(server, kind)
+                || logs_requests && can_have_operations(server, kind)
                 || counts_statements && is_sql_statement(kind)
                 || unit.chaos().is_some_and(|spec| chaos::frames::wants(spec, server, kind))
                 || subjects.iter().any(|subject| subject.observes(kind))
@@ -262,14 +274,19 @@ let logs_requests = interaction::is_observed(&context);
         process: &Process,
         frame: &Frame,
     ) -> Option<FrameInjection> {
-self.on_frame(server, process, frame, &Meaning::default())
-}
+        self.on_frame(server, process, frame, &Meaning::default())
+    }
 
     async fn hold(&self, injection: &FrameInjection, process: &Process, frame: &Frame) {
         let Some(context) = self.0.upgrade() else { return };
         match suite_fault(&context, injection) {
-            Some(FaultSpec::Interaction(fault)) => interaction::wait_for_release(&context, fault, process).await,
-Some(fault) => frame::on_held(&context, fault, process, frame).await,
+            Some(FaultSpec::Interaction(fault)) => {
+                interaction::wait_for_release(&context, fault, process).await
+            }
+            Some(fault) => frame::on_held(&context, fault, process, frame).await,
+            None if injection.fault == redriver::SUBSCRIBE_PAUSE => {
+                redriver::create_subscriptions(&context).await;
+            }
             None => chaos::frames::on_held(&context, injection).await,
         }
     }
@@ -277,8 +294,11 @@ Some(fault) => frame::on_held(&context, fault, process, frame).await,
     fn struck(&self, injection: FrameInjection, process: &Process, frame: &Frame, copies: u32) {
         let Some(context) = self.0.upgrade() else { return };
         match suite_fault(&context, &injection).cloned() {
-            Some(FaultSpec::Interaction(fault)) => interaction::frames::on_applied(&context, &fault, process, frame, copies),
-Some(fault) => frame::on_applied(&context, fault, process.clone(), frame, copies),
+            Some(FaultSpec::Interaction(fault)) => {
+                interaction::frames::on_applied(&context, &fault, process, frame, copies)
+            }
+            Some(fault) => frame::on_applied(&context, fault, process.clone(), frame, copies),
+            None if injection.fault == redriver::SUBSCRIBE_PAUSE => {}
             None => chaos::frames::on_applied(&context, injection, process, frame, copies),
         }
     }

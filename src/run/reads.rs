@@ -94,8 +94,8 @@ pub(super) async fn record_final_state(
     Ok(String::from("read the audit table, data tables, positions, counts and logs"))
 }
 
-/// Records the commits of a unit's services. Only the timeline needs them, so an error here must
-/// not make the unit inconclusive.
+/// Records the commits of a unit's services. The comparison of states does not need them, so an
+/// error here must not make the unit inconclusive.
 async fn record_committed_writes(context: &UnitContext) {
     if context.unit.programs().next().is_none() {
         return;

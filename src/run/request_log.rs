@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
 
 use crate::evidence::event::Process;
 use crate::evidence::event::interaction::ObservedInteraction;
@@ -12,6 +13,8 @@ use crate::names::interaction::{Interaction, Operation};
 const MAX_INTERACTIONS: usize = 500;
 const MAX_EVENTS: usize = 10_000;
 const MAX_TIMES: usize = 16;
+/// A server has usually applied a request by then, and one more poll has seen it.
+const SILENT_AFTER: Duration = Duration::from_millis(600);
 
 #[derive(Debug, Default)]
 pub(super) struct RequestLog(Mutex<State>);
@@ -23,6 +26,7 @@ struct State {
     working: BTreeSet<Process>,
     events_by_worker: BTreeMap<String, EventSequence>,
     acknowledged: BTreeSet<(String, String)>,
+    last_change: Option<Instant>,
 }
 
 /// The events that a worker's requests have named, in the order of their first mention.
@@ -47,6 +51,15 @@ impl RequestLog {
 
     pub(super) fn note_working(&self, process: &Process) {
         self.lock().working.insert(process.clone());
+    }
+
+    /// Notes a request or response that can change what a server shows.
+    pub(super) fn note_change(&self) {
+        self.lock().last_change = Some(Instant::now());
+    }
+
+    pub(super) fn is_silent(&self) -> bool {
+        self.lock().last_change.is_none_or(|time| time.elapsed() > SILENT_AFTER)
     }
 
     pub(super) fn is_working(&self, process: &Process) -> bool {

@@ -5,10 +5,10 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use tokio::sync::MutexGuard;
 
-use super::triggers::interaction::later_events;
 use super::context::{UnitContext, abort};
 use super::lifecycle::{LifeCycle, Runtime};
 use super::subjects::service::provision::is_new_group;
+use super::triggers::interaction::later_events;
 use super::triggers::{chaos, http};
 use super::{
     ProgressSender, conditions, feed, monitor, reads, shutdown, subjects, user_data, workload,
@@ -27,7 +27,7 @@ pub async fn run_unit(context: &Arc<UnitContext>, progress: &ProgressSender) {
     context.recorder.record(context.database.attestation_record());
     http::prepare(context);
     later_events::prepare(context);
-feed::start(context);
+    feed::start(context);
     LiveRuntime::new(context, progress).life_cycle().run().await;
 }
 

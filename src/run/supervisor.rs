@@ -103,8 +103,10 @@ fn is_outage(context: &UnitContext) -> bool {
             progress.is_triggered(&spec.id) && !progress.is_fault_finished(&spec.id)
         }
         FaultSpec::Outage(spec) => progress.is_frame_held(&spec.id),
-        FaultSpec::Interaction(spec) => spec.action.keeps_failing() && progress.is_frame_held(&spec.id),
-FaultSpec::Http(_) => progress.http.has_outage(),
+        FaultSpec::Interaction(spec) => {
+            spec.action.keeps_failing() && progress.is_frame_held(&spec.id)
+        }
+        FaultSpec::Http(_) => progress.http.has_outage(),
         FaultSpec::Chaos(_) => progress.chaos.is_active(),
         _ => false,
     };

@@ -1,11 +1,11 @@
 //! Describes a fault to the code that does not depend on its kind: planning, linting and the
 //! triggers of a running unit. Each kind builds its descriptor next to its YAML type.
 
-use super::interaction::InteractionFault;
 use super::FailpointTrigger;
 use super::cut::ServerRole;
 use super::frame::{FrameSpec, FrameTrigger};
 use super::http::HttpFaultSpec;
+use super::interaction::InteractionFault;
 
 /// What starts a fault.
 #[derive(Debug, Clone, Copy)]
@@ -20,8 +20,8 @@ pub(crate) enum Trigger<'a> {
     Request(&'a FrameTrigger),
     /// An HTTP endpoint gets a request of a worker.
     HttpCall(&'a HttpFaultSpec),
-/// A service sends a request, in any protocol.
-Interaction(&'a InteractionFault),
+    /// A service sends a request, in any protocol.
+    Interaction(&'a InteractionFault),
     /// A phase reaches its midpoint or, if `frame` is given, that frame.
     InPhase { phase: &'a str, frame: Option<&'a FrameTrigger> },
     /// A phase has ended.

@@ -12,9 +12,9 @@ use super::duration::DurationSpec;
 use super::{EventRef, FailpointTrigger};
 use crate::names::{Failpoint, ID_PATTERN, SQL, ServerKind, kind_matches, serialized_name};
 #[cfg(feature = "servers")]
-use crate::wire::operation::Meaning;
-#[cfg(feature = "servers")]
 use crate::wire::Frame;
+#[cfg(feature = "servers")]
+use crate::wire::operation::Meaning;
 use crate::wire::{BrokerError, SqlError, refusal};
 
 /// A fault that the proxy injects into a worker's protocol frames.

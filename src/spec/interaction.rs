@@ -21,7 +21,7 @@ pub struct InteractionFault {
     /// The kind of request.
     pub(crate) at: Interaction,
     /// Counts only the requests with the id of this workload event (1-based). Default: all
-/// requests after the start-up of the process.
+    /// requests after the start-up of the process.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1))]
     pub(crate) event: Option<u32>,
@@ -39,7 +39,7 @@ pub struct InteractionFault {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) error: Option<RequestError>,
     /// How long the request is held, not counting time in which the program waits for a CPU. An
-/// error lasts this long, or up to twice as long until four attempts have failed.
+    /// error lasts this long, or up to twice as long until four attempts have failed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) lasts: Option<DurationSpec>,
     /// Interrupts the program during a `lasting_error`.
@@ -131,7 +131,9 @@ impl InteractionFault {
     pub(crate) fn describe_handling(&self) -> String {
         let text = match self.request_error() {
             Some(RequestError::Sql(error)) => return format!("gets {error}"),
-            Some(RequestError::Refuse) if self.at.dependency == Dependency::Http => "gets status 503",
+            Some(RequestError::Refuse) if self.at.dependency == Dependency::Http => {
+                "gets status 503"
+            }
             Some(RequestError::Refuse) => "is refused",
             Some(RequestError::RateLimit) => "gets status 429",
             Some(RequestError::Disconnect) => "is lost with its connection",

@@ -97,7 +97,7 @@ impl FaultSpec {
             Self::Outage(spec) => spec.describe(),
             Self::Handover(spec) => spec.describe(),
             Self::Http(spec) => spec.describe(),
-Self::Interaction(spec) => spec.describe(),
+            Self::Interaction(spec) => spec.describe(),
         }
     }
 
@@ -159,7 +159,7 @@ Self::Interaction(spec) => spec.describe(),
             Trigger::Failpoint(failpoint) => Some(&failpoint.worker),
             Trigger::Frame(spec) => Some(&spec.worker),
             Trigger::HttpCall(spec) => Some(&spec.worker),
-Trigger::Interaction(spec) => Some(&spec.at.worker),
+            Trigger::Interaction(spec) => Some(&spec.at.worker),
             Trigger::Request(frame) | Trigger::InPhase { frame: Some(frame), .. } => {
                 Some(&frame.worker)
             }
@@ -186,15 +186,21 @@ Trigger::Interaction(spec) => Some(&spec.at.worker),
     }
 
     pub(crate) fn as_interaction(&self) -> Option<&interaction::InteractionFault> {
-match self { Self::Interaction(spec) => Some(spec), _ => None, }
-}
+        match self {
+            Self::Interaction(spec) => Some(spec),
+            _ => None,
+        }
+    }
 
-/// The event whose request or frame triggers the fault.
-pub(crate) fn target_event(&self) -> Option<u32> {
-match self { Self::Interaction(spec) => spec.event, _ => self.triggering_frame()?.1.event(), }
-}
+    /// The event whose request or frame triggers the fault.
+    pub(crate) fn target_event(&self) -> Option<u32> {
+        match self {
+            Self::Interaction(spec) => spec.event,
+            _ => self.triggering_frame()?.1.event(),
+        }
+    }
 
-/// The action that the proxy applies to the fault's frames, if the suite chooses it.
+    /// The action that the proxy applies to the fault's frames, if the suite chooses it.
     pub(crate) fn frame_action(&self) -> Option<frame::FrameAction> {
         match self {
             Self::Frame(spec) => Some(spec.action),
@@ -211,7 +217,7 @@ match self { Self::Interaction(spec) => spec.event, _ => self.triggering_frame()
                 Some(&spec.at.worker)
             }
             Self::Handover(spec) => Some(&spec.worker),
-Self::Interaction(spec) if spec.starts_second_instance() => Some(&spec.at.worker),
+            Self::Interaction(spec) if spec.starts_second_instance() => Some(&spec.at.worker),
             _ => None,
         }
     }

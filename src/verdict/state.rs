@@ -40,6 +40,14 @@ pub(super) fn compare(
     if rests_at_bad_message(unit, history) {
         findings.retain(|finding| !reports_standstill(finding));
     }
+    // A service that crashes on a bad message may be stopped before it has connected again. No
+    // fault depends on the proxy there.
+    if spec.rests_at_bad_message(history) && unit.faults.is_empty() {
+        findings.retain(|finding| {
+            finding.check != AlwaysOn::LinksOnly.name()
+                || finding.result != FindingResult::Indeterminate
+        });
+    }
     let reference = |index: usize| match spec.references.get(index) {
         Some(id) => source.load_whole(id)?.ok(),
         None => (unit.kind == UnitKind::Baseline).then_some(Cow::Borrowed(history)),

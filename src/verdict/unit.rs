@@ -63,6 +63,8 @@ pub(super) struct UnitDetails {
     /// A note on the events that are not known to be in the topic.
     pub unpublished: String,
     pub is_redelivered: bool,
+    /// The risks and warnings of a service.
+    pub notices: Vec<Finding>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -143,6 +145,7 @@ impl<'a> JudgedUnit<'a> {
         };
         judged.adjust_problems(&facts.counters.marks);
         let unfinished = facts.backlog.into_unfinished_work(unit, history, setting_names);
+        let unfinished = unfinished.filter(|_| !state::rests_at_bad_message(unit, history));
         let quiet_ms = unfinished.as_ref().map(|work| work.quiet_ms);
         judged.allow_for_slowness(history, run.host.cpus, unfinished, &facts.counters.marks);
         judged.look_for_hang(history, run.host.cpus, quiet_ms, &facts.counters);
@@ -163,6 +166,7 @@ impl<'a> JudgedUnit<'a> {
             counts,
             unpublished,
             is_redelivered: facts.is_redelivered,
+            notices: super::notices::of_unit(unit, history, source, &judged.faults),
         };
         Ok(judged)
     }
@@ -330,6 +334,7 @@ impl<'a> JudgedUnit<'a> {
             failures.push(work.reason.clone());
         }
         failures.extend(unexpected.into_iter().map(describe_finding));
+        failures.extend(super::notices::failures(&self.details.notices));
         failures
     }
 

@@ -8,7 +8,7 @@ use super::times::{RunPeriod, TimedValue};
 use super::{StateSpec, recorded_tables};
 use crate::evidence::History;
 use crate::evidence::event::Event;
-use crate::evidence::event::table::{Row, Table};
+use crate::evidence::event::table::{Row, Table, TableKind};
 use crate::names::setting_names::SettingNames;
 
 /// The evidence in a run's tables about the work that is missing from them.
@@ -17,6 +17,9 @@ pub(crate) struct MissingWork {
     /// Every event is still in some table.
     #[cfg_attr(not(feature = "servers"), allow(dead_code))]
     pub(crate) has_all_events: bool,
+    /// The database is as without faults, so it holds no job that is still to be done.
+    #[cfg_attr(not(feature = "servers"), allow(dead_code))]
+    pub(crate) is_database_final: bool,
     /// A table with a row that names an event, is not in its final state, and has a time that
     /// could be a lease.
     pub(crate) leasing_table: Option<String>,
@@ -56,12 +59,21 @@ impl StateSpec {
         };
         let mut differs = false;
         let mut leasing_table = None;
+
+        // An ignored table or column may hold the state of a job.
+        let mut is_database_final = self.ignore.is_empty();
         for table in actual.iter().filter(|table| !self.ignores(table)) {
             let version_in =
                 |history| recorded_tables(history).find(|version| version.label() == table.label());
-            let [Some(first), Some(second)] = references.map(version_in) else { continue };
+            let [Some(first), Some(second)] = references.map(version_in) else {
+                is_database_final = false;
+                continue;
+            };
             let mask = ColumnMask::of(first, second, &self.ignore);
             let differences = mask.differences(table, [first, second], references[0]);
+            let is_same =
+                differences.as_ref().is_ok_and(Vec::is_empty) && table.writes >= first.writes;
+            is_database_final &= is_same || table.kind.is_topic() || table.kind == TableKind::Http;
             differs |= self.judges(table) && differences.is_ok_and(|diffs| !diffs.is_empty());
             let mut unexpected = mask.group(table);
             let expected = mask.group(first);
@@ -76,7 +88,11 @@ impl StateSpec {
             !stored.is_empty() && stored.is_superset(&events_in(recorded_tables(references[0])));
         // An event that is in no table is lost, whatever becomes of the others.
         let leasing_table = leasing_table.filter(|_| holds_events);
-        differs.then_some(MissingWork { has_all_events: holds_events, leasing_table })
+        differs.then_some(MissingWork {
+            has_all_events: holds_events,
+            is_database_final,
+            leasing_table,
+        })
     }
 
     /// A note for a run that differs although its service was still polling. An error if a pending

@@ -5,22 +5,8 @@ use std::path::Path;
 use std::process::Command;
 
 use super::tests::parse;
-use crate::evidence::History;
-use crate::evidence::store::history_path;
-use crate::saved;
 
 const RECORDINGS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/recordings");
-
-/// A plan of `try` starts with the two units of its first stage.
-fn fault_free_histories(out: &Path) -> Vec<History> {
-    let plan = saved::read_plan(out).expect("a plan");
-    let mut histories = Vec::new();
-    for unit in &plan.units[..2] {
-        let path = out.join(history_path(&unit.id, unit.workload.events));
-        histories.push(History::read(&path).expect("a history"));
-    }
-    histories
-}
 
 fn assert_same_suite(definition: &Path) {
     let dir = tempfile::tempdir().expect("a directory");
@@ -32,9 +18,11 @@ fn assert_same_suite(definition: &Path) {
 
     let text = fs::read_to_string(definition).expect("a definition");
     let arguments: Vec<&str> = text.lines().filter(|line| line.starts_with("--")).collect();
-    let test = parse(dir.path(), &arguments.join(" ")).expect("a service");
-    let histories = fault_free_histories(&dir.path().join("out"));
-    let derived = test.derive_suite(&histories).expect("the fault-free runs agree");
+    let expectations = text.lines().filter(|line| line.starts_with(char::is_alphabetic));
+    let scenarios: Vec<&str> = expectations.filter_map(|line| line.split(' ').next()).collect();
+    let line = format!("--only {} {}", scenarios.join(","), arguments.join(" "));
+    let test = parse(dir.path(), &line).expect("a service");
+    let derived = test.derive_suite(&dir.path().join("out")).expect("the fault-free runs agree");
 
     let advice = format!("{}: run ci/record if the change is intended", definition.display());
     for (derived_line, recorded_line) in derived.lines().zip(recorded.lines()) {

@@ -227,7 +227,7 @@ fn the_most_scenarios_fit_in_a_suite() {
         --producer true --env A=1 --env B=2 --env C=3";
     let test = describe(dir.path(), file.as_bytes(), options).expect("a service");
     assert_eq!(test.service.consumer.samples.len(), 8);
-    assert!(test.plan_largest().expect("a plan").plan.cells.len() > 80);
+    assert_eq!(test.plan_largest().expect("a plan").plan.cells.len(), 400);
     assert_chaos_suite_is_valid(&test, 100);
 }
 

@@ -26,6 +26,7 @@ use crate::evidence::secrets::externalize;
 use crate::names::BrokerKind;
 use crate::run::feed::inputs;
 use crate::suite::program::ProgramSpec;
+use crate::workers::protocol::STREAMED_WORKLOAD;
 
 /// Each of the five keys has two events.
 const TEMPLATE_EVENTS: usize = 10;
@@ -129,7 +130,7 @@ pub(crate) struct ServiceOptions {
     /// Fail if one of these risks is observed, instead of only reporting it.
     #[arg(long, value_name = "RISK", value_delimiter = ',', value_parser = risk_parser())]
     deny: Vec<String>,
-    /// Run every combination of interaction and action, including equivalent ones.
+    /// Run every combination of interaction and disruption, including equivalent ones.
     #[arg(long)]
     pub(super) thorough: bool,
     /// Start no more scenarios after the first failure.
@@ -138,8 +139,8 @@ pub(crate) struct ServiceOptions {
     /// Run only the scenarios whose names start with these.
     #[arg(long, value_name = "SCENARIO", value_delimiter = ',')]
     pub(super) only: Vec<String>,
-    /// List the scenarios without running anything. A run repeats some of them for each statement
-    /// or commit of an event.
+    /// List the scenarios of a typical service without running anything. A run derives them from
+    /// your service's requests.
     #[arg(long)]
     pub(super) list: bool,
     /// Override a server version, such as `kafka=4.1.2` (repeatable).
@@ -248,10 +249,11 @@ impl ServiceOptions {
             check_program(program, &state.tables)?;
         }
         let outage_s = self.outage.map_or(DEFAULT_OUTAGE_S, Into::into);
-        let longest_option_s = consumer.publish_timeout_s.max(state.settle_s).unwrap_or(0);
-        let longest_wait_s = u32::from(longest_option_s.max(outage_s));
+        let deadline_s =
+            self.deadline_s([consumer.publish_timeout_s, state.settle_s, Some(outage_s)]);
         Ok(Service {
             broker,
+            can_hold_back: producer.is_none() && producer_has(arguments, broker, STREAMED_WORKLOAD),
             consumer,
             redriver,
             relay,
@@ -260,10 +262,16 @@ impl ServiceOptions {
             events,
             samples,
             is_template,
-            deadline_s: self.timeout.unwrap_or((longest_wait_s * 3).clamp(180, 3600)),
+            deadline_s,
             outage_s,
             secrets: secrets.into_iter().collect(),
         })
+    }
+
+    /// Without `--timeout`, the deadline grows with the longest wait of a scenario.
+    fn deadline_s(&self, waits_s: [Option<u16>; 3]) -> u32 {
+        let longest_wait_s = u32::from(waits_s.into_iter().flatten().max().unwrap_or(0));
+        self.timeout.unwrap_or((longest_wait_s * 3).clamp(180, 3600))
     }
 
     /// Reads the samples, and prints how they are understood.
@@ -273,10 +281,7 @@ impl ServiceOptions {
         broker: BrokerKind,
         message: Option<&String>,
     ) -> Result<Messages, String> {
-        let has_capability = |capability: &str| {
-            let manifests = worker_dirs::manifests(&arguments.workers, "--workers");
-            worker_dirs::all_clients_have(&manifests.unwrap_or_default(), broker, capability)
-        };
+        let has_capability = |capability: &str| producer_has(arguments, broker, capability);
         let options = MessageOptions {
             file: self.samples.as_deref(),
             format: self.samples_format,
@@ -332,6 +337,12 @@ impl ServiceOptions {
 
 fn risk_parser() -> PossibleValuesParser {
     PossibleValuesParser::new(Risk::ALL.into_iter().map(Risk::name).chain([ALL_RISKS]))
+}
+
+/// An invalid `--workers` is reported elsewhere.
+fn producer_has(arguments: &TryArguments, broker: BrokerKind, capability: &str) -> bool {
+    let manifests = worker_dirs::manifests(&arguments.workers, "--workers").unwrap_or_default();
+    worker_dirs::all_clients_have(&manifests, broker, capability)
 }
 
 /// The schema must define every table and column that `--effects` names.

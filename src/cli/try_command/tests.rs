@@ -37,13 +37,17 @@ fn every_service_option_reaches_the_plan() {
         let json = serde_json::to_string(&plan).expect("JSON");
         expected.split_whitespace().for_each(|part| assert!(json.contains(part), "{part}"));
         let skipped = plan.cells.iter().filter(|cell| cell.unsupported.is_some());
-        let with_second_instance =
-            ["ack-timeout", "rebalance-and-back", "slow-commit", "failing-then-rebalance"];
+        let with_second_instance = [
+            "rebalance-and-back",
+            "slow-commit",
+            "rebalance-write",
+            "ack-timeout",
+            "failing-then-rebalance",
+        ];
         let skipped: Vec<&str> = skipped.map(|cell| &cell.scenario["try/".len()..]).collect();
         assert_eq!(skipped, with_second_instance);
         // The plain, partitioned and poisoned workloads have two fault-free runs and a control.
-        let subjects = 39 - with_second_instance.len();
-        assert_eq!((plan.cells.len(), plan.units.len()), (39, subjects + 3 * 3));
+        assert_eq!(plan.units.len(), plan.cells.len() - skipped.len() + 3 * 3);
     }
 }
 
@@ -53,6 +57,7 @@ fn mistakes_are_refused_before_anything_is_written() {
     for (line, expected) in [
         ("--env URL={jdbc} -- true", "unknown placeholder `{jdbc}`"),
         ("--only nothing -- true", "unknown scenario `nothing`"),
+        ("--only redrive -- true", "unknown scenario `redrive`: add `--redrive`"),
         ("--topic 'a b' -- true", "invalid topic name `a b`"),
         ("--database-name ackproof -- true", "is reserved"),
         ("--schema DIR -- true", "has no .sql files"),

@@ -26,13 +26,24 @@ pub(crate) fn suite(property: &str, scenarios: &[Scenario]) -> String {
 }
 
 /// Writes the first scenario in full, and the others as their differences from it. A YAML merge
-/// cannot remove a key, so the others must have every key that the first has.
+/// cannot remove a key, so the others must have every key that the first has, except `faults`.
 pub(crate) fn suite_with_merges(property: &str, scenarios: &[Scenario]) -> String {
+    // The parser's limits on nodes and aliases apply to each document.
+    const SCENARIOS_PER_DOCUMENT: usize = 80;
+    let chunks = scenarios.chunks(SCENARIOS_PER_DOCUMENT);
+    let documents: Vec<String> = chunks.map(|chunk| merged_document(property, chunk)).collect();
+    documents.join("---\n")
+}
+
+fn merged_document(property: &str, scenarios: &[Scenario]) -> String {
     let mut text = format!("kind: suite\nproperty: {property}\nscenarios:");
     let mut anchors = [("consumer", None), ("relay", None)];
     let mut first = Value::Null;
     for scenario in scenarios {
-        let value = to_value(scenario);
+        let mut value = to_value(scenario);
+        if first["faults"].is_array() && value["faults"].is_null() {
+            value["faults"] = json!([]);
+        }
         let header = if first.is_null() { "&first" } else { "<<: *first" };
         text += &format!("\n  - {header}\n    id: {}\n", scenario.id);
         text += &changed_keys(&value, &first, &mut anchors);

@@ -57,7 +57,11 @@ impl Coverage<'_> {
         let mut gaps = Vec::new();
         for (choice, noun, reason) in [
             (Choice::NotSelected, "scenario", "that --only leaves out"),
-            (Choice::BeyondLimit, "scenario", "beyond the size of a suite (divide them with --only)"),
+            (
+                Choice::BeyondLimit,
+                "scenario",
+                "beyond the size of a suite (divide them with --only)",
+            ),
             (Choice::Equivalent, "equivalent combination", "(add --thorough; see matrix.tsv)"),
         ] {
             let count = self.entries.iter().filter(|entry| entry.choice == choice).count();
@@ -90,13 +94,17 @@ impl Coverage<'_> {
         let lacks = |dependency| interactions().all(|one| one.dependency != dependency);
         let lacks_calls = !service.consumer.http.is_empty() && lacks(Dependency::Http);
         let has_other_topics = !service.for_other_topics().is_empty();
-        let has_later_events = service.producer.is_none() && service.target_event() < service.events;
+        let has_later_events = service.can_hold_back && service.target_event() < service.events;
         let gaps = [
             (lacks(Dependency::Database), "faults at the database", "no statement was seen"),
             (lacks_calls, "faults at HTTP calls", "no event led to a call"),
             (!traffic.acknowledges, "faults at the ACK", "the service acknowledges nothing"),
             (service.consumer.outputs.is_empty(), "published messages", "add --output"),
-            (!has_later_events, "traffic after most faults", "it needs more samples, and no --producer"),
+            (
+                !has_later_events,
+                "traffic after most faults",
+                "needs more samples and the default producer",
+            ),
             (
                 has_other_topics,
                 "other faults on further input topics",
@@ -112,10 +120,19 @@ impl Coverage<'_> {
         let looped = steps().filter(|step| step.nth == MAX_REPETITIONS);
         let unaimed = steps().filter(|step| step.event_near(service.target_event()).is_none());
         let groups: [(Vec<&Interaction>, &str); 4] = [
-            (traffic.normal.irregular.iter().collect(), "only at start-up or shutdown, or not in every run"),
-            (traffic.sporadic.iter().collect(), "only after a fault that is not combined with others"),
+            (
+                traffic.normal.irregular.iter().collect(),
+                "only at start-up or shutdown, or not in every run",
+            ),
+            (
+                traffic.sporadic.iter().collect(),
+                "only after a fault that is not combined with others",
+            ),
             (looped.map(|step| &step.interaction).collect(), "after the eighth for one event"),
-            (unaimed.map(|step| &step.interaction).collect(), "at a chosen event: no event id, so the first was used"),
+            (
+                unaimed.map(|step| &step.interaction).collect(),
+                "at a chosen event: no event id, so the first was used",
+            ),
         ];
         let lines = groups.into_iter().filter(|(interactions, _)| !interactions.is_empty());
         lines.map(|(interactions, reason)| format!("{} ({reason})", list(&interactions))).collect()
@@ -134,11 +151,19 @@ impl Coverage<'_> {
                 let name = matrix.name(combination);
                 let cell = entries.get(&name).and_then(|entry| self.cell_of(entry));
                 let result = match (cell, matrix.status(combination)) {
-                    (Some(cell), _) => format!("{}\t{}", serialized_name(&cell.outcome), id_of(name.clone())),
+                    (Some(cell), _) => {
+                        format!("{}\t{}", serialized_name(&cell.outcome), id_of(name.clone()))
+                    }
                     (None, Status::Runs) => format!("not run\t{}", id_of(name.clone())),
-                    (None, Status::EquivalentTo(other)) => format!("equivalent\t{}", id_of(matrix.name(other))),
-                    (None, Status::LeftOut(Obstacle::CannotOccur(reason))) => format!("cannot occur\t{reason}"),
-                    (None, Status::LeftOut(Obstacle::Untested { reason, .. })) => format!("not tested\t{reason}"),
+                    (None, Status::EquivalentTo(other)) => {
+                        format!("equivalent\t{}", id_of(matrix.name(other)))
+                    }
+                    (None, Status::LeftOut(Obstacle::CannotOccur(reason))) => {
+                        format!("cannot occur\t{reason}")
+                    }
+                    (None, Status::LeftOut(Obstacle::Untested { reason, .. })) => {
+                        format!("not tested\t{reason}")
+                    }
                 };
                 table += &format!("{name}\t{result}\n");
             }

@@ -26,6 +26,8 @@ pub(crate) struct Service {
     pub samples: Samples,
     /// Whether every message has an id placeholder, so that there can be any number of events.
     pub is_template: bool,
+    /// Whether the producer can publish some events only during and after a fault.
+    pub can_hold_back: bool,
     pub deadline_s: u32,
     /// How long requests keep failing in an outage.
     pub outage_s: u16,
@@ -100,14 +102,20 @@ impl Service {
     }
 
     /// The target in a workload of another size.
-pub(super) fn target_among(&self, events: u32) -> u32 { Samples::new(self.samples.messages.clone(), events).target_event }
+    pub(super) fn target_among(&self, events: u32) -> u32 {
+        Samples::new(self.samples.messages.clone(), events).target_event
+    }
 
-pub(super) fn poison_event(&self) -> u32 { self.events + 1 }
+    pub(super) fn poison_event(&self) -> u32 {
+        self.events + 1
+    }
 
-/// The worker that publishes to the output topics.
-pub(super) fn publisher(&self) -> &'static str { if self.relay.is_some() { RELAY } else { CONSUMER } }
+    /// The worker that publishes to the output topics.
+    pub(super) fn publisher(&self) -> &'static str {
+        if self.relay.is_some() { RELAY } else { CONSUMER }
+    }
 
-pub(super) fn earlier_event(&self) -> u32 {
+    pub(super) fn earlier_event(&self) -> u32 {
         self.samples.earlier_event
     }
 }

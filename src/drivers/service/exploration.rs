@@ -75,14 +75,23 @@ impl Exploration {
     }
 
     fn plan_matrix(&mut self, finished: &FinishedStages) -> Result<Option<Plan>, String> {
-        let Some(traffic) = &mut self.traffic else { return Ok(None) };
-        if let Some(history) = self.poison_unit.as_ref().and_then(|unit| finished.history(unit)) {
+        let entries = self.observe_roles(|unit| finished.history(unit));
+        entries.map(|entries| plan_selected(&self.test, &entries)).transpose()
+    }
+
+    /// Returns the scenarios of all roles.
+    pub(super) fn observe_roles(
+        &mut self,
+        history_of: impl Fn(&Unit) -> Option<History>,
+    ) -> Option<Vec<Entry>> {
+        let traffic = self.traffic.as_mut()?;
+        if let Some(history) = self.poison_unit.as_ref().and_then(&history_of) {
             traffic.observe_poison(&history, self.test.service.poison_event());
         }
-        if let Some(history) = self.redrive_unit.as_ref().and_then(|unit| finished.history(unit)) {
+        if let Some(history) = self.redrive_unit.as_ref().and_then(&history_of) {
             traffic.observe_redrive(&history);
         }
-        plan_selected(&self.test, &self.test.entries(traffic)).map(Some)
+        Some(self.test.entries(traffic))
     }
 
     fn plan_recoveries(&mut self, finished: &FinishedStages) -> Result<Option<Plan>, String> {

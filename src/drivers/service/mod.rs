@@ -21,25 +21,25 @@ use self::exploration::Exploration;
 use self::scenarios::Scenarios;
 use self::selection::{Choice, Entry, Selection};
 use self::traffic::Traffic;
-use super::stderr;
-use crate::reports::service::ClassesByScenario;
 use super::Error;
 use super::generated::scenario::Scenario;
 use super::generated::{self, Workspace, yaml};
 use super::pipeline::{FinishedRun, Pipeline};
 use super::planning::{self, RunnablePlan};
 use super::run_command::RunCommand;
+use super::stderr;
 use crate::checks::FindingResult;
 use crate::evidence::History;
 use crate::names::setting_names::SettingNames;
 use crate::plan::{Cell, Plan};
+use crate::reports::service::ClassesByScenario;
 
 const FAULT_FREE: &str = "try/fault-free";
 
 #[derive(Debug, Clone)]
 pub(crate) struct ServiceTest {
     pub(crate) service: Service,
-pub(crate) selection: Selection,
+    pub(crate) selection: Selection,
     pub(crate) workspace: Workspace,
 }
 
@@ -47,7 +47,7 @@ pub(crate) struct ServiceResults {
     pub(crate) run: FinishedRun,
     /// What the scenarios did not cover. `None` if the run ended after its first stage.
     pub(crate) untested: Option<Vec<String>>,
-pub(crate) classes: ClassesByScenario,
+    pub(crate) classes: ClassesByScenario,
 }
 
 impl ServiceTest {
@@ -89,7 +89,8 @@ impl ServiceTest {
 
     /// The id and title of each selected scenario, for typical traffic.
     pub(crate) fn list(&self) -> Result<Vec<(String, String)>, String> {
-        let selected = self.draft_entries()?.into_iter().filter(|entry| entry.choice == Choice::Selected);
+        let selected =
+            self.draft_entries()?.into_iter().filter(|entry| entry.choice == Choice::Selected);
         let scenarios = selected.map(|entry| entry.candidate.scenario);
         Ok(scenarios.map(|scenario| (scenario.id, scenario.title.unwrap_or_default())).collect())
     }
@@ -117,17 +118,29 @@ impl ServiceTest {
         let mut traffic = Traffic::typical(&self.service);
         let steps = traffic.normal.steps.clone();
         for nth in 2..=4 {
-            traffic.normal.steps.extend(steps.iter().map(|step| steps::Step { nth, ..step.clone() }));
+            traffic
+                .normal
+                .steps
+                .extend(steps.iter().map(|step| steps::Step { nth, ..step.clone() }));
         }
         let thorough = Selection { only: Vec::new(), is_thorough: true };
         self.save_and_plan(&saved_scenarios(&thorough.apply(self.scenarios(&traffic).candidates())))
     }
 
-    /// The scenarios that follow from these fault-free runs.
+    /// The suite that follows from the fault-free runs in the output of an earlier run.
     #[cfg(test)]
-    pub(crate) fn derive_suite(&self, histories: &[History]) -> Option<String> {
-        let traffic = self.observe_traffic(histories)?;
-        Some(yaml::suite_with_merges("try", &saved_scenarios(&self.entries(&traffic))))
+    pub(crate) fn derive_suite(&self, out: &std::path::Path) -> Option<String> {
+        let history_of = |unit: &crate::plan::Unit| {
+            let path = crate::evidence::store::history_path(&unit.id, unit.workload.events);
+            History::read(&out.join(path)).ok()
+        };
+        // A plan of `try` starts with the two units of its first stage.
+        let plan = crate::saved::read_plan(out).ok()?;
+        let histories: Vec<History> = plan.units[..2].iter().filter_map(history_of).collect();
+        let mut exploration = Exploration::new(self.clone(), &self.plan_draft().ok()?.plan);
+        exploration.traffic = self.observe_traffic(&histories);
+        let entries = exploration.observe_roles(history_of)?;
+        Some(yaml::suite_with_merges("try", &saved_scenarios(&entries)))
     }
 
     fn draft_entries(&self) -> Result<Vec<Entry>, String> {

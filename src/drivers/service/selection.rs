@@ -35,8 +35,27 @@ pub(super) struct Entry {
 }
 
 fn matches(selector: &str, candidate: &Candidate) -> bool {
-    let mut spellings = [&candidate.name, &candidate.scenario.id].into_iter().chain(&candidate.released_id);
+    let mut spellings =
+        [&candidate.name, &candidate.scenario.id].into_iter().chain(&candidate.released_id);
     spellings.any(|spelling| spelling.starts_with(selector))
+}
+
+fn without_number(id: &str) -> &str {
+    id.trim_end_matches(|character: char| character.is_ascii_digit() || character == '-')
+}
+
+/// The indexes of the candidates that a selector matches. A released id matches what it always did,
+/// and its prefix gains no other released scenario.
+fn matched_by(selector: &str, candidates: &[Candidate]) -> Vec<usize> {
+    let released_ids =
+        || candidates.iter().filter_map(|candidate| candidate.released_id.as_deref());
+    let is_released = released_ids().any(|id| id == selector || without_number(id) == selector);
+    let is_released_prefix = released_ids().any(|id| id.starts_with(selector));
+    let is_match = |candidate: &Candidate| match &candidate.released_id {
+        Some(id) if is_released_prefix => id.starts_with(selector),
+        _ => !is_released && matches(selector, candidate),
+    };
+    (0..candidates.len()).filter(|index| is_match(&candidates[*index])).collect()
 }
 
 impl Selection {
@@ -49,10 +68,15 @@ impl Selection {
     pub(super) fn validate(&self, typical: &[Candidate], service: &Service) -> Result<(), String> {
         for selector in &self.only {
             // The real traffic can add the number of a statement or commit to a released id.
-            let is_suffix = |character: char| character.is_ascii_digit() || character == '-';
-            let stem = without_topic(selector).trim_end_matches(is_suffix);
-            if !typical.iter().any(|candidate| matches(stem, candidate)) && !names::is_possible(stem, service) {
-                return Err(format!("unknown scenario `{selector}`: `--list` shows the scenarios"));
+            let stem = without_number(without_topic(selector));
+            if !typical.iter().any(|candidate| matches(stem, candidate))
+                && !names::is_possible(stem, service)
+            {
+                let advice = match names::missing_option(stem, service) {
+                    Some(option) => format!("add `{option}`"),
+                    None => String::from("`--list` shows the scenarios"),
+                };
+                return Err(format!("unknown scenario `{selector}`: {advice}"));
             }
         }
         Ok(())
@@ -60,12 +84,13 @@ impl Selection {
 
     pub(super) fn apply(&self, mut candidates: Vec<Candidate>) -> Vec<Entry> {
         self.assign_ids(&mut candidates);
-        let mut choices: Vec<Choice> =
-            candidates.iter().map(|candidate| self.choose(candidate, &candidates)).collect();
-        // The default scenarios come before their equivalents.
+        let mut choices = self.choose(&candidates);
+        // The others are written as changes to the first, so that one is always kept.
         let mut saved: Vec<usize> = (0..choices.len()).collect();
         saved.retain(|index| choices[*index] != Choice::Equivalent);
-        saved.sort_by_key(|index| !candidates[*index].is_default);
+        saved.sort_by_key(|index| {
+            (*index > 0 && choices[*index] != Choice::Selected, !candidates[*index].is_default)
+        });
         for index in saved.into_iter().skip(MAX_SCENARIOS) {
             choices[index] = Choice::BeyondLimit;
         }
@@ -73,23 +98,27 @@ impl Selection {
         entries.map(|(candidate, choice)| Entry { candidate, choice }).collect()
     }
 
-    fn choose(&self, candidate: &Candidate, all: &[Candidate]) -> Choice {
-        let runs_unasked = candidate.is_default || self.is_thorough;
-        // An equivalent runs if its selector names it, or would otherwise select nothing.
-        let selects = |selector: &String| {
-            let has_default = || all.iter().any(|other| other.is_default && matches(selector, other));
-            matches(selector, candidate)
-                && (runs_unasked || *selector == candidate.scenario.id || !has_default())
+    fn choose(&self, candidates: &[Candidate]) -> Vec<Choice> {
+        let runs_unasked = |candidate: &Candidate| candidate.is_default || self.is_thorough;
+        let without_selectors = |candidate: &Candidate| match candidate.is_default {
+            _ if self.only.is_empty() && runs_unasked(candidate) => Choice::Selected,
+            true if candidate.is_prelude && self.may_select(RECOVERY_PREFIX) => Choice::Selected,
+            true => Choice::NotSelected,
+            false => Choice::Equivalent,
         };
-        let leads_to_selected =
-            candidate.is_prelude && candidate.is_default && self.may_select(RECOVERY_PREFIX);
-        if self.only.is_empty() && runs_unasked || self.only.iter().any(selects) || leads_to_selected {
-            Choice::Selected
-        } else if candidate.is_default {
-            Choice::NotSelected
-        } else {
-            Choice::Equivalent
+        let mut choices: Vec<Choice> = candidates.iter().map(without_selectors).collect();
+        for selector in &self.only {
+            let matched = matched_by(selector, candidates);
+            let has_default = matched.iter().any(|index| candidates[*index].is_default);
+            for index in matched {
+                // An equivalent runs if its selector names it, or would otherwise select nothing.
+                let is_named = *selector == candidates[index].scenario.id;
+                if runs_unasked(&candidates[index]) || is_named || !has_default {
+                    choices[index] = Choice::Selected;
+                }
+            }
         }
+        choices
     }
 
     fn assign_ids(&self, candidates: &mut [Candidate]) {
@@ -102,7 +131,9 @@ impl Selection {
                 (candidate.keeps_released_id || is_asked_for(id)) && !taken.contains(id)
             });
             let is_free = |id: &String| !taken.contains(id) && !released_ids.contains(id);
-            let id = released.filter(|id| id.len() <= MAX_ID_LENGTH).unwrap_or_else(|| free_id(&candidate.name, is_free));
+            let id = released
+                .filter(|id| id.len() <= MAX_ID_LENGTH)
+                .unwrap_or_else(|| free_id(&candidate.name, is_free));
             taken.insert(id.clone());
             candidate.scenario.id = id;
         }

@@ -105,8 +105,9 @@ impl Observation {
 fn steps_of(runs: &[&ObservedInteraction], workload_events: u32) -> Vec<(u64, Step)> {
     let Some(first) = runs.first() else { return Vec::new() };
     // A relay's first request can come before its start-up is known to be over.
-    let is_per_event =
-        runs.iter().all(|run| run.requests == first.requests && run.requests + 1 >= workload_events);
+    let is_per_event = runs
+        .iter()
+        .all(|run| run.requests == first.requests && run.requests + 1 >= workload_events);
     let has_ids = first.has_ids;
     let repetitions = runs.iter().map(|run| match (has_ids, is_per_event) {
         (true, _) => repetitions_by_id(run),

@@ -64,7 +64,12 @@ impl Traffic {
         let redrive = [Deliver, Publish, Acknowledge].map(|one| step(REDRIVER, Broker, one));
         Self {
             normal: Observation { steps, irregular: BTreeSet::new() },
-            poison: service.consumer.poison.iter().map(|_| step(CONSUMER, Broker, Publish)).collect(),
+            poison: service
+                .consumer
+                .poison
+                .iter()
+                .map(|_| step(CONSUMER, Broker, Publish))
+                .collect(),
             redriver: service.redriver.iter().flat_map(|_| redrive.clone()).collect(),
             recoveries: Vec::new(),
             sporadic: BTreeSet::new(),
@@ -81,7 +86,8 @@ impl Traffic {
     pub(super) fn of(service: &Service, histories: &[History]) -> Self {
         let planned = histories.iter().take(1).flat_map(History::planned_events);
         let keys: BTreeSet<&String> = planned.map(|event| &event.key).collect();
-        let acknowledges = histories.iter().flat_map(History::self_managed_destinations).count() == 0;
+        let acknowledges =
+            histories.iter().flat_map(History::self_managed_destinations).count() == 0;
         let is_exclusive =
             |event: &Event| matches!(event, Event::OrderedSubscription { is_exclusive: true, .. });
         let mut normal = Observation::of(histories, service.events);

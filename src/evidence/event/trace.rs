@@ -1,4 +1,4 @@
-//! Records of what a service did with an event. Reports draw them, and no check uses them.
+//! Records of what a service did with an event. Timelines and risks come from them.
 //! They are written at the end of a unit, so they have their own times.
 
 use serde::{Deserialize, Serialize};

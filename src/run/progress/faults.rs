@@ -39,14 +39,20 @@ impl UnitProgress {
         *count
     }
 
-    pub(in crate::run) fn failure_count(&self, fault: &str) -> u32 { self.lock().faults.failures.get(fault).copied().unwrap_or(0) }
+    pub(in crate::run) fn failure_count(&self, fault: &str) -> u32 {
+        self.lock().faults.failures.get(fault).copied().unwrap_or(0)
+    }
 
-/// Notes that the client no longer waits for the request that a fault holds.
-pub(in crate::run) fn note_abandoned(&self, fault: &str) { self.lock().faults.abandoned.insert(fault.to_owned()); }
+    /// Notes that the client no longer waits for the request that a fault holds.
+    pub(in crate::run) fn note_abandoned(&self, fault: &str) {
+        self.lock().faults.abandoned.insert(fault.to_owned());
+    }
 
-pub(in crate::run) fn is_abandoned(&self, fault: &str) -> bool { self.lock().faults.abandoned.contains(fault) }
+    pub(in crate::run) fn is_abandoned(&self, fault: &str) -> bool {
+        self.lock().faults.abandoned.contains(fault)
+    }
 
-/// Notes that the proxy has seen the event from which a `since` trigger counts frames.
+    /// Notes that the proxy has seen the event from which a `since` trigger counts frames.
     pub fn start_counting_frames(&self, fault: &str) {
         self.lock().faults.counting_frames.insert(fault.to_owned());
     }

@@ -3,8 +3,6 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use crate::spec::interaction::Action;
-use crate::wire::operation::Meaning;
 use super::{announce, check_injection, outage};
 use crate::evidence::event::{FaultStage, Process};
 use crate::faults::injection::Injection;
@@ -16,6 +14,8 @@ use crate::run::context::UnitContext;
 use crate::run::subjects;
 use crate::spec::FaultSpec;
 use crate::spec::frame::{FrameAction, FramePosition, FrameSelector};
+use crate::spec::interaction::Action;
+use crate::wire::operation::Meaning;
 use crate::wire::{self, Frame};
 
 /// The kinds of frame that the unit's faults must see before they are forwarded.
@@ -35,7 +35,7 @@ fn needs_every_frame(fault: &FaultSpec) -> bool {
     matches!(selector, Some(FrameSelector::Since(_) | FrameSelector::During(_)))
         || fault.frame_action().is_some_and(FrameAction::disconnects)
         || fault.scaled_worker().is_some()
-|| fault.as_interaction().is_some_and(|spec| spec.action == Action::KillAfter)
+        || fault.as_interaction().is_some_and(|spec| spec.action == Action::KillAfter)
 }
 
 /// Returns the proxy's action if this frame triggers a fault.
@@ -43,12 +43,15 @@ pub(in crate::run) fn on_frame(
     context: &UnitContext,
     server: ServerKind,
     process: &Process,
-    frame: &Frame, meaning: &Meaning) -> Option<FrameInjection> {
+    frame: &Frame,
+    meaning: &Meaning,
+) -> Option<FrameInjection> {
     let worker = context.worker_name(process);
     let faults =
         context.unit.faults.iter().filter(|fault| fault.triggering_worker() == Some(worker));
     // Every fault counts the frame, even if another one is triggered by it.
-    let due: Vec<_> = faults.filter(|fault| is_due(context, fault, server, frame, meaning)).collect();
+    let due: Vec<_> =
+        faults.filter(|fault| is_due(context, fault, server, frame, meaning)).collect();
     let Some(fault) = due.into_iter().find(|fault| try_trigger(context, fault)) else {
         return outage::on_frame(context, server, process, frame, meaning);
     };
@@ -130,7 +133,13 @@ fn try_trigger(context: &UnitContext, fault: &FaultSpec) -> bool {
 }
 
 /// Counts the frame for the fault's selector, and returns whether it is selected.
-fn is_due(context: &UnitContext, fault: &FaultSpec, server: ServerKind, frame: &Frame, meaning: &Meaning) -> bool {
+fn is_due(
+    context: &UnitContext,
+    fault: &FaultSpec,
+    server: ServerKind,
+    frame: &Frame,
+    meaning: &Meaning,
+) -> bool {
     let Some((names_by_server, selector)) = fault.triggering_frame() else { return false };
     let progress = context.progress();
     let id = fault.id();

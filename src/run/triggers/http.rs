@@ -23,7 +23,7 @@ use crate::names::event_id::event_id;
 use crate::process::sockets::SocketOwner;
 use crate::run::context::{UnitContext, abort};
 use crate::run::event_trace;
-use crate::run::subjects::service::compose;
+use crate::run::subjects::service::{compose, requests};
 use crate::spec::FaultSpec;
 use crate::spec::http::HttpFaultSpec;
 use crate::suite::endpoint::{EndpointSpec, url_placeholder};
@@ -147,7 +147,8 @@ async fn on_exchange(
     }
 }
 
-async fn handle(context: &Arc<UnitContext>,
+async fn handle(
+    context: &Arc<UnitContext>,
     endpoint: Arc<Endpoint>,
     exchange: Exchange,
     container: Option<IpAddr>,
@@ -160,7 +161,11 @@ async fn handle(context: &Arc<UnitContext>,
     }
     let is_traced = event_trace::is_traced(&context.unit) || context.unit.records.is_some();
     call.recorder = is_traced.then(|| context.recorder.clone());
-    let has_fault = context.unit.faults.iter().any(|fault| matches!(fault, FaultSpec::Http(_) | FaultSpec::Interaction(_)));
+    let has_fault = context
+        .unit
+        .faults
+        .iter()
+        .any(|fault| matches!(fault, FaultSpec::Http(_) | FaultSpec::Interaction(_)));
     // Finding the process takes milliseconds, which a large workload should not pay for each call.
     if is_traced || has_fault || chaos::http::awaits_call(context) {
         call.process = match container {
@@ -168,8 +173,9 @@ async fn handle(context: &Arc<UnitContext>,
             None => find_caller(context, addresses, &call.events()),
         };
     }
+    let _pending = requests::begin_call(context, call.process.as_ref(), &call.events());
     let Some(call) = interaction::calls::offer(context, call).await? else { return Ok(()) };
-if let Some(process) = call.process.clone()
+    if let Some(process) = call.process.clone()
         && let Some(spec) = triggered_fault(context, &call, &process)
     {
         let outcome = run_fault(context, spec, &process, call).await;

@@ -1,6 +1,5 @@
 //! Fails the requests that follow the first one of an outage.
 
-use crate::wire::operation::Meaning;
 use crate::evidence::event::Process;
 use crate::faults::target::Proxy;
 use crate::names::event_id::event_id;
@@ -12,6 +11,7 @@ use crate::spec::cut::NetworkFault;
 use crate::spec::frame::FrameSelector;
 use crate::spec::outage::{Interruption, OutageSpec};
 use crate::wire::Frame;
+use crate::wire::operation::Meaning;
 
 /// A worker can retry thousands of times, so only this many failures are recorded.
 pub(super) const RECORDED_FAILURES: u32 = 5;
@@ -21,12 +21,15 @@ pub(super) fn on_frame(
     context: &UnitContext,
     server: ServerKind,
     process: &Process,
-    frame: &Frame, meaning: &Meaning) -> Option<FrameInjection> {
+    frame: &Frame,
+    meaning: &Meaning,
+) -> Option<FrameInjection> {
     context.unit.faults.iter().find_map(|fault| {
         let FaultSpec::Outage(spec) = fault else { return None };
         let fails = context.progress().is_frame_held(&spec.id)
             && affects_process(context, spec, process)
-            && affects_request(spec, server, frame) && spec.action.applies_to(frame, meaning);
+            && affects_request(spec, server, frame)
+            && spec.action.applies_to(frame, meaning);
         let action = ProxyAction::from_frame_action(spec.action, None);
         fails.then(|| FrameInjection { fault: spec.id.clone(), does: action })
     })

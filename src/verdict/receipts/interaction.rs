@@ -116,11 +116,14 @@ mod tests {
     #[test]
     fn each_action_needs_its_request_its_consequence_and_its_end() {
         let process = json!({"worker": "relay", "incarnation": 1});
-        let request = json!({"frame_struck":
-            {"process": process, "frame": "Send", "id": null, "bytes": 1, "events": [], "passed": 0}});
+        let request = json!({"frame_struck": {
+            "process": process, "frame": "Send", "id": null, "bytes": 1, "events": [], "passed": 0,
+        }});
         let ended = json!({"healed": {"proof": "", "verified": true}});
-        let held = |reached| json!({"held":
-            {"process": process, "held_us": 1, "until": "", "reached": reached}});
+        let held = |reached| {
+            json!({"held":
+            {"process": process, "held_us": 1, "until": "", "reached": reached}})
+        };
         let killed = json!({"killed": {"process": process, "signal": 9, "exit": {"signal": 9}}});
         for (action, consequence) in [
             ("kill_after", killed),

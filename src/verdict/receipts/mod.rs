@@ -81,8 +81,10 @@ fn reports_of(fault: &FaultSpec, history: &History, scope: &Scope) -> Vec<FaultR
         }
         FaultSpec::Handover(spec) => (spec.worker.clone(), handover::confirm(&stages, history)),
         FaultSpec::Http(spec) => (spec.worker.clone(), http::confirm(spec, &stages)),
-        FaultSpec::Interaction(spec) => (spec.at.worker.clone(), interaction::confirm(spec, &stages, history)),
-FaultSpec::Chaos(spec) => return chaos::step_reports(spec, history),
+        FaultSpec::Interaction(spec) => {
+            (spec.at.worker.clone(), interaction::confirm(spec, &stages, history))
+        }
+        FaultSpec::Chaos(spec) => return chaos::step_reports(spec, history),
         FaultSpec::Skew(_) => {
             let reason = skew::unsupported_reason(fault).unwrap_or("this fault was never injected");
             (String::from("nothing"), Err(reason.to_owned()))
@@ -124,7 +126,11 @@ fn healed(fault: &FaultSpec, stages: &Stages<'_>, history: &History) -> Option<b
             Some(is_verified)
         }
         FaultSpec::Withhold(spec) => spec.heal_in.is_some().then_some(is_verified),
-        FaultSpec::Outage(_) | FaultSpec::Http(_) | FaultSpec::Interaction(_) if stages.is_empty() => None,
+        FaultSpec::Outage(_) | FaultSpec::Http(_) | FaultSpec::Interaction(_)
+            if stages.is_empty() =>
+        {
+            None
+        }
         FaultSpec::Http(_) | FaultSpec::Interaction(_) => {
             Some(is_verified && kill::has_restarted(stages, history).unwrap_or(true))
         }

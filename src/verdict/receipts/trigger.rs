@@ -25,7 +25,7 @@ pub(super) fn describe(fault: &Descriptor<'_>) -> String {
         },
         Trigger::Frame(spec) => frame::describe_trigger(spec),
         Trigger::Interaction(spec) => super::interaction::describe_trigger(spec),
-Trigger::HttpCall(spec) => http::describe_trigger(spec),
+        Trigger::HttpCall(spec) => http::describe_trigger(spec),
         Trigger::Request(trigger) | Trigger::InPhase { frame: Some(trigger), .. } => {
             frame::describe_trigger(&trigger.as_sever_fault(fault.id))
         }

@@ -113,6 +113,9 @@ impl Disruption {
     }
 
     pub fn starts_second_instance(self) -> bool {
-        matches!(self, Self::Rebalance | Self::Takeover | Self::FailingThen(Interruption::Rebalance))
+        matches!(
+            self,
+            Self::Rebalance | Self::Takeover | Self::FailingThen(Interruption::Rebalance)
+        )
     }
 }

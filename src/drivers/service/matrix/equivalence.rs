@@ -83,7 +83,9 @@ impl Matrix<'_> {
             (KilledBefore | KilledAfter, ..) => None,
 
             // The client library, not the service, handles a failed fetch or broker connection.
-            (Error | Disconnected | KeepsFailing | Outage | NoResponse, _, Deliver) => like(Unreachable),
+            (Error | Disconnected | KeepsFailing | Outage | NoResponse, _, Deliver) => {
+                like(Unreachable)
+            }
             (Disconnected, Broker, _) => like(ResponseLost),
             // However an ACK fails, the event can only be redelivered.
             (KeepsFailing | Outage | ResponseLost | NoResponse, _, Acknowledge) => like(Error),

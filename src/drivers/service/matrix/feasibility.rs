@@ -14,7 +14,10 @@ const NO_GROUP: &str = "the service has no group or subscription";
 pub(in crate::drivers::service) enum Obstacle {
     CannotOccur(&'static str),
     /// The summary lists it under "Not tested".
-    Untested { subject: &'static str, reason: &'static str },
+    Untested {
+        subject: &'static str,
+        reason: &'static str,
+    },
 }
 
 fn occurs_if(is_met: bool, otherwise: &'static str) -> Result<(), Obstacle> {
@@ -102,7 +105,10 @@ impl Matrix<'_> {
                     && ack.is_none_or(|ack| combination.step < ack)
                     && self.step(combination).belongs_to(flow.target_event);
                 let is_first_commit = flow.first(is_database_commit) == Some(combination.step);
-                occurs_if(is_handling || is_first_commit || flow.is_detour(), "no handler has the event")
+                occurs_if(
+                    is_handling || is_first_commit || flow.is_detour(),
+                    "no handler has the event",
+                )
             }
             _ => Ok(()),
         }
@@ -125,7 +131,11 @@ impl Matrix<'_> {
             Position::Backlog => {
                 occurs_if(flow.is_main(), "only the consumer polls the partitions")?;
                 can_partition(service, traffic)?;
-                if combination.disruption == Disruption::Slow { self.check_sharing() } else { Ok(()) }
+                if combination.disruption == Disruption::Slow {
+                    self.check_sharing()
+                } else {
+                    Ok(())
+                }
             }
         }
     }

@@ -105,12 +105,21 @@ impl Flow<'_> {
         (step + 1..self.steps.len()).find(|later| self.is_on_same_path(step, *later, is_wanted))
     }
 
-    pub(super) fn previous(&self, step: usize, is_wanted: fn(&Interaction) -> bool) -> Option<usize> {
+    pub(super) fn previous(
+        &self,
+        step: usize,
+        is_wanted: fn(&Interaction) -> bool,
+    ) -> Option<usize> {
         (0..step).rfind(|earlier| self.is_on_same_path(step, *earlier, is_wanted))
     }
 
     /// The steps of different types of event do not follow each other.
-    fn is_on_same_path(&self, step: usize, other: usize, is_wanted: fn(&Interaction) -> bool) -> bool {
+    fn is_on_same_path(
+        &self,
+        step: usize,
+        other: usize,
+        is_wanted: fn(&Interaction) -> bool,
+    ) -> bool {
         let (step, other) = (self.steps[step], self.steps[other]);
         let are_apart = step.has_ids && other.has_ids && step.events.is_disjoint(&other.events);
         is_wanted(&other.interaction) && !are_apart

@@ -84,7 +84,11 @@ impl<'a> Matrix<'a> {
         {
             representative = other;
         }
-        if representative == combination { Status::Runs } else { Status::EquivalentTo(representative) }
+        if representative == combination {
+            Status::Runs
+        } else {
+            Status::EquivalentTo(representative)
+        }
     }
 
     pub(super) fn step(&self, combination: Combination) -> &'a Step {

@@ -1,9 +1,9 @@
 //! The name and the title of a combination. A name has the form
 //! `[ROLE-]DISRUPTION-OPERATION[-OBJECT][-POSITION]`, so it survives an edit of the service.
 
-use crate::drivers::service::description::Service;
 use super::{Combination, Disruption, Matrix, Position, Setting};
 use crate::drivers::generated::scenario::CONSUMER;
+use crate::drivers::service::description::Service;
 use crate::names::interaction::{Dependency, Operation};
 use crate::spec::interaction::InteractionFault;
 use crate::spec::outage::Interruption;
@@ -17,18 +17,44 @@ pub(in crate::drivers::service) fn overlaps(selector: &str, prefix: &str) -> boo
     selector.starts_with(prefix) || prefix.starts_with(selector)
 }
 
+/// The scenarios of a role that only an option adds.
+struct OptionalRole {
+    prefix: &'static str,
+    option: &'static str,
+    is_present: bool,
+}
+
+fn optional_roles(service: &Service) -> [OptionalRole; 4] {
+    let roles = [
+        (POISON_PREFIX, "--poison", service.consumer.poison.is_some()),
+        (REDRIVE_PREFIX, "--redrive", service.redriver.is_some()),
+        ("relay-", "--relay", service.relay.is_some()),
+        ("producer-", "--producer", service.producer.is_some()),
+    ];
+    roles.map(|(prefix, option, is_present)| OptionalRole { prefix, option, is_present })
+}
+
+/// The absent option that would add scenarios whose names start with this.
+pub(in crate::drivers::service) fn missing_option(
+    selector: &str,
+    service: &Service,
+) -> Option<&'static str> {
+    let mut absent = optional_roles(service).into_iter().filter(|role| !role.is_present);
+    absent.find(|role| overlaps(selector, role.prefix)).map(|role| role.option)
+}
+
 /// Whether the service could have a scenario whose name starts with this.
 pub(in crate::drivers::service) fn is_possible(selector: &str, service: &Service) -> bool {
-let mut roles = vec!["", RECOVERY_PREFIX];
-roles.extend(service.consumer.poison.as_ref().map(|_| POISON_PREFIX));
-roles.extend(service.redriver.as_ref().map(|_| REDRIVE_PREFIX));
-roles.extend(service.relay.as_ref().map(|_| "relay-"));
-roles.extend(service.producer.as_ref().map(|_| "producer-"));
+    let mut roles = vec!["", RECOVERY_PREFIX];
+    let present = optional_roles(service).into_iter().filter(|role| role.is_present);
+    roles.extend(present.map(|role| role.prefix));
     let dependencies = [Dependency::Broker, Dependency::Database, Dependency::Http];
     let mut operations = dependencies.into_iter().flat_map(Dependency::operations);
     operations.any(|operation| {
         let stems = Disruption::ALL.map(|one| format!("{}-{}-", one.name(), name_of(*operation)));
-        roles.iter().any(|role| stems.iter().any(|stem| overlaps(selector, &format!("{role}{stem}"))))
+        roles
+            .iter()
+            .any(|role| stems.iter().any(|stem| overlaps(selector, &format!("{role}{stem}"))))
     })
 }
 
@@ -85,7 +111,8 @@ impl Matrix<'_> {
             (Dependency::Broker, Operation::Commit) => "transaction",
             _ => interaction.object.trim_start_matches("{topic}"),
         };
-        let method = if interaction.operation == Operation::Read { "" } else { &interaction.method };
+        let method =
+            if interaction.operation == Operation::Read { "" } else { &interaction.method };
         let number = if step.nth > 1 { step.nth.to_string() } else { String::new() };
         let position = match combination.position {
             _ if combination.has_usual_position() => "",
@@ -95,7 +122,8 @@ impl Matrix<'_> {
             Position::NewGroup => "new-group",
         };
         let operation = name_of(interaction.operation);
-        let parts = [role, combination.disruption.name(), operation, object, method, &number, position];
+        let parts =
+            [role, combination.disruption.name(), operation, object, method, &number, position];
         let is_separator = |character: char| !character.is_ascii_alphanumeric() && character != '_';
         let words = parts.iter().flat_map(|part| part.split(is_separator));
         words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join("-").to_ascii_lowercase()
@@ -151,13 +179,19 @@ fn describe(disruption: Disruption, fault: &InteractionFault) -> String {
             format!("The database is read-only for {seconds} s, from {request}")
         }
         Disruption::Outage => format!("Every event fails for {seconds} s, from {request}"),
-        Disruption::Unreachable => format!("{server} is unreachable for {seconds} s, from {request}"),
+        Disruption::Unreachable => {
+            format!("{server} is unreachable for {seconds} s, from {request}")
+        }
         Disruption::Slow => format!("A delay of {seconds} s at {request}"),
         Disruption::NoResponse => format!("No response to {request} for {seconds} s"),
         Disruption::Timeout => format!("No response for {seconds} s after {request} takes effect"),
-        Disruption::Rebalance => format!("A second instance joins during {request}, with work queued"),
+        Disruption::Rebalance => {
+            format!("A second instance joins during {request}, with work queued")
+        }
         Disruption::Takeover => {
-            format!("A handler outlasts the ACK timeout at {request}, and a second instance takes over")
+            format!(
+                "A handler outlasts the ACK timeout at {request}, and a second instance takes over"
+            )
         }
         Disruption::FailingThen(interruption) => {
             let start = match interruption {

@@ -59,7 +59,9 @@ impl Matrix<'_> {
             (Unreachable, _) => ("database-outage", first),
             (Error, Backlog) => ("partitions-statement-fails", first),
             (Outage, _) => ("read-only", first_write),
-            (KeepsFailing, WithSuccessors) | (FailingThen(_), _) => (disruption.name(), first_write),
+            (KeepsFailing, WithSuccessors) | (FailingThen(_), _) => {
+                (disruption.name(), first_write)
+            }
             _ => return None,
         };
         id_among(stem, chosen, step)

@@ -28,6 +28,7 @@ fn service(has_roles: bool) -> Service {
         events: 10,
         samples: Samples::new(Vec::new(), 10),
         is_template: true,
+        can_hold_back: !has_roles,
         deadline_s: 180,
         outage_s: 10,
         secrets: Vec::new(),
@@ -52,7 +53,12 @@ fn random_traffic(service: &Service, seed: u64) -> Traffic {
         let operation = dependency.operations()[pick(dependency.operations().len())];
         let step = step(worker, dependency, operation, "object");
         let nth = index as u32 + 1;
-        traffic.normal.steps.push(Step { nth, has_ids: pick(4) > 0, is_per_event: pick(2) > 0, ..step });
+        traffic.normal.steps.push(Step {
+            nth,
+            has_ids: pick(4) > 0,
+            is_per_event: pick(2) > 0,
+            ..step
+        });
     }
     traffic
 }
@@ -71,7 +77,8 @@ fn each_combination_runs_has_an_equivalent_that_runs_cannot_occur_or_is_listed()
         assert_eq!(ids.len(), entries.len(), "seed {seed}");
         let untested = Coverage { scenarios, entries: &entries, cells: &[] }.untested();
         let matrices = Matrix::all(&service, &traffic);
-        let normal = matrices.iter().filter(|matrix| matches!(matrix.flow.setting, Setting::Normal));
+        let normal =
+            matrices.iter().filter(|matrix| matches!(matrix.flow.setting, Setting::Normal));
         let steps: usize = normal.map(|matrix| matrix.flow.steps.len()).sum();
         assert_eq!(steps, traffic.normal.steps.len());
         for matrix in matrices {
@@ -111,7 +118,8 @@ fn selected(requests: &[(Operation, &str)], only: &str) -> Vec<String> {
     steps.extend(requests.iter().map(|(kind, table)| step("consumer", Database, *kind, table)));
     steps.push(step("consumer", Broker, Acknowledge, ""));
     let selection = Selection { only: vec![only.to_owned()], is_thorough: false };
-    let mut entries = selection.apply(Scenarios { service: &service, traffic: &traffic }.candidates());
+    let mut entries =
+        selection.apply(Scenarios { service: &service, traffic: &traffic }.candidates());
     entries.retain(|entry| entry.choice == Choice::Selected);
     entries.into_iter().map(|entry| entry.candidate.scenario.id).collect()
 }
@@ -132,6 +140,7 @@ fn a_name_survives_an_edit_and_a_released_id_still_selects() {
 fn a_lookup_does_not_shield_a_write_and_an_equivalent_runs_when_it_is_named() {
     let requests = [(Read, "pay"), (Write, "pay"), (Write, "sum"), (Commit, "pay")];
     let lasting = ["keeps-failing-read-pay", "keeps-failing", "keeps-failing-write-sum"];
-    assert_eq!(selected(&requests, "keeps-failing"), lasting);
+    assert_eq!(selected(&requests, "keeps"), lasting);
+    assert_eq!(selected(&requests, "keeps-failing"), ["keeps-failing"]);
     assert_eq!(selected(&requests, "sigterm-ack-early"), ["sigterm-ack-early"]);
 }

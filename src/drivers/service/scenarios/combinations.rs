@@ -168,10 +168,13 @@ impl Builder<'_> {
             (_, Position::Backlog, Disruption::FailingThen(_)) if step.events.contains(&target) => {
                 return Some(service.target_among(workload_events));
             }
-            (_, Position::Backlog, Disruption::KilledAfter) if !self.waits_for_second_ack() => target,
+            (_, Position::Backlog, Disruption::KilledAfter) if !self.waits_for_second_ack() => {
+                target
+            }
             (_, Position::Backlog | Position::NewGroup, _) if step.nth > 1 => 1,
             (_, Position::Backlog | Position::NewGroup, _) => return None,
             _ if self.matrix.can_lose_ack(self.combination) => self.scenarios.undelayed_event(),
+            _ if self.is_released_kill_at_publish() => return None,
             // A handover needs to know which event is in progress.
             (.., Disruption::Takeover) if !step.has_ids => return None,
             (_, Position::LastOfKey, _) => target,
@@ -179,8 +182,16 @@ impl Builder<'_> {
         step.event_near(wanted)
     }
 
+    /// These ids have always meant the very first publish.
+    fn is_released_kill_at_publish(&self) -> bool {
+        let operation = self.matrix.step(self.combination).interaction.operation;
+        operation == Operation::Publish
+            && self.combination.disruption.action().ends_process()
+            && self.matrix.released_id(self.combination).is_some()
+    }
+
     fn later_events(&self, scenario: &Scenario, fault: &InteractionFault) -> Option<u32> {
-        let can_hold_back = self.matrix.service.producer.is_none()
+        let can_hold_back = self.matrix.service.can_hold_back
             && !matches!(self.matrix.flow.setting, Setting::Redrive)
             && scenario.workload.again.is_empty();
         // A request without an id may belong to the next event.
@@ -197,7 +208,8 @@ impl Builder<'_> {
         let Combination { step, disruption, position } = self.combination;
         let interaction = &flow.steps[step].interaction;
         let outage_ms = u64::from(service.outage_s) * 1000;
-        let beyond_next_ack_ms = LONG_HOLD_MS.max(traffic.ack_delay_ms.div_ceil(1000) * 1000 + SHORT_HOLD_MS);
+        let beyond_next_ack_ms =
+            LONG_HOLD_MS.max(traffic.ack_delay_ms.div_ceil(1000) * 1000 + SHORT_HOLD_MS);
         let ack = flow.first_of(Operation::Acknowledge);
         let acks_in_background = ack.is_some_and(|ack| !flow.steps[ack].is_per_event);
         let denies_silence = service.state.deny.contains(&Risk::NoTimeout);
@@ -238,7 +250,8 @@ impl Builder<'_> {
         match (disruption, interaction.dependency, interaction.operation) {
             _ if position == Position::NewGroup => FaultClass::NewGroup,
             (Disruption::FailingThen(_), ..) => FaultClass::InterruptedRetry,
-            (Disruption::Rebalance | Disruption::Takeover, ..) => FaultClass::SecondInstance,
+            (Disruption::Rebalance, ..) => FaultClass::Rebalance,
+            (Disruption::Takeover, ..) => FaultClass::SecondInstance,
             (Disruption::Slow, ..) if position == Position::Backlog => FaultClass::SlowCommit,
             _ if position == Position::Backlog => FaultClass::Partitions,
             (Disruption::Sigterm, ..) => FaultClass::Sigterm,

@@ -10,7 +10,11 @@ use crate::suite::model::{PhaseEndCondition, RepeatPayload, RepeatPublish};
 
 impl Scenarios<'_> {
     pub(super) fn published_twice(&self) -> Scenario {
-        self.republish("published-twice", "An event is published twice", [self.service.target_event()])
+        self.republish(
+            "published-twice",
+            "An event is published twice",
+            [self.service.target_event()],
+        )
     }
 
     pub(super) fn replays(&self) -> Vec<Scenario> {

@@ -7,7 +7,8 @@ use crate::reports::service::FaultClass;
 
 /// The disruptions that depend most on the handler. The others mainly test the consumer loop, which
 /// the topics share.
-const REPEATED: [Disruption; 3] = [Disruption::KilledBefore, Disruption::KilledAfter, Disruption::Error];
+const REPEATED: [Disruption; 3] =
+    [Disruption::KilledBefore, Disruption::KilledAfter, Disruption::Error];
 /// Separates the id of a repeated scenario from the number of its topic.
 const TOPIC_INFIX: &str = "-topic-";
 
@@ -16,7 +17,8 @@ impl Scenarios<'_> {
         let mut repeated = Vec::new();
         for (topic, service) in self.service.for_other_topics() {
             let topics = service.consumer.topics.iter();
-            let suffix = format!("{TOPIC_INFIX}{}", 1 + topics.take_while(|name| *name != topic).count());
+            let suffix =
+                format!("{TOPIC_INFIX}{}", 1 + topics.take_while(|name| *name != topic).count());
             let scenarios = Scenarios { service: &service, traffic: self.traffic };
             for mut candidate in scenarios.of_handler() {
                 candidate.name += &suffix;

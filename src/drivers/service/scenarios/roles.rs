@@ -54,8 +54,8 @@ impl Scenarios<'_> {
     }
 
     /// A reference worker fills the DLQ with valid events, as a bug that was since fixed would.
-pub(super) fn with_redrive(&self, mut scenario: Scenario) -> Scenario {
-let service = self.service;
+    pub(super) fn with_redrive(&self, mut scenario: Scenario) -> Scenario {
+        let service = self.service;
         let redriver = WorkerSpec {
             program: service.redriver.clone(),
             destination: Some(service.destination()),
@@ -66,11 +66,11 @@ let service = self.service;
             destination: Some(service.destination()),
             ..failing_consumer(EventSelector::All, HandlerAction::Fail, 1)
         };
-scenario.workers.extend([(REDRIVER, redriver), ("broken", broken)]);
-scenario.phases = vec![
-phase("fail", &["broken", PRODUCER], PhaseEndCondition::Drained, &["broken"]),
-phase("redrive", &service.workers_and(REDRIVER), PhaseEndCondition::Redriven, &[]),
-];
-scenario
-}
+        scenario.workers.extend([(REDRIVER, redriver), ("broken", broken)]);
+        scenario.phases = vec![
+            phase("fail", &["broken", PRODUCER], PhaseEndCondition::Drained, &["broken"]),
+            phase("redrive", &service.workers_and(REDRIVER), PhaseEndCondition::Redriven, &[]),
+        ];
+        scenario
+    }
 }

@@ -69,6 +69,6 @@ impl Scenarios<'_> {
         };
         scenario.faults =
             vec![handover("away", "first-instance"), handover("back", "second-instance")];
-Ok(vec![self.with_two_instances(scenario)])
-}
+        Ok(vec![self.with_two_instances(scenario)])
+    }
 }

@@ -303,6 +303,12 @@ async fn wait_for_instance(
     found.await.unwrap_or_else(|timeout| Err(timeout.to_string()))
 }
 
+fn has_other_member(context: &UnitContext, member: &Process) -> bool {
+    let consumption = &context.progress().supervisor.consumption;
+    let mut instances = context.running_instances(context.worker_name(member)).into_iter();
+    instances.any(|process| process != *member && consumption.has_joined(&process))
+}
+
 /// Waits until another instance has got as far with the event as it can. Returns what it did, or
 /// why it did not take over.
 async fn wait_for_takeover(
@@ -322,51 +328,56 @@ async fn wait_for_takeover(
     let usual_rest = requests::rest_while_handling(context).min(MAX_USUAL_REST);
     context.deadline.note_progress();
     let not_redelivered = || format!("{event} was not redelivered to a second instance");
-    let outcome = wait::until("a handover", context.deadline(), POLL_INTERVAL, || async {
-        let cursor = context.broker.cursor(&context.names, TopicRole::Source, &group).await;
-        let is_acknowledged = match (cursor, &position) {
-            (Ok(cursor), Some(position)) => cursor.acknowledges(position),
-            _ => false,
-        };
-        let receivers = progress.later_receivers(event, slow);
-        let is_blocked = context.postgres().has_lock_wait().await.unwrap_or(false);
-        let has_reached =
-            receivers.iter().any(|receiver| requests::has_reached(context, receiver, event));
-        let rest_limit = if has_reached { REST_AFTER_REQUEST } else { REST_LIMIT };
-        let is_idle = requests::standstill(context) > rest_limit + usual_rest
-            && (requests::is_retrying(context) || !activity::is_computing(context));
-        // A new instance can prefetch the event while its start-up waits for the lock.
-        let is_starting = receivers.is_empty()
-            || runs_ddl
-                && !has_reached
-                && receivers.iter().all(|receiver| !standbys.contains(receiver));
-        let received = |then| Ok(format!("a second instance received {event} and {then}"));
-        // A service that stores its own offsets may lock them as soon as it gets its partitions.
-        let mut instances = context.running_instances(context.worker_name(slow)).into_iter();
-        let has_successor =
-            instances.any(|process| process != *slow && consumption.has_joined(&process));
-        PollOutcome::Done(if is_blocked && receivers.is_empty() && has_successor && !runs_ddl {
-            Ok(String::from("a second instance joined the group and waited for a database lock"))
-        } else if is_blocked && is_starting && is_idle {
-            Err(String::from("the start-up of a second instance waited for the held transaction"))
-        } else if receivers.is_empty() {
-            if !is_acknowledged && progress.halt_reason().is_none() {
-                return PollOutcome::NotYet(not_redelivered());
-            }
-            Err(not_redelivered())
-        } else if is_acknowledged {
-            received("acknowledged it")
-        } else if is_blocked && !is_starting {
-            received("waited for a database lock")
-        } else if has_reached && (is_idle || progress.halt_reason().is_some()) {
-            received("sent a request for it")
-        } else if is_idle {
-            received("came to rest")
-        } else if let Some(reason) = progress.halt_reason() {
-            Err(reason)
-        } else {
-            return PollOutcome::NotYet(format!("a second instance was still handling {event}"));
-        })
-    });
+    let outcome =
+        wait::until("a handover", context.deadline(), context.poll_interval(), || async {
+            let cursor = context.broker.cursor(&context.names, TopicRole::Source, &group).await;
+            let is_acknowledged = match (cursor, &position) {
+                (Ok(cursor), Some(position)) => cursor.acknowledges(position),
+                _ => false,
+            };
+            let receivers = progress.later_receivers(event, slow);
+            let is_blocked = context.postgres().has_lock_wait().await.unwrap_or(false);
+            let has_reached =
+                receivers.iter().any(|receiver| requests::has_reached(context, receiver, event));
+            let rest_limit = if has_reached { REST_AFTER_REQUEST } else { REST_LIMIT };
+            let is_idle = requests::standstill(context) > rest_limit + usual_rest
+                && (requests::is_retrying(context) || !activity::is_computing(context));
+            // A new instance can prefetch the event while its start-up waits for the lock.
+            let is_starting = receivers.is_empty()
+                || runs_ddl
+                    && !has_reached
+                    && receivers.iter().all(|receiver| !standbys.contains(receiver));
+            let received = |then| Ok(format!("a second instance received {event} and {then}"));
+            // A service that stores its own offsets may lock them when it gets its partitions.
+            let has_successor = has_other_member(context, slow);
+            PollOutcome::Done(if is_blocked && receivers.is_empty() && has_successor && !runs_ddl {
+                Ok(String::from(
+                    "a second instance joined the group and waited for a database lock",
+                ))
+            } else if is_blocked && is_starting && is_idle {
+                Err(String::from(
+                    "the start-up of a second instance waited for the held transaction",
+                ))
+            } else if receivers.is_empty() {
+                if !is_acknowledged && progress.halt_reason().is_none() {
+                    return PollOutcome::NotYet(not_redelivered());
+                }
+                Err(not_redelivered())
+            } else if is_acknowledged {
+                received("acknowledged it")
+            } else if is_blocked && !is_starting {
+                received("waited for a database lock")
+            } else if has_reached && (is_idle || progress.halt_reason().is_some()) {
+                received("sent a request for it")
+            } else if is_idle {
+                received("came to rest")
+            } else if let Some(reason) = progress.halt_reason() {
+                Err(reason)
+            } else {
+                return PollOutcome::NotYet(format!(
+                    "a second instance was still handling {event}"
+                ));
+            })
+        });
     outcome.await.unwrap_or_else(|timeout| Err(timeout.last_seen))
 }

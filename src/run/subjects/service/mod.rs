@@ -10,6 +10,7 @@ pub(in crate::run) mod handover;
 pub(in crate::run) mod provision;
 pub(in crate::run) mod quiescence;
 mod redrive;
+pub(in crate::run) mod redriver;
 pub(in crate::run) mod requests;
 pub(in crate::run) mod stall;
 pub(in crate::run) mod store_commands;
@@ -30,6 +31,7 @@ use crate::names::event_id::event_id;
 use crate::names::{Position, Role, TopicRole};
 use crate::proxy::TcpProxy;
 use crate::run::context::{LOCAL_POLL_INTERVAL, UnitContext, count_delivery};
+use crate::run::triggers::interaction;
 use crate::run::waiting::{self, all_processes_have, backlog_is_empty};
 use crate::run::{activity, feed};
 use crate::spec::FaultSpec;
@@ -77,7 +79,7 @@ impl Subject for Service<'_> {
         let has_backlog = context.progress().confirmed_events() > 0
             && !context.unit.workers.values().any(|spec| spec.role == Role::Redriver);
         if !has_backlog {
-            self.start_consumers(phase, workers).await?;
+            self.start_role(Role::Consumer, phase, workers).await?;
             if context.progress().halt_reason().is_some() {
                 workers.clear();
                 return Ok(());
@@ -90,6 +92,10 @@ impl Subject for Service<'_> {
             }
         }
         provision::setup::run(context, has_backlog).await?;
+        // A relay that starts late would find every row committed, in order.
+        if !has_backlog {
+            self.start_role(Role::Relay, phase, workers).await?;
+        }
         if needs_backlog && !has_backlog {
             backlog::build_up(context, workers).await?;
         }
@@ -116,6 +122,7 @@ impl Subject for Service<'_> {
                 handover::evict(context, worker).await;
             }
         }
+        redriver::evict_fixed_groups(context).await;
         for listener in self.fixed_ports.lock().await.drain(..) {
             listener.close().await;
         }
@@ -146,6 +153,9 @@ impl Subject for Service<'_> {
         let is_alone = !running.iter().any(|other| is_active_peer(&other.process));
         if context.unit.state_check().is_some() && is_alone {
             handover::evict(context, worker).await;
+        }
+        if spec.role == Role::Redriver && is_alone {
+            redriver::evict_fixed_groups(context).await;
         }
         let command = command::build(context, spec, program, &process).await?;
         let mut spawned = spawn(context, spec, &process, command, None).await?;
@@ -233,20 +243,13 @@ impl Subject for Service<'_> {
         };
         if matches!(outcome, PollOutcome::NotYet(_)) {
             stall::halt_if_stalled(context, destination);
+            interaction::wait_for_traffic(context).await;
         }
         outcome
     }
 
     async fn has_redriven(&self) -> PollOutcome<()> {
-        let context = self.context;
-        let redriver = workers_in_role(context, Role::Redriver).next();
-        if redriver.is_some_and(|name| has_finished(context, name)) {
-            return PollOutcome::Done(());
-        }
-        let joined =
-            redriver.and_then(|name| context.progress().supervisor.requested_groups(name).pop());
-        let group = joined.as_ref().unwrap_or(&context.names.redriver);
-        backlog_is_empty(context, TopicRole::DeadLetter, "redriver", group).await
+        redriver::poll_until_redriven(self.context).await
     }
 
     /// Whether a consumer has exited on a poison message, or has asked the broker for the DLQ and
@@ -291,19 +294,23 @@ impl<'a> Service<'a> {
             && workers.any(|(name, spec)| spec.role.has_workload() && will_run(name))
     }
 
-    /// Starts the consumers among `workers`, removes them, and waits until they have subscribed.
-    async fn start_consumers(
+    /// Starts the `workers` that have this role, removes them, and waits until they are ready.
+    async fn start_role(
         &self,
+        role: Role,
         phase: &str,
         workers: &mut Vec<String>,
     ) -> Result<(), EnvError> {
         let context = self.context;
-        let is_consumer = |name: &mut String| {
-            context.unit.workers.get(name).is_some_and(|spec| spec.role == Role::Consumer)
+        let has_role = |name: &mut String| {
+            context.unit.workers.get(name).is_some_and(|spec| spec.role == role)
         };
-        let consumers: Vec<String> = workers.extract_if(.., is_consumer).collect();
-        for consumer in &consumers {
-            start_worker(context, consumer).await?;
+        let names: Vec<String> = workers.extract_if(.., has_role).collect();
+        for name in &names {
+            start_worker(context, name).await?;
+        }
+        if names.is_empty() && role != Role::Consumer {
+            return Ok(());
         }
         if let Some(worker) = find_starting(context) {
             let condition = PhaseEndCondition::Assigned(worker.clone());

@@ -16,6 +16,7 @@ use crate::plan::UnitKind;
 use crate::process::sockets;
 use crate::run::activity::{self, Stopwatch};
 use crate::run::context::{UnitContext, abort};
+use crate::run::triggers::interaction;
 use crate::run::user_data;
 use crate::spec::FaultSpec;
 use crate::spec::admin::AdminAction;
@@ -24,6 +25,8 @@ use crate::wait::{self, PollOutcome};
 /// How long a service with unacknowledged messages may pause before the deadline stops moving.
 /// Its timers are unknown, and only waiting distinguishes a long one from a stall.
 pub(in crate::run) const PAUSE_MAX: Duration = Duration::from_secs(80);
+/// An error can last twice as long as planned, and a backoff has jitter.
+const BACKOFF_FACTOR: u32 = 3;
 const DEFAULT_SETTLE_S: u16 = 6;
 /// Enough once the service has written as much as it does without faults.
 const SHORT_SETTLE_TIME: Duration = Duration::from_secs(1);
@@ -155,10 +158,10 @@ pub(super) async fn wait_until_finished(context: &UnitContext) -> Result<(), Env
     let references = context.fault_free_runs();
     loop {
         let quiet = wait_until_quiet(context, spec, &references).await?;
-        if !may_have_pending_work(context, spec, &references, &quiet).await? {
+        let Some(pause) = allowed_pause(context, spec, &references, &quiet).await? else {
             break;
-        }
-        if !writes_again(context, spec, &quiet).await? {
+        };
+        if !writes_again(context, spec, &quiet, pause).await? {
             if quiet.has_polled(context) {
                 let quiet_s = quiet.since.unstarved(context).as_secs();
                 context.recorder.record(Event::StillPolling { quiet_s });
@@ -201,6 +204,8 @@ async fn wait_until_quiet(
         // This comes first, so that a transaction is seen either as open or by its writes.
         if is_due || is_overdue {
             activity::sample_transactions(context).await;
+        } else if !lock_quiet().writes.is_empty() && !is_complete {
+            interaction::wait_for_traffic(context).await;
         }
         let work = Work::find(context);
         let writes = match current_writes(context, spec).await {
@@ -251,28 +256,40 @@ async fn accept_lasting(
     }
 }
 
-/// Whether work is missing that the service may still do.
-async fn may_have_pending_work(
+/// How long the service may pause, if work is missing that it may still do.
+async fn allowed_pause(
     context: &UnitContext,
     spec: &StateSpec,
     references: &[History],
     quiet: &QuietPeriod,
-) -> Result<bool, EnvError> {
-    let [first, second] = references else { return Ok(false) };
+) -> Result<Option<Duration>, EnvError> {
+    let [first, second] = references else { return Ok(None) };
     if spec.withheld.is_some() || has_written_all(context, references).await {
-        return Ok(false);
+        return Ok(None);
     }
     // A job table is often ignored, because its attempt counters vary.
     let every_table = StateSpec { ignore: Vec::new(), ..spec.clone() };
     let mut tables = effects::snapshot(&context.effect_sources(), &every_table).await?;
     user_data::conceal_tables(&mut tables);
-    let Some(missing) = spec.missing_work(&tables, [first, second]) else { return Ok(false) };
+    let Some(missing) = spec.missing_work(&tables, [first, second]) else { return Ok(None) };
     // Without ACKs, nothing shows that the service has finished with a message.
     let consumption = &context.progress().supervisor.consumption;
     let mut destinations = context.names.destinations.keys();
-    Ok(destinations.any(|destination| consumption.is_self_managed(destination))
-        || missing.leasing_table.is_some()
-        || missing.has_all_events && quiet.has_polled(context))
+    let holds_job = missing.has_all_events && !missing.is_database_final;
+    let may_have_lease = missing.leasing_table.is_some() || holds_job && quiet.has_polled(context);
+    if may_have_lease || destinations.any(|destination| consumption.is_self_managed(destination)) {
+        return Ok(Some(PAUSE_MAX));
+    }
+    Ok(backoff_after_faults(context).filter(|_| holds_job))
+}
+
+/// An exponential backoff can sleep for as long again as its requests have failed.
+fn backoff_after_faults(context: &UnitContext) -> Option<Duration> {
+    let faults = context.unit.faults.iter().filter_map(FaultSpec::as_interaction);
+    let lasting =
+        faults.filter(|fault| !fault.action.ends_process() && !fault.action.completes_request());
+    let longest_ms = lasting.filter_map(|fault| fault.lasts?.to_millis(None)).max()?;
+    Some(PAUSE_MAX.min(Duration::from_millis(longest_ms) * BACKOFF_FACTOR))
 }
 
 /// Whether the service writes again within the longest pause that it is allowed.
@@ -280,11 +297,13 @@ async fn writes_again(
     context: &UnitContext,
     spec: &StateSpec,
     quiet: &QuietPeriod,
+    pause: Duration,
 ) -> Result<bool, EnvError> {
     let earliest_end = Instant::now() + PAUSE_MAX + IDLE_ACTIVITY_AFTER;
     let deadline = context.deadline.timer(context.deadline.at().max(earliest_end));
     let resumed = wait::until("pending work", deadline, POLL_INTERVAL, || async {
-        let is_over = quiet.since.unstarved(context) >= PAUSE_MAX && Work::find(context).is_none();
+        interaction::wait_for_traffic(context).await;
+        let is_over = quiet.since.unstarved(context) >= pause && Work::find(context).is_none();
         match current_writes(context, spec).await {
             Ok(writes) if writes != quiet.writes => PollOutcome::Done(true),
             _ if is_over || context.progress().halt_reason().is_some() => PollOutcome::Done(false),

@@ -11,7 +11,7 @@ use crate::names::event_id::ordinal_of;
 use crate::run::context::UnitContext;
 use crate::run::subjects::{self, Subject};
 use crate::suite::model::{WorkerSpec, WorkloadSubset};
-use crate::wait;
+use crate::wait::{self, PollOutcome};
 
 /// Returns when the service has acknowledged those events.
 pub(super) async fn republish_dead_letters(
@@ -51,10 +51,18 @@ pub(super) async fn republish_dead_letters(
     context.progress().supervisor.note_progress();
     for (destination, group) in &context.names.destinations {
         let condition = "the redriven events to be acknowledged";
-        let is_consumed = || service.has_consumed(destination, group);
+        let is_consumed = || async {
+            match context.progress().halt_reason() {
+                Some(_) => PollOutcome::Done(()),
+                None => service.has_consumed(destination, group).await,
+            }
+        };
         let consumed =
             wait::until(condition, context.deadline(), context.poll_interval(), is_consumed);
         consumed.await.map_err(|timeout| EnvError::new("settle", timeout))?;
     }
-    Ok(())
+    context
+        .progress()
+        .halt_reason()
+        .map_or(Ok(()), |reason| Err(EnvError::new("stopped early", reason)))
 }

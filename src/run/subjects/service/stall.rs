@@ -10,8 +10,6 @@ use crate::evidence::event::Event;
 use crate::plan::UnitKind;
 use crate::run::activity::Stopwatch;
 use crate::run::context::UnitContext;
-use crate::suite::model::Workload;
-use crate::suite::workload::PublishAttribute;
 use crate::verdict::liveness::{CRASH_LOOP_EXITS, SLOWEST_STEP_FACTOR, UNKNOWN_DELAY_MS};
 use crate::wait::millis;
 
@@ -116,7 +114,7 @@ pub(super) fn halt_if_stalled(context: &UnitContext, destination: &str) {
     if !is_on_its_own || progress.halt_reason().is_some() {
         return;
     }
-    let is_expected = has_bad_message(&unit.workload);
+    let is_expected = unit.has_bad_message();
     // These have their own limits, after which a pause means something else.
     let may_pause = consumption::is_first_reference(context)
         || progress.supervisor.consumption.is_self_managed(destination);
@@ -157,12 +155,6 @@ fn symptoms_of(context: &UnitContext) -> Symptoms {
         standstill_ms: millis(requests::standstill(context).min(unchanged)),
         slowest_step_ms: millis(state.slowest_step),
     }
-}
-
-/// Whether the workload has a tombstone or a raw payload, at which many services stop.
-fn has_bad_message(workload: &Workload) -> bool {
-    !workload.bytes.is_empty()
-        || workload.attributes.iter().any(|rule| rule.has == PublishAttribute::NullValue)
 }
 
 /// Equal for the units of one run that test the same programs on the same broker.

@@ -3,16 +3,16 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::wire::operation::Meaning;
-use crate::names::interaction::{Dependency, Operation};
 use super::scheduler::ProgressFrame;
 use super::step;
 use crate::evidence::event::{FaultStage, Process};
 use crate::names::event_id::{event_id, ordinal_of};
+use crate::names::interaction::{Dependency, Operation};
 use crate::names::{SQL, ServerKind, kind_matches};
 use crate::proxy::{FrameInjection, ProxyAction};
 use crate::run::context::UnitContext;
 use crate::spec::chaos::{ChaosSpec, SqlRequest, Step, StepFrame, StepKind};
+use crate::wire::operation::Meaning;
 use crate::wire::{self, Frame};
 
 /// A batch can have thousands of events; a receipt names this many.
@@ -21,14 +21,19 @@ const EVENTS_PER_RECEIPT: usize = 5;
 fn classify(server: ServerKind, meaning: &Meaning) -> Option<ProgressFrame> {
     match Dependency::from(server) {
         Dependency::Database if meaning.requests(Operation::Commit) => Some(ProgressFrame::Commit),
-        Dependency::Database => meaning.completes(Operation::Commit).then_some(ProgressFrame::CommitComplete),
-        Dependency::Broker | Dependency::Http => meaning.requests(Operation::Acknowledge).then_some(ProgressFrame::Ack),
+        Dependency::Database => {
+            meaning.completes(Operation::Commit).then_some(ProgressFrame::CommitComplete)
+        }
+        Dependency::Broker | Dependency::Http => {
+            meaning.requests(Operation::Acknowledge).then_some(ProgressFrame::Ack)
+        }
     }
 }
 
 /// Whether the schedule must see frames of this kind before they are forwarded.
 pub(in crate::run) fn wants(spec: &ChaosSpec, server: ServerKind, kind: &str) -> bool {
-    server == ServerKind::Postgres || wire::is_acknowledgment(server, kind)
+    server == ServerKind::Postgres
+        || wire::is_acknowledgment(server, kind)
         || spec.steps.iter().any(|step| fails_requests(step, server, kind))
 }
 
@@ -91,7 +96,9 @@ pub(in crate::run) fn on_frame(
     context: &Arc<UnitContext>,
     server: ServerKind,
     process: &Process,
-    frame: &Frame, meaning: &Meaning) -> Option<FrameInjection> {
+    frame: &Frame,
+    meaning: &Meaning,
+) -> Option<FrameInjection> {
     let spec = context.unit.chaos()?;
     let progress = context.progress();
     let is_from_consumer = context.worker_name(process) == spec.worker;

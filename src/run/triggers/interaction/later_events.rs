@@ -48,10 +48,11 @@ pub(in crate::run) async fn publish_all_but_last(context: &UnitContext) {
     }
     let allowed = context.unit.workload.events - 1;
     progress.feed.allow_up_to(allowed);
-    let published = wait::until("later events", context.deadline.clone(), POLL_INTERVAL, || async {
-        let is_confirmed = progress.confirmed_events() >= allowed as usize;
-        PollOutcome::when(is_confirmed || progress.halt_reason().is_some(), String::new)
-    });
+    let published =
+        wait::until("later events", context.deadline.clone(), POLL_INTERVAL, || async {
+            let is_confirmed = progress.confirmed_events() >= allowed as usize;
+            PollOutcome::when(is_confirmed || progress.halt_reason().is_some(), String::new)
+        });
     // A publish that fails keeps the phase from ending, which reports it.
     let _ = published.await;
 }

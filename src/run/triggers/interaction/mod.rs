@@ -26,7 +26,8 @@ use crate::spec::outage::Interruption;
 use crate::wait::{self, PollOutcome};
 use crate::wire::operation::Side;
 
-const POLL_INTERVAL: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+const SILENT_POLL_DELAY: Duration = Duration::from_secs(1);
 /// A batch can have thousands of events; a receipt names this many.
 const EVENTS_PER_RECEIPT: usize = 100;
 /// While a group rebalances, this many further requests wait, each for at most this long. Without
@@ -52,6 +53,19 @@ pub(in crate::run) fn is_observed(context: &UnitContext) -> bool {
     is_compared || faults_of(context).next().is_some()
 }
 
+/// Whether the unit's services have lately done nothing that a server would show.
+pub(in crate::run) fn is_silent(context: &UnitContext) -> bool {
+    is_observed(context) && context.proxies().is_some_and(|proxies| proxies.requests.is_silent())
+}
+
+/// Delays a poll of the servers while it would show nothing new. Polls take CPU time from the
+/// services, and most units are waiting most of the time.
+pub(in crate::run) async fn wait_for_traffic(context: &UnitContext) {
+    let has_traffic = || async { PollOutcome::when(!is_silent(context), String::new) };
+    let end = context.deadline.at().min(Instant::now() + SILENT_POLL_DELAY);
+    let _ = wait::until("a request", end, POLL_INTERVAL, has_traffic).await;
+}
+
 fn faults_of(context: &UnitContext) -> impl Iterator<Item = &InteractionFault> {
     context.unit.faults.iter().filter_map(FaultSpec::as_interaction)
 }
@@ -64,6 +78,9 @@ fn on_request<'a>(
     let log = &context.proxies()?.requests;
     if ends_start_up(context, request) {
         log.note_working(request.process);
+    }
+    if request.interaction.operation.is_durable() {
+        log.note_change();
     }
     if request.side != Side::Response {
         let now_us = context.recorder.now_us();

@@ -49,9 +49,11 @@ fn misfits(spec: &InteractionFault) -> Vec<Misfit> {
     if spec.then.is_some() && spec.action != Action::LastingError {
         misfits.push(("then", "`then` requires `action: lasting_error`"));
     }
-    let holds_handler = spec.event.is_some() && spec.at.dependency != Dependency::Broker;
-    if spec.action == Action::TakeOver && !holds_handler {
-        misfits.push(("action", "`take_over` requires `event`, and a database or HTTP request"));
+    if spec.action == Action::TakeOver && spec.at.operation == Operation::Deliver {
+        misfits.push(("action", "`take_over` requires a request of the handler"));
+    }
+    if spec.without_id && spec.event.is_none() {
+        misfits.push(("without_id", "`without_id` requires `event`"));
     }
     misfits
 }
@@ -164,13 +166,20 @@ mod tests {
             (json!({"action": "error", "error": {"sql": "read_only"}}), "error"),
             (json!({"action": "error", "error": "rate_limit"}), "error"),
             (json!({"action": "join", "error": "refuse", "nth": 0}), "error nth"),
-            (json!({"action": "take_over", "event": 7}), ""),
-            (json!({"action": "take_over"}), "action"),
+            (json!({"action": "take_over"}), ""),
         ] {
             let fault = at_query(keys);
             let wrong_keys: Vec<&str> = misfits(&fault).into_iter().map(|(key, _)| key).collect();
             assert_eq!(wrong_keys.join(" "), expected, "{fault:?}");
         }
+    }
+
+    #[test]
+    fn a_delivery_cannot_be_taken_over() {
+        let mut fault = at_query(json!({"action": "take_over"}));
+        fault.at.dependency = Dependency::Broker;
+        fault.at.operation = Operation::Deliver;
+        assert_eq!(misfits(&fault), [("action", "`take_over` requires a request of the handler")]);
     }
 
     #[test]

@@ -3,12 +3,12 @@
 
 use std::collections::BTreeMap;
 
-use crate::spec::FaultSpec;
 use crate::checks::disposition::EventAccounts;
 use crate::evidence::History;
 use crate::evidence::event::{Event, FaultStage, Process, Record};
 use crate::names::kind_matches;
 use crate::plan::Unit;
+use crate::spec::FaultSpec;
 use crate::spec::frame::FrameAction;
 use crate::verdict::timeline::TimelineEntry;
 use crate::verdict::timeline::entries::{TimelineBuilder, fault_label};
@@ -45,10 +45,12 @@ pub(super) fn entries<'a>(
             if let FaultStage::FrameStruck { process, frame, passed, .. } = stage {
                 let verb = if is_trigger { "triggered by" } else { "affects" };
                 let request = match unit.scope.faults.iter().find(|spec| spec.id() == id) {
-Some(FaultSpec::Interaction(spec)) if is_trigger => format!("{} ({process}), which {}", spec.at, spec.describe_handling()),
-spec => describe_frame(frame, process) + &describe_action(spec, *passed),
-};
-entry.words = format!("{}: {verb} {request}", fault_label(id));
+                    Some(FaultSpec::Interaction(spec)) if is_trigger => {
+                        format!("{} ({process}), which {}", spec.at, spec.describe_handling())
+                    }
+                    spec => describe_frame(frame, process) + &describe_action(spec, *passed),
+                };
+                entry.words = format!("{}: {verb} {request}", fault_label(id));
             }
             let position = if is_trigger { 0 } else { fault_entries.len() };
             fault_entries.insert(position, entry);
@@ -109,7 +111,9 @@ fn describe_frame(kind: &str, process: &Process) -> String {
 /// What the proxy did with a frame, as the end of a sentence.
 fn describe_action(fault: Option<&FaultSpec>, forwarded_copies: u32) -> String {
     let action = match fault {
-Some(FaultSpec::Interaction(spec)) => return format!(", which {}", spec.describe_handling()),
+        Some(FaultSpec::Interaction(spec)) => {
+            return format!(", which {}", spec.describe_handling());
+        }
         Some(fault) => fault.frame_action(),
         // A chaos step records its frame before the proxy has acted on it.
         None => return String::new(),

@@ -15,6 +15,7 @@ use crate::evidence::cursor::Cursor;
 use crate::evidence::event::{Event, Process};
 use crate::names::{CallOutcome, Cause, Role, TopicRole};
 use crate::process::tree::KillTreeOnDrop;
+use crate::run::activity::Stopwatch;
 use crate::run::context::{UnitContext, abort};
 use crate::run::feed::inputs::Inputs;
 use crate::run::subjects::service::{consumption, quiescence};
@@ -171,12 +172,12 @@ async fn wait_until_handled(
 ) -> Result<u64, String> {
     let settle_time = quiescence::settle_time(check);
     let mut last_seen = None;
-    let mut quiet_since = Instant::now();
+    let mut quiet_since = Stopwatch::start(context);
     loop {
         let observed = observe(context, check).await;
         if last_seen.as_ref() != Some(&observed) {
             last_seen = Some(observed.clone());
-            quiet_since = Instant::now();
+            quiet_since = Stopwatch::start(context);
             context.deadline.note_progress();
         }
         if let Ok((backlog, writes)) = observed {
@@ -185,7 +186,7 @@ async fn wait_until_handled(
                 0 => Some(settle_time),
                 _ => quiet_time_with_backlog(context).map(|time| time.max(settle_time)),
             };
-            if required.is_some_and(|time| quiet_since.elapsed() >= time) {
+            if required.is_some_and(|time| quiet_since.unstarved(context) >= time) {
                 // The wait must not count as idle time, after which faults are given up.
                 context.progress().supervisor.note_progress();
                 return Ok(writes);
