@@ -70,7 +70,6 @@ fn the_runs_of_the_second_release_verify_and_keep_their_exit_codes() {
     }
 }
 
-/// While the revision is 3, `verify` compares all text too, so a reworded verdict fails here.
 #[test]
 fn the_runs_of_the_third_release_verify_and_keep_their_verdicts() {
     let saved = SavedRuns::from_archives(&["513970e8"]);
@@ -100,6 +99,15 @@ fn the_suites_that_the_third_release_generated_can_be_planned() {
     ] {
         assert_stdout(&run(&["plan", &saved.path(name)]), 0, cell);
     }
+}
+
+#[test]
+fn a_saved_run_with_interaction_faults_verifies_and_keeps_its_failure() {
+    let saved = SavedRuns::from_archives(&["revision-4"]);
+    let dir = saved.path("interactions/out");
+    run(&["verify", &dir]).expect_exit_code(0);
+    assert_stdout(&run(&["judge", &dir]), 1, "payments");
+    assert_stdout(&run(&["plan", &saved.path("interactions")]), 0, "try/keeps-failing@");
 }
 
 #[test]
@@ -187,7 +195,7 @@ fn rerun_plans_the_failed_cells_in_the_current_revision() {
         without_engine(&["rerun", &saved.path(name), "--out", &out]).expect_exit_code(3);
         let written = |file: &str| read_json(&Path::new(&out).join(file));
         assert_eq!(written("plan.json")["cells"].as_array().unwrap().len(), cells);
-        assert_eq!(written("run.json")["revision"], 3);
+        assert_eq!(written("run.json")["revision"], 4);
     }
 }
 
