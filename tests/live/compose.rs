@@ -107,7 +107,7 @@ fn the_compose_example_fails_only_where_its_bug_matters() {
     let output = collect_output(runner.output().expect("ackproof runs"), out_dir);
     let cells = verified_cells(&output, 1);
     expect_cell(&cells, "try/published-twice", "pass", &[]);
-    let crash = expect_cell(&cells, "try/killed-before-commit", "fail", &["frame"]);
+    let crash = expect_cell(&cells, "try/killed-before-commit", "fail", &["interaction"]);
     assert_eq!(crash["marks"]["lost"], json!(["e-0007"]), "{crash:#}");
     assert!(crash["reason"].to_string().contains("has 0 rows"), "{crash:#}");
     expect_cleaned_up(&output);

@@ -3,10 +3,11 @@
 
 use serde_json::{Value, json};
 
+use super::consumers::run_with_python;
 use super::try_and_chaos::{expect_cell, run_and_verify};
 
-/// The fault kinds that need a service, and that these tests or `http` confirm in a passing cell.
-pub(super) const SERVICE_FAULT_KINDS: [&str; 3] = ["outage", "handover", "http"];
+/// The fault kinds that need a service, and that these tests confirm in a passing cell.
+pub(super) const SERVICE_FAULT_KINDS: [&str; 4] = ["interaction", "outage", "handover", "http"];
 
 fn try_program(options: &str, program: &str, exit_code: i32) -> Vec<Value> {
     let directory = "fixtures/services/faults";
@@ -29,21 +30,41 @@ fn a_service_that_dead_letters_passes_after_a_redrive() {
     // The default outage outlasts the program's attempts on a busy machine too.
     let options = format!("--broker kafka --dlq {{topic}}-dlq --only {only}");
     let cells = try_program(&options, "policies.py dlq-topic fixed", 0);
-    let [outage, handover, _] = SERVICE_FAULT_KINDS;
-    expect_cell(&cells, "try/commit-fails", "pass", &["frame"]);
-    expect_cell(&cells, "try/ack-refused", "pass", &["frame"]);
+    expect_cell(&cells, "try/commit-fails", "pass", &["interaction"]);
+    expect_cell(&cells, "try/ack-refused", "pass", &["interaction"]);
     expect_cell(&cells, "try/replay", "pass", &["admin"]);
-    expect_cell(&cells, "try/rebalance-and-back", "pass", &[handover, handover]);
-    expect_cell(&cells, "try/failing-then-sigterm", "pass", &[outage]);
-    let dead_lettered = expect_cell(&cells, "try/keeps-failing", "pass", &[outage]);
+    expect_cell(&cells, "try/rebalance-and-back", "pass", &["handover", "handover"]);
+    expect_cell(&cells, "try/failing-then-sigterm", "pass", &["interaction"]);
+    let dead_lettered = expect_cell(&cells, "try/keeps-failing", "pass", &["interaction"]);
     assert!(
         state_observation(dead_lettered).contains("e-0002 went to the DLQ"),
         "{dead_lettered:#}"
     );
 }
 
+/// `try` generates none of these, but the suites that it once saved have them.
+#[test]
+#[ignore = "needs a container engine"]
+fn a_suite_can_select_the_requests_of_a_service_by_frame_or_number() {
+    let suite = "fixtures/services/http/suite.yaml";
+    let output = run_with_python(&["run", suite, "suites/pins.yaml", "--workers", "rust"], &[]);
+    output.expect_exit_code(0);
+    let cells = output.cells();
+    expect_cell(&cells, "charges/three-faults", "pass", &["outage", "http", "frame"]);
+}
+
 mod extended {
     use super::*;
+
+    #[test]
+    #[ignore = "needs a container engine"]
+    fn a_publish_that_only_follows_an_error_gets_faults_of_its_own() {
+        let options = "--broker kafka --dlq {topic}-dlq --only recovery-error-publish";
+        let cells = try_program(options, "retries.py unchecked-dlq buggy", 1);
+        let faults = ["interaction", "interaction"];
+        let cell = expect_cell(&cells, "try/recovery-error-publish-dlq", "fail", &faults);
+        assert_eq!(cell["marks"]["lost"], json!(["e-0007"]));
+    }
 
     /// A shared subscription promises no order, so only the commit order makes this a failure.
     #[test]
@@ -51,10 +72,10 @@ mod extended {
     fn a_stale_cache_fails_only_when_the_work_returns() {
         let options = "--broker pulsar --only rebalance-and-back,killed-after-commit";
         let cells = try_program(options, "ownership.py cache buggy", 1);
-        expect_cell(&cells, "try/killed-after-commit", "pass", &["frame"]);
+        expect_cell(&cells, "try/killed-after-commit", "pass", &["interaction"]);
         let stale =
             expect_cell(&cells, "try/rebalance-and-back", "fail", &["handover", "handover"]);
-        assert!(state_observation(stale).contains("off by the amount of e-0006"), "{stale:#}");
+        assert!(state_observation(stale).contains("off by the amount of e-0007"), "{stale:#}");
         assert_eq!(stale["marks"]["doubled"], json!([]));
     }
 }

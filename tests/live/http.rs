@@ -18,9 +18,9 @@ fn try_mode(mode: &str, only: &str, exit_code: i32) -> Vec<Value> {
 #[ignore = "needs a container engine"]
 fn only_a_stable_idempotency_key_prevents_a_second_charge() {
     let cells = try_mode("retry", "http-pay-killed-after,http-pay-rate-limited", 0);
-    expect_cell(&cells, "try/http-pay-killed-after", "pass", &["http"]);
-    expect_cell(&cells, "try/http-pay-rate-limited", "pass", &["http"]);
+    expect_cell(&cells, "try/http-pay-killed-after", "pass", &["interaction"]);
+    expect_cell(&cells, "try/http-pay-rate-limited", "pass", &["interaction"]);
     let cells = try_mode("random-key", "http-pay-response-lost", 1);
-    let cell = expect_cell(&cells, "try/http-pay-response-lost", "fail", &["http"]);
+    let cell = expect_cell(&cells, "try/http-pay-response-lost", "fail", &["interaction"]);
     assert_eq!(cell["marks"]["doubled"], json!(["e-0007"]));
 }

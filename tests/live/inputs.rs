@@ -63,7 +63,7 @@ fn a_protobuf_payment_reaches_a_seeded_and_migrated_database() {
          --message-schema {directory}/payment.proto -- python3 {directory}/consumer.py"
     );
     let cells = run_and_verify(&line, 1);
-    expect_cell(&cells, "try/killed-before-commit", "pass", &["frame"]);
+    expect_cell(&cells, "try/killed-before-commit", "pass", &["interaction"]);
     let cell = expect_cell(&cells, "try/published-twice", "fail", &[]);
     let row = "payments has 2 rows with {cents=201, currency=EUR, id=e-0007}";
     assert!(cell["reason"].to_string().contains(row), "{cell:#}");

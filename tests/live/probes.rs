@@ -18,7 +18,7 @@ fn a_redelivery_that_changes_a_probed_total_and_a_reply_fails() {
          python3 -B fixtures/services/stores/consumer.py sqlite buggy"
     );
     let cells = run_and_verify(&command, 1);
-    let cell = expect_cell(&cells, "try/killed-before-ack", "fail", &["frame"]);
+    let cell = expect_cell(&cells, "try/killed-before-ack", "fail", &["interaction"]);
     let reason = cell["reason"].as_str().expect("a reason");
     for expected in [
         "probe totals.cents for k-2",

@@ -66,12 +66,15 @@ fn failed_checks(cell: &Value) -> Vec<&str> {
 }
 
 /// The scenarios of a Kafka consumer with two statements in one transaction.
-const SCENARIOS: &str = "published-twice old-event replay killed-at-work killed-before-commit \
-    killed-after-commit sigterm statement-fails-1 statement-fails-2 statement-timeout \
-    commit-fails connection-lost commit-unknown database-outage read-only keeps-failing \
-    killed-before-ack killed-after-ack ack-refused broker-restart new-group ack-timeout \
-    rebalance-and-back partitions-killed partitions-statement-fails slow-commit \
-    failing-then-sigterm failing-then-killed failing-then-rebalance";
+const SCENARIOS: &str = "published-twice old-event replay tombstone malformed broker-restart \
+    rebalance-and-back killed-at-work killed-before-commit killed-before-ack new-group \
+    killed-after-commit killed-after-ack killed-after-commit-inbox-early partitions-killed \
+    error-write-inbox-insert error-write-payments-insert commit-fails ack-refused \
+    error-commit-inbox-early partitions-statement-fails connection-lost statement-timeout \
+    commit-unknown sigterm keeps-failing keeps-failing-write-payments-insert read-only \
+    unreachable-delivery database-outage slow-write-inbox-insert slow-commit \
+    no-response-write-inbox-insert rebalance-write-inbox-insert ack-timeout failing-then-sigterm \
+    failing-then-killed failing-then-rebalance";
 
 #[test]
 #[ignore = "needs a container engine"]
@@ -81,7 +84,7 @@ fn try_passes_a_correct_service_on_pulsar() {
     let cells = run_and_verify(&format!("try {options} {}", service_arguments("inbox")), 0);
     assert_eq!(cells.len(), scenarios.len());
     for scenario in scenarios {
-        let cell = expect_cell(&cells, &format!("try/{scenario}"), "pass", &["frame"]);
+        let cell = expect_cell(&cells, &format!("try/{scenario}"), "pass", &["interaction"]);
         assert_eq!(cell["broker"]["name"], "pulsar");
     }
 }
@@ -92,8 +95,8 @@ fn try_fails_a_faulty_service_on_kafka_only_after_its_commit() {
     let options = "--broker kafka --only killed-before-commit,killed-after-commit";
     let cells = run_and_verify(&format!("try {options} {}", service_arguments("no-dedup")), 1);
     assert_eq!(cells.len(), 2);
-    expect_cell(&cells, "try/killed-before-commit", "pass", &["frame"]);
-    let cell = expect_cell(&cells, "try/killed-after-commit", "fail", &["frame"]);
+    expect_cell(&cells, "try/killed-before-commit", "pass", &["interaction"]);
+    let cell = expect_cell(&cells, "try/killed-after-commit", "fail", &["interaction"]);
     assert_eq!(cell["broker"]["name"], "kafka");
     assert_eq!(failed_checks(cell), ["state"]);
     assert_eq!(cell["marks"]["doubled"], json!(["e-0007"]));

@@ -54,10 +54,10 @@ fn try_blames_each_bug_only_in_its_own_scenario() {
     let only = "killed-before-ack,ack-timeout,new-group";
     let options = format!("try --broker kafka --env PORT={{port}} --only {only}");
     let cells = run_design(&options, "latest check-then-insert", 1);
-    expect_cell(&cells, "try/killed-before-ack", "pass", &["frame"]);
-    let race = expect_cell(&cells, "try/ack-timeout", "fail", &["frame"]);
+    expect_cell(&cells, "try/killed-before-ack", "pass", &["interaction"]);
+    let race = expect_cell(&cells, "try/ack-timeout", "fail", &["interaction"]);
     assert_eq!(race["marks"]["doubled"], json!(["e-0007"]));
-    let new_group = expect_cell(&cells, "try/new-group", "fail", &["withhold", "frame"]);
+    let new_group = expect_cell(&cells, "try/new-group", "fail", &["withhold", "interaction"]);
     assert_eq!(new_group["marks"]["lost"][0], "e-0001");
 }
 
