@@ -46,7 +46,7 @@ pub use request::{Request, SubjectMode, profile_scenario_ids, unused_pin_overrid
 use serde::{Deserialize, Serialize};
 
 use crate::checks::{CheckSpec, ExtraEvidence, PinSubject, Scope};
-use crate::names::{BrokerKind, EventSet, Level, Role, ServerKind};
+use crate::names::{BrokerKind, EventSet, Level, ServerKind};
 use crate::spec::FaultSpec;
 use crate::spec::script::Action;
 use crate::spec::swap::UpgradeSide;
@@ -343,13 +343,6 @@ pub struct Unit {
 }
 
 impl Unit {
-    /// A user's producer need not set the header from which a reference worker takes an event's id.
-    /// The worker then names a message by its position.
-    pub(crate) fn has_id_headers(&self) -> bool {
-        let mut producers = self.workers.values().filter(|spec| spec.role == Role::Producer);
-        self.state_check().is_none() || producers.all(|spec| spec.program.is_none())
-    }
-
     /// The broker and the database that the unit needs, each with its kind of lease.
     pub fn leases(&self) -> [(ServerKey, LeaseKind); 2] {
         [(self.server.clone(), self.lease), (self.database.clone(), self.database_lease)]

@@ -244,12 +244,11 @@ impl<'a> SourceTopic<'a> {
                 payloads.entry(&planned.event).or_default().push(&planned.payload_sha256);
             }
         }
-        let has_id_headers = unit.has_id_headers();
         let mut events_by_position = FxHashMap::default();
         for entry in committed_entries(history, TopicRole::Source) {
             let Some(event) = entry.event.as_deref() else { continue };
             // Several messages of one batch have one position.
-            if has_id_headers && without_batch_index(&entry.position) == entry.position {
+            if without_batch_index(&entry.position) == entry.position {
                 events_by_position.insert(&entry.position, event);
             }
             if let Some(hashes) = payloads.get_mut(event) {

@@ -124,7 +124,7 @@ fn find_violation(
         FromWorker::At { event, .. } | FromWorker::Result { event: Some(event), .. } => event,
         _ => return None,
     };
-    if workload::is_known(&context.unit, event) || !context.unit.has_id_headers() {
+    if workload::is_known(&context.unit, event) {
         return None;
     }
     let escaped: String = event.chars().take(40).flat_map(char::escape_default).collect();
