@@ -20,6 +20,8 @@ pub(super) const CALL_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Multiplies the timeout for an admin action and for each part of a log.
 const SLOW_CALL_FACTOR: u32 = 6;
+/// Multiplies the timeout for a read that waits for the broker to abort an abandoned transaction.
+const COMMITTED_READ_FACTOR: u32 = 15;
 
 pub(super) struct TimeoutBroker<B> {
     inner: B,
@@ -186,7 +188,7 @@ impl<B: Broker> Broker for TimeoutBroker<B> {
         names: &UnitNames,
         topic: TopicRole,
     ) -> Result<Vec<StoredMessage>, BrokerError> {
-        let timeout = self.timeout * SLOW_CALL_FACTOR;
+        let timeout = self.timeout * COMMITTED_READ_FACTOR;
         self.with_timeout(timeout, "read the log", self.inner.read_messages(names, topic)).await
     }
 

@@ -18,6 +18,9 @@ use crate::names::TopicRole;
 /// The longest wait for one record.
 const STALL_TIMEOUT: Duration = Duration::from_secs(45);
 const POLL_TIMEOUT: Duration = Duration::from_millis(100);
+/// Clients default to 60 s, and the broker looks for expired transactions every 10 s.
+const TRANSACTION_TIMEOUT: Duration = Duration::from_secs(90);
+const STABLE_POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// The most records that the sink gets at once.
 const BATCH_SIZE: usize = 1000;
 
@@ -64,7 +67,8 @@ impl KafkaObserver {
         tokio::join!(reading, forwarding).0
     }
 
-    /// The content of the topic's committed records. An absent topic has none.
+    /// The content of the topic's committed records, once its open transactions have ended. An
+    /// absent topic has none.
     pub(super) async fn read_committed(
         &self,
         role: TopicRole,
@@ -80,6 +84,11 @@ impl KafkaObserver {
             consumer: None,
             partition: None,
         };
+        let ends = ranges.clone();
+        let mut reader = run_blocking("see an open transaction end", move || {
+            reader.wait_until_stable(&ends).map(|()| reader)
+        })
+        .await?;
         run_blocking("read the log", move || {
             let mut messages = Vec::new();
             for (partition, (mut next, high)) in ranges {
@@ -146,6 +155,25 @@ struct Reader {
 }
 
 impl Reader {
+    /// Waits until the last stable offsets reach the ends of `ranges`. The open transaction of a
+    /// dead producer hides all later records until the broker aborts it.
+    fn wait_until_stable(&mut self, ranges: &OffsetRanges) -> KafkaResult<()> {
+        let deadline = Instant::now() + TRANSACTION_TIMEOUT;
+        for (partition, (_, high)) in ranges.iter().filter(|(_, (low, high))| low < high) {
+            let consumer = match &mut self.consumer {
+                Some(consumer) => consumer,
+                empty => empty.insert((self.create_consumer)(&self.bootstrap, &self.group)?),
+            };
+            while consumer.fetch_watermarks(&self.topic, *partition, STALL_TIMEOUT)?.1 < *high {
+                if Instant::now() > deadline {
+                    return Err(KafkaError::MetadataFetch(RDKafkaErrorCode::OperationTimedOut));
+                }
+                std::thread::sleep(STABLE_POLL_INTERVAL);
+            }
+        }
+        Ok(())
+    }
+
     /// The next record at or after `start` with its offset, or `None` at the end of the partition.
     fn next_record<T>(
         &mut self,
