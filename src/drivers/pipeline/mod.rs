@@ -173,6 +173,7 @@ impl<'a> Pipeline<'a> {
         let mut extend_plan = self.extend_plan.take()?;
         let on_failure = self.options.on_failure;
         let out = record_writer.out;
+        let mut known_cells = self.runnable.plan.cells.clone();
         Some(Box::new(move || {
             let Some(stage) = extend_plan(out, &record_writer.initial)? else { return Ok(None) };
             if let Some(sha256) = stage.plan_sha256 {
@@ -180,7 +181,11 @@ impl<'a> Pipeline<'a> {
             }
             // An unreadable plan is reported when the run is judged.
             if let Ok(plan) = saved::read_plan(out) {
-                progress::follow(&plan, &verdicts, &notices);
+                // A stage without new cells only records traffic, and has no verdicts to show.
+                if plan.cells != known_cells {
+                    progress::follow(&plan, &verdicts, &notices);
+                    known_cells.clone_from(&plan.cells);
+                }
                 if on_failure == OnFailure::StartNoMore {
                     first_failure.follow(plan, out);
                 }
