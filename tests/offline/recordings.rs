@@ -1,17 +1,17 @@
 //! Judges the recorded runs of `try` in `fixtures/recordings` with the current code.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::process::Command;
+
+use serde_json::Value;
+use tempfile::TempDir;
 
 use crate::binary::run;
 
 const RECORDINGS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/recordings");
 const CHECKER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/ci/check_try.py");
-const ALL_ROLES: &str = "--message {event} --dlq dlq --poison bad-{event} --redrive true \
-    --output out --relay true --producer true --retry-topic retry --http pay \
-    --env PAY_URL={http:pay}";
 
 fn files_ending_in(suffix: &str) -> BTreeSet<PathBuf> {
     let paths = fs::read_dir(RECORDINGS).unwrap().map(|entry| entry.unwrap().path());
@@ -31,17 +31,17 @@ fn scenarios_with_outcome(definition: &Path, outcome: &str) -> Vec<String> {
     scenarios
 }
 
-/// A run numbers the scenarios that it repeats for each statement, commit or call.
-fn without_number(scenario: &str) -> &str {
-    scenario.trim_end_matches(|c: char| c.is_ascii_digit() || c == '-')
-}
-
-/// Judges a recording, and describes how the result differs from its definition.
-fn mismatch(definition: &Path) -> Option<String> {
+fn unpack(definition: &Path) -> TempDir {
     let dir = tempfile::tempdir().unwrap();
     let mut tar = Command::new("tar");
     tar.arg("-xzf").arg(definition.with_extension("tar.gz")).arg("-C").arg(dir.path());
     assert!(tar.status().unwrap().success(), "{tar:?} failed");
+    dir
+}
+
+/// Judges a recording, and describes how the result differs from its definition.
+fn mismatch(definition: &Path) -> Option<String> {
+    let dir = unpack(definition);
     let out = dir.path().join("out");
     let judged = run(&["judge", out.to_str().unwrap()]);
 
@@ -72,27 +72,47 @@ fn each_recording_gets_its_expected_verdicts() {
     assert!(mismatches.is_empty(), "{}", mismatches.join("\n"));
 }
 
-#[test]
-fn every_scenario_has_a_passing_and_a_failing_recording() {
-    let mut listed = BTreeSet::new();
-    for broker in ["kafka", "pulsar"] {
-        let command = format!("try --list --broker {broker} {ALL_ROLES} -- true");
-        let arguments: Vec<&str> = command.split_whitespace().collect();
-        let output = run(&arguments);
-        output.expect_exit_code(0);
-        let ids = output.stdout.lines().filter_map(|line| line.split_whitespace().next());
-        listed.extend(ids.map(str::to_owned));
+/// For each scenario of a plan, the action of its `interaction` fault, or else its id.
+fn kinds_by_scenario(plan: &Value) -> BTreeMap<String, String> {
+    let mut kinds = BTreeMap::new();
+    for cell in plan["cells"].as_array().unwrap() {
+        let id = cell["scenario"].as_str().unwrap().trim_start_matches("try/");
+        let mut units = plan["units"].as_array().unwrap().iter();
+        let unit = units.find(|unit| unit["id"] == cell["subject"]).unwrap();
+        let fault = unit["faults"].as_array().and_then(|faults| faults.last());
+        let action = fault.and_then(|fault| fault["interaction"]["action"].as_str());
+        kinds.insert(id.to_owned(), action.unwrap_or(id).to_owned());
     }
+    kinds
+}
+
+/// The kinds of all scenarios in a recording's suite, including those that did not run.
+fn generated_kinds(definition: &str) -> BTreeSet<String> {
+    let recording = unpack(&Path::new(RECORDINGS).join(definition));
+    let suite = recording.path().join("try.yaml");
+    let planned =
+        run(&["plan", suite.to_str().unwrap(), "suites/pins.yaml", "--workers", "rust", "--json"]);
+    planned.expect_exit_code(0);
+    let plan: Value = serde_json::from_str(&planned.stdout).unwrap();
+    kinds_by_scenario(&plan).into_values().collect()
+}
+
+#[test]
+fn every_action_and_workload_has_a_passing_and_a_failing_recording() {
+    // The first has every role. Bad messages need the default producer, which the second has.
+    let mut generated = generated_kinds("kafka-correct.txt");
+    generated.extend(generated_kinds("pulsar-correct.txt"));
+    // Every other redrive scenario contains this one.
+    generated.remove("redrive-fault-free");
+
     for outcome in ["pass", "fail"] {
         let mut recorded = BTreeSet::new();
         for definition in files_ending_in(".txt") {
-            for scenario in scenarios_with_outcome(&definition, outcome) {
-                recorded.insert(without_number(&scenario).to_owned());
-            }
+            let plan = fs::read(unpack(&definition).path().join("out/plan.json")).unwrap();
+            let kinds = kinds_by_scenario(&serde_json::from_slice(&plan).unwrap());
+            let scenarios = scenarios_with_outcome(&definition, outcome);
+            recorded.extend(scenarios.iter().map(|scenario| kinds[scenario].clone()));
         }
-        let missing = &listed - &recorded;
-        assert!(missing.is_empty(), "no recording expects `{outcome}` for {missing:?}");
-        let obsolete = &recorded - &listed;
-        assert!(obsolete.is_empty(), "`try --list` does not have {obsolete:?}");
+        assert_eq!(recorded, generated, "the recordings that expect `{outcome}`");
     }
 }
