@@ -26,8 +26,9 @@ pub mod crash_map;
 mod facts;
 mod hang;
 mod known_issues;
-mod liveness;
+pub(crate) mod liveness;
 mod metrics;
+pub(crate) mod notices;
 mod pass_rate;
 mod receipts;
 mod run_report;
@@ -39,12 +40,13 @@ pub(crate) mod state;
 mod sweep_coverage;
 pub mod timeline;
 mod timers;
+mod unfired;
 mod unit;
 mod validity;
 
 pub use run_report::{cell_has_failed, judge};
 #[cfg(feature = "servers")]
-pub(crate) use run_report::{cell_has_failed_from, cell_outcome};
+pub(crate) use run_report::{cell_has_failed_from, cell_outcome, lacks_only_its_fault};
 pub(crate) use run_report::{count_outcomes, judge_from};
 
 /// Version of the report document.
@@ -52,7 +54,7 @@ pub const REPORT_VERSION: u32 = 2;
 
 /// Revision of the report wording, the verdict rules and the official scenario set. Increase it
 /// when any of them changes after a release, so that `verify` still accepts earlier runs.
-pub(crate) const REVISION: u32 = 3;
+pub(crate) const REVISION: u32 = 4;
 
 /// The record of the run itself (`run.json`), which is part of the evidence.
 /// The file also has a `revision`. The loader reads it and rejects any other extra key.

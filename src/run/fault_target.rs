@@ -5,15 +5,18 @@ use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
 
+use super::activity;
 use super::context::{LOCAL_POLL_INTERVAL, UnitContext};
 use super::subjects::service::handover;
+use super::subjects::service::redriver;
+use super::triggers::interaction::later_events;
 use super::{outbox, subjects};
 use crate::brokers::{Broker, UnitNames};
 use crate::env::{EnvError, LockWait, TrafficCounters};
 use crate::evidence::Recorder;
 use crate::evidence::event::{Event, Exit, FailpointHit, FaultProbe, ProbeTiming, Process};
 use crate::faults::target::{
-    Outcome, Probes, Processes, Progress, Proxy, ServerControl, Servers, Target,
+    Outcome, Probes, Processes, Progress, Proxy, Requests, ServerControl, Servers, Target,
 };
 use crate::names::{Position, Role, TopicRole};
 use crate::spec::cut::{NetworkFault, ServerRole};
@@ -54,8 +57,9 @@ impl UnitContext {
         destination: &str,
         position: &Position,
     ) -> Result<bool, EnvError> {
+        let redrive_group = redriver::groups(self).pop();
         let (topic, group) = if role == Some(Role::Redriver) {
-            (TopicRole::DeadLetter, self.names.redriver.as_str())
+            (TopicRole::DeadLetter, redrive_group.as_deref().unwrap_or(&self.names.redriver))
         } else {
             (TopicRole::Source, self.names.destinations.get(destination).map_or("", String::as_str))
         };
@@ -165,6 +169,18 @@ impl Processes for UnitContext {
         handover::rebalance(self, busy).await
     }
 
+    async fn start_peer(&self, busy: &Process) -> Result<Outcome, EnvError> {
+        handover::start_peer(self, busy).await
+    }
+
+    fn is_rebalancing(&self, busy: &Process) -> bool {
+        handover::is_rebalancing(self, busy)
+    }
+
+    fn has_exited(&self, process: &Process) -> bool {
+        self.progress().exit_status(process).is_some()
+    }
+
     async fn switch_instance(&self, worker: &str) -> Result<Outcome, EnvError> {
         handover::switch_instance(self, worker).await
     }
@@ -211,6 +227,34 @@ impl Proxy for UnitContext {
 
     fn release_frame(&self, fault: &str) {
         self.progress().release_frame(fault);
+    }
+}
+
+#[async_trait]
+impl Requests for UnitContext {
+    fn failed_requests(&self, fault: &str) -> u32 {
+        self.progress().failure_count(fault)
+    }
+
+    fn is_abandoned(&self, fault: &str) -> bool {
+        self.progress().is_abandoned(fault)
+    }
+
+    fn has_sent_ack(&self, process: &Process, event: &str) -> bool {
+        let worker = self.worker_name(process);
+        self.proxies().is_some_and(|proxies| proxies.requests.has_acknowledged(worker, event))
+    }
+
+    fn starved_for(&self) -> Duration {
+        activity::starved_for(self)
+    }
+
+    fn is_computing(&self) -> bool {
+        activity::is_computing(self)
+    }
+
+    async fn publish_later_events(&self) {
+        later_events::publish_all_but_last(self).await;
     }
 }
 
@@ -333,6 +377,10 @@ impl Progress for UnitContext {
 
     fn worker_name<'a>(&'a self, process: &'a Process) -> &'a str {
         UnitContext::worker_name(self, process)
+    }
+
+    fn is_consumer(&self, process: &Process) -> bool {
+        self.role(process) == Some(Role::Consumer)
     }
 
     fn process_count(&self, worker: &str) -> u32 {

@@ -3,6 +3,7 @@
 //! Start at `execute` for the whole run, and at `lifecycle` for one unit. This module only records:
 //! it reads no finding and never retries a unit.
 
+mod activity;
 pub(crate) mod admission;
 mod conditions;
 pub mod context;
@@ -20,6 +21,7 @@ mod outbox;
 pub mod progress;
 pub mod proxies;
 pub mod reads;
+mod request_log;
 pub mod runtime;
 mod script;
 mod server_control;

@@ -8,6 +8,7 @@ use tokio::sync::MutexGuard;
 use super::context::{UnitContext, abort};
 use super::lifecycle::{LifeCycle, Runtime};
 use super::subjects::service::provision::is_new_group;
+use super::triggers::interaction::later_events;
 use super::triggers::{chaos, http};
 use super::{
     ProgressSender, conditions, feed, monitor, reads, shutdown, subjects, user_data, workload,
@@ -25,6 +26,7 @@ pub async fn run_unit(context: &Arc<UnitContext>, progress: &ProgressSender) {
     context.recorder.record(context.server.attestation_record());
     context.recorder.record(context.database.attestation_record());
     http::prepare(context);
+    later_events::prepare(context);
     feed::start(context);
     LiveRuntime::new(context, progress).life_cycle().run().await;
 }

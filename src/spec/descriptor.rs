@@ -5,6 +5,7 @@ use super::FailpointTrigger;
 use super::cut::ServerRole;
 use super::frame::{FrameSpec, FrameTrigger};
 use super::http::HttpFaultSpec;
+use super::interaction::InteractionFault;
 
 /// What starts a fault.
 #[derive(Debug, Clone, Copy)]
@@ -19,6 +20,8 @@ pub(crate) enum Trigger<'a> {
     Request(&'a FrameTrigger),
     /// An HTTP endpoint gets a request of a worker.
     HttpCall(&'a HttpFaultSpec),
+    /// A service sends a request, in any protocol.
+    Interaction(&'a InteractionFault),
     /// A phase reaches its midpoint or, if `frame` is given, that frame.
     InPhase { phase: &'a str, frame: Option<&'a FrameTrigger> },
     /// A phase has ended.

@@ -12,6 +12,8 @@ pub mod freeze;
 pub(crate) mod handover;
 #[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) mod http;
+#[cfg_attr(not(feature = "servers"), allow(dead_code))]
+pub(crate) mod interaction;
 pub mod kill;
 pub(crate) mod outage;
 pub mod restart;
@@ -72,6 +74,8 @@ pub enum FaultSpec {
     Handover(handover::HandoverSpec),
     /// Fail or withhold the response to a program's HTTP request, or kill the program around it.
     Http(http::HttpFaultSpec),
+    /// Disrupt one request of a program, selected by what it does instead of by its frame.
+    Interaction(interaction::InteractionFault),
 }
 
 impl FaultSpec {
@@ -93,6 +97,7 @@ impl FaultSpec {
             Self::Outage(spec) => spec.describe(),
             Self::Handover(spec) => spec.describe(),
             Self::Http(spec) => spec.describe(),
+            Self::Interaction(spec) => spec.describe(),
         }
     }
 
@@ -154,6 +159,7 @@ impl FaultSpec {
             Trigger::Failpoint(failpoint) => Some(&failpoint.worker),
             Trigger::Frame(spec) => Some(&spec.worker),
             Trigger::HttpCall(spec) => Some(&spec.worker),
+            Trigger::Interaction(spec) => Some(&spec.at.worker),
             Trigger::Request(frame) | Trigger::InPhase { frame: Some(frame), .. } => {
                 Some(&frame.worker)
             }
@@ -179,6 +185,21 @@ impl FaultSpec {
         }
     }
 
+    pub(crate) fn as_interaction(&self) -> Option<&interaction::InteractionFault> {
+        match self {
+            Self::Interaction(spec) => Some(spec),
+            _ => None,
+        }
+    }
+
+    /// The event whose request or frame triggers the fault.
+    pub(crate) fn target_event(&self) -> Option<u32> {
+        match self {
+            Self::Interaction(spec) => spec.event,
+            _ => self.triggering_frame()?.1.event(),
+        }
+    }
+
     /// The action that the proxy applies to the fault's frames, if the suite chooses it.
     pub(crate) fn frame_action(&self) -> Option<frame::FrameAction> {
         match self {
@@ -196,6 +217,7 @@ impl FaultSpec {
                 Some(&spec.at.worker)
             }
             Self::Handover(spec) => Some(&spec.worker),
+            Self::Interaction(spec) if spec.starts_second_instance() => Some(&spec.at.worker),
             _ => None,
         }
     }

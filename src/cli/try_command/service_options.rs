@@ -5,6 +5,7 @@ use std::num::{NonZeroU16, NonZeroUsize};
 use std::path::PathBuf;
 
 use clap::Args;
+use clap::builder::PossibleValuesParser;
 
 use super::TryArguments;
 use super::compose_options::ComposeOptions;
@@ -15,6 +16,7 @@ use super::messages::inputs::InputOptions;
 use super::messages::{MessageOptions, Messages};
 use super::probe_options::ProbeOptions;
 use crate::checks::state::StateSpec;
+use crate::checks::state::risks::Risk;
 use crate::cli::output;
 use crate::drivers::pipeline::programs;
 use crate::drivers::planning::worker_dirs;
@@ -24,10 +26,12 @@ use crate::evidence::secrets::externalize;
 use crate::names::BrokerKind;
 use crate::run::feed::inputs;
 use crate::suite::program::ProgramSpec;
+use crate::workers::protocol::STREAMED_WORKLOAD;
 
 /// Each of the five keys has two events.
 const TEMPLATE_EVENTS: usize = 10;
 const DEFAULT_OUTAGE_S: u16 = 10;
+const ALL_RISKS: &str = "all";
 
 #[derive(Debug, Default, PartialEq, Eq, Args)]
 pub(crate) struct ServiceOptions {
@@ -123,11 +127,20 @@ pub(crate) struct ServiceOptions {
     /// Allow this long for each scenario, including start-up [default: 180].
     #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u32).range(10..=3600))]
     pub(crate) timeout: Option<u32>,
+    /// Fail if one of these risks is observed, instead of only reporting it.
+    #[arg(long, value_name = "RISK", value_delimiter = ',', value_parser = risk_parser())]
+    deny: Vec<String>,
+    /// Run every combination of interaction and disruption, including equivalent ones.
+    #[arg(long)]
+    pub(super) thorough: bool,
+    /// Start no more scenarios after the first failure.
+    #[arg(long)]
+    pub(super) fail_fast: bool,
     /// Run only the scenarios whose names start with these.
     #[arg(long, value_name = "SCENARIO", value_delimiter = ',')]
     pub(super) only: Vec<String>,
-    /// List the scenarios without running anything. A run repeats some of them for each statement
-    /// or commit of an event.
+    /// List the scenarios of a typical service without running anything. A run derives them from
+    /// your service's requests.
     #[arg(long)]
     pub(super) list: bool,
     /// Override a server version, such as `kafka=4.1.2` (repeatable).
@@ -174,6 +187,8 @@ impl ServiceOptions {
         let options = [
             ("--only", !self.only.is_empty()),
             ("--list", self.list),
+            ("--thorough", self.thorough),
+            ("--fail-fast", self.fail_fast),
             ("--redrive", self.redrive.is_some()),
             ("--producer", self.producer.is_some()),
             ("--publish-timeout", self.publish_timeout.is_some()),
@@ -234,10 +249,11 @@ impl ServiceOptions {
             check_program(program, &state.tables)?;
         }
         let outage_s = self.outage.map_or(DEFAULT_OUTAGE_S, Into::into);
-        let longest_option_s = consumer.publish_timeout_s.max(state.settle_s).unwrap_or(0);
-        let longest_wait_s = u32::from(longest_option_s.max(outage_s));
+        let deadline_s =
+            self.deadline_s([consumer.publish_timeout_s, state.settle_s, Some(outage_s)]);
         Ok(Service {
             broker,
+            can_hold_back: producer.is_none() && producer_has(arguments, broker, STREAMED_WORKLOAD),
             consumer,
             redriver,
             relay,
@@ -246,10 +262,16 @@ impl ServiceOptions {
             events,
             samples,
             is_template,
-            deadline_s: self.timeout.unwrap_or((longest_wait_s * 3).clamp(180, 3600)),
+            deadline_s,
             outage_s,
             secrets: secrets.into_iter().collect(),
         })
+    }
+
+    /// Without `--timeout`, the deadline grows with the longest wait of a scenario.
+    fn deadline_s(&self, waits_s: [Option<u16>; 3]) -> u32 {
+        let longest_wait_s = u32::from(waits_s.into_iter().flatten().max().unwrap_or(0));
+        self.timeout.unwrap_or((longest_wait_s * 3).clamp(180, 3600))
     }
 
     /// Reads the samples, and prints how they are understood.
@@ -259,10 +281,7 @@ impl ServiceOptions {
         broker: BrokerKind,
         message: Option<&String>,
     ) -> Result<Messages, String> {
-        let has_capability = |capability: &str| {
-            let manifests = worker_dirs::manifests(&arguments.workers, "--workers");
-            worker_dirs::all_clients_have(&manifests.unwrap_or_default(), broker, capability)
-        };
+        let has_capability = |capability: &str| producer_has(arguments, broker, capability);
         let options = MessageOptions {
             file: self.samples.as_deref(),
             format: self.samples_format,
@@ -285,11 +304,14 @@ impl ServiceOptions {
 
     fn state_check(&self, arguments: &TryArguments) -> StateSpec {
         let tables = arguments.effects.iter().flat_map(|list| list.split(','));
+        let is_denied =
+            |risk: &Risk| self.deny.iter().any(|name| name == ALL_RISKS || name == risk.name());
         StateSpec {
             tables: tables.map(|table| table.trim().to_owned()).collect(),
             ignore: self.ignore.clone(),
             dead_letter_tables: self.dlq_table.clone(),
             settle_s: self.settle.map(Into::into),
+            deny: Risk::ALL.into_iter().filter(is_denied).collect(),
             ..StateSpec::default()
         }
     }
@@ -311,6 +333,16 @@ impl ServiceOptions {
             ..program
         }
     }
+}
+
+fn risk_parser() -> PossibleValuesParser {
+    PossibleValuesParser::new(Risk::ALL.into_iter().map(Risk::name).chain([ALL_RISKS]))
+}
+
+/// An invalid `--workers` is reported elsewhere.
+fn producer_has(arguments: &TryArguments, broker: BrokerKind, capability: &str) -> bool {
+    let manifests = worker_dirs::manifests(&arguments.workers, "--workers").unwrap_or_default();
+    worker_dirs::all_clients_have(&manifests, broker, capability)
 }
 
 /// The schema must define every table and column that `--effects` names.
