@@ -185,6 +185,7 @@ impl FaultSpec {
         }
     }
 
+    #[cfg_attr(not(feature = "servers"), allow(dead_code))]
     pub(crate) fn as_interaction(&self) -> Option<&interaction::InteractionFault> {
         match self {
             Self::Interaction(spec) => Some(spec),
