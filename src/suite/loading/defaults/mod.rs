@@ -31,6 +31,7 @@ pub(in crate::suite) const DEFAULTED_KEYS: &[(&str, &[&str])] = &[
     ("FrameTrigger", &["worker", "which"]),
     ("HttpFaultSpec", &["id", "worker"]),
     ("OutageSpec", &["id"]),
+    ("InteractionFault", &["id"]),
     ("HandoverSpec", &["id", "worker"]),
     ("RestartSpec", &["id", "in_phase"]),
     ("ChaosSpec", &["id", "worker", "in_phase"]),
