@@ -22,8 +22,20 @@ pub(crate) enum Action {
     Flush,
     /// Closes the producer.
     CloseProducer,
+    /// Kafka: begins a transaction. In a script with transactions, a `send` does so if none is open.
+    BeginTransaction,
+    /// Kafka: adds the offsets that follow the messages to the transaction.
+    SendOffsets,
+    /// Kafka: commits the transaction.
+    CommitTransaction,
+    /// Kafka: aborts the transaction.
+    AbortTransaction,
     /// Opens another consumer. Receiving does so if none is open.
     OpenConsumer,
+    /// Kafka: changes the topics of the newest consumer.
+    Subscribe,
+    /// Kafka: opens a consumer that assigns itself every partition of its topics.
+    Assign,
     /// Receives messages with the blocking call. On Kafka, polls.
     Receive,
     /// Pulsar: receives messages with the asynchronous call.
@@ -44,6 +56,8 @@ pub(crate) enum Action {
     Nack,
     /// Pulsar: negatively acknowledges each message by its id.
     NackId,
+    /// Kafka share groups: rejects each message, so that it is not delivered again.
+    Reject,
     /// Pulsar: sends each message to the retry topic. Requires `max_deliveries`.
     Retry,
     /// Pulsar: asks for all unacknowledged messages again.
@@ -68,6 +82,22 @@ pub(crate) enum Action {
     Wait,
     /// Resets the client's connections to the broker.
     Disconnect,
+    /// Injects `fault` at a later request of the client. The next steps do not wait for it.
+    Disrupt,
+    /// Waits until every fault and every background call has ended, and disarms unused faults.
+    Heal,
+    /// Kafka cluster: moves each partition's leadership to another broker.
+    MoveLeader,
+    /// Kafka cluster: moves the group and transaction coordinators to another broker.
+    MoveCoordinator,
+    /// Takes a broker down. In a cluster, it stays down until a `start_broker`.
+    StopBroker,
+    /// Brings the broker back.
+    StartBroker,
+    /// Restarts the brokers one at a time, on the new version if the unit has an upgrade path.
+    RollBrokers,
+    /// Adds a partition to a topic.
+    AddPartition,
     /// Pulsar: unloads the topic, so that the broker loads it from storage again.
     Unload,
     /// Pulsar: makes the retry topic and the DLQ reject writes. Requires `max_deliveries`.

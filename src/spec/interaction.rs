@@ -52,6 +52,22 @@ pub struct InteractionFault {
     pub(crate) later_events: Option<u32>,
 }
 
+/// The interaction and action of a script's fault. Its step gives the position and the duration.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct RequestFault {
+    /// The protocol's name for the request, such as `Produce`, `EndTxn` or `CloseProducer`.
+    /// Default: any.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub method: String,
+    /// What happens at the request.
+    pub action: Action,
+    /// The protocol's name for the error, such as `NOT_COORDINATOR` or `ServiceNotReady`. Default:
+    /// the connection closes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub error: Option<String>,
+}
+
 /// What happens at a request.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
@@ -84,6 +100,8 @@ pub(crate) enum Action {
     Join,
     /// Hold the request until the broker has redelivered its event to a second instance.
     TakeOver,
+    /// Close the client's connection, and apply the request only after `lasts`.
+    DeliverLate,
 }
 
 /// How a request fails.

@@ -6,6 +6,8 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::interaction::RequestFault;
+use super::restart::ShutdownMode;
 use super::scalar::Scalar;
 pub(crate) use crate::names::action::Action;
 
@@ -28,6 +30,10 @@ pub struct Script {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 2, max = 100))]
     pub(crate) max_deliveries: Option<u32>,
+    /// The number of topics. Default: 1.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = 8))]
+    pub(crate) topics: Option<u32>,
     /// The steps, in order. The runner then receives and acknowledges the remaining messages.
     pub(crate) steps: Vec<Step>,
 }
@@ -56,7 +62,7 @@ impl Script {
 }
 
 /// One step of a script. A step that has nothing to act on does nothing.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "ScriptStep")]
 pub(crate) struct Step {
@@ -87,10 +93,65 @@ pub(crate) struct Step {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(max = 30_000))]
     pub(crate) ms: Option<u32>,
+    /// The topics (1-based) that it sends to in turn, subscribes to or changes. Default: all.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) topics: Vec<u32>,
+    /// The form of the messages of a `send`. Default: a key and a payload.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) shape: Option<Shape>,
+    /// Goes on with the next step without waiting for this one's calls or fault.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) background: bool,
+    /// What a `disrupt` does, and to which request.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) fault: Option<RequestFault>,
+    /// The script can pass although this `disrupt` has met no request.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) optional: bool,
+    /// How `stop_broker` or `roll_brokers` takes a broker down. Default: `killed`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) how: Option<ShutdownMode>,
+}
+
+/// The form of a message.
+#[derive(
+    Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
+)]
+#[serde(rename_all = "snake_case")]
+#[schemars(rename = "MessageShape")]
+pub(crate) enum Shape {
+    /// No key, so the client chooses the partition.
+    Keyless,
+    /// The same key for every message.
+    OneKey,
+    /// A payload of zero bytes.
+    Empty,
+    /// A null payload.
+    Tombstone,
+    /// Many headers, among them empty, long and non-ASCII values.
+    ManyHeaders,
+    /// A payload that compresses to almost nothing.
+    Compressible,
+    /// A payload that does not compress.
+    Incompressible,
 }
 
 impl From<Action> for Step {
     fn from(action: Action) -> Self {
-        Self { action, count: None, skip: None, every: None, threads: None, bytes: None, ms: None }
+        Self {
+            action,
+            count: None,
+            skip: None,
+            every: None,
+            threads: None,
+            bytes: None,
+            ms: None,
+            topics: Vec::new(),
+            shape: None,
+            background: false,
+            fault: None,
+            optional: false,
+            how: None,
+        }
     }
 }

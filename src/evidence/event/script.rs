@@ -1,6 +1,8 @@
 //! The records of a unit that runs a script. A call starts after its `Invoked` record and ends
 //! before its `Returned` record, so comparing the times of two records can prove an order.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use serde::{Deserialize, Serialize};
 
 use crate::names::action::Action;
@@ -30,11 +32,31 @@ pub enum ScriptRecord {
     /// The partitions of a Kafka consumer changed.
     Rebalanced {
         client: String,
+        /// Absent if the worker does not report it.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        change: Option<AssignmentChange>,
     },
     /// The proxy saw a frame, and has yet to forward it.
     Frame {
         kind: FrameKind,
         events: Vec<String>,
+    },
+    /// The `disrupt` with this id has affected a request. The first one starts the fault, and its
+    /// `Returned` record ends it.
+    Disrupted {
+        id: u32,
+        method: String,
+        events: Vec<String>,
+        /// Whether the protocol lets the client recover without reporting an error.
+        is_retriable: bool,
+    },
+    /// What the proxy saw in the whole script. An exchange is a request's name, with its error or
+    /// fault if it had one.
+    Traffic {
+        /// How many requests had each name.
+        requests: BTreeMap<String, u32>,
+        /// The pairs of exchanges that followed each other.
+        sequences: BTreeSet<(String, String)>,
     },
     /// The runner stopped waiting for a call, or for the result of a publish. The worker and the
     /// broker had answered other requests throughout that time.
@@ -70,6 +92,21 @@ pub struct Invocation {
     /// The number of messages after which a receive returns.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) count: Option<u32>,
+    /// The names of the topics that it subscribes to or changes, in a script with several.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) topics: Vec<String>,
+    /// The index of its step in the script. The drain has none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) step: Option<usize>,
+}
+
+/// The partitions, as topic and index, in a call of a Kafka consumer's rebalance listener.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum AssignmentChange {
+    Assigned(Vec<(String, u32)>),
+    Revoked(Vec<(String, u32)>),
+    Lost(Vec<(String, u32)>),
 }
 
 /// A message that a consumer received.
