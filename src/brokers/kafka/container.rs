@@ -58,7 +58,7 @@ const REPLICATION_FACTORS: [&str; 4] = [
 ];
 
 /// Small resource use and low minimums for timeouts. A scenario's settings override these.
-const DEFAULTS: [(&str, &str); 19] = [
+const DEFAULTS: [(&str, &str); 20] = [
     // One partition for each internal topic.
     ("offsets.topic.num.partitions", "1"),
     ("transaction.state.log.num.partitions", "1"),
@@ -71,6 +71,8 @@ const DEFAULTS: [(&str, &str); 19] = [
     // After SIGKILL, a restarted broker waits for its previous session to expire.
     ("broker.session.timeout.ms", "3000"),
     ("broker.heartbeat.interval.ms", "500"),
+    // An abandoned transaction blocks `read_committed` readers until the broker notices it.
+    ("transaction.abort.timed.out.transaction.cleanup.interval.ms", "1000"),
     // Lower bounds only: the worker or the scenario chooses a group's timeouts.
     ("group.initial.rebalance.delay.ms", "0"),
     ("group.min.session.timeout.ms", "100"),

@@ -18,14 +18,30 @@ use crate::names::TopicRole;
 /// The longest wait for one record.
 const STALL_TIMEOUT: Duration = Duration::from_secs(45);
 const POLL_TIMEOUT: Duration = Duration::from_millis(100);
-/// Clients default to 60 s, and the broker looks for expired transactions every 10 s.
+/// Clients default to 60 s, and by default a broker looks for expired transactions every 10 s.
 const TRANSACTION_TIMEOUT: Duration = Duration::from_secs(90);
-const STABLE_POLL_INTERVAL: Duration = Duration::from_millis(500);
+/// The coordinator writes a transaction's markers only after it has confirmed the commit.
+const MARKER_TIMEOUT: Duration = Duration::from_secs(2);
+const STABLE_POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// The most records that the sink gets at once.
 const BATCH_SIZE: usize = 1000;
 
+/// Takes the bootstrap address and the group.
+type CreateConsumer = fn(&str, &str) -> KafkaResult<ObserverConsumer>;
+
 impl KafkaObserver {
-    /// Passes the records in `ranges` to `sink`.
+    fn reader(&self, role: TopicRole, topic: &str, create_consumer: CreateConsumer) -> Reader {
+        let consumer = LazyConsumer {
+            create: create_consumer,
+            bootstrap: self.bootstrap.clone(),
+            group: self.reader_group.clone(),
+            created: None,
+        };
+        Reader { consumer, topic: topic.to_owned(), role, partition: None }
+    }
+
+    /// Passes the records in `ranges` to `sink`. It waits only for transactions that are ending,
+    /// because a scenario can keep one open. The records that such a one hides count as aborted.
     pub(super) async fn read_records(
         &self,
         role: TopicRole,
@@ -33,19 +49,13 @@ impl KafkaObserver {
         ranges: OffsetRanges,
         sink: &mut LogSink<'_>,
     ) -> Result<(), BrokerError> {
-        let reader = |create_consumer: fn(&str, &str) -> KafkaResult<ObserverConsumer>| Reader {
-            create_consumer,
-            bootstrap: self.bootstrap.clone(),
-            group: self.reader_group.clone(),
-            topic: topic.to_owned(),
-            role,
-            consumer: None,
-            partition: None,
-        };
-        let mut committed = reader(client::read_committed_consumer);
-        let mut uncommitted = reader(client::read_uncommitted_consumer);
+        let mut committed = self.reader(role, topic, client::read_committed_consumer);
+        let mut uncommitted = self.reader(role, topic, client::read_uncommitted_consumer);
         let (sender, mut receiver) = mpsc::channel(4 * BATCH_SIZE);
         let reading = run_blocking("read the log", move || {
+            if let Err(error) = committed.wait_until_stable(&ranges, MARKER_TIMEOUT) {
+                tracing::debug!(%error, "reading a log that may have an open transaction");
+            }
             ranges.into_iter().try_for_each(|(partition, range)| {
                 merge(
                     range,
@@ -75,18 +85,10 @@ impl KafkaObserver {
         topic: &str,
     ) -> Result<Vec<StoredMessage>, BrokerError> {
         let Some(ranges) = self.watermarks(topic).await? else { return Ok(Vec::new()) };
-        let mut reader = Reader {
-            create_consumer: client::read_committed_consumer,
-            bootstrap: self.bootstrap.clone(),
-            group: self.reader_group.clone(),
-            topic: topic.to_owned(),
-            role,
-            consumer: None,
-            partition: None,
-        };
+        let mut reader = self.reader(role, topic, client::read_committed_consumer);
         let ends = ranges.clone();
         let mut reader = run_blocking("see an open transaction end", move || {
-            reader.wait_until_stable(&ends).map(|()| reader)
+            reader.wait_until_stable(&ends, TRANSACTION_TIMEOUT).map(|()| reader)
         })
         .await?;
         run_blocking("read the log", move || {
@@ -143,28 +145,40 @@ fn merge<T>(
     Ok(())
 }
 
-/// Reads forward through one partition at a time. Its consumer is created on first use.
-struct Reader {
-    create_consumer: fn(&str, &str) -> KafkaResult<ObserverConsumer>,
+/// A consumer that is created on first use.
+struct LazyConsumer {
+    create: CreateConsumer,
     bootstrap: String,
     group: String,
+    created: Option<ObserverConsumer>,
+}
+
+impl LazyConsumer {
+    fn get(&mut self) -> KafkaResult<&ObserverConsumer> {
+        match &mut self.created {
+            Some(consumer) => Ok(consumer),
+            empty => Ok(empty.insert((self.create)(&self.bootstrap, &self.group)?)),
+        }
+    }
+}
+
+/// Reads forward through one partition at a time.
+struct Reader {
+    consumer: LazyConsumer,
     topic: String,
     role: TopicRole,
-    consumer: Option<ObserverConsumer>,
     partition: Option<i32>,
 }
 
 impl Reader {
     /// Waits until the last stable offsets reach the ends of `ranges`. The open transaction of a
     /// dead producer hides all later records until the broker aborts it.
-    fn wait_until_stable(&mut self, ranges: &OffsetRanges) -> KafkaResult<()> {
-        let deadline = Instant::now() + TRANSACTION_TIMEOUT;
+    fn wait_until_stable(&mut self, ranges: &OffsetRanges, timeout: Duration) -> KafkaResult<()> {
+        let deadline = Instant::now() + timeout;
         for (partition, (_, high)) in ranges.iter().filter(|(_, (low, high))| low < high) {
-            let consumer = match &mut self.consumer {
-                Some(consumer) => consumer,
-                empty => empty.insert((self.create_consumer)(&self.bootstrap, &self.group)?),
-            };
-            while consumer.fetch_watermarks(&self.topic, *partition, STALL_TIMEOUT)?.1 < *high {
+            let consumer = self.consumer.get()?;
+            let request_timeout = timeout.min(STALL_TIMEOUT);
+            while consumer.fetch_watermarks(&self.topic, *partition, request_timeout)?.1 < *high {
                 if Instant::now() > deadline {
                     return Err(KafkaError::MetadataFetch(RDKafkaErrorCode::OperationTimedOut));
                 }
@@ -181,10 +195,7 @@ impl Reader {
         start: i64,
         convert: fn(TopicRole, &str, &BorrowedMessage<'_>) -> T,
     ) -> KafkaResult<Option<(i64, T)>> {
-        let consumer = match &mut self.consumer {
-            Some(consumer) => consumer,
-            empty => empty.insert((self.create_consumer)(&self.bootstrap, &self.group)?),
-        };
+        let consumer = self.consumer.get()?;
         if self.partition.replace(partition) != Some(partition) {
             let mut assignment = TopicPartitionList::new();
             assignment.add_partition_offset(&self.topic, partition, Offset::Offset(start))?;
