@@ -88,9 +88,7 @@ impl KafkaObserver {
         let metadata = self.topic_metadata(topic).await.map_err(describe_error)?;
         let condition = format!("{group} to have a coordinator");
         wait::until(&condition, Instant::now() + REQUEST_TIMEOUT, POLL_INTERVAL, || async {
-            let coordinator = self.find_share_coordinator(group, &metadata).await;
-            let state = self.read_share_state(group, &metadata, 1).await;
-            match coordinator.and(state) {
+            match self.read_share_state(group, &metadata, 1).await {
                 Ok(_) => PollOutcome::Done(()),
                 Err(detail) => PollOutcome::NotYet(describe_error(detail).to_string()),
             }
@@ -115,12 +113,13 @@ impl KafkaObserver {
         }
     }
 
-    /// Fails unless the group has a coordinator for partition 0.
+    /// The `host:port` of the coordinator for partition 0. By default the state topic has one
+    /// partition, so it serves the others too.
     async fn find_share_coordinator(
         &self,
         group: &str,
         topic: &MetadataResponseTopic,
-    ) -> Result<(), String> {
+    ) -> Result<String, String> {
         let key = format!("{group}:{}:0", URL_SAFE_NO_PAD.encode(topic.topic_id.as_bytes()));
         let request = FindCoordinatorRequest::default()
             .with_key_type(SHARE_KEY_TYPE)
@@ -128,7 +127,7 @@ impl KafkaObserver {
         let response = send_request(&self.bootstrap, request, 6, REQUEST_TIMEOUT).await?;
         let coordinator = response.coordinators.first().ok_or("malformed response")?;
         match coordinator.error_code {
-            0 => Ok(()),
+            0 => Ok(format!("{}:{}", coordinator.host, coordinator.port)),
             code => Err(format!("no coordinator: error {code}")),
         }
     }
@@ -149,7 +148,8 @@ impl KafkaObserver {
         let request = ReadShareGroupStateRequest::default()
             .with_group_id(group.to_owned().into())
             .with_topics(vec![topic_data]);
-        let response = send_request(&self.bootstrap, request, 0, REQUEST_TIMEOUT).await?;
+        let coordinator = self.find_share_coordinator(group, topic).await?;
+        let response = send_request(&coordinator, request, 0, REQUEST_TIMEOUT).await?;
         completed_records(&response)
     }
 }
