@@ -1,4 +1,4 @@
-//! Takes a server down and brings it back, for `restart`, `swap` and the outages of a schedule.
+//! Takes a server down and brings it back, for `restart`, `swap`, schedules and scripts.
 
 use std::pin::pin;
 use std::time::{Duration, Instant};
@@ -17,26 +17,37 @@ pub(crate) const READY_TIMEOUT: Duration = Duration::from_secs(120);
 /// The response to a probe during an outage. A confirmed outage has none.
 type ProbeResponse = Result<String, String>;
 
+/// Records the evidence of one injection.
+pub(crate) trait StageLog: Copy {
+    fn record(self, stage: FaultStage);
+}
+
+impl StageLog for Injection<'_> {
+    fn record(self, stage: FaultStage) {
+        Injection::record(self, stage);
+    }
+}
+
 /// A server that a fault has taken down.
-pub(crate) struct Outage<'a> {
-    injection: Injection<'a>,
+pub(crate) struct Outage<'a, Log> {
+    log: Log,
     server: &'a dyn ServerControl,
     how: ShutdownMode,
     pub since: Instant,
 }
 
-impl<'a> Outage<'a> {
+impl<'a, Log: StageLog> Outage<'a, Log> {
     /// Takes the server down, and records its state before and after.
     pub async fn begin(
-        injection: Injection<'a>,
+        log: Log,
         server: &'a dyn ServerControl,
         how: ShutdownMode,
     ) -> Result<Self, EnvError> {
         let before = server.state().await?;
         let then = server.take_down(how).await?;
         let since = Instant::now();
-        injection.record(FaultStage::ServerDown { before, then });
-        Ok(Self { injection, server, how, since })
+        log.record(FaultStage::ServerDown { before, then });
+        Ok(Self { log, server, how, since })
     }
 
     /// Sends one request to the server while `downtime` runs to its end.
@@ -66,13 +77,24 @@ impl<'a> Outage<'a> {
     }
 
     fn record_end(&self, now: ContainerState, response: ProbeResponse) {
-        self.injection.record(FaultStage::ServerBack {
+        self.log.record(FaultStage::ServerBack {
             now,
             down_ms: wait::millis(self.since.elapsed()),
             answered: response.is_ok(),
             told: response.unwrap_or_else(|reason| reason),
         });
     }
+}
+
+/// Records and returns the version that the server reports.
+pub(crate) async fn record_version(
+    log: impl StageLog,
+    server: &dyn ServerControl,
+) -> Result<String, EnvError> {
+    let reported = server.attested().await?;
+    let version = reported.version;
+    log.record(FaultStage::Attested { version: version.clone(), artifact: reported.artifact });
+    Ok(version)
 }
 
 /// Waits until the proxy holds the frame that triggers an outage.

@@ -3,7 +3,7 @@
 use async_trait::async_trait;
 
 use super::Injector;
-use super::downtime::{self, Outage, READY_TIMEOUT};
+use super::downtime::{self, Outage, READY_TIMEOUT, record_version};
 use super::injection::Injection;
 use super::target::{ServerControl, Target};
 use crate::env::EnvError;
@@ -102,16 +102,6 @@ impl SwapSpec {
         }));
         Ok(())
     }
-}
-
-async fn record_version(
-    injection: Injection<'_>,
-    server: &dyn ServerControl,
-) -> Result<(), EnvError> {
-    let reported = server.attested().await?;
-    injection
-        .record(FaultStage::Attested { version: reported.version, artifact: reported.artifact });
-    Ok(())
 }
 
 #[cfg(not(test))]

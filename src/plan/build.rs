@@ -264,6 +264,7 @@ impl PlanBuilder {
         let suffix = format!("~{}{repetition_suffix}", control.id);
         let kind = UnitKind::Control(control.id.clone());
         if spec.workload.script.is_some() {
+            let target = &target.without_upgrades();
             let id = baseline_id(spec, target, &spec.topology) + &suffix;
             let (variant, fixed) = script::control_unit(&spec.topology);
             self.add_unit(&id, kind, target, self.plan.seed, variant, &fixed);

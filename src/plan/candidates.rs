@@ -11,6 +11,7 @@ use super::unit::{FixedParts, UnitTarget};
 use super::{Cell, ClientPin, KnownIssue};
 use crate::names::{BrokerKind, Role, ServerKind, serialized_name};
 use crate::spec::FaultSpec;
+use crate::spec::script::Action;
 use crate::suite::control_spec::ControlSpec;
 use crate::suite::effective_scenario::EffectiveScenario;
 use crate::suite::model::{Scenario, SuiteFile};
@@ -195,6 +196,14 @@ pub(super) fn upgraded_server(spec: &Scenario, broker: BrokerKind) -> Option<Ser
     servers.find(|server| spec.faults.iter().any(|fault| fault.value.changes_version(*server)))
 }
 
+/// The broker that a script upgrades. Without a path, `roll_brokers` only restarts it.
+fn rolled_server(spec: &Scenario, broker: BrokerKind, selection: &Selection) -> Option<ServerKind> {
+    let script = spec.workload.script.as_ref()?;
+    let server = ServerKind::from(broker);
+    let has_path = selection.server_paths.iter().any(|path| path.server == server);
+    (has_path && script.uses(Action::RollBrokers)).then_some(server)
+}
+
 /// One target for each pin set and, if a server is upgraded, for each of its upgrade paths.
 fn unit_targets(
     spec: &Scenario,
@@ -205,6 +214,7 @@ fn unit_targets(
 ) -> Vec<UnitTarget> {
     let current = client.current;
     let producer = producer.filter(|producer| producer.client.library != current.client.library);
+    let upgraded = upgraded_server(spec, broker).or_else(|| rolled_server(spec, broker, selection));
     let mut targets = Vec::new();
     for set in &selection.pin_sets {
         let pinned = UnitTarget {
@@ -215,7 +225,7 @@ fn unit_targets(
             old_client: client.old.map(WorkerClient::to_other_client),
             ..server_target(set, broker)
         };
-        let Some(server) = upgraded_server(spec, broker) else {
+        let Some(server) = upgraded else {
             add_unique_target(&mut targets, pinned);
             continue;
         };

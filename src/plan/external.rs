@@ -128,7 +128,9 @@ fn rejected_session_ms(unit: &Unit, settings: &BrokerSettings) -> Option<u64> {
 /// Describes what the unit needs and the cluster does not offer.
 fn unmet_need(unit: &Unit, settings: &BrokerSettings) -> Option<String> {
     let restarts = unit.faults.iter().any(|fault| fault.takes_down(unit.server.kind));
-    if unit.lease != LeaseKind::Shared || restarts {
+    let script_needs_containers =
+        unit.script().is_some() && unit.server.nodes > 1 || !unit.server_wide_steps().is_empty();
+    if unit.lease != LeaseKind::Shared || restarts || script_needs_containers {
         return Some("control of the broker's containers".into());
     }
     if let Some(name) = unit.server.settings.keys().next() {

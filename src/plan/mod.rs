@@ -30,6 +30,7 @@ mod request;
 mod script;
 mod selection;
 mod server_features;
+pub(crate) mod server_steps;
 mod shard;
 mod unit;
 
@@ -430,7 +431,7 @@ impl ServerKey {
 )]
 #[serde(rename_all = "snake_case")]
 pub enum LeaseKind {
-    /// Shared with other units that do not disturb the server.
+    /// Shared with other units. Scripts that disturb the server take turns on it in cohorts.
     #[default]
     Shared,
     /// Units take turns on one server: their faults take it down, or it is a cluster. A second

@@ -3,6 +3,7 @@
 
 #![allow(clippy::unwrap_used)]
 
+mod script_servers;
 mod selection;
 
 use std::collections::BTreeSet;

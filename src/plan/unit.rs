@@ -116,12 +116,18 @@ pub(super) fn build_unit(
     let server =
         server_key(broker.into(), &target.server_pin, broker_settings, variant.topology.nodes);
     let database = server_key(ServerKind::Postgres, &target.database_pin, database_settings, 1);
+    let lease = match fixed.workload.script {
+        Some(_) if server.then.is_some() => LeaseKind::Own,
+        // The runner keeps scripts apart whose server-wide steps differ.
+        Some(_) => LeaseKind::Shared,
+        None => lease_kind(&server, &variant.faults),
+    };
     Unit {
         seed: unit_seed(plan_seed, &id),
         id,
         kind,
         broker,
-        lease: lease_kind(&server, &variant.faults),
+        lease,
         database_lease: lease_kind(&database, &variant.faults),
         server,
         database,

@@ -134,8 +134,10 @@ impl Admission {
             guard.broker_copy = copy;
             guard.exclusive.push(lock);
         }
-        if unit.lease == LeaseKind::Shared && guard.broker_copy == 0 {
-            let broker_lock = self.named_lock(format!("{:?}", unit.server));
+        // A cohort locks the broker for all of its members.
+        let is_in_cohort = !unit.server_wide_steps().is_empty();
+        if unit.lease == LeaseKind::Shared && guard.broker_copy == 0 && !is_in_cohort {
+            let broker_lock = self.broker_lock(unit);
             if takes_broker_down(unit) {
                 guard.exclusive.push(broker_lock.write_owned().await);
             } else {
@@ -143,6 +145,21 @@ impl Admission {
             }
         }
         guard
+    }
+
+    /// Waits until no other unit uses the unit's broker. `None` if that is not shared.
+    pub(super) async fn lock_shared_broker(
+        &self,
+        unit: &Unit,
+    ) -> Option<OwnedRwLockWriteGuard<()>> {
+        if unit.lease != LeaseKind::Shared {
+            return None;
+        }
+        Some(self.broker_lock(unit).write_owned().await)
+    }
+
+    fn broker_lock(&self, unit: &Unit) -> Arc<RwLock<()>> {
+        self.named_lock(format!("{:?}", unit.server))
     }
 
     pub(super) fn note_redrive_group(&self, unit: &Unit, is_fixed: bool) {

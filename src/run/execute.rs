@@ -2,6 +2,8 @@
 //! Each unit is a task with its own history, so an error in one does not affect the others.
 
 pub(crate) mod checkpoint;
+mod cohorts;
+pub(crate) mod session;
 mod unit_task;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -13,6 +15,7 @@ use tokio::sync::{Semaphore, watch};
 use tokio::task::JoinSet;
 
 use self::checkpoint::{Checkpoint, server_run};
+use self::cohorts::Cohorts;
 use super::ProgressSender;
 use super::admission::Admission;
 use super::script::pool::WorkerPool;
@@ -91,6 +94,7 @@ pub struct ExecutedRun {
 struct SharedState {
     servers: ServerPool,
     admission: Admission,
+    cohorts: Cohorts,
     spawner: Spawner,
     call_workers: WorkerPool,
     health: HealthMonitor,
@@ -106,6 +110,30 @@ struct SharedState {
 }
 
 impl SharedState {
+    fn new(
+        setup: RunSetup,
+        servers: ServerPool,
+        progress: ProgressSender,
+        has_stages: bool,
+    ) -> Result<Arc<Self>, EnvError> {
+        let spawner = Spawner::start()?.with_labels(setup.boot.labels.clone());
+        Ok(Arc::new(Self {
+            servers,
+            admission: Admission::default(),
+            cohorts: Cohorts::default(),
+            call_workers: WorkerPool::new(spawner.clone(), &setup.boot.run, setup.out.join("logs")),
+            spawner,
+            health: HealthMonitor::start(),
+            job_slots: Semaphore::new(setup.jobs.max(1)),
+            setup,
+            progress,
+            checkpoint: Mutex::default(),
+            peak_kib: Mutex::default(),
+            start_no_more: watch::Sender::new(false),
+            has_stages,
+        }))
+    }
+
     fn checkpoint(&self) -> MutexGuard<'_, Checkpoint> {
         self.checkpoint.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -162,21 +190,7 @@ pub(crate) async fn execute_with_checkpoints(
     let leases = distinct_leases(plan);
     let logs = ServerLogs::in_folder(setup.out.join("logs"));
     let servers = ServerPool::boot_with_logs(leases, &setup.boot, &progress, logs.clone());
-    let spawner = Spawner::start()?.with_labels(setup.boot.labels.clone());
-    let shared = Arc::new(SharedState {
-        servers: servers.clone(),
-        admission: Admission::default(),
-        call_workers: WorkerPool::new(spawner.clone(), &setup.boot.run, setup.out.join("logs")),
-        spawner,
-        health: HealthMonitor::start(),
-        job_slots: Semaphore::new(setup.jobs.max(1)),
-        setup,
-        progress,
-        checkpoint: Mutex::default(),
-        peak_kib: Mutex::default(),
-        start_no_more: watch::Sender::new(false),
-        has_stages: stages.is_some(),
-    });
+    let shared = SharedState::new(setup, servers.clone(), progress, stages.is_some())?;
 
     let mut units = longest_first(&plan.units);
     run_in_parallel(&shared, &units, 0, save).await;

@@ -7,13 +7,14 @@ use std::time::{Duration, Instant};
 use super::servers::custom_image::probe_version;
 use super::servers::{BootSetup, NO_ADDRESSES, broker_kind, interrupted, server_spec};
 use crate::brokers::external::ClusterSession;
+use crate::brokers::kafka::leadership::Leadership;
 use crate::brokers::{self, Attestation, Broker};
 use crate::containers::engine::{ContainerStartError, ServerContainer};
 use crate::containers::image::ResolvedImage;
 use crate::containers::spec::{ClusterMember, ServerAddresses};
 use crate::effects::postgres::EffectsDatabase;
 use crate::env::EnvError;
-use crate::names::EvidenceSource;
+use crate::names::{BrokerKind, EvidenceSource};
 use crate::plan::ServerKey;
 use crate::proxy::{ProxyListener, TcpProxy};
 use crate::wait::{self, PollOutcome};
@@ -158,6 +159,15 @@ impl Node {
     /// Set for an existing cluster, which has no container.
     pub(super) fn session(&self) -> Option<&ClusterSession> {
         self.session.as_ref()
+    }
+
+    /// Controls the leaders of a Kafka server that the runner has started, through this node.
+    pub(super) fn leadership(&self) -> Option<Leadership> {
+        let bootstrap = format!("127.0.0.1:{}", self.config.addresses.observer);
+        match broker_kind(self.config.key.kind)? {
+            BrokerKind::Kafka => self.session.is_none().then_some(Leadership { bootstrap }),
+            BrokerKind::Pulsar => None,
+        }
     }
 
     pub(super) fn proxy_ports(&self) -> Vec<u16> {

@@ -2,7 +2,7 @@
 
 use super::context::{UnitContext, abort_with};
 use super::node::Node;
-use super::servers::{ClassifiedError, Server};
+use super::servers::ClassifiedError;
 use super::workload;
 use crate::brokers::{Broker, BrokerError, UnitNames};
 use crate::checks::ExtraEvidence;
@@ -150,7 +150,7 @@ pub async fn read_topic(
 }
 
 /// Records a topic's messages, and then their number.
-pub(super) async fn record_log(
+async fn record_log(
     recorder: &Recorder,
     broker: &dyn Broker,
     names: &UnitNames,
@@ -219,24 +219,26 @@ pub async fn record_full_disk(recorder: &Recorder, node: &Node) -> Result<(), En
 /// Inspects the broker and the database.
 pub(super) async fn inspect_servers(context: &UnitContext) {
     let report = |problem: ClassifiedError| abort_with(context, problem);
-    inspect_server(&context.recorder, &context.server, report).await;
-    inspect_server(&context.recorder, &context.database, report).await;
+    for node in context.server.nodes.iter().chain(&context.database.nodes) {
+        inspect_node(&context.recorder, node, report).await;
+    }
 }
 
-/// Records the state of each of a server's containers, and whether its disk was ever full.
-/// Passes each error to `report`, and continues.
-pub(super) async fn inspect_server(
+/// Records the state of a node's container, and whether its disk was ever full. Passes each error
+/// to `report`, and continues.
+pub(super) async fn inspect_node(
     recorder: &Recorder,
-    server: &Server,
+    node: &Node,
     mut report: impl FnMut(ClassifiedError),
 ) {
-    for node in server.nodes.iter().filter(|node| node.session().is_none()) {
-        if let Err(error) = record_full_disk(recorder, node).await {
-            report(EnvError::new("server log", error).into());
-        }
-        match node.container().state().await {
-            Ok(state) => recorder.record(Event::Container(state)),
-            Err(error) => report(EnvError::new("container state", error).into()),
-        }
+    if node.session().is_some() {
+        return;
+    }
+    if let Err(error) = record_full_disk(recorder, node).await {
+        report(EnvError::new("server log", error).into());
+    }
+    match node.container().state().await {
+        Ok(state) => recorder.record(Event::Container(state)),
+        Err(error) => report(EnvError::new("container state", error).into()),
     }
 }

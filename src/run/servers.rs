@@ -1,6 +1,7 @@
 //! Boots the brokers and databases of a run in parallel, waits until they are ready, reads their
 //! versions and leases them to units.
 
+mod changes;
 pub(super) mod custom_image;
 mod description;
 mod private_copies;
@@ -77,7 +78,7 @@ pub type Lease = (ServerKey, LeaseKind);
 /// All servers of a run. Each boots once, and the units that need it wait for it.
 #[derive(Clone)]
 pub struct ServerPool {
-    boots: Arc<BTreeMap<Lease, BootTask>>,
+    boots: Arc<std::sync::Mutex<changes::Boots>>,
     /// Servers for a single unit, which boot when that unit needs them.
     dedicated: Arc<std::sync::Mutex<Vec<BootTask>>>,
     /// Further copies of shared servers, by number. Each boots when its first unit needs it.
@@ -142,20 +143,17 @@ impl ServerPool {
         logs: ServerLogs,
     ) -> Self {
         let launcher = Launcher { setup: setup.clone(), progress: progress.clone(), logs };
-        let mut boots = BTreeMap::new();
-        let reusable = leases.into_iter().filter(|(_, kind)| *kind != LeaseKind::Own);
-        for (index, (key, kind)) in reusable.enumerate() {
-            boots.insert((key.clone(), kind), launcher.spawn(key, index.to_string()));
-        }
         let cores = available_parallelism().map_or(1, NonZeroUsize::get);
-        Self {
-            boots: Arc::new(boots),
+        let pool = Self {
+            boots: Arc::default(),
             dedicated: Arc::default(),
             copies: Arc::default(),
             dedicated_slots: Arc::new(Semaphore::new(cores)),
             private_copies: private_copies::Locks::default(),
             launcher,
-        }
+        };
+        leases.into_iter().for_each(|lease| pool.add(&lease));
+        pool
     }
 
     /// Waits until the unit's exclusive servers are free, and its dedicated servers may boot.
@@ -164,7 +162,7 @@ impl ServerPool {
         // Every unit locks the broker first, which prevents deadlocks.
         for lease in unit.leases() {
             if lease.1 == LeaseKind::Exclusive
-                && let Some(task) = self.boots.get(&lease)
+                && let Some(task) = self.boot_task(&lease)
             {
                 locks.push(Arc::clone(&task.exclusive_use).lock_owned().await);
             }
@@ -189,7 +187,7 @@ impl ServerPool {
             return self.boot_dedicated(key).wait().await;
         }
         let unknown = || EnvError::new(display_name(key), "this server is not in the plan");
-        self.boots.get(lease).ok_or_else(unknown)?.wait().await
+        self.boot_task(lease).ok_or_else(unknown)?.wait().await
     }
 
     /// Waits until another server with this key has booted.
@@ -219,7 +217,8 @@ impl ServerPool {
         let mut servers = Vec::new();
         let dedicated = self.dedicated.lock().unwrap_or_else(PoisonError::into_inner).clone();
         let copies = self.copies.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        for task in self.boots.values().chain(&dedicated).chain(copies.values()) {
+        let reusable = self.boots().tasks.clone();
+        for task in reusable.values().chain(&dedicated).chain(copies.values()) {
             if let Ok(server) = task.wait().await {
                 servers.push(server);
             }
@@ -242,7 +241,7 @@ impl Server {
         display_name(&self.key)
     }
 
-    /// In a cluster, this node leads every partition, unless it has been down.
+    /// In a cluster, this node leads every partition, unless it has been down or runs scripts.
     pub fn first_node(&self) -> &Node {
         &self.nodes[0]
     }

@@ -10,6 +10,7 @@ pub(super) mod external;
 mod failure;
 mod features;
 pub(crate) mod leader;
+pub(crate) mod leadership;
 mod log;
 pub(crate) mod members;
 pub(crate) mod offsets;

@@ -10,6 +10,7 @@ use tokio::sync::mpsc::{self, UnboundedSender};
 use tokio::task::JoinSet;
 
 use super::checkpoint::longest_waits;
+use super::cohorts::Membership;
 use super::{NextAction, RunSetup, SharedState, create_folder};
 use crate::brokers::{Broker, UnitNames};
 use crate::containers::compose::network::InternalNetwork;
@@ -28,6 +29,8 @@ use crate::run::context::{UnitContext, WorkerBuild};
 use crate::run::proxies::UnitProxies;
 use crate::run::script::ScriptUnit;
 use crate::run::script::pool::WorkerKey;
+use crate::run::script::servers::ScriptServers;
+use crate::run::script::servers::cohort::Member;
 use crate::run::servers::{ClassifiedError, Server, ServerReservation};
 use crate::run::subjects::service::compose::ComposeUnit;
 use crate::run::subjects::service::{provision, redriver};
@@ -44,8 +47,23 @@ use crate::workers::live::WorkerMessage;
 /// Runs the unit that is at `index` among the `total` units planned so far.
 pub(super) async fn run(shared: Arc<SharedState>, mut unit: Unit, index: usize, total: usize) {
     provision::assign_id_scope(&mut unit, &shared.setup.boot.run, index);
+    let (membership, driver) = shared.cohorts.join(&unit, index, shared.setup.jobs);
+    let own_run = Box::pin(run_and_seal(&shared, unit, index, total, membership));
+    match driver {
+        Some(driver) => tokio::join!(own_run, Box::pin(driver.run(&shared))).0,
+        None => own_run.await,
+    }
+}
+
+async fn run_and_seal(
+    shared: &SharedState,
+    mut unit: Unit,
+    index: usize,
+    total: usize,
+    membership: Option<Membership>,
+) {
     let (admission, _reservation, _job_slot) = tokio::select! {
-        permits = wait_for_start(&shared, &unit, index) => permits,
+        permits = wait_for_start(shared, &unit, index, membership.as_ref()) => permits,
         () = shared.wait_for_cancellation() => return,
         () = shared.wait_for_fail_fast() => return,
     };
@@ -73,11 +91,11 @@ pub(super) async fn run(shared: Arc<SharedState>, mut unit: Unit, index: usize, 
     }
     let broker_copy = admission.broker_copy;
     let started = OnceLock::new();
-    let task = UnitTask { shared: &shared, index, total, broker_copy, recorder, started };
+    let task = UnitTask { shared, index, total, broker_copy, recorder, started };
     task.record_header(&unit);
     let admitted = Instant::now();
     let steal_ticks_before = health::steal_ticks();
-    let outcome = task.run_until_cancelled(unit, samples).await;
+    let outcome = task.run_until_cancelled(unit, samples, membership).await;
     let started = task.started.get();
     let duration_ms = millis(started.map_or(Duration::ZERO, Instant::elapsed));
 
@@ -99,11 +117,7 @@ pub(super) async fn run(shared: Arc<SharedState>, mut unit: Unit, index: usize, 
         duration_ms,
         waits: longest_waits(&path),
     };
-    shared.checkpoint().units.insert(id.clone(), unit_run);
-    shared.checkpoint().has_result |= matches!(ending, UnitEnding::Recorded);
-    if (shared.setup.after_unit)(&id) == NextAction::StartNoMore {
-        shared.start_no_more.send_replace(true);
-    }
+    note_ended(shared, &id, unit_run, &ending);
     // A unit that lacks a server or a worker never started. That error was already reported once.
     if started.is_some() {
         let event = ProgressEvent::UnitEnded { unit: id, ending, took_ms: duration_ms };
@@ -111,18 +125,32 @@ pub(super) async fn run(shared: Arc<SharedState>, mut unit: Unit, index: usize, 
     }
 }
 
+fn note_ended(shared: &SharedState, id: &str, unit_run: UnitRun, ending: &UnitEnding) {
+    shared.checkpoint().units.insert(id.to_owned(), unit_run);
+    shared.checkpoint().has_result |= matches!(ending, UnitEnding::Recorded);
+    if (shared.setup.after_unit)(id) == NextAction::StartNoMore {
+        shared.start_no_more.send_replace(true);
+    }
+}
+
 async fn wait_for_start<'a>(
     shared: &'a SharedState,
     unit: &Unit,
     index: usize,
-) -> (AdmissionGuard<'a>, ServerReservation, Option<SemaphorePermit<'a>>) {
+    membership: Option<&Membership>,
+) -> (AdmissionGuard<'a>, Option<ServerReservation>, Option<SemaphorePermit<'a>>) {
     let admission = shared.admission.admit(unit, index, &shared.setup.out).await;
+    if let Some(membership) = membership {
+        // Its cohort holds the server and the job slot. An error is recorded once it has a history.
+        let _ = membership.server().await;
+        return (admission, None, None);
+    }
     // This comes before the job slot, so that a unit that waits for a server blocks no other unit.
     let reservation = shared.servers.reserve(unit).await;
     // The semaphore is never closed.
     let job_slot = shared.job_slots.acquire().await.ok();
     admission.note_started();
-    (admission, reservation, job_slot)
+    (admission, Some(reservation), job_slot)
 }
 
 /// A unit that has a job slot and an open history.
@@ -154,6 +182,7 @@ impl UnitTask<'_> {
         &self,
         unit: Unit,
         samples: Result<(), String>,
+        membership: Option<Membership>,
     ) -> Result<(), ClassifiedError> {
         samples.map_err(|problem| ClassifiedError {
             cause: Cause::Environment,
@@ -179,7 +208,7 @@ impl UnitTask<'_> {
                 let error = EnvError::new("cancelled", "another cell failed (--fail-fast)");
                 Err(ClassifiedError { cause: Cause::Cancelled, error })
             }
-            outcome = self.run_on_servers(unit, &mut dedicated, &mut network) => outcome,
+            outcome = self.run_on_servers(unit, membership, &mut dedicated, &mut network) => outcome,
         };
         // They are stopped after an error too, because later units need the memory and networks.
         for server in dedicated {
@@ -196,9 +225,14 @@ impl UnitTask<'_> {
     async fn run_on_servers(
         &self,
         mut unit: Unit,
+        membership: Option<Membership>,
         dedicated: &mut Vec<Arc<Server>>,
         network: &mut Option<InternalNetwork>,
     ) -> Result<(), ClassifiedError> {
+        if let Some((script, membership)) = unit.script().zip(membership) {
+            let server = membership.server().await?;
+            return self.run_script(&unit, script, &server, Some(membership.member)).await;
+        }
         let shared = self.shared;
         let compose = ComposeUnit::prepare(&mut unit, self.index, &shared.setup.boot).await?;
         *network = compose.as_ref().map(|compose| compose.network.clone());
@@ -211,7 +245,7 @@ impl UnitTask<'_> {
             dedicated.push(Arc::clone(&server));
         }
         if let Some(script) = unit.script() {
-            return self.run_script(&unit, script, &server).await;
+            return self.run_script(&unit, script, &server, None).await;
         }
         let needs_private_copy = compose.is_some() && unit.database_lease == LeaseKind::Shared;
         let (database, _private_use) = if needs_private_copy {
@@ -255,6 +289,7 @@ impl UnitTask<'_> {
         unit: &Unit,
         script: &Script,
         server: &Server,
+        member: Option<Member>,
     ) -> Result<(), ClassifiedError> {
         let shared = self.shared;
         shared.checkpoint().add_servers([server]);
@@ -270,11 +305,13 @@ impl UnitTask<'_> {
         let worker = shared.call_workers.take(key, program).await?;
         let broker = server.broker()?;
         let names = self.topic_names(unit, server, broker.as_ref());
+        let servers =
+            ScriptServers::new(unit, script, server, names.clone(), &self.recorder, member)?;
         let script_unit = ScriptUnit {
             unit,
             script,
             server,
-            broker,
+            servers: &servers,
             names,
             capabilities,
             recorder: &self.recorder,
