@@ -7,11 +7,12 @@ use ackproof::suite::{load, validate};
 
 use crate::chance::Rng;
 
-pub const SAMPLES: [&str; 4] = [
+pub const SAMPLES: [&str; 5] = [
     "fixtures/suites/short/sigkill.yaml",
     "fixtures/suites/short/faults.yaml",
     "fixtures/suites/valid/smallest.yaml",
     "fixtures/suites/valid/script.yaml",
+    "fixtures/suites/valid/script-faults.yaml",
 ];
 
 const SPELLINGS: &[(&str, &[&str])] = &[

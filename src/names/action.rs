@@ -22,7 +22,7 @@ pub(crate) enum Action {
     Flush,
     /// Closes the producer.
     CloseProducer,
-    /// Kafka: begins a transaction. In a script with transactions, a `send` does so if none is open.
+    /// Kafka: begins a transaction. In a script with transactions, a `send` does so if needed.
     BeginTransaction,
     /// Kafka: adds the offsets that follow the messages to the transaction.
     SendOffsets,
@@ -42,7 +42,7 @@ pub(crate) enum Action {
     ReceiveAsync,
     /// Pulsar: receives messages in batches.
     ReceiveBatch,
-    /// Pulsar: acknowledges each message.
+    /// Pulsar: acknowledges each message. Kafka share groups: accepts it.
     Ack,
     /// Pulsar: acknowledges each message by its id.
     AckId,
@@ -52,7 +52,7 @@ pub(crate) enum Action {
     AckAsync,
     /// Pulsar: acknowledges each message and all before it in its partition.
     AckCumulative,
-    /// Pulsar: negatively acknowledges each message.
+    /// Pulsar: negatively acknowledges each message. Kafka share groups: releases it.
     Nack,
     /// Pulsar: negatively acknowledges each message by its id.
     NackId,
@@ -68,7 +68,7 @@ pub(crate) enum Action {
     Commit,
     /// Kafka: as `commit`, without waiting for the result.
     CommitAsync,
-    /// Kafka: commits the consumer's current position.
+    /// Kafka: commits the consumer's current position or, in a share group, its acknowledgments.
     CommitPosition,
     /// Kafka: seeks to the offset of a held message.
     Seek,
@@ -124,13 +124,59 @@ impl Action {
 
     /// Whether the runner does this itself, so that any worker supports it.
     pub(crate) fn is_by_runner(self) -> bool {
-        self == Self::Wait || self.is_fault()
+        matches!(self, Self::Wait | Self::Heal) || self.is_fault()
     }
 
     pub(crate) fn is_fault(self) -> bool {
-        matches!(
+        matches!(self, Self::Disconnect | Self::Disrupt | Self::SendAndLose)
+            || self.is_server_step()
+    }
+
+    /// Whether the runner injects it at the broker, and not at the proxy.
+    pub(crate) fn is_server_step(self) -> bool {
+        matches!(self, Self::AddPartition | Self::Unload | Self::TerminateDeadLetterTopics)
+            || self.needs_cluster()
+            || self.restarts_broker()
+    }
+
+    pub(crate) fn needs_cluster(self) -> bool {
+        matches!(self, Self::MoveLeader | Self::MoveCoordinator)
+    }
+
+    /// Whether it stops or starts a broker's process.
+    pub(crate) fn restarts_broker(self) -> bool {
+        matches!(self, Self::StopBroker | Self::StartBroker | Self::RollBrokers)
+    }
+
+    pub(crate) fn is_transactional(self) -> bool {
+        matches!(self, Self::BeginTransaction | Self::SendOffsets) || self.ends_transaction()
+    }
+
+    pub(crate) fn ends_transaction(self) -> bool {
+        matches!(self, Self::CommitTransaction | Self::AbortTransaction)
+    }
+
+    pub(crate) fn is_producer_call(self) -> bool {
+        matches!(self, Self::OpenProducer | Self::Send | Self::Flush | Self::CloseProducer)
+            || self.is_transactional()
+    }
+
+    pub(crate) fn opens_consumer(self) -> bool {
+        matches!(self, Self::OpenConsumer | Self::Assign)
+    }
+
+    /// Whether its step can have `topics`.
+    pub(crate) fn takes_topics(self) -> bool {
+        let changes_topics = matches!(self, Self::MoveLeader | Self::AddPartition | Self::Unload);
+        changes_topics || self.opens_consumer() || matches!(self, Self::Send | Self::Subscribe)
+    }
+
+    /// Whether its step can have `background`. A `disrupt` never waits, and `send_offsets` needs
+    /// both of its clients.
+    pub(crate) fn can_run_in_background(self) -> bool {
+        !matches!(
             self,
-            Self::Disconnect | Self::Unload | Self::TerminateDeadLetterTopics | Self::SendAndLose
+            Self::Wait | Self::Heal | Self::Disrupt | Self::SendAndLose | Self::SendOffsets
         )
     }
 
@@ -159,32 +205,46 @@ impl Action {
 
     /// Whether its step selects held messages.
     pub(crate) fn takes_messages(self) -> bool {
-        self.acknowledges() || self.nacks() || matches!(self, Self::Retry | Self::Seek)
+        self.acknowledges()
+            || self.nacks()
+            || matches!(self, Self::Retry | Self::Seek | Self::Reject | Self::SendOffsets)
     }
 
     pub(crate) fn needs_dead_letter_policy(self) -> bool {
         matches!(self, Self::Retry | Self::TerminateDeadLetterTopics)
     }
 
+    /// Whether any kind of group or subscription of the broker has it.
     pub(crate) fn applies_to(self, broker: BrokerKind) -> bool {
+        self.is_available(broker, false) || self.is_available(broker, true)
+    }
+
+    pub(crate) fn is_available(self, broker: BrokerKind, is_share_group: bool) -> bool {
+        let (is_kafka, is_pulsar) = match broker {
+            BrokerKind::Kafka => (true, false),
+            BrokerKind::Pulsar => (false, true),
+        };
         match self {
-            Self::Commit | Self::CommitAsync | Self::CommitPosition | Self::Seek => {
-                broker == BrokerKind::Kafka
+            Self::Commit | Self::Seek | Self::Assign | Self::SendOffsets => {
+                is_kafka && !is_share_group
             }
+            Self::Reject => is_kafka && is_share_group,
+            Self::Ack | Self::Nack => is_pulsar || is_share_group,
+            Self::Pause | Self::Resume => is_pulsar || !is_share_group,
+            Self::CommitAsync | Self::CommitPosition | Self::Subscribe => is_kafka,
+            _ if self.is_transactional() || self.needs_cluster() => is_kafka,
             Self::ReceiveAsync
             | Self::ReceiveBatch
-            | Self::Ack
             | Self::AckId
             | Self::AckList
             | Self::AckAsync
             | Self::AckCumulative
-            | Self::Nack
             | Self::NackId
             | Self::Retry
             | Self::RedeliverAll
             | Self::Rewind
             | Self::Unload
-            | Self::TerminateDeadLetterTopics => broker == BrokerKind::Pulsar,
+            | Self::TerminateDeadLetterTopics => is_pulsar,
             _ => true,
         }
     }

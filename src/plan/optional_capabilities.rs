@@ -10,8 +10,8 @@ use crate::suite::vocabulary::{OPTIONAL_CAPABILITIES, capability_applies_to};
 
 /// The optional capabilities that are looked up in the consumer's client. All others are looked up
 /// in the producer's client, if the unit has a separate one.
-const CONSUMER_CAPABILITIES: [&str; 3] =
-    ["batched_handling", "handler_threads", script::CAPABILITY];
+const CONSUMER_CAPABILITIES: [&str; 4] =
+    ["batched_handling", "handler_threads", script::CAPABILITY, script::TOPICS_CAPABILITY];
 
 pub(super) fn missing_capability(
     scenario: &Scenario,
@@ -28,9 +28,12 @@ pub(super) fn missing_capability(
     let holds_back_events = scenario.faults.iter().any(
         |fault| matches!(&fault.value, FaultSpec::Interaction(spec) if spec.later_events.is_some()),
     );
+    let calls = scenario.workload.script.as_ref();
+    let needs_topics = calls.is_some_and(script::Script::needs_topics_capability);
     let is_needed = |name: &str| {
         scenario.needs.iter().any(|need| need.value == name)
-            || (name == script::CAPABILITY && scenario.workload.script.is_some())
+            || (name == script::CAPABILITY && calls.is_some())
+            || (name == script::TOPICS_CAPABILITY && needs_topics)
             || (name == "streamed_workload" && holds_back_events)
             || programs().flat_map(|program| &program.samples).any(|sample| sample.needs(name))
             || scenario

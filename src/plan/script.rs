@@ -17,7 +17,9 @@ use crate::spec::script::{Action, Script, Step};
 use crate::suite::control_spec::{ControlOverrides, ControlSpec, Defect};
 use crate::suite::effective_scenario::EffectiveScenario;
 use crate::suite::manifest::{ClientManifest, MissingCapability};
-use crate::suite::model::{DeadLetterMode, Limits, Scenario, Topology, WorkerSpec, Workload};
+use crate::suite::model::{
+    DeadLetterMode, Limits, Scenario, SubscriptionType, Topology, WorkerSpec, Workload,
+};
 use crate::suite::source::YamlPath;
 
 const PROTOCOL_DOC: &str = "docs/call-protocol.md";
@@ -145,7 +147,8 @@ pub(super) fn missing_call(
     }
     let library = &client.library;
     let vary = client.vary.as_ref();
-    script.steps.iter().find_map(|step| {
+    let implied_steps = implied_calls(script, &spec.topology).into_iter().map(Step::from);
+    script.steps.iter().cloned().chain(implied_steps).find_map(|step| {
         let action = step.action;
         let is_listed = vary.is_some_and(|vary| vary.calls.contains(&action));
         if !(action.is_required() || action.is_by_runner() || is_listed) {
@@ -159,6 +162,27 @@ pub(super) fn missing_call(
         }
         None
     })
+}
+
+/// The optional calls that a script needs although no step may name them.
+fn implied_calls(script: &Script, topology: &Topology) -> Vec<Action> {
+    let mut calls = Vec::new();
+    if script.has_transactions() {
+        calls.extend([
+            Action::BeginTransaction,
+            Action::CommitTransaction,
+            Action::AbortTransaction,
+        ]);
+    }
+    if script.has_static_members() && script.topic_count() > 1 {
+        calls.push(Action::Subscribe);
+    }
+    let mut destinations = topology.destinations.values();
+    if destinations.any(|destination| destination.subscription == SubscriptionType::ShareGroup) {
+        // By listing `reject`, a worker says that it serves share consumers.
+        calls.extend([Action::Reject, Action::CommitPosition]);
+    }
+    calls
 }
 
 fn missing(capability: String, reason: String) -> MissingCapability {

@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
+use super::script::shapes;
 use crate::evidence::event::PlannedEvent;
 use crate::evidence::hashing::sha256_of;
 use crate::names::Properties;
@@ -211,7 +212,7 @@ pub(super) fn generate(unit: &Unit, ordinal: u32) -> (PlannedEvent, WorkItem) {
     let binary_key = key_base64.as_ref().and_then(|encoded| STANDARD.decode(encoded).ok());
     // The runner reads a binary key back in this form. No key is recorded as an empty one.
     let binary_key = String::from_utf8_lossy(&binary_key.unwrap_or_default()).into_owned();
-    let planned = PlannedEvent {
+    let mut planned = PlannedEvent {
         event: id.clone(),
         key: text_key.clone().unwrap_or(binary_key),
         payload_sha256: sha256_of(&payload),
@@ -222,7 +223,7 @@ pub(super) fn generate(unit: &Unit, ordinal: u32) -> (PlannedEvent, WorkItem) {
     };
     let null_value = is_tombstone.then_some(PublishAttribute::NullValue);
     let raw_headers = sample.into_iter().flat_map(|sample| &sample.raw_headers);
-    let item = WorkItem {
+    let mut item = WorkItem {
         event: id,
         key: text_key,
         key_base64,
@@ -235,6 +236,9 @@ pub(super) fn generate(unit: &Unit, ordinal: u32) -> (PlannedEvent, WorkItem) {
         topic: topic_of(unit, ordinal).map(str::to_owned),
         schema: None,
     };
+    if let Some(shape) = unit.script().and_then(|script| script.step_of_event(ordinal)?.shape) {
+        shapes::apply(shape, ordinal, payload.len(), &mut planned, &mut item);
+    }
     (planned, item)
 }
 
@@ -324,7 +328,7 @@ fn payload(unit: &Unit, ordinal: u32, key: &str, amount: i64) -> Vec<u8> {
     let json = |padding: &str| {
         format!(r#"{{"event_id":"{id}","entity":"{key}","amount":{amount},"pad":"{padding}"}}"#)
     };
-    let scripted_size = unit.script().and_then(|script| script.payload_bytes(ordinal));
+    let scripted_size = unit.script().and_then(|script| script.step_of_event(ordinal)?.bytes);
     let mut size = scripted_size.unwrap_or(unit.workload.payload_bytes);
     for attribute in unit.workload.attributes_of(ordinal) {
         if let PublishAttribute::PayloadBytes(bytes) = attribute {

@@ -13,6 +13,11 @@ pub(crate) use crate::names::action::Action;
 
 /// The capability of a worker that implements the call protocol.
 pub(crate) const CAPABILITY: &str = "scripted_calls";
+/// The capability of such a worker that also accepts several topics, and messages that lack a key
+/// or a payload.
+pub(crate) const TOPICS_CAPABILITY: &str = "scripted_topics";
+/// The most consumers that one step opens.
+pub(crate) const MAX_CONSUMERS: u32 = 32;
 
 /// Client calls and faults. They replace a scenario's workers, phases, faults, checks and controls.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -44,21 +49,58 @@ impl Script {
     }
 
     pub(crate) fn sent_events(&self) -> u32 {
-        let sends = self.steps.iter().filter(|step| step.action.sends());
+        self.events_before(self.steps.len())
+    }
+
+    /// How many events the steps before this one send.
+    pub(crate) fn events_before(&self, index: usize) -> u32 {
+        let sends = self.steps.iter().take(index).filter(|step| step.action.sends());
         sends.map(|step| step.count.unwrap_or(1)).fold(0, u32::saturating_add)
     }
 
-    /// The size that the step which sends the nth event gives it.
-    pub(crate) fn payload_bytes(&self, ordinal: u32) -> Option<u32> {
-        let mut sent = 0;
-        for step in self.steps.iter().filter(|step| step.action.sends()) {
-            sent += step.count.unwrap_or(1);
-            if ordinal <= sent {
-                return step.bytes;
-            }
-        }
-        None
+    pub(crate) fn has_transactions(&self) -> bool {
+        self.steps.iter().any(|step| step.action.is_transactional())
     }
+
+    /// Whether its consumers stay in their Kafka group when they close.
+    pub(crate) fn has_static_members(&self) -> bool {
+        self.consumer.contains_key("group.instance.id") && !self.uses(Action::Assign)
+    }
+
+    pub(crate) fn topic_count(&self) -> u32 {
+        self.topics.unwrap_or(1)
+    }
+
+    /// The numbers of the topics that a step acts on.
+    pub(crate) fn topics_of(&self, step: &Step) -> Vec<u32> {
+        if step.topics.is_empty() {
+            (1..=self.topic_count()).collect()
+        } else {
+            step.topics.clone()
+        }
+    }
+
+    /// Whether its worker needs [`TOPICS_CAPABILITY`].
+    pub(crate) fn needs_topics_capability(&self) -> bool {
+        let mut shapes = self.steps.iter().filter_map(|step| step.shape);
+        self.topic_count() > 1 || shapes.any(Shape::needs_topics_capability)
+    }
+
+    /// The step that sends the nth event.
+    #[cfg(feature = "servers")]
+    pub(crate) fn step_of_event(&self, ordinal: u32) -> Option<&Step> {
+        let mut sent = 0;
+        self.steps.iter().filter(|step| step.action.sends()).find(|step| {
+            sent += step.count.unwrap_or(1);
+            ordinal <= sent
+        })
+    }
+}
+
+/// The name of a script's nth topic, given that of the first.
+#[cfg(feature = "servers")]
+pub(crate) fn topic_name(source: &str, number: u32) -> String {
+    if number == 1 { source.to_owned() } else { format!("{source}-{number}") }
 }
 
 /// One step of a script. A step that has nothing to act on does nothing.
@@ -70,11 +112,12 @@ pub(crate) struct Step {
     #[serde(rename = "do")]
     pub(crate) action: Action,
     /// The number of messages. Defaults to 1 for sending and receiving, and otherwise to all that
-    /// are held: received, and neither acknowledged nor nacked.
+    /// are held: received, and neither acknowledged nor nacked. For `open_consumer`, the number of
+    /// consumers. For `deliver_late`, the later publishes and ACKs that overtake the request.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 10_000))]
     pub(crate) count: Option<u32>,
-    /// Leaves out this many of the oldest held messages.
+    /// Leaves out this many of the oldest held messages or, for a `disrupt`, of the requests.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) skip: Option<u32>,
     /// Takes every nth held message.
@@ -89,7 +132,8 @@ pub(crate) struct Step {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(max = 900_000))]
     pub(crate) bytes: Option<u32>,
-    /// The length of a `wait`, the delay of a `retry`, or the timeout for receiving.
+    /// The length of a `wait` or a fault, the delay of a `retry`, the timeout for receiving, or
+    /// the time over which a `send` spreads its events.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(max = 30_000))]
     pub(crate) ms: Option<u32>,
@@ -134,6 +178,12 @@ pub(crate) enum Shape {
     Compressible,
     /// A payload that does not compress.
     Incompressible,
+}
+
+impl Shape {
+    pub(crate) fn needs_topics_capability(self) -> bool {
+        matches!(self, Self::Keyless | Self::Empty | Self::Tombstone)
+    }
 }
 
 impl From<Action> for Step {

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::protocol::{BrokerAddress, WorkItem};
-use crate::evidence::event::script::Delivery;
+use crate::evidence::event::script::{AssignmentChange, Delivery};
 use crate::names::{CallOutcome, Position, Properties};
 use crate::spec::script::Action;
 use crate::suite::model::SubscriptionType;
@@ -41,28 +41,13 @@ impl Request<'_> {
 #[derive(Debug)]
 pub(crate) enum Arguments {
     None,
-    OpenProducer {
-        topic: String,
-        options: Properties,
-    },
-    OpenConsumer {
-        topic: String,
-        subscription: String,
-        subscription_type: Option<SubscriptionType>,
-        options: Properties,
-        dead_letter: Option<DeadLetterPolicy>,
-    },
-    Send {
-        items: Vec<WorkItem>,
-    },
-    Receive {
-        count: u32,
-        timeout_ms: u32,
-    },
-    Messages {
-        deliveries: Vec<u32>,
-        delay_ms: Option<u32>,
-    },
+    OpenProducer { topic: String, options: Properties },
+    OpenConsumer(ConsumerArguments),
+    Subscribe { topics: Vec<String> },
+    Send { items: Vec<SendItem> },
+    Offsets { consumer: String, deliveries: Vec<u32> },
+    Receive { count: u32, timeout_ms: u32 },
+    Messages { deliveries: Vec<u32>, delay_ms: Option<u32> },
 }
 
 impl Arguments {
@@ -70,14 +55,10 @@ impl Arguments {
         match self {
             Self::None => json!({}),
             Self::OpenProducer { topic, options } => json!({"topic": topic, "options": options}),
-            Self::OpenConsumer { topic, subscription, subscription_type, options, dead_letter } => {
-                json!({
-                    "topic": topic,
-                    "subscription": subscription,
-                    "subscription_type": subscription_type,
-                    "options": options,
-                    "dead_letter": dead_letter,
-                })
+            Self::OpenConsumer(consumer) => json!(consumer),
+            Self::Subscribe { topics } => json!({"topics": topics}),
+            Self::Offsets { consumer, deliveries } => {
+                json!({"consumer": consumer, "deliveries": deliveries})
             }
             Self::Send { items } => json!({"items": items}),
             Self::Receive { count, timeout_ms } => {
@@ -89,6 +70,33 @@ impl Arguments {
             }
         }
     }
+}
+
+/// The fields of `open_consumer` and `assign`. Workers reject unknown fields, so those that need
+/// a capability or a listed call are omitted unless used.
+#[derive(Debug, Default, Serialize)]
+pub(crate) struct ConsumerArguments {
+    pub(crate) topic: String,
+    /// Replaces `topic`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) topics: Vec<String>,
+    pub(crate) subscription: String,
+    pub(crate) subscription_type: Option<SubscriptionType>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) share_group: bool,
+    /// How many partitions each topic has.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) partitions: Option<u32>,
+    pub(crate) options: Properties,
+    pub(crate) dead_letter: Option<DeadLetterPolicy>,
+}
+
+#[derive(Debug, Serialize)]
+pub(crate) struct SendItem {
+    #[serde(flatten)]
+    pub(crate) message: WorkItem,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) tombstone: bool,
 }
 
 #[derive(Debug, Serialize)]
@@ -117,6 +125,7 @@ pub enum Reply {
     Delivered(Delivery),
     Rebalanced {
         client: String,
+        change: Option<AssignmentChange>,
     },
     Pong {},
 }
@@ -144,6 +153,15 @@ mod tests {
             "call": "nack_id", "deliveries": [3],
         });
         assert_eq!(nack.to_json(), expected);
+    }
+
+    #[test]
+    fn a_plain_consumer_gets_only_the_fields_that_every_worker_knows() {
+        let expected = json!({
+            "topic": "", "subscription": "", "subscription_type": null,
+            "options": {}, "dead_letter": null,
+        });
+        assert_eq!(Arguments::OpenConsumer(ConsumerArguments::default()).to_json(), expected);
     }
 
     #[test]

@@ -10,7 +10,7 @@ use crate::checks::PinSubject;
 use crate::names::{BrokerKind, ServerKind};
 use crate::plan::external::{self, BrokerSettings};
 use crate::plan::{Cell, Plan, Request, SubjectMode, Unit, build};
-use crate::spec::script::{Action, CAPABILITY};
+use crate::spec::script::{Action, CAPABILITY, TOPICS_CAPABILITY};
 use crate::suite::manifest::{self, ClientManifest};
 use crate::suite::{LoadedFiles, load};
 
@@ -91,6 +91,22 @@ fn a_cell_is_unsupported_without_a_capability_or_a_call() {
         missing(|client| client.capabilities.retain(|name| name != "dead_letter_policy")),
         ["dead_letter_policy", "dead_letter_policy", ""]
     );
+}
+
+#[test]
+fn a_worker_gets_only_the_fields_and_calls_that_it_lists() {
+    let suite =
+        load(&["fixtures/suites/valid/script-faults.yaml", "fixtures/suites/valid/pins.yaml"]);
+    let request = request(|client| {
+        client.vary = serde_json::from_value(json!({"calls": ["commit_transaction"]})).unwrap();
+    });
+    let plan = build(&suite, &request).unwrap();
+    let missing = |scenario: &str| {
+        let cell = plan.cells.iter().find(|cell| cell.id.contains(scenario));
+        cell.unwrap().unsupported.clone().unwrap().capability
+    };
+    assert_eq!(missing("several-topics"), TOPICS_CAPABILITY);
+    assert_eq!(missing("refused-commit"), "call begin_transaction");
 }
 
 #[test]

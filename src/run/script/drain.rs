@@ -1,26 +1,23 @@
 //! Ends a script: receives and acknowledges what is left, first with the script's consumers, and
-//! then with a new one if a backlog remains.
+//! then with a new one if a backlog remains. That tells a stalled consumer from a lost message.
+//! Every step has ended, so the drain needs no turns.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
+use super::polling::{ROUND, ROUND_MS};
+use super::producer::REOPEN_INTERVAL;
 use super::session::{Halt, Session};
-use super::steps::RECEIVE_TURN_MS;
-use crate::brokers::BrokerError;
+use super::timeouts::{Timeouts, discovery_interval};
 use crate::env::EnvError;
-use crate::evidence::event::script::ScriptRecord;
-use crate::names::{BrokerKind, TopicRole};
+use crate::evidence::event::script::{Delivery, ScriptRecord};
+use crate::names::BrokerKind;
 use crate::spec::script::{Action, Step};
+use crate::wait;
 
-/// Delivery has stalled after this long, plus the consumer's timers. It allows for a reconnect or
-/// a rebalance.
-const STALL_TIMEOUT: Duration = Duration::from_secs(8);
-/// Enough for a producer to send its last batch by itself.
-const BATCH_TIMEOUT: Duration = Duration::from_secs(2);
-/// The consumer options that can delay a delivery or an ACK.
-const TIMERS: [&str; 5] =
-    ["ack_group_ms", "ack_timeout_ms", "ack_timeout_tick_ms", "nack_delay_ms", "nack_delay_max_ms"];
 /// The broker can reject a consumer until it has noticed that the previous one has gone.
-const OPEN_ATTEMPTS: u32 = 3;
+const OPEN_ATTEMPTS: u32 = 4;
+/// How often the last consumer repeats failed ACKs. No later consumer would make up for them.
+const ACK_RETRIES: u32 = 3;
 
 /// When a pass of the drain may end, apart from an empty backlog or a stall.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -31,96 +28,130 @@ enum Goal {
 }
 
 impl Session<'_> {
-    pub(super) async fn drain(&mut self) -> Result<(), Halt> {
+    pub(super) async fn drain(self) -> Result<(), Halt> {
         self.record(ScriptRecord::DrainStarted);
-        if self.is_paused {
-            self.run_step(&Step::from(Action::Resume)).await?;
+        if self.state().is_paused {
+            self.call_each_consumer(Action::Resume).await;
         }
+        self.end_transaction(Action::CommitTransaction).await;
         // Some clients fail their queued messages when they close, and others send them only then.
-        self.allow_publishes(BATCH_TIMEOUT).await?;
-        self.run_step(&Step::from(Action::CloseProducer)).await?;
-        self.wait_for_publish_results().await?;
+        self.allow_pending_publishes().await;
+        self.close_producer().await;
+        self.wait_for_publish_results().await;
+        self.abort_leftover_transaction().await;
+        self.close_oldest_consumers(self.outdated_consumer_count()).await;
         if self.drain_until(Goal::AllAcknowledged).await? == 0 {
             return Ok(());
         }
         // Closing a consumer sends its buffered ACKs.
-        if self.backlog().await? == 0 {
+        if self.unit.servers.backlog().await? == 0 {
             self.record(ScriptRecord::DrainEnded { backlog: 0, is_stalled: false });
             return Ok(());
         }
         self.drain_until(Goal::EmptyBacklog).await.map(drop)
     }
 
+    /// How many consumers cannot be expected to find an added partition in time.
+    fn outdated_consumer_count(self) -> usize {
+        let state = self.state();
+        if discovery_interval(&state.consumer_options).is_some() {
+            return 0;
+        }
+        let consumers = state.consumers.iter();
+        consumers.filter(|consumer| consumer.known_partitions < state.added_partitions).count()
+    }
+
     /// Closes the consumers afterwards. Returns the backlog from before that.
-    async fn drain_until(&mut self, goal: Goal) -> Result<u64, Halt> {
-        self.ensure_consumer().await?;
-        let stall_timeout = self.stall_timeout();
+    async fn drain_until(self, goal: Goal) -> Result<u64, Halt> {
+        let mut retries_left = if goal == Goal::EmptyBacklog { ACK_RETRIES } else { 0 };
         let mut quiet = Duration::ZERO;
         let (backlog, is_stalled) = loop {
-            self.acknowledge_held().await?;
-            let delivered_before = self.delivery_count;
-            self.receive_turn(Action::Receive, 1_000, RECEIVE_TURN_MS).await?;
-            if self.delivery_count > delivered_before {
+            self.wait_for_idle_consumers().await;
+            let delivered_before = self.delivery_count();
+            let failed = self.acknowledge_held().await;
+            if !failed.is_empty() && retries_left > 0 {
+                retries_left -= 1;
+                self.state().messages.hold_again(failed);
+            }
+            self.cover_remaining_topics().await?;
+            self.receive_round(Action::Receive, 1_000, ROUND_MS).await;
+            if self.delivery_count() > delivered_before {
                 quiet = Duration::ZERO;
                 continue;
             }
-            // Only a turn in which the worker and the broker have answered counts, and only with
+            // Only a round in which the worker and the broker have answered counts, and only with
             // its nominal length. A busy machine therefore gets more time.
-            let backlog = self.backlog().await?;
-            quiet += Duration::from_millis(RECEIVE_TURN_MS.into());
-            let is_done = backlog == 0 || goal == Goal::AllAcknowledged && self.awaited.is_empty();
-            if is_done || quiet >= stall_timeout {
+            let backlog = self.unit.servers.backlog().await?;
+            self.wait_for_idle_consumers().await;
+            // A member may have polled during a slow count.
+            if self.delivery_count() > delivered_before {
+                quiet = Duration::ZERO;
+                continue;
+            }
+            quiet += ROUND;
+            let state = self.state();
+            let has_met_goal = goal == Goal::AllAcknowledged && state.messages.awaited.is_empty();
+            let is_done = backlog == 0 || has_met_goal;
+            if is_done || quiet >= Timeouts::new(self.unit, &state).stall() {
                 break (backlog, !is_done);
             }
         };
         self.record(ScriptRecord::DrainEnded { backlog, is_stalled });
-        while !self.consumers.is_empty() {
-            self.close_oldest_consumer().await?;
-        }
+        // A stalled client may have a thread that spins.
+        self.state().is_worker_tainted |= is_stalled;
+        self.close_oldest_consumers(usize::MAX).await;
         Ok(backlog)
     }
 
-    async fn ensure_consumer(&mut self) -> Result<(), Halt> {
+    async fn cover_remaining_topics(self) -> Result<(), EnvError> {
+        let topics = self.topics_to_cover();
+        if topics.is_empty() {
+            return Ok(());
+        }
+        // Another consumer with the same instance id would fence the open one.
+        let is_static = self.unit.script.has_static_members() && !self.state().consumers.is_empty();
         for _ in 0..OPEN_ATTEMPTS {
-            if self.consumers.is_empty() {
-                self.open_consumer().await?;
+            let is_covered = if is_static {
+                self.subscribe(self.unit.all_topics()).await
+            } else {
+                self.open_consumers(&topics, 1).await
+            };
+            if is_covered {
+                return Ok(());
             }
+            wait::sleep_until(Instant::now() + REOPEN_INTERVAL).await;
         }
-        if self.consumers.is_empty() {
-            return Err(EnvError::new("drain", "the worker cannot open a consumer").into());
-        }
-        Ok(())
+        Err(EnvError::new("drain", "the worker cannot open a consumer"))
     }
 
-    async fn acknowledge_held(&mut self) -> Result<(), Halt> {
+    /// The topics for another consumer. There are none until the open ones have received their own
+    /// messages, because a rebalance could hide a stall.
+    fn topics_to_cover(self) -> Vec<u32> {
+        let state = self.state();
+        let mut topics = self.unit.all_topics();
+        topics.retain(|topic| !state.has_consumer_of(*topic));
+        let mut undelivered = state.messages.undelivered.iter();
+        if topics.is_empty() || undelivered.any(|event| state.can_receive(event)) {
+            return Vec::new();
+        }
+        // A consumer with a manual assignment replaces the previous one.
+        if self.unit.script.uses(Action::Assign) { self.unit.all_topics() } else { topics }
+    }
+
+    /// Returns the messages whose call failed.
+    async fn acknowledge_held(self) -> Vec<Delivery> {
         let action = match self.unit.unit.broker {
+            BrokerKind::Kafka if self.unit.is_share_group() => {
+                if !self.state().messages.held.is_empty() {
+                    self.accept_shared_records().await;
+                    self.call_each_consumer(Action::CommitPosition).await;
+                }
+                // The broker redelivers a record whose acknowledgment has failed.
+                return Vec::new();
+            }
             BrokerKind::Kafka => Action::Commit,
             BrokerKind::Pulsar => Action::Ack,
         };
-        self.run_step(&Step::from(action)).await
-    }
-
-    fn stall_timeout(&self) -> Duration {
-        let option_ms = |name: &&str| self.consumer_options.get(*name)?.parse::<u64>().ok();
-        let timers_ms = TIMERS.iter().filter_map(option_ms).fold(0, u64::saturating_add);
-        let retries = self.unit.script.steps.iter().filter(|step| step.action == Action::Retry);
-        let retry_ms = retries.filter_map(|step| step.ms).max().unwrap_or(0);
-        STALL_TIMEOUT + Duration::from_millis(timers_ms) + Duration::from_millis(retry_ms.into())
-    }
-
-    /// The unacknowledged entries of the source topic and the retry topic.
-    async fn backlog(&mut self) -> Result<u64, Halt> {
-        let unit = self.unit;
-        let backlog_of = |topic| unit.broker.backlog(&unit.names, topic, unit.subscription());
-        let read = async {
-            // A message moves from the source topic to the retry topic, so this order misses none.
-            let mut backlog = backlog_of(TopicRole::Source).await?;
-            if unit.script.uses(Action::Retry) {
-                backlog += backlog_of(TopicRole::Retry).await?;
-            }
-            Ok::<u64, BrokerError>(backlog)
-        };
-        let backlog = self.listen_during(read).await?;
-        Ok(backlog.map_err(|error| EnvError::new("drain", error))?)
+        self.settle(&Step::from(action)).await
     }
 }

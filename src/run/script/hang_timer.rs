@@ -5,8 +5,6 @@ use std::time::Duration;
 
 /// How often the worker and the broker are asked for a response.
 pub(super) const PROBE_INTERVAL: Duration = Duration::from_secs(1);
-/// Scripts keep the clients' own timeouts well below this.
-const HANG_TIMEOUT: Duration = Duration::from_secs(25);
 /// A library can also block its whole process, as in a deadlock that holds Python's interpreter
 /// lock. Load does not starve a process for this long while the broker responds.
 const FROZEN_TIMEOUT: Duration = Duration::from_secs(50);
@@ -38,8 +36,8 @@ impl HangTimer {
     }
 
     /// The counted time, once it shows a hang.
-    pub(super) fn hung_for(&self) -> Option<Duration> {
-        let has_hung = self.responsive >= HANG_TIMEOUT || self.frozen >= FROZEN_TIMEOUT;
+    pub(super) fn hung_for(&self, timeout: Duration) -> Option<Duration> {
+        let has_hung = self.responsive >= timeout || self.frozen >= FROZEN_TIMEOUT.max(timeout);
         has_hung.then_some(self.responsive + self.frozen)
     }
 }
@@ -58,7 +56,7 @@ mod tests {
         for (probe, count) in probes {
             (0..*count).for_each(|_| timer.record(*probe));
         }
-        timer.hung_for().map(|time| time.as_secs())
+        timer.hung_for(Duration::from_secs(25)).map(|time| time.as_secs())
     }
 
     #[test]

@@ -1,39 +1,48 @@
 //! Runs a unit whose workload is a script: makes each step's calls through one worker process,
 //! drains the subscription, and records everything for `checks::promises`.
 
+mod consumers;
 mod drain;
 mod faults;
 mod hang_timer;
+mod injection;
+mod messages;
+mod polling;
 pub(super) mod pool;
+mod producer;
+mod replies;
+pub(super) mod servers;
 mod session;
+pub(super) mod shapes;
+mod state;
 mod steps;
+mod timeouts;
 mod traffic;
+mod transactions;
+mod watchdog;
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
-use std::time::Duration;
 
 use self::pool::{CallWorker, WorkerPool};
-use self::session::{Halt, Session};
+use self::servers::ScriptServers;
+use self::session::{Halt, Session, Shared};
 use self::traffic::Traffic;
 use super::hello::PlannedClient;
-use super::reads;
 use super::servers::{ClassifiedError, Server};
-use crate::brokers::{Broker, UnitNames};
+use crate::brokers::UnitNames;
 use crate::checks::Pin;
-use crate::env::EnvError;
 use crate::evidence::Recorder;
-use crate::evidence::event::{Event, ReadKind};
-use crate::names::{Cause, Role, TopicRole};
-use crate::plan::{LeaseKind, Unit};
-use crate::spec::script::Script;
+use crate::evidence::event::Event;
+use crate::names::Role;
+use crate::plan::Unit;
+use crate::spec::script::{Script, topic_name};
 
 /// A unit with a script, and what it runs on.
 pub(super) struct ScriptUnit<'a> {
     pub(super) unit: &'a Unit,
     pub(super) script: &'a Script,
     pub(super) server: &'a Server,
-    pub(super) broker: &'a Arc<dyn Broker>,
+    pub(super) servers: &'a ScriptServers<'a>,
     pub(super) names: UnitNames,
     /// The capabilities that the worker's manifest lists for the broker.
     pub(super) capabilities: &'a BTreeSet<String>,
@@ -47,20 +56,10 @@ impl ScriptUnit<'_> {
         pool: &WorkerPool,
     ) -> Result<(), ClassifiedError> {
         self.recorder.record(self.server.attestation_record());
-        self.record_worker(&worker)?;
-        let deadline = Duration::from_secs(self.unit.limits.deadline_s.into());
-        let outcome = tokio::time::timeout(deadline, self.provision_and_run(worker, pool)).await;
-        let inspected = self.inspect_broker().await;
-        if self.unit.lease != LeaseKind::Own
-            && let Err(error) = self.broker.remove(&self.names).await
-        {
-            tracing::warn!(%error, unit = self.unit.id, "topic cleanup failed");
-        }
-        outcome.map_err(|_| ClassifiedError {
-            cause: Cause::Deadline,
-            error: EnvError::new("script", format!("it did not end in {} s", deadline.as_secs())),
-        })??;
-        inspected
+        let outcome = self.servers.within_deadline(self.provision_and_run(worker, pool)).await;
+        let released = self.servers.release().await;
+        outcome??;
+        released
     }
 
     fn record_worker(&self, worker: &CallWorker) -> Result<(), ClassifiedError> {
@@ -81,7 +80,7 @@ impl ScriptUnit<'_> {
         worker.hello().check_and_record(self.recorder, process, &planned, |problem| {
             problems.push(problem);
         });
-        first_error(problems)
+        problems.into_iter().next().map_or(Ok(()), Err)
     }
 
     async fn provision_and_run(
@@ -89,43 +88,50 @@ impl ScriptUnit<'_> {
         worker: CallWorker,
         pool: &WorkerPool,
     ) -> Result<(), ClassifiedError> {
-        let provisioned = self.broker.provision(&self.names, &self.unit.topology).await;
-        provisioned.map_err(|error| EnvError::new("provision", error))?;
-        let traffic = Traffic::observe(self.server, &worker, self.recorder);
-        let mut session = Session::new(self, worker, traffic);
-        match session.run_script().await {
+        self.record_worker(&worker)?;
+        let shared = Shared::new(self)?;
+        self.servers.provision().await?;
+        let traffic = Traffic::observe(self.server, self.unit.broker, &worker, self.recorder);
+        let faults = &traffic.faults;
+        let session =
+            Session { unit: self, worker: &worker, faults, shared: &shared, step_index: None };
+        match Box::pin(session.run()).await {
             Ok(()) => {}
             Err(Halt::Recorded) => return Ok(()),
             Err(Halt::Error(error)) => return Err(error),
         }
-        if let Some(worker) = session.into_reusable_worker() {
+        let is_reusable = session.is_worker_reusable();
+        // The worker's next connections belong to another script.
+        drop(traffic);
+        if is_reusable {
             pool.put_back(worker);
         }
-        Ok(self.record_dead_letters().await?)
-    }
-
-    async fn record_dead_letters(&self) -> Result<(), EnvError> {
-        if self.script.max_deliveries.is_none() {
-            return Ok(());
-        }
-        let broker = self.broker.as_ref();
-        let topic = TopicRole::DeadLetter;
-        reads::record_log(self.recorder, broker, &self.names, topic, ReadKind::Final).await
-    }
-
-    async fn inspect_broker(&self) -> Result<(), ClassifiedError> {
-        let mut problems = Vec::new();
-        reads::inspect_server(self.recorder, self.server, |problem| problems.push(problem)).await;
-        first_error(problems)
+        Ok(self.servers.record_logs().await?)
     }
 
     /// The name of the script's only consumer group or subscription.
     fn subscription(&self) -> &str {
         self.names.destinations.values().next().map_or("", String::as_str)
     }
-}
 
-/// A script's unit ends with one error.
-fn first_error(problems: Vec<ClassifiedError>) -> Result<(), ClassifiedError> {
-    problems.into_iter().next().map_or(Ok(()), Err)
+    fn is_share_group(&self) -> bool {
+        !self.names.share_groups.is_empty()
+    }
+
+    fn all_topics(&self) -> Vec<u32> {
+        (1..=self.script.topic_count()).collect()
+    }
+
+    fn topic_name(&self, number: u32) -> String {
+        topic_name(&self.names.source, number)
+    }
+
+    fn topic_names(&self, numbers: &[u32]) -> Vec<String> {
+        numbers.iter().map(|number| self.topic_name(*number)).collect()
+    }
+
+    /// Calls and records name their topics only in a script that has several.
+    fn explicit_topic_names(&self, numbers: &[u32]) -> Vec<String> {
+        if self.script.topic_count() > 1 { self.topic_names(numbers) } else { Vec::new() }
+    }
 }

@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use tokio::sync::Mutex as AsyncMutex;
 use tokio::sync::mpsc::{self, UnboundedReceiver};
 
 use crate::env::EnvError;
@@ -19,6 +20,8 @@ use crate::workers::live::{LiveWorker, OutputConfig, WorkerMessage};
 use crate::workers::protocol::{BrokerAddress, FromWorker};
 
 const HELLO_TIMEOUT: Duration = Duration::from_secs(90);
+/// Idle workers use memory, and the server of an old one may be gone.
+const MAX_IDLE_PER_CPU: usize = 12;
 
 /// Workers are interchangeable if these are equal.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -51,9 +54,9 @@ impl WorkerPool {
         let reused = {
             let mut idle = self.idle.lock().unwrap_or_else(PoisonError::into_inner);
             // A worker with no client open has nothing to say, unless it has exited.
-            idle.retain(|worker| worker.process.messages.is_empty());
+            idle.retain_mut(|worker| worker.process.messages.get_mut().is_empty());
             let index = idle.iter().position(|worker| worker.key == key);
-            index.map(|index| idle.swap_remove(index))
+            index.map(|index| idle.remove(index))
         };
         match reused {
             Some(worker) => Ok(worker),
@@ -62,12 +65,22 @@ impl WorkerPool {
     }
 
     pub(super) fn put_back(&self, worker: CallWorker) {
-        self.idle.lock().unwrap_or_else(PoisonError::into_inner).push(worker);
+        let cpus = std::thread::available_parallelism().map_or(1, usize::from);
+        let mut idle = self.idle.lock().unwrap_or_else(PoisonError::into_inner);
+        idle.push(worker);
+        if idle.len() > MAX_IDLE_PER_CPU * cpus {
+            idle.remove(0);
+        }
+    }
+
+    /// Kills the other idle workers.
+    pub(in crate::run) fn retain(&self, keep: impl Fn(&WorkerKey) -> bool) {
+        self.idle.lock().unwrap_or_else(PoisonError::into_inner).retain(|worker| keep(&worker.key));
     }
 
     /// Kills the idle workers.
     pub(in crate::run) fn clear(&self) {
-        self.idle.lock().unwrap_or_else(PoisonError::into_inner).clear();
+        self.retain(|_| false);
     }
 
     async fn start(
@@ -83,10 +96,11 @@ impl WorkerPool {
         // The deadline of each script limits the output.
         let output = OutputConfig { said: sender, claims_max: Some(u64::MAX), log: &log };
         let live = LiveWorker::start(&self.spawner, program.clone(), name, &tag, output, drop);
+        let messages = AsyncMutex::new(messages);
         let mut process = WorkerProcess { live: Arc::new(live.await?), messages };
         let hello = process.read_hello().await?;
         let broker = BrokerAddress { kind: key.broker, url: key.broker_url.clone() };
-        let worker = CallWorker { key, hello, process, next_number: 0 };
+        let worker = CallWorker { key, hello, process, client_count: AtomicU32::new(0) };
         worker.send(&Request::StartCalls { broker });
         Ok(worker)
     }
@@ -95,7 +109,7 @@ impl WorkerPool {
 /// A process that is killed when this is dropped.
 struct WorkerProcess {
     live: Arc<LiveWorker>,
-    messages: UnboundedReceiver<WorkerMessage>,
+    messages: AsyncMutex<UnboundedReceiver<WorkerMessage>>,
 }
 
 impl Drop for WorkerProcess {
@@ -107,7 +121,7 @@ impl Drop for WorkerProcess {
 
 impl WorkerProcess {
     async fn read_hello(&mut self) -> Result<Hello, ClassifiedError> {
-        let first = tokio::time::timeout(HELLO_TIMEOUT, self.messages.recv()).await;
+        let first = tokio::time::timeout(HELLO_TIMEOUT, self.messages.get_mut().recv()).await;
         let problem = match first {
             Ok(Some(WorkerMessage::Message(
                 _,
@@ -132,7 +146,7 @@ pub(in crate::run) struct CallWorker {
     key: WorkerKey,
     hello: Hello,
     process: WorkerProcess,
-    next_number: u32,
+    client_count: AtomicU32,
 }
 
 pub(super) enum WorkerOutput {
@@ -159,9 +173,8 @@ impl CallWorker {
     }
 
     /// A number for a client's name, which no earlier script of this process has used.
-    pub(super) fn new_client_number(&mut self) -> u32 {
-        self.next_number += 1;
-        self.next_number
+    pub(super) fn new_client_number(&self) -> u32 {
+        self.client_count.fetch_add(1, Ordering::Relaxed) + 1
     }
 
     pub(super) fn send(&self, request: &Request<'_>) {
@@ -169,9 +182,10 @@ impl CallWorker {
     }
 
     /// Cancelling this loses no output.
-    pub(super) async fn next_output(&mut self) -> WorkerOutput {
+    pub(super) async fn next_output(&self) -> WorkerOutput {
+        let mut messages = self.process.messages.lock().await;
         loop {
-            return match self.process.messages.recv().await {
+            return match messages.recv().await {
                 Some(WorkerMessage::Credit(_)) => continue,
                 Some(WorkerMessage::Reply(_, reply)) => WorkerOutput::Reply(reply),
                 Some(WorkerMessage::Ended(_, exit)) => WorkerOutput::Exit(exit),

@@ -109,6 +109,7 @@ pub const CAPABILITIES: &[(&str, &[BrokerKind])] = &[
     ("raw_fields", BOTH),
     ("topics_and_schemas", BOTH),
     (script::CAPABILITY, BOTH),
+    (script::TOPICS_CAPABILITY, BOTH),
 ];
 
 /// Capabilities that a manifest may leave out, in which case its worker lacks them.
@@ -123,6 +124,7 @@ pub(crate) const OPTIONAL_CAPABILITIES: &[&str] = &[
     "raw_fields",
     "topics_and_schemas",
     script::CAPABILITY,
+    script::TOPICS_CAPABILITY,
 ];
 
 impl SubscriptionType {

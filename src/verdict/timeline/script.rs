@@ -8,7 +8,7 @@ use super::{
 };
 use crate::checks::{Finding, FindingResult};
 use crate::evidence::History;
-use crate::evidence::event::script::{Delivery, Invocation, ScriptRecord};
+use crate::evidence::event::script::{AssignmentChange, Delivery, Invocation, ScriptRecord};
 use crate::evidence::event::{Event, Record};
 use crate::names::{CallOutcome, serialized_name};
 use crate::spec::script::Action;
@@ -97,7 +97,10 @@ impl<'a> EventView<'a> {
         match &record.event {
             Event::Script(script_record) => self.script_entry(at_us, script_record),
             Event::LogEntry(message) if message.event.as_deref() == Some(self.event) => {
-                let words = format!("read from the {} topic", message.topic).replace('_', " ");
+                let mut words = format!("read from the {} topic", message.topic).replace('_', " ");
+                if message.aborted {
+                    words.push_str(", aborted");
+                }
                 Some(self.about_event(entry(at_us, TimelineEntryKind::End, Some(BROKER), words)))
             }
             Event::WorkerExited { process, exit, signalled_by_us: None } => {
@@ -109,7 +112,7 @@ impl<'a> EventView<'a> {
     }
 
     fn script_entry(&self, at_us: u64, record: &ScriptRecord) -> Option<TimelineEntry> {
-        use TimelineEntryKind::{Claim, End, Frame, Phase, Seen};
+        use TimelineEntryKind::{Claim, End, Fault, Frame, Phase, Seen};
 
         match record {
             ScriptRecord::Invoked(call) => self.call_entry(at_us, call),
@@ -132,8 +135,19 @@ impl<'a> EventView<'a> {
                 let words = format!("{} frame at the proxy", serialized_name(kind));
                 Some(self.about_event(entry(at_us, Frame, Some(BROKER), words)))
             }
-            ScriptRecord::Rebalanced { client } => {
-                Some(entry(at_us, Claim, Some(CONSUMER), format!("{client}: partitions changed")))
+            ScriptRecord::Rebalanced { client, change } => {
+                let verb = match change {
+                    Some(AssignmentChange::Assigned(_)) => "assigned",
+                    Some(AssignmentChange::Revoked(_)) => "revoked",
+                    Some(AssignmentChange::Lost(_)) => "lost",
+                    None => "changed",
+                };
+                Some(entry(at_us, Claim, Some(CONSUMER), format!("{client}: partitions {verb}")))
+            }
+            ScriptRecord::Disrupted { method, events, .. } => {
+                let fault =
+                    entry(at_us, Fault, Some(BROKER), format!("{method} request disrupted"));
+                Some(if self.is_among(events) { self.about_event(fault) } else { fault })
             }
             ScriptRecord::GaveUp { id, waited_ms } => {
                 let call = self.calls.get(id)?;
@@ -187,8 +201,8 @@ impl<'a> EventView<'a> {
             let is_same_partition =
                 message.partition == own.partition && message.position.topic == own.position.topic;
             let is_later = message.position.place > own.position.place;
-            let is_reached =
-                if is_later { call.action.is_cumulative() } else { call.action == Action::Seek };
+            let is_cumulative = call.action.is_cumulative() || call.action == Action::SendOffsets;
+            let is_reached = if is_later { is_cumulative } else { call.action == Action::Seek };
             message.event == self.event || (is_same_partition && is_reached)
         };
         let mut messages = call.deliveries.iter().filter_map(|id| self.deliveries.get(id).copied());
@@ -206,7 +220,7 @@ impl<'a> EventView<'a> {
 
 fn lane_of(action: Action) -> usize {
     match action {
-        Action::OpenProducer | Action::Send | Action::Flush | Action::CloseProducer => PRODUCER,
+        _ if action.is_producer_call() => PRODUCER,
         _ if action.is_fault() => BROKER,
         _ => CONSUMER,
     }

@@ -1,12 +1,13 @@
 //! Validates a scenario with `workload.script`: its topology, client options and steps.
 
+mod steps;
 #[cfg(test)]
 mod tests;
 
-use super::bounds::{Bounds, NOT_LOAD_HELP, PAYLOAD_BYTES};
+use super::bounds::{Bounds, NOT_LOAD_HELP};
 use super::{options, workers};
 use crate::names::BrokerKind;
-use crate::spec::script::{Action, Script, Step};
+use crate::spec::script::Script;
 use crate::suite::definition::script::{MAX_EVENTS, MAX_STEPS};
 use crate::suite::model::{ResourcePresence, SubscriptionType};
 use crate::suite::rule::Rule;
@@ -39,16 +40,18 @@ pub(super) fn validate(validator: &mut Validator, script: &Script) {
     }
     validate_event_count(validator, &route.key("steps"), script);
     validate_deadline(validator, script);
+    let topic_bounds = Bounds { label: "topics", min: 1, max: 8, help: RANGE_HELP };
+    topic_bounds.enforce(validator, &route.key("topics"), script.topic_count().into());
     for (index, step) in script.steps.iter().enumerate() {
-        validate_step_fields(validator, &route.key("steps").item(index), step);
+        steps::validate_fields(validator, &route.key("steps").item(index), step, script);
     }
     let Some(target) = require_one_target(validator) else { return };
     options::validate_script(validator, &route, target.broker, script);
-    reject_transactions(validator, &route.key("producer"), script);
+    reject_transactional_id(validator, &route.key("producer"), script);
     validate_dead_letter_policy(validator, &route.key("max_deliveries"), script, target);
     for (index, step) in script.steps.iter().enumerate() {
-        let action_route = route.key("steps").item(index).key("do");
-        validate_action(validator, &action_route, step.action, script, target);
+        let step_route = route.key("steps").item(index);
+        steps::validate_for_target(validator, &step_route, step, script, target);
     }
 }
 
@@ -108,15 +111,8 @@ fn require_one_target(validator: &mut Validator) -> Option<Target> {
         validator.report_with_help(Rule::OutOfBounds, &destinations_route, message, "keep one");
         return None;
     }
-    let (name, destination) = destinations.first_key_value()?;
-    let target = Target { broker: *brokers.first()?, subscription: destination.subscription };
-    if target.broker == BrokerKind::Kafka && target.subscription == SubscriptionType::ShareGroup {
-        let message = "a script cannot use a share group";
-        let help = "use `subscription: shared`, which is a consumer group";
-        let route = destinations_route.key(name).key("subscription");
-        validator.report_with_help(Rule::Contradiction, &route, message, help);
-    }
-    Some(target)
+    let subscription = destinations.values().next()?.subscription;
+    Some(Target { broker: *brokers.first()?, subscription })
 }
 
 fn validate_event_count(validator: &mut Validator, steps_route: &YamlPath, script: &Script) {
@@ -148,13 +144,14 @@ fn validate_deadline(validator: &mut Validator, script: &Script) {
     }
 }
 
-/// No call begins a transaction, so a transactional producer would reject every publish.
-fn reject_transactions(validator: &mut Validator, producer_route: &YamlPath, script: &Script) {
+/// Units that share a broker would fence each other's producers.
+fn reject_transactional_id(validator: &mut Validator, producer_route: &YamlPath, script: &Script) {
     let option = "transactional.id";
     if script.producer.contains_key(option) {
-        let message = "a script cannot use transactions";
+        let message = "the runner sets `transactional.id` in a script with transactions";
+        let help = "remove the option, and add a step such as `{do: commit_transaction}`";
         let route = producer_route.key_itself(option);
-        validator.report_with_help(Rule::Contradiction, &route, message, "remove the option");
+        validator.report_with_help(Rule::Contradiction, &route, message, help);
     }
 }
 
@@ -183,61 +180,5 @@ fn validate_dead_letter_policy(
             let help = "use `created`, which is the default";
             validator.report_with_help(Rule::NoDeadLetterTopic, &route, message, help);
         }
-    }
-}
-
-fn validate_action(
-    validator: &mut Validator,
-    route: &YamlPath,
-    action: Action,
-    script: &Script,
-    target: Target,
-) {
-    if !action.applies_to(target.broker) {
-        let message = format!("`{action}` does not apply to {}", target.broker);
-        let help = "remove the step; `ackproof explain do` lists the steps of each broker";
-        validator.report_with_help(Rule::BrokerCannot, route, message, help);
-    } else if action.needs_dead_letter_policy() && script.max_deliveries.is_none() {
-        let message = format!("`{action}` requires the client's DLQ policy");
-        let help = "set `workload.script.max_deliveries`";
-        validator.report_with_help(Rule::NoDeadLetterTopic, route, message, help);
-    } else if action == Action::AckCumulative && target.is_shared_on_pulsar() {
-        let message = "`ack_cumulative` needs an `exclusive` or `failover` subscription";
-        let help = "change the subscription type, or use `ack`";
-        validator.report_with_help(Rule::BrokerCannot, route, message, help);
-    }
-}
-
-/// The ranges are within those of the JSON Schema.
-fn validate_step_fields(validator: &mut Validator, route: &YamlPath, step: &Step) {
-    let action = step.action;
-    let selects = action.takes_messages();
-    let has_count = action == Action::Send || action.receives() || selects;
-    let has_threads = action == Action::Send || (selects && action.applies_to(BrokerKind::Pulsar));
-    let has_time = action.receives() || matches!(action, Action::Wait | Action::Retry);
-    // The runner makes no call for a receive that has no time left.
-    let min_ms = u64::from(action.receives());
-    let unlimited = u64::from(u32::MAX);
-    for (key, value, is_used, min, max) in [
-        ("count", step.count, has_count, 1, u64::from(MAX_EVENTS)),
-        ("skip", step.skip, selects, 0, unlimited),
-        ("every", step.every, selects, 1, unlimited),
-        ("threads", step.threads, has_threads, 1, 8),
-        ("bytes", step.bytes, action.sends(), 0, PAYLOAD_BYTES.max),
-        ("ms", step.ms, has_time, min_ms, 30_000),
-    ] {
-        let Some(value) = value else { continue };
-        if is_used {
-            let bounds = Bounds { label: key, min, max, help: RANGE_HELP };
-            bounds.enforce(validator, &route.key(key), value.into());
-        } else {
-            let message = format!("`{key}` has no effect on `{action}`");
-            let key_route = route.key_itself(key);
-            validator.report_with_help(Rule::Contradiction, &key_route, message, "remove it");
-        }
-    }
-    if action == Action::Wait && step.ms.is_none() {
-        let help = "add the length of the wait, such as `ms: 500`";
-        validator.report_with_help(Rule::MissingKey, route, "missing key `ms` in `wait`", help);
     }
 }

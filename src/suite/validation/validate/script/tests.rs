@@ -84,7 +84,7 @@ fn each_mistake_is_reported_at_its_token() {
         ("receive, count: 12", "receive, ms: 0", "0", "out of range (1 to 30000)"),
         ("receive, count: 12", "wait", "do", "missing key `ms`"),
         ("batch_size", "group.id", "group.id", "set by the runner"),
-        ("batch_size", "transactional.id", "transactional.id", "cannot use transactions"),
+        ("batch_size", "transactional.id", "transactional.id", "the runner sets"),
     ] {
         assert_problem(&SUITE.replace(valid, invalid), token, message);
     }
@@ -92,6 +92,39 @@ fn each_mistake_is_reported_at_its_token() {
     assert_problem(&without_policy.replace("nack_id", "retry"), "retry", "DLQ policy");
     let too_long = format!("{SUITE}{}", "          - {do: flush}\n".repeat(498));
     assert_problem(&too_long, "steps", "too many steps: 501");
+}
+
+#[test]
+fn a_step_must_fit_its_fields_and_the_topology() {
+    let with_step = |step: &str| {
+        format!(
+            "kind: suite\nproperty: vary\nscenarios:\n  - id: one\n    brokers: [kafka]\n    \
+             workload: {{script: {{topics: 2, steps: [{{do: send}}, {{do: {step}}}]}}}}\n"
+        )
+    };
+    for step in [
+        "send, topics: [2], shape: keyless, ms: 100, background: true",
+        "open_consumer, count: 8",
+        "disrupt, fault: {method: EndTxn, action: deliver_late}, count: 1, skip: 1, ms: 500",
+        "stop_broker, how: paused",
+    ] {
+        assert_eq!(validate(&load_text(&with_step(step))), [], "{step}");
+    }
+    for (step, token, message) in [
+        ("send, topics: [3]", "3", "out of range (1 to 2)"),
+        ("send, topics: [1, 1]", "1]", "listed twice"),
+        ("flush, shape: empty", "shape", "no effect on `flush`"),
+        ("heal, background: true", "background", "no effect on `heal`"),
+        ("open_consumer, count: 33", "33", "out of range (1 to 32)"),
+        ("disrupt", "do", "missing key `fault`"),
+        ("disrupt, fault: {action: delay}, count: 1", "count", "no effect on `delay`"),
+        ("disrupt, fault: {method: Publish, action: delay}", "fault", "Produce"),
+        ("reject", "reject", "needs a share group"),
+        ("assign}, {do: subscribe", "subscribe", "manual assignment"),
+        ("move_leader", "move_leader", "needs several brokers"),
+    ] {
+        assert_problem(&with_step(step), token, message);
+    }
 }
 
 #[test]
