@@ -1,12 +1,14 @@
-//! Retriable broker errors that the proxy can return for a request.
+//! Decides whether a request can get an error of the catalog. `BrokerError` names those that a
+//! `frame` fault can use.
 
 use std::fmt;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::catalog::{self, Effect, ErrorKind};
 use super::{Frame, kafka, pulsar};
-use crate::names::ServerKind;
+use crate::names::{BrokerKind, ServerKind};
 
 /// A retriable broker error.
 #[derive(
@@ -49,19 +51,19 @@ impl BrokerError {
         Self::TooManyRequests,
     ];
 
-    /// The protocol that defines the error, and its code and name there.
-    fn definition(self) -> (ServerKind, u8, &'static str) {
+    /// The protocol that defines the error, and its entry in the catalog.
+    fn definition(self) -> (ServerKind, ErrorKind) {
         use ServerKind::{Kafka, Pulsar};
         match self {
-            Self::NotLeader => (Kafka, 6, "NOT_LEADER_OR_FOLLOWER"),
-            Self::NotEnoughReplicas => (Kafka, 19, "NOT_ENOUGH_REPLICAS"),
-            Self::RequestTimedOut => (Kafka, 7, "REQUEST_TIMED_OUT"),
-            Self::RebalanceInProgress => (Kafka, 27, "REBALANCE_IN_PROGRESS"),
-            Self::NotCoordinator => (Kafka, 16, "NOT_COORDINATOR"),
-            Self::CoordinatorLoading => (Kafka, 14, "COORDINATOR_LOAD_IN_PROGRESS"),
-            Self::PersistenceError => (Pulsar, 2, "PersistenceError"),
-            Self::ServiceNotReady => (Pulsar, 6, "ServiceNotReady"),
-            Self::TooManyRequests => (Pulsar, 14, "TooManyRequests"),
+            Self::NotLeader => (Kafka, catalog::kafka::NOT_LEADER_OR_FOLLOWER),
+            Self::NotEnoughReplicas => (Kafka, catalog::kafka::NOT_ENOUGH_REPLICAS),
+            Self::RequestTimedOut => (Kafka, catalog::kafka::REQUEST_TIMED_OUT),
+            Self::RebalanceInProgress => (Kafka, catalog::kafka::REBALANCE_IN_PROGRESS),
+            Self::NotCoordinator => (Kafka, catalog::kafka::NOT_COORDINATOR),
+            Self::CoordinatorLoading => (Kafka, catalog::kafka::COORDINATOR_LOAD_IN_PROGRESS),
+            Self::PersistenceError => (Pulsar, catalog::pulsar::PERSISTENCE_ERROR),
+            Self::ServiceNotReady => (Pulsar, catalog::pulsar::SERVICE_NOT_READY),
+            Self::TooManyRequests => (Pulsar, catalog::pulsar::TOO_MANY_REQUESTS),
         }
     }
 
@@ -69,8 +71,8 @@ impl BrokerError {
         self.definition().0
     }
 
-    pub(super) fn code(self) -> u8 {
-        self.definition().1
+    pub(crate) fn name(self) -> &'static str {
+        self.definition().1.name
     }
 
     /// The request kinds that can fail with this error.
@@ -90,29 +92,19 @@ impl BrokerError {
 
     /// Whether the request reaches the broker despite the error.
     pub fn is_applied(self) -> bool {
-        self == Self::RequestTimedOut
+        self.definition().1.effect == Effect::Applied
     }
 
     /// Whether a real broker could return this error for the request.
     pub fn is_possible_for(self, request: &Frame) -> bool {
-        self.response(request).is_some()
-    }
-
-    pub(super) fn response(self, request: &Frame) -> Option<Vec<u8>> {
-        if !self.request_kinds().contains(&request.kind.as_str()) {
-            return None;
-        }
-        match self.server() {
-            ServerKind::Kafka => kafka::error_response(&request.bytes, self),
-            ServerKind::Pulsar => pulsar::error_response(&request.bytes, self),
-            ServerKind::Postgres => None,
-        }
+        self.request_kinds().contains(&request.kind.as_str())
+            && possible_error(request, self.name()).is_some()
     }
 }
 
 impl fmt::Display for BrokerError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.definition().2)
+        f.write_str(self.name())
     }
 }
 
@@ -123,4 +115,31 @@ pub(crate) enum ErrorInjection {
     Request(Vec<u8>),
     /// The error, for the client.
     Response(Vec<u8>),
+}
+
+/// How each protocol fails a request.
+pub(super) enum Failure {
+    Kafka(kafka::Failure),
+    /// The response.
+    Pulsar(Vec<u8>),
+}
+
+impl Failure {
+    pub(super) fn of(request: &Frame, error_name: &str) -> Option<(ErrorKind, Self)> {
+        let (broker, method) = match request.kind.strip_suffix("Request") {
+            Some(method) => (BrokerKind::Kafka, method),
+            None => (BrokerKind::Pulsar, request.kind.as_str()),
+        };
+        let error = catalog::request(broker, method)?.error(error_name)?;
+        let failure = match broker {
+            BrokerKind::Kafka => Self::Kafka(kafka::Failure::of(&request.bytes, error)?),
+            BrokerKind::Pulsar => Self::Pulsar(pulsar::error_response(&request.bytes, error)?),
+        };
+        Some((error, failure))
+    }
+}
+
+/// The error with this name, if a real broker could return it for the request.
+pub(crate) fn possible_error(request: &Frame, error_name: &str) -> Option<ErrorKind> {
+    Failure::of(request, error_name).map(|(error, _)| error)
 }

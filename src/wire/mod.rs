@@ -1,6 +1,8 @@
 //! Splits Kafka, Pulsar and PostgreSQL traffic into frames, and finds the events in each frame.
 //! The proxy uses this to inject a fault at a particular frame.
 
+#[cfg_attr(not(feature = "servers"), allow(dead_code))]
+pub(crate) mod catalog;
 mod classify;
 pub(crate) mod compression;
 mod error;
@@ -22,7 +24,8 @@ use std::fmt;
 pub(crate) use classify::{is_acknowledgment, is_delivery};
 pub use classify::{is_background, response_kind_for};
 pub use error::BrokerError;
-pub(crate) use error::ErrorInjection;
+use error::Failure;
+pub(crate) use error::{ErrorInjection, possible_error};
 pub(crate) use event_filter::EventFrameFilter;
 pub use event_index::EventIndex;
 use operation::{InterceptedFrame, Meaning};
@@ -223,7 +226,7 @@ pub struct ConnectionParser {
     summaries: Vec<FrameSummary>,
     resources: Vec<Resource>,
     /// Error responses that will replace Kafka's own, by correlation id.
-    injected_errors: BTreeMap<u32, Vec<u8>>,
+    injected_errors: BTreeMap<u32, kafka::Replacement>,
     state: ParserState,
 }
 
@@ -346,7 +349,8 @@ impl ConnectionParser {
             return None;
         }
         let error = kafka::response_id(frame).and_then(|id| self.injected_errors.remove(&id));
-        error.map(Rewrite::Replace).or_else(|| self.dissector.rewrite_response(frame))
+        let response = error.and_then(|replacement| replacement.apply_to(frame));
+        response.map(Rewrite::Replace).or_else(|| self.dissector.rewrite_response(frame))
     }
 
     /// Summaries of the frames with events that were parsed since the last call.
@@ -377,23 +381,25 @@ impl ConnectionParser {
     pub(crate) fn inject_error(
         &mut self,
         request: &Frame,
-        error: BrokerError,
-    ) -> Option<ErrorInjection> {
-        let response = error.response(request)?;
-        if self.server != ServerKind::Kafka {
-            return Some(ErrorInjection::Response(response));
-        }
-        let placeholder = self.replace_kafka_response(response)?;
-        let bytes = if error.is_applied() { request.bytes.clone() } else { placeholder };
-        Some(ErrorInjection::Request(bytes))
+        error_name: &str,
+    ) -> Option<(catalog::Effect, ErrorInjection)> {
+        let (error, failure) = Failure::of(request, error_name)?;
+        let injection = match failure {
+            Failure::Pulsar(response) => ErrorInjection::Response(response),
+            Failure::Kafka(failure) => {
+                self.injected_errors.insert(failure.id, failure.replacement);
+                ErrorInjection::Request(failure.request)
+            }
+        };
+        Some((error.effect, injection))
     }
 
     /// Kafka clients require responses in the order of their requests, so an error has to replace a
     /// real response. Returns a request that only provokes one.
     pub(crate) fn replace_kafka_response(&mut self, response: Vec<u8>) -> Option<Vec<u8>> {
         let id = kafka::response_id(&response)?;
-        self.injected_errors.insert(id, response);
-        Some(kafka::placeholder(id))
+        self.injected_errors.insert(id, kafka::Replacement::Response(response));
+        kafka::placeholder(id)
     }
 
     /// Makes a statement or a commit fail. Returns the request to send in its place.

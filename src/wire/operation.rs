@@ -26,11 +26,32 @@ pub(crate) struct FrameOperation {
     pub events: Vec<String>,
 }
 
+/// The request that a frame is, or that it answers.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Exchange {
+    /// The protocol's name for the request.
+    pub method: &'static str,
+    pub side: Side,
+    pub status: Status,
+}
+
+/// What a response reports.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Status {
+    /// The frame is a request, or its layout is not known.
+    Unknown,
+    Succeeded,
+    /// Its first error code. Other parts of the request may have succeeded.
+    Failed(i16),
+}
+
 /// A frame can have several operations: a write and its implicit commit, or publishes to two
 /// topics.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Meaning {
     pub operations: Vec<FrameOperation>,
+    /// Set for the requests of a broker's client, and for their responses.
+    pub exchange: Option<Exchange>,
     /// Whether it only sets, releases or rolls back to a savepoint.
     pub is_savepoint: bool,
 }
@@ -55,7 +76,7 @@ impl FrameOperation {
 
 impl FromIterator<FrameOperation> for Meaning {
     fn from_iter<I: IntoIterator<Item = FrameOperation>>(operations: I) -> Self {
-        Self { operations: operations.into_iter().collect(), is_savepoint: false }
+        Self { operations: operations.into_iter().collect(), ..Self::default() }
     }
 }
 

@@ -1,5 +1,6 @@
 //! Refuses a publish or a Kafka commit with an error that clients pass to the application.
 
+use super::catalog::pulsar::QUOTA_EXCEEDED;
 use super::{Frame, kafka, pulsar};
 use crate::names::ServerKind;
 
@@ -59,7 +60,8 @@ impl ClosedProducer {
 
     /// The error for a request to reopen it, or `None` for any other request.
     pub(crate) fn reject(&self, request: &Frame) -> Option<Vec<u8>> {
-        pulsar::quota_exceeded(&request.bytes)
+        pulsar::error_response(&request.bytes, QUOTA_EXCEEDED)
+            .filter(|_| request.kind == Self::REOPEN)
     }
 }
 

@@ -1,7 +1,7 @@
 //! Reads the bodies that acknowledge records: transactional offset commits, share group requests
 //! and responses, and the broker's response to a commit.
 
-use super::api::{Api, SHARE_FETCH, TXN_OFFSET_COMMIT};
+use super::api::{Api, SHARE_FETCH};
 use super::body::BodyReader;
 use super::record::record_events;
 use crate::wire::event_index::{EventIndex, OffsetCommit, TopicPartition};
@@ -42,12 +42,6 @@ pub(super) fn end_txn_request(api: Api, rest: &[u8]) -> Option<(String, bool)> {
     Some((transactional_id, take(&mut body.rest, 1)? != [0]))
 }
 
-pub(super) fn end_txn_succeeded(api: Api, rest: &[u8]) -> Option<bool> {
-    let mut body = BodyReader::of_response(api, rest)?;
-    body.skip(4)?; // throttle time
-    Some(body.i16()? == 0)
-}
-
 /// The partitions whose offsets an `OffsetCommit` or `TxnOffsetCommit` response accepts.
 pub(super) fn accepted_partitions(
     api: Api,
@@ -55,9 +49,7 @@ pub(super) fn accepted_partitions(
     index: &EventIndex,
 ) -> Option<Vec<TopicPartition>> {
     let mut body = BodyReader::of_response(api, rest)?;
-    if api.key == TXN_OFFSET_COMMIT || api.version >= 3 {
-        body.skip(4)?; // throttle time
-    }
+    body.skip_throttle_time()?;
     let error_codes = body.partitions(index, BodyReader::i16)?.into_iter();
     Some(error_codes.filter(|(_, code)| *code == 0).map(|(partition, _)| partition).collect())
 }

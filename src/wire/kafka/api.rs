@@ -4,11 +4,20 @@ use std::ops::RangeInclusive;
 
 pub const PRODUCE: i16 = 0;
 pub const FETCH: i16 = 1;
+pub const LIST_OFFSETS: i16 = 2;
 pub const METADATA: i16 = 3;
 pub const OFFSET_COMMIT: i16 = 8;
 pub const OFFSET_FETCH: i16 = 9;
+pub const FIND_COORDINATOR: i16 = 10;
 pub const JOIN_GROUP: i16 = 11;
 pub const HEARTBEAT: i16 = 12;
+pub const LEAVE_GROUP: i16 = 13;
+pub const SYNC_GROUP: i16 = 14;
+pub const API_VERSIONS: i16 = 18;
+pub const INIT_PRODUCER_ID: i16 = 22;
+pub const OFFSET_FOR_LEADER_EPOCH: i16 = 23;
+pub const ADD_PARTITIONS_TO_TXN: i16 = 24;
+pub const ADD_OFFSETS_TO_TXN: i16 = 25;
 pub const END_TXN: i16 = 26;
 pub const TXN_OFFSET_COMMIT: i16 = 28;
 pub const CONSUMER_GROUP_HEARTBEAT: i16 = 68;
@@ -36,9 +45,14 @@ impl Api {
             PRODUCE | METADATA => 9,
             FETCH => 12,
             OFFSET_COMMIT => 8,
-            OFFSET_FETCH | JOIN_GROUP => 6,
-            HEARTBEAT => 4,
-            END_TXN | TXN_OFFSET_COMMIT => 3,
+            OFFSET_FETCH | JOIN_GROUP | LIST_OFFSETS => 6,
+            HEARTBEAT | LEAVE_GROUP | SYNC_GROUP | OFFSET_FOR_LEADER_EPOCH => 4,
+            END_TXN
+            | TXN_OFFSET_COMMIT
+            | ADD_PARTITIONS_TO_TXN
+            | ADD_OFFSETS_TO_TXN
+            | FIND_COORDINATOR => 3,
+            INIT_PRODUCER_ID => 2,
             CONSUMER_GROUP_HEARTBEAT | SHARE_GROUP_HEARTBEAT | SHARE_FETCH | SHARE_ACKNOWLEDGE => 0,
             _ => return false,
         };
@@ -49,12 +63,22 @@ impl Api {
     pub fn has_topic_ids(self) -> bool {
         let since = match self.key {
             PRODUCE | FETCH => 13,
-            OFFSET_COMMIT | METADATA => 10,
+            OFFSET_COMMIT | OFFSET_FETCH | METADATA => 10,
             TXN_OFFSET_COMMIT => 6,
             SHARE_FETCH | SHARE_ACKNOWLEDGE => 0,
             _ => return false,
         };
         self.version >= since
+    }
+
+    /// The first version whose response has a throttle time. It comes first, except in `Produce`.
+    pub fn throttle_time_since(self) -> i16 {
+        match self.key {
+            METADATA | OFFSET_COMMIT | OFFSET_FETCH => 3,
+            LIST_OFFSETS | JOIN_GROUP | OFFSET_FOR_LEADER_EPOCH => 2,
+            PRODUCE | FETCH | FIND_COORDINATOR | HEARTBEAT | LEAVE_GROUP | SYNC_GROUP => 1,
+            _ => 0,
+        }
     }
 
     pub fn request_kind(self) -> String {
@@ -78,26 +102,26 @@ pub fn name(key: i16) -> Option<&'static str> {
     Some(match key {
         PRODUCE => "Produce",
         FETCH => "Fetch",
-        2 => "ListOffsets",
+        LIST_OFFSETS => "ListOffsets",
         METADATA => "Metadata",
         OFFSET_COMMIT => "OffsetCommit",
         OFFSET_FETCH => "OffsetFetch",
-        10 => "FindCoordinator",
+        FIND_COORDINATOR => "FindCoordinator",
         JOIN_GROUP => "JoinGroup",
         HEARTBEAT => "Heartbeat",
-        13 => "LeaveGroup",
-        14 => "SyncGroup",
+        LEAVE_GROUP => "LeaveGroup",
+        SYNC_GROUP => "SyncGroup",
         15 => "DescribeGroups",
         16 => "ListGroups",
         17 => "SaslHandshake",
-        18 => "ApiVersions",
+        API_VERSIONS => "ApiVersions",
         19 => "CreateTopics",
         20 => "DeleteTopics",
         21 => "DeleteRecords",
-        22 => "InitProducerId",
-        23 => "OffsetForLeaderEpoch",
-        24 => "AddPartitionsToTxn",
-        25 => "AddOffsetsToTxn",
+        INIT_PRODUCER_ID => "InitProducerId",
+        OFFSET_FOR_LEADER_EPOCH => "OffsetForLeaderEpoch",
+        ADD_PARTITIONS_TO_TXN => "AddPartitionsToTxn",
+        ADD_OFFSETS_TO_TXN => "AddOffsetsToTxn",
         END_TXN => "EndTxn",
         TXN_OFFSET_COMMIT => "TxnOffsetCommit",
         32 => "DescribeConfigs",

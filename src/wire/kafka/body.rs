@@ -43,9 +43,7 @@ fn produce_request<'a>(
     index: &EventIndex,
 ) -> Option<(i16, PartitionRecords<'a>)> {
     let mut body = BodyReader::of_request(api.if_version(3..=13)?, rest)?;
-    body.string()?; // transactional id
-    let acks = body.i16()?;
-    body.skip(4)?; // timeout
+    let acks = body.produce_acks()?;
     Some((acks, body.partitions(index, BodyReader::bytes)?))
 }
 
@@ -56,7 +54,7 @@ pub fn fetch_offsets(
     index: &EventIndex,
 ) -> Option<Vec<(TopicPartition, i64)>> {
     let mut body = BodyReader::of_request(api.if_version(4..=18)?, rest)?;
-    body.skip_fetch_limits()?;
+    body.fetch_session_epoch()?;
     body.partitions(index, BodyReader::fetch_offset)
 }
 
@@ -75,11 +73,8 @@ pub fn fetched_events(
         let topic = body.topic(index)?;
         for _ in 0..body.array_length()? {
             let partition = (topic.clone(), body.i32()?);
-            body.skip(2 + 8 + 8)?; // error code, high watermark, last stable offset
-            body.skip_since(5, 8)?; // log start offset
-            body.list(|body| body.skip(8 + 8))?; // aborted transactions
-            body.skip_since(11, 4)?; // preferred read replica
-            for (offset, event) in record_events(body.bytes()?) {
+            body.skip(2)?; // error code
+            for (offset, event) in record_events(body.fetched_records()?) {
                 index.insert_record(&partition, offset, event.clone());
                 // The broker sends whole batches; the client drops the records before its offset.
                 if start_offsets.get(&partition).is_none_or(|start| offset >= *start) {
@@ -122,40 +117,8 @@ pub fn resources(api: Api, rest: &[u8]) -> Option<Vec<Resource>> {
     }
 }
 
-/// Adds the topic ids and names in a `Metadata` response to the index.
-pub fn index_topic_names(api: Api, rest: &[u8], index: &mut EventIndex) -> Option<()> {
-    let mut body = BodyReader::of_response(api.if_version(10..=13)?, rest)?;
-    body.skip(4)?; // throttle time
-    for _ in 0..body.array_length()? {
-        body.skip(4)?; // broker id
-        body.string()?; // host
-        body.skip(4)?; // port
-        body.string()?; // rack
-        body.skip_tags()?;
-    }
-    body.string()?; // cluster id
-    body.skip(4)?; // controller id
-    for _ in 0..body.array_length()? {
-        body.skip(2)?; // error code
-        let name = lossy_string(body.string()?);
-        index.insert_topic(take_array(&mut body.rest)?, name);
-        body.skip(1)?; // is internal
-        for _ in 0..body.array_length()? {
-            body.skip(2 + 4 + 4 + 4)?; // error code, partition, leader id, leader epoch
-            // All replicas, in-sync replicas and offline replicas.
-            for _ in 0..3 {
-                let replicas = body.array_length()?;
-                body.skip(replicas.checked_mul(4)?)?;
-            }
-            body.skip_tags()?;
-        }
-        body.skip(4)?; // authorized operations
-        body.skip_tags()?;
-    }
-    Some(())
-}
-
 /// A cursor over a body, in the classic or the flexible encoding. Null values read as empty.
+#[derive(Clone)]
 pub(super) struct BodyReader<'a> {
     pub rest: &'a [u8],
     pub api: Api,
@@ -186,6 +149,17 @@ impl<'a> BodyReader<'a> {
         self.skip(if self.api.version >= version { length } else { 0 })
     }
 
+    pub fn skip_string_since(&mut self, version: i16) -> Option<()> {
+        if self.api.version >= version {
+            self.string()?;
+        }
+        Some(())
+    }
+
+    pub fn skip_throttle_time(&mut self) -> Option<()> {
+        self.skip_since(self.api.throttle_time_since(), 4)
+    }
+
     pub fn i16(&mut self) -> Option<i16> {
         take_array(&mut self.rest).map(i16::from_be_bytes)
     }
@@ -198,14 +172,32 @@ impl<'a> BodyReader<'a> {
         take_array(&mut self.rest).map(i64::from_be_bytes)
     }
 
-    /// Reads an `OffsetCommit` request up to its topics, and returns the group id.
-    pub fn commit_group(&mut self) -> Option<&'a [u8]> {
+    /// Reads a `Produce` request up to its topics.
+    pub fn produce_acks(&mut self) -> Option<i16> {
+        self.string()?; // transactional id
+        let acks = self.i16()?;
+        self.skip(4)?; // timeout
+        Some(acks)
+    }
+
+    /// Reads the start of a `Heartbeat` or `OffsetCommit` request.
+    pub fn group_and_member(&mut self) -> Option<(&'a [u8], &'a [u8])> {
         let group = self.string()?;
         self.skip(4)?; // generation
+        Some((group, self.string()?))
+    }
+
+    /// Reads a request of a consumer or share group up to its member epoch or session epoch.
+    pub fn epoch_after_member(&mut self) -> Option<i32> {
+        self.string()?; // group id
         self.string()?; // member id
-        if self.api.version >= 7 {
-            self.string()?; // group instance id
-        }
+        self.i32()
+    }
+
+    /// Reads an `OffsetCommit` request up to its topics, and returns the group id.
+    pub fn commit_group(&mut self) -> Option<&'a [u8]> {
+        let (group, _) = self.group_and_member()?;
+        self.skip_string_since(7)?; // group instance id
         if self.api.version <= 4 {
             self.skip(8)?; // retention time
         }
@@ -221,13 +213,23 @@ impl<'a> BodyReader<'a> {
         Some(offset)
     }
 
-    /// Skips a `Fetch` request up to its topics.
-    pub fn skip_fetch_limits(&mut self) -> Option<()> {
+    /// Reads a `Fetch` request up to its topics. The epoch is positive in an incremental fetch.
+    pub fn fetch_session_epoch(&mut self) -> Option<i32> {
         if self.api.version < 15 {
             self.skip(4)?; // replica id
         }
         self.skip(3 * 4 + 1)?; // max wait, min bytes, max bytes, isolation level
-        self.skip_since(7, 8) // session id and epoch
+        self.skip_since(7, 4)?; // session id
+        if self.api.version >= 7 { self.i32() } else { Some(-1) }
+    }
+
+    /// Reads one partition of a `Fetch` response, after its error code.
+    pub fn fetched_records(&mut self) -> Option<&'a [u8]> {
+        self.skip(8 + 8)?; // high watermark, last stable offset
+        self.skip_since(5, 8)?; // log start offset
+        self.list(|body| body.skip(8 + 8))?; // aborted transactions
+        self.skip_since(11, 4)?; // preferred read replica
+        self.bytes()
     }
 
     /// Reads one partition of a `Fetch` request, and returns its offset.

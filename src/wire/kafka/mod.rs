@@ -3,12 +3,18 @@
 mod acks;
 mod api;
 mod body;
+mod coordinator_response;
+mod failure;
+mod leader_response;
+mod metadata;
 #[cfg(feature = "servers")]
 pub(super) mod publish;
 mod record;
 mod response;
 #[cfg(all(test, feature = "servers"))]
 mod response_tests;
+mod status;
+mod writer;
 
 use std::collections::BTreeMap;
 
@@ -16,13 +22,13 @@ use self::api::{
     Api, END_TXN, FETCH, METADATA, OFFSET_COMMIT, PRODUCE, SHARE_ACKNOWLEDGE, SHARE_FETCH,
     TXN_OFFSET_COMMIT,
 };
-use self::response::Outcome;
+pub(super) use self::failure::{Failure, Replacement, placeholder, refusal};
 use super::event_index::{EventIndex, OffsetCommit, TopicPartition};
 use super::primitives::take_array;
-use super::{BrokerError, Direction, Dissector, ParsedFrame};
+use super::{Direction, Dissector, ParsedFrame};
 use crate::names::ACK;
 use crate::names::interaction::Operation;
-use crate::wire::operation::{FrameOperation, Side};
+use crate::wire::operation::{Exchange, FrameOperation, Meaning, Side, Status};
 
 /// Bounds the state of a connection. Some requests never get a response (`Produce` with `acks=0`).
 const PENDING_MAX: usize = 1 << 14;
@@ -79,24 +85,13 @@ impl Dissector for KafkaDissector {
 
     fn success_response(&self, request: &[u8]) -> Option<Vec<u8>> {
         let (api, id, rest) = split_request(request)?;
-        response::build(api, id, rest, Outcome::Success)
+        response::build(api, id, rest, None)
     }
 }
 
-pub(super) fn error_response(request: &[u8], error: BrokerError) -> Option<Vec<u8>> {
-    let (api, id, rest) = split_request(request)?;
-    response::build(api, id, rest, Outcome::Retriable(error))
-}
-
-/// An error response that the client does not retry.
-pub(super) fn refusal(request: &[u8]) -> Option<Vec<u8>> {
-    let (api, id, rest) = split_request(request)?;
-    response::build(api, id, rest, Outcome::Refused)
-}
-
-/// An `ApiVersions` request, which changes nothing and keeps a place in the order of responses.
-pub(super) fn placeholder(id: u32) -> Vec<u8> {
-    [&[0, 0, 0, 10, 0, 18, 0, 0][..], &id.to_be_bytes(), &[0, 0]].concat()
+fn meaning_of(api: Api, side: Side, status: Status, operations: Vec<FrameOperation>) -> Meaning {
+    let exchange = api::name(api.key).map(|method| Exchange { method, side, status });
+    Meaning { operations, exchange, is_savepoint: false }
 }
 
 /// The correlation id of a response.
@@ -159,7 +154,8 @@ impl KafkaDissector {
         ) {
             operations.push(FrameOperation::new(Operation::Acknowledge, Side::Request, &events));
         }
-        let meaning = operations.iter().cloned().collect();
+        let side = operations.first().map_or(Side::Request, |operation| operation.side);
+        let meaning = meaning_of(api, side, Status::Unknown, operations.clone());
         let request =
             PendingRequest { api, events: events.clone(), commits, transactional_id, operations };
         self.pending.insert(id, request);
@@ -181,6 +177,7 @@ impl KafkaDissector {
         let id = u32::from_be_bytes(take_array(&mut rest)?);
         let request = self.pending.remove(&id)?;
         let PendingRequest { api, mut events, mut commits, transactional_id, operations } = request;
+        let status = status::of_response(api, rest);
         match api.key {
             FETCH => {
                 events =
@@ -199,11 +196,11 @@ impl KafkaDissector {
                     pending.append(&mut commits);
                 }
             }
-            END_TXN => match acks::end_txn_succeeded(api, rest) {
-                Some(true) => index.pending_commits(&transactional_id).clear(),
+            END_TXN => match status {
+                Status::Succeeded => index.pending_commits(&transactional_id).clear(),
                 _ => commits.clear(),
             },
-            METADATA => body::index_topic_names(api, rest, index).unwrap_or_default(),
+            METADATA => metadata::index_topic_names(api, rest, index).unwrap_or_default(),
             _ => {}
         }
         for commit in commits {
@@ -212,7 +209,7 @@ impl KafkaDissector {
         let delivery = matches!(api.key, FETCH | SHARE_FETCH)
             .then(|| FrameOperation::new(Operation::Deliver, Side::OneWay, &events));
         let completed = operations.into_iter().map(FrameOperation::into_response);
-        let meaning = completed.chain(delivery).collect();
+        let meaning = meaning_of(api, Side::Response, status, completed.chain(delivery).collect());
         let kind = api.response_kind();
         Some(ParsedFrame { kind, id: Some(id.into()), events, resources: Vec::new(), meaning })
     }

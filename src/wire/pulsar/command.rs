@@ -1,6 +1,8 @@
 //! The names of Pulsar's command types (`BaseCommand.Type` in PulsarApi.proto), and the field that
 //! pairs each request with its response.
 
+pub const CONNECT: u64 = 2;
+pub const CONNECTED: u64 = 3;
 pub const SUBSCRIBE: u64 = 4;
 pub const PRODUCER: u64 = 5;
 pub const SEND: u64 = 6;
@@ -10,6 +12,9 @@ pub const MESSAGE: u64 = 9;
 pub const ACK: u64 = 10;
 pub const ERROR: u64 = 14;
 pub const CLOSE_PRODUCER: u64 = 15;
+pub const CLOSE_CONSUMER: u64 = 16;
+pub const PING: u64 = 18;
+pub const PONG: u64 = 19;
 pub const REDELIVER: u64 = 20;
 pub const TOPIC_METADATA: u64 = 21;
 pub const TOPIC_METADATA_RESPONSE: u64 = 22;
@@ -17,14 +22,17 @@ pub const LOOKUP: u64 = 23;
 pub const LOOKUP_RESPONSE: u64 = 24;
 pub const ACK_RESPONSE: u64 = 38;
 
+/// A broker sends the request id -1 in a command that belongs to no numbered request.
+pub const NO_REQUEST_ID: u64 = u64::MAX;
+
 /// One more than the highest type that has a name.
 pub const TYPE_LIMIT: u64 = 82;
 
 /// A command's unique name, and the number of its sequence id or request id field (0 if none).
 pub fn name_and_id_field(command_type: u64) -> Option<(&'static str, u64)> {
     Some(match command_type {
-        2 => ("Connect", 0),
-        3 => ("Connected", 0),
+        CONNECT => ("Connect", 0),
+        CONNECTED => ("Connected", 0),
         SUBSCRIBE => ("Subscribe", 5),
         PRODUCER => ("Producer", 3),
         SEND => ("Send", 2),
@@ -36,11 +44,11 @@ pub fn name_and_id_field(command_type: u64) -> Option<(&'static str, u64)> {
         12 => ("Unsubscribe", 2),
         13 => ("Success", 1),
         ERROR => ("Error", 1),
-        15 => ("CloseProducer", 2),
-        16 => ("CloseConsumer", 2),
+        CLOSE_PRODUCER => ("CloseProducer", 2),
+        CLOSE_CONSUMER => ("CloseConsumer", 2),
         17 => ("ProducerSuccess", 1),
-        18 => ("Ping", 0),
-        19 => ("Pong", 0),
+        PING => ("Ping", 0),
+        PONG => ("Pong", 0),
         REDELIVER => ("RedeliverUnacknowledgedMessages", 0),
         TOPIC_METADATA => ("PartitionedTopicMetadata", 2),
         TOPIC_METADATA_RESPONSE => ("PartitionedTopicMetadataResponse", 2),

@@ -3,6 +3,8 @@
 
 pub mod batch;
 mod command;
+mod exchanges;
+mod failure;
 mod operations;
 pub(crate) mod protobuf;
 #[cfg(feature = "servers")]
@@ -13,14 +15,16 @@ use std::collections::BTreeMap;
 
 use self::batch::{decode_key, split_batch};
 use self::command::{
-    ACK, ACK_RESPONSE, CLOSE_PRODUCER, ERROR, LOOKUP, LOOKUP_RESPONSE, MESSAGE, PRODUCER,
-    REDELIVER, SEND, SEND_ERROR, SEND_RECEIPT, SUBSCRIBE, TOPIC_METADATA, TOPIC_METADATA_RESPONSE,
+    ACK, ACK_RESPONSE, MESSAGE, REDELIVER, SEND, SEND_ERROR, SEND_RECEIPT, SUBSCRIBE,
+    TOPIC_METADATA,
 };
+pub(super) use self::failure::{close_producer, error_response, producer_id};
 use self::protobuf::{Value, bytes_fields, decode_fields, key_value, varint_field};
 use super::compression::{Codec, decompress};
 use super::event_index::{EntryId, EventIndex};
+use super::operation::Meaning;
 use super::primitives::{lossy_string, take, take_length, take_varint};
-use super::{BrokerError, Direction, Dissector, EVENT_ID_HEADER, ParsedFrame, Resource};
+use super::{Direction, Dissector, EVENT_ID_HEADER, ParsedFrame, Resource};
 use crate::names::id_scope::message_event_id;
 
 /// Bounds each map of a connection, because a response or an ACK may never arrive.
@@ -55,6 +59,7 @@ pub(super) struct PulsarDissector {
     /// By consumer and entry: the delivered events that no ACK has covered yet, in batch order.
     unacknowledged: BTreeMap<(u64, EntryId), Vec<String>>,
     operations: operations::Translator,
+    requests: exchanges::PendingRequests,
 }
 
 impl Dissector for PulsarDissector {
@@ -64,7 +69,7 @@ impl Dissector for PulsarDissector {
 
     fn parse(
         &mut self,
-        _direction: Direction,
+        direction: Direction,
         frame: &[u8],
         index: &mut EventIndex,
     ) -> Option<ParsedFrame> {
@@ -99,7 +104,12 @@ impl Dissector for PulsarDissector {
             _ => Vec::new(),
         };
         let resources = named_resources(command_type, &body);
-        let meaning = self.operations.translate(command_type, &body, &events).into_iter().collect();
+        let exchange = match direction {
+            Direction::ToServer => self.requests.on_request(command_type, &body),
+            Direction::ToWorker => self.requests.on_response(command_type, &body),
+        };
+        let operations = Vec::from_iter(self.operations.translate(command_type, &body, &events));
+        let meaning = Meaning { operations, exchange, is_savepoint: false };
         Some(ParsedFrame { kind: name.to_owned(), id, events, resources, meaning })
     }
 
@@ -175,51 +185,6 @@ impl PulsarDissector {
         }
         Some(events)
     }
-}
-
-pub(super) fn error_response(request: &[u8], error: BrokerError) -> Option<Vec<u8>> {
-    let (command_type, body, _) = parse_command(request)?;
-    let echo = |field| varint_field(&body, field).map(Value::Number);
-    let id = echo(command::name_and_id_field(command_type)?.1)?;
-    let code = Value::Number(error.code().into());
-    let reason = Value::Bytes(b"injected by ackproof");
-    // Field 3 of both lookup responses is `Failed`.
-    Some(match command_type {
-        SEND => encode_command(SEND_ERROR, &[(1, echo(1)?), (2, id), (3, code), (4, reason)]),
-        SUBSCRIBE | PRODUCER => encode_command(ERROR, &[(1, id), (2, code), (3, reason)]),
-        LOOKUP => encode_command(
-            LOOKUP_RESPONSE,
-            &[(3, Value::Number(2)), (4, id), (6, code), (7, reason)],
-        ),
-        TOPIC_METADATA => encode_command(
-            TOPIC_METADATA_RESPONSE,
-            &[(2, id), (3, Value::Number(1)), (4, code), (5, reason)],
-        ),
-        _ => return None,
-    })
-}
-
-/// The producer that a `Send` uses, or that a `Producer` request opens.
-pub(super) fn producer_id(request: &[u8]) -> Option<u64> {
-    match parse_command(request)? {
-        (SEND, body, _) => varint_field(&body, 1),
-        (PRODUCER, body, _) => varint_field(&body, 2),
-        _ => None,
-    }
-}
-
-pub(super) fn close_producer(id: u64) -> Vec<u8> {
-    // A broker sends the request id -1, because it expects no response.
-    encode_command(CLOSE_PRODUCER, &[(1, Value::Number(id)), (2, Value::Number(u64::MAX))])
-}
-
-/// The response `ProducerBlockedQuotaExceededException`, if this is a `Producer` request.
-pub(super) fn quota_exceeded(request: &[u8]) -> Option<Vec<u8>> {
-    const QUOTA_EXCEEDED: u64 = 8;
-    let (PRODUCER, body, _) = parse_command(request)? else { return None };
-    let request_id = Value::Number(varint_field(&body, 3)?);
-    let reason = Value::Bytes(b"backlog quota exceeded (injected by ackproof)");
-    Some(encode_command(ERROR, &[(1, request_id), (2, Value::Number(QUOTA_EXCEEDED)), (3, reason)]))
 }
 
 /// The type and fields of a frame's `BaseCommand`, and the bytes that follow it.
