@@ -19,6 +19,8 @@ use crate::wait::PollOutcome;
 const OUTAGE_ATTEMPTS: u64 = 4;
 /// A consumer that leaves its group instead of rejoining it gets no new assignment.
 const REBALANCE_TIMEOUT: Duration = Duration::from_secs(15);
+/// A late request never arrives if the server has closed its connection.
+const LATE_DELIVERY_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Runs from the trigger until the process is back at work.
 pub(crate) async fn inject(
@@ -42,6 +44,7 @@ pub(crate) async fn inject(
         Action::KillBefore | Action::KillAfter => fault.kill().await,
         Action::Delay => fault.delay().await,
         Action::NoResponse | Action::Timeout => fault.withhold_response().await,
+        Action::DeliverLate => fault.deliver_late().await,
         Action::Terminate => fault.terminate().await,
         Action::Join => fault.join().await,
         Action::TakeOver => fault.take_over().await,
@@ -149,6 +152,23 @@ impl ActiveFault<'_> {
         Ok(())
     }
 
+    /// The request counts as failed once the server has it, because its client gets no response.
+    async fn deliver_late(&self) -> Result<(), EnvError> {
+        let Injection { id, unit } = self.injection;
+        self.injection.let_run(self.duration, || false).await;
+        let held_for = self.since.elapsed();
+        self.release();
+        let has_arrived = || unit.failed_requests(id) > 0;
+        self.injection.let_run(LATE_DELIVERY_TIMEOUT, has_arrived).await;
+        let outcome = if has_arrived() {
+            Ok(String::from("it reached the server"))
+        } else {
+            Err(String::from("it did not reach the server"))
+        };
+        self.injection.record_hold(self.process, held_for, outcome);
+        Ok(())
+    }
+
     async fn withhold_response(&self) -> Result<(), EnvError> {
         let Injection { id, unit } = self.injection;
         let has_given_up = || unit.is_abandoned(id) || self.has_exited();
@@ -221,6 +241,7 @@ mod tests {
             calls("terminate").await,
             ["terminate", "release", "kill", "publish", "restart"]
         );
+        assert_eq!(calls("deliver_late").await, ["publish", "release"]);
         assert_eq!(calls("join").await, ["publish", "start peer", "release"]);
         assert_eq!(calls("take_over").await, ["publish", "hand over e-0001", "heal", "release"]);
     }

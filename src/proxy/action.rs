@@ -5,11 +5,18 @@ use std::io::{ErrorKind, Result};
 use std::time::{Duration, Instant};
 
 use super::forwarding::{Connection, PendingReceipt};
+use super::late_delivery::LateRequest;
 use super::lock;
 use super::unit_connections::ConnectionControl;
 #[cfg(feature = "servers")]
 use crate::spec::frame::FrameAction;
+#[cfg(feature = "servers")]
+use crate::spec::interaction::Action;
 use crate::wait;
+use crate::wire::catalog::Effect;
+use crate::wire::operation::InterceptedFrame;
+#[cfg(feature = "servers")]
+use crate::wire::operation::Side;
 use crate::wire::refusal::{ClosedProducer, Refusal};
 use crate::wire::{BrokerError, Direction, ErrorInjection, Frame, SqlError};
 
@@ -54,6 +61,10 @@ pub enum ProxyAction {
     SqlError(SqlError),
     /// The request gets an error that the client does not retry. The receipt follows that error.
     Refuse,
+    /// Like `Error`, with the protocol's name for the error, such as `NOT_COORDINATOR`.
+    NamedError(&'static str),
+    /// Resets the worker's side of the connection, holds the request, and then forwards it.
+    DeliverLate,
 }
 
 impl ProxyAction {
@@ -80,14 +91,34 @@ impl ProxyAction {
         }
     }
 
+    /// The proxy's part of an action of the interaction model. Without an `error_response`, a
+    /// request fails by losing its connection.
+    #[cfg(feature = "servers")]
+    pub(crate) fn for_interaction(
+        action: Action,
+        side: Side,
+        error_response: Option<Self>,
+    ) -> Self {
+        match action {
+            Action::Error | Action::LastingError | Action::Outage => {
+                error_response.unwrap_or(Self::SeverBefore)
+            }
+            Action::KillAfter if side == Side::OneWay => Self::PartAfter,
+            Action::KillAfter => Self::PartBefore,
+            Action::LoseResponse | Action::Timeout if side == Side::OneWay => Self::SeverAfter,
+            Action::LoseResponse => Self::SeverBefore,
+            Action::Delay | Action::Terminate | Action::Join | Action::TakeOver => Self::Pause,
+            Action::KillBefore | Action::NoResponse | Action::Timeout => Self::HoldAndSever,
+            Action::DeliverLate => Self::DeliverLate,
+        }
+    }
+
     /// Returns an error if the action ends the connection after its frame.
     pub(super) async fn end_connection(self) -> Result<()> {
         match self {
             Self::SeverBefore | Self::HoldAndSever => Err(ErrorKind::ConnectionAborted.into()),
             // A reset could discard the frame that was just forwarded, so this closes normally.
             Self::SeverAfter => Err(ErrorKind::BrokenPipe.into()),
-            // Pulsar disconnects producers after a failed write, so none can overtake it.
-            Self::Error(BrokerError::PersistenceError) => Err(ErrorKind::BrokenPipe.into()),
             // The unit ends all connections of the process, including this one.
             Self::PartBefore | Self::PartAfter => pending().await,
             _ => Ok(()),
@@ -97,12 +128,14 @@ impl ProxyAction {
 
 impl Connection<'_> {
     /// Applies a fault to a frame. If its receipt is due, returns how often it was forwarded.
+    /// `following` are the frames that arrived with it.
     pub(super) async fn apply_action(
         &self,
         direction: Direction,
         control: &ConnectionControl,
         injection: &FrameInjection,
         frame: &Frame,
+        following: &[InterceptedFrame],
     ) -> Result<Option<u32>> {
         let mut hold_guard = None;
         let copies = match injection.does {
@@ -125,18 +158,17 @@ impl Connection<'_> {
                 let is_forwarded = self.write(direction, &frame.bytes).await.is_ok();
                 return Ok(Some(u32::from(is_forwarded)));
             }
-            ProxyAction::Error(error) => match self.inject_error(frame, error) {
-                Some(ErrorInjection::Response(response)) => {
-                    self.write(Direction::ToWorker, &response).await?;
-                    0
-                }
-                Some(ErrorInjection::Request(request)) => {
-                    let copies = u32::from(error.is_applied());
-                    self.defer_receipt(frame.id, injection, frame, copies).await;
-                    return self.write(direction, &request).await.map(|()| None);
-                }
-                None => return self.write(direction, &frame.bytes).await.map(|()| None),
-            },
+            ProxyAction::Error(error) => {
+                return self.fail(direction, control, injection, frame, error.name()).await;
+            }
+            ProxyAction::NamedError(name) => {
+                return self.fail(direction, control, injection, frame, name).await;
+            }
+            ProxyAction::DeliverLate => {
+                let request = LateRequest::new(control.server(), injection, frame, following);
+                *lock(&self.late_request) = Some(request);
+                return Err(ErrorKind::ConnectionAborted.into());
+            }
             ProxyAction::SqlError(error) => {
                 let Some(request) = self.inject_sql_error(frame, error) else {
                     return self.write(direction, &frame.bytes).await.map(|()| None);
@@ -158,6 +190,34 @@ impl Connection<'_> {
         }
         drop(hold_guard);
         Ok(Some(copies))
+    }
+
+    /// Answers a request with an error, or forwards a frame that cannot get it.
+    async fn fail(
+        &self,
+        direction: Direction,
+        control: &ConnectionControl,
+        injection: &FrameInjection,
+        frame: &Frame,
+        error_name: &str,
+    ) -> Result<Option<u32>> {
+        match self.inject_error(frame, error_name) {
+            Some((effect, ErrorInjection::Response(response))) => {
+                self.write(Direction::ToWorker, &response).await?;
+                control.report_injection(injection.clone(), frame, 0);
+                if effect == Effect::Disconnected {
+                    // A reset could discard the response, so this closes normally.
+                    return Err(ErrorKind::BrokenPipe.into());
+                }
+            }
+            Some((effect, ErrorInjection::Request(request))) => {
+                let copies = u32::from(effect == Effect::Applied);
+                self.defer_receipt(frame.id, injection, frame, copies).await;
+                self.write(direction, &request).await?;
+            }
+            None => self.write(direction, &frame.bytes).await?,
+        }
+        Ok(None)
     }
 
     async fn refuse(&self, injection: &FrameInjection, request: &Frame) -> Result<Option<u32>> {
@@ -203,8 +263,8 @@ impl Connection<'_> {
         Ok(true)
     }
 
-    fn inject_error(&self, request: &Frame, error: BrokerError) -> Option<ErrorInjection> {
-        lock(self.parser.as_ref()?).inject_error(request, error)
+    fn inject_error(&self, request: &Frame, error_name: &str) -> Option<(Effect, ErrorInjection)> {
+        lock(self.parser.as_ref()?).inject_error(request, error_name)
     }
 
     fn inject_sql_error(&self, request: &Frame, error: SqlError) -> Option<Vec<u8>> {

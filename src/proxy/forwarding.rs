@@ -17,6 +17,7 @@ use tokio::sync::Mutex as AsyncMutex;
 
 use super::action::FrameInjection;
 use super::capture::TrafficCapture;
+use super::late_delivery::LateRequest;
 use super::lock;
 use super::unit_connections::{ConnectionControl, NetworkCondition, RateLimit};
 use crate::wait;
@@ -43,6 +44,8 @@ pub(super) struct Connection<'a> {
     pub pending_receipts: AsyncMutex<BTreeMap<Option<u64>, PendingReceipt>>,
     /// Pulsar producers whose publish is being refused.
     pub closed_producers: Mutex<Vec<(ClosedProducer, PendingReceipt)>>,
+    /// Set just before the connection ends for the worker.
+    pub late_request: Mutex<Option<LateRequest>>,
 }
 
 /// The receipt of an injected error, which is due once the worker has been sent the response.
@@ -76,7 +79,7 @@ pub(super) async fn forward_connection(
     control: Option<ConnectionControl>,
     capture: Option<TrafficCapture>,
 ) -> Result<()> {
-    let end_condition = {
+    let (outcome, late_request) = {
         let (from_worker, to_worker) = worker.split();
         let (from_server, to_server) = server.split();
         let connection = Connection::new(control.as_ref(), capture.as_ref(), to_server, to_worker);
@@ -86,17 +89,26 @@ pub(super) async fn forward_connection(
                 connection.forward(Direction::ToWorker, from_server),
             )
         };
-        tokio::select! {
+        let outcome = tokio::select! {
             outcome = forwarding => match outcome {
                 Ok(_) => return Ok(()),
                 Err(error) if error.kind() == ErrorKind::ConnectionAborted => {
-                    NetworkCondition::Refused
+                    Ok(NetworkCondition::Refused)
                 }
-                Err(error) => return Err(error),
+                Err(error) => Err(error),
             },
-            condition = connection.wait_until_broken() => condition,
-        }
+            condition = connection.wait_until_broken() => Ok(condition),
+        };
+        let late_request = lock(&connection.late_request).take();
+        (outcome, late_request)
     };
+    if let (Some(request), Some(control)) = (late_request, &control) {
+        let _ = worker.set_zero_linger();
+        drop(worker);
+        request.deliver(server, control).await;
+        return Ok(());
+    }
+    let end_condition = outcome?;
     // Dropping a socket with zero linger resets its connection.
     if end_condition == NetworkCondition::Parted {
         close_gracefully(&mut server).await;
@@ -114,7 +126,7 @@ pub(super) async fn forward_connection(
 }
 
 /// Lets the server read everything that was sent, which a reset could discard.
-async fn close_gracefully(server: &mut TcpStream) {
+pub(super) async fn close_gracefully(server: &mut TcpStream) {
     if server.shutdown().await.is_ok() {
         let _ = copy(server, &mut sink()).await;
     }
@@ -140,6 +152,7 @@ impl<'a> Connection<'a> {
             was_throttled: AtomicBool::new(false),
             pending_receipts: AsyncMutex::default(),
             closed_producers: Mutex::default(),
+            late_request: Mutex::default(),
         }
     }
 
@@ -246,7 +259,7 @@ impl<'a> Connection<'a> {
     ) -> Result<()> {
         let Some(control) = self.control else { return Ok(()) };
         let mut batch = Vec::new();
-        for InterceptedFrame { frame, meaning } in frames {
+        for (index, InterceptedFrame { frame, meaning }) in frames.iter().enumerate() {
             let receipt = match direction {
                 Direction::ToWorker => self.pending_receipts.lock().await.remove(&frame.id),
                 Direction::ToServer => None,
@@ -257,18 +270,20 @@ impl<'a> Connection<'a> {
                 control.report_injection(receipt.injection, &receipt.request, receipt.copies);
                 continue;
             }
-            if self.continue_refusal(control, &frame).await? {
+            if self.continue_refusal(control, frame).await? {
                 continue;
             }
-            let Some(injection) = control.injection_for(&frame, &meaning) else {
+            let Some(injection) = control.injection_for(frame, meaning) else {
                 batch.extend_from_slice(&frame.bytes);
                 continue;
             };
             self.write(direction, &std::mem::take(&mut batch)).await?;
-            let copies = self.apply_action(direction, control, &injection, &frame).await?;
+            let following = &frames[index + 1..];
+            let copies =
+                self.apply_action(direction, control, &injection, frame, following).await?;
             if let Some(copies) = copies {
                 let action = injection.does;
-                control.report_injection(injection, &frame, copies);
+                control.report_injection(injection, frame, copies);
                 action.end_connection().await?;
             }
         }

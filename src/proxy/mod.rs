@@ -6,6 +6,7 @@
 mod action;
 mod capture;
 mod forwarding;
+mod late_delivery;
 mod unit_connections;
 
 use std::net::{Ipv4Addr, SocketAddr};

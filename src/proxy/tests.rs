@@ -371,3 +371,27 @@ async fn no_frame_overtakes_a_failed_pulsar_write() {
     assert_eq!(received[8..20], [8, 8, 66, 28, 8, 1, 16, 5, 24, 2, 34, 20]);
     assert_eq!(&received[20..], b"injected by ackproof");
 }
+
+#[tokio::test]
+async fn a_late_request_arrives_after_the_traffic_of_the_next_connection() {
+    let (server, port) = listen().await;
+    let proxy = proxy_to(ServerKind::Pulsar, port).await;
+    let (_unit, hooks) = register_fault(&proxy, "Ping", ProxyAction::DeliverLate);
+    let mut worker = connect(&proxy).await;
+    let (mut old_connection, _) = server.accept().await.expect("accepted");
+    worker.write_all(&[PING, PONG].concat()).await.expect("written");
+    assert!(worker.read_u8().await.is_err(), "the worker's side is reset");
+
+    let mut worker = connect(&proxy).await;
+    let (mut new_connection, _) = server.accept().await.expect("accepted");
+    worker.write_all(&PONG).await.expect("written");
+    new_connection.read_exact(&mut [0; PONG.len()]).await.expect("the later frame");
+    let early = old_connection.try_read(&mut [0]).map_err(|error| error.kind());
+    assert_eq!(early, Err(std::io::ErrorKind::WouldBlock));
+
+    hooks.release.add_permits(1);
+    let mut late = Vec::new();
+    old_connection.read_to_end(&mut late).await.expect("a normal close");
+    assert_eq!(late, PING);
+    assert!(hooks.receipts().is_empty(), "no receipt before the server has closed its side");
+}

@@ -1,5 +1,7 @@
 //! The `interaction` fault: an interaction, an action and a position in the workload.
 
+use std::collections::BTreeSet;
+
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -7,9 +9,11 @@ use super::cut::ServerRole;
 use super::descriptor::{Descriptor, Trigger};
 use super::duration::DurationSpec;
 use super::outage::Interruption;
-use crate::names::ID_PATTERN;
 use crate::names::interaction::{Dependency, Interaction, Operation};
-use crate::wire::SqlError;
+use crate::names::{BrokerKind, ID_PATTERN, serialized_name};
+#[cfg(feature = "servers")]
+use crate::wire::operation::Side;
+use crate::wire::{SqlError, catalog};
 
 /// A fault at one request of a `program`, in any protocol.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -66,6 +70,21 @@ pub(crate) struct RequestFault {
     /// the connection closes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error: Option<String>,
+}
+
+/// Why a script cannot have a fault.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum RequestFaultError {
+    #[error("a script cannot use the action `{name}`: use one of {}", .known.join(", "))]
+    UnsupportedAction { name: String, known: Vec<String> },
+    #[error("unknown request `{name}`: use one of {}", .known.join(", "))]
+    UnknownMethod { name: String, known: Vec<&'static str> },
+    #[error("`error` requires the action `error` or `lasting_error`")]
+    NoFailure,
+    #[error("`{method}` has no error response: remove `error`, so that its connection closes")]
+    NoErrorResponse { method: String },
+    #[error("this request cannot get the error `{name}`: use one of {}", .known.join(", "))]
+    Impossible { name: String, known: Vec<&'static str> },
 }
 
 /// What happens at a request.
@@ -157,6 +176,7 @@ impl InteractionFault {
             Some(RequestError::Disconnect) => "is lost with its connection",
             None if self.action.acts_on_response() => "is applied but gets no response",
             None if self.action.completes_request() => "is held back",
+            None if self.action == Action::DeliverLate => "is held back and loses its connection",
             None => "is not forwarded",
         };
         text.to_owned()
@@ -179,7 +199,65 @@ impl InteractionFault {
     }
 }
 
+impl RequestFault {
+    pub(crate) fn check(&self, broker: BrokerKind) -> Result<(), RequestFaultError> {
+        if !Action::IN_SCRIPTS.contains(&self.action) {
+            let name = serialized_name(&self.action);
+            let known = Action::IN_SCRIPTS.iter().map(serialized_name).collect();
+            return Err(RequestFaultError::UnsupportedAction { name, known });
+        }
+        let requests = match catalog::request(broker, &self.method) {
+            Some(request) => std::slice::from_ref(request),
+            None if self.method.is_empty() => catalog::requests(broker),
+            None => {
+                let known =
+                    catalog::requests(broker).iter().map(|request| request.method).collect();
+                return Err(RequestFaultError::UnknownMethod { name: self.method.clone(), known });
+            }
+        };
+        let Some(name) = self.error.clone() else { return Ok(()) };
+        let errors = requests.iter().flat_map(|request| request.errors);
+        let known: BTreeSet<_> = errors.map(|error| error.name).collect();
+        if !matches!(self.action, Action::Error | Action::LastingError) {
+            Err(RequestFaultError::NoFailure)
+        } else if known.is_empty() {
+            Err(RequestFaultError::NoErrorResponse { method: self.method.clone() })
+        } else if known.contains(name.as_str()) {
+            Ok(())
+        } else {
+            Err(RequestFaultError::Impossible { name, known: Vec::from_iter(known) })
+        }
+    }
+}
+
 impl Action {
+    /// The actions that leave the process alone.
+    pub(crate) const IN_SCRIPTS: [Self; 8] = [
+        Self::Error,
+        Self::LastingError,
+        Self::Outage,
+        Self::LoseResponse,
+        Self::Delay,
+        Self::NoResponse,
+        Self::Timeout,
+        Self::DeliverLate,
+    ];
+
+    pub(crate) fn needs_duration(self) -> bool {
+        self.keeps_failing()
+            || matches!(self, Self::Delay | Self::NoResponse | Self::Timeout | Self::DeliverLate)
+    }
+
+    /// Whether it begins at this half of an exchange.
+    #[cfg(feature = "servers")]
+    pub(crate) fn applies_at(self, side: Side) -> bool {
+        match side {
+            Side::Request => !self.acts_on_response(),
+            Side::Response => self.acts_on_response(),
+            Side::OneWay => true,
+        }
+    }
+
     pub(crate) fn ends_process(self) -> bool {
         matches!(self, Self::KillBefore | Self::KillAfter | Self::Terminate)
     }
@@ -202,9 +280,37 @@ impl Action {
         matches!(self, Self::Delay | Self::Terminate | Self::Join | Self::TakeOver)
     }
 
+    /// Whether the server gets the request when the fault releases it.
+    pub(crate) fn applies_after_hold(self) -> bool {
+        self.completes_request() || self == Self::DeliverLate
+    }
+
     /// Whether the request or its response waits until the fault releases it.
     pub(crate) fn holds_request(self) -> bool {
-        self.completes_request()
+        self.applies_after_hold()
             || matches!(self, Self::KillBefore | Self::NoResponse | Self::Timeout)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_script_fault_must_fit_its_broker_and_its_request() {
+        for (method, action, error, is_valid) in [
+            ("EndTxn", Action::DeliverLate, None, true),
+            ("EndTxn", Action::Error, Some("NOT_COORDINATOR"), true),
+            ("", Action::LastingError, Some("NOT_COORDINATOR"), true),
+            ("EndTxn", Action::KillBefore, None, false),
+            ("EndTxn", Action::Outage, Some("NOT_COORDINATOR"), false),
+            ("Fetch", Action::Error, Some("NOT_COORDINATOR"), false),
+            ("ApiVersions", Action::Error, Some("NOT_COORDINATOR"), false),
+            ("Send", Action::Delay, None, false),
+        ] {
+            let fault =
+                RequestFault { method: method.to_owned(), action, error: error.map(String::from) };
+            assert_eq!(fault.check(BrokerKind::Kafka).is_ok(), is_valid, "{fault:?}");
+        }
     }
 }

@@ -112,6 +112,11 @@ impl Call {
         !self.responder.is_closed()
     }
 
+    /// Closes the connection, and keeps the request so that it can still be applied.
+    pub(crate) fn hang_up(&mut self) {
+        (self.responder, _) = oneshot::channel();
+    }
+
     pub async fn wait_until_abandoned(&mut self) {
         self.responder.closed().await;
     }

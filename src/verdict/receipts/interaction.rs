@@ -55,9 +55,12 @@ fn confirm_consequence(
         _ if own_exit.is_some() => return Ok(own_exit),
         Action::KillBefore | Action::KillAfter => confirm_kill(spec, stages, history),
         Action::Terminate => terminate::confirm_step(stages),
-        Action::Delay | Action::NoResponse | Action::Timeout | Action::Join | Action::TakeOver => {
-            confirm_hold(spec.action, stages)
-        }
+        Action::Delay
+        | Action::DeliverLate
+        | Action::NoResponse
+        | Action::Timeout
+        | Action::Join
+        | Action::TakeOver => confirm_hold(spec.action, stages),
     };
     consequence.map(Some)
 }
@@ -90,7 +93,7 @@ fn confirm_hold(action: Action, stages: &Stages<'_>) -> Receipt {
     let holds = stall::holds(stages);
     let hold = holds.first().ok_or("the hold did not end")?;
     // A client need not give up a request that gets no response.
-    if action.completes_request() && !hold.is_complete {
+    if action.applies_after_hold() && !hold.is_complete {
         return Err(hold.until.to_owned());
     }
     let forced = if action == Action::TakeOver { " and a forced handover" } else { "" };

@@ -50,6 +50,13 @@ async fn disrupt(
     request: &Request<'_>,
     mut call: Call,
 ) -> Result<(), EnvError> {
+    if fault.action == Action::DeliverLate {
+        call.hang_up();
+        wait_for_release(context, fault, request.process).await;
+        call.apply().await?;
+        note_failure(context, fault, request);
+        return Ok(());
+    }
     if fault.action.acts_on_response() {
         call.apply().await?;
     }

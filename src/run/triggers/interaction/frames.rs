@@ -88,19 +88,12 @@ fn local_name(topic: &str) -> &str {
 }
 
 fn proxy_action(fault: &InteractionFault, frame: &Frame, side: Side) -> ProxyAction {
-    match (fault.action, fault.request_error()) {
-        (_, Some(RequestError::Sql(error))) => ProxyAction::SqlError(error),
-        (_, Some(RequestError::Refuse)) if refusal::is_possible_for(frame) => ProxyAction::Refuse,
-        (_, Some(_)) => ProxyAction::SeverBefore,
-        (Action::KillAfter, _) if side == Side::OneWay => ProxyAction::PartAfter,
-        (Action::KillAfter, _) => ProxyAction::PartBefore,
-        (Action::LoseResponse | Action::Timeout, _) if side == Side::OneWay => {
-            ProxyAction::SeverAfter
-        }
-        (Action::LoseResponse, _) => ProxyAction::SeverBefore,
-        (action, _) if action.completes_request() => ProxyAction::Pause,
-        _ => ProxyAction::HoldAndSever,
-    }
+    let error_response = match fault.request_error() {
+        Some(RequestError::Sql(error)) => Some(ProxyAction::SqlError(error)),
+        Some(RequestError::Refuse) if refusal::is_possible_for(frame) => Some(ProxyAction::Refuse),
+        _ => None,
+    };
+    ProxyAction::for_interaction(fault.action, side, error_response)
 }
 
 /// The proxy has acted on a frame, and has not closed its connection yet.
@@ -113,6 +106,9 @@ pub(in crate::run) fn on_applied(
 ) {
     if copies > 0 {
         subjects::of_process(context, process).observe_frame(process, frame);
+    }
+    if fault.action == Action::DeliverLate && copies > 0 {
+        context.progress().count_failure(&fault.id);
     }
     if fault.action.holds_request() {
         return;

@@ -112,8 +112,7 @@ fn is_due(
     fault: &InteractionFault,
     request: &Request<'_>,
 ) -> bool {
-    let wrong_side = if fault.action.acts_on_response() { Side::Request } else { Side::Response };
-    if request.side == wrong_side || !fault.at.matches(&request.interaction) {
+    if !fault.action.applies_at(request.side) || !fault.at.matches(&request.interaction) {
         return false;
     }
     let is_counted = match fault.event.map(event_id) {
@@ -191,13 +190,14 @@ fn start(context: &Arc<UnitContext>, fault: &InteractionFault, request: &Request
 
 fn receipt(fault: &InteractionFault, request: &Request<'_>) -> FaultStage {
     let is_applied_first = fault.action.acts_on_response() && request.side == Side::OneWay;
+    let is_applied_later = fault.action.applies_after_hold();
     FaultStage::FrameStruck {
         process: request.process.clone(),
         frame: request.label.to_owned(),
         id: None,
         bytes: request.bytes,
         events: request.events.iter().take(EVENTS_PER_RECEIPT).cloned().collect(),
-        passed: u32::from(fault.action.completes_request() || is_applied_first),
+        passed: u32::from(is_applied_first || is_applied_later),
     }
 }
 

@@ -52,6 +52,9 @@ fn misfits(spec: &InteractionFault) -> Vec<Misfit> {
     if spec.action == Action::TakeOver && spec.at.operation == Operation::Deliver {
         misfits.push(("action", "`take_over` requires a request of the handler"));
     }
+    if spec.action == Action::DeliverLate && spec.at.operation == Operation::Deliver {
+        misfits.push(("action", "`deliver_late` requires a request: use `delay` for a delivery"));
+    }
     if spec.without_id && spec.event.is_none() {
         misfits.push(("without_id", "`without_id` requires `event`"));
     }
@@ -59,8 +62,7 @@ fn misfits(spec: &InteractionFault) -> Vec<Misfit> {
 }
 
 fn duration_misfit(spec: &InteractionFault) -> Option<Misfit> {
-    let is_required = spec.action.keeps_failing()
-        || matches!(spec.action, Action::Delay | Action::NoResponse | Action::Timeout);
+    let is_required = spec.action.needs_duration();
     let is_allowed = is_required || matches!(spec.action, Action::KillBefore | Action::Terminate);
     match spec.lasts {
         None if is_required => Some(("action", "this action needs a duration: add `lasts: 10 s`")),
@@ -160,6 +162,8 @@ mod tests {
             (json!({"action": "kill_before", "lasts": "2 s"}), ""),
             (json!({"action": "kill_after", "lasts": "2 s"}), "lasts"),
             (json!({"action": "delay"}), "action"),
+            (json!({"action": "deliver_late"}), "action"),
+            (json!({"action": "deliver_late", "lasts": "2 s"}), ""),
             (json!({"action": "lasting_error", "lasts": "2 s", "then": "kill"}), ""),
             (json!({"action": "outage", "lasts": "2 s", "then": "kill"}), "then"),
             (json!({"action": "error", "error": {"sql": "deadlock"}}), ""),
