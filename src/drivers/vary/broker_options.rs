@@ -41,9 +41,17 @@ const KAFKA_SERVER: &[BrokerOption] = &[
     ("group.consumer.session.timeout.ms", &["6000"], None),
 ];
 
+/// With the defaults, an assignment would take 5 s, and the records of a lost member 30 s or more.
+pub(super) const SHARE_GROUP: [(&str, &str); 3] = [
+    ("share.heartbeat.interval.ms", "200"),
+    ("share.session.timeout.ms", "6000"),
+    ("share.record.lock.duration.ms", "6000"),
+];
+
 const KAFKA_TOPIC: &[BrokerOption] = &[
     ("compression.type", &[UNSET, UNSET, UNSET, "uncompressed", "gzip", "lz4", "zstd"], None),
-    ("max.message.bytes", &[UNSET, UNSET, "32768", "65536"], BYTES),
+    // The smallest is below a client's batch size, so that batches are rejected or split.
+    ("max.message.bytes", &[UNSET, UNSET, UNSET, UNSET, UNSET, "8192", "32768", "65536"], BYTES),
     ("message.timestamp.type", &[UNSET, UNSET, "LogAppendTime"], None),
     // A seed does not fill the smallest segment that Kafka allows, so segments roll by time.
     ("segment.ms", &[UNSET, UNSET, "100"], None),

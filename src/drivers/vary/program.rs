@@ -1,18 +1,26 @@
-//! Draws the steps of a seed: rounds that send, receive, settle parts of what is held in different
-//! ways, and receive again. Counts, sizes and waits are drawn around the seed's limits.
+//! Draws the steps of a seed: the calls of its pattern, and then the faults between them. Counts,
+//! sizes and waits are drawn around the seed's limits.
 
+mod cycles;
+mod membership;
+mod request_faults;
+mod rounds;
+mod server_faults;
+mod transactions;
+
+use super::case::consumers_after;
 use super::random::Random;
 use super::swarm::{MAX_WAIT_MS, Owner, Swarm};
+use super::world::Pattern;
 use crate::names::BrokerKind;
-use crate::spec::script::{Action, Step};
-use crate::suite::vary::LimitUnit;
+use crate::spec::script::{Action, Shape, Step};
+use crate::suite::vary::{LimitUnit, Mode};
 
-pub(super) const MAX_EVENTS: u32 = 300;
-const MAX_EVENTS_PER_SEND: u32 = 120;
-const MAX_BYTES_PER_SEND: u32 = 500_000;
-const MAX_PAYLOAD_BYTES: u32 = 400_000;
-/// After this much waiting, a script goes on to its last round.
-const EARLY_ROUNDS_MS: u32 = 3000;
+const MAX_STREAM_EVENTS: u32 = 2000;
+/// The `recovers` promise excuses publishes that fail sooner after a fault.
+const RECOVERY_MS: u32 = 2100;
+/// An estimate of the size of a message with many headers.
+const HEADERS_BYTES: u32 = 4096;
 /// No optional step is added after this much waiting, or to a script of this length.
 const BUDGET_MS: u32 = 7000;
 const BUDGET_STEPS: usize = 45;
@@ -29,10 +37,8 @@ const ACKNOWLEDGMENTS: &[Action] = &[
     Action::Commit,
     Action::CommitAsync,
     Action::CommitPosition,
+    Action::Reject,
 ];
-/// The ways to have some held messages redelivered. An entry that is repeated is drawn more often.
-const PARTIAL_RELEASES: &[Action] =
-    &[Action::Nack, Action::NackId, Action::Retry, Action::Retry, Action::Seek];
 /// The ways to have all held messages redelivered.
 const RELEASES: &[Action] =
     &[Action::Nack, Action::NackId, Action::Retry, Action::Seek, Action::RedeliverAll];
@@ -44,39 +50,33 @@ const DISRUPTIONS: &[Action] = &[
     Action::CloseConsumer,
     Action::Rewind,
 ];
-/// The steps that can come at any point, also without their usual partner.
-const INTERJECTIONS: &[Action] = &[
-    Action::Resume,
-    Action::Pause,
-    Action::Flush,
-    Action::RedeliverAll,
-    Action::OpenConsumer,
-    Action::Wait,
-];
 
 pub(super) fn draw(swarm: Swarm, random: &mut Random) -> Vec<Step> {
     let mut program = Program {
         swarm,
         random,
         steps: Vec::new(),
-        is_calm: true,
+        is_calm: false,
         sent: 0,
         held: 0,
         expected: 0,
         waited_ms: 0,
+        faulty_ms: 0,
     };
-    if program.random.chance(40) {
-        program.add(Action::OpenConsumer);
+    program.open_first_consumers();
+    match program.swarm.world.pattern {
+        Pattern::Plain | Pattern::Rounds => program.rounds(),
+        Pattern::Stream => program.stream(),
+        Pattern::Crowd => program.crowd(),
+        Pattern::Cycles => program.cycles(),
+        Pattern::Transactions => program.transactions(),
     }
-    let rounds: u32 = program.random.one_of([1, 2, 2, 3, 3, 3]);
-    for round in 1..=rounds {
-        let is_last = round == rounds;
-        // The model excuses much after a disruption, so those come mostly in the last round.
-        program.is_calm = program.random.chance(if is_last { 15 } else { 85 });
-        let has_time = is_last || program.waited_ms < EARLY_ROUNDS_MS;
-        if has_time && program.sent < MAX_EVENTS - 20 && program.has_room() {
-            program.round();
-        }
+    program.add_server_faults();
+    if program.swarm.world.enabled.contains(&Action::Disrupt) {
+        program.add_request_faults();
+    }
+    if program.steps.iter().any(|step| step.action.is_fault()) {
+        program.check_recovery();
     }
     limit_failing_retries(&mut program.steps);
     program.steps
@@ -114,30 +114,77 @@ struct Program<'a> {
     /// The messages that were released, or left out of a receive.
     expected: u32,
     waited_ms: u32,
+    /// The total length of the request faults.
+    faulty_ms: u32,
 }
 
 impl Program<'_> {
-    fn round(&mut self) {
-        let count = self.send();
-        self.interject();
-        self.receive_new(count);
-        if let Some(fault) = self.maybe(70, &[Action::TerminateDeadLetterTopics]) {
-            self.add_once(fault);
-            // Only retries and nacks meet this fault, and a disruption would take their place.
-            self.is_calm = true;
+    fn open_first_consumers(&mut self) {
+        let world = &self.swarm.world;
+        let starts_alone = matches!(world.pattern, Pattern::Plain | Pattern::Crowd);
+        if world.has(Mode::ManualAssignment) {
+            self.add(Action::Assign);
+        } else if world.has(Mode::SeveralConsumers) && !starts_alone && self.random.chance(70) {
+            let count = self.random.one_of([2, 2, 3]);
+            self.open_consumers(count, Vec::new());
+        } else if self.random.chance(40) {
+            self.add(Action::OpenConsumer);
         }
-        self.interject();
-        for _ in 0..self.random.one_of([1, 1, 1, 2]) {
-            if self.held > 0 && self.has_room() {
-                self.settle_and_receive_again();
+    }
+
+    fn open_consumers(&mut self, count: u32, topics: Vec<u32>) {
+        let count = Some(count).filter(|count| *count > 1);
+        let background = self.random.chance(20);
+        self.steps.push(Step { count, topics, background, ..Step::from(Action::OpenConsumer) });
+    }
+
+    fn close_consumer(&mut self, background: bool) {
+        self.steps.push(Step { background, ..Step::from(Action::CloseConsumer) });
+    }
+
+    fn members(&self) -> u32 {
+        self.steps.iter().fold(0, |open, step| consumers_after(step, open))
+    }
+
+    /// With this chance, some but not all of the topics. Otherwise none, which means all.
+    fn some_topics(&mut self, percent: u32) -> Vec<u32> {
+        let count = self.swarm.world.topics;
+        if count == 1 || !self.random.chance(percent) {
+            return Vec::new();
+        }
+        let mut topics: Vec<u32> = (1..=count).collect();
+        self.random.shuffle(&mut topics);
+        topics.truncate(self.random.in_range(1, count - 1) as usize);
+        topics.sort_unstable();
+        topics
+    }
+
+    /// Once the faults have ended, publishes enough events to reach the partitions.
+    fn check_recovery(&mut self) {
+        self.add(Action::Heal);
+        // A producer that is stuck shows without this wait, but not one that fails at once.
+        let percent = match self.swarm.world.pattern {
+            Pattern::Plain => 0,
+            Pattern::Stream => 70,
+            _ => 30,
+        };
+        if self.random.chance(percent) {
+            self.wait_ms(RECOVERY_MS);
+        }
+        let world = &self.swarm.world;
+        let per_topic = world.keys.min(4 * world.partitions - 2);
+        let count = (per_topic * world.topics).min(32).min(self.swarm.longest_send());
+        let send = Step { count: Some(count), ..Step::from(Action::Send) };
+        let is_plain = world.pattern == Pattern::Plain;
+        self.steps.push(send.clone());
+        // A client may notice a broken connection only by failing once.
+        if !is_plain {
+            match self.maybe(100, &[Action::Flush]) {
+                Some(flush) => self.add(flush),
+                None => self.wait_ms(100),
             }
+            self.steps.push(send);
         }
-        if self.held > 0 && self.random.chance(85) {
-            let acknowledgment = self.acknowledgment();
-            self.settle_rest(acknowledgment);
-        }
-        self.interject();
-        self.look_for_duplicates();
     }
 
     fn has_room(&self) -> bool {
@@ -148,15 +195,10 @@ impl Program<'_> {
         self.steps.push(action.into());
     }
 
-    fn add_once(&mut self, action: Action) {
-        self.swarm.enabled.remove(&action);
-        self.add(action);
-    }
-
     /// With this chance, one of the actions that the seed has turned on and the round allows.
     fn maybe(&mut self, percent: u32, actions: &[Action]) -> Option<Action> {
         let mut enabled = actions.to_vec();
-        enabled.retain(|action| self.swarm.enabled.contains(action));
+        enabled.retain(|action| self.swarm.world.enabled.contains(action));
         if self.is_calm {
             enabled.retain(|action| !is_disruptive(*action));
         }
@@ -180,44 +222,25 @@ impl Program<'_> {
         }
     }
 
-    /// Returns the number of messages that should arrive.
-    fn send(&mut self) -> u32 {
-        let mut bytes = self.payload_bytes();
-        // Publishes that may fail are few, and come first, so that the round has enough to receive.
-        let few = self.random.between(1, 4);
-        if bytes.is_some_and(|bytes| self.swarm.may_reject(bytes)) {
-            self.send_burst(few, bytes.take());
-            self.end_batch();
-        } else if let Some(close) = self.maybe(10, &[Action::CloseProducer]) {
-            self.send_burst(few, bytes);
-            self.add(close);
-        }
-        let most = (MAX_BYTES_PER_SEND / bytes.unwrap_or(1)).clamp(2, MAX_EVENTS_PER_SEND);
-        let mut count = self.message_count().min(most).min(MAX_EVENTS - self.sent);
-        self.send_burst(count, bytes);
-        // Separate bursts make several batches, whatever the batch size is.
-        for _ in 0..self.random.one_of([0, 0, 1, 1, 2]) {
-            let more = self.random.between(2, 8);
-            if count + more > most || self.sent + more > MAX_EVENTS {
-                break;
-            }
-            self.end_batch();
-            self.send_burst(more, bytes);
-            count += more;
-        }
-        if let Some(fault) = self.maybe(15, &[Action::Disconnect, Action::Unload]) {
-            self.add(fault);
-        }
-        if self.random.chance(55) {
-            self.end_batch();
-        }
-        count
+    fn send_burst(&mut self, count: u32, bytes: Option<u32>) {
+        let step = self.send_step(count, bytes);
+        self.steps.push(step);
     }
 
-    fn send_burst(&mut self, count: u32, bytes: Option<u32>) {
-        let step = self.call(Action::Send);
-        self.steps.push(Step { count: Some(count), bytes, ..step });
+    /// Counts the events as sent.
+    fn send_step(&mut self, count: u32, bytes: Option<u32>) -> Step {
         self.sent += count;
+        let has_space = count <= 50 && !self.swarm.may_reject(HEADERS_BYTES);
+        let shape = self.random.pick(&self.swarm.world.shapes).filter(|shape| match shape {
+            Shape::Empty | Shape::Tombstone => bytes.is_none(),
+            Shape::ManyHeaders => has_space,
+            _ => true,
+        });
+        let shape = shape.filter(|_| self.random.chance(65));
+        // The content of a small payload makes no difference to a codec.
+        let tests_codec = matches!(shape, Some(Shape::Compressible | Shape::Incompressible));
+        let bytes = bytes.or((tests_codec && has_space).then_some(2000));
+        Step { count: Some(count), bytes, shape, ..self.call(Action::Send) }
     }
 
     fn end_batch(&mut self) {
@@ -225,17 +248,6 @@ impl Program<'_> {
             Some(flush) => self.add(flush),
             None => self.wait(Owner::Producer),
         }
-    }
-
-    /// `None` is the workload's small size.
-    fn payload_bytes(&mut self) -> Option<u32> {
-        let percent = if self.swarm.has_chunking { 80 } else { 25 };
-        let limits = self.swarm.values_in(LimitUnit::Bytes);
-        let limit = self.random.pick(&limits).filter(|_| self.random.chance(percent))?;
-        let bytes = self.random.around(limit).min(MAX_PAYLOAD_BYTES);
-        // After a failed publish, the model excuses every failed call.
-        let is_worthwhile = !self.swarm.may_reject(bytes) || self.random.chance(50);
-        is_worthwhile.then_some(bytes)
     }
 
     fn message_count(&mut self) -> u32 {
@@ -256,14 +268,10 @@ impl Program<'_> {
 
     fn wait(&mut self, owner: Owner) {
         let ms = self.time_around_timer(owner);
-        self.waited_ms += ms;
-        self.steps.push(Step { ms: Some(ms), ..Step::from(Action::Wait) });
+        self.wait_ms(ms);
     }
 
-    /// Like a slow application, lets the timers expire while messages are in the receiver queue.
-    fn outwait_consumer_timers(&mut self) {
-        // A client checks its timers periodically, so they expire late.
-        let ms = self.swarm.longest_timer_of(Owner::Consumer) * 4 / 3 + 400;
+    fn wait_ms(&mut self, ms: u32) {
         self.waited_ms += ms;
         self.steps.push(Step { ms: Some(ms), ..Step::from(Action::Wait) });
     }
@@ -273,110 +281,11 @@ impl Program<'_> {
         self.steps.push(Step { count: Some(count), ms: Some(timeout_ms), ..Step::from(action) });
     }
 
-    /// Receives everything, or leaves some messages in the client's queue.
-    fn receive_new(&mut self, sent_count: u32) {
-        let is_partial = self.random.chance(40);
-        let count = if is_partial { self.random.between(1, sent_count - 1) } else { sent_count };
-        let linger_ms = self.swarm.longest_timer_of(Owner::Producer);
-        // The timeout is generous, because the step returns as soon as it has the messages.
-        self.receive(count, linger_ms + 4000);
-        self.waited_ms += linger_ms / 2;
-        self.held += count;
-        self.expected += sent_count - count;
-    }
-
-    fn receive_expected(&mut self) {
-        if self.expected == 0 {
-            return;
-        }
-        let longest_ms = self.swarm.longest_timer_of(Owner::Consumer);
-        if self.random.chance(20) {
-            self.listen(longest_ms + 700);
-        } else {
-            self.receive(self.expected.min(self.sent), longest_ms + 1500);
-            self.waited_ms += longest_ms / 2 + 100;
-            self.held += std::mem::take(&mut self.expected);
-        }
-    }
-
     /// Receives whatever arrives in this time, so that unexpected deliveries are seen too.
     fn listen(&mut self, ms: u32) {
         self.receive(self.sent, ms);
         self.waited_ms += ms;
         self.held += std::mem::take(&mut self.expected);
-    }
-
-    fn settle_and_receive_again(&mut self) {
-        let has_unreceived = self.expected > 0;
-        let release = self.settle();
-        if has_unreceived && release.is_some() && self.random.chance(90) {
-            self.outwait_consumer_timers();
-        }
-        self.receive_expected();
-        let Some(release) = release else { return };
-        let counts_as_delivery = release.nacks() || release == Action::Retry;
-        let limit = self.swarm.max_deliveries.filter(|_| counts_as_delivery);
-        // With the first one, the releases are one below, at or one above the limit.
-        let repetitions = match limit.filter(|_| self.random.chance(60)) {
-            Some(limit) => self.random.between(limit - 2, limit),
-            None => u32::from(self.random.chance(15)),
-        };
-        for _ in 0..repetitions {
-            if self.has_room() {
-                self.settle_rest(release);
-                self.receive_expected();
-            }
-        }
-    }
-
-    /// Settles parts of what is held, and usually the rest in the opposite way. Returns the last
-    /// action that causes a redelivery.
-    fn settle(&mut self) -> Option<Action> {
-        let mut release = None;
-        for _ in 0..self.random.one_of([0, 1, 1, 1, 1, 1, 1, 2]) {
-            if self.held < 2 {
-                break;
-            }
-            let partial_release = self.maybe(if self.is_calm { 60 } else { 20 }, PARTIAL_RELEASES);
-            let action = partial_release.unwrap_or_else(|| self.acknowledgment());
-            self.settle_part(action);
-            release = partial_release.or(release);
-        }
-        if self.random.chance(10) {
-            return release;
-        }
-        let percent = if release.is_some() { 15 } else { 85 };
-        let final_release = self.maybe(75, DISRUPTIONS).or_else(|| self.maybe(percent, RELEASES));
-        let action = final_release.unwrap_or_else(|| self.acknowledgment());
-        self.settle_rest(action);
-        final_release.or(release)
-    }
-
-    /// Takes one message, every other one, a prefix or a suffix. At least two must be held.
-    fn settle_part(&mut self, action: Action) {
-        let action =
-            if action.takes_messages() { action } else { self.swarm.basic_acknowledgment() };
-        let step = self.call(action);
-        let boundary = self.message_count();
-        let split =
-            if boundary < self.held { boundary } else { self.random.between(1, self.held - 1) };
-        let skip = Some(split - 1).filter(|skip| *skip > 0);
-        let single = Step { count: Some(1), skip, threads: None, ..step };
-        let prefix = Step { count: Some(split), ..step };
-        let (step, taken) = if action == Action::Seek {
-            (single, self.held - split + 1)
-        } else if action.is_cumulative() {
-            (self.random.one_of([single, prefix]), split)
-        } else {
-            let every_other = (Step { every: Some(2), ..step }, self.held.div_ceil(2));
-            let suffix = (Step { skip: Some(split), ..step }, self.held - split);
-            self.random.one_of([(single, 1), (prefix, split), every_other, suffix])
-        };
-        self.steps.push(step);
-        self.held -= taken;
-        if !action.acknowledges() {
-            self.expected += taken;
-        }
     }
 
     fn settle_rest(&mut self, action: Action) {
@@ -391,44 +300,6 @@ impl Program<'_> {
             self.expected = self.sent;
         } else if !ACKNOWLEDGMENTS.contains(&action) {
             self.expected += settled;
-        }
-    }
-
-    /// Gives the client and the broker a reason, and the time, to redeliver settled messages.
-    fn look_for_duplicates(&mut self) {
-        if !self.has_room() {
-            return;
-        }
-        if let Some(disruption) = self.maybe(45, DISRUPTIONS) {
-            self.settle_rest(disruption);
-            self.listen(1000);
-        } else if self.random.chance(25) {
-            let ms = self.time_around_timer(Owner::Consumer);
-            self.listen(ms + 200);
-        }
-    }
-
-    fn interject(&mut self) {
-        let Some(action) = self.maybe(30, INTERJECTIONS).filter(|_| self.has_room()) else {
-            return;
-        };
-        match action {
-            Action::Wait => self.wait(Owner::Consumer),
-            Action::Pause => {
-                self.add(Action::Pause);
-                // A Kafka consumer must keep polling while it is paused.
-                if self.random.chance(50) {
-                    self.receive(1, 200);
-                    self.waited_ms += 200;
-                }
-                self.add(Action::Resume);
-            }
-            Action::RedeliverAll => {
-                self.settle_rest(action);
-                self.receive_expected();
-            }
-            Action::OpenConsumer => self.add_once(action),
-            _ => self.add(action),
         }
     }
 }

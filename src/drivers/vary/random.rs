@@ -29,8 +29,20 @@ impl Random {
         choices.get(self.below(choices.len() as u32) as usize).copied()
     }
 
-    pub(super) fn one_of<T: Copy, const N: usize>(&mut self, choices: [T; N]) -> T {
-        choices[self.below(N as u32) as usize]
+    /// `None` if no choice has a positive weight.
+    pub(super) fn weighted<T: Copy>(&mut self, choices: &[(T, u32)]) -> Option<T> {
+        let mut remaining = self.below(choices.iter().map(|(_, weight)| weight).sum());
+        for &(choice, weight) in choices {
+            if remaining < weight {
+                return Some(choice);
+            }
+            remaining -= weight;
+        }
+        None
+    }
+
+    pub(super) fn one_of<T: Clone, const N: usize>(&mut self, choices: [T; N]) -> T {
+        choices[self.below(N as u32) as usize].clone()
     }
 
     pub(super) fn shuffle<T>(&mut self, items: &mut [T]) {

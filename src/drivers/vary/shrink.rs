@@ -1,54 +1,17 @@
 //! Chooses smaller scenarios to try. A round boots servers, so one round tries many single edits,
 //! and the next combines those that kept the violation.
 
+mod edits;
+
 use std::collections::BTreeSet;
 
-use super::broker_options::{BATCH_INDEX_ACK, MAX_MESSAGE_SIZE};
+use self::edits::{DETAIL_EDITS, Edit, EditKind, apply, option_edits, server_edits, step_edits};
 use super::case::Case;
-use crate::spec::script::{Action, Step};
 
 const MAX_CANDIDATES: usize = 40;
 const MAX_COMBINATIONS: usize = 8;
 /// Each such candidate boots a server of its own.
 const MAX_SERVER_EDITS: usize = 2;
-
-/// One way to make a case smaller.
-#[derive(Debug, Clone, PartialEq, Eq)]
-enum Edit {
-    RemoveFeature(String),
-    RemoveSetting(String),
-    RemoveServerOptions(Vec<String>),
-    RemoveDeadLetterPolicy,
-    OnePartition,
-    OneKey,
-    OneThread,
-    CapCounts(u32),
-    CapSizes(u32),
-    DefaultSizes,
-    /// By index.
-    RemoveSteps(BTreeSet<usize>),
-}
-
-/// In the order in which edits are combined. The later kinds more often depend on each other.
-#[derive(PartialEq, Eq, PartialOrd, Ord)]
-enum EditKind {
-    RemovesOption,
-    Reduces,
-    RemovesSteps,
-}
-
-impl Edit {
-    fn kind(&self) -> EditKind {
-        match self {
-            Self::RemoveFeature(_)
-            | Self::RemoveSetting(_)
-            | Self::RemoveServerOptions(_)
-            | Self::RemoveDeadLetterPolicy => EditKind::RemovesOption,
-            Self::RemoveSteps(_) => EditKind::RemovesSteps,
-            _ => EditKind::Reduces,
-        }
-    }
-}
 
 pub(super) struct Shrinker {
     original: Case,
@@ -61,6 +24,7 @@ pub(super) struct Shrinker {
     combinations: Vec<Case>,
     /// The single edit of each candidate in the current round. Empty for combinations.
     edits: Vec<Edit>,
+    max_candidates: usize,
 }
 
 impl Shrinker {
@@ -72,7 +36,13 @@ impl Shrinker {
             rejected: Vec::new(),
             combinations: Vec::new(),
             edits: Vec::new(),
+            max_candidates: MAX_CANDIDATES,
         }
+    }
+
+    /// Makes the following rounds smaller, so that they fit into the remaining time.
+    pub(super) fn limit_candidates(&mut self, count: usize) {
+        self.max_candidates = count.clamp(1, MAX_CANDIDATES);
     }
 
     pub(super) fn best(&self) -> &Case {
@@ -94,7 +64,9 @@ impl Shrinker {
     pub(super) fn next_round(&mut self) -> Vec<Case> {
         self.edits.clear();
         if self.is_combining() {
-            return std::mem::take(&mut self.combinations);
+            let combinations = std::mem::take(&mut self.combinations);
+            let stride = combinations.len().div_ceil(self.max_candidates);
+            return combinations.into_iter().step_by(stride).collect();
         }
         let candidates = self.single_edits();
         if !candidates.is_empty() {
@@ -112,10 +84,15 @@ impl Shrinker {
         server_edits.retain(|edit| !self.rejected.contains(edit));
         server_edits.truncate(MAX_SERVER_EDITS);
         let mut candidates = Vec::new();
-        for edit in [server_edits, option_edits(&best), step_edits(&best.steps)].concat() {
+        // A round that is cut short should still have removed both steps and options.
+        let edits = interleave(option_edits(&best), step_edits(&best.steps));
+        for edit in [edits, server_edits, DETAIL_EDITS.to_vec()].concat() {
+            if candidates.len() == self.max_candidates {
+                break;
+            }
             let Some(candidate) = apply(&best, std::slice::from_ref(&edit)) else { continue };
             let is_new = !self.rejected.contains(&edit) && !self.tried.contains(&candidate);
-            if is_new && candidate != best && candidates.len() < MAX_CANDIDATES {
+            if is_new && candidate != best {
                 self.tried.push(candidate.clone());
                 self.edits.push(edit);
                 candidates.push(candidate);
@@ -143,14 +120,28 @@ impl Shrinker {
     }
 }
 
+fn interleave(first: Vec<Edit>, second: Vec<Edit>) -> Vec<Edit> {
+    let mut ranked: Vec<_> =
+        first.into_iter().enumerate().chain(second.into_iter().enumerate()).collect();
+    ranked.sort_by_key(|(rank, _)| *rank);
+    ranked.into_iter().map(|(_, edit)| edit).collect()
+}
+
 /// Orders cases by how much a reader has to understand.
 pub(super) fn weight(case: &Case) -> u32 {
     let options = case.features.len() + case.settings.len() + case.server.len();
     let parts = (case.steps.len() + options) as u32 + u32::from(case.max_deliveries.is_some());
     let details = case.steps.iter().map(|step| {
-        step.count.unwrap_or(0) / 4 + step.threads.unwrap_or(0) + step.bytes.unwrap_or(0) / 10_000
+        let sizes = step.count.unwrap_or(0) / 4 + step.bytes.unwrap_or(0) / 10_000;
+        let fields =
+            [step.shape.is_some(), step.background, step.skip.is_some(), step.ms.is_some()];
+        let field_count = fields.into_iter().map(u32::from).sum::<u32>();
+        sizes + field_count + step.threads.unwrap_or(0) + step.topics.len() as u32
     });
-    10 * parts + case.partitions + case.keys + details.sum::<u32>()
+    // Such a case is also far slower to run.
+    let servers = 100 * (case.nodes - 1 + u32::from(case.needs_own_server()));
+    let topology = case.topics * case.partitions + case.keys + case.most_consumers();
+    10 * parts + servers + topology + details.sum::<u32>()
 }
 
 /// Applies the best edit with ever more of the others.
@@ -168,107 +159,15 @@ fn combine(base: &Case, mut successes: Vec<(u32, Edit)>) -> Vec<Case> {
     cases.into_iter().step_by(stride).collect()
 }
 
-fn server_edits(case: &Case) -> Vec<Edit> {
-    let all: Vec<String> =
-        case.server.keys().filter(|name| *name != BATCH_INDEX_ACK).cloned().collect();
-    let mut all_but_size = all.clone();
-    all_but_size.retain(|name| name != MAX_MESSAGE_SIZE);
-    let singles: Vec<Vec<String>> = all.iter().map(|name| vec![name.clone()]).collect();
-    let mut groups = [vec![all, all_but_size], singles].concat();
-    groups.retain(|names| !names.is_empty());
-    groups.dedup();
-    groups.into_iter().map(Edit::RemoveServerOptions).collect()
-}
-
-fn option_edits(case: &Case) -> Vec<Edit> {
-    let largest_count = case.steps.iter().filter_map(|step| step.count).max().unwrap_or(0);
-    let largest_size = case.steps.iter().filter_map(|step| step.bytes).max().unwrap_or(0);
-    let mut edits = vec![
-        Edit::RemoveDeadLetterPolicy,
-        Edit::OnePartition,
-        Edit::OneKey,
-        Edit::OneThread,
-        Edit::DefaultSizes,
-        Edit::CapSizes((largest_size / 2).max(1024)),
-    ];
-    let caps = [2, 5, largest_count / 2].into_iter().filter(|cap| (2..largest_count).contains(cap));
-    edits.extend(caps.map(Edit::CapCounts));
-    edits.extend(case.features.keys().cloned().map(Edit::RemoveFeature));
-    edits.extend(case.settings.keys().cloned().map(Edit::RemoveSetting));
-    edits
-}
-
-/// Everything before, from or after a `send`, all steps with one action, and ever shorter ranges.
-fn step_edits(steps: &[Step]) -> Vec<Edit> {
-    let count = steps.len();
-    let indexes_of =
-        |action: Action| (0..count).filter(move |index| steps[*index].action == action);
-    let mut removals: Vec<BTreeSet<usize>> = Vec::new();
-    for send in indexes_of(Action::Send) {
-        removals.push((0..send).collect());
-        removals.push((send..count).collect());
-        removals.push((send + 1..count).collect());
-    }
-    let actions: BTreeSet<Action> = steps.iter().map(|step| step.action).collect();
-    removals.extend(actions.into_iter().map(|action| indexes_of(action).collect::<BTreeSet<_>>()));
-    for length in [8, 3, 1] {
-        for start in (0..count).step_by(length).rev() {
-            removals.push((start..count.min(start + length)).collect());
-        }
-    }
-    removals.into_iter().map(Edit::RemoveSteps).collect()
-}
-
-/// `None` if the result sends nothing, and so is no valid scenario.
-fn apply(base: &Case, edits: &[Edit]) -> Option<Case> {
-    let mut case = base.clone();
-    let mut removed: BTreeSet<usize> = BTreeSet::new();
-    for edit in edits {
-        match edit {
-            Edit::RemoveFeature(name) => case.features.retain(|other, _| other != name),
-            Edit::RemoveSetting(name) => case.settings.retain(|other, _| other != name),
-            Edit::RemoveServerOptions(names) => case.server.retain(|name, _| !names.contains(name)),
-            Edit::RemoveDeadLetterPolicy => case.max_deliveries = None,
-            Edit::OnePartition => case.partitions = 1,
-            Edit::OneKey => case.keys = 1,
-            Edit::RemoveSteps(indexes) => removed.extend(indexes),
-            _ => case.steps.iter_mut().for_each(|step| reduce(step, edit)),
-        }
-    }
-    let mut sent = 0_u32;
-    for (index, mut step) in std::mem::take(&mut case.steps).into_iter().enumerate() {
-        let lacks_policy = step.action.needs_dead_letter_policy() && case.max_deliveries.is_none();
-        if removed.contains(&index) || lacks_policy {
-            continue;
-        }
-        if step.action.sends() {
-            sent += step.count.unwrap_or(1);
-        } else if step.action.receives() {
-            // It would otherwise wait for messages that are no longer sent.
-            step.count = step.count.map(|count| count.min(sent.max(1)));
-        }
-        case.steps.push(step);
-    }
-    (sent > 0).then_some(case)
-}
-
-fn reduce(step: &mut Step, edit: &Edit) {
-    match edit {
-        Edit::OneThread => step.threads = None,
-        Edit::DefaultSizes => step.bytes = None,
-        Edit::CapSizes(cap) => step.bytes = step.bytes.map(|bytes| bytes.min(*cap)),
-        Edit::CapCounts(cap) => {
-            step.count = step.count.map(|count| count.min(*cap));
-            step.skip = step.skip.map(|skip| skip.min(cap / 2));
-        }
-        _ => {}
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::drivers::vary::generate::{self, tests::pulsar_space};
+    use crate::drivers::vary::broker_options::BATCH_INDEX_ACK;
+    use crate::drivers::vary::generate::{
+        self,
+        tests::{kafka_space, pulsar_space},
+    };
+    use crate::spec::script::{Action, Step};
 
     /// Needs batching, and a nack after a send of at least two events.
     fn has_bug(case: &Case) -> bool {
@@ -290,7 +189,7 @@ mod tests {
             if candidates.is_empty() {
                 return round;
             }
-            assert!(candidates.len() <= MAX_CANDIDATES);
+            assert!(candidates.len() <= shrinker.max_candidates);
             let verdicts: Vec<bool> = candidates.iter().map(|one| reproduces(round, one)).collect();
             shrinker.record(candidates.into_iter().zip(verdicts).collect());
             round += 1;
@@ -307,8 +206,34 @@ mod tests {
             assert_eq!((best.partitions, best.max_deliveries), (1, None));
             assert!(best.settings.is_empty() && best.server.keys().eq([BATCH_INDEX_ACK]));
             assert_eq!(shrinker.finalists().first(), Some(best));
-            assert!(rounds <= 20, "{rounds} rounds");
+            assert!(rounds <= 30, "{rounds} rounds");
         }
+    }
+
+    #[test]
+    fn a_large_world_shrinks_to_its_fault_and_keeps_the_fixed_options() {
+        let mut space = kafka_space();
+        space.fixed.producer.insert(String::from("acks"), String::from("all"));
+        let has_fault = |case: &Case| case.script().uses(Action::Disrupt);
+        let is_large = |case: &Case| case.topics > 1 && case.server_sequence().len() == 3;
+        let cases = (1..20_000).map(|seed| generate::case(&space, seed));
+        let original = cases.filter(has_fault).find(is_large).expect("such a seed");
+        let sequence = original.server_sequence();
+        let mut shrinker = Shrinker::new(original);
+        shrinker.limit_candidates(7);
+        shrink(&mut shrinker, |_, candidate| {
+            assert!(candidate.keeps_orders());
+            assert!(
+                [&sequence[..], &sequence[..2], &[]].contains(&&candidate.server_sequence()[..])
+            );
+            let mut topics = candidate.steps.iter().flat_map(|step| &step.topics);
+            assert!(topics.all(|topic| *topic <= candidate.topics));
+            has_fault(candidate)
+        });
+        let best = shrinker.best();
+        assert_eq!((best.nodes, best.topics, best.steps.len()), (1, 1, 2));
+        assert!(best.steps.iter().all(|step| step.shape.is_none() && !step.background));
+        assert_eq!(best.script().producer["acks"], "all");
     }
 
     #[test]

@@ -1,10 +1,13 @@
 //! The `vary` section of a worker manifest: the calls and option values that `chaos --vary` draws.
 
+mod order;
+
 use std::collections::BTreeMap;
 
 use schemars::JsonSchema;
 use serde::Deserialize;
 
+pub(crate) use self::order::Order;
 use crate::names::{BrokerKind, Role};
 use crate::spec::script::Action;
 use crate::suite::manifest::ClientManifest;
@@ -17,9 +20,11 @@ use crate::suite::vocabulary::{CAPABILITIES, capability_applies_to};
 const VALUE_HELP: &str =
     "write a constant, alternatives such as `lz4 | zstd`, or a range such as `1..100 messages`";
 
+type Options = BTreeMap<String, String>;
+
 /// The calls and client options that `chaos --vary` draws from. An option's value is a constant,
 /// alternatives such as `lz4 | zstd`, or an integer range with an optional unit: `ms`, `messages`
-/// or `bytes`.
+/// or `bytes`. `5..300 ms up to 1500` goes above 300 only to exceed another limit.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "Vary")]
@@ -41,6 +46,36 @@ pub struct VarySpec {
     /// Groups of options that are valid together, by name. Each seed turns on a random subset.
     #[serde(default)]
     pub(crate) features: BTreeMap<String, Feature>,
+    /// The orders that the library requires of one client's options, such as `a + b <= c`.
+    #[serde(default)]
+    pub(crate) orders: Vec<String>,
+    /// Other names of options, each with the name that seeds use.
+    #[serde(default)]
+    pub(crate) aliases: BTreeMap<String, String>,
+    /// The options and capabilities that no seed draws, each with the reason.
+    #[serde(default)]
+    pub(crate) excluded: BTreeMap<String, String>,
+}
+
+/// A property of a seed on which the validity of options can depend.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+#[schemars(rename = "VaryMode")]
+pub(crate) enum Mode {
+    /// The producer is transactional.
+    Transactions,
+    /// The consumers belong to a share group.
+    ShareGroup,
+    /// The consumers assign themselves their partitions.
+    ManualAssignment,
+    /// Several consumers can be open at once.
+    SeveralConsumers,
+    /// The script has several topics.
+    SeveralTopics,
+    /// The consumers have a DLQ policy.
+    DeadLetterPolicy,
+    /// The script can have faults.
+    Faults,
 }
 
 /// Client options that a seed turns on together.
@@ -63,6 +98,15 @@ pub(crate) struct Feature {
     #[serde(default)]
     #[schemars(with = "Vec<CapabilityName>")]
     pub(crate) needs: Vec<String>,
+    /// The modes that a seed must all have for this feature.
+    #[serde(default)]
+    pub(crate) only_in: Vec<Mode>,
+    /// The modes in which this feature is invalid.
+    #[serde(default)]
+    pub(crate) not_in: Vec<Mode>,
+    /// Turns the feature on in few seeds, because it is minor or slow, or leaves less promised.
+    #[serde(default)]
+    pub(crate) rare: bool,
 }
 
 /// What a numeric limit measures.
@@ -77,7 +121,13 @@ pub(crate) enum LimitUnit {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Choice<'a> {
     Constant(&'a str),
-    Range { min: u32, max: u32, unit: Option<LimitUnit> },
+    /// Values from `max` to `ceiling` are drawn only to exceed another limit.
+    Range {
+        min: u32,
+        max: u32,
+        ceiling: u32,
+        unit: Option<LimitUnit>,
+    },
 }
 
 impl<'a> Choice<'a> {
@@ -91,6 +141,10 @@ impl<'a> Choice<'a> {
             return Err(String::from("empty value"));
         }
         let Some((min, rest)) = text.split_once("..") else { return Ok(Self::Constant(text)) };
+        let (rest, ceiling) = match rest.split_once(" up to ") {
+            Some((usual, ceiling)) => (usual, Some(ceiling)),
+            None => (rest, None),
+        };
         let (max, unit) = rest.split_once(' ').unwrap_or((rest, ""));
         let unit = match unit.trim() {
             "" => None,
@@ -99,9 +153,11 @@ impl<'a> Choice<'a> {
             "bytes" => Some(LimitUnit::Bytes),
             other => return Err(format!("unknown unit `{other}`: expected ms, messages or bytes")),
         };
-        match (min.parse::<u32>(), max.parse::<u32>()) {
-            (Ok(min), Ok(max)) if min <= max => Ok(Self::Range { min, max, unit }),
-            _ => Err(format!("invalid range `{text}`: expected two ascending integers from 0")),
+        match (min.parse::<u32>(), max.parse::<u32>(), ceiling.unwrap_or(max).parse::<u32>()) {
+            (Ok(min), Ok(max), Ok(ceiling)) if min <= max && max <= ceiling => {
+                Ok(Self::Range { min, max, ceiling, unit })
+            }
+            _ => Err(format!("invalid range `{text}`: expected ascending integers from 0")),
         }
     }
 
@@ -109,7 +165,7 @@ impl<'a> Choice<'a> {
     fn extremes(self) -> Vec<String> {
         match self {
             Self::Constant(value) => vec![value.to_owned()],
-            Self::Range { min, max, .. } => vec![min.to_string(), max.to_string()],
+            Self::Range { min, ceiling, .. } => vec![min.to_string(), ceiling.to_string()],
         }
     }
 }
@@ -134,6 +190,23 @@ pub(super) fn validate(
         validator.check_excludes(&path.key("excludes"), &feature.excludes, vary);
         validator.check_needs(&path.key("needs"), &feature.needs);
     }
+    validator.check_orders(&path.key("orders"), &vary.orders);
+    for (alias, name) in &vary.aliases {
+        validator.check_declared(&path.key("aliases").key(alias), name);
+    }
+    for (name, _) in vary.excluded.iter().filter(|(_, reason)| reason.trim().is_empty()) {
+        let message = format!("`{name}` is excluded without a reason");
+        let help = Some(String::from("say why no seed draws it"));
+        validator.report(Rule::OptionValue, &path.key("excluded").key(name), message, help);
+    }
+}
+
+/// Parses a YAML file of a user's client options. The error is only a line number, if the parser
+/// has one, because its message could quote a credential.
+#[cfg(feature = "servers")]
+pub(crate) fn parse_settings(text: &str) -> Result<serde_json::Value, Option<u64>> {
+    serde_saphyr::from_str_with_options(text, crate::suite::parse::options())
+        .map_err(|error| error.location().map(|location| location.line()))
 }
 
 struct Validator<'a> {
@@ -158,7 +231,7 @@ impl Validator<'_> {
         }
     }
 
-    fn check_options(&mut self, path: &YamlPath, role: Role, options: &BTreeMap<String, String>) {
+    fn check_options(&mut self, path: &YamlPath, role: Role, options: &Options) {
         for (name, text) in options {
             match Choice::parse_all(text) {
                 Ok(choices) => self.check_allowed(path, role, name, &choices),
@@ -186,6 +259,29 @@ impl Validator<'_> {
             let message = format!("`options` does not allow the value `{value}` for `{name}`");
             let help = Some(format!("allowed values: {}", allowed.describe()));
             self.report(Rule::OptionValue, &path.key(name), message, help);
+        }
+    }
+
+    fn check_orders(&mut self, path: &YamlPath, orders: &[String]) {
+        for (index, text) in orders.iter().enumerate() {
+            let path = path.item(index);
+            let Some(order) = Order::parse(text) else {
+                let help = Some(String::from("write option names as in `a < b` or `a + b <= c`"));
+                self.report(Rule::OptionValue, &path, format!("invalid order `{text}`"), help);
+                continue;
+            };
+            order.names().for_each(|name| self.check_declared(&path, name));
+        }
+    }
+
+    fn check_declared(&mut self, path: &YamlPath, name: &str) {
+        let client = self.client;
+        let Some(declared) = &client.options else { return };
+        let sections = [&declared.either, &declared.producer, &declared.consumer];
+        if !sections.iter().any(|section| section.contains_key(name)) {
+            let known = sections.into_iter().flat_map(BTreeMap::keys).map(String::as_str);
+            let message = format!("`options` lists no option `{name}`");
+            self.report(Rule::UnknownOption, path, message, suggest(name, known));
         }
     }
 
@@ -242,9 +338,13 @@ clients:
 
     #[test]
     fn a_value_has_constants_and_ranges() {
-        let range = Choice::Range { min: 5, max: 300, unit: Some(LimitUnit::Milliseconds) };
-        assert_eq!(Choice::parse_all("0 | 5..300 ms"), Ok(vec![Choice::Constant("0"), range]));
-        for invalid in ["", "a |", "5..", "5..1", "-1..1", "1..5 s"] {
+        let range =
+            Choice::Range { min: 5, max: 300, ceiling: 900, unit: Some(LimitUnit::Milliseconds) };
+        assert_eq!(
+            Choice::parse_all("0 | 5..300 ms up to 900"),
+            Ok(vec![Choice::Constant("0"), range])
+        );
+        for invalid in ["", "a |", "5..", "5..1", "-1..1", "1..5 s", "1..5 ms up to 4"] {
             assert!(Choice::parse_all(invalid).is_err(), "{invalid}");
         }
     }
@@ -260,6 +360,11 @@ clients:
             ("{producer: {batch_size: 1..101}}", Rule::OptionValue),
             ("{producer: {compression: lz4 | gzip}}", Rule::OptionValue),
             ("{features: {a: {consumer: {queue: 1}}}}", Rule::UnknownOption),
+            ("{producer: {batch_size: 1..9 messages up to 101}}", Rule::OptionValue),
+            ("{orders: [batch_size > compression]}", Rule::OptionValue),
+            ("{orders: [batch_size <= queue]}", Rule::UnknownOption),
+            ("{aliases: {codec: compresion}}", Rule::UnknownOption),
+            ("{excluded: {compression: ' '}}", Rule::OptionValue),
             ("{features: {a: {excludes: [b]}}}", Rule::UnknownWord),
             ("{features: {a: {needs: [auto_commit]}}}", Rule::UnknownCapability),
         ] {

@@ -1,15 +1,19 @@
 //! Tests that seeds are valid, short and varied.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use super::*;
 use crate::drivers::generated;
 use crate::drivers::planning::{self, worker_dirs};
 use crate::drivers::vary::case::suite as suite_of;
+use crate::drivers::vary::seeds::BLOCK_SIZE;
+use crate::names::BrokerKind;
 use crate::plan::Request;
-use crate::spec::script::{CAPABILITY, Script, Step};
+use crate::spec::script::{Action, CAPABILITY, Script, Step};
 use crate::suite;
 use crate::suite::manifest::ClientManifest;
+use crate::suite::model::SubscriptionType;
 
 const PULSAR_CLIENT: &str = "
 library: example
@@ -32,6 +36,38 @@ vary:
     queue: {consumer: {receiver_queue: 1..50 messages}}
 ";
 
+const KAFKA_CLIENT: &str = "
+library: example
+version: 2.0.0
+capabilities: [scripted_calls, scripted_topics, share_groups]
+options:
+  either: {client.id: text, request.timeout.ms: 0..}
+  producer: {acks: all | 1, enable.idempotence: true | false, linger.ms: 0.., queue.ms: 0..,
+             delivery.timeout.ms: 0.., batch.size: 0.., buffer.memory: 0..}
+  consumer: {heartbeat.ms: 0.., group.protocol: classic | consumer, assignors: text}
+vary:
+  calls: [flush, commit_async, commit_position, seek, nack, reject, subscribe, assign,
+          begin_transaction, send_offsets, commit_transaction, abort_transaction]
+  producer: {request.timeout.ms: 5000, delivery.timeout.ms: 10000}
+  features:
+    linger: {producer: {linger.ms: 0..100 ms up to 900}}
+    batch: {producer: {batch.size: 1..4096 bytes}}
+    buffer: {producer: {buffer.memory: 2048..8192 bytes}}
+    leader_acks: {producer: {acks: 1, enable.idempotence: false}, not_in: [transactions]}
+    heartbeat: {consumer: {heartbeat.ms: 300..500 ms}, not_in: [share_group]}
+    protocol: {consumer: {group.protocol: consumer}, excludes: [heartbeat], not_in: [share_group]}
+  orders: [linger.ms + request.timeout.ms <= delivery.timeout.ms, batch.size <= buffer.memory]
+  aliases: {queue.ms: linger.ms}
+";
+
+pub(in crate::drivers::vary) fn kafka_client() -> ClientManifest {
+    suite::parse::parse_document(KAFKA_CLIENT).expect("a client")
+}
+
+pub(in crate::drivers::vary) fn kafka_space() -> Space {
+    Space::common_to(BrokerKind::Kafka, &kafka_client(), None).expect("a space")
+}
+
 fn client() -> ClientManifest {
     suite::parse::parse_document(PULSAR_CLIENT).expect("a client")
 }
@@ -45,8 +81,8 @@ fn a_seed_always_gives_the_same_scenario() {
     let space = pulsar_space();
     assert_eq!(case(&space, 7), case(&space, 7));
     assert_ne!(case(&space, 7).steps, case(&space, 8).steps);
-    assert_eq!(case(&space, 1).server, case(&space, 120).server);
-    assert_ne!(case(&space, 120).server, case(&space, 121).server);
+    assert_eq!(case(&space, 1).server, case(&space, BLOCK_SIZE).server);
+    assert_ne!(case(&space, BLOCK_SIZE).server, case(&space, BLOCK_SIZE + 1).server);
 }
 
 #[test]
@@ -64,7 +100,7 @@ fn a_feature_or_call_that_either_version_lacks_is_never_drawn() {
 #[test]
 fn the_seeds_of_every_shipped_client_are_small_and_supported() {
     let workers = worker_dirs::manifests(Path::new("fixtures/workers"), "").expect("manifests");
-    let seeds: Vec<u64> = (31..=90).collect();
+    let seeds: Vec<u64> = (1..=120).map(|index| index * 37).collect();
     let mut tested = 0;
     for (manifest, dir) in workers.iter().filter(|(manifest, _)| manifest.is_usual) {
         for (broker, client) in &manifest.clients {
@@ -73,7 +109,7 @@ fn the_seeds_of_every_shipped_client_are_small_and_supported() {
             }
             let space = Space::common_to(*broker, client, None).expect("a space");
             let cases = cases(&space, &seeds);
-            assert!(cases.iter().all(|(_, case)| case.events() <= program::MAX_EVENTS));
+            assert!(cases.iter().all(|(_, case)| case.events() <= 2500));
             let text = suite_of(&cases);
             let files = [("chaos.yaml", text.as_str()), ("pins.yaml", generated::default_pins())];
             planning::validate_texts(&files, dir).expect("a valid suite");
@@ -153,8 +189,8 @@ fn triple_counts(cases: &[Case]) -> Vec<usize> {
 #[test]
 fn any_three_ingredients_meet_in_a_fair_share_of_the_seeds() {
     let space = pulsar_space();
-    let cases: Vec<Case> = (1..=3000).map(|seed| case(&space, seed)).collect();
-    let mut counts = triple_counts(&cases[..300]);
+    let cases: Vec<Case> = (1..=6000).map(|seed| case(&space, seed)).collect();
+    let mut counts = triple_counts(&cases[..600]);
     counts.sort_unstable();
     assert!(counts[counts.len() / 20] >= 1, "more than 5% never occur: {counts:?}");
     assert!(counts[counts.len() / 2] >= 5, "the median is too low: {counts:?}");
@@ -167,7 +203,7 @@ fn some_seeds_wait_between_a_nack_and_the_next_receive() {
     let is_slow = |steps: &[Step]| {
         steps[0].action.nacks() && steps[1].action == Action::Wait && steps[2].action.receives()
     };
-    let slow_seeds = (1..=1000).filter(|seed| case(&space, *seed).steps.windows(3).any(is_slow));
+    let slow_seeds = (1..=1600).filter(|seed| case(&space, *seed).steps.windows(3).any(is_slow));
     assert!(slow_seeds.count() >= 20);
 }
 
@@ -176,7 +212,7 @@ fn sizes_are_drawn_around_the_limits() {
     let space = pulsar_space();
     let mut count_offsets: BTreeSet<i64> = BTreeSet::new();
     let mut chunked_seeds = 0;
-    for case in (1..=300).map(|seed| case(&space, seed)) {
+    for case in (1..=500).map(|seed| case(&space, seed)) {
         let number = |text: &String| text.parse::<i64>().expect("a number");
         let sends: Vec<&Step> = case.steps.iter().filter(|step| step.action.sends()).collect();
         if let Some(batch_size) = case.script().producer.get("batch_size").map(number) {

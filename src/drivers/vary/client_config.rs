@@ -1,0 +1,252 @@
+//! Loads the user's own client options, which every seed then has. Addresses, credentials and
+//! identities are dropped here, and no error has a value from the file.
+
+mod syntax;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeSet;
+use std::fs::File;
+use std::io::{self, Read};
+use std::path::Path;
+
+use self::syntax::Entry;
+use super::case::OptionGroup;
+use crate::evidence::secrets::is_secret_name;
+use crate::names::{BrokerKind, Role};
+use crate::suite::ignored_options;
+use crate::suite::manifest::ClientManifest;
+use crate::suite::options::{AllowedValues, ClientOptions};
+use crate::suite::problem::closest_match;
+use crate::suite::vary::Order;
+
+const MAX_FILE_BYTES: u64 = 1 << 20;
+const MAX_NAME_BYTES: usize = 100;
+
+// These lists have folded names. They cover the connection, the identity of a client, classes of
+// the application, and the start position, because a script must read all that it sends.
+const IGNORED_PREFIXES: &str = "bootstrap sasl ssl enablessl enablesasl security tls usetls auth \
+    oauth basicauth bearerauth jaas https proxy socks5 schemaregistry configproviders";
+const IGNORED_SUFFIXES: &str = "url urls servers brokers brokerlist host hosts username serializer";
+const IGNORED_NAMES: &str = "groupid groupinstanceid clientid clientrack transactionalid \
+    transactionidprefix applicationid consumername producername listenername subscription \
+    subscriptionname deadlettersubscription topic topics topicname topicnames topicblacklist user \
+    port interceptorclasses metricreporters partitionerclass pluginlibrarypaths \
+    brokeraddressfamily clientdnslookup autooffsetreset initialposition";
+
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum ConfigError {
+    #[error("cannot read the file: {0}")]
+    Unreadable(#[from] io::Error),
+    #[error("the file is larger than 1 MiB: keep only the client options")]
+    TooLarge,
+    #[error(
+        "invalid syntax{}: write `name=value` lines, or one mapping in a .yaml file",
+        describe_line(*.line)
+    )]
+    Syntax { line: Option<u64> },
+    #[error("the worker for {library} lists no `options` in its manifest: add them there")]
+    Undeclared { library: String },
+    #[error("unknown to the worker for {library}: {}; correct or remove each", list(.options))]
+    Unknown { library: String, options: Vec<UnknownOption> },
+    #[error("invalid value for `{name}`; allowed values: {allowed}")]
+    Value { name: String, allowed: String },
+    #[error("the value of `{name}` is a placeholder or an address: write the setting itself")]
+    Indirect { name: String },
+    #[error("version {version} has no option `{name}`: remove it, or test other versions")]
+    NotInVersion { name: String, version: String },
+    #[error("the library requires `{order}`: change one of these options")]
+    Order { order: String },
+    #[error("the file has no option that a search uses: add one, or run without the file")]
+    Empty,
+}
+
+#[derive(Debug)]
+pub(crate) struct UnknownOption {
+    key: String,
+    nearest: Option<String>,
+}
+
+fn describe_line(line: Option<u64>) -> String {
+    line.map(|number| format!(" in line {number}")).unwrap_or_default()
+}
+
+fn list(options: &[UnknownOption]) -> String {
+    let describe = |UnknownOption { key, nearest }: &UnknownOption| match nearest {
+        Some(nearest) => format!("`{key}` (did you mean `{nearest}`?)"),
+        None => format!("`{key}`"),
+    };
+    options.iter().map(describe).collect::<Vec<_>>().join(", ")
+}
+
+#[derive(Debug, Default)]
+pub(super) struct ClientConfig {
+    pub(super) options: OptionGroup,
+    /// The names of the settings that were left out.
+    pub(super) ignored: BTreeSet<String>,
+}
+
+impl ClientConfig {
+    /// `versions` are those of one client library that the search tests.
+    pub(super) fn load(
+        path: &Path,
+        broker: BrokerKind,
+        versions: &[&ClientManifest],
+    ) -> Result<Self, ConfigError> {
+        let mut entries = read_entries(path)?;
+        // An option for one role overrides the same option for both.
+        entries.sort_by_key(|entry| std::cmp::Reverse(split_key(&entry.key).0.len()));
+        let mut config = Self::default();
+        for client in versions {
+            config.add_all(&entries, broker, client)?;
+            config.check_orders(client)?;
+        }
+        if config.options == OptionGroup::default() {
+            return Err(ConfigError::Empty);
+        }
+        Ok(config)
+    }
+
+    fn add_all(
+        &mut self,
+        entries: &[Entry],
+        broker: BrokerKind,
+        client: &ClientManifest,
+    ) -> Result<(), ConfigError> {
+        let library = client.library.clone();
+        let Some(declared) = &client.options else {
+            return Err(ConfigError::Undeclared { library });
+        };
+        let mut unknown = Vec::new();
+        for entry in entries {
+            let (roles, name) = split_key(&entry.key);
+            let has_no_effect = |role: &Role| {
+                ignored_options::is_ignored(client, broker, *role, name, &entry.value)
+            };
+            if is_ignored(name) || roles.iter().any(has_no_effect) {
+                self.ignored.extend(is_printable(entry).then(|| name.to_owned()));
+            } else if !self.add(entry, declared, client)? {
+                if !is_printable(entry) {
+                    return Err(ConfigError::Syntax { line: entry.line });
+                }
+                let known = roles.iter().flat_map(|role| options_of(declared, *role));
+                let nearest = closest_match(name, known.map(|(name, _)| name.as_str()));
+                let nearest = nearest.map(str::to_owned);
+                unknown.push(UnknownOption { key: entry.key.clone(), nearest });
+            }
+        }
+        if unknown.is_empty() {
+            Ok(())
+        } else {
+            Err(ConfigError::Unknown { library, options: unknown })
+        }
+    }
+
+    /// Returns whether the client has the option.
+    fn add(
+        &mut self,
+        entry: &Entry,
+        declared: &ClientOptions,
+        client: &ClientManifest,
+    ) -> Result<bool, ConfigError> {
+        let (roles, written) = split_key(&entry.key);
+        let folded = fold(written);
+        let mut is_known = false;
+        for &role in roles {
+            let found = options_of(declared, role).find(|(name, _)| fold(name) == folded);
+            let Some((name, allowed)) = found else { continue };
+            if client.missing_option(name).is_some() {
+                let version = client.version.clone();
+                return Err(ConfigError::NotInVersion { name: name.clone(), version });
+            }
+            let value = allowed_spelling(name, &entry.value, allowed)?;
+            let drawn_name = client.vary.as_ref().and_then(|vary| vary.aliases.get(name));
+            let OptionGroup { producer, consumer } = &mut self.options;
+            let options = if role == Role::Producer { producer } else { consumer };
+            options.insert(drawn_name.unwrap_or(name).clone(), value);
+            is_known = true;
+        }
+        Ok(is_known)
+    }
+
+    fn check_orders(&self, client: &ClientManifest) -> Result<(), ConfigError> {
+        let mut orders = client.vary.iter().flat_map(|vary| &vary.orders);
+        match orders.find(|text| !self.options.keeps(Order::parse(text).as_slice())) {
+            Some(order) => Err(ConfigError::Order { order: order.clone() }),
+            None => Ok(()),
+        }
+    }
+}
+
+fn read_entries(path: &Path) -> Result<Vec<Entry>, ConfigError> {
+    let mut bytes = Vec::new();
+    File::open(path)?.take(MAX_FILE_BYTES + 1).read_to_end(&mut bytes)?;
+    if bytes.len() as u64 > MAX_FILE_BYTES {
+        return Err(ConfigError::TooLarge);
+    }
+    let text = syntax::decode(&bytes);
+    match path.extension().unwrap_or_default().to_ascii_lowercase().to_str() {
+        Some("yaml" | "yml" | "json") => syntax::yaml(&text),
+        _ => syntax::properties(&text),
+    }
+}
+
+fn options_of(
+    declared: &ClientOptions,
+    role: Role,
+) -> impl Iterator<Item = (&String, &AllowedValues)> {
+    let own = if role == Role::Producer { &declared.producer } else { &declared.consumer };
+    own.iter().chain(&declared.either)
+}
+
+/// The roles that a key such as `kafka.producer.linger.ms` is for, and the name of its option.
+fn split_key(key: &str) -> (&'static [Role], &str) {
+    let mut roles: &[Role] = &[Role::Producer, Role::Consumer];
+    let mut name = key;
+    while let Some((prefix, rest)) = name.split_once('.') {
+        match prefix {
+            "producer" => roles = &[Role::Producer],
+            "consumer" => roles = &[Role::Consumer],
+            "spring" | "kafka" | "pulsar" | "properties" => {}
+            _ => break,
+        }
+        name = rest;
+    }
+    (roles, name)
+}
+
+/// Frameworks write `batch.size` as `batch-size`, `batchSize` or `BATCH_SIZE`.
+fn fold(name: &str) -> String {
+    name.to_ascii_lowercase().replace(['.', '-', '_'], "")
+}
+
+fn is_ignored(name: &str) -> bool {
+    let folded = fold(name);
+    is_secret_name(name)
+        || IGNORED_PREFIXES.split(' ').any(|prefix| folded.starts_with(prefix))
+        || IGNORED_SUFFIXES.split(' ').any(|suffix| folded.ends_with(suffix))
+        || IGNORED_NAMES.split(' ').any(|ignored| folded == ignored)
+}
+
+/// A stray line of a password or of Base64 also parses as a key, but has no value.
+fn is_printable(entry: &Entry) -> bool {
+    let is_name =
+        entry.key.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte));
+    let has_value = entry.value.contains(char::is_alphanumeric);
+    is_name && has_value && (1..=MAX_NAME_BYTES).contains(&entry.key.len())
+}
+
+/// Libraries take keywords such as `TRUE` in any case.
+fn allowed_spelling(
+    name: &str,
+    value: &str,
+    allowed: &AllowedValues,
+) -> Result<String, ConfigError> {
+    let name = name.to_owned();
+    if value.contains("${") || value.contains("://") {
+        return Err(ConfigError::Indirect { name });
+    }
+    let spellings = [value.to_owned(), value.to_ascii_lowercase(), value.to_ascii_uppercase()];
+    let spelling = spellings.into_iter().find(|text| !text.is_empty() && allowed.allows(text));
+    spelling.ok_or_else(|| ConfigError::Value { name, allowed: allowed.describe() })
+}

@@ -1,0 +1,108 @@
+//! Draws scripts in which members join and leave: under a lasting backlog, or in a large group.
+
+use super::{DISRUPTIONS, MAX_STREAM_EVENTS, Program, RELEASES};
+use crate::drivers::vary::swarm::Owner;
+use crate::names::BrokerKind;
+use crate::spec::script::{Action, Step};
+use crate::suite::vary::{LimitUnit, Mode};
+
+const MAX_STREAM_MEMBERS: u32 = 5;
+/// The most events of a stream whose consumers make a request for every few of them.
+const SLOW_STREAM_EVENTS: u32 = 160;
+const SMALL_FETCH_BYTES: u32 = 1024;
+const CHANGES: &[Action] =
+    &[Action::OpenConsumer, Action::OpenConsumer, Action::CloseConsumer, Action::Subscribe];
+
+impl Program<'_> {
+    pub(super) fn stream(&mut self) {
+        let events = self.stream_events();
+        let turns = self.random.between(5, 9);
+        let turn_ms = self.random.between(200, 450);
+        let head_start = self.random.one_of([4, events / 4, events / 2]).max(1);
+        self.send_burst(head_start, None);
+        // The group has formed before the clock of the stream starts.
+        self.receive(1, 4000);
+        // In a short time, the producer gets ahead of the broker.
+        let ms = turns * turn_ms / self.random.one_of([1, 1, 1, 8]);
+        let send = self.send_step(events - head_start, None);
+        self.steps.push(Step { ms: Some(ms), background: true, threads: None, ..send });
+
+        // Without explicit commits, only the client's own prevent duplicates.
+        let is_automatic =
+            self.swarm.options.get(Owner::Consumer, "enable.auto.commit") == Some("true");
+        let settles = !is_automatic || self.random.chance(30);
+        let percent_released = self.random.one_of([0, 0, 25, 80]);
+        let lags = self.random.chance(40);
+        for _ in 0..turns {
+            if self.random.chance(50) {
+                self.change_members();
+            }
+            if lags {
+                self.receive((events / turns / 3).max(1), turn_ms);
+                self.wait_ms(turn_ms / 2);
+            } else {
+                self.receive(events, turn_ms);
+            }
+            if settles {
+                let release = self.maybe(percent_released, RELEASES);
+                let action = release.unwrap_or_else(|| self.acknowledgment());
+                self.settle_rest(action);
+            }
+            if let Some(fault) = self.maybe(25, DISRUPTIONS).filter(|action| action.is_fault()) {
+                self.add(fault);
+            }
+        }
+    }
+
+    fn stream_events(&mut self) -> u32 {
+        let fetch_bytes = self.swarm.smallest(Owner::Consumer, LimitUnit::Bytes);
+        let is_slow = match self.swarm.broker {
+            BrokerKind::Kafka => fetch_bytes.is_some_and(|bytes| bytes < SMALL_FETCH_BYTES),
+            BrokerKind::Pulsar => true,
+        };
+        let most = match is_slow {
+            true => SLOW_STREAM_EVENTS,
+            // Each record takes a call to acknowledge.
+            false if self.swarm.world.has(Mode::ShareGroup) => 3 * SLOW_STREAM_EVENTS,
+            false => self.random.one_of([200, 400, 800, MAX_STREAM_EVENTS]),
+        };
+        self.random.between(most / 2, most).min(self.swarm.longest_send())
+    }
+
+    /// A member joins, leaves or changes its subscription.
+    pub(super) fn change_members(&mut self) {
+        let background = self.random.chance(30);
+        match self.maybe(100, CHANGES) {
+            Some(Action::OpenConsumer) if self.members() < MAX_STREAM_MEMBERS => {
+                let topics = self.some_topics(40);
+                self.open_consumers(1, topics);
+            }
+            Some(Action::Subscribe) => {
+                let topics = self.some_topics(70);
+                self.steps.push(Step { topics, ..Step::from(Action::Subscribe) });
+            }
+            Some(_) => self.close_consumer(background),
+            None => {}
+        }
+    }
+
+    /// Members join in waves, so that each assignment starts from an earlier one.
+    pub(super) fn crowd(&mut self) {
+        let largest_step = self.random.one_of([1, 2, 3]);
+        for _ in 0..self.random.between(2, 3) {
+            for _ in 0..self.random.between(2, 4) {
+                let count = self.random.between(1, largest_step);
+                let topics = self.some_topics(90);
+                self.open_consumers(count, topics);
+            }
+            let count = self.random.between(16, 48).min(self.swarm.longest_send());
+            self.send_burst(count, None);
+            self.listen(1000);
+            let acknowledgment = self.acknowledgment();
+            self.settle_rest(acknowledgment);
+            for _ in 0..self.random.below(3) {
+                self.change_members();
+            }
+        }
+    }
+}
