@@ -15,6 +15,7 @@ pub mod programs;
 pub(crate) mod progress;
 pub(crate) mod reaper;
 pub(crate) mod record;
+pub(crate) mod session;
 pub(crate) mod stages;
 mod worker_builds;
 

@@ -59,6 +59,19 @@ pub(super) fn start(
     (notices, task)
 }
 
+/// Like [`start`], for a run that has no plan.
+pub(super) fn start_without_cells(output: ProgressOutput) -> ProgressSender {
+    let display = choose_display(output);
+    let (notices, mut events) = mpsc::unbounded_channel::<ProgressEvent>();
+    tokio::spawn(async move {
+        while let Some(event) = events.recv().await {
+            display.show(&event);
+        }
+        display.finish();
+    });
+    notices
+}
+
 /// Makes the display and the verdicts follow an extended plan.
 pub(super) fn follow(plan: &Plan, verdicts: &LiveVerdicts, notices: &ProgressSender) {
     verdicts.follow(plan.clone());

@@ -4,6 +4,7 @@
 mod built_in;
 pub(crate) mod client_pins;
 pub(crate) mod defaults;
+pub(super) mod generated;
 pub(crate) mod secrets;
 pub(crate) mod selection;
 mod unused_pins;
