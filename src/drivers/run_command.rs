@@ -15,6 +15,12 @@ impl RunCommand {
         Self(words).option("--workers", workers.map(worker_dirs::to_argument))
     }
 
+    /// For a difference that only `chaos --vary` can judge.
+    pub(super) fn vary(workers: &Path) -> Self {
+        let words = ["ackproof", "chaos", "--vary"].map(String::from);
+        Self(words.to_vec()).option("--workers", [worker_dirs::to_argument(workers)])
+    }
+
     /// Adds the option once for each value.
     pub(super) fn option<T: ToString>(
         mut self,

@@ -39,6 +39,7 @@ pub(crate) struct ChaosArguments {
     /// Run one schedule for each of these seeds, such as `7`, `1,5,9` or `1..10` (at most 100).
     #[arg(long = "seed", visible_alias = "seeds", default_value = "1", value_parser = parse_seeds)]
     #[arg(default_value_if("search_for", ArgPredicate::IsPresent, "1"))]
+    #[arg(default_value_if("budget", ArgPredicate::IsPresent, "1"))]
     #[arg(default_value_if("vary", "true", "1..20"))]
     seeds: BTreeSet<u64>,
     #[command(flatten)]
@@ -281,7 +282,8 @@ fn adapt_try_option(argument: Arg) -> Arg {
         "relay" => argument.help("Run this outbox relay beside the consumer"),
         "timeout" => argument.help("Allow this long for each seed. The default grows with the run"),
         "outage" => argument.help("Keep the database unreachable this long [default: 10]"),
-        "only" | "list" | "thorough" | "fail_fast" | "redrive" | "producer" | "publish_timeout" => {
+        "fail_fast" => argument.help("With --vary, end the search at the first new violation"),
+        "only" | "list" | "thorough" | "redrive" | "producer" | "publish_timeout" => {
             argument.hide(true)
         }
         _ => argument,

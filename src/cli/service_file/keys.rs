@@ -11,8 +11,9 @@ use crate::suite::notation::is_same_keyword;
 /// The subcommands that read the file. Each has a section of its name.
 pub(super) const SUBCOMMANDS: [&str; 2] = ["try", "chaos"];
 /// These select the file, or make the subcommand test no service.
-const ONLY_FLAGS: [&str; 9] =
-    ["file", "no-file", "list", "print", "help", "version", "vary", "for", "against"];
+const ONLY_FLAGS: [&str; 6] = ["file", "no-file", "list", "print", "help", "version"];
+/// In `chaos`, these belong to `--vary`, which reads no service file.
+const VARY_FLAGS: [&str; 6] = ["vary", "budget", "for", "against", "client-config", "fail-fast"];
 /// clap sees one value, which the option splits at commas itself.
 const COMMA_SEPARATED: [&str; 2] = ["effects", "seed"];
 
@@ -47,7 +48,8 @@ pub(super) fn keys_of<'a>(parser: &'a Command, subcommand: &str) -> Vec<Key<'a>>
         Key { name, argument }
     };
     let keys = arguments.filter(|argument| !argument.is_hide_set()).map(to_key);
-    keys.filter(|key| !ONLY_FLAGS.contains(&key.name)).collect()
+    let is_for_vary = |name| subcommand == "chaos" && VARY_FLAGS.contains(&name);
+    keys.filter(|key| !ONLY_FLAGS.contains(&key.name) && !is_for_vary(key.name)).collect()
 }
 
 impl<'a> Key<'a> {

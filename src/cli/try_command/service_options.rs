@@ -173,6 +173,7 @@ impl ServiceOptions {
             jobs: self.jobs,
             timeout: self.timeout,
             outage: self.outage,
+            fail_fast: self.fail_fast,
             ..Self::default()
         };
         let TryArguments { schema, effects, message, env, command, .. } = arguments;

@@ -1,214 +1,312 @@
-//! Keeps the results of all seeds, finds the promises in which the subject and the reference
-//! differ, and chooses the seeds to repeat.
+//! Keeps the results of all tests, finds the symptoms in which the subject and the reference
+//! differ, and chooses the runs that decide most about them.
 
 #[cfg(test)]
 mod tests;
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 
-use super::results::{Results, RunResult, Tally};
-use super::significance::{self, Status};
+use super::results::{Results, RunResult, Tally, Version};
+use super::significance::{self, CONFIRMING_EVIDENCE, SUSPICIOUS_EVIDENCE, Status, Suspicion};
+use super::symptom::Symptom;
 
-const SEEDS_PER_PROMISE: usize = 3;
-const MAX_SEEDS_PER_ROUND: usize = 16;
-/// If equal versions violate a promise this often, one has all violations in 1 of 1,024 searches.
-const SUSPICIOUS_VIOLATIONS: u32 = 10;
+/// One confirmation is enough, so only this many tests are repeated for a symptom at a time.
+const TESTS_PER_SYMPTOM: usize = 2;
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Change {
-    /// The subject violated the promise.
-    New,
-    /// The reference violated it.
-    Fixed,
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Test {
+    Seed(u64),
+    /// A shipped scenario, by its id.
+    Scenario(String),
 }
 
-impl Change {
-    /// The side that violated the promise, and the other side.
-    fn sides(self, results: &Results) -> (&[RunResult], &[RunResult]) {
-        let (subject, reference) = (results.subject.as_slice(), results.reference.as_slice());
+impl Test {
+    pub(super) fn is_seed(&self) -> bool {
+        matches!(self, Self::Seed(_))
+    }
+
+    pub(super) fn file_stem(&self) -> String {
+        self.to_string().replace(|c: char| !c.is_ascii_alphanumeric(), "-")
+    }
+}
+
+impl fmt::Display for Test {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::New => (subject, reference),
-            Self::Fixed => (reference, subject),
+            Self::Seed(seed) => write!(f, "seed {seed}"),
+            Self::Scenario(id) => write!(f, "scenario {id}"),
         }
     }
 }
 
-/// A promise that only one side violated in the first run of a seed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Change {
+    /// The subject has the symptom.
+    New,
+    /// The reference has it.
+    Fixed,
+}
+
+impl Change {
+    /// The version that has the symptom, and the other.
+    fn versions(self) -> [Version; 2] {
+        match self {
+            Self::New => [Version::Subject, Version::Reference],
+            Self::Fixed => [Version::Reference, Version::Subject],
+        }
+    }
+
+    fn tallies(self, results: &Results, symptom: &Symptom) -> [Tally; 2] {
+        self.versions().map(|version| results.tally(version, symptom))
+    }
+}
+
+/// Runs of one test whose results are recorded together, so that quick ones do not count first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Batch {
+    First(Version),
+    /// This many on each version.
+    Repetitions(u32),
+}
+
+impl Batch {
+    /// The versions alternate, so that they meet the same load.
+    pub(super) fn versions(self) -> Vec<Version> {
+        match self {
+            Self::First(version) => vec![version],
+            Self::Repetitions(count) => Change::New.versions().repeat(count as usize),
+        }
+    }
+}
+
+/// In the order in which differences get their runs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Urgency {
+    /// It may well be new.
+    High,
+    Normal,
+    /// A fix, or an anomaly that both versions have elsewhere. These get a share of the time.
+    Low,
+}
+
+/// A symptom that only one version had in its first run of a test.
 #[derive(Debug, Clone)]
-pub(super) struct Difference {
+pub(super) struct Difference<'a> {
     pub(super) change: Change,
-    pub(super) promise: String,
-    pub(super) seed: u64,
+    pub(super) symptom: &'a Symptom,
+    pub(super) test: &'a Test,
     pub(super) status: Status,
-    /// How many more repetitions violated the promise on that side than on the other.
-    lead: u32,
+    pub(super) suspicion: Suspicion,
+    /// The repetitions of the version with the symptom, and of the other.
+    tallies: [Tally; 2],
+}
+
+impl Difference<'_> {
+    fn lead(&self) -> u32 {
+        self.tallies[0].violated.saturating_sub(self.tallies[1].violated)
+    }
+
+    fn key(&self) -> (Change, Symptom) {
+        (self.change, self.symptom.clone())
+    }
 }
 
 #[derive(Debug, Default)]
-pub(super) struct SeedRecord {
+pub(super) struct TestRecord {
     pub(super) first: Results,
     pub(super) repetitions: Results,
-    /// The number of rounds in which the seed was repeated.
-    rounds: u32,
-}
-
-impl SeedRecord {
-    /// In all runs of the side that `change` names.
-    fn violations(&self, change: Change, promise: &str) -> u32 {
-        let count = |results: &Results| Tally::of(change.sides(results).0, promise).violated;
-        count(&self.first) + count(&self.repetitions)
-    }
 }
 
 #[derive(Debug, Default)]
 pub(super) struct Records {
-    pub(super) seeds: BTreeMap<u64, SeedRecord>,
+    pub(super) tests: BTreeMap<Test, TestRecord>,
+    /// With the test that shows it best.
+    pub(super) confirmed: BTreeMap<(Change, Symptom), Test>,
+    subject_symptoms: BTreeSet<Symptom>,
+    reference_symptoms: BTreeSet<Symptom>,
 }
 
 impl Records {
-    pub(super) fn add_first(&mut self, seed: u64, first: Results) {
-        self.seeds.insert(seed, SeedRecord { first, ..SeedRecord::default() });
+    /// Returns the symptoms that this confirms as new.
+    pub(super) fn add(&mut self, test: Test, batch: Batch, results: Results) -> Vec<Symptom> {
+        let symptoms = |run: &RunResult| run.symptoms.clone().into_keys();
+        self.subject_symptoms.extend(results.subject.iter().flat_map(symptoms));
+        self.reference_symptoms.extend(results.reference.iter().flat_map(symptoms));
+        let record = self.tests.entry(test).or_default();
+        if let Batch::First(_) = batch {
+            record.first.append(results);
+            return Vec::new();
+        }
+        record.repetitions.append(results);
+        let confirmed = self.newly_confirmed();
+        self.confirmed.extend(confirmed.clone());
+        let new = confirmed.into_keys().filter(|(change, _)| *change == Change::New);
+        new.map(|(_, symptom)| symptom).collect()
     }
 
-    pub(super) fn add_first_of_reference(&mut self, seed: u64, runs: Vec<RunResult>) {
-        self.seeds.entry(seed).or_default().first.reference = runs;
+    fn newly_confirmed(&self) -> BTreeMap<(Change, Symptom), Test> {
+        let mut differences = strongest(self.differences());
+        differences.retain(|difference| {
+            difference.status == Status::Confirmed
+                || difference.lead() > 0 && self.pooled_evidence(difference) >= CONFIRMING_EVIDENCE
+        });
+        differences.iter().map(|difference| (difference.key(), difference.test.clone())).collect()
     }
 
-    pub(super) fn all_seeds(&self) -> Vec<u64> {
-        self.seeds.keys().copied().collect()
+    /// How often each version had the symptom in the repetitions of all tests. A race can be rare
+    /// in each test, but frequent overall.
+    pub(super) fn pooled_counts(&self, change: Change, symptom: &Symptom) -> (u32, u32) {
+        let (mut failing_count, mut other_count) = (0, 0);
+        for record in self.tests.values() {
+            let [failing, other] = change.tallies(&record.repetitions, symptom);
+            // Only the share of the runs that the other version has decided is comparable.
+            let weighted = failing.violated * other.decided();
+            failing_count += weighted.checked_div(other.runs).unwrap_or(0);
+            other_count += other.violated;
+        }
+        (failing_count, other_count)
     }
 
-    pub(super) fn seeds_with_violations(&self) -> Vec<u64> {
-        let failed = self.failed_seeds(Change::New).into_values().flatten();
-        Vec::from_iter(failed.collect::<BTreeSet<u64>>())
+    fn pooled_evidence(&self, difference: &Difference<'_>) -> f64 {
+        let (failing, other) = self.pooled_counts(difference.change, difference.symptom);
+        significance::pooled_evidence(failing, other)
     }
 
-    pub(super) fn add_repetitions(&mut self, seed: u64, results: Results) {
-        let record = self.seeds.entry(seed).or_default();
-        record.repetitions.subject.extend(results.subject);
-        record.repetitions.reference.extend(results.reference);
-        record.rounds += 1;
+    pub(super) fn symptoms_of(&self, version: Version) -> &BTreeSet<Symptom> {
+        match version {
+            Version::Subject => &self.subject_symptoms,
+            Version::Reference => &self.reference_symptoms,
+        }
     }
 
-    /// By promise, the seeds whose first run violated it on the side that `change` names.
-    pub(super) fn failed_seeds(&self, change: Change) -> BTreeMap<&str, Vec<u64>> {
-        let mut failed: BTreeMap<&str, Vec<u64>> = BTreeMap::new();
-        for (seed, record) in &self.seeds {
-            let (runs, _) = change.sides(&record.first);
-            for promise in runs.iter().flat_map(RunResult::violated_promises) {
-                failed.entry(promise).or_default().push(*seed);
+    pub(super) fn is_common(&self, symptom: &Symptom) -> bool {
+        self.subject_symptoms.contains(symptom) && self.reference_symptoms.contains(symptom)
+    }
+
+    /// The confirmed symptoms that fail the subject. The lack of a verdict is no evidence.
+    pub(super) fn regressions(&self) -> impl Iterator<Item = (&Symptom, &Test)> {
+        self.confirmed.iter().filter_map(|((change, symptom), test)| {
+            (*change == Change::New && *symptom != Symptom::NoVerdict).then_some((symptom, test))
+        })
+    }
+
+    pub(super) fn first_runs(&self, version: Version) -> impl Iterator<Item = (&Test, &RunResult)> {
+        let tests = self.tests.iter();
+        tests.filter_map(move |(test, record)| Some((test, record.first.of(version).first()?)))
+    }
+
+    pub(super) fn seed_runs(&self, version: Version) -> impl Iterator<Item = &RunResult> {
+        self.first_runs(version).filter(|(test, _)| test.is_seed()).map(|(_, run)| run)
+    }
+
+    /// By violation, the tests whose first run had it on the subject.
+    pub(super) fn failed_tests(&self) -> BTreeMap<&Symptom, Vec<&Test>> {
+        let mut failed: BTreeMap<&Symptom, Vec<&Test>> = BTreeMap::new();
+        for (test, run) in self.first_runs(Version::Subject) {
+            for symptom in run.violations() {
+                failed.entry(symptom).or_default().push(test);
             }
         }
         failed
     }
 
-    /// By promise, the seeds that violated it on both sides.
-    pub(super) fn common_failures(&self) -> BTreeMap<&str, Vec<u64>> {
-        let mut common = self.failed_seeds(Change::New);
-        for (promise, seeds) in &mut common {
-            seeds.retain(|seed| self.seeds[seed].violations(Change::Fixed, promise) > 0);
-        }
-        common.retain(|_, seeds| !seeds.is_empty());
-        common
-    }
-
-    /// The differences of one direction, with the promises whose counts differ most first.
-    pub(super) fn differences(&self, change: Change) -> Vec<Difference> {
-        let mut ranked: Vec<(usize, &str, u64)> = Vec::new();
-        for (promise, mut seeds) in self.failed_seeds(change) {
-            let surplus = self.surplus(change, promise);
-            let other_side =
-                |seed: &u64| Tally::of(change.sides(&self.seeds[seed].first).1, promise);
-            seeds.retain(|seed| other_side(seed).violated == 0);
-            // A pass on the other side is a better sign than an inconclusive run.
-            seeds.sort_by_key(|seed| other_side(seed).kept == 0);
-            // A fix does not decide the exit code, so it gets little time.
-            if change == Change::Fixed {
-                seeds.truncate(surplus.min(SEEDS_PER_PROMISE));
-            }
-            ranked.extend(seeds.into_iter().map(|seed| (surplus, promise, seed)));
-        }
-        ranked.sort_by_key(|(surplus, ..)| Reverse(*surplus));
-        let count = ranked.len() as u32;
+    /// Without those of the symptoms that are already confirmed.
+    pub(super) fn differences(&self) -> Vec<Difference<'_>> {
         let mut differences = Vec::new();
-        for (_, promise, seed) in ranked {
-            let record = &self.seeds[&seed];
-            let (failing, other) = change.sides(&record.repetitions);
-            let (failing, other) = (Tally::of(failing, promise), Tally::of(other, promise));
-            let status = significance::judge(failing, other, record.rounds, count);
-            let lead = failing.violated.saturating_sub(other.violated);
-            differences.push(Difference {
-                change,
-                promise: promise.to_owned(),
-                seed,
-                status,
-                lead,
-            });
-        }
-        differences
-    }
-
-    /// How many more seeds violated the promise on one side than on the other.
-    fn surplus(&self, change: Change, promise: &str) -> usize {
-        let (mut failing_seeds, mut other_seeds) = (0_u32, 0_u32);
-        for record in self.seeds.values() {
-            let (failing, other) = change.sides(&record.first);
-            failing_seeds += Tally::of(failing, promise).violated;
-            other_seeds += Tally::of(other, promise).violated;
-        }
-        failing_seeds.saturating_sub(other_seeds) as usize
-    }
-
-    /// A few seeds for each promise that is not yet confirmed. Empty when nothing is open.
-    pub(super) fn seeds_to_repeat(&self) -> Vec<u64> {
-        let mut differences = self.differences(Change::New);
-        differences.extend(self.differences(Change::Fixed));
-        differences.sort_by_key(|difference| (difference.change, Reverse(difference.lead)));
-        let mut chosen: Vec<&Difference> = Vec::new();
-        for difference in differences.iter().filter(|candidate| candidate.status == Status::Open) {
-            let is_alike = |other: &Difference| {
-                other.change == difference.change && other.promise == difference.promise
-            };
-            let alike_with = |status: Status| {
-                differences.iter().filter(|other| is_alike(other) && other.status == status).count()
-            };
-            // A promise that fails intermittently on both sides has many seeds to work through.
-            let quota = SEEDS_PER_PROMISE + 2 * alike_with(Status::Dismissed);
-            let taken = chosen.iter().filter(|other| is_alike(other)).count();
-            if alike_with(Status::Confirmed) == 0 && taken < quota {
-                chosen.push(difference);
+        for change in [Change::New, Change::Fixed] {
+            for (test, run) in self.first_runs(change.versions()[0]) {
+                let symptoms = run.symptoms.keys();
+                differences.extend(symptoms.filter_map(|found| self.differ(change, test, found)));
             }
         }
-        let first = chosen.into_iter().take(MAX_SEEDS_PER_ROUND);
-        let seeds: BTreeSet<u64> = first.map(|difference| difference.seed).collect();
-        seeds.into_iter().collect()
-    }
-
-    /// The strongest difference of each promise that is confirmed or undecided.
-    pub(super) fn conclusions(&self, change: Change) -> Vec<Difference> {
-        let mut differences = self.differences(change);
-        differences.retain(|difference| {
-            difference.status != Status::Dismissed || self.is_suspicious(difference)
-        });
-        differences.sort_by_key(|difference| {
-            (difference.status != Status::Confirmed, Reverse(difference.lead))
-        });
-        let mut seen = BTreeSet::new();
-        differences.retain(|difference| seen.insert(difference.promise.clone()));
+        differences.retain(|difference| !self.confirmed.contains_key(&difference.key()));
         differences
     }
 
-    /// Whether a violation is too rare in each seed, but too frequent overall to be dismissed.
-    fn is_suspicious(&self, difference: &Difference) -> bool {
-        // First runs cannot be compared if the reference ran only the seeds that had failed.
-        let is_paired = self.seeds.values().all(|record| !record.first.reference.is_empty());
-        let promise = &difference.promise;
-        let count = |record: &SeedRecord, change: Change| match change {
-            Change::New if !is_paired => Tally::of(&record.repetitions.subject, promise).violated,
-            _ => record.violations(change, promise),
+    fn differ<'a>(
+        &self,
+        change: Change,
+        test: &'a Test,
+        symptom: &'a Symptom,
+    ) -> Option<Difference<'a>> {
+        let record = &self.tests[test];
+        let is_strong = symptom.is_violation() && !self.is_common(symptom);
+        let [_, other] = change.tallies(&record.first, symptom);
+        // A fix does not decide the exit code, so only a clear one is worth repetitions.
+        let is_worthwhile = match change {
+            Change::New => is_strong || other.kept == other.runs,
+            Change::Fixed => is_strong && other.kept > 0,
         };
-        let total = |change| self.seeds.values().map(|record| count(record, change)).sum::<u32>();
-        total(Change::New) >= SUSPICIOUS_VIOLATIONS && total(Change::Fixed) == 0
+        let suspicion = if is_strong { Suspicion::Strong } else { Suspicion::Weak };
+        let tallies = change.tallies(&record.repetitions, symptom);
+        let status = significance::judge(tallies[0], tallies[1], suspicion);
+        is_worthwhile.then_some(Difference { change, symptom, test, status, suspicion, tallies })
     }
+
+    fn urgency(&self, difference: &Difference<'_>) -> Urgency {
+        let symptom = difference.symptom;
+        if difference.change == Change::Fixed {
+            Urgency::Low
+        } else if difference.suspicion == Suspicion::Strong || difference.lead() > 0 {
+            Urgency::High
+        } else if symptom.is_violation() || !self.is_common(symptom) {
+            Urgency::Normal
+        } else {
+            Urgency::Low
+        }
+    }
+
+    /// The most urgent batch among the tests that have none running.
+    pub(super) fn next_batch(
+        &self,
+        is_running: impl Fn(&Test) -> bool,
+    ) -> Option<(Test, Batch, Urgency)> {
+        let is_compared = |test: &Test| !self.tests[test].first.reference.is_empty();
+        let open = self.differences().into_iter().filter(|found| found.status == Status::Open);
+        let (running, mut waiting): (Vec<_>, Vec<_>) = open.partition(|open| is_running(open.test));
+        waiting.retain(|difference| {
+            let alike = running.iter().filter(|other| other.symptom == difference.symptom);
+            let repeated = alike.filter(|other| is_compared(other.test));
+            !is_compared(difference.test) || repeated.count() < TESTS_PER_SYMPTOM
+        });
+        let next = waiting.into_iter().min_by_key(|difference| {
+            let first = self.tests[difference.test].first.subject.first();
+            // The fewer faults a run has met, the less its symptom is to be expected.
+            let cost = first.map(|run| (run.activity.fired_steps.len(), run.duration));
+            let progress = (difference.lead(), is_compared(difference.test));
+            (self.urgency(difference), Reverse(progress), cost)
+        })?;
+        let batch = if is_compared(next.test) {
+            Batch::Repetitions(next.suspicion.next_runs(next.tallies[0].runs))
+        } else {
+            Batch::First(Version::Reference)
+        };
+        Some((next.test.clone(), batch, self.urgency(&next)))
+    }
+
+    /// For each symptom that may still be new, its strongest difference.
+    pub(super) fn undecided(&self) -> Vec<Difference<'_>> {
+        let mut differences = self.differences();
+        differences.retain(|difference| difference.change == Change::New);
+        let mut undecided = strongest(differences.clone());
+        undecided.retain(|difference| self.pooled_evidence(difference) >= SUSPICIOUS_EVIDENCE);
+        undecided.extend(differences.into_iter().filter(|difference| {
+            let Difference { status, suspicion, tallies: [failing, other], .. } = *difference;
+            status == Status::Undecided
+                || status == Status::Open && significance::is_unresolved(failing, other, suspicion)
+        }));
+        strongest(undecided)
+    }
+}
+
+/// Keeps one difference for each change and symptom.
+pub(super) fn strongest(mut differences: Vec<Difference<'_>>) -> Vec<Difference<'_>> {
+    differences.sort_by_key(|difference| {
+        (difference.status != Status::Confirmed, Reverse(difference.lead()))
+    });
+    let mut seen = BTreeSet::new();
+    differences.retain(|difference| seen.insert(difference.key()));
+    differences
 }

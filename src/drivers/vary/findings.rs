@@ -1,216 +1,204 @@
-//! Shrinks each violation, replays the result and saves it as a suite. This changes no verdict.
+//! Turns each violation or regression into a report with a reproduction. This changes no verdict.
 
-use std::num::NonZeroU32;
 use std::time::{Duration, Instant};
 
 use super::case::{self, Case};
-use super::results::{Results, Tally};
-use super::runner::{Round, Runner};
-use super::shrink::Shrinker;
-use crate::checks::format_count;
-use crate::drivers::pipeline::interrupt;
-use crate::drivers::{Error, generated};
+use super::compare::{Records, Test};
+use super::minimize::{Minimizer, Shrunk, shows};
+use super::results::{Results, Version};
+use super::runner::Runner;
+use super::shipped::ShippedScenario;
+use super::summary::describe_pooled_counts;
+use super::symptom::Symptom;
+use super::{Search, generate, shrink};
+use crate::drivers::generated;
 use crate::verdict::command::shell_line;
 
-/// A promise that a seed violated.
-pub(super) struct Violation {
-    pub(super) promise: String,
-    pub(super) seed: u64,
-    pub(super) case: Case,
-    /// The seed's runs that establish it.
-    pub(super) results: Results,
+/// If the time is short, it is better to shrink one seed well than several hardly at all.
+const MIN_SHRINK_TIME: Duration = Duration::from_secs(150);
+
+/// A symptom that fails the search.
+#[derive(Clone, Copy)]
+struct Violation<'a> {
+    symptom: &'a Symptom,
+    test: &'a Test,
+    /// The test's runs that establish it.
+    results: &'a Results,
 }
 
 /// A violation as it is reported.
 pub(super) struct Finding {
-    pub(super) promise: String,
+    pub(super) symptom: Symptom,
     pub(super) lines: Vec<String>,
+    test: Test,
     /// The runs of the shrunk scenario.
     replays: Results,
 }
 
-/// The scenario to save for a violation.
-struct Shrunk {
-    case: Case,
-    replays: Results,
-    is_search_complete: bool,
+impl Finding {
+    /// One defect often has several symptoms. Returns whether this one was added to the finding.
+    fn absorb(&mut self, Violation { symptom, test, results }: Violation<'_>) -> bool {
+        let replayed = self.replays.tally(Version::Subject, symptom);
+        let is_related = !symptom.is_violation() || symptom.family() == self.symptom.family();
+        // A symptom of only some replays may be another defect.
+        let (source, runs) = if replayed.violated == replayed.runs && shows(&self.replays, symptom)
+        {
+            (String::from("the same suite"), &self.replays)
+        } else if *test == self.test && (is_related || !test.is_seed()) {
+            (test.to_string(), results)
+        } else {
+            return false;
+        };
+        self.lines
+            .push(format!("{source} also shows `{symptom}`: {}", runs.describe_rates(symptom)));
+        true
+    }
 }
 
 pub(super) struct Investigator<'a> {
-    pub(super) runner: &'a Runner,
-    /// `None` turns shrinking and replays off.
-    pub(super) shrink_for: Option<Duration>,
-    pub(super) replays: NonZeroU32,
+    pub(super) search: &'a Search<'a>,
+    pub(super) runner: &'a Runner<'a>,
+    pub(super) records: &'a Records,
+    pub(super) shipped: &'a [ShippedScenario],
 }
 
-impl Investigator<'_> {
-    /// One defect often violates several promises. If every replay of an earlier finding shows a
-    /// violation too, it is added to that finding. An occasional one may be another defect.
-    pub(super) async fn investigate(&self, violations: &[Violation]) -> Vec<Finding> {
+impl<'a> Investigator<'a> {
+    pub(super) async fn investigate(&self) -> Vec<Finding> {
+        let violations = self.violations();
         let mut findings: Vec<Finding> = Vec::new();
-        for violation in violations {
-            let promise = &violation.promise;
-            let earlier = findings.iter_mut().find(|found| {
-                let subject = Tally::of(&found.replays.subject, promise);
-                subject.violated == subject.runs && self.shows(&found.replays, promise)
-            });
-            if let Some(earlier) = earlier {
-                let rates = earlier.replays.describe_rates(promise);
-                earlier.lines.push(format!("the same suite shows `{promise}`: {rates}"));
-                continue;
+        for (index, &violation) in violations.iter().enumerate() {
+            if !findings.iter_mut().any(|earlier| earlier.absorb(violation)) {
+                findings.push(self.report(violation, violations.len() - index).await);
             }
-            let shrunk = self.shrink(violation).await;
-            findings.push(self.save(violation, shrunk));
         }
         findings
     }
 
-    /// Whether the subject violates the promise, and a reference keeps it.
-    fn shows(&self, replays: &Results, promise: &str) -> bool {
-        let reference = Tally::of(&replays.reference, promise);
-        let is_kept = reference.violated == 0 && reference.kept * 2 > reference.runs;
-        let is_violated = Tally::of(&replays.subject, promise).violated > 0;
-        is_violated && (is_kept || self.runner.reference.is_none())
-    }
-
-    async fn shrink(&self, violation: &Violation) -> Shrunk {
-        let mut shrunk = Shrunk {
-            case: violation.case.clone(),
-            replays: Results::default(),
-            is_search_complete: true,
-        };
-        let Some(budget) = self.shrink_for else { return shrunk };
-        let mut shrinker = Shrinker::new(violation.case.clone());
-        let searched = self.search(violation, &mut shrinker, budget).await;
-        shrunk.is_search_complete = searched.inspect_err(Error::print).unwrap_or(false);
-        match self.choose_finalist(violation, shrinker.finalists()).await {
-            Some((case, replays)) => Shrunk { case, replays, ..shrunk },
-            None => shrunk,
-        }
-    }
-
-    /// The smallest case that fails in most of its replays, or else the smallest that fails at all.
-    /// Shrinking can turn a certain violation into a race.
-    async fn choose_finalist(
-        &self,
-        violation: &Violation,
-        finalists: Vec<Case>,
-    ) -> Option<(Case, Results)> {
-        let promise = &violation.promise;
-        let mut occasional = None;
-        // A comparison has already repeated the seed.
-        let seed = self.runner.reference.is_none().then(|| violation.case.clone());
-        for (index, case) in finalists.into_iter().chain(seed).enumerate() {
-            let is_seed = case == violation.case;
-            if is_seed && occasional.is_some() {
-                break;
-            }
-            let replayed = self.replay(violation, &case, index + 1).await;
-            let Ok(replays) = replayed.inspect_err(Error::print) else {
-                return occasional.or(Some((case, Results::default())));
+    /// One for each symptom: its confirmed test, or without a reference its smallest failed seed.
+    fn violations(&self) -> Vec<Violation<'a>> {
+        let Self { records, search, .. } = *self;
+        if search.target.reference.is_some() {
+            let violation = |(symptom, test): (&'a Symptom, &'a Test)| Violation {
+                symptom,
+                test,
+                results: &records.tests[test].repetitions,
             };
-            let is_shown = self.shows(&replays, promise);
-            if is_seed || is_shown && Tally::of(&replays.subject, promise).is_mostly_violated() {
-                return Some((case, replays));
-            }
-            if is_shown && occasional.is_none() {
-                occasional = Some((case, replays));
-            }
+            return records.regressions().map(violation).collect();
         }
-        occasional
+        let cost = |test: &&Test| {
+            let Test::Seed(seed) = test else { return None };
+            let case = generate::case(&search.space, *seed);
+            Some((case.needs_own_server(), shrink::weight(&case)))
+        };
+        let smallest = records.failed_tests().into_iter().filter_map(|(symptom, tests)| {
+            let test = tests.into_iter().min_by_key(cost)?;
+            Some(Violation { symptom, test, results: &records.tests[test].first })
+        });
+        smallest.collect()
     }
 
-    /// Returns whether the shrinker ran out of candidates before the time was up.
-    async fn search(
-        &self,
-        violation: &Violation,
-        shrinker: &mut Shrinker,
-        budget: Duration,
-    ) -> Result<bool, Error> {
-        let promise = &violation.promise;
-        let started = Instant::now();
-        let mut have_all_run = true;
-        while !interrupt::is_interrupted() {
-            let time_left = budget.saturating_sub(started.elapsed());
-            // A round of combinations is short, and secures the gains of the round before it.
-            let time_limit = (!shrinker.is_combining()).then_some(time_left);
-            let candidates = shrinker.next_round();
-            if candidates.is_empty() || time_limit == Some(Duration::ZERO) {
-                return Ok(candidates.is_empty() && have_all_run);
+    /// `remaining` violations, including this one, share the rest of the budget.
+    async fn report(&self, violation: Violation<'_>, remaining: usize) -> Finding {
+        let Violation { symptom, test, results } = violation;
+        let mut lines = vec![format!("{test}: {}", results.describe_rates(symptom))];
+        lines.extend(describe_pooled_counts(self.records, symptom, test));
+        let mut replays = Results::default();
+        match test {
+            Test::Scenario(id) => lines.extend(self.scenario_commands(violation, id)),
+            Test::Seed(seed) => {
+                let original = generate::case(&self.search.space, *seed);
+                let shrunk = self.shrink(violation, &original, remaining).await;
+                lines.extend(describe_shrinking(symptom, &original, &shrunk));
+                self.save(violation, &shrunk, &mut lines);
+                replays = shrunk.replays;
+                if !symptom.is_violation() {
+                    let command = shell_line(&self.search.comparison_command(*seed));
+                    lines.push(String::from("no promise forbids this, so `run` only records it"));
+                    lines.push(format!("compare it again with: {command}"));
+                }
             }
-            self.runner.note(&format!(
-                "shrinking `{promise}`: {}; trying {}, {} s left",
-                shrinker.best().describe(),
-                format_count(candidates.len() as u64, "candidate"),
-                time_left.as_secs()
-            ));
-            let ids = (1..).map(|number: u32| format!("candidate-{number}"));
-            let cases = ids.zip(candidates).collect();
-            let round = Round { time_limit, ..Round::new(String::from("candidates"), cases) };
-            let results = self.runner.probe(&round).await?;
-            // The time limit cancels candidates, and the shrinker does not offer them again.
-            have_all_run &= results.iter().all(|runs| !runs.is_empty());
-            let reproduced = results.iter().map(|runs| Tally::of(runs, promise).violated > 0);
-            let candidates = round.cases.into_iter().map(|(_, case)| case);
-            shrinker.record(candidates.zip(reproduced).collect());
         }
-        Ok(false)
+        let first = &self.records.tests[test].first;
+        let runs = [&replays, results, first].into_iter().flat_map(|runs| &runs.subject);
+        let affected = runs.filter(|run| run.has(symptom));
+        if let Some(example) = affected.min_by_key(|run| run.dir.is_none()) {
+            lines.insert(0, example.symptoms[symptom].clone());
+            lines.extend(example.dir.as_ref().map(|dir| format!("evidence: {}", dir.display())));
+        }
+        Finding { symptom: symptom.clone(), lines, test: test.clone(), replays }
     }
 
-    /// The run that selected a case is biased towards failure, so these are fresh runs.
-    async fn replay(
-        &self,
-        violation: &Violation,
-        case: &Case,
-        attempt: usize,
-    ) -> Result<Results, Error> {
-        let Violation { promise, seed, .. } = violation;
-        if !interrupt::is_interrupted() {
-            self.runner.note(&format!("replaying `{promise}`: {}", case.describe()));
-        }
-        let cases = vec![(format!("seed-{seed}"), case.clone())];
-        let name = format!("replay-{promise}-{attempt}");
-        let round = Round { repeat: self.replays, ..Round::new(name, cases) };
-        let mut results = self.runner.run(&round).await?;
-        results.pop().filter(|_| !interrupt::is_interrupted()).ok_or(Error::Interrupted)
+    async fn shrink(&self, violation: Violation<'_>, original: &Case, remaining: usize) -> Shrunk {
+        let Violation { symptom, test, results } = violation;
+        let Search { request, budget, .. } = self.search;
+        let Some(shrink_for) = request.shrink_for else {
+            let replays = Results::default();
+            return Shrunk { case: original.clone(), replays, is_search_complete: true };
+        };
+        let time_left = budget.map_or(Duration::MAX, |budget| {
+            let total = budget.end().saturating_duration_since(Instant::now());
+            (total / remaining as u32).max(MIN_SHRINK_TIME).min(total)
+        });
+        let affected = results.subject.iter().filter(|run| run.has(symptom));
+        let minimizer = Minimizer {
+            runner: self.runner,
+            symptom,
+            id: test.file_stem(),
+            original,
+            run_time: affected.map(|run| run.duration).min().unwrap_or_default(),
+            replays: request.replays,
+        };
+        minimizer.shrink(shrink_for, time_left).await
     }
 
-    /// Saves the suite, with the finding as its header.
-    fn save(&self, violation: &Violation, shrunk: Shrunk) -> Finding {
-        let Violation { promise, seed, case: original, results } = violation;
-        let Runner { workspace, subject, reference } = self.runner;
-        let mut lines = vec![format!("seed {seed}: {}", results.describe_rates(promise))];
-        if shrunk.case == *original {
-            lines.push(format!("not shrunk: {}", original.describe()));
-        } else {
-            lines.push(format!("shrunk to {}", shrunk.case.describe()));
-        }
-        if !shrunk.replays.subject.is_empty() {
-            lines.push(format!("replays: {}", shrunk.replays.describe_rates(promise)));
-        } else if shrunk.case != *original {
-            lines.push(String::from("the shrunk suite was not replayed"));
-        }
-        if !shrunk.is_search_complete {
-            lines.push(String::from("shrinking ended early; --shrink-for sets its time limit"));
-        }
-        let prefix = if self.shrink_for.is_some() { "shrunk-" } else { "" };
-        let file = workspace.dir.join(format!("{prefix}{promise}-seed-{seed}.yaml"));
-        let measured = if shrunk.replays.subject.is_empty() { results } else { &shrunk.replays };
-        let repeat = Tally::of(&measured.subject, promise).runs_to_reproduce();
-        for (action, side) in [("run it", Some(subject)), ("run the reference", reference.as_ref())]
-        {
-            let Some(side) = side else { continue };
-            let command = self.runner.run_command(&file, side, repeat);
-            lines.push(format!("{action} with: {}", shell_line(&command)));
-        }
+    fn scenario_commands(&self, violation: Violation<'_>, id: &str) -> Vec<String> {
+        let Violation { symptom, results, .. } = violation;
+        let repeat = results.tally(Version::Subject, symptom).runs_to_reproduce();
+        let scenario = self.shipped.iter().find(|scenario| scenario.id == id);
+        let Some(scenario) = scenario else { return Vec::new() };
+        self.describe_commands(|version| {
+            self.search.target.shipped_command(version, &scenario.plan(version).cells[0].id, repeat)
+        })
+    }
+
+    fn describe_commands(&self, command: impl Fn(Version) -> Vec<String>) -> Vec<String> {
+        let describe = |version: &Version| {
+            let action = if *version == Version::Subject { "run it" } else { "run the reference" };
+            format!("{action} with: {}", shell_line(&command(*version)))
+        };
+        self.search.target.versions().iter().map(describe).collect()
+    }
+
+    /// Adds the commands to `lines`, and saves the suite with those lines as its header.
+    fn save(&self, violation: Violation<'_>, shrunk: &Shrunk, lines: &mut Vec<String>) {
+        let Violation { symptom, test, results } = violation;
+        let Search { request, target, .. } = self.search;
+        let Shrunk { case, replays, .. } = shrunk;
+        let prefix = if request.shrink_for.is_some() { "shrunk-" } else { "" };
+        let id = test.file_stem();
+        let file = target.workspace.dir.join(format!("{prefix}{}-{id}.yaml", symptom.family()));
+        let measured = if replays.subject.is_empty() { results } else { replays };
+        let repeat = measured.tally(Version::Subject, symptom).runs_to_reproduce();
+        let command = |version| target.suite_command(version, &file, case, repeat);
+        lines.extend(self.describe_commands(command));
         let header = lines.join("\n").replace('\n', "\n# ");
-        let suite = case::suite(&[(format!("seed-{seed}"), shrunk.case)]);
-        let text = format!("# `{promise}` fails with {}\n# {header}\n{suite}", subject.label);
+        let suite = case::suite(&[(id, case.clone())]);
+        let text = format!("# `{symptom}` with {}\n# {header}\n{suite}", target.subject.label);
         lines.extend(generated::write_file(&file, "chaos", &text).err());
-
-        let mut runs = shrunk.replays.subject.iter().chain(&results.subject);
-        let observed = runs.find_map(|run| run.violation(promise)).unwrap_or_default();
-        lines.insert(0, observed.to_owned());
-        Finding { promise: promise.clone(), lines, replays: shrunk.replays }
     }
+}
+
+fn describe_shrinking(symptom: &Symptom, original: &Case, shrunk: &Shrunk) -> Vec<String> {
+    let is_smaller = shrunk.case != *original;
+    let result = if is_smaller { "shrunk to" } else { "not shrunk:" };
+    let mut lines = vec![format!("{result} {}", shrunk.case.describe())];
+    if !shrunk.replays.subject.is_empty() {
+        lines.push(format!("replays: {}", shrunk.replays.describe_rates(symptom)));
+    } else if is_smaller {
+        lines.push(String::from("the shrunk suite was not replayed"));
+    }
+    if !shrunk.is_search_complete {
+        lines.push(String::from("shrinking ended early; --shrink-for and --budget limit its time"));
+    }
+    lines
 }

@@ -1,69 +1,103 @@
-//! `ackproof chaos --vary`: runs generated scripts in rounds, compares two versions if asked, and
-//! shrinks the violations. The modules that choose seeds, repetitions and candidates are pure.
+//! `ackproof chaos --vary`: runs generated scripts, compares two versions if asked, and shrinks the
+//! violations. The modules that choose seeds, repetitions and candidates are pure.
 
+mod activity;
 mod broker_options;
+mod budget;
 mod case;
+mod client_config;
 mod compare;
+mod coverage;
+#[cfg(test)]
+mod exclusions;
+mod explore;
 mod findings;
 mod generate;
+mod guidance;
+mod minimize;
 mod program;
 mod random;
+mod resolve;
 mod results;
 mod runner;
 mod seeds;
+mod shipped;
 mod shrink;
 mod significance;
 mod space;
 mod summary;
 mod swarm;
+mod symptom;
 mod target;
+mod traits;
+mod world;
 
 use std::collections::BTreeSet;
 use std::fs;
 use std::num::NonZeroU32;
+use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
-use self::compare::{Change, Records};
-use self::findings::{Investigator, Violation};
-use self::results::{Results, RunResult, describe_outcomes};
-use self::runner::{Round, Runner};
-use self::seeds::SeedQueue;
+use self::budget::Budget;
+use self::compare::Test;
+use self::coverage::COVERAGE_FILE;
+use self::explore::{Exploration, Explorer};
+use self::findings::Investigator;
+pub(crate) use self::resolve::broker_of_pin;
+use self::results::RunResult;
+use self::runner::Runner;
 pub(crate) use self::seeds::Shard;
-use self::significance::Status;
+use self::shipped::ShippedScenario;
 use self::space::Space;
 use self::summary::Summary;
-pub(crate) use self::target::broker_of_pin;
+use self::target::{Target, UPGRADE_FILE};
 use super::generated::{self, Workspace};
 use super::pipeline::interrupt::is_interrupted;
 use super::planning::worker_dirs::WorkerManifests;
-use super::{Error, planning, stderr};
-use crate::checks::format_count;
+use super::run_command::RunCommand;
+use super::{Error, render_problems, stderr};
 use crate::names::BrokerKind;
 use crate::reports::{self, JUNIT_FILE};
-
-/// Differences that are still open after this many rounds of repetitions are undecided.
-const MAX_REPETITION_ROUNDS: u32 = 20;
-/// The reference is broken if this many seeds are all inconclusive on it.
-const TRIAL_SEEDS: usize = 2;
 
 pub(crate) struct VaryRequest {
     pub(crate) broker: BrokerKind,
     /// The reference version, as `NAME=VERSION`.
     pub(crate) against: Option<String>,
-    /// With `search_for`, only the first seed.
+    /// With `search_for` or `budget`, a single seed is the first of a timed search.
     pub(crate) seeds: BTreeSet<u64>,
     pub(crate) search_for: Option<Duration>,
-    pub(crate) shard: Option<Shard>,
+    /// For the whole command.
+    pub(crate) budget: Option<Duration>,
+    pub(crate) shard: Shard,
+    /// A file with the client options that every seed has.
+    pub(crate) client_config: Option<PathBuf>,
     /// For each violation. `None` turns shrinking off.
     pub(crate) shrink_for: Option<Duration>,
     pub(crate) replays: NonZeroU32,
     pub(crate) workspace: Workspace,
 }
 
+impl VaryRequest {
+    /// `None` if the seeds are listed.
+    fn first_timed_seed(&self) -> Option<u64> {
+        let is_timed = self.search_for.or(self.budget).is_some() && self.seeds.len() == 1;
+        self.seeds.first().copied().filter(|_| is_timed)
+    }
+
+    /// The shard's listed seeds, or its first seed in a timed search.
+    fn first_seeds(&self) -> Vec<u64> {
+        match self.first_timed_seed() {
+            Some(first) => seeds::counting_from(first, self.shard).take(1).collect(),
+            None => self.seeds.iter().copied().filter(|seed| self.shard.has(*seed)).collect(),
+        }
+    }
+}
+
 pub(crate) struct Search<'a> {
     request: &'a VaryRequest,
-    runner: Runner,
+    target: Target,
     space: Space,
+    budget: Option<Budget>,
 }
 
 impl<'a> Search<'a> {
@@ -71,189 +105,121 @@ impl<'a> Search<'a> {
         request: &'a VaryRequest,
         manifests: &WorkerManifests,
     ) -> Result<Self, Error> {
-        let (runner, space) = target::resolve(request, manifests)?;
-        Ok(Self { request, runner, space })
+        let budget = request.budget.map(|total| Budget {
+            started: Instant::now(),
+            total,
+            shrink_for: request.shrink_for.unwrap_or_default(),
+            has_reference: request.against.is_some(),
+        });
+        let (target, space) = resolve::resolve(request, manifests)?;
+        Ok(Self { request, target, space, budget })
     }
 
     /// The suite of the listed seeds, validated but not saved.
     pub(crate) fn preview(&self) -> Result<String, Error> {
-        let seeds: Vec<u64> = self.request.seeds.iter().copied().collect();
-        let text = case::suite(&generate::cases(&self.space, &seeds));
-        let files = [("chaos.yaml", text.as_str()), ("pins.yaml", generated::default_pins())];
-        planning::validate_texts(&files, &self.runner.workspace.workers)?;
-        Ok(text)
+        let cases = generate::cases(&self.space, &self.request.first_seeds());
+        for (id, case) in &cases {
+            self.target.subject.plan(id, case)?;
+        }
+        Ok(case::suite(&cases))
     }
 
     pub(crate) async fn run(&self) -> Result<Summary, Error> {
-        let VaryRequest { seeds, search_for, shard, shrink_for, replays, workspace, .. } =
-            self.request;
-        let mut queue = SeedQueue::new(seeds, *search_for, *shard);
-        let first_seeds = queue.next_round(Duration::ZERO);
+        let first_seeds = self.request.first_seeds();
         if first_seeds.is_empty() {
             return Err(Error::Usage(String::from("this --shard has no seed: use fewer shards")));
         }
-        let _lock = workspace.lock()?;
-        let suite = case::suite(&generate::cases(&self.space, &first_seeds));
-        generated::write(&workspace.dir, "chaos", &suite).map_err(Error::Usage)?;
-        self.runner.remove_earlier_rounds();
-        // An earlier report must not outlive a search that ends without one.
-        let _ = fs::remove_file(workspace.dir.join(JUNIT_FILE));
-
-        let mut records = Records::default();
+        let _lock = self.target.workspace.lock()?;
+        self.prepare_directory(&first_seeds).map_err(Error::Usage)?;
         self.announce();
-        if search_for.is_some() {
-            self.check_reference(&first_seeds).await?;
-        }
-        let searched = self.run_seeds(first_seeds, &mut queue, &mut records).await;
-        if records.seeds.is_empty() {
-            return Err(searched.err().unwrap_or(Error::Interrupted));
-        }
-        // After an error, the seeds that did run can still show a new violation.
-        let repeated = self.compare(&mut records).await;
-        let early_end = match searched.and(repeated) {
-            _ if is_interrupted() => Some(String::from("the search was interrupted")),
-            Ok(()) => None,
-            Err(Error::Inconclusive(reason)) => Some(format!("the search ended early: {reason}")),
-            Err(error) => {
-                error.print();
-                Some(String::from("the search ended early with an error"))
-            }
-        };
-        let investigator =
-            Investigator { runner: &self.runner, shrink_for: *shrink_for, replays: *replays };
-        let findings = investigator.investigate(&self.violations(&records)).await;
-        let summary = Summary::new(&self.runner, &records, findings, early_end.as_deref());
-        let junit = summary.to_junit();
-        let written =
-            junit.and_then(|xml| reports::write_atomically(&workspace.dir, JUNIT_FILE, &xml));
-        if let Err(error) = written {
-            stderr::message(&format!("cannot write {JUNIT_FILE}: {error}"));
-        }
+        let started = Runner::start(&self.target, self.budget.map(Budget::end)).await;
+        let runner = &started.map_err(|error| self.explain_failed_start(error))?;
+        let shipped = &self.shipped_scenarios();
+
+        let found = Explorer::new(self, runner, shipped).run().await;
+        let investigator = Investigator { search: self, runner, records: &found.records, shipped };
+        let findings = investigator.investigate().await;
+        let summary = Summary::new(self, &found, findings, shipped.len());
+        self.write_reports(&summary, &found, shipped);
+        runner.session.finish().await;
         Ok(summary)
     }
 
+    fn prepare_directory(&self, first_seeds: &[u64]) -> Result<(), String> {
+        let dir = &self.target.workspace.dir;
+        generated::write(dir, "chaos", &case::suite(&generate::cases(&self.space, first_seeds)))?;
+        if let Some(upgrade) = &self.target.subject.upgrade {
+            generated::write_file(&dir.join(UPGRADE_FILE), "chaos", upgrade)?;
+        }
+        // An earlier report must not outlive a search that ends without one.
+        for name in [JUNIT_FILE, COVERAGE_FILE] {
+            let _ = fs::remove_file(dir.join(name));
+        }
+        Ok(())
+    }
+
     fn announce(&self) {
-        let Runner { subject, reference, .. } = &self.runner;
-        let against = reference.as_ref().map(|side| format!(", against {}", side.label));
-        self.runner.note(&format!("testing {}{}", subject.label, against.unwrap_or_default()));
+        let VaryRequest { search_for, budget, .. } = self.request;
+        let mut parts = vec![format!("testing {}", self.target.subject.label)];
+        parts.extend(self.target.reference.as_ref().map(|side| format!("against {}", side.label)));
+        parts.extend(search_for.map(|time| format!("for {} s", time.as_secs())));
+        parts.extend(budget.map(|time| format!("within {} s", time.as_secs())));
+        self.target.note(&parts.join(", "));
     }
 
-    /// A timed search needs the reference only at its end, which is too late to find it broken.
-    async fn check_reference(&self, seeds: &[u64]) -> Result<(), Error> {
-        let cases = generate::cases(&self.space, &seeds[..seeds.len().min(TRIAL_SEEDS)]);
-        let runs = self.runner.run_reference(&Round::new(String::from("trial"), cases)).await?;
-        let reasons: Option<Vec<&str>> =
-            runs.iter().flatten().map(RunResult::inconclusive_reason).collect();
-        match reasons.as_deref() {
-            Some([reason, ..]) => {
-                Err(Error::Inconclusive(format!("cannot run --against: {reason}")))
-            }
-            _ => Ok(()),
+    fn explain_failed_start(&self, error: Error) -> Error {
+        if is_interrupted() {
+            Error::Interrupted
+        } else if self.budget.is_some_and(|budget| Instant::now() >= budget.end()) {
+            let message = "the time ran out before the workers were built: raise --budget";
+            Error::Inconclusive(message.to_owned())
+        } else {
+            error
         }
     }
 
-    async fn run_seeds(
-        &self,
-        mut seeds: Vec<u64>,
-        queue: &mut SeedQueue,
-        records: &mut Records,
-    ) -> Result<(), Error> {
-        let started = Instant::now();
-        while let Some((first, last)) = seeds.first().copied().zip(seeds.last().copied()) {
-            let round_started = Instant::now();
-            let cases = generate::cases(&self.space, &seeds);
-            let round = Round::new(format!("seeds-{first}-{last}"), cases);
-            let results = self.runner.run_subject(&round).await?;
-            let progress = describe_round(&results, round_started.elapsed());
-            self.runner.note(&format!("seeds {first} to {last}: {progress}"));
-            let is_futile = results.iter().all(|runs| runs.inconclusive_reason().is_some());
-            for (seed, runs) in seeds.into_iter().zip(results) {
-                // After an interruption, a seed can lack its run.
-                if !runs.subject.is_empty() {
-                    records.add_first(seed, runs);
-                }
-            }
-            seeds = queue.next_round(started.elapsed());
-            if is_futile && self.request.search_for.is_some() && !seeds.is_empty() {
-                let dir = self.runner.rounds_dir();
-                let reason = format!("a whole round was inconclusive; see {}", dir.display());
-                return Err(Error::Inconclusive(reason));
-            }
+    /// They have their own client options, so they say little about the user's.
+    fn shipped_scenarios(&self) -> Vec<ShippedScenario> {
+        let VaryRequest { broker, against, budget, shard, client_config, .. } = self.request;
+        let is_timed = budget.is_some() && self.request.first_timed_seed().is_some();
+        if !is_timed || against.is_none() || client_config.is_some() {
+            return Vec::new();
         }
-        Ok(())
+        shipped::select(&self.target, *broker, *shard).unwrap_or_else(|problems| {
+            let problems = render_problems(&problems);
+            stderr::warn_once(&format!("the shipped scenarios are left out:\n{problems}"));
+            Vec::new()
+        })
     }
 
-    async fn compare(&self, records: &mut Records) -> Result<(), Error> {
-        if self.runner.reference.is_none() {
-            return Ok(());
-        }
-        // A seed that the subject passes shows nothing new. A timed search leaves those out, and
-        // so reaches twice as many seeds.
-        let is_timed = self.request.search_for.is_some();
-        let seeds = if is_timed { records.seeds_with_violations() } else { records.all_seeds() };
-        if !seeds.is_empty() {
-            let count = format_count(seeds.len() as u64, "seed");
-            self.runner.note(&format!("running {count} on the reference"));
-            let round = Round::new(String::from("seeds"), generate::cases(&self.space, &seeds));
-            for (seed, runs) in seeds.into_iter().zip(self.runner.run_reference(&round).await?) {
-                records.add_first_of_reference(seed, runs);
-            }
-        }
-        self.repeat_differences(records).await
-    }
-
-    async fn repeat_differences(&self, records: &mut Records) -> Result<(), Error> {
-        for number in 1..=MAX_REPETITION_ROUNDS {
-            let seeds = records.seeds_to_repeat();
-            if seeds.is_empty() || is_interrupted() {
-                break;
-            }
-            // Few seeds leave job slots free for more repetitions.
-            let count = (16 / seeds.len() as u32).clamp(3, 6);
-            let differing = format_count(seeds.len() as u64, "differing seed");
-            self.runner.note(&format!("repeating {differing} {count} times on both versions"));
-            let round = Round {
-                repeat: NonZeroU32::new(count).unwrap_or(NonZeroU32::MIN),
-                ..Round::new(format!("repeat-{number}"), generate::cases(&self.space, &seeds))
-            };
-            let results = self.runner.run(&round).await?;
-            for (seed, runs) in seeds.into_iter().zip(results) {
-                records.add_repetitions(seed, runs);
-            }
-        }
-        Ok(())
-    }
-
-    /// One for each promise: its confirmed seed, or without a reference its smallest failed seed.
-    fn violations(&self, records: &Records) -> Vec<Violation> {
-        let violation = |promise: &str, seed: u64, results: &Results| Violation {
-            promise: promise.to_owned(),
-            seed,
-            case: generate::case(&self.space, seed),
-            results: results.clone(),
+    fn write_reports(&self, summary: &Summary, found: &Exploration, shipped: &[ShippedScenario]) {
+        let has_result = |id: &str| {
+            let record = found.records.tests.get(&Test::Scenario(id.to_owned()));
+            record.is_some_and(|record| record.first.subject.iter().any(RunResult::is_conclusive))
         };
-        let mut violations = Vec::new();
-        if self.runner.reference.is_some() {
-            for difference in records.conclusions(Change::New) {
-                if difference.status == Status::Confirmed {
-                    let repetitions = &records.seeds[&difference.seed].repetitions;
-                    violations.push(violation(&difference.promise, difference.seed, repetitions));
-                }
+        let ids = shipped.iter().map(|scenario| scenario.id.as_str());
+        let scenarios: Vec<(&str, bool)> = ids.map(|id| (id, has_result(id))).collect();
+        let coverage = found.coverage.to_table(&self.space, &scenarios);
+        let dir = &self.target.workspace.dir;
+        for (name, text) in [(JUNIT_FILE, summary.to_junit()), (COVERAGE_FILE, Ok(coverage))] {
+            if let Err(error) = text.and_then(|text| reports::write_atomically(dir, name, &text)) {
+                stderr::message(&format!("cannot write {name}: {error}"));
             }
-            return violations;
         }
-        for (promise, seeds) in records.failed_seeds(Change::New) {
-            let failed =
-                seeds.into_iter().map(|seed| violation(promise, seed, &records.seeds[&seed].first));
-            violations.extend(failed.min_by_key(|found| shrink::weight(&found.case)));
-        }
-        violations
     }
-}
 
-fn describe_round(results: &[Results], elapsed: Duration) -> String {
-    let finished = results.iter().filter(|runs| !runs.subject.is_empty()).count();
-    let per_minute = finished as u128 * 60_000 / elapsed.as_millis().max(1);
-    let outcomes = describe_outcomes(results.iter().flat_map(|runs| &runs.subject));
-    format!("{per_minute} a minute; {outcomes}")
+    /// The command that compares the versions on one seed.
+    fn comparison_command(&self, seed: u64) -> Vec<String> {
+        let VaryRequest { broker, against, client_config, .. } = self.request;
+        let Workspace { workers, pins, options, dir } = &self.target.workspace;
+        RunCommand::vary(workers)
+            .option("--broker", [broker])
+            .option("--seed", [seed])
+            .option("--pin", pins)
+            .option("--against", against)
+            .option("--client-config", client_config.as_ref().map(|file| file.display()))
+            .option("--dir", [dir.display()])
+            .images(options.images)
+            .into_words()
+    }
 }

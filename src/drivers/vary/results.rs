@@ -1,99 +1,130 @@
-//! The results of a scenario's runs, reduced to the promises that each run violated or kept.
+//! The results of a scenario's runs, reduced to the symptoms that each run had or did not have.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::num::NonZeroU32;
+use std::path::PathBuf;
+use std::time::Duration;
 
+use super::activity::Activity;
+use super::symptom::Symptom;
+use crate::checks::promises::Diagnosis;
 use crate::checks::{FindingResult, format_count};
-use crate::names::Outcome;
-use crate::verdict::CellReport;
+use crate::evidence::History;
+use crate::names::{Cause, Outcome};
+use crate::plan::Unit;
+use crate::verdict::script::diagnose;
+use crate::verdict::{CellReport, KnownReport, KnownStatus};
 
-/// Stands for the promise in a failed cell that has no failed check.
+/// Stands for the check in a failed cell that has no failed check.
 const OTHER_FAILURE: &str = "other";
-/// A hang or a crash ends the script, so the other promises were not fully tested.
-const ENDS_THE_SCRIPT: &str = "calls_return";
 
-#[derive(Debug, Clone)]
-pub(super) enum RunResult {
-    Passed,
-    /// `violated` has the observation for each promise.
-    Failed {
-        violated: BTreeMap<String, String>,
-        undecided: BTreeSet<String>,
-    },
-    /// With the reason.
-    Inconclusive(String),
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Version {
+    Subject,
+    Reference,
+}
+
+impl fmt::Display for Version {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Subject => "subject",
+            Self::Reference => "reference",
+        })
+    }
+}
+
+/// The default is a run that passed.
+#[derive(Debug, Clone, Default)]
+pub(super) struct RunResult {
+    /// With the observation for each.
+    pub(super) symptoms: BTreeMap<Symptom, String>,
+    /// The declared deviations that occurred. They are not among the symptoms.
+    pub(super) known: Vec<KnownReport>,
+    /// The checks without a result in a run that failed another.
+    pub(super) undecided: BTreeSet<String>,
+    pub(super) inconclusive_reason: Option<String>,
+    pub(super) activity: Activity,
+    pub(super) duration: Duration,
+    /// Its output directory, if it was saved.
+    pub(super) dir: Option<PathBuf>,
 }
 
 impl RunResult {
-    pub(super) fn of(cell: &CellReport) -> Self {
+    pub(super) fn inconclusive(reason: String) -> Self {
+        Self { inconclusive_reason: Some(reason), ..Self::default() }
+    }
+
+    pub(super) fn of(cell: &CellReport, subject: &Unit, history: Option<&History>) -> Self {
+        let mut run = Self { duration: Duration::from_millis(cell.duration_ms), ..Self::default() };
+        let history = history.filter(|_| subject.script().is_some());
+        run.activity = history.map(Activity::of).unwrap_or_default();
+        let diagnosis = history.map(|history| diagnose(subject, history)).unwrap_or_default();
         match cell.outcome {
-            Outcome::Pass => return Self::Passed,
+            Outcome::Pass => {}
+            Outcome::Fail | Outcome::Known => run.add_failures(cell, &diagnosis),
             Outcome::Inconclusive | Outcome::Unsupported => {
-                return Self::Inconclusive(cell.reason.clone());
+                run.inconclusive_reason = Some(cell.reason.clone());
+                // After any other cause, the history is no evidence against the version.
+                if !matches!(cell.cause, Some(Cause::Deadline | Cause::NothingExamined)) {
+                    return run;
+                }
+                run.symptoms.insert(Symptom::NoVerdict, cell.reason.clone());
             }
-            Outcome::Fail | Outcome::Known => {}
         }
-        let mut violated = BTreeMap::new();
-        let mut undecided = BTreeSet::new();
+        let mut steps = subject.script().into_iter().flat_map(|script| &script.steps);
+        let has_faults = steps.any(|step| step.action.is_fault());
+        for (anomaly, observed) in diagnosis.anomalies {
+            run.symptoms.insert(Symptom::Anomaly { has_faults, anomaly }, observed);
+        }
+        run
+    }
+
+    fn add_failures(&mut self, cell: &CellReport, diagnosis: &Diagnosis) {
+        self.known.clone_from(&cell.known);
+        self.known.retain(|issue| issue.status == KnownStatus::Shown);
         for finding in &cell.findings {
-            if finding.result == FindingResult::Violated {
-                violated.insert(finding.check.clone(), finding.observed.clone());
-            } else if finding.result == FindingResult::Indeterminate {
-                undecided.insert(finding.check.clone());
+            let check = &finding.check;
+            let is_known = self.known.iter().any(|issue| issue.check == *check);
+            if is_known || finding.result == FindingResult::Indeterminate {
+                self.undecided.insert(check.clone());
+            } else if finding.result == FindingResult::Violated {
+                let mut symptoms = diagnosis.symptoms.clone();
+                symptoms.retain(|symptom, _| symptom.promise == check);
+                if symptoms.is_empty() {
+                    self.symptoms.insert(Symptom::Check(check.clone()), finding.observed.clone());
+                }
+                for (symptom, observed) in symptoms {
+                    self.symptoms.insert(Symptom::Promise(symptom), observed);
+                }
             }
         }
-        if violated.is_empty() {
-            violated.insert(OTHER_FAILURE.to_owned(), cell.reason.clone());
-        }
-        Self::Failed { violated, undecided }
-    }
-
-    pub(super) fn violated_promises(&self) -> Vec<&str> {
-        match self {
-            Self::Failed { violated, .. } => violated.keys().map(String::as_str).collect(),
-            _ => Vec::new(),
+        if self.symptoms.is_empty() && cell.outcome == Outcome::Fail {
+            self.symptoms.insert(Symptom::Check(OTHER_FAILURE.to_owned()), cell.reason.clone());
         }
     }
 
-    /// What was observed, if the run violated this promise.
-    pub(super) fn violation(&self, promise: &str) -> Option<&str> {
-        match self {
-            Self::Failed { violated, .. } => violated.get(promise).map(String::as_str),
-            _ => None,
-        }
+    pub(super) fn has(&self, symptom: &Symptom) -> bool {
+        self.symptoms.contains_key(symptom)
     }
 
-    pub(super) fn inconclusive_reason(&self) -> Option<&str> {
-        match self {
-            Self::Inconclusive(reason) => Some(reason.as_str()),
-            _ => None,
-        }
+    pub(super) fn violations(&self) -> impl Iterator<Item = &Symptom> {
+        self.symptoms.keys().filter(|symptom| symptom.is_violation())
     }
 
-    fn keeps(&self, promise: &str) -> bool {
-        match self {
-            Self::Passed => true,
-            Self::Failed { violated, undecided } => {
-                let has_finished = !violated.contains_key(ENDS_THE_SCRIPT);
-                has_finished && !violated.contains_key(promise) && !undecided.contains(promise)
-            }
-            Self::Inconclusive(_) => false,
-        }
+    pub(super) fn has_failed(&self) -> bool {
+        self.violations().next().is_some()
     }
-}
 
-/// Such as `3 failed, 1 inconclusive`.
-pub(super) fn describe_outcomes<'a>(runs: impl Iterator<Item = &'a RunResult>) -> String {
-    let (mut failed, mut inconclusive) = (0_u32, 0_u32);
-    for run in runs {
-        match run {
-            RunResult::Passed => {}
-            RunResult::Failed { .. } => failed += 1,
-            RunResult::Inconclusive(_) => inconclusive += 1,
-        }
+    pub(super) fn is_conclusive(&self) -> bool {
+        self.inconclusive_reason.is_none()
     }
-    format!("{failed} failed, {inconclusive} inconclusive")
+
+    /// A script that has halted did not get far enough to rule a symptom out.
+    fn rules_out(&self, symptom: &Symptom) -> bool {
+        let is_complete = self.is_conclusive() && !self.activity.has_halted;
+        is_complete && !self.has(symptom) && !self.undecided.contains(symptom.family())
+    }
 }
 
 /// The runs of one scenario. Without `--against`, `reference` is empty.
@@ -104,22 +135,68 @@ pub(super) struct Results {
 }
 
 impl Results {
-    /// The reason of the first inconclusive run on either side.
-    pub(super) fn inconclusive_reason(&self) -> Option<&str> {
-        self.subject.iter().chain(&self.reference).find_map(RunResult::inconclusive_reason)
+    pub(super) fn of(&self, version: Version) -> &[RunResult] {
+        match version {
+            Version::Subject => &self.subject,
+            Version::Reference => &self.reference,
+        }
     }
 
-    pub(super) fn describe_rates(&self, promise: &str) -> String {
-        let subject = Tally::of(&self.subject, promise);
-        if self.reference.is_empty() {
-            return format!("violated in {subject}");
+    pub(super) fn add(&mut self, version: Version, run: RunResult) {
+        match version {
+            Version::Subject => self.subject.push(run),
+            Version::Reference => self.reference.push(run),
         }
-        let reference = Tally::of(&self.reference, promise);
-        format!("violated in {subject} of the subject, and in {reference} of the reference")
+    }
+
+    pub(super) fn append(&mut self, other: Self) {
+        self.subject.extend(other.subject);
+        self.reference.extend(other.reference);
+    }
+
+    pub(super) fn all(&self) -> impl Iterator<Item = &RunResult> {
+        self.subject.iter().chain(&self.reference)
+    }
+
+    pub(super) fn observation(&self, symptom: &Symptom) -> Option<&String> {
+        self.all().find_map(|run| run.symptoms.get(symptom))
+    }
+
+    pub(super) fn tally(&self, version: Version, symptom: &Symptom) -> Tally {
+        let runs = self.of(version);
+        let is_comparable = |run: &RunResult| {
+            let is_oracle = version == Version::Reference && !symptom.is_violation();
+            !is_oracle || self.has_met_same_faults(run, symptom)
+        };
+        let kept = runs.iter().filter(|run| run.rules_out(symptom) && is_comparable(run));
+        Tally {
+            violated: runs.iter().filter(|run| run.has(symptom)).count() as u32,
+            kept: kept.count() as u32,
+            runs: runs.len() as u32,
+        }
+    }
+
+    /// Versions send different requests. A reference that was spared a fault does not show that
+    /// the subject has handled it badly.
+    fn has_met_same_faults(&self, reference: &RunResult, symptom: &Symptom) -> bool {
+        let mut affected = self.subject.iter().filter(|run| run.has(symptom)).peekable();
+        let fired_steps = &reference.activity.fired_steps;
+        affected.peek().is_none()
+            || affected.any(|run| run.activity.fired_steps.is_subset(fired_steps))
+    }
+
+    pub(super) fn describe_rates(&self, symptom: &Symptom) -> String {
+        let verb = if symptom.is_violation() { "violated" } else { "seen" };
+        let subject = self.tally(Version::Subject, symptom);
+        if self.reference.is_empty() {
+            return format!("{verb} in {subject}");
+        }
+        let reference = self.tally(Version::Reference, symptom);
+        format!("{verb} in {subject} of the subject, and in {reference} of the reference")
     }
 }
 
-/// How often one promise was violated or kept. The remaining runs did not decide it.
+/// How many runs had a symptom, and how many ruled it out. The others did not decide it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Tally {
     pub(super) violated: u32,
@@ -128,14 +205,6 @@ pub(super) struct Tally {
 }
 
 impl Tally {
-    pub(super) fn of(runs: &[RunResult], promise: &str) -> Self {
-        Self {
-            violated: runs.iter().filter(|run| run.violation(promise).is_some()).count() as u32,
-            kept: runs.iter().filter(|run| run.keeps(promise)).count() as u32,
-            runs: runs.len() as u32,
-        }
-    }
-
     pub(super) fn decided(self) -> u32 {
         self.violated + self.kept
     }
@@ -170,6 +239,20 @@ mod tests {
 
     fn of_five_runs(violated: u32) -> Tally {
         Tally { violated, kept: 5 - violated, runs: 5 }
+    }
+
+    #[test]
+    fn a_reference_that_was_spared_a_fault_rules_out_no_anomaly() {
+        let anomaly = crate::checks::promises::Anomaly::PublishError;
+        let symptom = Symptom::Anomaly { has_faults: true, anomaly };
+        let mut unaffected = RunResult::default();
+        unaffected.activity.fired_steps.insert(2);
+        let mut affected = unaffected.clone();
+        affected.symptoms.insert(symptom.clone(), String::new());
+        let reference = vec![unaffected, RunResult::default()];
+        let results = Results { subject: vec![affected], reference };
+        let tally = results.tally(Version::Reference, &symptom);
+        assert_eq!(tally, Tally { violated: 0, kept: 1, runs: 2 });
     }
 
     #[test]

@@ -1,202 +1,172 @@
-//! Runs generated scenarios on the subject and on the reference. Each round is an ordinary run,
-//! whose output is kept only if some cell did not pass.
+//! Runs single scenarios on the subject or the reference, in one session, and saves the output of
+//! those that show something.
 
 use std::num::NonZeroU32;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
+use std::time::Instant;
 use std::{fs, io};
 
-use super::case::{self, Case, PROPERTY};
-use super::results::{Results, RunResult};
-use crate::drivers::generated::{self, Workspace};
+use tokio::sync::Semaphore;
+
+use super::case::{self, Case};
+use super::results::{RunResult, Version};
+use super::target::Target;
 use crate::drivers::pipeline::options::{ProgressOutput, RunOptions};
-use crate::drivers::pipeline::{Pipeline, interrupt, output_dir, progress, record};
-use crate::drivers::run_command::RunCommand;
-use crate::drivers::{Error, planning, stderr};
-use crate::names::{Cause, Outcome};
-use crate::plan::Request;
-use crate::suite;
-use crate::suite::problem::fail_on_errors;
+use crate::drivers::pipeline::session::{FinishedCell, Session};
+use crate::drivers::pipeline::{output_dir, progress, record};
+use crate::drivers::{Error, generated, render_problems, stderr};
+use crate::plan::Plan;
+use crate::suite::Problem;
 
 const ROUNDS_DIR: &str = "rounds";
+/// Below `ROUNDS_DIR`. It has the logs of the servers and workers.
+const SESSION_DIR: &str = "ackproof-session";
 /// Scripts mostly wait, so more of them run at once than of other scenarios.
-const MAX_JOBS_PER_CPU: usize = 6;
-const MIN_JOBS_PER_CPU: usize = 2;
-/// Each job starts a worker. If most runs met that load, it would hide bugs that depend on timers.
-const RUNS_PER_JOB: usize = 5;
+const JOBS_PER_CPU: usize = 6;
 
-/// The versions of the subject or of the reference.
-pub(super) struct Side {
-    /// Such as `kafka-clients 4.3.1 on kafka 4.1.2`.
-    pub(super) label: String,
-    /// The values of `--pin`.
-    pub(super) pins: Vec<String>,
+/// How many other runs may share the machine with a run.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Load {
+    Full,
+    /// Load hides bugs that depend on timers.
+    Half,
 }
 
-/// Scenarios that run together.
-pub(super) struct Round {
-    /// The name of its output directory.
-    pub(super) name: String,
-    /// Each with its id.
-    pub(super) cases: Vec<(String, Case)>,
-    pub(super) repeat: NonZeroU32,
-    pub(super) time_limit: Option<Duration>,
+/// When the output of a run is saved, and under which name.
+#[derive(Debug, Clone)]
+pub(super) enum Output {
+    Discarded,
+    UnlessPassed(String),
+    WithAnySymptom(String),
 }
 
-impl Round {
-    pub(super) fn new(name: String, cases: Vec<(String, Case)>) -> Self {
-        Self { name, cases, repeat: NonZeroU32::MIN, time_limit: None }
+/// A planned scenario.
+#[derive(Clone)]
+pub(super) struct Trial {
+    version: Version,
+    plan: Result<Plan, Vec<Problem>>,
+    /// The id and the case, unless it is a shipped scenario.
+    generated: Option<(String, Case)>,
+}
+
+impl Trial {
+    pub(super) fn generated(target: &Target, version: Version, id: &str, case: &Case) -> Self {
+        let plan = target.side(version).plan(id, case);
+        Self { version, plan, generated: Some((id.to_owned(), case.clone())) }
     }
 
-    fn default_jobs(&self, cpus: usize) -> usize {
-        let runs = self.cases.len() * self.repeat.get() as usize;
-        (runs / RUNS_PER_JOB).clamp(cpus * MIN_JOBS_PER_CPU, cpus * MAX_JOBS_PER_CPU)
+    pub(super) fn shipped(version: Version, plan: &Plan) -> Self {
+        Self { version, plan: Ok(plan.clone()), generated: None }
+    }
+
+    pub(super) fn is_unsupported(&self) -> bool {
+        self.plan.iter().flat_map(|plan| &plan.cells).any(|cell| cell.unsupported.is_some())
     }
 }
 
-pub(super) struct Runner {
-    pub(super) workspace: Workspace,
-    pub(super) subject: Side,
-    pub(super) reference: Option<Side>,
+pub(super) struct Runner<'a> {
+    pub(super) target: &'a Target,
+    pub(super) session: Session,
+    pub(super) jobs: usize,
+    /// Runs wait here and not in the session, so that dropping one before its start withdraws it.
+    slots: Semaphore,
 }
 
-impl Runner {
-    /// The results of each case on both sides, without the runs that were cancelled.
-    pub(super) async fn run(&self, round: &Round) -> Result<Vec<Results>, Error> {
-        let mut results = self.run_subject(round).await?;
-        for (both, reference) in results.iter_mut().zip(self.run_reference(round).await?) {
-            both.reference = reference;
-        }
-        Ok(results)
-    }
-
-    pub(super) async fn run_subject(&self, round: &Round) -> Result<Vec<Results>, Error> {
-        let suffix = if self.reference.is_some() { "-subject" } else { "" };
-        let runs = self.run_side(round, &self.subject, &format!("{}{suffix}", round.name)).await?;
-        Ok(runs.into_iter().map(|subject| Results { subject, reference: Vec::new() }).collect())
-    }
-
-    /// Empty if there is no reference.
-    pub(super) async fn run_reference(&self, round: &Round) -> Result<Vec<Vec<RunResult>>, Error> {
-        let Some(reference) = &self.reference else { return Ok(Vec::new()) };
-        self.run_side(round, reference, &format!("{}-reference", round.name)).await
-    }
-
-    /// Runs only the subject, and keeps no output.
-    pub(super) async fn probe(&self, round: &Round) -> Result<Vec<Vec<RunResult>>, Error> {
-        let results = self.run_side(round, &self.subject, &round.name).await?;
-        self.remove_round(&round.name);
-        Ok(results)
-    }
-
-    async fn run_side(
-        &self,
-        round: &Round,
-        side: &Side,
-        name: &str,
-    ) -> Result<Vec<Vec<RunResult>>, Error> {
-        if interrupt::is_interrupted() {
-            return Err(Error::Interrupted);
-        }
-        let Workspace { workers, options, .. } = &self.workspace;
-        let out = self.rounds_dir().join(name);
-        let file = out.with_extension("yaml");
-        generated::write_file(&file, "chaos", &case::suite(&round.cases)).map_err(Error::Usage)?;
-        let loaded = planning::load(&self.with_pins(&file), workers);
-        // Warnings about generated scenarios are of no use to the user.
-        fail_on_errors(suite::validate(&loaded))?;
-        let overrides = side.pins.clone();
-        let request = Request { overrides, repeat: round.repeat, ..Request::default() };
-        let runnable = planning::plan_validated(&loaded, workers, request)?;
-
+impl<'a> Runner<'a> {
+    pub(super) async fn start(
+        target: &'a Target,
+        deadline: Option<Instant>,
+    ) -> Result<Self, Error> {
+        let options = &target.workspace.options;
+        let rounds_dir = target.workspace.dir.join(ROUNDS_DIR);
+        remove_earlier_output(&rounds_dir);
+        let jobs = options.jobs.unwrap_or_else(|| record::cpu_count() * JOBS_PER_CPU);
         let progress = if progress::is_verbose() {
             ProgressOutput::Everything
         } else {
             ProgressOutput::Nothing
         };
-        let jobs = options.jobs.or(Some(round.default_jobs(record::cpu_count())));
-        let options = RunOptions { out, progress, jobs, ..options.clone() };
-        let command = self.run_command(&file, side, round.repeat);
-        let mut pipeline = Pipeline::new(&runnable, &options, command);
-        pipeline.time_limit = round.time_limit;
-        let mut cells = pipeline.run().await?.report.cells;
-        cells.retain(|cell| cell.cause != Some(Cause::Cancelled));
-        if cells.iter().all(|cell| cell.outcome == Outcome::Pass) {
-            self.remove_round(name);
-        }
-        let mut results: Vec<Vec<RunResult>> = Vec::new();
-        for (id, _) in &round.cases {
-            let scenario = format!("{PROPERTY}/{id}");
-            let runs = cells.iter().filter(|cell| cell.scenario == scenario);
-            results.push(runs.map(RunResult::of).collect());
-        }
-        Ok(results)
+        let out = rounds_dir.join(SESSION_DIR);
+        let options = RunOptions { out, progress, jobs: Some(jobs), ..options.clone() };
+        let samples = target.versions().iter().map(|version| &target.side(*version).sample);
+        let session = Session::start(&Vec::from_iter(samples), &options, deadline).await?;
+        Ok(Self { target, session, jobs, slots: Semaphore::new(jobs) })
     }
 
-    /// The `ackproof run` command for a suite on one side.
-    pub(super) fn run_command(&self, suite: &Path, side: &Side, repeat: NonZeroU32) -> Vec<String> {
-        RunCommand::new(&self.with_pins(suite), Some(self.workspace.workers.as_path()))
-            .option("--pin", &side.pins)
-            .option("--repeat", (repeat.get() > 1).then_some(repeat))
-            .images(self.workspace.options.images)
-            .into_words()
+    /// How many of the `jobs` slots a run takes.
+    pub(super) fn weight(&self, load: Load) -> usize {
+        let is_default = self.target.workspace.options.jobs.is_none();
+        if load == Load::Half && is_default { 2 } else { 1 }
     }
 
-    fn with_pins(&self, suite: &Path) -> [PathBuf; 2] {
-        [suite.to_owned(), self.workspace.dir.join("pins.yaml")]
-    }
-
-    pub(super) fn rounds_dir(&self) -> PathBuf {
-        self.workspace.dir.join(ROUNDS_DIR)
-    }
-
-    /// Removes the rounds of an earlier search, which could be mistaken for those of this one.
-    pub(super) fn remove_earlier_rounds(&self) {
-        let entries = fs::read_dir(self.rounds_dir()).into_iter().flatten().flatten();
-        let paths: Vec<PathBuf> = entries.map(|entry| entry.path()).collect();
-        for name in paths.iter().filter_map(|path| path.file_stem()?.to_str()) {
-            self.remove_round(name);
-        }
-    }
-
-    /// A failure only leaves files behind, so it does not end the search.
-    fn remove_round(&self, name: &str) {
-        let out = self.rounds_dir().join(name);
-        if let Err(error) = remove_suite_and_output(&out) {
-            stderr::message(&format!("cannot remove {}: {error}", out.display()));
-        }
-    }
-
-    /// Prints a line of progress.
-    pub(super) fn note(&self, text: &str) {
-        if self.workspace.options.progress == ProgressOutput::Everything {
-            stderr::message(text);
-        }
-    }
-}
-
-/// Removes only files that ackproof wrote.
-fn remove_suite_and_output(out: &Path) -> io::Result<()> {
-    generated::remove_file(&out.with_extension("yaml"))?;
-    if out.is_dir() {
-        let cleared = output_dir::claim(out).and_then(|directory| directory.clear());
-        cleared.map_err(|error| io::Error::other(error.to_string()))?;
-    }
-    Ok(())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::super::generate::{self, tests::pulsar_space};
-    use super::*;
-
-    #[test]
-    fn a_small_round_starts_few_workers() {
-        let jobs = |seed_count: u64, repeat: u32| {
-            let cases = generate::cases(&pulsar_space(), &Vec::from_iter(1..=seed_count));
-            let repeat = NonZeroU32::new(repeat).expect("a positive count");
-            Round { repeat, ..Round::new(String::new(), cases) }.default_jobs(2)
+    /// `None` if the run was cancelled.
+    pub(super) async fn run(&self, trial: Trial, load: Load, output: Output) -> Option<RunResult> {
+        let plan = match &trial.plan {
+            Ok(plan) => plan.clone(),
+            Err(problems) => return Some(RunResult::inconclusive(render_problems(problems))),
         };
-        assert_eq!([jobs(1, 6), jobs(11, 3), jobs(120, 1)], [4, 6, 12]);
+        if let Some(missing) = plan.cells.iter().find_map(|cell| cell.unsupported.as_ref()) {
+            return Some(RunResult::inconclusive(missing.reason.clone()));
+        }
+        // Scripts share a restart of their broker only if they reach the session together.
+        let joins_cohort = plan.units.iter().any(|unit| !unit.server_wide_steps().is_empty());
+        let _slots = if joins_cohort {
+            None
+        } else {
+            self.slots.acquire_many(self.weight(load) as u32).await.ok()
+        };
+        let cell = self.session.run(plan).await?;
+        let mut run = RunResult::of(&cell.report, &cell.subject, cell.history.as_ref());
+        let name = match output {
+            Output::UnlessPassed(name) if run.has_failed() || !run.is_conclusive() => name,
+            Output::WithAnySymptom(name) if !run.symptoms.is_empty() => name,
+            _ => return Some(run),
+        };
+        let dir = self.rounds_dir().join(format!("{name}-{}", trial.version));
+        if !dir.exists() {
+            match self.save(&cell, trial, &dir) {
+                Ok(()) => run.dir = Some(dir),
+                Err(error) => stderr::message(&format!("cannot save {}: {error}", dir.display())),
+            }
+        }
+        Some(run)
+    }
+
+    fn save(&self, cell: &FinishedCell, trial: Trial, dir: &Path) -> io::Result<()> {
+        let Trial { version, generated, .. } = trial;
+        let once = NonZeroU32::MIN;
+        let Some((id, case)) = generated else {
+            return cell.save(dir, self.target.shipped_command(version, &cell.report.id, once));
+        };
+        let file = dir.with_extension("yaml");
+        let command = self.target.suite_command(version, &file, &case, once);
+        let suite = case::suite(&[(id, case)]);
+        generated::write_file(&file, "chaos", &suite).map_err(io::Error::other)?;
+        cell.save(dir, command)
+    }
+
+    fn rounds_dir(&self) -> PathBuf {
+        self.target.workspace.dir.join(ROUNDS_DIR)
+    }
+}
+
+/// The output of an earlier search could be mistaken for that of this one. A failure only leaves
+/// files behind, so it does not end the search.
+fn remove_earlier_output(rounds_dir: &Path) {
+    let entries = fs::read_dir(rounds_dir).into_iter().flatten().flatten();
+    for path in entries.map(|entry| entry.path()).collect::<Vec<PathBuf>>() {
+        if let Err(error) = remove_if_generated(&path) {
+            stderr::message(&format!("cannot remove {}: {error}", path.display()));
+        }
+    }
+}
+
+fn remove_if_generated(path: &Path) -> io::Result<()> {
+    if path.ends_with(SESSION_DIR) {
+        fs::remove_dir_all(path)
+    } else if path.is_dir() {
+        output_dir::claim(path).and_then(|directory| directory.clear()).map_err(io::Error::other)
+    } else {
+        generated::remove_file(path)
     }
 }

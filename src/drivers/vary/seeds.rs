@@ -1,18 +1,22 @@
-//! Divides the seeds into rounds. The seeds of a round belong to one block, whose scenarios have
-//! the same server options and so share one server.
+//! Chooses the next seed: the listed ones in order, or the most promising of the following few.
+//! The scenarios of a block of seeds have the same server options, and so share one server.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, VecDeque};
 use std::iter::Peekable;
-use std::time::Duration;
 
-/// Each round starts its server and workers again, and ends with its slowest seed.
-pub(super) const BLOCK_SIZE: u64 = 120;
-/// A smaller round would mostly wait for its server to boot.
-const MIN_TIMED_ROUND: u128 = 5;
-/// Sizes the first round of a timed search.
-const ASSUMED_TIME_PER_SEED: Duration = Duration::from_secs(2);
+use super::case::Case;
+use super::generate;
+use super::guidance::Guide;
+use super::space::Space;
+use super::traits::{self, Trait};
 
-/// Seeds 1 to 120 are block 0.
+/// A timed search runs about a third of a block's seeds.
+pub(super) const BLOCK_SIZE: u64 = 480;
+const CANDIDATES_PER_SEED: usize = 5;
+/// A seed that is more likely than this to show a known defect must earn its run by its score.
+const MAX_RISK: f64 = 0.4;
+
+/// Block 0 starts with seed 1.
 pub(super) fn block_of(seed: u64) -> u64 {
     seed.saturating_sub(1) / BLOCK_SIZE
 }
@@ -24,85 +28,124 @@ pub(crate) struct Shard {
     pub(crate) count: u64,
 }
 
-pub(super) struct SeedQueue {
-    seeds: Peekable<Box<dyn Iterator<Item = u64>>>,
-    time_limit: Option<Duration>,
-    taken: u32,
+impl Shard {
+    pub(crate) const WHOLE: Self = Self { index: 1, count: 1 };
+
+    /// Whether the item with this number, counted from 1, belongs to the shard.
+    pub(super) fn has(self, number: u64) -> bool {
+        number % self.count == self.index % self.count
+    }
 }
 
-impl SeedQueue {
-    /// With a time limit, the seeds count up from the first one, and a shard gets whole blocks.
-    pub(super) fn new(
-        listed: &BTreeSet<u64>,
-        time_limit: Option<Duration>,
-        shard: Option<Shard>,
-    ) -> Self {
-        let Shard { index, count } = shard.unwrap_or(Shard { index: 1, count: 1 });
-        let seeds: Box<dyn Iterator<Item = u64>> = if time_limit.is_some() {
-            let first = listed.first().copied().unwrap_or(1);
-            Box::new((first..=u64::MAX).filter(move |seed| block_of(*seed) % count == index - 1))
-        } else {
-            Box::new(listed.clone().into_iter().filter(move |seed| seed % count == index % count))
-        };
-        Self { seeds: seeds.peekable(), time_limit, taken: 0 }
-    }
+pub(super) struct Candidate {
+    pub(super) seed: u64,
+    pub(super) case: Case,
+    pub(super) traits: BTreeSet<Trait>,
+}
 
-    /// Empty when no seed or no time is left. `elapsed` is the time of all earlier rounds.
-    pub(super) fn next_round(&mut self, elapsed: Duration) -> Vec<u64> {
-        let capacity = self.capacity(elapsed);
-        let block = self.seeds.peek().copied().map(block_of);
-        let mut round = Vec::new();
-        while (round.len() as u128) < capacity
-            && let Some(seed) = self.seeds.next_if(|seed| Some(block_of(*seed)) == block)
-        {
-            round.push(seed);
+impl Candidate {
+    pub(super) fn draw(space: &Space, seed: u64) -> Self {
+        let case = generate::case(space, seed);
+        Self { seed, traits: traits::of_case(&case), case }
+    }
+}
+
+/// The seeds of a timed search.
+pub(super) struct SeedQueue<'a> {
+    space: &'a Space,
+    seeds: Peekable<Box<dyn Iterator<Item = u64>>>,
+    ordinary: VecDeque<Candidate>,
+    /// Those that need a cluster or restart their broker.
+    costly: VecDeque<Candidate>,
+    is_guided_turn: bool,
+}
+
+/// The seeds from `first` on, in the blocks of the shard.
+pub(super) fn counting_from(first: u64, shard: Shard) -> impl Iterator<Item = u64> {
+    (first..=u64::MAX).filter(move |seed| shard.has(block_of(*seed) + 1))
+}
+
+impl<'a> SeedQueue<'a> {
+    pub(super) fn new(space: &'a Space, first: u64, shard: Shard) -> Self {
+        let seeds: Box<dyn Iterator<Item = u64>> = Box::new(counting_from(first, shard));
+        Self {
+            space,
+            seeds: seeds.peekable(),
+            ordinary: VecDeque::new(),
+            costly: VecDeque::new(),
+            is_guided_turn: true,
         }
-        self.taken += round.len() as u32;
-        round
     }
 
-    /// How many seeds fit into the remaining time.
-    fn capacity(&self, elapsed: Duration) -> u128 {
-        let Some(limit) = self.time_limit else { return u128::MAX };
-        let left_ms = limit.saturating_sub(elapsed).as_millis();
-        let Some(time_per_seed) = elapsed.checked_div(self.taken) else {
-            return (left_ms / ASSUMED_TIME_PER_SEED.as_millis()).max(MIN_TIMED_ROUND);
-        };
-        let fitting = left_ms / time_per_seed.as_millis().max(1);
-        if fitting < MIN_TIMED_ROUND { 0 } else { fitting }
+    fn draw_block(&mut self) -> Option<()> {
+        let block = block_of(*self.seeds.peek()?);
+        while let Some(seed) = self.seeds.next_if(|seed| block_of(*seed) == block) {
+            let candidate = Candidate::draw(self.space, seed);
+            if candidate.case.needs_own_server() {
+                self.costly.push_back(candidate);
+            } else {
+                self.ordinary.push_back(candidate);
+            }
+        }
+        Some(())
     }
+
+    /// Every other seed is taken without regard to its score, because many bugs depend on sizes
+    /// and timing, which leave no new sequence on the wire.
+    pub(super) fn next(&mut self, guide: &Guide) -> Option<Candidate> {
+        while self.ordinary.is_empty() {
+            self.draw_block()?;
+        }
+        self.is_guided_turn = !self.is_guided_turn;
+        let mut candidates = Vec::new();
+        while candidates.len() < CANDIDATES_PER_SEED
+            && let Some(candidate) = self.ordinary.pop_front()
+        {
+            if !self.is_guided_turn && guide.risk(&candidate.traits) <= MAX_RISK {
+                return Some(candidate);
+            }
+            candidates.push(candidate);
+        }
+        best_first(candidates, guide).into_iter().next()
+    }
+
+    /// The best costly seeds of the earliest block that has any left. They share their servers and
+    /// restarts. Up to `count` of them have server-wide steps, and as many have none.
+    pub(super) fn next_cohort(&mut self, guide: &Guide, count: usize) -> Vec<Candidate> {
+        let block = self.costly.front().map(|first| block_of(first.seed));
+        let size = self.costly.partition_point(|other| Some(block_of(other.seed)) == block);
+        let ranked = best_first(self.costly.drain(..size).collect(), guide);
+        let (calm, disturbing): (Vec<_>, Vec<_>) =
+            ranked.into_iter().partition(|member| member.case.server_sequence().is_empty());
+        calm.into_iter().take(count).chain(disturbing.into_iter().take(count)).collect()
+    }
+}
+
+fn best_first(mut candidates: Vec<Candidate>, guide: &Guide) -> Vec<Candidate> {
+    let score = |candidate: &Candidate| guide.score(&candidate.traits);
+    candidates.sort_by(|first, second| score(second).total_cmp(&score(first)));
+    candidates
 }
 
 #[cfg(test)]
 mod tests {
+    #![allow(clippy::unwrap_used)]
     use super::*;
 
-    /// The first and last seed of each round, if a seed takes two seconds.
-    fn rounds(listed: &[u64], limit_s: Option<u64>, shard: Option<Shard>) -> Vec<(u64, u64)> {
-        let listed: BTreeSet<u64> = listed.iter().copied().collect();
-        let mut queue = SeedQueue::new(&listed, limit_s.map(Duration::from_secs), shard);
-        let mut elapsed = Duration::ZERO;
-        let mut rounds = Vec::new();
-        loop {
-            let seeds = queue.next_round(elapsed);
-            let Some((first, last)) = seeds.first().zip(seeds.last()) else { return rounds };
-            rounds.push((*first, *last));
-            elapsed += Duration::from_secs(2 * seeds.len() as u64);
-        }
+    #[test]
+    fn a_shard_gets_every_nth_block() {
+        let mut seeds = counting_from(1, Shard { index: 2, count: 2 }).step_by(BLOCK_SIZE as usize);
+        assert_eq!([seeds.next(), seeds.next()], [Some(BLOCK_SIZE + 1), Some(3 * BLOCK_SIZE + 1)]);
     }
 
     #[test]
-    fn a_round_stays_within_its_block_and_the_time() {
-        assert_eq!(rounds(&[1, 120, 121], None, None), [(1, 120), (121, 121)]);
-        assert_eq!(rounds(&[1], Some(600), None), [(1, 120), (121, 240), (241, 300)]);
-        assert_eq!(rounds(&[110], Some(60), None), [(110, 120), (121, 139)]);
-        assert_eq!(rounds(&[1], Some(1), None), [(1, 5)]);
-    }
-
-    #[test]
-    fn a_shard_gets_every_nth_seed_or_block() {
-        let shard = Some(Shard { index: 2, count: 2 });
-        assert_eq!(rounds(&[1, 2, 3, 4, 5], None, shard), [(2, 4)]);
-        assert_eq!(rounds(&[1], Some(480), shard), [(121, 240), (361, 480)]);
+    fn a_search_starts_with_its_first_seed_and_repeats_none() {
+        let space = generate::tests::pulsar_space();
+        let mut queue = SeedQueue::new(&space, 7, Shard::WHOLE);
+        let guide = Guide::default();
+        let seeds: Vec<u64> = (0..200).map(|_| queue.next(&guide).unwrap().seed).collect();
+        assert_eq!(seeds[0], 7);
+        assert!(seeds.is_sorted_by(|earlier, later| earlier < later));
+        assert_eq!(block_of(seeds[199]), 1);
     }
 }

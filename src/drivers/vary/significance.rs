@@ -1,18 +1,14 @@
-//! Decides from repeated runs whether a seed violates a promise more often on one version than on
-//! the other. The run that showed the difference was selected for it, so it does not count.
+//! Decides from repeated runs whether one version has a symptom more often than the other. The run
+//! that showed the difference was selected for it, so it does not count.
 
 use super::results::Tally;
 
-/// The chance of a false alarm, which all differences of a search share.
-const FALSE_ALARM_RATE: f64 = 0.01;
-/// With this many differences assumed, even a single one needs 6 of 6 runs against 0 of 6.
-const MIN_DIFFERENCES: u32 = 4;
-/// Runs on one server are not independent, so a confirmation needs two.
-const MIN_ROUNDS: u32 = 2;
-const MIN_RUNS: u32 = 6;
 const MAX_RUNS: u32 = 24;
-/// Rates that would still be this likely by chance after `MAX_RUNS` are not worth more runs.
-const FUTILITY: f64 = 0.05;
+/// More runs will not help if the other version has decided none of this many.
+const MAX_UNDECIDED_RUNS: u32 = 8;
+/// Equal versions reach this [`pooled_evidence`] for a symptom in at most 1 of as many searches.
+pub(super) const CONFIRMING_EVIDENCE: f64 = 1000.0;
+pub(super) const SUSPICIOUS_EVIDENCE: f64 = 100.0;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Status {
@@ -24,43 +20,79 @@ pub(super) enum Status {
     Undecided,
 }
 
-/// `failing` is the side that violated the promise in the seed's first run.
-pub(super) fn judge(failing: Tally, other: Tally, rounds: u32, differences: u32) -> Status {
-    if rounds >= MIN_ROUNDS {
-        // Each further round is another chance of a false alarm.
-        let tests = differences.max(MIN_DIFFERENCES) * (rounds - MIN_ROUNDS + 1);
-        if fisher(failing, other) <= FALSE_ALARM_RATE / f64::from(tests) {
-            return Status::Confirmed;
+/// How likely a difference is to be real, before its repetitions.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Suspicion {
+    /// A violation that the other version has had in no run of the search. There are few of them.
+    Strong,
+    /// An anomaly, or a symptom of both versions. Timing causes many such differences.
+    Weak,
+}
+
+impl Suspicion {
+    /// Met by 6 of 6 runs against 0 of 6, and by 8 of 8 against 0 of 8.
+    fn significance_level(self) -> f64 {
+        match self {
+            Self::Strong => 0.0011,
+            Self::Weak => 0.0001,
         }
     }
-    if other.violated >= failing.violated.max(1) {
-        return Status::Dismissed;
-    }
-    let runs = failing.runs.min(other.runs);
-    if runs < MIN_RUNS {
-        return Status::Open;
-    }
-    if failing.violated == 0 && failing.kept >= 2 {
-        return Status::Dismissed;
-    }
-    if failing.violated == 0 || other.decided() == 0 {
-        return if runs < MAX_RUNS / 2 { Status::Open } else { Status::Undecided };
-    }
-    if fisher(extrapolate(failing), extrapolate(other)) > FUTILITY {
-        Status::Dismissed
-    } else if runs < MAX_RUNS {
-        Status::Open
-    } else if other.violated > 0 {
-        Status::Dismissed
-    } else {
-        Status::Undecided
+
+    /// How many repetitions follow this many. The sums reach the fewest that can confirm it.
+    pub(super) fn next_runs(self, runs: u32) -> u32 {
+        match (self, runs) {
+            (Self::Strong, 0..=3) => 3,
+            (Self::Weak, 0) => 1,
+            (Self::Weak, 1) => 2,
+            (Self::Weak, 2..=6) => 8 - runs,
+            _ => 4,
+        }
     }
 }
 
-/// The same rate over `MAX_RUNS`.
-fn extrapolate(tally: Tally) -> Tally {
-    let violated = tally.violated * MAX_RUNS / tally.decided().max(1);
-    Tally { violated, kept: MAX_RUNS - violated, runs: MAX_RUNS }
+/// `failing` is the version that had the symptom in the first run.
+pub(super) fn judge(failing: Tally, other: Tally, suspicion: Suspicion) -> Status {
+    if fisher(failing, other) <= suspicion.significance_level() {
+        return Status::Confirmed;
+    }
+    let runs = failing.runs;
+    let is_shared = other.violated * 4 > failing.violated;
+    let is_rare = match suspicion {
+        Suspicion::Strong => (failing.violated + 1) * 5 <= runs,
+        Suspicion::Weak => failing.violated * 2 < runs,
+    };
+    // Runs that the environment has spoilt do not clear a version.
+    let is_untested = suspicion == Suspicion::Strong && failing.decided() < 2;
+    let max_runs = if is_untested || other.decided() == 0 { MAX_UNDECIDED_RUNS } else { MAX_RUNS };
+    if is_shared || is_rare && !is_untested {
+        Status::Dismissed
+    } else if runs < max_runs {
+        Status::Open
+    } else if suspicion == Suspicion::Strong && (is_untested || failing.violated * 3 >= runs) {
+        Status::Undecided
+    } else {
+        Status::Dismissed
+    }
+}
+
+/// Whether an open difference forbids a pass when the time is up.
+pub(super) fn is_unresolved(failing: Tally, other: Tally, suspicion: Suspicion) -> bool {
+    match suspicion {
+        Suspicion::Strong => failing.violated * 2 >= failing.kept,
+        Suspicion::Weak => fisher(failing, other) <= 0.051 && other.violated == 0,
+    }
+}
+
+/// The Bayes factor for "one version has a symptom more often", from its counts in equally many
+/// runs of both. Unlike a p-value, it stays valid although the search looks after every repetition.
+pub(super) fn pooled_evidence(failing: u32, other: u32) -> f64 {
+    if failing <= other {
+        return 0.0;
+    }
+    let total = failing + other;
+    let log_ways: f64 =
+        (0..other).map(|index| (f64::from(total - index) / f64::from(index + 1)).log2()).sum();
+    (f64::from(total + 1) - log_ways).exp2() / f64::from(total + 1)
 }
 
 /// Fisher's exact test, one-sided: the chance that `failing` gets at least its share of the
@@ -102,22 +134,31 @@ mod tests {
 
     #[test]
     fn only_unlikely_counts_confirm_a_difference() {
+        use Suspicion::{Strong, Weak};
         let inconclusive = Tally { violated: 0, kept: 0, runs: 12 };
-        for (failing, other, rounds, differences, expected) in [
-            (tally(6, 6), tally(0, 6), 2, 1, Status::Confirmed),
-            (tally(6, 6), tally(0, 6), 1, 1, Status::Open),
-            (tally(6, 6), tally(0, 6), 2, 30, Status::Open),
-            (tally(5, 6), tally(0, 6), 2, 1, Status::Open),
-            (tally(12, 24), tally(0, 24), 4, 4, Status::Confirmed),
-            (tally(7, 24), tally(0, 24), 4, 4, Status::Undecided),
-            (tally(1, 6), tally(0, 6), 2, 1, Status::Dismissed),
-            (tally(0, 3), tally(0, 3), 1, 1, Status::Open),
-            (tally(2, 3), tally(2, 3), 1, 1, Status::Dismissed),
-            (tally(12, 12), inconclusive, 2, 1, Status::Undecided),
-            (inconclusive, tally(0, 12), 2, 1, Status::Undecided),
+        for (failing, other, suspicion, expected) in [
+            (tally(0, 0), tally(0, 0), Weak, Status::Open),
+            (tally(6, 6), tally(0, 6), Strong, Status::Confirmed),
+            (tally(6, 6), tally(0, 6), Weak, Status::Open),
+            (tally(8, 8), tally(0, 8), Weak, Status::Confirmed),
+            (tally(5, 6), tally(0, 6), Strong, Status::Open),
+            (tally(12, 24), tally(0, 24), Strong, Status::Confirmed),
+            (tally(8, 24), tally(0, 24), Strong, Status::Undecided),
+            (tally(0, 3), tally(0, 3), Strong, Status::Open),
+            (tally(0, 6), tally(0, 6), Strong, Status::Dismissed),
+            (tally(0, 1), tally(0, 1), Weak, Status::Dismissed),
+            (tally(3, 3), tally(1, 3), Weak, Status::Dismissed),
+            (tally(12, 12), inconclusive, Strong, Status::Undecided),
+            (inconclusive, tally(0, 12), Strong, Status::Undecided),
         ] {
-            let status = judge(failing, other, rounds, differences);
-            assert_eq!(status, expected, "{failing} against {other}");
+            assert_eq!(judge(failing, other, suspicion), expected, "{failing} against {other}");
         }
+    }
+
+    #[test]
+    fn pooled_counts_must_be_far_apart() {
+        let confirms = |failing, other| pooled_evidence(failing, other) >= CONFIRMING_EVIDENCE;
+        assert!(confirms(13, 0) && confirms(40, 10));
+        assert!(!confirms(12, 0) && !confirms(0, 13) && !confirms(1050, 1000));
     }
 }

@@ -1,18 +1,23 @@
 //! The result of a search, as text and as JUnit.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Display;
 use std::io;
 
-use super::compare::{Change, Difference, Records, SeedRecord};
+use super::Search;
+use super::compare::{self, Change, Records, Test, TestRecord};
+use super::coverage::COVERAGE_FILE;
+use super::explore::Exploration;
 use super::findings::Finding;
-use super::results::{Results, describe_outcomes};
-use super::runner::Runner;
-use super::significance::Status;
+use super::results::{RunResult, Version};
+use super::significance::{Status, Suspicion};
+use super::symptom::Symptom;
 use crate::checks::format_count;
+use crate::drivers::pipeline::interrupt::is_interrupted;
 use crate::evidence::secrets::redact;
 use crate::reports::junit::{self, CaseResult, SimpleCase};
 
-const MAX_LISTED_SEEDS: usize = 5;
+const MAX_LISTED: usize = 5;
 
 /// How an entry affects the exit code.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -24,7 +29,7 @@ enum Severity {
 
 struct Entry {
     severity: Severity,
-    /// Such as `NEW delivered`.
+    /// Such as `NEW no_loss`.
     title: String,
     lines: Vec<String>,
 }
@@ -37,44 +42,40 @@ pub(crate) struct Summary {
 }
 
 impl Summary {
-    /// `early_end` is the reason why the search did not finish.
     pub(super) fn new(
-        runner: &Runner,
-        records: &Records,
+        search: &Search<'_>,
+        found: &Exploration,
         findings: Vec<Finding>,
-        early_end: Option<&str>,
+        scenario_count: usize,
     ) -> Self {
-        let seeds = format_count(records.seeds.len() as u64, "seed");
-        let first_runs = || records.seeds.values().map(|record| &record.first);
-        let outcomes = describe_outcomes(first_runs().flat_map(|first| &first.subject));
-        let mut summary = Self {
-            totals: vec![format!("subject: {}: {seeds}, {outcomes}", runner.subject.label)],
-            entries: Vec::new(),
-            location: format!("results: {}", runner.workspace.dir.display()),
-        };
-        let label = if runner.reference.is_some() { "NEW" } else { "FAIL" };
-        for finding in findings {
-            summary.add(Severity::Failure, format!("{label} {}", finding.promise), finding.lines);
+        let Search { target, space, .. } = search;
+        let records = &found.records;
+        let location = format!("results: {}", target.workspace.dir.display());
+        let mut summary = Self { totals: Vec::new(), entries: Vec::new(), location };
+        for &version in target.versions() {
+            let seeds = describe_seeds(records, version);
+            summary.totals.push(format!("{version}: {}: {seeds}", target.side(version).label));
         }
-        if let Some(reference) = &runner.reference {
-            let outcomes = describe_outcomes(first_runs().flat_map(|first| &first.reference));
-            let count = first_runs().filter(|first| !first.reference.is_empty()).count();
-            let seeds = format_count(count as u64, "seed");
-            summary.totals.push(format!("reference: {}: {seeds}, {outcomes}", reference.label));
-            summary.add_comparison(records);
+        let label = if target.reference.is_some() { "NEW" } else { "FAIL" };
+        for finding in findings {
+            summary.add(Severity::Failure, format!("{label} {}", finding.symptom), finding.lines);
+        }
+        if target.reference.is_some() {
+            summary.add_differences(records);
+            summary.add_known_defects(records);
+            summary.add_scenario_totals(records, scenario_count);
+            summary.add_difference_totals(records);
         } else {
-            for (promise, seeds) in records.failed_seeds(Change::New) {
-                summary.totals.push(format!("  `{promise}` failed in {}", list_seeds(&seeds)));
+            for (symptom, tests) in records.failed_tests() {
+                summary.totals.push(format!("  `{symptom}` failed in {}", abridge(&tests)));
             }
         }
-        let reasons: Vec<&str> = first_runs().filter_map(Results::inconclusive_reason).collect();
-        let mut problems: Vec<String> = early_end.map(str::to_owned).into_iter().collect();
-        if reasons.len() * 2 > records.seeds.len() {
-            problems.push(format!("most seeds were inconclusive; the first: {}", reasons[0]));
-        }
-        if !problems.is_empty() {
-            summary.add(Severity::Inconclusive, String::from("INCONCLUSIVE search"), problems);
-        }
+        summary.add_count("seeds that a version does not support", found.unsupported);
+        summary.add_count("seeds that did not finish", found.unfinished);
+        summary.add_problems(search, found);
+        let mut lines = found.coverage.describe(space);
+        lines.push(format!("full list: {}", target.workspace.dir.join(COVERAGE_FILE).display()));
+        summary.add(Severity::Note, String::from("COVERAGE"), lines);
         summary
     }
 
@@ -82,28 +83,101 @@ impl Summary {
         self.entries.push(Entry { severity, title, lines });
     }
 
-    /// Everything but the new violations, which are findings.
-    fn add_comparison(&mut self, records: &Records) {
-        let mut differences = records.conclusions(Change::New);
-        differences.extend(records.conclusions(Change::Fixed));
-        for difference in differences {
-            let (severity, label) = match (difference.change, difference.status) {
-                (Change::Fixed, Status::Confirmed) => (Severity::Note, "FIXED"),
-                (Change::Fixed, _) | (Change::New, Status::Confirmed) => continue,
-                (Change::New, _) => (Severity::Inconclusive, "UNDECIDED"),
+    fn add_count(&mut self, label: &str, count: usize) {
+        if count > 0 {
+            self.totals.push(format!("{label}: {count}"));
+        }
+    }
+
+    /// All but the regressions, which are findings.
+    fn add_differences(&mut self, records: &Records) {
+        for difference in records.undecided() {
+            let lines = describe_difference(records, difference.symptom, difference.test);
+            self.add(Severity::Inconclusive, format!("UNDECIDED {}", difference.symptom), lines);
+        }
+        for ((change, symptom), test) in &records.confirmed {
+            let (severity, label) = match (change, symptom) {
+                (Change::Fixed, _) => (Severity::Note, "FIXED"),
+                (Change::New, Symptom::NoVerdict) => (Severity::Inconclusive, "UNDECIDED"),
+                (Change::New, _) => continue,
             };
-            let title = format!("{label} {}", difference.promise);
-            self.add(severity, title, describe_difference(records, &difference));
+            let lines = describe_difference(records, symptom, test);
+            self.add(severity, format!("{label} {symptom}"), lines);
         }
-        for (promise, seeds) in records.common_failures() {
-            let line = format!("violated on both versions in {}", list_seeds(&seeds));
-            self.add(Severity::Note, format!("COMMON {promise}"), vec![line]);
+    }
+
+    fn add_known_defects(&mut self, records: &Records) {
+        for (symptom, tests) in records.failed_tests() {
+            if records.is_common(symptom) {
+                let example = records.tests[tests[0]].first.observation(symptom);
+                let mut lines = Vec::from_iter(example.cloned());
+                lines.push(format!("both versions have it; the subject in {}", abridge(&tests)));
+                self.add(Severity::Note, format!("COMMON {symptom}"), lines);
+            }
         }
-        let mut dismissed = records.differences(Change::New);
-        dismissed.retain(|difference| difference.status == Status::Dismissed);
-        if !dismissed.is_empty() {
-            let count = format_count(dismissed.len() as u64, "difference");
-            self.totals.push(format!("dismissed after repetitions: {count}"));
+        let mut urls = BTreeSet::new();
+        for (test, run) in records.first_runs(Version::Subject) {
+            for issue in run.known.iter().filter(|issue| urls.insert(issue.url.clone())) {
+                let lines = vec![issue.reason.clone(), issue.url.clone()];
+                self.add(Severity::Note, format!("KNOWN {} in {test}", issue.check), lines);
+            }
+        }
+    }
+
+    fn add_scenario_totals(&mut self, records: &Records, scenario_count: usize) {
+        if scenario_count == 0 {
+            return;
+        }
+        let scenarios = records.first_runs(Version::Subject).filter(|(test, _)| !test.is_seed());
+        let runs: Vec<&RunResult> = scenarios.map(|(_, run)| run).collect();
+        let outcomes = describe_outcomes(&runs, "scenario");
+        let left_out = scenario_count - runs.len();
+        self.totals.push(format!("shipped: {outcomes}; {left_out} did not fit"));
+    }
+
+    fn add_difference_totals(&mut self, records: &Records) {
+        let mut differences = records.differences();
+        differences.retain(|difference| difference.change == Change::New);
+        let count = |status| differences.iter().filter(|found| found.status == status).count();
+        self.add_count("differences dismissed after repetitions", count(Status::Dismissed));
+        self.add_count("symptoms whose comparison did not fit", count(Status::Open));
+        let undecided = records.undecided();
+        differences.retain(|difference| {
+            let is_reported = undecided.iter().any(|other| other.symptom == difference.symptom);
+            difference.suspicion == Suspicion::Strong && !is_reported
+        });
+        for rare in compare::strongest(differences) {
+            self.totals.push(format!("too rare to compare: `{}` in {}", rare.symptom, rare.test));
+        }
+    }
+
+    /// The reasons why the search cannot pass, although it may have found nothing.
+    fn add_problems(&mut self, search: &Search<'_>, found: &Exploration) {
+        let mut problems = Vec::new();
+        if is_interrupted() {
+            problems.push(String::from("the search was interrupted"));
+        }
+        let is_timed = search.request.first_timed_seed().is_some();
+        for &version in search.target.versions() {
+            let runs: Vec<&RunResult> = found.records.seed_runs(version).collect();
+            let reasons: Vec<&String> =
+                runs.iter().filter_map(|run| run.inconclusive_reason.as_ref()).collect();
+            // In a timed search, the reference runs only seeds that went wrong on the subject.
+            let is_sample = is_timed && version == Version::Reference;
+            let tolerated = if is_sample { runs.len().saturating_sub(1) } else { runs.len() / 2 };
+            if let Some(last) = reasons.last()
+                && (reasons.len() > tolerated || found.broken == Some(version))
+            {
+                problems.push(format!("too many seeds were inconclusive on the {version}: {last}"));
+            } else if runs.is_empty() && !self.has_failure() {
+                problems.push(format!("no seed has a result on the {version}"));
+            }
+        }
+        if !is_timed && found.unfinished > 0 && !self.has_failure() && !is_interrupted() {
+            problems.push(String::from("the listed seeds did not fit: raise --budget"));
+        }
+        if !problems.is_empty() {
+            self.add(Severity::Inconclusive, String::from("INCONCLUSIVE search"), problems);
         }
     }
 
@@ -151,33 +225,48 @@ impl Summary {
     }
 }
 
-/// The symptom, the rates of the strongest seed, and the other seeds that may differ.
-fn describe_difference(records: &Records, difference: &Difference) -> Vec<String> {
-    let Difference { change, promise, seed, .. } = difference;
-    let SeedRecord { first, repetitions, .. } = &records.seeds[seed];
-    let mut first_runs = first.subject.iter().chain(&first.reference);
-    let symptom = first_runs.find_map(|run| run.violation(promise));
-    let mut lines = Vec::from_iter(symptom.map(str::to_owned));
+fn describe_difference(records: &Records, symptom: &Symptom, test: &Test) -> Vec<String> {
+    let TestRecord { first, repetitions } = &records.tests[test];
+    let mut lines = Vec::from_iter(first.observation(symptom).cloned());
     lines.push(if repetitions.subject.is_empty() {
-        format!("seed {seed}: violated on the subject, and no repetition has finished")
+        format!("{test}: seen on the subject, and no repetition has finished")
     } else {
-        format!("seed {seed}: when repeated, {}", repetitions.describe_rates(promise))
+        format!("{test}: when repeated, {}", repetitions.describe_rates(symptom))
     });
-    let mut others = records.differences(*change);
-    others.retain(|other| other.promise == *promise && other.seed != *seed);
-    others.retain(|other| other.status != Status::Dismissed);
-    if !others.is_empty() {
-        let seeds: Vec<u64> = others.iter().map(|other| other.seed).collect();
-        lines.push(format!("also differs in {}", list_seeds(&seeds)));
-    }
+    lines.extend(describe_pooled_counts(records, symptom, test));
     lines
 }
 
-/// Such as `7 seeds: 1, 2, 3, 5, 8, …`.
-fn list_seeds(seeds: &[u64]) -> String {
-    let mut listed: Vec<String> = seeds.iter().take(MAX_LISTED_SEEDS).map(u64::to_string).collect();
-    if seeds.len() > MAX_LISTED_SEEDS {
-        listed.push(String::from("…"));
+/// `None` if the other tests add nothing to this one.
+pub(super) fn describe_pooled_counts(
+    records: &Records,
+    symptom: &Symptom,
+    test: &Test,
+) -> Option<String> {
+    let (subject, reference) = records.pooled_counts(Change::New, symptom);
+    let own = records.tests[test].repetitions.tally(Version::Subject, symptom);
+    (subject > own.violated).then(|| {
+        format!("in all repetitions: {subject} on the subject, {reference} on the reference")
+    })
+}
+
+/// Such as `20 seeds, 3 failed, 1 inconclusive`.
+pub(super) fn describe_seeds(records: &Records, version: Version) -> String {
+    describe_outcomes(&Vec::from_iter(records.seed_runs(version)), "seed")
+}
+
+fn describe_outcomes(runs: &[&RunResult], noun: &str) -> String {
+    let total = format_count(runs.len() as u64, noun);
+    let failed = runs.iter().filter(|run| run.has_failed()).count();
+    let inconclusive = runs.iter().filter(|run| !run.is_conclusive()).count();
+    format!("{total}, {failed} failed, {inconclusive} inconclusive")
+}
+
+/// Such as `a, b, c, d, e and 2 more`.
+pub(super) fn abridge(items: &[impl Display]) -> String {
+    let listed: Vec<String> = items.iter().take(MAX_LISTED).map(ToString::to_string).collect();
+    match items.len() - listed.len() {
+        0 => listed.join(", "),
+        more => format!("{} and {more} more", listed.join(", ")),
     }
-    format!("{}: {}", format_count(seeds.len() as u64, "seed"), listed.join(", "))
 }

@@ -1,170 +1,116 @@
-//! Finds the worker and the versions that a search tests, and reports mistakes in them before
-//! anything runs.
+//! The versions that a search tests, with the plans and `ackproof run` commands for each.
 
-use std::fs;
-use std::path::PathBuf;
+use std::num::NonZeroU32;
+use std::path::{Path, PathBuf};
 
-use super::runner::{Runner, Side};
-use super::space::Space;
-use super::{VaryRequest, case, generate};
-use crate::drivers::Error;
-use crate::drivers::generated::{self, Workspace};
-use crate::drivers::planning::worker_dirs::WorkerManifests;
-use crate::drivers::planning::{self, RunnablePlan};
-use crate::names::BrokerKind;
-use crate::plan::Request;
-use crate::suite::manifest::{ClientManifest, WorkerManifest};
-use crate::suite::problem::ProblemDetails;
-use crate::suite::{self, Problem, notation};
+use super::case::{self, Case};
+use super::results::Version;
+use crate::drivers::generated::Workspace;
+use crate::drivers::pipeline::options::ProgressOutput;
+use crate::drivers::planning::RunnablePlan;
+use crate::drivers::planning::generated::Planner;
+use crate::drivers::run_command::RunCommand;
+use crate::drivers::stderr;
+use crate::plan::Plan;
+use crate::spec::script::Action;
+use crate::suite::Problem;
 
-/// The worker that needs no toolchain.
-const DEFAULT_WORKER: &str = "rust";
+pub(super) const UPGRADE_FILE: &str = "upgrade.yaml";
 
-fn name_of(pin: &str) -> &str {
-    pin.split_once('=').map_or(pin, |(name, _)| name)
+/// The subject or the reference.
+pub(super) struct Side {
+    /// Such as `kafka-clients 4.3.1 on kafka 4.1.2`.
+    pub(super) label: String,
+    /// The values of `--pin`.
+    pub(super) pins: Vec<String>,
+    pub(super) server_pin: String,
+    /// The name of its worker's manifest.
+    pub(super) worker: String,
+    /// The plan of one scenario, which tells what to build.
+    pub(super) sample: RunnablePlan,
+    pub(super) planner: Planner,
+    /// The content of [`UPGRADE_FILE`], if a rolling restart upgrades from the reference's broker.
+    pub(super) upgrade: Option<String>,
 }
 
-fn broker_named(name: &str) -> Option<BrokerKind> {
-    BrokerKind::ALL.into_iter().find(|broker| broker.to_string() == name)
-}
-
-/// A broker's name always means the broker, even if a library has that name too.
-fn pins_client(pin: &str, client: &ClientManifest) -> bool {
-    broker_named(name_of(pin)).is_none() && client.is_named(name_of(pin))
-}
-
-/// The broker that `NAME=VERSION` names, or whose client library it names.
-pub(crate) fn broker_of_pin(pin: &str, manifests: &WorkerManifests) -> Option<BrokerKind> {
-    let name = name_of(pin);
-    let client = manifests.iter().find_map(|(manifest, _)| manifest.client_named(name));
-    broker_named(name).or(client.map(|(broker, _)| broker))
-}
-
-pub(super) fn resolve(
-    request: &VaryRequest,
-    manifests: &WorkerManifests,
-) -> Result<(Runner, Space), Error> {
-    let broker = request.broker;
-    reject_clients_of_other_brokers(request, manifests).map_err(Error::Usage)?;
-    let (manifest, dir) = select_worker(request, manifests).map_err(Error::Usage)?;
-    let workspace = Workspace { workers: dir.clone(), ..request.workspace.clone() };
-    let reference_pins = request
-        .against
-        .as_ref()
-        .map(|against| replace_pin(&workspace.pins, against, &manifest.clients[&broker]));
-    let subject_client = pinned_client(manifest, broker, &workspace.pins);
-    let reference_client =
-        reference_pins.as_ref().map(|pins| pinned_client(manifest, broker, pins));
-    let space = Space::common_to(broker, &subject_client, reference_client.as_ref())
-        .map_err(Error::Usage)?;
-
-    // Planning one seed checks the pins, and gives the versions that they select.
-    let sample = case::suite(&generate::cases(&space, &[1]));
-    let pins_file = fs::read_to_string(workspace.dir.join("pins.yaml"));
-    let pins_file = pins_file.as_deref().unwrap_or(generated::default_pins());
-    let loaded = suite::load_texts(&[("chaos.yaml", sample.as_str()), ("pins.yaml", pins_file)]);
-    let subject_plan = planning::plan_loaded(&loaded, dir, workspace.request())?;
-    let subject = Side { label: label(&subject_plan), pins: workspace.pins.clone() };
-    let mut reference = None;
-    if let Some((against, pins)) = request.against.as_ref().zip(reference_pins) {
-        let reference_request = Request { overrides: pins.clone(), ..Request::default() };
-        let plan = planning::plan_validated(&loaded, dir, reference_request)
-            .map_err(|problems| attribute_to_against(against, &problems))?;
-        reference = Some(Side { label: label(&plan), pins });
+impl Side {
+    fn upgrade_for(&self, case: &Case) -> Option<&str> {
+        let rolls = case.steps.iter().any(|step| step.action == Action::RollBrokers);
+        self.upgrade.as_deref().filter(|_| rolls)
     }
-    Ok((Runner { workspace, subject, reference }, space))
+
+    /// A plan with one cell, even if the user's pins have several sets.
+    pub(super) fn plan(&self, id: &str, case: &Case) -> Result<Plan, Vec<Problem>> {
+        let suite = case::suite(&[(id.to_owned(), case.clone())]);
+        let mut files = vec![("chaos.yaml", suite.as_str())];
+        files.extend(self.upgrade_for(case).map(|text| (UPGRADE_FILE, text)));
+        let plan = self.planner.plan(&files)?;
+        let first = plan.cells.iter().take(1).map(|cell| cell.id.clone()).collect();
+        Ok(plan.keep_cells(&first))
+    }
 }
 
-/// The search would not test such a library.
-fn reject_clients_of_other_brokers(
-    request: &VaryRequest,
-    manifests: &WorkerManifests,
-) -> Result<(), String> {
-    let pins = request.workspace.pins.iter();
-    for pin in pins.filter(|pin| broker_named(name_of(pin)).is_none()) {
-        let broker = request.broker;
-        if let Some(other) = broker_of_pin(pin, manifests).filter(|other| *other != broker) {
-            return Err(format!(
-                "--pin {pin} names a {other} client, but this search uses {broker}: remove the \
-                 pin, or use --broker {other}"
-            ));
+pub(super) struct Target {
+    pub(super) workspace: Workspace,
+    pub(super) subject: Side,
+    pub(super) reference: Option<Side>,
+}
+
+impl Target {
+    pub(super) fn versions(&self) -> &'static [Version] {
+        match self.reference {
+            Some(_) => &[Version::Subject, Version::Reference],
+            None => &[Version::Subject],
         }
     }
-    Ok(())
-}
 
-/// The worker with the library that `--against` or `--pin` names, or else the only or default one.
-fn select_worker<'a>(
-    request: &VaryRequest,
-    manifests: &'a WorkerManifests,
-) -> Result<&'a (WorkerManifest, PathBuf), String> {
-    let broker = request.broker;
-    let mut workers: Vec<&(WorkerManifest, PathBuf)> = manifests.iter().collect();
-    workers.retain(|(manifest, _)| manifest.is_usual && manifest.clients.contains_key(&broker));
-    let pinned_by = |pin: &String| {
-        workers.iter().copied().find(|(manifest, _)| pins_client(pin, &manifest.clients[&broker]))
-    };
-    if let Some(against) = &request.against
-        && broker_named(name_of(against)) != Some(broker)
-    {
-        return pinned_by(against).ok_or_else(|| {
-            let mut names = vec![broker.to_string()];
-            names.extend(workers.iter().map(|(worker, _)| pin_name(&worker.clients[&broker])));
-            format!(
-                "--against {against} names nothing that this search uses: name one of {}, or \
-                 change --broker or --workers",
-                names.join(", ")
-            )
-        });
+    /// `version` is one of [`Self::versions`].
+    pub(super) fn side(&self, version: Version) -> &Side {
+        self.reference.as_ref().filter(|_| version == Version::Reference).unwrap_or(&self.subject)
     }
-    let pinned = request.workspace.pins.iter().find_map(pinned_by);
-    let only = workers.first().copied().filter(|_| workers.len() == 1);
-    let default = workers.iter().copied().find(|(manifest, _)| manifest.name == DEFAULT_WORKER);
-    pinned.or(only).or(default).ok_or_else(|| {
-        let count = workers.len();
-        format!("--vary needs one worker with a {broker} client, but --workers has {count}")
-    })
-}
 
-fn pin_name(client: &ClientManifest) -> String {
-    let alias = client.releases.as_ref().and_then(|releases| releases.alias.as_ref());
-    alias.unwrap_or(&client.library).clone()
-}
+    pub(super) fn pins_file(&self) -> PathBuf {
+        self.workspace.dir.join("pins.yaml")
+    }
 
-/// The subject's pins, with `against` in place of the pin for the same broker or library.
-fn replace_pin(pins: &[String], against: &str, client: &ClientManifest) -> Vec<String> {
-    let mut replaced = pins.to_vec();
-    replaced.retain(|pin| {
-        let is_same_client = pins_client(pin, client) && pins_client(against, client);
-        name_of(pin) != name_of(against) && !is_same_client
-    });
-    replaced.push(against.to_owned());
-    replaced
-}
+    /// The command for a case that is saved in `file`.
+    pub(super) fn suite_command(
+        &self,
+        version: Version,
+        file: &Path,
+        case: &Case,
+        repeat: NonZeroU32,
+    ) -> Vec<String> {
+        let mut paths = vec![file.to_owned(), self.pins_file()];
+        if self.side(version).upgrade_for(case).is_some() {
+            paths.push(self.workspace.dir.join(UPGRADE_FILE));
+        }
+        self.run_command(version, &paths, repeat).into_words()
+    }
 
-/// The client in its pinned version. The planner reports a version that is not available.
-fn pinned_client(manifest: &WorkerManifest, broker: BrokerKind, pins: &[String]) -> ClientManifest {
-    let client = &manifest.clients[&broker];
-    let variant = pins.iter().find(|pin| pins_client(pin, client)).and_then(|pin| {
-        let (_, value) = pin.split_once('=')?;
-        let version = value.split_once('@').map_or(value, |(version, _)| version);
-        let version = notation::strip_version_prefix(version).unwrap_or(version);
-        manifest.pinned_variant(&client.library, version, None)?.clients.remove(&broker)
-    });
-    variant.unwrap_or_else(|| client.clone())
-}
+    /// With pins as its only file, `run` uses the shipped suites.
+    pub(super) fn shipped_command(
+        &self,
+        version: Version,
+        cell: &str,
+        repeat: NonZeroU32,
+    ) -> Vec<String> {
+        let command = self.run_command(version, &[self.pins_file()], repeat);
+        // Repetitions add their number to the id.
+        command.option("--filter", [format!("id({cell}*)")]).into_words()
+    }
 
-fn label(runnable: &RunnablePlan) -> String {
-    let Some(cell) = runnable.plan.cells.first() else { return String::new() };
-    let client = &cell.client;
-    format!("{} {} on {} {}", client.library, client.version, cell.broker, cell.server_pin)
-}
+    fn run_command(&self, version: Version, paths: &[PathBuf], repeat: NonZeroU32) -> RunCommand {
+        RunCommand::new(paths, Some(self.workspace.workers.as_path()))
+            .option("--pin", &self.side(version).pins)
+            .option("--repeat", (repeat.get() > 1).then_some(repeat))
+            .images(self.workspace.options.images)
+    }
 
-/// The subject's plan was valid, so these problems come from the one pin that differs.
-fn attribute_to_against(against: &str, problems: &[Problem]) -> Vec<Problem> {
-    let relocate = |problem: &Problem| {
-        let details = ProblemDetails::new(problem.message.clone()).help(problem.help.to_string());
-        Problem::at(problem.rule, "--against", against, 0..against.len(), details)
-    };
-    problems.iter().map(relocate).collect()
+    /// Prints progress, which can quote a client's error.
+    pub(super) fn note(&self, text: &str) {
+        if self.workspace.options.progress == ProgressOutput::Everything {
+            stderr::message(&text.replace(|c: char| c.is_control() && c != '\n', " "));
+        }
+    }
 }

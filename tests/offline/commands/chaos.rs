@@ -134,10 +134,21 @@ fn a_search_says_why_it_has_no_subject() {
         ("--vary", "--vary needs --broker"),
         ("--vary --against franzgo=1.20.0", "franzgo=1.20.0 names neither a broker nor a client"),
         ("--vary --broker pulsar --pin rdkafka=0.39.0", "names a kafka client"),
+        ("--vary --broker kafka --client-config none.yaml", "--client-config none.yaml: "),
+        ("--broker kafka --budget 2m", "--vary"),
     ] {
         let output = chaos(dir.path(), line);
         assert!(output.expect_exit_code(2).stderr.contains(message), "{}", output.stderr);
     }
+}
+
+#[test]
+fn a_search_without_an_engine_is_inconclusive_at_once() {
+    let dir = tempfile::tempdir().unwrap();
+    let output = chaos(dir.path(), "--vary --budget 1h --fail-fast --against kafka=4.1.2");
+    assert!(output.expect_exit_code(3).stderr.contains("within 3600 s"), "{}", output.stderr);
+    let upgrade = fs::read_to_string(dir.path().join("upgrade.yaml")).unwrap();
+    assert!(upgrade.contains(r#"from: "4.1.2""#), "{upgrade}");
 }
 
 #[test]

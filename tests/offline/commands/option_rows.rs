@@ -175,6 +175,8 @@ const CHAOS: &[Row] = &[
     ("seeds", "", "--seed 2"),
     ("vary", "", "--vary"),
     ("search_for", "--vary", "--vary --for 1m"),
+    ("budget", "--vary", "--vary --budget 2m"),
+    ("client_config", "--vary --print", "--vary --print --client-config {inputs}/c.properties"),
     ("against", "--vary", "--vary --against kafka=4.1.2"),
     ("duration", "", "--duration 1m"),
     ("events", "--events 100", "--events 200"),

@@ -54,6 +54,7 @@ impl Inputs {
             ("samples.jsonl", r#"{"value": {"order_id": 1}}"#),
             ("id.avsc", r#""long""#),
             ("service.yaml", "kind: service\ngroup: billing"),
+            ("c.properties", "linger.ms=77"),
             ("worker.yaml", STUB_MANIFEST),
             ("worker.sh", STUB_SCRIPT),
         ] {

@@ -1,5 +1,6 @@
 //! The options of `ackproof chaos --vary`, and the other options of `chaos` that it rejects.
 
+use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
@@ -21,8 +22,13 @@ pub(super) struct VaryOptions {
     /// 1 to 20 by default, writes to ackproof-vary and reads no service file.
     #[arg(long)]
     vary: bool,
-    /// With --vary, run consecutive seeds for this long, up to 1h. --seed gives the first.
-    /// Repeating and shrinking the failures takes further time.
+    /// With --vary, search, compare and shrink within this time, up to 1h. With --against, this
+    /// starts with the shipped scenarios. A single --seed gives the first seed.
+    #[arg(long, value_name = "TIME", value_parser = parse_milliseconds)]
+    #[arg(requires = "vary", conflicts_with = "print")]
+    budget: Option<u64>,
+    /// With --vary, start new seeds for this long, up to 1h. --seed gives the first. Repeating and
+    /// shrinking the failures takes further time, unless --budget limits it.
     #[arg(long = "for", value_name = "TIME", value_parser = parse_milliseconds)]
     #[arg(requires = "vary", conflicts_with = "print")]
     search_for: Option<u64>,
@@ -31,6 +37,10 @@ pub(super) struct VaryOptions {
     /// upgrade, use `--pin NAME=NEXT --against NAME=CURRENT`.
     #[arg(long, value_name = "NAME=VERSION", requires = "vary", value_parser = parse_pin)]
     against: Option<String>,
+    /// With --vary, give every seed the client options in this .properties or YAML file, and vary
+    /// the rest. Its addresses and credentials are neither used nor saved.
+    #[arg(long, value_name = "FILE", requires = "vary")]
+    client_config: Option<PathBuf>,
 }
 
 impl ChaosArguments {
@@ -71,7 +81,9 @@ impl ChaosArguments {
             against: vary.against.clone(),
             seeds: self.seeds.clone(),
             search_for: vary.search_for.map(Duration::from_millis),
-            shard: self.shard.as_deref().map(parse_shard).transpose()?,
+            budget: vary.budget.map(Duration::from_millis),
+            shard: self.shard.as_deref().map_or(Ok(Shard::WHOLE), parse_shard)?,
+            client_config: vary.client_config.clone(),
             shrink_for: (!self.no_shrink).then_some(Duration::from_millis(self.shrink_for)),
             replays: self.replays,
             workspace,

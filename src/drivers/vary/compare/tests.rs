@@ -1,10 +1,17 @@
 //! Compares simulated versions, each of which fails a seed with a given chance.
 
 use super::*;
+use crate::checks::promises::Anomaly;
 use crate::drivers::vary::random::Random;
 
-/// The percentage of a seed's runs that violate the promise `delivered`.
-type Version = fn(u64) -> u32;
+/// The percentage of a seed's runs that have the symptom.
+type Rate = fn(u64) -> u32;
+
+const DUPLICATE: Symptom = Symptom::Anomaly { has_faults: true, anomaly: Anomaly::DeliveredTwice };
+
+fn loss() -> Symptom {
+    Symptom::Check(String::from("no_loss"))
+}
 
 /// Some seeds always fail, and others intermittently.
 fn unreliable(seed: u64) -> u32 {
@@ -16,90 +23,103 @@ fn unreliable(seed: u64) -> u32 {
     }
 }
 
-fn run(version: Version, seed: u64, count: u32, random: &mut Random) -> Vec<RunResult> {
-    let violated = BTreeMap::from([(String::from("delivered"), String::from("1 event is lost"))]);
-    let failed = RunResult::Failed { violated, undecided: BTreeSet::new() };
-    let mut runs = Vec::new();
-    for _ in 0..count {
-        runs.push(if random.chance(version(seed)) { failed.clone() } else { RunResult::Passed });
-    }
-    runs
+fn run_with(symptom: &Symptom) -> RunResult {
+    let symptoms = BTreeMap::from([(symptom.clone(), String::new())]);
+    RunResult { symptoms, ..RunResult::default() }
 }
 
-fn compare(subject: Version, reference: Version, random_seed: u64) -> Records {
-    let mut random = Random::new(random_seed);
-    let mut run_both = |seed: u64, count: u32| Results {
-        subject: run(subject, seed, count, &mut random),
-        reference: run(reference, seed, count, &mut random),
-    };
+/// Runs each seed on both versions, and then its repetitions.
+fn search(last_seed: u64, mut run: impl FnMut(u64, Version) -> RunResult) -> Records {
     let mut records = Records::default();
-    for seed in 1..=150 {
-        records.add_first(seed, run_both(seed, 1));
-    }
-    loop {
-        let seeds = records.seeds_to_repeat();
-        if seeds.is_empty() {
-            return records;
+    let mut run_batch = |records: &mut Records, seed: u64, batch: Batch| {
+        let mut results = Results::default();
+        for version in batch.versions() {
+            results.add(version, run(seed, version));
         }
-        for seed in seeds {
-            records.add_repetitions(seed, run_both(seed, 3));
+        records.add(Test::Seed(seed), batch, results);
+    };
+    for seed in 1..=last_seed {
+        run_batch(&mut records, seed, Batch::First(Version::Subject));
+        run_batch(&mut records, seed, Batch::First(Version::Reference));
+        while let Some((Test::Seed(seed), batch, _)) = records.next_batch(|_| false) {
+            run_batch(&mut records, seed, batch);
         }
     }
+    records
 }
 
-fn confirmed_seeds(records: &Records, change: Change) -> Vec<u64> {
-    let mut conclusions = records.conclusions(change);
-    conclusions.retain(|difference| difference.status == Status::Confirmed);
-    conclusions.iter().map(|difference| difference.seed).collect()
+fn compare(symptom: &Symptom, subject: Rate, reference: Rate, random_seed: u64) -> Records {
+    let mut random = Random::new(random_seed);
+    search(150, |seed, version| {
+        let rate = if version == Version::Subject { subject } else { reference };
+        if random.chance(rate(seed)) { run_with(symptom) } else { RunResult::default() }
+    })
+}
+
+fn regressed_tests(records: &Records) -> Vec<Test> {
+    records.regressions().map(|(_, test)| test.clone()).collect()
 }
 
 #[test]
 fn a_version_against_itself_has_nothing_new() {
-    for random_seed in 0..20 {
-        let records = compare(unreliable, unreliable, random_seed);
-        assert!(records.conclusions(Change::New).is_empty(), "{random_seed}");
-        assert!(records.common_failures()["delivered"].len() >= 15);
+    for random_seed in 0..10 {
+        for (symptom, rate) in [(loss(), unreliable as Rate), (DUPLICATE, |_| 50)] {
+            let records = compare(&symptom, rate, rate, random_seed);
+            assert!(records.confirmed.is_empty(), "{random_seed}");
+            assert!(records.undecided().is_empty(), "{random_seed}");
+        }
     }
 }
 
 #[test]
-fn one_new_seed_is_found_among_common_failures_of_the_same_promise() {
-    let regressed: Version = |seed| if seed == 140 { 100 } else { unreliable(seed) };
-    for random_seed in 0..20 {
-        let records = compare(regressed, unreliable, random_seed);
-        assert_eq!(confirmed_seeds(&records, Change::New), [140], "{random_seed}");
+fn a_defect_of_both_versions_costs_no_repetitions() {
+    let records = compare(&loss(), |_| 100, |_| 100, 1);
+    assert!(records.is_common(&loss()));
+    assert!(records.tests.values().all(|record| record.repetitions.subject.is_empty()));
+}
+
+#[test]
+fn one_new_seed_is_found_among_common_failures_with_the_same_symptom() {
+    let regressed: Rate = |seed| if seed == 140 { 100 } else { unreliable(seed) };
+    for random_seed in 0..10 {
+        for symptom in [loss(), DUPLICATE] {
+            let records = compare(&symptom, regressed, unreliable, random_seed);
+            assert_eq!(regressed_tests(&records), [Test::Seed(140)], "{random_seed}");
+        }
     }
 }
 
 #[test]
 fn a_violation_of_the_reference_alone_is_fixed() {
-    let records = compare(|_| 0, |seed| if seed == 7 { 100 } else { 0 }, 1);
-    assert_eq!(confirmed_seeds(&records, Change::Fixed), [7]);
-    assert!(records.conclusions(Change::New).is_empty());
+    let records = compare(&loss(), |_| 0, |seed| if seed == 7 { 100 } else { 0 }, 1);
+    assert_eq!(records.confirmed, BTreeMap::from([((Change::Fixed, loss()), Test::Seed(7))]));
 }
 
 #[test]
-fn a_rare_violation_in_many_seeds_is_not_dismissed() {
-    let records = compare(|_| 10, |_| 0, 1);
-    assert_eq!(records.conclusions(Change::New).len(), 1);
+fn a_rare_violation_in_many_seeds_is_confirmed() {
+    assert_eq!(regressed_tests(&compare(&loss(), |_| 20, |_| 0, 1)).len(), 1);
 }
 
 #[test]
 fn a_reference_that_crashes_does_not_make_a_violation_new() {
-    let fails = |promise: &str, count: usize| {
-        let violated = BTreeMap::from([(promise.to_owned(), String::new())]);
-        vec![RunResult::Failed { violated, undecided: BTreeSet::new() }; count]
-    };
-    let run_both = |count| Results {
-        subject: fails("backlog_cleared", count),
-        reference: fails("calls_return", count),
-    };
-    let mut records = Records::default();
-    records.add_first(1, run_both(1));
-    while !records.seeds_to_repeat().is_empty() {
-        records.add_repetitions(1, run_both(6));
+    let mut crashed = RunResult::default();
+    crashed.activity.has_halted = true;
+    let records = search(3, |_, version| match version {
+        Version::Subject => run_with(&loss()),
+        Version::Reference => crashed.clone(),
+    });
+    assert!(records.confirmed.is_empty());
+    assert_eq!(records.undecided().len(), 1);
+}
+
+#[test]
+fn a_violation_that_the_time_has_left_uncompared_is_undecided() {
+    for (symptom, undecided_count) in [(loss(), 1), (DUPLICATE, 0)] {
+        let mut records = Records::default();
+        let results = Results { subject: vec![run_with(&symptom)], reference: Vec::new() };
+        records.add(Test::Seed(1), Batch::First(Version::Subject), results);
+        assert_eq!(records.undecided().len(), undecided_count);
+        let next = records.next_batch(|_| false).map(|(_, batch, _)| batch);
+        assert_eq!(next, Some(Batch::First(Version::Reference)));
     }
-    let conclusions = records.conclusions(Change::New);
-    assert_eq!(conclusions.len(), 1);
-    assert_eq!(conclusions[0].status, Status::Undecided);
 }

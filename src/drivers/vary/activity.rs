@@ -1,0 +1,51 @@
+//! Reads from a script's history which calls it made, which faults fired and what the proxy saw.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::evidence::History;
+use crate::evidence::event::Event;
+use crate::evidence::event::script::ScriptRecord;
+use crate::spec::script::Action;
+
+/// Two exchanges on the wire that followed each other.
+pub(super) type Sequence = (String, String);
+
+#[derive(Debug, Clone, Default)]
+pub(super) struct Activity {
+    pub(super) calls: BTreeSet<Action>,
+    /// The indexes of the steps whose fault was injected.
+    pub(super) fired_steps: BTreeSet<usize>,
+    pub(super) sequences: BTreeSet<Sequence>,
+    /// A hang or a crash ended the script before the end of its drain.
+    pub(super) has_halted: bool,
+}
+
+impl Activity {
+    pub(super) fn of(history: &History) -> Self {
+        let mut activity = Self { has_halted: true, ..Self::default() };
+        let mut faults = BTreeMap::new();
+        for event in history.events() {
+            let Event::Script(record) = event else { continue };
+            match record {
+                ScriptRecord::Invoked(fault) if fault.action.is_fault() => {
+                    faults.insert(fault.id, fault);
+                }
+                ScriptRecord::Invoked(call) => {
+                    activity.calls.insert(call.action);
+                }
+                ScriptRecord::Disrupted { id, .. } => {
+                    activity.fired_steps.extend(faults.get(id).and_then(|fault| fault.step));
+                }
+                // An optional `disrupt` also returns without an error if it has met no request.
+                ScriptRecord::Returned { id, error: None, .. } => {
+                    let fault = faults.get(id).filter(|fault| fault.action != Action::Disrupt);
+                    activity.fired_steps.extend(fault.and_then(|fault| fault.step));
+                }
+                ScriptRecord::Traffic { sequences, .. } => activity.sequences.clone_from(sequences),
+                ScriptRecord::DrainEnded { .. } => activity.has_halted = false,
+                _ => {}
+            }
+        }
+        activity
+    }
+}
