@@ -208,7 +208,7 @@ impl UnitTask<'_> {
                 let error = EnvError::new("cancelled", "another cell failed (--fail-fast)");
                 Err(ClassifiedError { cause: Cause::Cancelled, error })
             }
-            outcome = self.run_on_servers(unit, membership, &mut dedicated, &mut network) => outcome,
+            result = self.run_on_servers(unit, membership, &mut dedicated, &mut network) => result,
         };
         // They are stopped after an error too, because later units need the memory and networks.
         for server in dedicated {
