@@ -117,6 +117,12 @@ impl Space {
         })
     }
 
+    /// Leaves out a capability of the client that a tested broker lacks, with its features.
+    pub(super) fn remove_capability(&mut self, name: &str) {
+        self.capabilities.remove(name);
+        self.spec.features.retain(|_, feature| feature.needs.iter().all(|needed| needed != name));
+    }
+
     /// The options of every seed, as the manifest declares them.
     pub(super) fn base(&self) -> OptionGroup {
         OptionGroup { producer: self.spec.producer.clone(), consumer: self.spec.consumer.clone() }
