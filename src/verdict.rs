@@ -30,9 +30,10 @@ pub(crate) mod liveness;
 mod metrics;
 pub(crate) mod notices;
 mod pass_rate;
+mod pending_publishes;
 mod receipts;
 mod run_report;
-mod script;
+pub(crate) mod script;
 mod self_reports;
 pub(crate) mod series;
 mod slowness;
@@ -46,7 +47,7 @@ mod validity;
 
 pub use run_report::{cell_has_failed, judge};
 #[cfg(feature = "servers")]
-pub(crate) use run_report::{cell_has_failed_from, cell_outcome, lacks_only_its_fault};
+pub(crate) use run_report::{cell_has_failed_from, cell_outcome, judge_cell, lacks_only_its_fault};
 pub(crate) use run_report::{count_outcomes, judge_from};
 
 /// Version of the report document.

@@ -6,7 +6,9 @@ use super::crash_map::has_redelivery_to_service;
 use super::facts::can_slice;
 use super::liveness::{is_timeout, unfinished_work};
 use super::metrics::EventCounters;
+use super::pending_publishes::PendingPublishes;
 use super::receipts::{fault_reports, is_unconfirmed_service_kill};
+use super::script::model_setup;
 use super::self_reports::is_outside_workload;
 use super::sweep_coverage::missed_crash_points;
 use super::unfired::has_unfired_fault;
@@ -14,7 +16,7 @@ use super::unit::is_lost_during_cut;
 use crate::checks::aborted_reads::aborted_reads;
 use crate::checks::queries::{PublishStatus, publish_status_by_event};
 use crate::checks::state::has_times;
-use crate::checks::{CheckSpec, FindingResult};
+use crate::checks::{CheckSpec, FindingResult, promises};
 use crate::evidence::History;
 use crate::evidence::event::ReadKind;
 use crate::evidence::source::HistorySource;
@@ -44,8 +46,30 @@ pub(crate) fn applicable_rules(
         if revision < 4 && unit.state_check().is_some() {
             rules.extend(corrected_in_revision_4(unit, source));
         }
+        if revision < 4 && !matches!(unit.kind, UnitKind::Control(_)) {
+            rules.extend(client_rule_of_revision_4(unit, source));
+        }
     }
     rules.into_iter().collect()
+}
+
+fn client_rule_of_revision_4(unit: &Unit, source: HistorySource<'_>) -> Option<&'static str> {
+    let loaded = source.load(&unit.id, can_slice(unit))?.ok()?;
+    let history = loaded.global();
+    let Some(script) = unit.script() else {
+        history.global_events().find(|event| is_timeout(event))?;
+        let slices = loaded.map_slices(PendingPublishes::from_slice).ok()?;
+        let has_pending = slices.iter().any(|pending| pending.count > 0);
+        return has_pending.then_some("a publish without a result fails after its timeout");
+    };
+    let setup = model_setup(unit, script, history);
+    // These rules were off after a seek or a redelivery, and named other events.
+    let is_stricter = promises::examine(&setup, script, history).iter().any(|finding| {
+        let is_changed = ["stays_acknowledged", "ordered"].contains(&finding.check.as_str());
+        is_changed && finding.result == FindingResult::Violated
+    });
+    (is_stricter || promises::has_excuses(&setup, script, history))
+        .then_some("a fault excuses only what it can explain")
 }
 
 fn corrected_in_revision_4(unit: &Unit, source: HistorySource<'_>) -> Vec<&'static str> {

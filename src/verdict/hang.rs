@@ -5,16 +5,18 @@ use std::collections::BTreeSet;
 
 use super::liveness::is_timeout;
 use super::metrics::EventCounters;
+use super::pending_publishes::publish_timeout;
 use super::slowness::load_average;
 use super::validity::EvidenceProblem;
 use super::{FaultReport, timers};
-use crate::checks::format_fault;
+use crate::checks::{format_count, format_fault};
 use crate::evidence::History;
 use crate::evidence::event::{AttestedComponent, Event, Process};
 use crate::evidence::starvation::Starvation;
-use crate::names::{Cause, Role};
+use crate::names::{BrokerKind, Cause, Role};
 use crate::plan::Unit;
 use crate::spec::FaultSpec;
+use crate::spec::frame::FrameSelector;
 use crate::suite::model::WorkerSpec;
 
 /// The shortest pause that counts as a hang.
@@ -39,10 +41,12 @@ impl HangEvidence<'_> {
     /// How a worker hung, or why that cannot be held against it. The servers are known to respond,
     /// because the final reads have to succeed.
     pub(super) fn find_hang(&self) -> Option<Result<String, EvidenceProblem>> {
-        let symptom = match self.ignored_sigterm() {
-            Some(Err(excuse)) => return Some(Err(EvidenceProblem::new(Cause::Deadline, excuse))),
-            Some(Ok(symptom)) => symptom,
-            None => self.expired_publishes().or_else(|| self.idle_worker())?,
+        let symptom = match (self.overdue_publish(), self.ignored_sigterm()) {
+            (_, Some(Ok(symptom))) | (Some(symptom), _) => symptom,
+            (None, Some(Err(excuse))) => {
+                return Some(Err(EvidenceProblem::new(Cause::Deadline, excuse)));
+            }
+            (None, None) => self.expired_publishes().or_else(|| self.idle_worker())?,
         };
         // Beside a service, a protocol worker is ackproof's own tool and not the subject.
         if self.unit.programs().next().is_some() {
@@ -116,6 +120,49 @@ impl HangEvidence<'_> {
         let is_broker_healthy = !self.triggered_faults().any(affects_broker);
         (have_all_expired && is_broker_healthy && self.accepts_writes())
             .then(|| format!("all {expired} publishes expired although the broker was healthy"))
+    }
+
+    /// A publish must succeed or fail by its timeout, even if the broker refuses it.
+    fn overdue_publish(&self) -> Option<String> {
+        let pending = &self.counters.pending_publishes;
+        let silent_ms = self.quiet_ms?.min(pending.silent_ms()?);
+        if self.may_hold_back_events() || self.triggered_faults().any(|one| self.stops_timer(one)) {
+            return None;
+        }
+        let (_, ready) = processes_at_timeout(self.history);
+        ready.iter().find_map(|process| {
+            let spec = self.worker_spec(process).filter(|spec| spec.role == Role::Producer)?;
+            let (option, timeout_ms) =
+                publish_timeout(self.history, self.unit.broker, process, spec)?;
+            let (_, timer_ms) = timers::longest(self.unit, spec);
+            let due_ms = timeout_ms.saturating_add(HANG_MS.max(timeout_ms / 2));
+            (silent_ms > due_ms.max(timer_ms)).then(|| {
+                format!(
+                    "{process} had no publish result for {} after {} s, although `{option}` is \
+                     {timeout_ms}",
+                    format_count(pending.count, "event"),
+                    silent_ms / 1000
+                )
+            })
+        })
+    }
+
+    /// Whether a planned event may not have been handed to a producer yet.
+    fn may_hold_back_events(&self) -> bool {
+        let unit = self.unit;
+        let is_planned_at_start = !unit.workload.again.is_empty()
+            || unit.workers.values().any(|spec| spec.publishes.is_some());
+        unit.programs().next().is_some() || unit.chaos().is_some() && is_planned_at_start
+    }
+
+    /// Whether a fault can keep a publish from expiring. An idempotent Kafka client may wait for
+    /// the response to a request that it has sent.
+    fn stops_timer(&self, fault: &FaultSpec) -> bool {
+        match (fault, self.unit.broker) {
+            (FaultSpec::Admin(_), _) | (FaultSpec::Frame(_), BrokerKind::Pulsar) => false,
+            (FaultSpec::Frame(spec), BrokerKind::Kafka) => spec.which == FrameSelector::Every,
+            _ => !self.is_over(fault),
+        }
     }
 
     fn idle_worker(&self) -> Option<String> {

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 
 use rustc_hash::{FxHashMap, FxHashSet};
 
+use super::pending_publishes::PendingPublishes;
 use super::{Counts, Durations, EventAnomalies, SourcedCount};
 use crate::checks::disposition::{Disposition, EventFate, cached_accounts};
 use crate::checks::numbers::{LongestDurations, Metrics};
@@ -26,6 +27,7 @@ pub(super) struct EventCounters {
     pub successes: Vec<ClientSuccess>,
     /// Publish calls that ended without a response from the broker.
     pub unanswered_publishes: u64,
+    pub pending_publishes: PendingPublishes,
     confirmed: u64,
     /// Events without a producer acknowledgment that the broker or the database shows.
     found_unconfirmed: u64,
@@ -49,6 +51,7 @@ impl EventCounters {
         let unanswered = publishes.filter(|result| result.outcome == CallOutcome::Unknown);
         let mut counters = Self {
             unanswered_publishes: unanswered.count() as u64,
+            pending_publishes: PendingPublishes::from_slice(history),
             metrics: Metrics::of(history, scope),
             successes: client_successes(history),
             conflicts: conflicts.count() as u64,
@@ -89,6 +92,7 @@ impl EventCounters {
         self.refused.extend(slice.refused);
         self.unknown.extend(slice.unknown);
         self.unanswered_publishes += slice.unanswered_publishes;
+        self.pending_publishes.merge(&slice.pending_publishes);
         self.confirmed += slice.confirmed;
         self.found_unconfirmed += slice.found_unconfirmed;
         self.duplicates += slice.duplicates;

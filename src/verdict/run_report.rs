@@ -103,7 +103,17 @@ pub(crate) fn cell_outcome(
     run: &RunRecord,
     source: HistorySource<'_>,
 ) -> Outcome {
-    cell_report(cell, &judge_units_of(plan, cell, run, source), run).outcome
+    judge_cell(plan, cell, run, source).outcome
+}
+
+#[cfg(feature = "servers")]
+pub(crate) fn judge_cell(
+    plan: &Plan,
+    cell: &Cell,
+    run: &RunRecord,
+    source: HistorySource<'_>,
+) -> super::CellReport {
+    cell_report(cell, &judge_units_of(plan, cell, run, source), run)
 }
 
 /// Whether a cell is inconclusive only because a fault of its subject was not confirmed, so that

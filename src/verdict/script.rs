@@ -1,31 +1,37 @@
 //! Judges a unit that runs a script. `checks::promises` gives its findings; this file adds the
 //! receipts of its faults and its metrics.
 
+mod receipts;
 #[cfg(test)]
 mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use self::receipts::fault_reports;
 use super::cell::server_version;
 use super::timeline::script::script_timeline;
 use super::unit::{JudgedUnit, UnitDetails};
 use super::validity::{EvidenceProblem, find_script_problems};
-use super::{Counts, EventAnomalies, FaultReport, SourcedCount};
-use crate::checks::promises::{self, Setup};
-use crate::checks::{Finding, FindingResult, format_ids};
+use super::{Counts, EventAnomalies, SourcedCount};
+use crate::checks::promises::{self, Setup, ShareGroup};
+use crate::checks::{Finding, FindingResult};
 use crate::evidence::History;
-use crate::evidence::event::script::{Invocation, ScriptRecord};
+use crate::evidence::event::script::ScriptRecord;
 use crate::evidence::event::{Event, ReadKind};
 use crate::names::{
     BrokerKind, CallOutcome, Cause, EventSet, EvidenceSource, ServerKind, TopicRole,
 };
 use crate::plan::{Unit, external};
 use crate::spec::script::{Action, Script};
+use crate::suite::model::SubscriptionType;
 use crate::suite::version_range::VersionRange;
+use crate::suite::vocabulary::RECORD_LOCK_SETTING;
 
 const BATCH_INDEX_ACK_SETTING: &str = "acknowledgmentAtBatchIndexLevelEnabled";
 /// The Pulsar versions in which that setting is on by default (PIP-391). The runner leaves it so.
 const BATCH_INDEX_ACK_VERSIONS: &str = ">=4.1";
+/// With Kafka's default.
+const DELIVERY_LIMIT_SETTING: (&str, u64) = ("share.delivery.count.limit", 5);
 
 pub(super) fn judge<'a>(
     unit: &'a Unit,
@@ -33,7 +39,7 @@ pub(super) fn judge<'a>(
     run_id: &str,
     history: &History,
 ) -> JudgedUnit<'a> {
-    let findings = promises::examine(&model_setup(unit, script, history), history);
+    let findings = promises::examine(&model_setup(unit, script, history), script, history);
     let observed = Observations::from_history(history);
     let marks = observed.anomalies(&findings);
     let mut judged = JudgedUnit::with_problems(unit, find_script_problems(unit, run_id, history));
@@ -46,13 +52,20 @@ pub(super) fn judge<'a>(
     };
     judged.history = Some(history.outline());
     judged.affected_events.insert(EventSet::Struck, discarded_events(script, history));
-    judged.faults = fault_reports(history);
+    judged.faults = fault_reports(script, history);
     judged.incomplete = observed.missing_for_pass(&findings);
     judged.findings = findings;
     judged
 }
 
-fn model_setup(unit: &Unit, script: &Script, history: &History) -> Setup {
+/// The symptoms of a script's violations, and its anomalies. Empty for another kind of unit.
+#[cfg(feature = "servers")]
+pub(crate) fn diagnose(unit: &Unit, history: &History) -> promises::Diagnosis {
+    let Some(script) = unit.script() else { return promises::Diagnosis::default() };
+    promises::Diagnosis::of(&model_setup(unit, script, history), script, history)
+}
+
+pub(super) fn model_setup(unit: &Unit, script: &Script, history: &History) -> Setup {
     let is_pulsar = unit.broker == BrokerKind::Pulsar;
     let mut destinations = unit.topology.destinations.values();
     let is_shared = destinations.any(|destination| destination.subscription.is_shared());
@@ -61,7 +74,25 @@ fn model_setup(unit: &Unit, script: &Script, history: &History) -> Setup {
         is_shared: is_pulsar && is_shared,
         has_batch_index_ack: is_pulsar && has_batch_index_ack(unit, history),
         max_deliveries: script.max_deliveries,
+        share_group: share_group(unit),
+        is_cluster: unit.topology.nodes > 1,
     }
+}
+
+fn share_group(unit: &Unit) -> Option<ShareGroup> {
+    let mut destinations = unit.topology.destinations.values();
+    let group = &destinations.find(|one| one.subscription == SubscriptionType::ShareGroup)?.group;
+    // The broker has the default of each group setting, under a longer name.
+    let number = |(name, default): (&str, u64)| {
+        let value = group.get(name).or_else(|| unit.server.settings.get(&format!("group.{name}")));
+        value.and_then(|value| value.trim().parse().ok()).unwrap_or(default)
+    };
+    let isolation_level = group.get("share.isolation.level");
+    Some(ShareGroup {
+        lock_ms: number(RECORD_LOCK_SETTING),
+        delivery_limit: number(DELIVERY_LIMIT_SETTING),
+        reads_committed: isolation_level.is_some_and(|level| level == "read_committed"),
+    })
 }
 
 /// False if it is unknown, as on an existing cluster, because the broker then promises less.
@@ -94,55 +125,14 @@ fn script_records(history: &History) -> impl Iterator<Item = &ScriptRecord> {
     })
 }
 
-fn fault_reports(history: &History) -> Vec<FaultReport> {
-    let mut faults = Vec::new();
-    let mut errors_by_id = BTreeMap::new();
-    for record in script_records(history) {
-        match record {
-            ScriptRecord::Invoked(call) if call.action.is_fault() => faults.push(call),
-            ScriptRecord::Returned { id, error, .. } => {
-                errors_by_id.insert(*id, error.as_deref());
-            }
-            _ => {}
-        }
-    }
-    let report = |fault: &Invocation| {
-        let never_ended = Some("the injection did not finish");
-        fault_report(fault, errors_by_id.get(&fault.id).copied().unwrap_or(never_ended))
-    };
-    faults.into_iter().map(report).collect()
-}
-
-fn fault_report(fault: &Invocation, error: Option<&str>) -> FaultReport {
-    let (target, effect) = match fault.action {
-        Action::Disconnect => ("the client's connections", "the proxy reset them"),
-        Action::Unload => ("the source topic", "the broker unloaded it"),
-        Action::TerminateDeadLetterTopics => {
-            ("the retry topic and the DLQ", "the broker terminated them")
-        }
-        _ => ("a publish", "the proxy acknowledged and discarded it"),
-    };
-    let mut receipt = error.unwrap_or(effect).to_owned();
-    if !fault.events.is_empty() {
-        receipt = format!("{receipt} ({})", format_ids(&fault.events));
-    }
-    FaultReport {
-        id: format!("{}-{}", fault.action, fault.id),
-        kind: fault.action.to_string(),
-        trigger: format!("call {} of the script", fault.id),
-        target: target.to_owned(),
-        landed: error.is_none(),
-        receipt,
-        healed: None,
-    }
-}
-
 /// What became of the events that the script sent.
 #[derive(Default)]
 struct Observations<'a> {
     sent: BTreeSet<&'a str>,
     confirmed: BTreeSet<&'a str>,
     refused: BTreeSet<&'a str>,
+    /// The events of the committed log, in a script with transactions.
+    logged: BTreeSet<&'a str>,
     /// The number of deliveries of each event that had one.
     deliveries: BTreeMap<&'a str, u64>,
     /// `None` unless the DLQ was read.
@@ -157,7 +147,9 @@ impl<'a> Observations<'a> {
         let dead_letters = dlq_entries.map(|entries| {
             entries.into_iter().filter_map(|entry| entry.event.as_deref()).collect()
         });
-        let mut observed = Self { dead_letters, ..Self::default() };
+        let log = history.log_entries(TopicRole::Source, ReadKind::Final).unwrap_or_default();
+        let logged = log.into_iter().filter_map(|entry| entry.event.as_deref()).collect();
+        let mut observed = Self { logged, dead_letters, ..Self::default() };
         for record in script_records(history) {
             match record {
                 ScriptRecord::Invoked(call) => {
@@ -189,6 +181,9 @@ impl<'a> Observations<'a> {
     fn anomalies(&self, findings: &[Finding]) -> EventAnomalies {
         let mut lost = failed_events(findings, &["delivered"]);
         lost.retain(|event| !self.has_arrived(event));
+        let mut lost_writes = failed_events(findings, &["atomic"]);
+        lost_writes.retain(|event| !self.has_arrived(event) && !self.logged.contains(&**event));
+        lost.extend(lost_writes);
         EventAnomalies {
             lost,
             doubled: failed_events(findings, &["stays_acknowledged", "no_needless_redelivery"]),

@@ -1,8 +1,10 @@
 //! The promise that a confirmed ACK or offset commit is final.
 
+use super::excuses::Effect;
+use super::symptom::{Results, SymptomKind as Kind};
 use super::trace::{Call, MS, Message, Trace};
-use super::triggers::{TriggerKind, Triggers, resubscriptions, timeout_due};
-use crate::checks::finding::Tally;
+use super::triggers::{TriggerKind, Triggers, timeout_due};
+use super::{commits, share_groups};
 use crate::evidence::event::script::FrameKind;
 use crate::spec::script::Action;
 
@@ -11,65 +13,58 @@ const IN_FLIGHT: u64 = 100 * MS;
 /// A redelivery that was requested before the ACK may still have to be read from storage.
 const REQUEST_IN_PROGRESS: u64 = 1_000 * MS;
 
-pub(super) fn stays_acknowledged(trace: &Trace<'_>, triggers: &Triggers<'_>, tally: &mut Tally) {
-    if trace.is_kafka() {
-        return check_commits(trace, tally);
+pub(super) fn stays_acknowledged(
+    trace: &Trace<'_>,
+    triggers: &Triggers<'_>,
+    results: &mut Results,
+) {
+    if let Some(group) = trace.setup.share_group {
+        return share_groups::stays_acknowledged(trace, group, results);
     }
-    let rewound = trace.calls_of(Action::Rewind).next().map_or(u64::MAX, |call| call.invoked);
-    let first_outage = first_outage(trace);
+    if trace.is_kafka() {
+        return commits::stay_committed(trace, results);
+    }
     for (event, message) in &trace.messages {
         if trace.has_copies(message) || !trace.is_acknowledged_singly(message) {
             continue;
         }
         if is_dead_lettered_after_ack(trace, triggers, event, message) {
-            tally.count_item();
-            tally.fail_with_reason(event, "acknowledged, and then sent to the DLQ");
+            results.count_item();
+            results.fail(
+                Kind::DeadLetteredAfterAck,
+                event,
+                "acknowledged, and then sent to the DLQ",
+            );
             continue;
         }
         let confirmations = trace.acks(message).filter_map(|ack| {
-            confirmed_by_receipt(trace, message, ack)
-                .or_else(|| confirmed_by_close(trace, ack).filter(|closed| *closed < first_outage))
+            let confirmed = confirmed_by_receipt(trace, message, ack)
+                .or_else(|| confirmed_by_close(trace, message, ack))?;
+            Some((confirmed, ack.invoked, ack.action))
         });
-        let Some(confirmed) = confirmations.min() else { continue };
-        tally.count_item();
-        let is_requested = is_redelivery_pending(trace, triggers, event, message, confirmed);
+        let Some((confirmed, invoked, action)) = confirmations.min() else { continue };
+        results.count_item();
+        let last_dispatch = last_dispatch_by(trace, message, confirmed);
+        let is_requested = triggers.is_due_in(event, last_dispatch, confirmed);
         let allowance = if is_requested { REQUEST_IN_PROGRESS } else { IN_FLIGHT };
         let mut dispatches = trace.frames_of(message, FrameKind::Dispatch);
         let Some(dispatch) = dispatches.find(|frame| frame.at > confirmed + allowance) else {
             continue;
         };
         let mut delivery_times = message.received.iter().map(|received| received.at);
-        if dispatch.at < rewound && delivery_times.any(|at| at > dispatch.at) {
+        let is_excused = trace.excuses.allow(Effect::AckRollback, invoked, dispatch.at);
+        if !is_excused && delivery_times.any(|at| at > dispatch.at) {
             let after_ms = (dispatch.at - confirmed) / MS;
-            tally.fail_with_reason(event, format!("redelivered {after_ms} ms after its ACK"));
+            let reason = format!("redelivered {after_ms} ms after its ACK");
+            results.fail_after(Kind::RedeliveredAfterAck, Some(action), event, reason);
         }
     }
-}
-
-/// Whether a nack or a timeout had asked for the message by `time`, and was not yet served.
-fn is_redelivery_pending(
-    trace: &Trace<'_>,
-    triggers: &Triggers<'_>,
-    event: &str,
-    message: &Message<'_>,
-    time: u64,
-) -> bool {
-    let last_dispatch = last_dispatch_by(trace, message, time);
-    triggers.affecting(trace, event, message).iter().any(|trigger| {
-        trigger.kind != TriggerKind::Disruption && (last_dispatch..=time).contains(&trigger.due)
-    })
 }
 
 /// 0 if the message was not dispatched by `time`.
 fn last_dispatch_by(trace: &Trace<'_>, message: &Message<'_>, time: u64) -> u64 {
     let dispatch_times = trace.frames_of(message, FrameKind::Dispatch).map(|frame| frame.at);
     dispatch_times.filter(|at| *at <= time).max().unwrap_or(0)
-}
-
-/// From then on, an ACK without a receipt may have been lost with its connection.
-fn first_outage(trace: &Trace<'_>) -> u64 {
-    let faults = trace.calls.iter().filter(|call| call.action.is_fault());
-    faults.map(|call| call.invoked).chain(resubscriptions(trace)).min().unwrap_or(u64::MAX)
 }
 
 /// The response can also be an error, so the call that waits for it must have succeeded too.
@@ -79,10 +74,15 @@ fn confirmed_by_receipt(trace: &Trace<'_>, message: &Message<'_>, ack: &Call<'_>
     responses.any(|response| ack.was_running_at(response.at)).then_some(returned)
 }
 
-/// A consumer sends its buffered ACKs before it closes.
-fn confirmed_by_close(trace: &Trace<'_>, ack: &Call<'_>) -> Option<u64> {
-    ack.succeeded()?;
-    trace.calls_of(Action::CloseConsumer).find(|close| close.client() == ack.client())?.succeeded()
+/// A consumer sends its buffered ACKs before it closes, unless it loses them with its connection.
+fn confirmed_by_close(trace: &Trace<'_>, message: &Message<'_>, ack: &Call<'_>) -> Option<u64> {
+    let acknowledged = ack.succeeded()?;
+    let consumer = trace.client(ack.client());
+    let closed = consumer.closed.filter(|_| consumer.has_closed_cleanly)?;
+    let dispatched = trace.frames_of(message, FrameKind::Dispatch).next().map_or(0, |one| one.at);
+    let may_be_lost = consumer.is_closing_by(acknowledged)
+        || trace.excuses.allow(Effect::LostAck, dispatched.max(consumer.opened), closed);
+    (!may_be_lost).then_some(closed)
 }
 
 /// Whether the client published a message to the DLQ after the application had acknowledged its
@@ -117,30 +117,4 @@ fn is_dead_lettered_after_ack(
         && !is_disrupted
         && !has_unreceived_copy
         && !was_nacked
-}
-
-/// After a seek or a rebalance, or beside another consumer, a later commit can rightly have a lower
-/// offset.
-fn check_commits(trace: &Trace<'_>, tally: &mut Tally) {
-    let first_seek = trace.calls_of(Action::Seek).next().map(|call| call.invoked);
-    let resets = [first_seek, trace.first_unplanned_rebalance(), trace.first_concurrent_consumer()];
-    let monotonic_until = resets.into_iter().flatten().min();
-    for (event, message) in trace.messages.iter().filter(|(_, one)| !trace.has_copies(one)) {
-        let commits = trace.acks(message).filter(|call| call.action != Action::CommitAsync);
-        let Some(committed) = commits.filter_map(Call::succeeded).min() else { continue };
-        tally.count_item();
-        let mut later_consumers = trace.calls_of(Action::OpenConsumer).filter(|open| {
-            open.invoked > committed && monotonic_until.is_none_or(|until| open.invoked < until)
-        });
-        let is_received_by = |open: &Call<'_>| {
-            let mut received = message.received.iter();
-            received.any(|one| {
-                one.delivery.client == open.client()
-                    && monotonic_until.is_none_or(|until| one.at < until)
-            })
-        };
-        if later_consumers.any(is_received_by) {
-            tally.fail_with_reason(event, "committed, and then delivered to a new consumer");
-        }
-    }
 }

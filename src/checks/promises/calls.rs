@@ -1,51 +1,142 @@
 //! The promises about calls themselves: they return, they succeed, and a flush leaves nothing.
 
-use super::trace::{Call, MS, Message, Trace};
-use super::triggers::resubscriptions;
-use crate::checks::finding::Tally;
+use super::clients::Client;
+use super::excuses::Effect;
+use super::symptom::{Results, SymptomKind as Kind};
+use super::trace::{Call, Hang, MS, SECOND, Trace};
 use crate::evidence::event::script::FrameKind;
 use crate::spec::script::Action;
 
-/// A call can fail this long before the client has reconnected or rejoined its group.
-const RECONNECT_TIME: u64 = 10_000 * MS;
 /// After this many failures, a client's exponential backoff can look like a hang.
 const BACKOFF_FAILURES: usize = 5;
+/// How much of a hang must be left when faults have explained their part.
+const UNEXPLAINED_HANG: u64 = 10 * SECOND;
+/// How long after its timeout a publish can get its result.
+const TIMEOUT_SLACK: u64 = 15 * SECOND;
 
-pub(super) fn calls_return(trace: &Trace<'_>, tally: &mut Tally) {
-    for call in client_calls(trace) {
-        tally.count_item();
-        let Some((_, waited_ms)) = trace.hang.filter(|(id, _)| *id == call.invocation.id) else {
-            continue;
-        };
-        let failures = trace.calls_of(call.action).filter(|other| other.error.is_some()).count();
-        if failures >= BACKOFF_FAILURES {
-            let reason =
-                format!("`{}` failed {failures} times, and may be backing off", call.action);
-            tally.mark_check_undecided(reason);
-            continue;
+pub(super) fn calls_return(trace: &Trace<'_>, results: &mut Results) {
+    for call in trace.client_calls() {
+        results.count_item();
+        if let Some(hang) = trace.hang.filter(|hang| hang.id == call.invocation.id) {
+            check_hang(trace, results, call, hang);
         }
-        let problem = if call.returned.is_some() { "gave no result" } else { "did not return" };
-        tally.fail_check(format!("`{}` {problem} in {} s", call.action, waited_ms / 1000));
-        trace.deliveries_of(call).for_each(|delivery| tally.fail_event(&delivery.event));
+        check_late_results(trace, results, call);
     }
     if let Some(exit) = trace.crash {
-        let running = client_calls(trace).find(|call| call.returned.is_none());
+        let running = trace.client_calls().find(|call| call.returned.is_none());
         let place = running.map(|call| format!(" in `{}`", call.action)).unwrap_or_default();
-        tally.fail_check(format!("the process crashed with {exit}{place}"));
+        // Any thread of the library can crash, so the running call is no part of the symptom.
+        results.fail_check(Kind::Crash, None, format!("the process crashed with {exit}{place}"));
     }
 }
 
-pub(super) fn calls_succeed(trace: &Trace<'_>, tally: &mut Tally) {
-    let first_trouble = first_trouble(trace);
-    for call in client_calls(trace) {
-        let is_before_trouble = call.returned.is_some_and(|returned| returned < first_trouble);
-        if !is_before_trouble || repeats_cumulative_ack(trace, call) {
-            continue;
+fn check_hang(trace: &Trace<'_>, results: &mut Results, call: &Call<'_>, hang: Hang) {
+    let action = call.action;
+    let waited_s = hang.waited_ms / 1000;
+    if call.returned.is_some() && trace.client(call.client()).closed.is_some() {
+        let problem = format!("gave no result in {waited_s} s, although its producer had closed");
+        return results.fail_call(Kind::NoResultAfterClose, trace, call, problem);
+    }
+    let failures = trace.calls_of(action).filter(|other| other.error.is_some()).count();
+    if failures >= BACKOFF_FAILURES {
+        let reason = format!("`{action}` failed {failures} times, and may be backing off");
+        return results.mark_check_undecided(reason);
+    }
+    let delay =
+        if action.is_producer_call() { Effect::ProducerTrouble } else { Effect::ConsumerDelay };
+    if trace.excuses.allow(delay, hang.at.saturating_sub(UNEXPLAINED_HANG), hang.at) {
+        return results.mark_check_undecided(format!("`{action}` may have waited for a fault"));
+    }
+    let (kind, problem) = match call.returned {
+        Some(_) if is_overdue(trace, call, hang.at) => (Kind::LateResult, "gave no result"),
+        Some(_) => (Kind::NoResult, "gave no result"),
+        None => (Kind::NoReturn, "did not return"),
+    };
+    results.fail_call(kind, trace, call, format!("{problem} in {waited_s} s"));
+}
+
+fn check_late_results(trace: &Trace<'_>, results: &mut Results, send: &Call<'_>) {
+    for (event, message) in trace.messages_of(send) {
+        if let Some((at, _)) = message.result.filter(|(at, _)| is_overdue(trace, send, *at)) {
+            let waited_s = at.saturating_sub(send.invoked) / SECOND;
+            let timeout_ms = trace.publish_timeout().unwrap_or(0) / MS;
+            let reason = format!("no result for {waited_s} s, with a timeout of {timeout_ms} ms");
+            results.fail_after(Kind::LateResult, Some(send.action), event, reason);
         }
-        tally.count_item();
-        let Some(error) = call.error else { continue };
-        tally.fail_check(format!("`{}` failed: {error}", call.action));
-        trace.deliveries_of(call).for_each(|delivery| tally.fail_event(&delivery.event));
+    }
+}
+
+/// A fault extends the timeout, because some clients do not expire a request that is in flight.
+fn is_overdue(trace: &Trace<'_>, send: &Call<'_>, time: u64) -> bool {
+    trace.publish_timeout().zip(send.returned).is_some_and(|(timeout, queued)| {
+        let due = queued.saturating_add(timeout);
+        trace.excuses.unexplained_time(Effect::ProducerTrouble, due, time) >= TIMEOUT_SLACK
+    })
+}
+
+pub(super) fn calls_succeed(trace: &Trace<'_>, results: &mut Results) {
+    for client in trace.clients.values() {
+        let mut health = Health { client, last_success: client.opened, has_failed: false };
+        for call in trace.calls_by(client).filter(|call| !call.action.is_by_runner()) {
+            let Some(returned) = call.returned else { continue };
+            health.has_failed |= trace.messages_of(call).any(|(_, one)| !one.is_confirmed());
+            if !health.may_fail(trace, call, returned) && !repeats_cumulative_ack(trace, call) {
+                results.count_item();
+                if let Some(error) = call.error {
+                    results.fail_call(Kind::CallFailed, trace, call, format!("failed: {error}"));
+                }
+            }
+            health.update(trace, call);
+        }
+    }
+}
+
+/// What a client's earlier calls allow its next one.
+struct Health<'t, 'a> {
+    client: &'t Client<'a>,
+    /// A client can report an error long after its cause, but not after it has caught up with the
+    /// broker. This is the start of the last call that showed that.
+    last_success: u64,
+    /// A publish or a transaction has failed, which the producer's later calls may report.
+    has_failed: bool,
+}
+
+impl Health<'_, '_> {
+    fn update(&mut self, trace: &Trace<'_>, call: &Call<'_>) {
+        if call.error.is_some() {
+            self.has_failed |= call.action.is_transactional();
+        } else if call.action.ends_transaction() {
+            self.has_failed &= call.action == Action::AbortTransaction;
+            self.last_success = call.invoked;
+        } else if call.action.receives() && !call.has_reached_count()
+            || call.action == Action::Send && trace.transactions.is_empty()
+        {
+            self.last_success = call.invoked;
+        }
+    }
+
+    fn may_fail(&self, trace: &Trace<'_>, call: &Call<'_>, returned: u64) -> bool {
+        let action = call.action;
+        let is_close = matches!(action, Action::CloseProducer | Action::CloseConsumer);
+        let is_open = action == Action::OpenProducer || action.opens_consumer();
+        let races_with_close = !is_close && self.client.closing.is_some_and(|at| at < returned)
+            || is_open && trace.overlaps_other_close(call);
+        // A message can be from a connection or an assignment that has ended since.
+        let named = call.invocation.deliveries.iter().filter_map(|one| trace.deliveries.get(one));
+        let since = named.map(|received| received.at).fold(self.last_success, u64::min);
+        let recently = |effect| trace.excuses.allow(effect, since, returned);
+        let ever = |effect| trace.excuses.allow(effect, self.client.opened, returned);
+        let producer_may_fail =
+            self.has_failed || recently(Effect::ProducerTrouble) || ever(Effect::ProducerFatal);
+        let consumer_may_fail = recently(Effect::ConsumerError)
+            || ever(Effect::ConsumerFatal)
+            || recently(Effect::OwnershipError) && !is_open && !action.receives();
+        match action {
+            _ if races_with_close => true,
+            Action::SendOffsets => producer_may_fail || consumer_may_fail,
+            _ if action.is_producer_call() => producer_may_fail,
+            _ => consumer_may_fail,
+        }
     }
 }
 
@@ -59,51 +150,31 @@ fn repeats_cumulative_ack(trace: &Trace<'_>, call: &Call<'_>) -> bool {
     call.action == Action::AckCumulative && messages.any(|one| trace.acks(one).any(is_earlier))
 }
 
-/// When something happened after which a call may fail.
-fn first_trouble(trace: &Trace<'_>) -> u64 {
-    // A rewind makes the broker close the consumer's connection.
-    let disrupts = |call: &&Call<'_>| call.action.is_fault() || call.action == Action::Rewind;
-    let mut times: Vec<u64> = trace.calls.iter().filter(disrupts).map(|one| one.invoked).collect();
-    times.extend(resubscriptions(trace).iter().map(|at| at.saturating_sub(RECONNECT_TIME)));
-    for send in trace.calls_of(Action::Send) {
-        let mut messages = send.invocation.events.iter().map(|id| trace.messages.get(id.as_str()));
-        if messages.any(|message| !message.is_some_and(Message::is_confirmed)) {
-            times.push(send.invoked);
-        }
+pub(super) fn flushed(trace: &Trace<'_>, results: &mut Results) {
+    // The broker does not respond to such a publish.
+    if trace.producer_option("acks") == Some("0") {
+        return;
     }
-    if trace.is_kafka() {
-        times.extend(trace.first_concurrent_consumer());
-        let rebalance = trace.first_unplanned_rebalance();
-        times.extend(rebalance.map(|at| at.saturating_sub(RECONNECT_TIME)));
-    }
-    times.into_iter().min().unwrap_or(u64::MAX)
-}
-
-pub(super) fn flushed(trace: &Trace<'_>, tally: &mut Tally) {
-    let is_flush = |call: &&Call<'_>| matches!(call.action, Action::Flush | Action::CloseProducer);
     for send in trace.calls_of(Action::Send) {
-        let mut flushes = trace.calls.iter().filter(is_flush);
-        let next_flush =
-            flushes.find(|flush| flush.client() == send.client() && flush.invoked > send.invoked);
-        let Some(flush) = next_flush else { continue };
+        let next_of = |action| {
+            let mut later = trace.later_calls(action, send);
+            later.find(|flush| flush.client() == send.client() && send.precedes(flush))
+        };
+        let flushes = [Action::Flush, Action::CloseProducer].into_iter().filter_map(next_of);
+        let Some(flush) = flushes.min_by_key(|flush| flush.invoked) else { continue };
         let Some(flushed) = flush.succeeded() else { continue };
-        for event in &send.invocation.events {
-            let message = trace.messages.get(event.as_str());
-            let Some(message) = message.filter(|message| message.is_confirmed()) else { continue };
-            if trace.frames_of(message, FrameKind::Publish).next().is_none() {
+        for (event, message) in trace.messages_of(send) {
+            if !message.is_confirmed() || !trace.was_published(message) {
                 continue;
             }
-            tally.count_item();
+            results.count_item();
             // A library may run its callbacks a little later, so the broker's response counts too.
             let responses = trace.frames_of(message, FrameKind::PublishResponse);
             let mut times = responses.map(|frame| frame.at).chain(message.result.map(|(at, _)| at));
             if times.all(|at| at > flushed) {
-                tally.fail_with_reason(event, format!("still pending after `{}`", flush.action));
+                let reason = format!("still pending after `{}`", flush.action);
+                results.fail_after(Kind::StillPending, Some(flush.action), event, reason);
             }
         }
     }
-}
-
-fn client_calls<'t, 'a>(trace: &'t Trace<'a>) -> impl Iterator<Item = &'t Call<'a>> {
-    trace.calls.iter().filter(|call| !call.action.is_fault())
 }

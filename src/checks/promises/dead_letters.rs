@@ -1,33 +1,46 @@
 //! The promise of a DLQ policy: a message goes to the DLQ unchanged, after its last attempt.
 
+use super::excuses::Effect;
+use super::symptom::{Results, SymptomKind as Kind};
 use super::trace::{Call, Message, Received, Trace};
 use super::triggers::{TriggerKind, Triggers};
-use crate::checks::finding::{Tally, format_count};
+use crate::checks::finding::format_count;
 use crate::evidence::event::script::FrameKind;
 
-pub(super) fn dead_lettered(trace: &Trace<'_>, triggers: &Triggers<'_>, tally: &mut Tally) {
+pub(super) fn dead_lettered(trace: &Trace<'_>, triggers: &Triggers<'_>, results: &mut Results) {
     let Some(max_deliveries) = trace.setup.max_deliveries else { return };
-    check_dead_letters(trace, tally, max_deliveries as usize);
-    check_attempts(trace, triggers, tally, max_deliveries as usize);
+    check_dead_letters(trace, results, max_deliveries as usize);
+    check_attempts(trace, triggers, results, max_deliveries as usize);
 }
 
-fn check_dead_letters(trace: &Trace<'_>, tally: &mut Tally, max_deliveries: usize) {
+fn check_dead_letters(trace: &Trace<'_>, results: &mut Results, max_deliveries: usize) {
     let fingerprints = trace.published_fingerprints();
-    // The broker also counts a delivery that was lost with its connection.
-    let has_outage = trace.calls.iter().any(|call| call.action.is_fault());
     for entry in trace.dead_letters.iter().flatten() {
         let Some(event) = entry.event.as_deref() else { continue };
         let Some(message) = trace.messages.get(event) else { continue };
-        tally.count_item();
+        results.count_item();
         let dispatches = trace.frames_of(message, FrameKind::Dispatch).count();
+        // The broker also counts a delivery that was lost with its connection.
+        let last_dispatch = trace.frames_of(message, FrameKind::Dispatch).next_back();
+        let has_outage = last_dispatch.is_some_and(|last| {
+            trace.excuses.allow(Effect::LostAck, trace.sent_at(message), last.at)
+        });
         if !has_outage && (1..max_deliveries).contains(&dispatches) {
             let attempts = format_count(dispatches as u64, "attempt");
-            tally.fail_with_reason(event, format!("dead-lettered after only {attempts}"));
+            results.fail(
+                Kind::TooFewAttempts,
+                event,
+                format!("dead-lettered after only {attempts}"),
+            );
         }
         // The runner reads each chunk as a message of its own.
         let is_whole = !trace.producer_has("chunking");
         if is_whole && fingerprints.get(event) != Some(&entry.payload_sha256.as_str()) {
-            tally.fail_with_reason(event, "dead-lettered with a payload that was not published");
+            results.fail(
+                Kind::PayloadChanged,
+                event,
+                "dead-lettered with a payload that was not published",
+            );
         }
     }
 }
@@ -36,7 +49,7 @@ fn check_dead_letters(trace: &Trace<'_>, tally: &mut Tally, max_deliveries: usiz
 fn check_attempts(
     trace: &Trace<'_>,
     triggers: &Triggers<'_>,
-    tally: &mut Tally,
+    results: &mut Results,
     max_deliveries: usize,
 ) {
     for (event, message) in trace.messages.iter().filter(|(_, one)| !trace.has_copies(one)) {
@@ -51,10 +64,17 @@ fn check_attempts(
         let is_disrupted = triggers.affecting(trace, event, message).iter().any(|trigger| {
             trigger.kind == TriggerKind::Disruption && trigger.started < extra_delivery
         });
-        if !is_disrupted {
-            tally.count_item();
+        // The DLQ producer can need longer to reconnect than the consumer.
+        let is_recovering =
+            trace.excuses.allow(Effect::LostAck, message.received[0].at, extra_delivery);
+        if !is_disrupted && !is_recovering {
+            results.count_item();
             let nacks = format_count(max_deliveries as u64, "nack");
-            tally.fail_with_reason(event, format!("redelivered after {nacks}, not dead-lettered"));
+            results.fail(
+                Kind::TooManyAttempts,
+                event,
+                format!("redelivered after {nacks}, not dead-lettered"),
+            );
         }
     }
 }

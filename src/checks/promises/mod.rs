@@ -4,22 +4,47 @@
 //! therefore fails only if no order of events within those intervals would keep the promise.
 
 mod acks;
+#[cfg(feature = "servers")]
+mod anomalies;
 mod calls;
+mod clients;
+mod commits;
 mod dead_letters;
 mod delivery;
+mod excuses;
+mod offsets;
 mod order;
+mod periods;
+mod recovery;
 mod redelivery;
+mod share_groups;
+mod sources;
+mod symptom;
 #[cfg(test)]
 mod tests;
 mod trace;
+mod transactions;
 mod triggers;
 
+use std::collections::{BTreeMap, BTreeSet};
+
+#[cfg(feature = "servers")]
+pub(crate) use self::anomalies::{Anomaly, Diagnosis};
+pub(crate) use self::share_groups::ShareGroup;
+use self::sources::Source;
+use self::symptom::Results;
+pub(crate) use self::symptom::Symptom;
 use self::trace::Trace;
 use self::triggers::Triggers;
 use super::finding::{Tally, format_count};
 use super::{Finding, FindingResult};
 use crate::evidence::History;
 use crate::names::{BrokerKind, EvidenceSource};
+use crate::spec::script::Script;
+
+/// The names that clients give the time after which a publish fails.
+pub(crate) const PUBLISH_TIMEOUTS: [&str; 3] =
+    ["delivery.timeout.ms", "message.timeout.ms", "send_timeout_ms"];
 
 /// The facts about a unit that decide what is promised, apart from the clients' own options.
 #[derive(Debug, Clone, Copy)]
@@ -30,6 +55,8 @@ pub(crate) struct Setup {
     /// Whether the Pulsar broker stores the ACKs of single messages in a batch.
     pub(crate) has_batch_index_ack: bool,
     pub(crate) max_deliveries: Option<u32>,
+    pub(crate) share_group: Option<ShareGroup>,
+    pub(crate) is_cluster: bool,
 }
 
 struct Promise {
@@ -37,21 +64,21 @@ struct Promise {
     statement: &'static str,
     /// What the rule counts.
     item: &'static str,
-    rule: fn(&Trace<'_>, &Triggers<'_>, &mut Tally),
+    rule: fn(&Trace<'_>, &Triggers<'_>, &mut Results),
 }
 
-const PROMISES: [Promise; 11] = [
+const PROMISES: [Promise; 13] = [
     Promise {
         name: "delivered",
         statement: "every confirmed publish is delivered unchanged, before it is committed",
         item: "publish result",
-        rule: |trace, _, tally| delivery::delivered(trace, tally),
+        rule: |trace, _, results| delivery::delivered(trace, results),
     },
     Promise {
         name: "redelivered",
         statement: "a message that is not acknowledged is redelivered or dead-lettered",
         item: "unacknowledged message",
-        rule: |trace, _, tally| delivery::redelivered(trace, tally),
+        rule: |trace, _, results| delivery::redelivered(trace, results),
     },
     Promise {
         name: "dead_lettered",
@@ -88,25 +115,37 @@ const PROMISES: [Promise; 11] = [
         name: "flushed",
         statement: "no publish is pending after a flush or a close",
         item: "message",
-        rule: |trace, _, tally| calls::flushed(trace, tally),
+        rule: |trace, _, results| calls::flushed(trace, results),
     },
     Promise {
         name: "backlog_cleared",
         statement: "no backlog remains once a consumer has acknowledged all that it receives",
         item: "subscription",
-        rule: |trace, _, tally| delivery::backlog_cleared(trace, tally),
+        rule: |trace, _, results| delivery::backlog_cleared(trace, results),
     },
     Promise {
         name: "calls_return",
         statement: "every call returns, and every publish gets a result",
         item: "call",
-        rule: |trace, _, tally| calls::calls_return(trace, tally),
+        rule: |trace, _, results| calls::calls_return(trace, results),
     },
     Promise {
         name: "calls_succeed",
-        statement: "a call fails only after a fault, a failed publish or a rebalance",
+        statement: "a call fails only because of a fault, a failed publish or a rebalance",
         item: "call",
-        rule: |trace, _, tally| calls::calls_succeed(trace, tally),
+        rule: |trace, _, results| calls::calls_succeed(trace, results),
+    },
+    Promise {
+        name: "recovers",
+        statement: "while no fault is active, new publishes succeed and consumers advance",
+        item: "message",
+        rule: |trace, _, results| recovery::recovers(trace, results),
+    },
+    Promise {
+        name: "atomic",
+        statement: "a transaction takes effect whole, and only if it is committed",
+        item: "transaction",
+        rule: |trace, _, results| transactions::atomic(trace, results),
     },
 ];
 
@@ -121,24 +160,49 @@ pub(crate) const NAMES: [&str; PROMISES.len()] = {
 };
 
 /// One finding for each promise that the script has put to the test.
-pub(crate) fn examine(setup: &Setup, history: &History) -> Vec<Finding> {
-    let trace = Trace::new(*setup, history);
-    let triggers = Triggers::of(&trace);
+pub(crate) fn examine(setup: &Setup, script: &Script, history: &History) -> Vec<Finding> {
+    let (findings, _) = apply_promises(&Trace::new(*setup, script, history));
+    findings
+}
+
+/// Whether a script had a fault, a rebalance, a reconnect or a failed publish, or publishes that
+/// the broker does not confirm.
+pub(crate) fn has_excuses(setup: &Setup, script: &Script, history: &History) -> bool {
+    use excuses::Effect::{ConsumerError, ProducerFatal, SeveralConsumers};
+    let trace = Trace::new(*setup, script, history);
+    let mut effects = [ConsumerError, ProducerFatal, SeveralConsumers].into_iter();
+    effects.any(|effect| trace.excuses.allow(effect, 0, trace.ended))
+        || trace.messages.values().any(|message| !message.is_confirmed())
+        || trace.producer_option("acks") == Some("0")
+}
+
+fn apply_promises(trace: &Trace<'_>) -> (Vec<Finding>, BTreeMap<Symptom, String>) {
+    let triggers = Triggers::of(trace);
     let mut findings = Vec::new();
+    let mut all_symptoms = BTreeMap::new();
     for promise in &PROMISES {
-        let expected = promise.statement.to_owned();
-        let mut tally = Tally::new(promise.name, expected, EvidenceSource::Claimed);
-        (promise.rule)(&trace, &triggers, &mut tally);
+        let tally = Tally::new(promise.name, promise.statement.to_owned(), EvidenceSource::Claimed);
+        let mut results = Results::new(promise.name, tally);
+        (promise.rule)(trace, &triggers, &mut results);
+        let (tally, symptoms) = results.into_parts();
         if tally.is_empty() {
             continue;
         }
         let summary = format!("{} checked", format_count(tally.item_count(), promise.item));
-        findings.push(tally.finish(summary));
+        let mut finding = tally.finish(summary);
+        let sources = symptoms.keys().map(|symptom| Source::of(*symptom, &trace.setup));
+        let sources: BTreeSet<Source> = sources.collect();
+        if !sources.is_empty() {
+            let names: Vec<String> = sources.iter().map(Source::to_string).collect();
+            finding.expected = format!("{} (source: {})", promise.statement, names.join(", "));
+        }
+        findings.push(finding);
+        all_symptoms.extend(symptoms);
     }
     // A hang or a crash ends the script, which explains the evidence that is missing.
     let has_violation = findings.iter().any(|finding| finding.result == FindingResult::Violated);
     if trace.ended_early() && has_violation {
         findings.retain(|finding| finding.result != FindingResult::Indeterminate);
     }
-    findings
+    (findings, all_symptoms)
 }

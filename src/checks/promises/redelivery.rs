@@ -1,9 +1,10 @@
 //! The promises that a message is not delivered again without a reason, or too early.
 
-use super::order::{Jump, kafka_jumps};
+use super::excuses::Effect;
+use super::offsets::{Jump, Offsets};
+use super::symptom::{Results, SymptomKind as Kind};
 use super::trace::{MS, Message, Received, Trace};
 use super::triggers::{Trigger, TriggerKind, Triggers};
-use crate::checks::finding::Tally;
 use crate::evidence::event::script::FrameKind;
 
 /// An ACK and a dispatch that pass the proxy within this time may have crossed.
@@ -12,31 +13,35 @@ const CROSSING_WINDOW: u64 = 300 * MS;
 pub(super) fn no_needless_redelivery(
     trace: &Trace<'_>,
     triggers: &Triggers<'_>,
-    tally: &mut Tally,
+    results: &mut Results,
 ) {
     for _ in trace.messages.values().filter(|message| !message.received.is_empty()) {
-        tally.count_item();
+        results.count_item();
     }
     if trace.is_kafka() {
-        return check_kafka(trace, tally);
+        return check_kafka(trace, results);
     }
     let has_seen_every_dispatch = trace.has_seen_every_dispatch();
     for (event, message) in redelivered_messages(trace) {
         if !has_seen_every_dispatch {
-            return tally.mark_undecided(event, "the proxy could not read every dispatch");
+            return results.mark_undecided(event, "the proxy could not read every dispatch");
         }
         let affecting = triggers.affecting(trace, event, message);
         let again = message.received[1];
         let redelivered = redelivery_time(trace, message);
         if !affecting.iter().any(|trigger| trigger.started <= redelivered) {
-            tally.fail_with_reason(event, "redelivered without a nack, a timeout or a fault");
+            results.fail(Kind::NoCause, event, "redelivered without a nack, a timeout or a fault");
         } else if is_acknowledged_before_batch_is_due(trace, message, again, &affecting) {
-            tally.fail_with_reason(event, "acknowledged, but redelivered with its batch");
+            results.fail(
+                Kind::RedeliveredWithBatch,
+                event,
+                "acknowledged, but redelivered with its batch",
+            );
         }
     }
 }
 
-pub(super) fn nack_delay(trace: &Trace<'_>, triggers: &Triggers<'_>, tally: &mut Tally) {
+pub(super) fn nack_delay(trace: &Trace<'_>, triggers: &Triggers<'_>, results: &mut Results) {
     if trace.is_kafka() || !trace.has_seen_every_dispatch() {
         return;
     }
@@ -44,13 +49,14 @@ pub(super) fn nack_delay(trace: &Trace<'_>, triggers: &Triggers<'_>, tally: &mut
         let redelivered = redelivery_time(trace, message);
         let mut nacks = trace.settlements(message).filter(|call| call.action.nacks());
         let Some(nack) = nacks.find(|call| call.invoked <= redelivered) else { continue };
-        tally.count_item();
+        results.count_item();
         let affecting = triggers.affecting(trace, event, message);
         if affecting.iter().all(|trigger| redelivered < trigger.due) {
             let after_ms = (redelivered - nack.invoked) / MS;
             let delay_ms = trace.consumer_timer("nack_delay_ms") / MS;
             let reason = format!("redelivered {after_ms} ms after `{}`", nack.action);
-            tally.fail_with_reason(event, format!("{reason}, with a delay of {delay_ms} ms"));
+            let reason = format!("{reason}, with a delay of {delay_ms} ms");
+            results.fail_after(Kind::RedeliveredEarly, Some(nack.action), event, reason);
         }
     }
 }
@@ -81,7 +87,7 @@ fn is_acknowledged_before_batch_is_due(
     trace: &Trace<'_>,
     message: &Message<'_>,
     again: Received<'_>,
-    affecting: &[&Trigger<'_>],
+    affecting: &[Trigger<'_>],
 ) -> bool {
     if !trace.setup.is_shared || !trace.is_acknowledged_singly(message) {
         return false;
@@ -89,7 +95,7 @@ fn is_acknowledged_before_batch_is_due(
     let Some(acknowledged) = trace.acks(message).find_map(|call| call.succeeded()) else {
         return false;
     };
-    let is_after_ack = |trigger: &&Trigger<'_>| match trigger.kind {
+    let is_after_ack = |trigger: &Trigger<'_>| match trigger.kind {
         TriggerKind::Disruption => trigger.due > again.at,
         TriggerKind::Nack | TriggerKind::Timeout => trigger.due > acknowledged,
     };
@@ -100,17 +106,19 @@ fn is_acknowledged_before_batch_is_due(
     acknowledged < again.at && affecting.iter().all(is_after_ack) && !has_crossed
 }
 
-fn check_kafka(trace: &Trace<'_>, tally: &mut Tally) {
-    for Jump { delivery, offset, expected } in kafka_jumps(trace) {
+fn check_kafka(trace: &Trace<'_>, results: &mut Results) {
+    for Jump { delivery, offset, expected } in Offsets::of(trace).jumps {
         if offset < expected {
             let reason =
                 format!("the consumer went back to offset {offset}, instead of {expected}");
-            tally.fail_with_reason(&delivery.event, reason);
+            results.fail(Kind::WentBack, &delivery.event, reason);
         }
     }
     if trace.producer_has("enable.idempotence") {
-        for (event, _) in trace.messages.iter().filter(|(_, message)| trace.has_copies(message)) {
-            tally.fail_with_reason(event, "an idempotent producer stored it twice");
+        for (event, message) in &trace.messages {
+            if trace.has_copies(message) && !trace.publish_met(message, Effect::ProducerFatal) {
+                results.fail(Kind::StoredTwice, event, "an idempotent producer stored it twice");
+            }
         }
     }
 }

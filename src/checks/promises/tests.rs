@@ -2,6 +2,10 @@
 
 #![allow(clippy::unwrap_used)]
 
+mod faults;
+mod groups;
+mod transactions;
+
 use serde_json::{Value, json};
 
 use super::*;
@@ -11,6 +15,8 @@ const KAFKA: Setup = Setup {
     is_shared: false,
     has_batch_index_ack: false,
     max_deliveries: None,
+    share_group: None,
+    is_cluster: false,
 };
 const PULSAR: Setup =
     Setup { broker: BrokerKind::Pulsar, is_shared: true, has_batch_index_ack: true, ..KAFKA };
@@ -18,6 +24,7 @@ const PULSAR: Setup =
 /// Writes the history of a script that publishes the events 1 and 2, on Pulsar as one batch.
 struct Run {
     setup: Setup,
+    script: Script,
     records: Vec<(u64, Value)>,
     now_ms: u64,
     last_id: u32,
@@ -30,22 +37,38 @@ fn event(number: u32) -> String {
 
 impl Run {
     fn new(setup: Setup, consumer_options: &Value) -> Self {
-        let mut run = Self { setup, records: Vec::new(), now_ms: 0, last_id: 0, consumer: "c1" };
+        let mut run = Self::with_producer(setup, &json!({"enable.idempotence": "true"}));
+        run.publish(&[1, 2]).open("open_consumer", "c1", consumer_options);
+        run
+    }
+
+    fn with_producer(setup: Setup, options: &Value) -> Self {
+        let script = Script::default();
+        let records = Vec::new();
+        let mut run = Self { setup, script, records, now_ms: 0, last_id: 0, consumer: "c1" };
         let header = json!({"unit": {"version": 1, "unit": "", "run": "", "seed": 0}});
         run.records.push((0, header));
-        for number in [1, 2] {
+        for number in 1..=4 {
             let planned = json!({"event": event(number), "key": "k", "payload_sha256": "f9",
                 "properties": {}, "poison": false});
             run.records.push((0, json!({"planned": planned})));
         }
-        run.open("open_producer", "p", &json!({"enable.idempotence": "true"}));
-        let send = run.invoke("send", "p", &json!({"events": [event(1), event(2)]}));
-        run.record(json!({"returned": {"id": send}}));
-        for number in [1, 2] {
-            run.record(json!({"sent": {"event": event(number), "outcome": "ok"}}));
-        }
-        run.open("open_consumer", "c1", consumer_options);
+        run.open("open_producer", "p", options);
         run
+    }
+
+    fn send(&mut self, events: &[u32]) -> &mut Self {
+        let events: Vec<String> = events.iter().copied().map(event).collect();
+        let id = self.invoke("send", "p", &json!({"events": events}));
+        self.record(json!({"returned": {"id": id}}))
+    }
+
+    fn result(&mut self, number: u32, outcome: &str) -> &mut Self {
+        self.record(json!({"sent": {"event": event(number), "outcome": outcome}}))
+    }
+
+    fn publish(&mut self, events: &[u32]) -> &mut Self {
+        events.iter().fold(self.send(events), |run, number| run.result(*number, "ok"))
     }
 
     fn record(&mut self, record: Value) -> &mut Self {
@@ -128,15 +151,24 @@ impl Run {
         self
     }
 
-    /// The names of the promises with this result.
-    fn with_result(&self, result: FindingResult) -> Vec<String> {
+    fn history(&self) -> History {
         let mut records = self.records.clone();
         records.push((self.now_ms, json!({"sealed": {"records": records.len()}})));
         let line = |(seq, (ms, event)): (usize, &(u64, Value))| {
             json!({"seq": seq, "at_us": ms * 1000, "event": event}).to_string() + "\n"
         };
         let text: String = records.iter().enumerate().map(line).collect();
-        let findings = examine(&self.setup, &History::parse(&text).unwrap());
+        History::parse(&text).unwrap()
+    }
+
+    fn symptoms(&self) -> Vec<String> {
+        let (_, symptoms) = apply_promises(&Trace::new(self.setup, &self.script, &self.history()));
+        symptoms.keys().map(Symptom::to_string).collect()
+    }
+
+    /// The names of the promises with this result.
+    fn with_result(&self, result: FindingResult) -> Vec<String> {
+        let findings = examine(&self.setup, &self.script, &self.history());
         findings.into_iter().filter(|one| one.result == result).map(|one| one.check).collect()
     }
 

@@ -1,15 +1,22 @@
 //! The records of a script, indexed by call and by message. All times are in microseconds.
 
+mod build;
+
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::Setup;
+use super::clients::{Client, Partition, partition_of};
+use super::excuses::{Effect, Excuses};
+use super::periods::{FOREVER, Period};
+use super::transactions::Transaction;
+use super::{PUBLISH_TIMEOUTS, Setup};
 use crate::evidence::History;
-use crate::evidence::event::script::{Delivery, FrameKind, Invocation, ScriptRecord};
-use crate::evidence::event::{Event, Exit, LogEntry, ReadKind};
-use crate::names::{BrokerKind, CallOutcome, Properties, TopicRole};
-use crate::spec::script::Action;
+use crate::evidence::event::script::{Delivery, FrameKind, Invocation};
+use crate::evidence::event::{Exit, LogEntry};
+use crate::names::{BrokerKind, CallOutcome, Properties};
+use crate::spec::script::{Action, Script, Step};
 
 pub(super) const MS: u64 = 1_000;
+pub(super) const SECOND: u64 = 1_000 * MS;
 
 /// A call or a fault.
 pub(super) struct Call<'a> {
@@ -18,15 +25,41 @@ pub(super) struct Call<'a> {
     pub(super) invoked: u64,
     pub(super) returned: Option<u64>,
     pub(super) error: Option<&'a str>,
+    /// The numbers of the deliveries of a receive.
+    pub(super) delivered: Vec<u32>,
+    pub(super) disruptions: Vec<Disruption<'a>>,
 }
 
-impl Call<'_> {
+/// A request that a fault has affected.
+pub(super) struct Disruption<'a> {
+    pub(super) at: u64,
+    pub(super) method: &'a str,
+    pub(super) is_retriable: bool,
+}
+
+impl<'a> Call<'a> {
+    pub(super) fn period(&self) -> Period {
+        (self.invoked, self.returned.unwrap_or(FOREVER))
+    }
+
+    /// Whether it certainly ended before the other one began. A thread runs its calls in order.
+    pub(super) fn precedes(&self, other: &Call<'_>) -> bool {
+        let is_queued_first = self.invocation.thread == other.invocation.thread
+            && self.invocation.id < other.invocation.id;
+        is_queued_first || self.returned.is_some_and(|returned| returned <= other.invoked)
+    }
+
+    /// Whether a receive ended because it had enough messages.
+    pub(super) fn has_reached_count(&self) -> bool {
+        self.invocation.count.is_some_and(|count| self.delivered.len() >= count as usize)
+    }
+
     /// When it returned without an error.
     pub(super) fn succeeded(&self) -> Option<u64> {
         self.returned.filter(|_| self.error.is_none())
     }
 
-    pub(super) fn client(&self) -> &str {
+    pub(super) fn client(&self) -> &'a str {
         &self.invocation.client
     }
 
@@ -39,6 +72,8 @@ impl Call<'_> {
 pub(super) struct Received<'a> {
     pub(super) at: u64,
     pub(super) delivery: &'a Delivery,
+    /// An index into `Trace::calls`.
+    receive: Option<usize>,
 }
 
 pub(super) struct SeenFrame<'a> {
@@ -52,7 +87,14 @@ pub(super) struct SeenFrame<'a> {
 pub(super) struct Message<'a> {
     /// The time and outcome of its publish.
     pub(super) result: Option<(u64, CallOutcome)>,
+    pub(super) error: Option<&'a str>,
     pub(super) received: Vec<Received<'a>>,
+    /// An index into `Trace::transactions`.
+    pub(super) transaction: Option<usize>,
+    /// How often it is in `Trace::committed_log`.
+    pub(super) committed_copies: u32,
+    /// An index into `Trace::calls`.
+    send: Option<usize>,
     /// Indexes into `Trace::frames`.
     frames: Vec<usize>,
     /// Indexes into `Trace::calls` of the ACKs, nacks and retries that cover it.
@@ -60,6 +102,10 @@ pub(super) struct Message<'a> {
 }
 
 impl Message<'_> {
+    pub(super) fn failed_at(&self) -> Option<u64> {
+        self.result.filter(|_| !self.is_confirmed()).map(|(at, _)| at)
+    }
+
     pub(super) fn is_confirmed(&self) -> bool {
         matches!(self.result, Some((_, CallOutcome::Ok)))
     }
@@ -72,128 +118,44 @@ pub(super) struct DrainPass {
     pub(super) is_stalled: bool,
 }
 
+/// The runner stopped waiting for the call with this id, or for one of its publishes.
+#[derive(Clone, Copy)]
+pub(super) struct Hang {
+    pub(super) at: u64,
+    pub(super) id: u32,
+    pub(super) waited_ms: u64,
+}
+
 pub(super) struct Trace<'a> {
     pub(super) setup: Setup,
+    pub(super) script: &'a Script,
     pub(super) history: &'a History,
     pub(super) calls: Vec<Call<'a>>,
+    calls_by_id: BTreeMap<u32, usize>,
+    calls_by_action: BTreeMap<Action, Vec<usize>>,
+    /// Has the client of every call, delivery and rebalance.
+    pub(super) clients: BTreeMap<&'a str, Client<'a>>,
     pub(super) frames: Vec<SeenFrame<'a>>,
     pub(super) messages: BTreeMap<&'a str, Message<'a>>,
     /// By the number of the delivery.
     pub(super) deliveries: BTreeMap<u32, Received<'a>>,
-    pub(super) rebalances: Vec<(u64, &'a str)>,
+    pub(super) transactions: Vec<Transaction>,
     pub(super) drain_passes: Vec<DrainPass>,
-    /// The id of a call that hung, and the milliseconds that the runner waited.
-    pub(super) hang: Option<(u32, u64)>,
+    pub(super) excuses: Excuses,
+    /// The time of the last record.
+    pub(super) ended: u64,
+    pub(super) hang: Option<Hang>,
     pub(super) crash: Option<Exit>,
     /// `None` if the DLQ was not read.
     pub(super) dead_letters: Option<Vec<&'a LogEntry>>,
+    dlq_events: BTreeSet<&'a str>,
+    /// The runner reads it only in a script with transactions.
+    pub(super) committed_log: Option<Vec<&'a LogEntry>>,
     producer_options: Option<&'a Properties>,
     consumer_options: Option<&'a Properties>,
 }
 
 impl<'a> Trace<'a> {
-    pub(super) fn new(setup: Setup, history: &'a History) -> Self {
-        let dead_letters = match setup.max_deliveries {
-            None => Some(Vec::new()),
-            Some(_) => history.log_entries(TopicRole::DeadLetter, ReadKind::Final),
-        };
-        let mut trace = Self {
-            setup,
-            history,
-            calls: Vec::new(),
-            frames: Vec::new(),
-            messages: BTreeMap::new(),
-            deliveries: BTreeMap::new(),
-            rebalances: Vec::new(),
-            drain_passes: Vec::new(),
-            hang: None,
-            crash: None,
-            dead_letters,
-            producer_options: None,
-            consumer_options: None,
-        };
-        for record in history.records() {
-            match &record.event {
-                Event::Script(script_record) => trace.add(record.at_us, script_record),
-                Event::WorkerExited { exit, signalled_by_us: None, .. } => {
-                    trace.crash = Some(*exit)
-                }
-                _ => {}
-            }
-        }
-        trace.link_settlements();
-        trace
-    }
-
-    fn add(&mut self, at: u64, record: &'a ScriptRecord) {
-        match record {
-            ScriptRecord::Invoked(invocation) => self.calls.push(Call {
-                invocation,
-                action: invocation.action,
-                invoked: at,
-                returned: None,
-                error: None,
-            }),
-            ScriptRecord::Returned { id, error, effective } => {
-                let call = self.calls.iter_mut().rfind(|call| call.invocation.id == *id);
-                let Some(call) = call else { return };
-                call.returned = Some(at);
-                call.error = error.as_deref();
-                match call.action {
-                    _ if error.is_some() => {}
-                    Action::OpenProducer => self.producer_options = Some(effective),
-                    Action::OpenConsumer => self.consumer_options = Some(effective),
-                    _ => {}
-                }
-            }
-            ScriptRecord::Sent { event, outcome, .. } => {
-                self.messages.entry(event).or_default().result = Some((at, *outcome));
-            }
-            ScriptRecord::Delivered(delivery) => {
-                let received = Received { at, delivery };
-                self.messages.entry(&delivery.event).or_default().received.push(received);
-                self.deliveries.insert(delivery.delivery, received);
-            }
-            ScriptRecord::Frame { kind, events } => {
-                for event in events {
-                    self.messages.entry(event).or_default().frames.push(self.frames.len());
-                }
-                self.frames.push(SeenFrame { at, kind: *kind, events });
-            }
-            ScriptRecord::Rebalanced { client } => self.rebalances.push((at, client)),
-            ScriptRecord::GaveUp { id, waited_ms } => self.hang = Some((*id, *waited_ms)),
-            ScriptRecord::DrainStarted => {}
-            &ScriptRecord::DrainEnded { backlog, is_stalled } => {
-                self.drain_passes.push(DrainPass { ended: at, backlog, is_stalled });
-            }
-        }
-    }
-
-    fn link_settlements(&mut self) {
-        for index in 0..self.calls.len() {
-            for event in self.events_settled_by(&self.calls[index]) {
-                self.messages.entry(event).or_default().settlements.push(index);
-            }
-        }
-    }
-
-    fn events_settled_by(&self, call: &Call<'a>) -> BTreeSet<&'a str> {
-        let named: Vec<&Delivery> = self.deliveries_of(call).collect();
-        let is_covered = |earlier: &Delivery| match call.action {
-            Action::CommitPosition => earlier.client == call.client(),
-            _ => named.iter().any(|chosen| {
-                earlier.is_in_partition_of(chosen) && earlier.position <= chosen.position
-            }),
-        };
-        if call.action.is_cumulative() || call.action == Action::CommitPosition {
-            let earlier = self.deliveries.values().filter(|received| received.at <= call.invoked);
-            let covered = earlier.map(|received| received.delivery).filter(|one| is_covered(one));
-            return covered.map(|delivery| delivery.event.as_str()).collect();
-        }
-        let settles = call.action != Action::Seek;
-        named.iter().filter(|_| settles).map(|delivery| delivery.event.as_str()).collect()
-    }
-
     /// By event, the hash of its payload.
     pub(super) fn published_fingerprints(&self) -> BTreeMap<&'a str, &'a str> {
         let planned = self.history.planned_events();
@@ -206,8 +168,109 @@ impl<'a> Trace<'a> {
         numbers.filter_map(|number| Some(self.deliveries.get(number)?.delivery))
     }
 
+    /// Of the deliveries that a call names, the last one of each partition.
+    pub(super) fn last_by_partition(
+        &self,
+        call: &Call<'a>,
+    ) -> BTreeMap<Partition<'a>, Received<'a>> {
+        let numbers = call.invocation.deliveries.iter();
+        let mut named: Vec<_> = numbers.filter_map(|number| self.deliveries.get(number)).collect();
+        named.sort_by_key(|received| received.delivery.position.place);
+        named.into_iter().map(|received| (partition_of(received.delivery), *received)).collect()
+    }
+
+    pub(super) fn call(&self, id: u32) -> Option<&Call<'a>> {
+        self.calls_by_id.get(&id).map(|index| &self.calls[*index])
+    }
+
     pub(super) fn calls_of(&self, action: Action) -> impl Iterator<Item = &Call<'a>> {
-        self.calls.iter().filter(move |call| call.action == action)
+        self.calls_by_action.get(&action).into_iter().flatten().map(|index| &self.calls[*index])
+    }
+
+    pub(super) fn calls_by(&self, client: &Client<'a>) -> impl Iterator<Item = &Call<'a>> {
+        client.calls.iter().map(|index| &self.calls[*index])
+    }
+
+    pub(super) fn client_calls(&self) -> impl Iterator<Item = &Call<'a>> {
+        self.calls.iter().filter(|call| !call.action.is_by_runner())
+    }
+
+    /// The calls with this action that were invoked after `call`.
+    pub(super) fn later_calls(
+        &self,
+        action: Action,
+        call: &Call<'a>,
+    ) -> impl Iterator<Item = &Call<'a>> {
+        let indexes = self.calls_by_action.get(&action).map(Vec::as_slice).unwrap_or_default();
+        self.after(indexes, call).iter().map(|index| &self.calls[*index])
+    }
+
+    /// The next call of the same client.
+    pub(super) fn next_call(&self, call: &Call<'a>) -> Option<&Call<'a>> {
+        let later = self.after(&self.client(call.client()).calls, call);
+        later.first().map(|index| &self.calls[*index])
+    }
+
+    fn after<'i>(&self, indexes: &'i [usize], call: &Call<'a>) -> &'i [usize] {
+        let own_index = self.calls_by_id.get(&call.invocation.id);
+        &indexes[indexes.partition_point(|index| Some(index) <= own_index)..]
+    }
+
+    /// Whether another client of the same kind was closing during a call.
+    pub(super) fn overlaps_other_close(&self, call: &Call<'_>) -> bool {
+        let is_producer = call.action.is_producer_call();
+        let action = if is_producer { Action::CloseProducer } else { Action::CloseConsumer };
+        self.calls_of(action).any(|close| {
+            close.client() != call.client() && !close.precedes(call) && !call.precedes(close)
+        })
+    }
+
+    pub(super) fn client(&self, name: &str) -> &Client<'a> {
+        &self.clients[name]
+    }
+
+    pub(super) fn step_of(&self, call: &Call<'_>) -> Option<&'a Step> {
+        self.script.steps.get(call.invocation.step?)
+    }
+
+    pub(super) fn messages_of(
+        &self,
+        send: &Call<'a>,
+    ) -> impl Iterator<Item = (&'a str, &Message<'a>)> {
+        let events = send.invocation.events.iter().map(String::as_str);
+        events.filter_map(|event| Some((event, self.messages.get(event)?)))
+    }
+
+    pub(super) fn send_of(&self, message: &Message<'_>) -> Option<&Call<'a>> {
+        message.send.map(|index| &self.calls[index])
+    }
+
+    /// When its `send` was invoked.
+    pub(super) fn sent_at(&self, message: &Message<'_>) -> u64 {
+        self.send_of(message).map_or(0, |send| send.invoked)
+    }
+
+    /// Whether the proxy saw the client send it.
+    pub(super) fn was_published(&self, message: &Message<'a>) -> bool {
+        self.frames_of(message, FrameKind::Publish).next().is_some()
+    }
+
+    pub(super) fn was_resent(&self, message: &Message<'a>) -> bool {
+        self.frames_of(message, FrameKind::Publish).nth(1).is_some()
+    }
+
+    /// Whether the effect was possible between a message's `send` and its result.
+    pub(super) fn publish_met(&self, message: &Message<'_>, effect: Effect) -> bool {
+        let ended = message.result.map_or(FOREVER, |(at, _)| at);
+        self.excuses.allow(effect, self.sent_at(message), ended)
+    }
+
+    pub(super) fn receive_of(&self, received: Received<'_>) -> Option<&Call<'a>> {
+        received.receive.map(|index| &self.calls[index])
+    }
+
+    pub(super) fn transaction_of(&self, message: &Message<'_>) -> Option<&Transaction> {
+        message.transaction.map(|index| &self.transactions[index])
     }
 
     pub(super) fn settlements(&self, message: &Message<'a>) -> impl Iterator<Item = &Call<'a>> {
@@ -243,6 +306,7 @@ impl<'a> Trace<'a> {
     pub(super) fn has_copies(&self, message: &Message<'a>) -> bool {
         let mut pairs = message.received.windows(2);
         pairs.any(|pair| pair[0].delivery.position != pair[1].delivery.position)
+            || message.committed_copies > 1
             || self.settlements(message).any(|call| call.action == Action::Retry)
     }
 
@@ -252,37 +316,8 @@ impl<'a> Trace<'a> {
         tracks_indexes || self.entry_of(message).is_some_and(|entry| entry.len() == 1)
     }
 
-    /// When a consumer was first opened beside another.
-    pub(super) fn first_concurrent_consumer(&self) -> Option<u64> {
-        let mut open = BTreeSet::new();
-        for call in &self.calls {
-            if call.action == Action::OpenConsumer && !open.is_empty() {
-                return Some(call.invoked);
-            }
-            match call.action {
-                Action::OpenConsumer if call.error.is_none() => open.insert(call.client()),
-                Action::CloseConsumer if call.error.is_none() => open.remove(call.client()),
-                _ => false,
-            };
-        }
-        None
-    }
-
-    /// When a Kafka consumer was first rebalanced between its first delivery and its close.
-    pub(super) fn first_unplanned_rebalance(&self) -> Option<u64> {
-        let is_consuming = |client: &str, at: u64| {
-            let mut deliveries = self.deliveries.values();
-            let has_received = deliveries.any(|one| one.delivery.client == client && one.at < at);
-            let mut closes = self.calls_of(Action::CloseConsumer);
-            let is_closing = closes.any(|close| close.client() == client && close.invoked <= at);
-            has_received && !is_closing
-        };
-        let unplanned = self.rebalances.iter().find(|(at, client)| is_consuming(client, *at));
-        unplanned.map(|(at, _)| *at)
-    }
-
     pub(super) fn is_in_dlq(&self, event: &str) -> bool {
-        self.dead_letters.iter().flatten().any(|entry| entry.event.as_deref() == Some(event))
+        self.dlq_events.contains(event)
     }
 
     pub(super) fn has_terminated_topics(&self) -> bool {
@@ -290,15 +325,35 @@ impl<'a> Trace<'a> {
     }
 
     pub(super) fn is_kafka(&self) -> bool {
-        self.setup.broker == BrokerKind::Kafka
+        match self.setup.broker {
+            BrokerKind::Kafka => true,
+            BrokerKind::Pulsar => false,
+        }
+    }
+
+    /// Whether consumers have positions and commit offsets, instead of acknowledging each message.
+    pub(super) fn has_offsets(&self) -> bool {
+        self.is_kafka() && self.setup.share_group.is_none()
+    }
+
+    pub(super) fn reads_committed(&self) -> bool {
+        match self.setup.share_group {
+            Some(group) => group.reads_committed,
+            None => self.consumer_option("isolation.level") == Some("read_committed"),
+        }
     }
 
     pub(super) fn ended_early(&self) -> bool {
         self.hang.is_some() || self.crash.is_some()
     }
 
+    /// The value that the worker reports, or else the script's.
     pub(super) fn consumer_option(&self, name: &str) -> Option<&'a str> {
-        self.consumer_options?.get(name).map(String::as_str)
+        self.consumer_options?.get(name).or(self.script.consumer.get(name)).map(String::as_str)
+    }
+
+    pub(super) fn producer_option(&self, name: &str) -> Option<&'a str> {
+        self.producer_options?.get(name).or(self.script.producer.get(name)).map(String::as_str)
     }
 
     pub(super) fn consumer_has(&self, name: &str) -> bool {
@@ -306,13 +361,23 @@ impl<'a> Trace<'a> {
     }
 
     pub(super) fn producer_has(&self, name: &str) -> bool {
-        let value = self.producer_options.and_then(|options| options.get(name));
-        value.is_some_and(|value| value == "true")
+        self.producer_option(name) == Some("true")
     }
 
-    /// A consumer option in milliseconds, as microseconds. 0 if it is off.
     pub(super) fn consumer_timer(&self, name: &str) -> u64 {
-        let ms = self.consumer_option(name).and_then(|value| value.parse::<u64>().ok());
-        ms.unwrap_or(0).saturating_mul(MS)
+        timer(self.consumer_option(name))
     }
+
+    pub(super) fn producer_timer(&self, name: &str) -> u64 {
+        timer(self.producer_option(name))
+    }
+
+    pub(super) fn publish_timeout(&self) -> Option<u64> {
+        PUBLISH_TIMEOUTS.iter().map(|name| self.producer_timer(name)).find(|timeout| *timeout > 0)
+    }
+}
+
+/// An option in milliseconds, as microseconds. 0 if it is off.
+fn timer(value: Option<&str>) -> u64 {
+    value.and_then(|value| value.parse::<u64>().ok()).unwrap_or(0).saturating_mul(MS)
 }

@@ -1,16 +1,15 @@
 //! The things that allow Pulsar to deliver a message again, each with the earliest time at which
 //! it can have that effect.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
+use super::excuses::Effect;
 use super::trace::{Call, MS, Message, SeenFrame, Trace};
 use crate::evidence::event::script::FrameKind;
 use crate::spec::script::Action;
 
 /// Clients round their timers down, by up to 256 ms.
 const TIMER_SLACK: u64 = 300 * MS;
-/// A lost connection can affect messages this long before and after the runner learns of it.
-const RECONNECT_SLACK: u64 = 1_000 * MS;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum TriggerKind {
@@ -20,85 +19,101 @@ pub(super) enum TriggerKind {
     Disruption,
 }
 
+#[derive(Clone, Copy)]
 pub(super) struct Trigger<'a> {
     pub(super) kind: TriggerKind,
     /// When the nack was made, or the disruption began.
     pub(super) started: u64,
     /// The earliest time of its redelivery.
     pub(super) due: u64,
-    /// It has no effect on a message that is first dispatched after this time.
-    ended: u64,
     /// `None` if it affects the whole subscription.
     entry: Option<&'a [String]>,
 }
 
-impl Trigger<'_> {
-    fn disruption(started: u64, ended: u64) -> Self {
-        Self { kind: TriggerKind::Disruption, started, due: started, ended, entry: None }
+/// The nacks and timeouts of a script.
+#[derive(Default)]
+pub(super) struct Triggers<'a> {
+    /// By the events of their entry. Those of one batch share a list.
+    by_entry: Vec<Timers<'a>>,
+    entries_by_event: BTreeMap<&'a str, Vec<usize>>,
+    of_subscription: Timers<'a>,
+}
+
+#[derive(Default)]
+struct Timers<'a> {
+    by_due_time: BTreeMap<u64, Trigger<'a>>,
+    first_started: Option<Trigger<'a>>,
+}
+
+impl<'a> Timers<'a> {
+    fn add(&mut self, trigger: Trigger<'a>) {
+        self.by_due_time.insert(trigger.due, trigger);
+        if self.first_started.is_none_or(|first| trigger.started < first.started) {
+            self.first_started = Some(trigger);
+        }
     }
 }
 
-pub(super) struct Triggers<'a>(Vec<Trigger<'a>>);
-
 impl<'a> Triggers<'a> {
     pub(super) fn of(trace: &Trace<'a>) -> Self {
-        let mut triggers = disruptions(trace);
-        triggers.extend(trace.calls.iter().filter_map(|call| nack(trace, call)));
+        let nacks = trace.calls.iter().filter_map(|call| nack(trace, call));
         let dispatches = trace.frames.iter().filter(|frame| frame.kind == FrameKind::Dispatch);
         let mut seen_events = BTreeSet::new();
         // A later dispatch of an entry already has a trigger that is due earlier.
         let first_dispatches = dispatches.filter(|frame| seen_events.insert(frame.events.first()));
-        triggers.extend(first_dispatches.filter_map(|frame| timeout(trace, frame)));
-        Self(triggers)
+        let timeouts = first_dispatches.filter_map(|frame| timeout(trace, frame));
+        let mut triggers = Self::default();
+        let mut indexes = BTreeMap::new();
+        for trigger in nacks.chain(timeouts) {
+            let Some(entry) = trigger.entry else {
+                triggers.of_subscription.add(trigger);
+                continue;
+            };
+            let index = *indexes.entry(entry).or_insert_with(|| triggers.add_entry(entry));
+            triggers.by_entry[index].add(trigger);
+        }
+        triggers
     }
 
-    pub(super) fn all(&self) -> &[Trigger<'a>] {
-        &self.0
+    fn add_entry(&mut self, entry: &'a [String]) -> usize {
+        let index = self.by_entry.len();
+        self.by_entry.push(Timers::default());
+        for event in entry {
+            self.entries_by_event.entry(event).or_default().push(index);
+        }
+        index
     }
 
+    fn timers_of(&self, event: &str) -> impl Iterator<Item = &Timers<'a>> {
+        let entries = self.entries_by_event.get(event).into_iter().flatten();
+        entries.map(|index| &self.by_entry[*index]).chain([&self.of_subscription])
+    }
+
+    /// The first disruption that affects a message, and the first timers to start and to be due.
     pub(super) fn affecting(
         &self,
         trace: &Trace<'a>,
         event: &str,
         message: &Message<'a>,
-    ) -> Vec<&Trigger<'a>> {
+    ) -> Vec<Trigger<'a>> {
         let first_dispatch = trace.frames_of(message, FrameKind::Dispatch).next();
         let dispatched = first_dispatch.map_or(0, |frame| frame.at);
-        let affects = |trigger: &&Trigger<'a>| {
-            let is_in_scope = trigger.entry.is_none_or(|entry| entry.iter().any(|id| id == event));
-            is_in_scope && dispatched <= trigger.ended
-        };
-        self.0.iter().filter(affects).collect()
-    }
-}
-
-fn disruptions<'a>(trace: &Trace<'a>) -> Vec<Trigger<'a>> {
-    let mut triggers = Vec::new();
-    for call in &trace.calls {
-        let ended = match call.action {
-            Action::Disconnect | Action::Unload | Action::RedeliverAll | Action::CloseConsumer => {
-                call.returned.map_or(u64::MAX, |returned| returned + RECONNECT_SLACK)
-            }
-            Action::Rewind | Action::TerminateDeadLetterTopics => u64::MAX,
-            _ => continue,
-        };
-        triggers.push(Trigger::disruption(call.invoked, ended));
-    }
-    // The broker can move partitions or keys between consumers at any time.
-    let second_consumer = trace.first_concurrent_consumer();
-    triggers.extend(second_consumer.map(|opened| Trigger::disruption(opened, u64::MAX)));
-    for at in resubscriptions(trace) {
+        let mut triggers = Vec::new();
+        if let Some((started, _)) = trace.excuses.first_from(Effect::Redelivery, dispatched) {
+            let kind = TriggerKind::Disruption;
+            triggers.push(Trigger { kind, started, due: started, entry: None });
+        }
+        for timers in self.timers_of(event) {
+            triggers.extend(timers.first_started);
+            triggers.extend(timers.by_due_time.values().next().copied());
+        }
         triggers
-            .push(Trigger::disruption(at.saturating_sub(RECONNECT_SLACK), at + RECONNECT_SLACK));
     }
-    triggers
-}
 
-/// When a consumer subscribed again by itself. A busy machine can cause that without a fault.
-pub(super) fn resubscriptions(trace: &Trace<'_>) -> Vec<u64> {
-    let subscribes = trace.frames.iter().filter(|frame| frame.kind == FrameKind::Subscribe);
-    let is_opening = |at| trace.calls_of(Action::OpenConsumer).any(|call| call.was_running_at(at));
-    subscribes.map(|frame| frame.at).filter(|at| !is_opening(*at)).collect()
+    /// Whether a nack or a timeout that affects the event became due in this interval.
+    pub(super) fn is_due_in(&self, event: &str, from: u64, to: u64) -> bool {
+        self.timers_of(event).any(|timers| timers.by_due_time.range(from..=to).next().is_some())
+    }
 }
 
 /// Only a shared subscription redelivers single entries. The others start again from the cursor.
@@ -118,7 +133,6 @@ fn nack<'a>(trace: &Trace<'a>, call: &Call<'a>) -> Option<Trigger<'a>> {
         kind: TriggerKind::Nack,
         started: call.invoked,
         due: call.invoked + delay.saturating_sub(TIMER_SLACK),
-        ended: u64::MAX,
         entry: scope(trace, trace.entry_of(message)),
     })
 }
@@ -130,7 +144,7 @@ fn timeout<'a>(trace: &Trace<'a>, dispatch: &SeenFrame<'a>) -> Option<Trigger<'a
         return None;
     }
     let entry = scope(trace, Some(dispatch.events));
-    Some(Trigger { kind: TriggerKind::Timeout, started: due, due, ended: u64::MAX, entry })
+    Some(Trigger { kind: TriggerKind::Timeout, started: due, due, entry })
 }
 
 /// The earliest time at which the ACK timeout of a dispatch can expire, if the consumer has one.

@@ -159,6 +159,7 @@ pub const CAPABILITIES: &[(&str, &str)] = &[
     ("raw_fields", "The producer can publish binary keys, and binary or repeated headers."),
     ("topics_and_schemas", "The producer can publish to several topics, with Pulsar schemas."),
     ("scripted_calls", "The worker makes single client calls on request, so it can run scripts."),
+    ("scripted_topics", "Its scripts can use several topics, and messages without a key or value."),
 ];
 
 /// The promises that a script is judged by.
@@ -177,6 +178,8 @@ pub(crate) const PROMISES: &[(&str, &str)] = &[
     ("backlog_cleared", "In a script, no backlog remains once every message is acknowledged."),
     ("calls_return", "In a script, every client call returns."),
     ("calls_succeed", "In a script, no client call fails without a reason."),
+    ("recovers", "In a script, publishes succeed and consumers advance once a fault has healed."),
+    ("atomic", "In a script, a transaction takes effect whole, and only if it is committed."),
 ];
 
 /// The patterns of the reference workers. `docs/worker-protocol.md` has their steps.

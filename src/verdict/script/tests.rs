@@ -129,7 +129,7 @@ fn only_a_fault_that_returned_without_an_error_is_confirmed() {
         returned(2, Some("HTTP 500")),
         invoked(3, "disconnect", "", &[], &[]),
     ];
-    let reports = fault_reports(&history(&control_unit(), &records));
+    let reports = fault_reports(&Script::default(), &history(&control_unit(), &records));
     let receipts: Vec<_> = reports
         .iter()
         .map(|report| (report.id.as_str(), report.landed, report.receipt.as_str()))
@@ -200,4 +200,23 @@ fn the_timeline_follows_the_first_failed_event() {
         "ended with a backlog of 0",
     ];
     assert_eq!(captions, expected);
+}
+
+#[test]
+fn a_request_fault_is_confirmed_by_a_request_or_else_must_be_optional() {
+    let confirmed = |is_optional: bool, has_fired: bool| -> Vec<bool> {
+        let step = json!({"do": "disrupt", "fault": {"action": "delay"}, "optional": is_optional});
+        let script = serde_json::from_value(json!({"steps": [step]})).unwrap();
+        let mut records = vec![invoked(1, "disrupt", "", &[], &[]), returned(1, None)];
+        records[0]["script"]["invoked"]["step"] = json!(0);
+        if has_fired {
+            let request = json!({"id": 1, "method": "Fetch", "events": [], "is_retriable": true});
+            records.insert(1, json!({"script": {"disrupted": request}}));
+        }
+        let reports = fault_reports(&script, &history(&control_unit(), &records));
+        reports.iter().map(|report| report.landed).collect()
+    };
+    assert_eq!(confirmed(true, true), [true]);
+    assert_eq!(confirmed(false, false), [false]);
+    assert!(confirmed(true, false).is_empty());
 }

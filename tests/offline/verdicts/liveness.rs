@@ -216,6 +216,40 @@ fn producer_whose_publishes_all_expire_fails_although_its_baseline_does_too() {
     assert_outcome(&fixture.cell_report(), Outcome::Fail, None, "all 2 publishes expired");
 }
 
+/// Event 2 has no publish result after 55 s, on a broker whose settings may refuse it.
+fn judge_pending_publish(timeout_ms: &str, load: f64) -> CellReport {
+    let mut fixture = timed_out_run(55, &json!({}));
+    let options = json!({"kafka": {"message.timeout.ms": timeout_ms}});
+    let producer = from_value(json!({"role": "producer", "options": options})).unwrap();
+    let unit = fixture.unit_mut(SUBJECT);
+    unit.workers.insert("producer".into(), producer);
+    unit.topology.server = from_value(json!({"kafka": {"message.max.bytes": "100"}})).unwrap();
+    let ends_publish = |event: &Event| match event {
+        Event::ClaimResult(result) => {
+            result.operation == Operation::Publish && result.event == "e-0002"
+        }
+        Event::WorkerExited { process, .. } => process.worker == "producer",
+        _ => false,
+    };
+    fixture.edit_history(SUBJECT, |history| {
+        let pending = history.edit(|event| {
+            if ends_publish(event) {
+                *event = Event::Phase { name: "publishing".into() };
+            }
+        });
+        under_load(pending, load)
+    });
+    fixture.cell_report()
+}
+
+#[test]
+fn publish_without_a_result_fails_long_after_its_own_timeout() {
+    let overdue = judge_pending_publish("10000", 0.5);
+    assert_outcome(&overdue, Outcome::Fail, None, "no publish result for 1 event after 55 s");
+    assert_late(&judge_pending_publish("50000", 0.5), "had not been confirmed");
+    assert_late(&judge_pending_publish("10000", 9.0), "load 9.0 on 2 CPUs");
+}
+
 #[test]
 fn slowness_excuses_neither_a_duplicate_nor_a_loss() {
     assert_outcome(

@@ -1,0 +1,98 @@
+//! Finds what a script's clients did that a user would notice, whether or not a promise forbids
+//! it. A comparison of two versions reports the anomalies that only one of them has.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use super::excuses::Effect;
+use super::symptom::Symptom;
+use super::trace::{Message, SECOND, Trace};
+use super::{Setup, apply_promises};
+use crate::evidence::History;
+use crate::spec::script::{Action, Script};
+
+/// A publish that takes this long without a fault has stalled.
+const SLOW_PUBLISH: u64 = 5 * SECOND;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Anomaly {
+    CallError(Action),
+    PublishError,
+    StoredTwice,
+    DeliveredTwice,
+    Stall,
+}
+
+impl fmt::Display for Anomaly {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::CallError(call) => write!(f, "an error from `{call}`"),
+            Self::PublishError => f.write_str("a failed publish"),
+            Self::StoredTwice => f.write_str("a message that is stored twice"),
+            Self::DeliveredTwice => f.write_str("a message that is delivered twice"),
+            Self::Stall => f.write_str("a stall"),
+        }
+    }
+}
+
+/// What went wrong in a script, each with one example.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Diagnosis {
+    pub(crate) symptoms: BTreeMap<Symptom, String>,
+    pub(crate) anomalies: BTreeMap<Anomaly, String>,
+}
+
+impl Diagnosis {
+    pub(crate) fn of(setup: &Setup, script: &Script, history: &History) -> Self {
+        let trace = Trace::new(*setup, script, history);
+        let (_, symptoms) = apply_promises(&trace);
+        Self { symptoms, anomalies: anomalies(&trace) }
+    }
+}
+
+fn anomalies(trace: &Trace<'_>) -> BTreeMap<Anomaly, String> {
+    let mut examples = BTreeMap::new();
+    let mut note = |anomaly, example: fmt::Arguments<'_>| {
+        examples.entry(anomaly).or_insert_with(|| example.to_string());
+    };
+    for call in trace.client_calls() {
+        let action = call.action;
+        if let Some(error) = call.error {
+            note(Anomaly::CallError(action), format_args!("`{action}` failed: {error}"));
+        }
+    }
+    for (event, message) in &trace.messages {
+        if message.failed_at().is_some() {
+            let error = message.error.unwrap_or_default();
+            note(Anomaly::PublishError, format_args!("{event}: its publish failed: {error}"));
+        }
+        if let Some(seconds) = slow_publish_seconds(trace, message) {
+            note(Anomaly::Stall, format_args!("{event}: its publish took {seconds} s"));
+        }
+        // A redelivery that the script asked for would hide one that it did not.
+        let is_request = |action: Action| action.nacks() || action == Action::Retry;
+        let count = message.received.len();
+        if count < 2 || trace.settlements(message).any(|call| is_request(call.action)) {
+            continue;
+        }
+        if trace.has_copies(message) {
+            note(Anomaly::StoredTwice, format_args!("{event}: stored at two positions"));
+        } else {
+            note(Anomaly::DeliveredTwice, format_args!("{event}: delivered {count} times"));
+        }
+    }
+    if let Some(pass) = trace.drain_passes.iter().find(|pass| pass.is_stalled) {
+        note(Anomaly::Stall, format_args!("deliveries stalled with a backlog of {}", pass.backlog));
+    }
+    if let Some(hang) = trace.hang {
+        note(Anomaly::Stall, format_args!("a call had no result for {} s", hang.waited_ms / 1000));
+    }
+    examples
+}
+
+fn slow_publish_seconds(trace: &Trace<'_>, message: &Message<'_>) -> Option<u64> {
+    let (ended, _) = message.result?;
+    let queued = trace.send_of(message)?.returned?;
+    let unexplained = trace.excuses.unexplained_time(Effect::ProducerTrouble, queued, ended);
+    (unexplained >= SLOW_PUBLISH).then(|| (ended - queued) / SECOND)
+}
