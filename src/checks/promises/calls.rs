@@ -83,11 +83,21 @@ pub(super) fn calls_succeed(trace: &Trace<'_>, results: &mut Results) {
             if !health.may_fail(trace, call, returned) && !repeats_cumulative_ack(trace, call) {
                 results.count_item();
                 if let Some(error) = call.error {
-                    results.fail_call(Kind::CallFailed, trace, call, format!("failed: {error}"));
+                    judge_error(trace, results, call, error);
                 }
             }
             health.update(trace, call);
         }
+    }
+}
+
+fn judge_error(trace: &Trace<'_>, results: &mut Results, call: &Call<'_>, error: &str) {
+    let (invoked, returned) = call.period();
+    if trace.excuses.may_time_out_under_load(invoked, returned) {
+        let action = call.action;
+        results.mark_check_undecided(format!("`{action}` failed on a busy machine: {error}"));
+    } else {
+        results.fail_call(Kind::CallFailed, trace, call, format!("failed: {error}"));
     }
 }
 

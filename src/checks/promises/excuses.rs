@@ -9,6 +9,7 @@ use super::periods::{FOREVER, Period, Periods};
 use super::trace::{Call, SECOND, Trace};
 use crate::checks::runner_stalls::RunnerStalls;
 use crate::evidence::event::script::{AssignmentChange, FrameKind};
+use crate::evidence::starvation::Starvation;
 use crate::spec::script::Action;
 
 /// The time in which a client reconnects or rejoins, apart from its backoff.
@@ -56,6 +57,7 @@ pub(super) enum Effect {
 pub(super) struct Excuses {
     periods: BTreeMap<Effect, Periods>,
     stalls: Option<RunnerStalls>,
+    starvation: Starvation,
     /// The end of each fault that reached a consumer, and the fetches that it can have wasted.
     lost_fetches: Vec<(u64, u64)>,
     /// When the last fault that had an effect ended.
@@ -78,6 +80,7 @@ impl Excuses {
         Self {
             periods: periods.map(|(effect, periods)| (effect, Periods::merge(periods))).collect(),
             stalls: RunnerStalls::from_history(trace.history),
+            starvation: Starvation::of_all_processes(trace.history.records()),
             lost_fetches: builder.lost_fetches,
             healed: builder.healed,
         }
@@ -107,7 +110,13 @@ impl Excuses {
     pub(super) fn unexplained_time(&self, effect: Effect, from: u64, to: u64) -> u64 {
         let from = from.max(self.last_end(effect, to).unwrap_or(0)).min(to);
         let stall = self.stalls.as_ref().map_or(0, |stalls| stalls.longest_during(from, to));
-        (to - from).saturating_sub(stall)
+        (to - from).saturating_sub(stall.max(self.starvation.during(from, to)))
+    }
+
+    /// Whether a wait was long enough for a timeout, and much of it went to a busy machine.
+    pub(super) fn may_time_out_under_load(&self, from: u64, to: u64) -> bool {
+        let waited = to.saturating_sub(from);
+        waited >= SECOND && self.starvation.during(from, to) * 3 >= waited
     }
 }
 

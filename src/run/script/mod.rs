@@ -6,6 +6,7 @@ mod drain;
 mod faults;
 mod hang_timer;
 mod injection;
+mod load;
 mod messages;
 mod polling;
 pub(super) mod pool;

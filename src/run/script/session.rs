@@ -96,6 +96,7 @@ impl<'a> Session<'a> {
             // If the runtime made a step yield before it asks for its turn, it could be overtaken.
             result = tokio::task::coop::unconstrained(script) => result,
             result = self.watch_for_hangs() => result,
+            never = self.watch_load() => match never {},
             never = self.keep_members_polling() => match never {},
         }
     }

@@ -43,6 +43,8 @@ pub(super) struct State {
     /// How long faults have been active. `None` until one is injected or armed.
     pub(super) fault_time: Option<Duration>,
     pub(super) awaits_pong: bool,
+    /// When the runner sent the probe that the broker has yet to answer.
+    pub(super) broker_probe_start: Option<Instant>,
     /// The library may have left threads behind, so its process must run no other script.
     pub(super) is_worker_tainted: bool,
 }

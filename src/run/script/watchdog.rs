@@ -26,7 +26,9 @@ impl Session<'_> {
                 continue;
             }
             let worker_responds = self.ping_worker();
+            self.state().broker_probe_start = Some(Instant::now());
             let broker_responds = self.unit.servers.responds().await;
+            self.state().broker_probe_start = None;
             self.advance_hang_timers(Probe { worker_responds, broker_responds })?;
         }
     }

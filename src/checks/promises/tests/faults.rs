@@ -186,3 +186,19 @@ fn an_excused_error_or_duplicate_is_an_anomaly() {
     let commit = crate::spec::script::Action::Commit;
     assert_eq!(anomalies, [Anomaly::CallError(commit), Anomaly::DeliveredTwice]);
 }
+
+#[test]
+fn a_slow_error_on_a_busy_machine_is_no_failure() {
+    let run = |call_ms: u64, starved_ms: u64| {
+        let mut run = kafka();
+        let id = run.receive(&[1, 2]).wait(8000).start("commit", &[2]);
+        run.wait(call_ms);
+        let starved_us = starved_ms * 1000;
+        let load = json!({"period_us": 8_000_000, "starved_us": starved_us, "while_ready_us": 0});
+        run.records.push((run.now_ms, json!({"starved": load})));
+        run.record(json!({"returned": {"id": id, "error": "timed out"}})).symptoms()
+    };
+    assert_eq!(run(8000, 6000), NONE);
+    assert_eq!(run(8000, 500), FAILED_COMMIT);
+    assert_eq!(run(10, 6000), FAILED_COMMIT);
+}
