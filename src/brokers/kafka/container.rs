@@ -132,7 +132,8 @@ fn environment(
     let mut env = vec![
         ("CLUSTER_ID".to_owned(), CLUSTER_ID.to_owned()),
         // No `-Xss`: the smallest stack that a JVM accepts depends on the kernel's page size.
-        ("KAFKA_HEAP_OPTS".to_owned(), "-Xmx96m".to_owned()),
+        // The heap grows only for a search, which has hundreds of partitions and clients at once.
+        ("KAFKA_HEAP_OPTS".to_owned(), "-Xms96m -Xmx384m".to_owned()),
         (
             "KAFKA_JVM_PERFORMANCE_OPTS".to_owned(),
             "-XX:+UseSerialGC -XX:TieredStopAtLevel=1 -XX:-UsePerfData".to_owned(),
