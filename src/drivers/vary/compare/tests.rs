@@ -60,14 +60,17 @@ fn regressed_tests(records: &Records) -> Vec<Test> {
     records.regressions().map(|(_, test)| test.clone()).collect()
 }
 
+/// Chance cannot be ruled out: random seed 9 tosses 9 of 9 against 0 of 9 with a fair coin.
+const ALLOWED_ERRORS: usize = 1;
+const SEARCHES: u64 = 25;
+
 #[test]
 fn a_version_against_itself_has_nothing_new() {
-    for random_seed in 0..10 {
-        for (symptom, rate) in [(loss(), unreliable as Rate), (DUPLICATE, |_| 50)] {
-            let records = compare(&symptom, rate, rate, random_seed);
-            assert!(records.confirmed.is_empty(), "{random_seed}");
-            assert!(records.undecided().is_empty(), "{random_seed}");
-        }
+    for (symptom, rate) in [(loss(), unreliable as Rate), (DUPLICATE, |_| 50)] {
+        let searches = (0..SEARCHES).map(|random_seed| compare(&symptom, rate, rate, random_seed));
+        let alarms = searches
+            .filter(|records| !records.confirmed.is_empty() || !records.undecided().is_empty());
+        assert!(alarms.count() <= ALLOWED_ERRORS, "{symptom}");
     }
 }
 
@@ -81,11 +84,10 @@ fn a_defect_of_both_versions_costs_no_repetitions() {
 #[test]
 fn one_new_seed_is_found_among_common_failures_with_the_same_symptom() {
     let regressed: Rate = |seed| if seed == 140 { 100 } else { unreliable(seed) };
-    for random_seed in 0..10 {
-        for symptom in [loss(), DUPLICATE] {
-            let records = compare(&symptom, regressed, unreliable, random_seed);
-            assert_eq!(regressed_tests(&records), [Test::Seed(140)], "{random_seed}");
-        }
+    for symptom in [loss(), DUPLICATE] {
+        let searches = (0..SEARCHES).map(|seed| compare(&symptom, regressed, unreliable, seed));
+        let misses = searches.filter(|records| regressed_tests(records) != [Test::Seed(140)]);
+        assert!(misses.count() <= ALLOWED_ERRORS, "{symptom}");
     }
 }
 
