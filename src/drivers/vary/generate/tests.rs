@@ -111,7 +111,9 @@ fn the_seeds_of_every_shipped_client_are_small_and_supported() {
             let cases = cases(&space, &seeds);
             assert!(cases.iter().all(|(_, case)| case.events() <= 2500));
             let text = suite_of(&cases);
-            let files = [("chaos.yaml", text.as_str()), ("pins.yaml", generated::default_pins())];
+            let names = ["a.yaml", "b.yaml", "c.yaml", "d.yaml"];
+            let mut files: Vec<_> = names.into_iter().zip(text.split("---\n")).collect();
+            files.push(("pins.yaml", generated::default_pins()));
             planning::validate_texts(&files, dir).expect("a valid suite");
             let planned =
                 planning::plan_loaded(&suite::load_texts(&files), dir, Request::default());
