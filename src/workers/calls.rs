@@ -60,7 +60,9 @@ impl Arguments {
             Self::Offsets { consumer, deliveries } => {
                 json!({"consumer": consumer, "deliveries": deliveries})
             }
-            Self::Send { items } => json!({"items": items}),
+            Self::Send { items } => {
+                json!({"items": Value::from_iter(items.iter().map(SendItem::to_json))})
+            }
             Self::Receive { count, timeout_ms } => {
                 json!({"count": count, "timeout_ms": timeout_ms})
             }
@@ -91,12 +93,20 @@ pub(crate) struct ConsumerArguments {
     pub(crate) dead_letter: Option<DeadLetterPolicy>,
 }
 
-#[derive(Debug, Serialize)]
+#[derive(Debug)]
 pub(crate) struct SendItem {
-    #[serde(flatten)]
     pub(crate) message: WorkItem,
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) tombstone: bool,
+}
+
+impl SendItem {
+    fn to_json(&self) -> Value {
+        let mut item = json!(self.message);
+        if self.tombstone {
+            item["tombstone"] = json!(true);
+        }
+        item
+    }
 }
 
 #[derive(Debug, Serialize)]
