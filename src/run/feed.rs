@@ -168,6 +168,7 @@ pub(super) fn streams_to(context: &UnitContext, spec: &WorkerSpec) -> bool {
 fn plans_lazily(unit: &Unit) -> bool {
     let mut publishers = unit.workers.values().filter(|spec| spec.role.has_workload());
     is_streamed(unit)
+        && unit.script().is_none()
         && unit.workload.again.is_empty()
         && publishers.all(|spec| spec.publishes.is_none())
 }
