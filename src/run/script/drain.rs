@@ -2,7 +2,7 @@
 //! then with a new one if a backlog remains. That tells a stalled consumer from a lost message.
 //! Every step has ended, so the drain needs no turns.
 
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use super::polling::{ROUND, ROUND_MS};
 use super::producer::REOPEN_INTERVAL;
@@ -18,6 +18,9 @@ use crate::wait;
 const OPEN_ATTEMPTS: u32 = 4;
 /// How often the last consumer repeats failed ACKs. No later consumer would make up for them.
 const ACK_RETRIES: u32 = 3;
+/// Counting the backlog is slow. After this many rounds without a delivery, it is counted only once
+/// in as many.
+const ROUNDS_PER_COUNT: u32 = 6;
 
 /// When a pass of the drain may end, apart from an empty backlog or a stall.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -64,7 +67,7 @@ impl Session<'_> {
     /// Closes the consumers afterwards. Returns the backlog from before that.
     async fn drain_until(self, goal: Goal) -> Result<u64, Halt> {
         let mut retries_left = if goal == Goal::EmptyBacklog { ACK_RETRIES } else { 0 };
-        let mut quiet = Duration::ZERO;
+        let mut quiet_rounds: u32 = 0;
         let (backlog, is_stalled) = loop {
             self.wait_for_idle_consumers().await;
             let delivered_before = self.delivery_count();
@@ -76,19 +79,23 @@ impl Session<'_> {
             self.cover_remaining_topics().await?;
             self.receive_round(Action::Receive, 1_000, ROUND_MS).await;
             if self.delivery_count() > delivered_before {
-                quiet = Duration::ZERO;
+                quiet_rounds = 0;
                 continue;
             }
-            // Only a round in which the worker and the broker have answered counts, and only with
-            // its nominal length. A busy machine therefore gets more time.
+            quiet_rounds += 1;
+            if quiet_rounds > ROUNDS_PER_COUNT && !quiet_rounds.is_multiple_of(ROUNDS_PER_COUNT) {
+                continue;
+            }
             let backlog = self.unit.servers.backlog().await?;
             self.wait_for_idle_consumers().await;
             // A member may have polled during a slow count.
             if self.delivery_count() > delivered_before {
-                quiet = Duration::ZERO;
+                quiet_rounds = 0;
                 continue;
             }
-            quiet += ROUND;
+            // Rounds wait for the worker and counts for the broker, but only their nominal length
+            // counts. A busy machine therefore gets more time.
+            let quiet = ROUND * quiet_rounds;
             let state = self.state();
             let has_met_goal = goal == Goal::AllAcknowledged && state.messages.awaited.is_empty();
             let is_done = backlog == 0 || has_met_goal;
