@@ -31,7 +31,7 @@ pub(super) fn delivered(trace: &Trace<'_>, results: &mut Results) {
             // The broker may have stored an earlier attempt.
             CallOutcome::Error
                 if trace.was_resent(message)
-                    && trace.publish_met(message, Effect::PublishRefused) => {}
+                    && trace.publish_met(message, Effect::ProducerFault) => {}
             CallOutcome::Error if !message.received.is_empty() => {
                 results.fail(
                     Kind::RejectedButDelivered,

@@ -8,8 +8,9 @@ use super::excuses::Effect;
 use super::periods::FOREVER;
 use super::symptom::{Results, SymptomKind as Kind};
 use super::trace::{Call, Message, SECOND, Trace};
-use crate::evidence::event::script::FrameKind;
-use crate::names::CallOutcome;
+use crate::evidence::event::Event;
+use crate::evidence::event::script::{FrameKind, ScriptRecord};
+use crate::names::{BrokerKind, CallOutcome};
 use crate::spec::script::{Action, Shape};
 
 /// A producer may refuse publishes for this long after a fault, until it has new metadata.
@@ -21,8 +22,7 @@ const STARVATION_TIME: u64 = 3 * SECOND;
 
 pub(super) fn recovers(trace: &Trace<'_>, results: &mut Results) {
     let sizes = accepted_sizes(trace);
-    let mut confirmed = trace.messages.values().filter(|message| message.is_confirmed());
-    let sees_publishes = !sizes.is_empty() && confirmed.all(|one| trace.was_published(one));
+    let sees_publishes = sees_every_publish(trace);
     for producer in trace.clients.values() {
         let sends = trace.calls_by(producer).filter(|call| call.action == Action::Send);
         let sends: Vec<_> = sends.collect();
@@ -43,6 +43,28 @@ pub(super) fn recovers(trace: &Trace<'_>, results: &mut Results) {
             results.fail(Kind::ConsumerStalled, event, reason);
         }
     }
+}
+
+/// Whether an event without a frame was not sent, rather than sent in a form that the proxy cannot
+/// read.
+fn sees_every_publish(trace: &Trace<'_>) -> bool {
+    let is_published = |message: &Message<'_>| trace.was_published(message);
+    let mut confirmed = trace.messages.values().filter(|message| message.is_confirmed());
+    let has_read_one = trace.messages.values().any(is_published);
+    confirmed.all(is_published) && (has_read_one || has_only_other_requests(trace))
+}
+
+fn has_only_other_requests(trace: &Trace<'_>) -> bool {
+    let publish = match trace.setup.broker {
+        BrokerKind::Kafka => "Produce",
+        BrokerKind::Pulsar => "Send",
+    };
+    trace.history.events().any(|event| match event {
+        Event::Script(ScriptRecord::Traffic { requests, .. }) => {
+            !requests.is_empty() && !requests.contains_key(publish)
+        }
+        _ => false,
+    })
 }
 
 /// For each shape, the largest confirmed payload. `None` is the workload's size.
@@ -126,7 +148,13 @@ fn fails_after_recovery(trace: &Trace<'_>, send: &Call<'_>, message: &Message<'_
     let is_refused = trace.is_kafka() && failed.saturating_sub(send.invoked) < AT_ONCE;
     let is_ready = is_refused && send.invoked >= healed.saturating_add(REFUSAL_TIME)
         || !excuses.allow(Effect::ProducerTrouble, send.invoked, failed);
-    is_ready && !producer.is_closing_by(failed)
+    is_ready && !producer.is_closing_by(failed) && !is_purged(trace, send, failed)
+}
+
+/// An abort fails the publishes that are still queued.
+fn is_purged(trace: &Trace<'_>, send: &Call<'_>, failed: u64) -> bool {
+    let mut aborts = trace.later_calls(Action::AbortTransaction, send);
+    aborts.any(|abort| abort.client() == send.client() && abort.invoked < failed)
 }
 
 /// Whether a publish failed at about its timeout. A batch has the timer of its first message.

@@ -202,3 +202,44 @@ fn a_slow_error_on_a_busy_machine_is_no_failure() {
     assert_eq!(run(8000, 500), FAILED_COMMIT);
     assert_eq!(run(10, 6000), FAILED_COMMIT);
 }
+
+#[test]
+fn a_producer_that_never_sends_a_publish_starves() {
+    let run = |requests: Value| {
+        let mut run = Run::with_producer(KAFKA, &json!({"delivery.timeout.ms": "10000"}));
+        run.disrupt("Metadata", "error", Some("LEADER_NOT_AVAILABLE"));
+        run.send(&[1]).wait(10_000).result(1, "unknown");
+        run.record(json!({"traffic": {"requests": requests, "sequences": []}})).symptoms()
+    };
+    assert_eq!(run(json!({"Metadata": 9})), ["recovers/publish_starved"]);
+    assert_eq!(run(json!({"Metadata": 9, "Produce": 1})), NONE);
+    assert_eq!(run(json!({})), NONE);
+}
+
+#[test]
+fn a_rejected_publish_may_be_delivered_only_if_a_fault_made_it_a_retry() {
+    let run = |is_retried: bool| {
+        let mut run = kafka();
+        run.send(&[3]).frame("publish", &[3]);
+        if is_retried {
+            run.disrupt("Produce", "timeout", None).frame("publish", &[3]);
+        }
+        run.result(3, "error").receive(&[1, 2, 3]).symptoms()
+    };
+    assert_eq!(run(false), ["delivered/rejected_but_delivered"]);
+    assert_eq!(run(true), NONE);
+}
+
+#[test]
+fn an_abort_may_fail_a_queued_publish() {
+    let run = |is_aborted: bool| {
+        let mut run = kafka();
+        run.disrupt("Produce", "error", None).wait(4000).send(&[3]);
+        if is_aborted {
+            run.invoke("abort_transaction", "p", &json!({}));
+        }
+        run.result(3, "unknown").symptoms()
+    };
+    assert_eq!(run(false), ["recovers/producer_keeps_failing"]);
+    assert_eq!(run(true), NONE);
+}
