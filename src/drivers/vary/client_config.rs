@@ -1,15 +1,19 @@
 //! Loads the user's own client options, which every seed then has. Addresses, credentials and
 //! identities are dropped here, and no error has a value from the file.
 
+mod redaction;
+mod spelling;
 mod syntax;
 #[cfg(test)]
 mod tests;
 
 use std::collections::BTreeSet;
+use std::fmt;
 use std::fs::File;
 use std::io::{self, Read};
 use std::path::Path;
 
+use self::redaction::KeyFilter;
 use self::syntax::Entry;
 use super::case::OptionGroup;
 use crate::evidence::secrets::is_secret_name;
@@ -17,16 +21,15 @@ use crate::names::{BrokerKind, Role};
 use crate::suite::ignored_options;
 use crate::suite::manifest::ClientManifest;
 use crate::suite::options::{AllowedValues, ClientOptions};
-use crate::suite::problem::closest_match;
 use crate::suite::vary::Order;
 
 const MAX_FILE_BYTES: u64 = 1 << 20;
-const MAX_NAME_BYTES: usize = 100;
 
 // These lists have folded names. They cover the connection, the identity of a client, classes of
 // the application, and the start position, because a script must read all that it sends.
 const IGNORED_PREFIXES: &str = "bootstrap sasl ssl enablessl enablesasl security tls usetls auth \
-    oauth basicauth bearerauth jaas https proxy socks5 schemaregistry configproviders";
+    oauth basicauth bearerauth jaas https proxy socks5 schemaregistry configproviders \
+    usekeystoretls webservicetls json deserializer";
 const IGNORED_SUFFIXES: &str = "url urls servers brokers brokerlist host hosts username serializer";
 const IGNORED_NAMES: &str = "groupid groupinstanceid clientid clientrack transactionalid \
     transactionidprefix applicationid consumername producername listenername subscription \
@@ -47,18 +50,36 @@ pub(crate) enum ConfigError {
     Syntax { line: Option<u64> },
     #[error("the worker for {library} lists no `options` in its manifest: add them there")]
     Undeclared { library: String },
-    #[error("unknown to the worker for {library}: {}; correct or remove each", list(.options))]
+    #[error("the file has several YAML documents (`---`): keep only one, with the client options")]
+    SeveralDocuments,
+    #[error("{}", join(.errors, "\n  "))]
+    Options { errors: Vec<OptionError> },
+    #[error("the library requires `{order}`: change one of these options")]
+    Order { order: String },
+    #[error("the file has no option that a search uses: add one, or run without the file")]
+    Empty,
+}
+
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum OptionError {
+    #[error(
+        "unknown to the worker for {library}: {}; correct or remove each \
+         (docs/worker-options.md has the names and units)",
+        join(.options, ", ")
+    )]
     Unknown { library: String, options: Vec<UnknownOption> },
+    #[error(
+        "unknown option{}, not shown because it may be part of a value: correct or remove it, or \
+         join it to the previous line",
+        describe_line(*.line)
+    )]
+    Redacted { line: Option<u64> },
     #[error("invalid value for `{name}`; allowed values: {allowed}")]
     Value { name: String, allowed: String },
     #[error("the value of `{name}` is a placeholder or an address: write the setting itself")]
     Indirect { name: String },
     #[error("version {version} has no option `{name}`: remove it, or test other versions")]
     NotInVersion { name: String, version: String },
-    #[error("the library requires `{order}`: change one of these options")]
-    Order { order: String },
-    #[error("the file has no option that a search uses: add one, or run without the file")]
-    Empty,
 }
 
 #[derive(Debug)]
@@ -67,16 +88,21 @@ pub(crate) struct UnknownOption {
     nearest: Option<String>,
 }
 
+impl fmt::Display for UnknownOption {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.nearest {
+            Some(nearest) => write!(formatter, "`{}` (did you mean `{nearest}`?)", self.key),
+            None => write!(formatter, "`{}`", self.key),
+        }
+    }
+}
+
 fn describe_line(line: Option<u64>) -> String {
     line.map(|number| format!(" in line {number}")).unwrap_or_default()
 }
 
-fn list(options: &[UnknownOption]) -> String {
-    let describe = |UnknownOption { key, nearest }: &UnknownOption| match nearest {
-        Some(nearest) => format!("`{key}` (did you mean `{nearest}`?)"),
-        None => format!("`{key}`"),
-    };
-    options.iter().map(describe).collect::<Vec<_>>().join(", ")
+fn join<T: ToString>(items: &[T], separator: &str) -> String {
+    items.iter().map(T::to_string).collect::<Vec<_>>().join(separator)
 }
 
 #[derive(Debug, Default)]
@@ -93,9 +119,7 @@ impl ClientConfig {
         broker: BrokerKind,
         versions: &[&ClientManifest],
     ) -> Result<Self, ConfigError> {
-        let mut entries = read_entries(path)?;
-        // An option for one role overrides the same option for both.
-        entries.sort_by_key(|entry| std::cmp::Reverse(split_key(&entry.key).0.len()));
+        let entries = read_entries(path)?;
         let mut config = Self::default();
         for client in versions {
             config.add_all(&entries, broker, client)?;
@@ -118,55 +142,65 @@ impl ClientConfig {
             return Err(ConfigError::Undeclared { library });
         };
         let mut unknown = Vec::new();
+        let mut errors = Vec::new();
+        let mut key_filter = KeyFilter::default();
+        let mut known_entries = Vec::new();
         for entry in entries {
             let (roles, name) = split_key(&entry.key);
             let has_no_effect = |role: &Role| {
                 ignored_options::is_ignored(client, broker, *role, name, &entry.value)
             };
-            if is_ignored(name) || roles.iter().any(has_no_effect) {
-                self.ignored.extend(is_printable(entry).then(|| name.to_owned()));
-            } else if !self.add(entry, declared, client)? {
-                if !is_printable(entry) {
-                    return Err(ConfigError::Syntax { line: entry.line });
-                }
-                let known = roles.iter().flat_map(|role| options_of(declared, *role));
-                let nearest = closest_match(name, known.map(|(name, _)| name.as_str()));
-                let nearest = nearest.map(str::to_owned);
+            let is_left_out = is_ignored(name) || roles.iter().any(has_no_effect);
+            let options = roles.iter().flat_map(|role| options_of(declared, *role));
+            let names: Vec<&str> = options.map(|(option, _)| option.as_str()).collect();
+            let is_known = names.iter().any(|option| spelling::is_name_of(name, option));
+            let nearest = spelling::nearest(name, &names).map(str::to_owned);
+            let is_familiar = is_left_out || is_known || nearest.is_some();
+            let may_print = key_filter.may_print(entry, is_familiar);
+            if is_left_out {
+                let is_set = entry.value.bytes().any(|byte| byte != b'=');
+                self.ignored.extend((may_print && is_set).then(|| name.to_owned()));
+            } else if is_known {
+                known_entries.push(entry);
+            } else if may_print {
                 unknown.push(UnknownOption { key: entry.key.clone(), nearest });
+            } else {
+                errors.push(OptionError::Redacted { line: entry.line });
             }
         }
-        if unknown.is_empty() {
-            Ok(())
-        } else {
-            Err(ConfigError::Unknown { library, options: unknown })
+        // An option for one role overrides the same option for both.
+        known_entries.sort_by_key(|entry| std::cmp::Reverse(split_key(&entry.key).0.len()));
+        for entry in known_entries {
+            errors.extend(self.add(entry, declared, client).err());
         }
+        if !unknown.is_empty() {
+            errors.push(OptionError::Unknown { library, options: unknown });
+        }
+        if errors.is_empty() { Ok(()) } else { Err(ConfigError::Options { errors }) }
     }
 
-    /// Returns whether the client has the option.
     fn add(
         &mut self,
         entry: &Entry,
         declared: &ClientOptions,
         client: &ClientManifest,
-    ) -> Result<bool, ConfigError> {
+    ) -> Result<(), OptionError> {
         let (roles, written) = split_key(&entry.key);
-        let folded = fold(written);
-        let mut is_known = false;
         for &role in roles {
-            let found = options_of(declared, role).find(|(name, _)| fold(name) == folded);
+            let found =
+                options_of(declared, role).find(|(name, _)| spelling::is_name_of(written, name));
             let Some((name, allowed)) = found else { continue };
             if client.missing_option(name).is_some() {
                 let version = client.version.clone();
-                return Err(ConfigError::NotInVersion { name: name.clone(), version });
+                return Err(OptionError::NotInVersion { name: name.clone(), version });
             }
             let value = allowed_spelling(name, &entry.value, allowed)?;
             let drawn_name = client.vary.as_ref().and_then(|vary| vary.aliases.get(name));
             let OptionGroup { producer, consumer } = &mut self.options;
             let options = if role == Role::Producer { producer } else { consumer };
             options.insert(drawn_name.unwrap_or(name).clone(), value);
-            is_known = true;
         }
-        Ok(is_known)
+        Ok(())
     }
 
     fn check_orders(&self, client: &ClientManifest) -> Result<(), ConfigError> {
@@ -228,25 +262,19 @@ fn is_ignored(name: &str) -> bool {
         || IGNORED_NAMES.split(' ').any(|ignored| folded == ignored)
 }
 
-/// A stray line of a password or of Base64 also parses as a key, but has no value.
-fn is_printable(entry: &Entry) -> bool {
-    let is_name =
-        entry.key.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte));
-    let has_value = entry.value.contains(char::is_alphanumeric);
-    is_name && has_value && (1..=MAX_NAME_BYTES).contains(&entry.key.len())
-}
-
 /// Libraries take keywords such as `TRUE` in any case.
 fn allowed_spelling(
     name: &str,
     value: &str,
     allowed: &AllowedValues,
-) -> Result<String, ConfigError> {
+) -> Result<String, OptionError> {
     let name = name.to_owned();
     if value.contains("${") || value.contains("://") {
-        return Err(ConfigError::Indirect { name });
+        return Err(OptionError::Indirect { name });
     }
+    let converted = spelling::without_unit(&name, value).map(|number| number.to_string());
+    let value = converted.as_deref().unwrap_or(value);
     let spellings = [value.to_owned(), value.to_ascii_lowercase(), value.to_ascii_uppercase()];
     let spelling = spellings.into_iter().find(|text| !text.is_empty() && allowed.allows(text));
-    spelling.ok_or_else(|| ConfigError::Value { name, allowed: allowed.describe() })
+    spelling.ok_or_else(|| OptionError::Value { name, allowed: allowed.describe() })
 }

@@ -5,6 +5,7 @@ use std::str::Chars;
 use serde_json::Value;
 
 use super::ConfigError;
+use crate::evidence::secrets::is_secret_name;
 use crate::suite::vary::parse_settings;
 
 const BLANKS: [char; 3] = [' ', '\t', '\u{c}'];
@@ -15,6 +16,8 @@ pub(super) struct Entry {
     pub(super) value: String,
     /// Unknown for YAML.
     pub(super) line: Option<u64>,
+    /// Whether `=` or `: ` follows the key, unlike in `host:9092` or a passphrase.
+    pub(super) has_clear_separator: bool,
 }
 
 /// UTF-8, or what a byte order mark says. Otherwise Latin-1, in which Java writes properties.
@@ -45,9 +48,11 @@ pub(super) fn properties(text: &str) -> Result<Vec<Entry>, ConfigError> {
         }
         let line = Some(number);
         let (key, value) = split_entry(&joined);
+        let after_key = joined[key.len()..].trim_start_matches(BLANKS);
+        let has_clear_separator = after_key.starts_with('=') || after_key.starts_with(": ");
         let (key, value) =
             unescape(key).zip(unescape(value)).ok_or(ConfigError::Syntax { line })?;
-        entries.push(Entry { key, value: value.trim().to_owned(), line });
+        entries.push(Entry { key, value: value.trim().to_owned(), line, has_clear_separator });
     }
     Ok(entries)
 }
@@ -98,7 +103,13 @@ fn read_escape(characters: &mut Chars<'_>) -> Option<char> {
 
 /// Nested keys are joined with dots, and the items of a list with commas.
 pub(super) fn yaml(text: &str) -> Result<Vec<Entry>, ConfigError> {
-    let document = parse_settings(text).map_err(|line| ConfigError::Syntax { line })?;
+    let document = parse_settings(text).map_err(|line| {
+        if has_several_documents(text) {
+            ConfigError::SeveralDocuments
+        } else {
+            ConfigError::Syntax { line }
+        }
+    })?;
     let mut entries = Vec::new();
     match document {
         Value::Null => {}
@@ -108,15 +119,31 @@ pub(super) fn yaml(text: &str) -> Result<Vec<Entry>, ConfigError> {
     Ok(entries)
 }
 
+fn has_several_documents(text: &str) -> bool {
+    let mut content = text.lines().filter(|line| {
+        let line = line.trim_start();
+        !line.is_empty() && !line.starts_with(['#', '%'])
+    });
+    // The first document can start with the marker too.
+    content.next();
+    content.any(|line| line.split(BLANKS).next() == Some("---"))
+}
+
 fn flatten(path: &[&str], value: &Value, entries: &mut Vec<Entry>) {
     match value {
         Value::Null => {}
-        Value::Object(fields) => {
+        // A credential that contains `: ` parses as a mapping.
+        Value::Object(fields) if !is_secret_name(&path.join(".")) => {
             for (key, field) in fields {
                 flatten(&[path, &[key.as_str()]].concat(), field, entries);
             }
         }
-        _ => entries.push(Entry { key: path.join("."), value: to_text(value), line: None }),
+        _ => entries.push(Entry {
+            key: path.join("."),
+            value: to_text(value),
+            line: None,
+            has_clear_separator: true,
+        }),
     }
 }
 

@@ -50,7 +50,16 @@ fn an_error_names_the_mistake_but_no_value() {
         ("a", "consumer.acks=all", "`consumer.acks`"),
         ("a", "acks=hunter2", "invalid value for `acks`; allowed values: all, 1"),
         ("a", "assignors=${hunter2}", "is a placeholder"),
-        ("a", "ssl.key.password=\nhunter2==", "invalid syntax in line 2"),
+        ("a", "ssl.key.password=\nhunter2==", "unknown option in line 2"),
+        ("a", "bootstrap.servers=a:9092,\n  hunter2.invalid:9092", "unknown option in line 2"),
+        ("a", "bootstrap.servers=a:9092\nhunter2.invalid:9092", "unknown option in line 2"),
+        ("a", "producer.sasl.password=\n\nhunter2=x", "unknown option in line 3"),
+        ("a", "sasl.password=abc\nhunter2=x\nhunter2=y", "unknown option in line 3"),
+        ("a", "sasl.password=hunter2\nlingr.ms=5\nzebra=*", "`linger.ms`?), `zebra`"),
+        ("a", "sasl.password=hunter2\nzebra.count=5", "`zebra.count`"),
+        ("a", "useKeyStoreTls=false\nwebserviceTlsProvider=", "has no option that a search"),
+        ("a.yaml", "acks: all\n---\npassword: hunter2", "several YAML documents"),
+        ("a.yaml", "# comment\n---\npassword: *hunter2", "invalid syntax"),
         ("a", "acks=\\uhunter2", "invalid syntax in line 1"),
         ("a", "batch.size=9\nbuffer.memory=8", "requires `batch.size <= buffer.memory`"),
         ("a.yaml", "password: *hunter2", "invalid syntax"),
@@ -59,6 +68,52 @@ fn an_error_names_the_mistake_but_no_value() {
         let message = load(name, text).expect_err(text).to_string();
         assert!(message.contains(expected) && !message.contains("hunter2"), "{message}");
     }
+}
+
+#[test]
+fn a_wrapped_value_is_not_listed_as_left_out() {
+    for (name, text) in [
+        ("a", "acks=all\nbootstrap.servers=a:9092,\nauth.hunter2:9092"),
+        ("a.yaml", "acks: all\nsasl.password:\n  hunter2: abc"),
+    ] {
+        let config = load(name, text).expect(text);
+        assert!(!format!("{config:?}").contains("hunter2"), "{text}");
+    }
+}
+
+#[test]
+fn all_mistakes_are_reported_together() {
+    let text = "acks=al\nlinger.ms=-5\nbatch.size=${SIZE}\nzebra=1";
+    let message = load("a", text).expect_err(text).to_string();
+    for expected in ["`acks`", "`linger.ms`", "`batch.size`", "`zebra`", "worker-options.md"] {
+        assert!(message.contains(expected), "{message}");
+    }
+}
+
+#[test]
+fn spring_names_and_units_are_translated() {
+    let text = "spring.kafka.producer: {batch-size: 16KB, linger-ms: 1s}\n\
+                spring.kafka.consumer.properties.spring.json.trusted.packages: '*'";
+    let options = load("a.yml", text).expect("valid").options;
+    assert_eq!(options.producer["batch.size"], "16384");
+    assert_eq!(options.producer["linger.ms"], "1000");
+    assert!(spelling::is_name_of("fetchMaxWait", "fetch.max.wait.ms"));
+    assert!(!spelling::is_name_of("fetch-max-wait", "fetch.max.bytes"));
+    for (option, value) in [
+        ("batch_size", "1KB"),
+        ("max.kbytes", "1KB"),
+        ("linger.ms", "1KB"),
+        ("linger.ms", "999999999999999d"),
+    ] {
+        assert_eq!(spelling::without_unit(option, value), None, "{option}");
+    }
+}
+
+#[test]
+fn a_pulsar_name_suggests_only_an_option_of_the_worker() {
+    let options = ["receiver_queue"];
+    assert_eq!(spelling::nearest("receiverQueueSize", &options), Some("receiver_queue"));
+    assert_eq!(spelling::nearest("ackTimeoutMillis", &options), None);
 }
 
 #[test]
