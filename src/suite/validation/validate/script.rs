@@ -149,7 +149,11 @@ fn reject_transactional_id(validator: &mut Validator, producer_route: &YamlPath,
     let option = "transactional.id";
     if script.producer.contains_key(option) {
         let message = "the runner sets `transactional.id` in a script with transactions";
-        let help = "remove the option, and add a step such as `{do: commit_transaction}`";
+        let help = if script.has_transactions() {
+            "remove the option"
+        } else {
+            "remove the option, and add a step such as `{do: commit_transaction}`"
+        };
         let route = producer_route.key_itself(option);
         validator.report_with_help(Rule::Contradiction, &route, message, help);
     }

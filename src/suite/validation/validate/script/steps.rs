@@ -3,11 +3,12 @@
 use super::super::bounds::{Bounds, PAYLOAD_BYTES};
 use super::{RANGE_HELP, Target};
 use crate::names::{BrokerKind, serialized_name};
-use crate::spec::interaction::Action as FaultAction;
+use crate::spec::interaction::{Action as FaultAction, RequestFaultError};
 use crate::spec::restart::ShutdownMode;
 use crate::spec::script::{Action, MAX_CONSUMERS, Script, Step};
 use crate::suite::definition::script::MAX_EVENTS;
 use crate::suite::model::{SubscriptionType, Topology};
+use crate::suite::problem::closest_match;
 use crate::suite::rule::Rule;
 use crate::suite::source::YamlPath;
 use crate::suite::validator::Validator;
@@ -39,13 +40,28 @@ pub(super) fn validate_for_target(
         validator.report_with_help(rule, &route.key("do"), format!("`{action}` {problem}"), help);
     }
     if let Some(Err(error)) = step.fault.as_ref().map(|fault| fault.check(target.broker)) {
-        let help = "docs/faults.md describes the requests, actions and errors";
+        let help = fault_help(&error);
         validator.report_with_help(
             Rule::BrokerCannot,
             &route.key("fault"),
             error.to_string(),
             help,
         );
+    }
+}
+
+fn fault_help(error: &RequestFaultError) -> String {
+    let nearest = match error {
+        RequestFaultError::UnknownMethod { name, known } => {
+            // Kafka's classes are named like `EndTxnRequest`, and Pulsar's like `CommandSend`.
+            let method = name.trim_end_matches("Request").trim_start_matches("Command");
+            closest_match(method, known.iter().copied())
+        }
+        _ => None,
+    };
+    match nearest {
+        Some(method) => format!("did you mean `{method}`?"),
+        None => String::from("docs/faults.md describes the requests, actions and errors"),
     }
 }
 

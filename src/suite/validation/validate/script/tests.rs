@@ -128,6 +128,24 @@ fn a_step_must_fit_its_fields_and_the_topology() {
 }
 
 #[test]
+fn the_help_fits_the_script() {
+    for (step, ending) in [
+        ("commit_transaction", "remove the option"),
+        ("flush", "`{do: commit_transaction}`"),
+        ("disrupt, fault: {method: EndTxnRequest, action: delay}", "did you mean `EndTxn`?"),
+        ("disrupt, fault: {method: Zebra, action: delay}", "actions and errors"),
+    ] {
+        let text = format!(
+            "kind: suite\nproperty: vary\nscenarios:\n  - id: one\n    brokers: [kafka]\n    \
+             workload: {{script: {{producer: {{transactional.id: mine}}, \
+             steps: [{{do: send}}, {{do: {step}}}]}}}}\n"
+        );
+        let problems = validate(&load_text(&text));
+        assert!(problems.iter().any(|problem| problem.help.ends_with(ending)), "{problems:#?}");
+    }
+}
+
+#[test]
 fn a_key_of_an_ordinary_scenario_is_one_error() {
     for (key, value) in [
         ("workers", "{consumer: {}}"),
