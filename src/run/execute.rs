@@ -199,7 +199,7 @@ pub(crate) async fn execute_with_checkpoints(
         None => Ok(()),
     };
 
-    shared.call_workers.clear();
+    shared.call_workers.shut_down().await;
     let server_runs = shut_down(&servers, &logs).await;
     let unit_runs = std::mem::take(&mut shared.checkpoint().units);
     let workers = worker_runs(&shared, &units, &unit_runs);

@@ -168,6 +168,11 @@ impl LiveWorker {
         result
     }
 
+    /// Unlike [`Self::kill`], this spares its descendants and does not block.
+    pub(crate) fn kill_main_process(&self) -> std::io::Result<()> {
+        self.signals.kill()
+    }
+
     /// Kills the remaining processes of its tree, and returns the number of signals sent.
     pub fn kill_process_tree(&self) -> usize {
         tree::kill(&self.tag)

@@ -93,6 +93,14 @@ impl ClientCache {
     }
 }
 
+impl Drop for ClientCache {
+    fn drop(&mut self) {
+        if tokio::runtime::Handle::try_current().is_ok() {
+            self.reset();
+        }
+    }
+}
+
 /// Closing a client can block.
 fn close(clients: impl Send + 'static) {
     tokio::task::spawn_blocking(move || drop(clients));

@@ -142,8 +142,8 @@ impl Executor {
 
     /// Removes the workers and servers. No call of [`Self::run`] may be in progress.
     pub(crate) async fn shut_down(&self) {
-        self.shared.call_workers.clear();
-        shut_down(&self.shared.servers, &self.logs).await;
+        let SharedState { call_workers, servers, .. } = &*self.shared;
+        tokio::join!(call_workers.shut_down(), shut_down(servers, &self.logs));
     }
 }
 

@@ -6,8 +6,8 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use tokio::sync::Mutex as AsyncMutex;
 use tokio::sync::mpsc::{self, UnboundedReceiver};
+use tokio::sync::{Mutex as AsyncMutex, Semaphore, watch};
 
 use crate::env::EnvError;
 use crate::evidence::event::{Exit, Process};
@@ -20,6 +20,8 @@ use crate::workers::live::{LiveWorker, OutputConfig, WorkerMessage};
 use crate::workers::protocol::{BrokerAddress, FromWorker};
 
 const HELLO_TIMEOUT: Duration = Duration::from_secs(90);
+/// A worker that never sends `hello` must not hold up the others.
+const MAX_START_DELAY: Duration = Duration::from_secs(10);
 /// Idle workers use memory, and the server of an old one may be gone.
 const MAX_IDLE_PER_CPU: usize = 12;
 
@@ -37,12 +39,24 @@ pub(in crate::run) struct WorkerPool {
     logs: PathBuf,
     started: AtomicU32,
     idle: Mutex<Vec<CallWorker>>,
+    /// Starting keeps a CPU busy, so more starts at once would only delay the first scripts.
+    start_slots: Semaphore,
+    /// Has a receiver for each process tree that may be alive.
+    live_trees: watch::Sender<()>,
 }
 
 impl WorkerPool {
     pub(in crate::run) fn new(spawner: Spawner, run_id: &str, logs: PathBuf) -> Self {
         let run_id = run_id.to_owned();
-        Self { spawner, run_id, logs, started: AtomicU32::new(0), idle: Mutex::default() }
+        Self {
+            spawner,
+            run_id,
+            logs,
+            started: AtomicU32::new(0),
+            idle: Mutex::default(),
+            start_slots: Semaphore::new(cpu_count()),
+            live_trees: watch::Sender::new(()),
+        }
     }
 
     /// Takes an idle worker, or starts one.
@@ -51,24 +65,29 @@ impl WorkerPool {
         key: WorkerKey,
         program: &ProcessSpec,
     ) -> Result<CallWorker, ClassifiedError> {
-        let reused = {
-            let mut idle = self.idle.lock().unwrap_or_else(PoisonError::into_inner);
-            // A worker with no client open has nothing to say, unless it has exited.
-            idle.retain_mut(|worker| worker.process.messages.get_mut().is_empty());
-            let index = idle.iter().position(|worker| worker.key == key);
-            index.map(|index| idle.remove(index))
-        };
-        match reused {
+        if let Some(worker) = self.take_idle(&key) {
+            return Ok(worker);
+        }
+        let _slot = tokio::time::timeout(MAX_START_DELAY, self.start_slots.acquire()).await;
+        // A script may have ended meanwhile.
+        match self.take_idle(&key) {
             Some(worker) => Ok(worker),
             None => self.start(key, program).await,
         }
     }
 
+    fn take_idle(&self, key: &WorkerKey) -> Option<CallWorker> {
+        let mut idle = self.idle.lock().unwrap_or_else(PoisonError::into_inner);
+        // A worker with no client open has nothing to say, unless it has exited.
+        idle.retain_mut(|worker| worker.process.messages.get_mut().is_empty());
+        let index = idle.iter().position(|worker| worker.key == *key)?;
+        Some(idle.remove(index))
+    }
+
     pub(super) fn put_back(&self, worker: CallWorker) {
-        let cpus = std::thread::available_parallelism().map_or(1, usize::from);
         let mut idle = self.idle.lock().unwrap_or_else(PoisonError::into_inner);
         idle.push(worker);
-        if idle.len() > MAX_IDLE_PER_CPU * cpus {
+        if idle.len() > MAX_IDLE_PER_CPU * cpu_count() {
             idle.remove(0);
         }
     }
@@ -78,9 +97,10 @@ impl WorkerPool {
         self.idle.lock().unwrap_or_else(PoisonError::into_inner).retain(|worker| keep(&worker.key));
     }
 
-    /// Kills the idle workers.
-    pub(in crate::run) fn clear(&self) {
+    /// Kills the idle workers, and waits until every worker's process tree is gone.
+    pub(in crate::run) async fn shut_down(&self) {
         self.retain(|_| false);
+        self.live_trees.closed().await;
     }
 
     async fn start(
@@ -97,7 +117,8 @@ impl WorkerPool {
         let output = OutputConfig { said: sender, claims_max: Some(u64::MAX), log: &log };
         let live = LiveWorker::start(&self.spawner, program.clone(), name, &tag, output, drop);
         let messages = AsyncMutex::new(messages);
-        let mut process = WorkerProcess { live: Arc::new(live.await?), messages };
+        let tree_guard = self.live_trees.subscribe();
+        let mut process = WorkerProcess { live: Arc::new(live.await?), messages, tree_guard };
         let hello = process.read_hello().await?;
         let broker = BrokerAddress { kind: key.broker, url: key.broker_url.clone() };
         let worker = CallWorker { key, hello, process, client_count: AtomicU32::new(0) };
@@ -106,16 +127,28 @@ impl WorkerPool {
     }
 }
 
+fn cpu_count() -> usize {
+    std::thread::available_parallelism().map_or(1, usize::from)
+}
+
 /// A process that is killed when this is dropped.
 struct WorkerProcess {
     live: Arc<LiveWorker>,
     messages: AsyncMutex<UnboundedReceiver<WorkerMessage>>,
+    tree_guard: watch::Receiver<()>,
 }
 
 impl Drop for WorkerProcess {
     fn drop(&mut self) {
         // It may have exited already.
-        let _ = self.live.kill();
+        let _ = self.live.kill_main_process();
+        let live = Arc::clone(&self.live);
+        let tree_guard = self.tree_guard.clone();
+        // This scans `/proc` repeatedly. On a runtime thread, it would stall proxies and timers.
+        std::thread::spawn(move || {
+            live.kill_process_tree();
+            drop(tree_guard);
+        });
     }
 }
 

@@ -19,6 +19,9 @@ use crate::run::servers::ClassifiedError;
 use crate::spec::script::Action;
 use crate::workers::calls::{Arguments, Request};
 
+/// Waiting this long for the response to a ping costs less than a new worker.
+const LAST_PONG_TIMEOUT: Duration = Duration::from_secs(2);
+
 /// Why a script cannot continue.
 pub(super) enum Halt {
     /// The client hung or crashed, and the history says so.
@@ -88,7 +91,10 @@ impl<'a> Session<'a> {
     pub(super) async fn run(self) -> Result<(), Halt> {
         let script = async {
             self.run_steps().await;
-            self.drain().await
+            self.drain().await?;
+            let pong = self.wait_until(|state| !state.awaits_pong);
+            let _ = tokio::time::timeout(LAST_PONG_TIMEOUT, pong).await;
+            Ok::<(), Halt>(())
         };
         tokio::select! {
             biased;
