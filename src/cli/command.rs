@@ -332,11 +332,21 @@ pub fn main() -> u8 {
         None => output::report_error(error),
     };
     match tokio::runtime::Builder::new_multi_thread().enable_all().build() {
-        Ok(runtime) => runtime.block_on(dispatch(command)).unwrap_or_else(report_error),
+        Ok(runtime) => run_on(runtime, command).unwrap_or_else(report_error),
         Err(error) => {
             output::fail(exit::INCONCLUSIVE, format!("cannot start the runtime: {error}"))
         }
     }
+}
+
+fn run_on(runtime: tokio::runtime::Runtime, command: Command) -> Result<u8, Error> {
+    let is_search = matches!(&command, Command::Chaos { arguments, .. } if arguments.is_vary());
+    let result = runtime.block_on(dispatch(command));
+    if is_search {
+        // Dropping it would wait for the blocking reads of cancelled units, beyond the budget.
+        std::mem::forget(runtime);
+    }
+    result
 }
 
 /// Logs warnings to standard error, unless `RUST_LOG` sets another filter.

@@ -4,7 +4,7 @@
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, mpsc};
 use std::time::Instant;
 use std::{fs, io};
 
@@ -16,8 +16,8 @@ use super::options::RunOptions;
 use super::reaper::Reaper;
 use super::{connect_and_clean_up, interrupt, output_dir, progress, record, worker_builds};
 use crate::containers::image::recipes_folder;
-use crate::drivers::Error;
 use crate::drivers::planning::RunnablePlan;
+use crate::drivers::{Error, stderr};
 use crate::env::ports::PortAllocator;
 use crate::env::run_lock::RunLock;
 use crate::env::settings::ServerSettings;
@@ -49,8 +49,8 @@ pub(crate) struct Session {
     /// The baselines and negative controls, which run once for all cells that plan them.
     shared_units: RefCell<Vec<(Unit, StartedUnit)>>,
     unit_count: std::cell::Cell<u64>,
-    _run_lock: RunLock,
-    _reaper: Option<Reaper>,
+    run_lock: RunLock,
+    reaper: Option<Reaper>,
 }
 
 impl Session {
@@ -106,8 +106,8 @@ impl Session {
             tasks: RefCell::default(),
             shared_units: RefCell::default(),
             unit_count: Default::default(),
-            _run_lock: run_lock,
-            _reaper: reaper,
+            run_lock,
+            reaper,
         })
     }
 
@@ -189,14 +189,42 @@ impl Session {
     }
 
     /// Cancels the running units, and removes the servers and the histories. The logs stay.
-    pub(crate) async fn finish(&self) {
-        self.cancel.send_replace(true);
-        let mut tasks = self.tasks.take();
-        while tasks.join_next().await.is_some() {}
-        self.executor.shut_down().await;
+    /// Anything that remains at `limit` is left to the reaper, which starts when the process exits.
+    pub(crate) async fn finish(self, limit: Option<Instant>) {
+        let Self { executor, out, cancel, tasks, run_lock, reaper, .. } = self;
+        cancel.send_replace(true);
+        let mut tasks = tasks.into_inner();
+        let clean_up = async move {
+            while tasks.join_next().await.is_some() {}
+            executor.shut_down().await;
+        };
+        if !completes_by(limit.filter(|_| reaper.is_some()), clean_up).await {
+            stderr::message("the time is up: the remaining servers are removed in the background");
+            // The reaper kills a run's processes only if its lock file still exists.
+            std::mem::forget((run_lock, reaper));
+        }
         // A failure only leaves files behind.
-        let _ = fs::remove_dir_all(self.out.join("histories"));
+        let _ = fs::remove_dir_all(out.join("histories"));
     }
+}
+
+/// Runs `work` as a task, which goes on after `limit`. The wait has its own thread, because no
+/// timer fires while the runtime's threads are blocked.
+async fn completes_by(
+    limit: Option<Instant>,
+    work: impl Future<Output = ()> + Send + 'static,
+) -> bool {
+    let (sender, completed) = mpsc::channel();
+    tokio::spawn(async move {
+        work.await;
+        let _ = sender.send(());
+    });
+    let time_left = limit.map(|limit| limit.saturating_duration_since(Instant::now()));
+    let wait = move || match time_left {
+        Some(time_left) => completed.recv_timeout(time_left).is_ok(),
+        None => completed.recv().is_ok(),
+    };
+    tokio::task::spawn_blocking(wait).await.unwrap_or(false)
 }
 
 /// A judged cell. Dropping it removes the history of its subject from the session.
@@ -269,5 +297,23 @@ fn rename_unit(plan: &mut Plan, index: usize, new_id: &str) {
         for id in ids.into_iter().filter(|id| **id == old_id) {
             new_id.clone_into(id);
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+    async fn the_limit_applies_even_if_the_runtime_is_blocked() {
+        assert!(completes_by(None, async {}).await);
+        let (_release, released) = mpsc::channel::<()>();
+        let blocking = async move {
+            let _ = released.recv();
+        };
+        let limit = Instant::now() + Duration::from_millis(20);
+        assert!(!completes_by(Some(limit), blocking).await);
     }
 }

@@ -25,6 +25,11 @@ impl Budget {
         self.started + self.total - clean_up
     }
 
+    /// When the clean-up is left to the reaper. The rest of the added tenth is for exiting.
+    pub(super) fn clean_up_end(self) -> Instant {
+        self.started + self.total * 109 / 100
+    }
+
     /// When only shrinking may go on.
     pub(super) fn comparison_end(self, findings: u32) -> Instant {
         self.end() - (self.shrink_for * findings).min(self.total / 4)

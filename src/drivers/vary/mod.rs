@@ -133,15 +133,16 @@ impl<'a> Search<'a> {
         self.prepare_directory(&first_seeds).map_err(Error::Usage)?;
         self.announce();
         let started = Runner::start(&self.target, self.budget.map(Budget::end)).await;
-        let runner = &started.map_err(|error| self.explain_failed_start(error))?;
+        let runner = started.map_err(|error| self.explain_failed_start(error))?;
         let shipped = &self.shipped_scenarios();
 
-        let found = Explorer::new(self, runner, shipped).run().await;
-        let investigator = Investigator { search: self, runner, records: &found.records, shipped };
+        let found = Explorer::new(self, &runner, shipped).run().await;
+        let investigator =
+            Investigator { search: self, runner: &runner, records: &found.records, shipped };
         let findings = investigator.investigate().await;
         let summary = Summary::new(self, &found, findings, shipped.len());
         self.write_reports(&summary, &found, shipped);
-        runner.session.finish().await;
+        runner.session.finish(self.budget.map(Budget::clean_up_end)).await;
         Ok(summary)
     }
 
