@@ -99,6 +99,8 @@ struct SharedState {
     call_workers: WorkerPool,
     health: HealthMonitor,
     job_slots: Semaphore,
+    /// If set, scripts with a cluster or server-wide steps take these instead, and delay no others.
+    costly_slots: Option<Semaphore>,
     setup: RunSetup,
     progress: ProgressSender,
     checkpoint: Mutex<Checkpoint>,
@@ -115,9 +117,9 @@ impl SharedState {
         servers: ServerPool,
         progress: ProgressSender,
         has_stages: bool,
-    ) -> Result<Arc<Self>, EnvError> {
+    ) -> Result<Self, EnvError> {
         let spawner = Spawner::start()?.with_labels(setup.boot.labels.clone());
-        Ok(Arc::new(Self {
+        Ok(Self {
             servers,
             admission: Admission::default(),
             cohorts: Cohorts::default(),
@@ -125,13 +127,18 @@ impl SharedState {
             spawner,
             health: HealthMonitor::start(),
             job_slots: Semaphore::new(setup.jobs.max(1)),
+            costly_slots: None,
             setup,
             progress,
             checkpoint: Mutex::default(),
             peak_kib: Mutex::default(),
             start_no_more: watch::Sender::new(false),
             has_stages,
-        }))
+        })
+    }
+
+    fn slots_for(&self, unit: &Unit) -> &Semaphore {
+        self.costly_slots.as_ref().filter(|_| unit.is_costly_script()).unwrap_or(&self.job_slots)
     }
 
     fn checkpoint(&self) -> MutexGuard<'_, Checkpoint> {
@@ -190,7 +197,7 @@ pub(crate) async fn execute_with_checkpoints(
     let leases = distinct_leases(plan);
     let logs = ServerLogs::in_folder(setup.out.join("logs"));
     let servers = ServerPool::boot_with_logs(leases, &setup.boot, &progress, logs.clone());
-    let shared = SharedState::new(setup, servers.clone(), progress, stages.is_some())?;
+    let shared = Arc::new(SharedState::new(setup, servers.clone(), progress, stages.is_some())?);
 
     let mut units = longest_first(&plan.units);
     run_in_parallel(&shared, &units, 0, save).await;

@@ -258,6 +258,15 @@ impl Records {
         }
     }
 
+    /// Whether a violation that only the subject has had still needs runs.
+    pub(super) fn has_strong_suspicion(&self) -> bool {
+        self.differences().iter().any(|difference| {
+            difference.change == Change::New
+                && difference.suspicion == Suspicion::Strong
+                && difference.status == Status::Open
+        })
+    }
+
     /// The most urgent batch among the tests that have none running.
     pub(super) fn next_batch(
         &self,

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use futures_util::future::{FutureExt, LocalBoxFuture};
 use futures_util::stream::{FuturesUnordered, StreamExt};
 
+use super::cohort_schedule::CohortSchedule;
 use super::compare::{Batch, Records, Test, Urgency};
 use super::coverage::Coverage;
 use super::guidance::Guide;
@@ -30,10 +31,6 @@ const TRIAL_SEEDS: usize = 12;
 const SEEDS_PER_LOW_URGENCY_RUN: usize = 4;
 /// Each job starts a worker. If most runs met that load, it would hide bugs that depend on timers.
 const MIN_SEEDS_PER_JOB: usize = 5;
-/// Costly seeds need about this long to boot their servers and run.
-const COHORT_TIME: Duration = Duration::from_secs(90);
-/// After costly seeds, the others get this many times as long.
-const COHORT_PAUSE_FACTOR: u32 = 3;
 
 /// Everything that the loop has found out.
 #[derive(Default)]
@@ -53,6 +50,7 @@ struct RunningBatch {
     results: Results,
     remaining: usize,
     weight: usize,
+    is_costly: bool,
 }
 
 type RunningTrial<'a> = LocalBoxFuture<'a, (Test, Version, Option<RunResult>)>;
@@ -72,8 +70,7 @@ pub(super) struct Explorer<'a> {
     started: Instant,
     /// The costly seeds that are running.
     cohort: Vec<Test>,
-    /// When they started or, if there are none, when the next may start.
-    cohort_start: Instant,
+    cohort_schedule: CohortSchedule,
     low_urgency_runs: usize,
     inconclusive_streak: usize,
 }
@@ -101,7 +98,7 @@ impl<'a> Explorer<'a> {
             trials: FuturesUnordered::new(),
             started,
             cohort: Vec::new(),
-            cohort_start: started + COHORT_TIME,
+            cohort_schedule: CohortSchedule::new(started),
             low_urgency_runs: 0,
             inconclusive_streak: 0,
         }
@@ -110,7 +107,7 @@ impl<'a> Explorer<'a> {
     pub(super) async fn run(mut self) -> Exploration {
         let mut next_progress = self.started + PROGRESS_INTERVAL;
         while !self.must_stop() {
-            while self.used_slots(|_| true) < self.runner.jobs && self.start_next() {}
+            while self.start_next() {}
             let wake_up = self.comparison_end().map_or(next_progress, |end| end.min(next_progress));
             match tokio::time::timeout_at(wake_up.into(), self.trials.next()).await {
                 Ok(Some((test, version, Some(run)))) => self.add_run(test, version, run),
@@ -165,18 +162,23 @@ impl<'a> Explorer<'a> {
             || self.comparison_end().is_some_and(|end| Instant::now() >= end)
     }
 
-    fn used_slots(&self, is_counted: impl Fn(&Test) -> bool) -> usize {
-        let counted = self.batches.iter().filter(|(test, _)| is_counted(test));
+    fn used_slots(&self, is_counted: impl Fn(&Test, &RunningBatch) -> bool) -> usize {
+        let counted = self.batches.iter().filter(|(test, running)| is_counted(test, running));
         counted.map(|(_, running)| running.remaining * running.weight).sum()
     }
 
     /// Returns whether it has started anything.
     fn start_next(&mut self) -> bool {
-        if self.has_reference() && self.start_comparison() {
+        // Costly runs last for minutes, so they hold up new tests but no comparison.
+        let can_compare = self.used_slots(|_, running| !running.is_costly) < self.runner.jobs;
+        if self.has_reference() && can_compare && self.start_comparison() {
             return true;
         }
         let is_searching = !self.search_time_left().is_zero();
-        is_searching && (self.start_scenario() || self.start_cohort() || self.start_seed())
+        let has_room = self.used_slots(|_, _| true) < self.runner.jobs;
+        is_searching
+            && has_room
+            && (self.start_scenario() || self.start_cohort() || self.start_seed())
     }
 
     fn start_comparison(&mut self) -> bool {
@@ -201,7 +203,7 @@ impl<'a> Explorer<'a> {
 
     /// A third of the slots stay for seeds, so that slow scenarios cannot use up a small budget.
     fn start_scenario(&mut self) -> bool {
-        let has_room = self.used_slots(|test| !test.is_seed()) * 3 < self.runner.jobs * 2;
+        let has_room = self.used_slots(|test, _| !test.is_seed()) * 3 < self.runner.jobs * 2;
         if !has_room || !self.has_scenarios_to_start() {
             return false;
         }
@@ -211,14 +213,27 @@ impl<'a> Explorer<'a> {
         true
     }
 
+    fn may_start_cohort(&self) -> bool {
+        if self.has_scenarios_to_start() || self.batches.values().any(|running| running.is_costly) {
+            return false;
+        }
+        let records = &self.found.records;
+        let durations = || records.seed_runs(Version::Subject).map(|run| run.duration);
+        let mean_seed = durations().sum::<Duration>() / durations().count().max(1) as u32;
+        let is_due =
+            self.cohort_schedule.is_due(Instant::now(), self.search_time_left(), mean_seed);
+        is_due && !(self.has_reference() && records.has_strong_suspicion())
+    }
+
+    /// A third of the slots stay for other seeds.
     fn start_cohort(&mut self) -> bool {
-        let is_due = self.cohort.is_empty() && Instant::now() >= self.cohort_start;
-        if !is_due || self.has_scenarios_to_start() || self.search_time_left() < COHORT_TIME {
+        if !self.cohort.is_empty() || !self.may_start_cohort() {
             return false;
         }
         let Some(queue) = &mut self.queue else { return false };
-        self.cohort_start = Instant::now();
-        for candidate in queue.next_cohort(&self.guide, self.runner.jobs) {
+        self.cohort_schedule.note_started(Instant::now());
+        let size = (self.runner.jobs * 2).div_ceil(3);
+        for candidate in queue.next_cohort(&self.guide, size) {
             if self.start_if_supported(&candidate) {
                 self.cohort.push(Test::Seed(candidate.seed));
             }
@@ -292,7 +307,9 @@ impl<'a> Explorer<'a> {
             }
         }
         let weight = runner.weight(load);
-        let running = RunningBatch { batch, results: Results::default(), remaining, weight };
+        let is_costly = trials.iter().any(|(_, trial)| trial.is_costly());
+        let running =
+            RunningBatch { batch, results: Results::default(), remaining, weight, is_costly };
         self.batches.insert(test, running);
     }
 
@@ -379,7 +396,8 @@ impl<'a> Explorer<'a> {
 
     fn leave_cohort(&mut self, test: &Test) {
         if self.cohort == std::slice::from_ref(test) {
-            self.cohort_start = Instant::now() + self.cohort_start.elapsed() * COHORT_PAUSE_FACTOR;
+            let has_follow_up = self.queue.as_ref().is_some_and(SeedQueue::has_follow_up);
+            self.cohort_schedule.note_ended(Instant::now(), has_follow_up);
         }
         self.cohort.retain(|member| member != test);
     }

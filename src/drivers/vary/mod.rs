@@ -6,6 +6,7 @@ mod broker_options;
 mod budget;
 mod case;
 mod client_config;
+mod cohort_schedule;
 mod compare;
 mod coverage;
 #[cfg(test)]

@@ -15,7 +15,7 @@ use crate::drivers::pipeline::options::{ProgressOutput, RunOptions};
 use crate::drivers::pipeline::session::{FinishedCell, Session};
 use crate::drivers::pipeline::{output_dir, progress, record};
 use crate::drivers::{Error, generated, render_problems, stderr};
-use crate::plan::Plan;
+use crate::plan::{Plan, Unit};
 use crate::suite::Problem;
 
 const ROUNDS_DIR: &str = "rounds";
@@ -59,6 +59,10 @@ impl Trial {
         Self { version, plan: Ok(plan.clone()), generated: None }
     }
 
+    pub(super) fn is_costly(&self) -> bool {
+        self.plan.iter().flat_map(|plan| &plan.units).any(Unit::is_costly_script)
+    }
+
     pub(super) fn is_unsupported(&self) -> bool {
         self.plan.iter().flat_map(|plan| &plan.cells).any(|cell| cell.unsupported.is_some())
     }
@@ -70,6 +74,8 @@ pub(super) struct Runner<'a> {
     pub(super) jobs: usize,
     /// Runs wait here and not in the session, so that dropping one before its start withdraws it.
     slots: Semaphore,
+    /// For costly runs, which can wait long for their cluster.
+    costly_slots: Semaphore,
 }
 
 impl<'a> Runner<'a> {
@@ -90,7 +96,13 @@ impl<'a> Runner<'a> {
         let options = RunOptions { out, progress, jobs: Some(jobs), ..options.clone() };
         let samples = target.versions().iter().map(|version| &target.side(*version).sample);
         let session = Session::start(&Vec::from_iter(samples), &options, deadline).await?;
-        Ok(Self { target, session, jobs, slots: Semaphore::new(jobs) })
+        Ok(Self {
+            target,
+            session,
+            jobs,
+            slots: Semaphore::new(jobs),
+            costly_slots: Semaphore::new(jobs),
+        })
     }
 
     /// How many of the `jobs` slots a run takes.
@@ -113,7 +125,8 @@ impl<'a> Runner<'a> {
         let _slots = if joins_cohort {
             None
         } else {
-            self.slots.acquire_many(self.weight(load) as u32).await.ok()
+            let slots = if trial.is_costly() { &self.costly_slots } else { &self.slots };
+            slots.acquire_many(self.weight(load) as u32).await.ok()
         };
         let cell = self.session.run(plan).await?;
         let mut run = RunResult::of(&cell.report, &cell.subject, cell.history.as_ref());

@@ -57,6 +57,8 @@ pub(super) struct SeedQueue<'a> {
     ordinary: VecDeque<Candidate>,
     /// Those that need a cluster or restart their broker.
     costly: VecDeque<Candidate>,
+    /// The seeds with server-wide steps for the cluster of the previous cohort.
+    follow_up: Vec<Candidate>,
     is_guided_turn: bool,
 }
 
@@ -73,6 +75,7 @@ impl<'a> SeedQueue<'a> {
             seeds: seeds.peekable(),
             ordinary: VecDeque::new(),
             costly: VecDeque::new(),
+            follow_up: Vec::new(),
             is_guided_turn: true,
         }
     }
@@ -110,14 +113,28 @@ impl<'a> SeedQueue<'a> {
     }
 
     /// The best costly seeds of the earliest block that has any left. They share their servers and
-    /// restarts. Up to `count` of them have server-wide steps, and as many have none.
+    /// restarts. Those with server-wide steps lock the cluster, so they form a second cohort, which
+    /// can wait until the first is compared.
     pub(super) fn next_cohort(&mut self, guide: &Guide, count: usize) -> Vec<Candidate> {
+        if self.has_follow_up() {
+            return std::mem::take(&mut self.follow_up);
+        }
         let block = self.costly.front().map(|first| block_of(first.seed));
         let size = self.costly.partition_point(|other| Some(block_of(other.seed)) == block);
         let ranked = best_first(self.costly.drain(..size).collect(), guide);
-        let (calm, disturbing): (Vec<_>, Vec<_>) =
+        let (mut calm, mut disturbing): (Vec<_>, Vec<_>) =
             ranked.into_iter().partition(|member| member.case.server_sequence().is_empty());
-        calm.into_iter().take(count).chain(disturbing.into_iter().take(count)).collect()
+        calm.truncate(count);
+        disturbing.truncate(count);
+        if calm.is_empty() {
+            return disturbing;
+        }
+        self.follow_up = disturbing;
+        calm
+    }
+
+    pub(super) fn has_follow_up(&self) -> bool {
+        !self.follow_up.is_empty()
     }
 }
 

@@ -105,7 +105,7 @@ impl CohortDriver {
             let server = shared.servers.acquire(&lease).await;
             let size = u32::try_from(self.cohort.close()).unwrap_or(u32::MAX);
             // The semaphore is never closed.
-            let job_slots = shared.job_slots.acquire_many(size).await.ok();
+            let job_slots = shared.slots_for(unit).acquire_many(size).await.ok();
             (broker_lock, reservation, server, job_slots)
         };
         let (_broker_lock, _reservation, server, job_slots) = tokio::select! {

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use tokio::sync::RwLock;
+use tokio::sync::{RwLock, Semaphore};
 
 use super::checkpoint::Checkpoint;
 use super::{RunSetup, SharedState, create_folder, shut_down, unit_task};
@@ -42,7 +42,9 @@ impl Executor {
         create_folder(&setup.out.join("logs"))?;
         let logs = ServerLogs::in_folder(setup.out.join("logs"));
         let servers = ServerPool::boot_with_logs([], &setup.boot, &progress, logs.clone());
+        let costly_slots = Some(Semaphore::new(setup.jobs.max(1)));
         let shared = SharedState::new(setup, servers, progress, false)?;
+        let shared = Arc::new(SharedState { costly_slots, ..shared });
         Ok(Self { shared, logs, next_index: AtomicUsize::new(0), uses: Mutex::default() })
     }
 
@@ -56,7 +58,8 @@ impl Executor {
     }
 
     /// Runs a unit with a new id, and returns its entries for a run record.
-    pub(crate) async fn run(&self, unit: Unit) -> Checkpoint {
+    pub(crate) async fn run(&self, mut unit: Unit) -> Checkpoint {
+        unit.lease = broker_lease(&unit);
         let leases: Vec<Lease> = reusable_leases(&unit).collect();
         let mut guards = Vec::new();
         // Every unit locks the broker first, which prevents deadlocks.
@@ -93,7 +96,7 @@ impl Executor {
 
     /// Takes note of whether a unit that has ended found its broker usable.
     pub(crate) fn note_health(&self, unit: &Unit, is_usable: bool) {
-        self.with_use(&(unit.server.clone(), unit.lease), |server| {
+        self.with_use(&(unit.server.clone(), broker_lease(unit)), |server| {
             server.failures = if is_usable { 0 } else { server.failures + 1 };
         });
     }
@@ -144,6 +147,15 @@ impl Executor {
     pub(crate) async fn shut_down(&self) {
         let SharedState { call_workers, servers, .. } = &*self.shared;
         tokio::join!(call_workers.shut_down(), shut_down(servers, &self.logs));
+    }
+}
+
+/// A cohort that restarts a lone broker gets a second one, so that other units need not wait.
+fn broker_lease(unit: &Unit) -> LeaseKind {
+    let restarts_lone_broker = unit.server.nodes == 1 && !unit.server_wide_steps().is_empty();
+    match unit.lease {
+        LeaseKind::Shared if restarts_lone_broker => LeaseKind::Exclusive,
+        planned => planned,
     }
 }
 

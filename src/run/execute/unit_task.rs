@@ -148,7 +148,7 @@ async fn wait_for_start<'a>(
     // This comes before the job slot, so that a unit that waits for a server blocks no other unit.
     let reservation = shared.servers.reserve(unit).await;
     // The semaphore is never closed.
-    let job_slot = shared.job_slots.acquire().await.ok();
+    let job_slot = shared.slots_for(unit).acquire().await.ok();
     admission.note_started();
     (admission, Some(reservation), job_slot)
 }

@@ -121,6 +121,7 @@ fn a_violation_that_the_time_has_left_uncompared_is_undecided() {
         let results = Results { subject: vec![run_with(&symptom)], reference: Vec::new() };
         records.add(Test::Seed(1), Batch::First(Version::Subject), results);
         assert_eq!(records.undecided().len(), undecided_count);
+        assert_eq!(records.has_strong_suspicion(), symptom.is_violation());
         let next = records.next_batch(|_| false).map(|(_, batch, _)| batch);
         assert_eq!(next, Some(Batch::First(Version::Reference)));
     }
