@@ -87,6 +87,9 @@ pub(super) enum Urgency {
     /// It may well be new.
     High,
     Normal,
+    /// An anomaly after faults, in a seed that the reference has not run. Most are ordinary, so
+    /// these get a share of the time until the last seed has started.
+    Deferred,
     /// A fix, or an anomaly that both versions have elsewhere. These get a share of the time.
     Low,
 }
@@ -247,14 +250,18 @@ impl Records {
 
     fn urgency(&self, difference: &Difference<'_>) -> Urgency {
         let symptom = difference.symptom;
+        let follows_faults = matches!(symptom, Symptom::Anomaly { has_faults: true, .. });
+        let is_compared = !self.tests[difference.test].first.reference.is_empty();
         if difference.change == Change::Fixed {
             Urgency::Low
         } else if difference.suspicion == Suspicion::Strong || difference.lead() > 0 {
             Urgency::High
-        } else if symptom.is_violation() || !self.is_common(symptom) {
-            Urgency::Normal
-        } else {
+        } else if !symptom.is_violation() && self.is_common(symptom) {
             Urgency::Low
+        } else if follows_faults && !is_compared {
+            Urgency::Deferred
+        } else {
+            Urgency::Normal
         }
     }
 

@@ -185,9 +185,12 @@ impl<'a> Explorer<'a> {
         let records = &self.found.records;
         let next = records.next_batch(|test| self.batches.contains_key(test));
         let Some((test, batch, urgency)) = next else { return false };
-        if urgency == Urgency::Low && self.queue.is_some() {
-            let is_due = self.low_urgency_runs * SEEDS_PER_LOW_URGENCY_RUN < records.tests.len();
-            if !is_due || self.search_time_left().is_zero() {
+        let is_searching = !self.search_time_left().is_zero();
+        let is_rationed = urgency == Urgency::Low || urgency == Urgency::Deferred && is_searching;
+        if is_rationed && self.queue.is_some() {
+            let seed_count = records.seed_runs(Version::Subject).count();
+            let is_due = self.low_urgency_runs * SEEDS_PER_LOW_URGENCY_RUN < seed_count;
+            if !is_due || !is_searching {
                 return false;
             }
             self.low_urgency_runs += batch.versions().len();

@@ -80,17 +80,19 @@ impl Guide {
         traits.iter().map(rate).fold(0.0, f64::max)
     }
 
-    /// An average seed scores about 1, and each untried trait adds 1.
+    /// An average seed scores about 1, and untried traits add to that. Each adds less than the one
+    /// before, or else the largest seed would always win.
     pub(super) fn score(&self, traits: &BTreeSet<Trait>) -> f64 {
         let usual_yield = self.overall.recent_yield;
         let mut score = 0.0;
+        let mut untried: f64 = 0.0;
         for experience in traits.iter().map(|drawn| self.experience(drawn)) {
             let is_measured = experience.finished > 0 && usual_yield > 0.0;
             let ratio = if is_measured { experience.recent_yield / usual_yield } else { 1.0 };
             score += ratio / traits.len() as f64;
-            score += f64::from(experience.started + 1).powi(-2);
+            untried += f64::from(experience.started + 1).powi(-2);
         }
-        score * (1.0 - self.risk(traits))
+        (score + untried.ln_1p()) * (1.0 - self.risk(traits))
     }
 }
 

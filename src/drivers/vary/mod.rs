@@ -8,6 +8,7 @@ mod case;
 mod client_config;
 mod cohort_schedule;
 mod compare;
+mod cost;
 mod coverage;
 #[cfg(test)]
 mod exclusions;

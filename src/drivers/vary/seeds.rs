@@ -5,10 +5,10 @@ use std::collections::{BTreeSet, VecDeque};
 use std::iter::Peekable;
 
 use super::case::Case;
-use super::generate;
 use super::guidance::Guide;
 use super::space::Space;
 use super::traits::{self, Trait};
+use super::{cost, generate};
 
 /// A timed search runs about a third of a block's seeds.
 pub(super) const BLOCK_SIZE: u64 = 480;
@@ -139,7 +139,8 @@ impl<'a> SeedQueue<'a> {
 }
 
 fn best_first(mut candidates: Vec<Candidate>, guide: &Guide) -> Vec<Candidate> {
-    let score = |candidate: &Candidate| guide.score(&candidate.traits);
+    let score =
+        |candidate: &Candidate| guide.score(&candidate.traits) / cost::of_case(&candidate.case);
     candidates.sort_by(|first, second| score(second).total_cmp(&score(first)));
     candidates
 }

@@ -126,3 +126,18 @@ fn a_violation_that_the_time_has_left_uncompared_is_undecided() {
         assert_eq!(next, Some(Batch::First(Version::Reference)));
     }
 }
+
+#[test]
+fn an_anomaly_after_faults_is_deferred_until_the_reference_lacks_it() {
+    let urgency = |records: &Records| records.next_batch(|_| false).map(|(_, _, urgency)| urgency);
+    let mut records = Records::default();
+    for (version, run, expected) in [
+        (Version::Subject, run_with(&DUPLICATE), Urgency::Deferred),
+        (Version::Reference, RunResult::default(), Urgency::Normal),
+    ] {
+        let mut results = Results::default();
+        results.add(version, run);
+        records.add(Test::Seed(1), Batch::First(version), results);
+        assert_eq!(urgency(&records), Some(expected));
+    }
+}
