@@ -11,7 +11,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use tokio::net::TcpStream;
 
 use super::sock_diag::inode_of;
-use super::tag::{all_pids, tag_of};
+use super::tag::{all_pids, tag_of, worker_pids};
 
 /// In `/proc/PID/net`. They list the sockets in the network namespace of that process.
 const TABLES: [&str; 2] = ["tcp", "tcp6"];
@@ -79,6 +79,11 @@ impl SocketOwner {
     }
 
     fn of_inode(inode: u64) -> Self {
+        // Most connections come from a worker itself, which saves reading every environment.
+        let worker = worker_pids().into_iter().rfind(|pid| has_socket(*pid, inode));
+        if let Some(tag) = worker.and_then(tag_of) {
+            return Self { inode, mark: Some(tag) };
+        }
         // A process that connects has usually just started, so the highest pids are tried first.
         let mut pids = all_pids().into_iter().rev();
         let tag = pids.find_map(|pid| tag_of(pid).filter(|_| has_socket(pid, inode)));

@@ -53,6 +53,11 @@ fn groups() -> MutexGuard<'static, BTreeMap<u32, Group>> {
     GROUPS.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
+/// The ids of the workers that this runner has started. Some may have exited.
+pub(super) fn worker_pids() -> Vec<u32> {
+    groups().keys().copied().collect()
+}
+
 /// The tag of a live process.
 pub fn tag_of(pid: u32) -> Option<String> {
     tag_in_environment(pid).or_else(|| tag_of_group(pid))

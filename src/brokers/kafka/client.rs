@@ -137,11 +137,47 @@ pub(super) fn is_fully_replicated(
     }))
 }
 
+/// Takes two requests for each leader, not for each partition. `None` if an offset is missing.
+fn batched_watermarks(
+    consumer: &ObserverConsumer,
+    topic: &str,
+    partitions: i32,
+) -> Result<Option<OffsetRanges>, KafkaError> {
+    // As timestamps, `Beginning` and `End` ask for the earliest and the latest offset.
+    let query = |timestamp: Offset| -> Result<TopicPartitionList, KafkaError> {
+        let mut request = TopicPartitionList::new();
+        for partition in 0..partitions {
+            request.add_partition_offset(topic, partition, timestamp)?;
+        }
+        consumer.offsets_for_times(request, REQUEST_TIMEOUT)
+    };
+    let lows = query(Offset::Beginning)?;
+    let highs = query(Offset::End)?;
+    let offset_in = |response: &TopicPartitionList, partition: i32| -> Option<i64> {
+        let entry = response.find_partition(topic, partition)?;
+        entry.error().ok()?;
+        entry.offset().to_raw().filter(|offset| *offset >= 0)
+    };
+    let ranges = (0..partitions).map(|partition| {
+        let range = offset_in(&lows, partition).zip(offset_in(&highs, partition))?;
+        Some((partition, range))
+    });
+    Ok(ranges.collect())
+}
+
 pub(super) fn watermarks(
     consumer: &ObserverConsumer,
     topic: &str,
     partitions: i32,
 ) -> Result<OffsetRanges, KafkaError> {
+    if partitions > 1 {
+        match batched_watermarks(consumer, topic, partitions) {
+            Ok(Some(ranges)) => return Ok(ranges),
+            Err(error) if is_connection_error(&error) => return Err(error),
+            // Separate requests give the error of the partition that has failed.
+            Ok(None) | Err(_) => {}
+        }
+    }
     let mut ranges = OffsetRanges::new();
     for partition in 0..partitions {
         ranges.insert(partition, consumer.fetch_watermarks(topic, partition, REQUEST_TIMEOUT)?);

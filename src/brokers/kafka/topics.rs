@@ -116,6 +116,7 @@ impl KafkaObserver {
 #[cfg(test)]
 mod tests {
     use rdkafka::mocking::MockCluster;
+    use rdkafka::producer::{FutureProducer, FutureRecord};
     use rdkafka::types::{RDKafkaApiKey, RDKafkaRespErr};
 
     use super::*;
@@ -136,5 +137,20 @@ mod tests {
         let query = |consumer: &ObserverConsumer| client::watermarks(consumer, "orders", 2);
         let watermarks = observer.clients.call_once(&observer.reader_group, query).await;
         assert_eq!(watermarks.expect("no error is left"), [(0, (0, 0)), (1, (0, 0))].into());
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn each_partition_has_its_own_watermarks() {
+        let cluster = MockCluster::new(1).expect("a mock cluster");
+        cluster.create_topic("orders", 2, 1).expect("a topic");
+        let bootstrap = cluster.bootstrap_servers();
+        let producer: FutureProducer =
+            client::base_config(&bootstrap).create().expect("a producer");
+        let record = FutureRecord::<(), str>::to("orders").partition(1).payload("order");
+        producer.send(record, REQUEST_TIMEOUT).await.expect("published");
+        let observer = KafkaObserver::new(&bootstrap, 1).expect("an observer");
+
+        let watermarks = observer.watermarks("orders").await.expect("read");
+        assert_eq!(watermarks, Some([(0, (0, 0)), (1, (0, 1))].into()));
     }
 }

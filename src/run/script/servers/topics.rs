@@ -2,6 +2,8 @@
 
 use std::time::{Duration, Instant};
 
+use futures_util::future::try_join_all;
+
 use super::ScriptServers;
 use super::injector::cluster_error;
 use crate::brokers::kafka::leadership::Topics;
@@ -16,6 +18,8 @@ use crate::wait;
 /// The runner's own clients also have to reconnect and find the leaders after a server step.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(30);
 const RETRY_INTERVAL: Duration = Duration::from_millis(250);
+/// Reads share a connection, so too many at once would use up each other's timeouts.
+const PARALLEL_READS: usize = 3;
 
 /// A topic's log at a time when it had no open transaction.
 pub(super) struct StableLog {
@@ -73,12 +77,14 @@ impl ScriptServers<'_> {
     async fn read_backlog(&self) -> Result<u64, BrokerError> {
         let group = self.names.destinations.values().next().map_or("", String::as_str);
         let mut backlog = 0;
-        for topic in self.topics() {
-            backlog += if self.script.has_transactions() {
-                self.committed_backlog(&topic, group).await?
-            } else {
-                self.broker.backlog(&topic, TopicRole::Source, group).await?
-            };
+        let topics = self.topics();
+        for chunk in topics.chunks(PARALLEL_READS) {
+            let mut reads = Vec::new();
+            for topic in chunk {
+                reads.push(self.topic_backlog(topic, group));
+            }
+            let counts = try_join_all(reads).await?;
+            backlog += counts.iter().sum::<u64>();
         }
         // A message moves from its topic to the retry topic, so this order misses none.
         if self.script.uses(Action::Retry) {
@@ -87,8 +93,11 @@ impl ScriptServers<'_> {
         Ok(backlog)
     }
 
-    /// Markers and aborted records also have offsets, so the group's lag would be too large.
-    async fn committed_backlog(&self, topic: &UnitNames, group: &str) -> Result<u64, BrokerError> {
+    async fn topic_backlog(&self, topic: &UnitNames, group: &str) -> Result<u64, BrokerError> {
+        if !self.script.has_transactions() {
+            return self.broker.backlog(topic, TopicRole::Source, group).await;
+        }
+        // Markers and aborted records also have offsets, so the group's lag would be too large.
         let log = self.stable_log(topic).await?;
         let cursor = self.broker.cursor(topic, TopicRole::Source, group).await?;
         let committed = log.iter().filter(|entry| !entry.aborted);
@@ -98,17 +107,18 @@ impl ScriptServers<'_> {
     /// Reads a topic once its transactions have ended. Until then, their records and all later
     /// ones look aborted.
     async fn stable_log(&self, topic: &UnitNames) -> Result<Vec<LogEntry>, BrokerError> {
-        let mut logs = self.stable_logs.lock().await;
         loop {
             // A log that grew during the read may have a new open transaction.
             let end = self.broker.counts(topic, TopicRole::Source).await?.messages_in;
+            let logs = self.stable_logs.lock().await;
             if let Some(log) = logs.get(&topic.source).filter(|log| log.end == end) {
                 return Ok(log.entries.clone());
             }
+            drop(logs);
             // Only this read waits until the broker has aborted an abandoned transaction.
             self.broker.read_messages(topic, TopicRole::Source).await?;
             let entries = self.broker.read_log(topic, TopicRole::Source).await?;
-            logs.insert(topic.source.clone(), StableLog { end, entries });
+            self.stable_logs.lock().await.insert(topic.source.clone(), StableLog { end, entries });
         }
     }
 
