@@ -340,7 +340,7 @@ pub fn main() -> u8 {
 }
 
 fn run_on(runtime: tokio::runtime::Runtime, command: Command) -> Result<u8, Error> {
-    let is_search = matches!(&command, Command::Chaos { arguments, .. } if arguments.is_vary());
+    let is_search = matches!(&command, Command::Chaos { options, .. } if options.is_vary());
     let result = runtime.block_on(dispatch(command));
     if is_search {
         // Dropping it would wait for the blocking reads of cancelled units, beyond the budget.

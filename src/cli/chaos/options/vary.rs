@@ -44,7 +44,7 @@ pub(super) struct VaryOptions {
 }
 
 impl ChaosArguments {
-    pub(in crate::cli::chaos) fn is_vary(&self) -> bool {
+    pub(in crate::cli) fn is_vary(&self) -> bool {
         self.vary.vary
     }
 
