@@ -13,7 +13,7 @@ use crate::env::EnvError;
 
 /// How to use an engine that this process cannot reach, or whose published ports it cannot reach.
 pub(crate) const RUNNER_IMAGE_ADVICE: &str = "start the ackproof runner image on that engine, with \
-    `--network host` and the engine's socket mounted at /var/run/docker.sock";
+    the launcher or with `--network host` and the engine's socket mounted at /var/run/docker.sock";
 
 /// How long the engine may take to report its version.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);

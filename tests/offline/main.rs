@@ -19,6 +19,7 @@ mod explain;
 mod histories;
 #[cfg(feature = "servers")]
 mod init;
+mod launcher;
 mod recipes;
 #[cfg(feature = "servers")]
 mod recordings;
