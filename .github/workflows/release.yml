@@ -9,21 +9,29 @@ permissions:
 
 jobs:
   build:
-    runs-on: ubuntu-24.04
+    strategy:
+      matrix:
+        include:
+          # The crate and the launcher are the same for all architectures.
+          - {runner: ubuntu-24.04, parts: crate archive image launcher}
+          - {runner: ubuntu-24.04-arm, parts: archive image}
+    runs-on: ${{ matrix.runner }}
     timeout-minutes: 120
     env:
-      # The binaries need the glibc of the build machine, so keep this equal to `runs-on`.
+      # The binaries need the glibc of the build machine, so keep this equal to the runners.
       BASE: ubuntu:24.04
     steps:
       - uses: actions/checkout@v6
         with:
           persist-credentials: false
       - run: sudo apt-get -q update && sudo apt-get -q install -y protobuf-compiler
-      - run: ci/release --tag "$GITHUB_REF_NAME" --base "$BASE"
+      # The image gets these plugins from this machine.
+      - run: docker compose version && docker buildx version
+      - run: ci/release --tag "$GITHUB_REF_NAME" --base "$BASE" ${{ matrix.parts }}
       - run: ci/install-check --base "$BASE"
       - uses: actions/upload-artifact@v7
         with:
-          name: dist
+          name: dist-${{ matrix.runner }}
           path: target/dist
           if-no-files-found: error
 
@@ -36,7 +44,8 @@ jobs:
     steps:
       - uses: actions/download-artifact@v8
         with:
-          name: dist
+          pattern: dist-*
+          merge-multiple: true
       - run: sha256sum --check ./*.sha256
       - run: gh release create "$GITHUB_REF_NAME" --verify-tag --generate-notes ./*
         env:
