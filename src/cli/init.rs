@@ -1,9 +1,10 @@
 //! `ackproof init`: writes a starter suite, pins and a profile into a new or empty directory, or
 //! drafts a service file from a Compose file.
 
-mod draft;
+mod question;
 
 use std::fmt::Write as _;
+use std::io::IsTerminal as _;
 use std::path::Path;
 use std::{fs, io};
 
@@ -12,7 +13,10 @@ use clap::Args;
 use super::service_file::FILE_NAMES;
 use super::{exit, output, schema};
 use crate::checks::format_count;
-use crate::containers::compose::project::Project;
+use crate::containers::compose::files::{DEFAULT_NAMES, with_override};
+use crate::containers::compose::kind::ServiceKind;
+use crate::containers::compose::project::{Project, Service};
+use crate::drivers::draft::Drafter;
 use crate::env::checkout::embedded;
 use crate::names::BrokerKind;
 use crate::suite::Problem;
@@ -29,16 +33,14 @@ const BROKERS: &str = "    brokers: [kafka]\n";
 const PARTITIONS: &str = "      partitions: 3\n";
 const KAFKA_OPTIONS: &str = "options: {kafka:";
 
-/// In the order in which Compose looks for them.
-const COMPOSE_FILES: [&str; 4] =
-    ["compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml"];
-
 #[derive(Debug, Args)]
 pub(super) struct DraftArguments {
     /// Draft ./ackproof.yaml from this Compose file, instead of creating a suite (repeatable).
-    #[arg(long, value_name = "FILE", conflicts_with_all = ["dir", "broker", "partitions"])]
-    compose: Vec<String>,
-    /// Draft it for this service of the Compose file, instead of guessing the consumer.
+    /// Without FILE, use the one in this directory.
+    #[arg(long, value_name = "FILE", num_args = 0..=1)]
+    #[arg(conflicts_with_all = ["dir", "broker", "partitions"])]
+    compose: Option<Vec<String>>,
+    /// Draft it for this service of the Compose file, instead of the likeliest consumer.
     #[arg(long, value_name = "NAME", requires = "compose")]
     service: Option<String>,
 }
@@ -52,11 +54,11 @@ pub struct InitOptions {
 
 /// Creates a suite or a service file, and returns the exit code.
 pub(super) fn run(dir: &Path, options: InitOptions, arguments: &DraftArguments) -> u8 {
-    let result = if arguments.compose.is_empty() {
+    let result = if let Some(files) = &arguments.compose {
+        write_service_file(files, arguments.service.as_deref())
+    } else {
         let summary = init(dir, options).map_err(|problem| problem.rendered.to_string());
         summary.map(|text| text + &compose_hint())
-    } else {
-        write_service_file(arguments)
     };
     match result {
         Ok(text) => output::print_result(&text, exit::OK),
@@ -68,10 +70,13 @@ fn existing_service_file() -> Option<&'static str> {
     FILE_NAMES.into_iter().find(|name| Path::new(name).symlink_metadata().is_ok())
 }
 
+pub(super) fn default_compose_file() -> Option<&'static str> {
+    DEFAULT_NAMES.into_iter().find(|name| Path::new(name).is_file())
+}
+
 /// Empty unless the working directory has a Compose file and no service file.
 fn compose_hint() -> String {
-    let compose_file = COMPOSE_FILES.into_iter().find(|name| Path::new(name).is_file());
-    match compose_file.filter(|_| existing_service_file().is_none()) {
+    match default_compose_file().filter(|_| existing_service_file().is_none()) {
         Some(name) => format!(
             "To test your own service, draft its options from its Compose file:\n  \
              ackproof init --compose {name}\n"
@@ -81,15 +86,27 @@ fn compose_hint() -> String {
 }
 
 /// Writes the draft and the scripts of its probes, and returns a summary.
-fn write_service_file(arguments: &DraftArguments) -> Result<String, String> {
+fn write_service_file(
+    named_files: &[String],
+    service_name: Option<&str>,
+) -> Result<String, String> {
     if let Some(name) = existing_service_file() {
         return Err(format!(
             "{name} already exists: move it away, as `init` never overwrites files"
         ));
     }
-    let DraftArguments { compose, service } = arguments;
-    let project = Project::read(compose.as_slice())?;
-    let drafted = draft::draft(&project, compose, service.as_deref(), Path::new("."))?;
+    let compose_files = match (named_files, default_compose_file()) {
+        ([], Some(name)) => with_override(&[name.to_owned()]),
+        ([], None) => return Err(String::from("no Compose file is here: pass --compose FILE")),
+        _ => with_override(named_files),
+    };
+    let project = Project::read(compose_files.as_slice())?;
+    let drafter = Drafter::new(&project, Path::new("."));
+    let service = match service_name {
+        Some(name) => Some(named_service(&project, name)?),
+        None => choose_service(&drafter.candidates())?,
+    };
+    let drafted = drafter.draft(&compose_files, service);
     let mut summary = String::new();
     let mut new_files: Vec<(&str, &str)> = drafted.scripts.clone();
     // The user may have adapted the script of an earlier draft.
@@ -100,14 +117,42 @@ fn write_service_file(arguments: &DraftArguments) -> Result<String, String> {
         create_file(path, content).map_err(|error| write_problem(path, &error).to_string())?;
         let _ = writeln!(summary, "wrote {name}");
     }
+    let subject = match service {
+        Some(service) => format!("the service `{}`", service.name),
+        None => String::from("a command on the host, with the servers"),
+    };
+    let _ = writeln!(summary, "\nIt tests {subject} of {}.", compose_files.join(" and "));
+    if !drafted.alternatives.is_empty() {
+        let names = drafted.alternatives.join(", ");
+        let _ = writeln!(summary, "Other candidates for --service: {names}.");
+    }
     let task = match drafted.tasks {
         0 => String::from("Check its guesses"),
         count => {
             format!("Check its guesses and complete its {}", format_count(count as u64, "TODO"))
         }
     };
-    let _ = writeln!(summary, "\n{task}, then test the service:\n  ackproof try");
+    let _ = writeln!(summary, "{task}, then test the service:\n  ackproof try");
     Ok(summary)
+}
+
+fn named_service<'a>(project: &'a Project, name: &str) -> Result<&'a Service, String> {
+    let service = project.service(name)?;
+    if service.kind() != ServiceKind::Other {
+        return Err(format!("`{name}` is a broker or a database: pass the consumer as --service"));
+    }
+    Ok(service)
+}
+
+fn choose_service<'a>(candidates: &[&'a Service]) -> Result<Option<&'a Service>, String> {
+    let can_ask = io::stdin().is_terminal() && io::stderr().is_terminal();
+    if candidates.len() < 2 || !can_ask {
+        return Ok(candidates.first().copied());
+    }
+    let names: Vec<&str> = candidates.iter().map(|service| service.name.as_str()).collect();
+    let index = question::choose(&names, io::stdin().lock(), io::stderr())
+        .map_err(|error| format!("cannot read the answer: {error}: pass --service NAME"))?;
+    Ok(Some(candidates[index]))
 }
 
 /// The relative path and content of each file.
@@ -205,12 +250,31 @@ pub use crate::compat::cli::init::*;
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::cli::{command, service_file};
 
     #[test]
     fn kafka_options_are_removed_with_their_comment() {
         for comment in ["", "  # One line.\n", "  # Two\n  # lines.\n"] {
             let text = format!("# Kept.\na:\n{comment}  options: {{kafka: {{x: 1}}}}\nb: 2\n");
             assert_eq!(without_kafka_options(&text), "# Kept.\na:\nb: 2\n");
+        }
+    }
+
+    #[test]
+    fn a_draft_is_a_valid_service_file() {
+        let config = r#"{"services": {
+            "kafka": {"image": "apache/kafka"}, "cache": {"image": "redis"},
+            "app": {"environment": {"CACHE": "redis://cache", "API_URL": "http://example.com"}}}}"#;
+        let project = Project::parse(config).expect("a project");
+        let root = tempfile::tempdir().expect("a directory");
+        let script = "consumer.subscribe('orders')";
+        fs::write(root.path().join("worker.js"), script).expect("a file");
+        for service in [project.services.get("app"), None] {
+            let draft = Drafter::new(&project, root.path()).draft(&["a.yaml".into()], service);
+            let file = root.path().join(FILE_NAMES[0]);
+            fs::write(&file, draft.text.replace("# deny:", "deny:")).expect("a file");
+            let problems = service_file::validate(&command::definition(), &file);
+            assert!(problems.is_empty(), "{problems:#?}\n{}", draft.text);
         }
     }
 

@@ -16,6 +16,7 @@ use serde_json::Value;
 
 use self::avro::AvroSchema;
 use self::protobuf::ProtobufSchema;
+pub(crate) use self::protobuf::compile_protobuf;
 use self::registry::SchemaFile;
 use crate::plan::Unit;
 

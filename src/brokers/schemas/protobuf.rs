@@ -22,19 +22,22 @@ const BUILT_IN: [&str; 3] = ["google/protobuf/", "google/type/", "confluent/"];
 #[derive(Debug)]
 pub(super) struct ProtobufSchema(MessageDescriptor);
 
+/// Imports are looked up in the file's folder, and then in each folder above it.
+pub(crate) fn compile_protobuf(file: &Path) -> Result<FileDescriptor, String> {
+    let path = file.canonicalize().map_err(|error| format!("cannot read it: {error}"))?;
+    // Only the debug form of an error has its line and column.
+    let invalid = |error: protox::Error| format!("{error:?}");
+    let mut compiler = protox::Compiler::new(path.ancestors().skip(1)).map_err(invalid)?;
+    compiler.include_imports(true).open_file(&path).map_err(invalid)?;
+    let pool = DescriptorPool::decode(compiler.encode_file_descriptor_set().as_slice())
+        .map_err(|error| error.to_string())?;
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
+    pool.get_file_by_name(&name).ok_or_else(|| String::from("it was not compiled"))
+}
+
 impl ProtobufSchema {
-    /// Imports are looked up in the file's folder, and then in each folder above it.
     pub(super) fn read(file: &Path, message: Option<&str>) -> Result<Self, String> {
-        let path = file.canonicalize().map_err(|error| format!("cannot read it: {error}"))?;
-        // Only the debug form of an error has its line and column.
-        let invalid = |error: protox::Error| format!("{error:?}");
-        let mut compiler = protox::Compiler::new(path.ancestors().skip(1)).map_err(invalid)?;
-        compiler.include_imports(true).open_file(&path).map_err(invalid)?;
-        let pool = DescriptorPool::decode(compiler.encode_file_descriptor_set().as_slice())
-            .map_err(|error| error.to_string())?;
-        let name = path.file_name().unwrap_or_default().to_string_lossy();
-        let root = pool.get_file_by_name(&name).ok_or("it was not compiled")?;
-        find_message(&root, message).map(Self)
+        find_message(&compile_protobuf(file)?, message).map(Self)
     }
 
     pub(super) fn encode(&self, value: &Value) -> Result<Vec<u8>, Mismatch> {

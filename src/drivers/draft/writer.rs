@@ -1,37 +1,53 @@
 //! Writes the YAML and the comments of a drafted service file.
 
+use crate::containers::compose::project::Service;
 use crate::suite::notation::boolean;
 use crate::suite::service_file::KIND;
 
 const HEADER: &str = "\
 # The options of `ackproof try` and `ackproof chaos`. Flags override them.
+# `try` learns the topics, groups and databases from the service's traffic.
 # Check each guess, and complete each TODO. `ackproof try --help` describes the keys.
 ";
 
-pub(in crate::cli::init) struct Draft {
+pub(crate) struct Draft {
     pub text: String,
     /// The name and content of each script that a probe runs.
     pub scripts: Vec<(&'static str, &'static str)>,
     /// How many settings could not be guessed.
     pub tasks: usize,
+    /// The other services that may be the consumer.
+    pub alternatives: Vec<String>,
 }
 
 impl Draft {
     pub(super) fn new() -> Self {
-        Self { text: format!("{HEADER}kind: {KIND}\n"), scripts: Vec::new(), tasks: 0 }
+        let text = format!("{HEADER}kind: {KIND}\n");
+        Self { text, scripts: Vec::new(), tasks: 0, alternatives: Vec::new() }
+    }
+
+    pub(super) fn name_alternatives(&mut self, services: &[&Service]) {
+        self.alternatives = services.iter().map(|service| service.name.clone()).collect();
+        if !services.is_empty() {
+            self.comment(&format!("Other candidates: {}.", self.alternatives.join(", ")));
+        }
+    }
+
+    /// Starts a paragraph.
+    pub(super) fn explain(&mut self, sentence: &str) {
+        self.text.push('\n');
+        self.comment(&format!("{sentence}."));
     }
 
     /// Starts a paragraph that says why the next key has its value.
     pub(super) fn guess(&mut self, reason: &str) {
-        self.text.push('\n');
-        self.comment(&format!("Guess: {reason}."));
+        self.explain(&format!("Guess: {reason}"));
     }
 
     /// Starts a paragraph that the user must complete.
     pub(super) fn add_task(&mut self, task: &str) {
         self.tasks += 1;
-        self.text.push('\n');
-        self.comment(&format!("TODO: {task}."));
+        self.explain(&format!("TODO: {task}"));
     }
 
     /// A line break in a name from the project must not end the comment.

@@ -3,7 +3,8 @@
 
 use reqwest::Url;
 
-use super::{Draft, Subject, has_word, is_credential, words};
+use super::names::{has_word, is_credential, words};
+use super::{Draft, Subject};
 use crate::containers::compose::project::Service;
 use crate::verdict::command::shell_quote;
 
@@ -11,10 +12,9 @@ use crate::verdict::command::shell_quote;
 type Script = (&'static str, &'static str);
 
 const VALKEY: Script =
-    ("ackproof-valkey.lua", include_str!("../../../../fixtures/services/stores/valkey.lua"));
-const MYSQL: Script = ("ackproof-mysql.sh", include_str!("../../../../fixtures/init/mysql.sh"));
-const MONGODB: Script =
-    ("ackproof-mongodb.sh", include_str!("../../../../fixtures/init/mongodb.sh"));
+    ("ackproof-valkey.lua", include_str!("../../../fixtures/services/stores/valkey.lua"));
+const MYSQL: Script = ("ackproof-mysql.sh", include_str!("../../../fixtures/init/mysql.sh"));
+const MONGODB: Script = ("ackproof-mongodb.sh", include_str!("../../../fixtures/init/mongodb.sh"));
 
 const VALKEY_IMAGES: [&str; 4] = ["valkey", "redis", "redis-stack", "redis-stack-server"];
 const MYSQL_IMAGES: [&str; 3] = ["mysql", "mysql-server", "mariadb"];
@@ -107,9 +107,8 @@ fn recipe(draft: &mut Draft, subject: &Subject, store: &Service) -> Option<(Scri
 
 /// The distinct values of the selected variables, except addresses and credentials.
 fn names_in<'a>(subject: &Subject<'a>, is_selected: fn(&str) -> bool) -> Vec<&'a str> {
-    let service: &'a Service = subject.service;
     let mut names = Vec::new();
-    for (variable, value) in service.variables() {
+    for (variable, value) in subject.variables() {
         let is_name = !value.is_empty() && !value.contains(['/', ':']) && !is_credential(variable);
         if is_name && is_selected(variable) && !names.contains(&value) {
             names.push(value);
@@ -127,6 +126,6 @@ fn names_database(variable: &str) -> bool {
 /// The URL with which the service connects to a store.
 fn url_of(subject: &Subject, store: &Service) -> Option<Url> {
     let hosts = subject.project.host_names(store);
-    let mut urls = subject.service.variables().filter_map(|(_, value)| Url::parse(value).ok());
+    let mut urls = subject.variables().filter_map(|(_, value)| Url::parse(value).ok());
     urls.find(|url| url.host_str().is_some_and(|host| hosts.contains(host)))
 }

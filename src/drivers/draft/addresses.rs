@@ -2,22 +2,46 @@
 
 use reqwest::Url;
 
+use super::names::has_word;
 use super::probes::is_store;
-use super::{Draft, Subject, has_word};
+use super::{Draft, Subject};
 use crate::containers::compose::kind::ServiceKind;
 use crate::containers::compose::project::Service;
+use crate::containers::compose::purpose::Purpose;
 
 /// A URL in a variable with one of these in its name receives no business effect.
-const OTHER_URL_WORDS: [&str; 10] =
-    ["registry", "otel", "otlp", "sentry", "jaeger", "zipkin", "loki", "metric", "proxy", "pulsar"];
+const OTHER_URL_WORDS: [&str; 20] = [
+    "registry",
+    "otel",
+    "otlp",
+    "sentry",
+    "jaeger",
+    "zipkin",
+    "loki",
+    "metric",
+    "proxy",
+    "pulsar",
+    "eureka",
+    "discovery",
+    "config",
+    "issuer",
+    "jwk",
+    "cor",
+    "origin",
+    "frontend",
+    "redirect",
+    "listen",
+];
+/// In a container, these hosts are the service's own address.
+const OWN_HOSTS: [&str; 7] = ["*", "+", "0.0.0.0", "[::]", "localhost", "127.0.0.1", "[::1]"];
 const URL_WORDS: [&str; 6] = ["url", "uri", "base", "endpoint", "host", "api"];
-const MOCK_IMAGES: [&str; 4] = ["wiremock", "mockserver", "prism", "stripe-mock"];
+const MOCK_IMAGES: [&str; 4] = ["wiremock", "forwardederver", "prism", "stripe-mock"];
 /// A longer segment of a path may be a token, which must not be written to the repository.
 const MAX_SEGMENT_BYTES: usize = 16;
 
-fn http_variables(service: &Service) -> Vec<(&str, Url)> {
+fn http_variables<'a>(subject: &Subject<'a>) -> Vec<(&'a str, Url)> {
     let mut urls = Vec::new();
-    for (name, value) in service.variables() {
+    for (name, value) in subject.variables() {
         let url = Url::parse(value).ok().filter(|url| matches!(url.scheme(), "http" | "https"));
         urls.extend(url.map(|url| (name, url)));
     }
@@ -27,7 +51,7 @@ fn http_variables(service: &Service) -> Vec<(&str, Url)> {
 /// Only a registry of the project, because ackproof writes to it.
 pub(super) fn registry_url(subject: &Subject) -> Option<String> {
     let is_started = |service: &Service| service.kind() == ServiceKind::Other;
-    for (name, url) in http_variables(subject.service) {
+    for (name, url) in http_variables(subject) {
         let server = url.host_str().and_then(|host| subject.service_at(host));
         if has_word(name, &["registry"]) && server.is_some_and(is_started) {
             let origin = url.origin().ascii_serialization();
@@ -45,15 +69,12 @@ fn is_registry(service: &Service) -> bool {
 pub(super) fn add_endpoints(draft: &mut Draft, subject: &Subject) {
     let mut names: Vec<String> = Vec::new();
     let mut overrides = Vec::new();
-    let mut mocks = Vec::new();
-    for (variable, url) in http_variables(subject.service) {
+    let mut forwarded = Vec::new();
+    for (variable, url) in http_variables(subject) {
         let server = url.host_str().and_then(|host| subject.service_at(host));
-        let is_other_server = server.is_some_and(|server| {
-            let is_itself = server.name == subject.service.name;
-            let is_api = server.kind() == ServiceKind::Other && !is_store(server);
-            is_itself || !is_api || is_registry(server)
-        });
-        if is_other_server || has_word(variable, &OTHER_URL_WORDS) {
+        let is_own_address = url.host_str().is_some_and(|host| OWN_HOSTS.contains(&host));
+        let is_other_server = server.is_some_and(|server| !is_api(subject, server));
+        if is_own_address || is_other_server || has_word(variable, &OTHER_URL_WORDS) {
             continue;
         }
         let name = endpoint_name(variable, server);
@@ -62,8 +83,8 @@ pub(super) fn add_endpoints(draft: &mut Draft, subject: &Subject) {
         if names.contains(&name) {
             continue;
         }
-        if server.is_some_and(|server| MOCK_IMAGES.contains(&server.image_name())) {
-            mocks.push((name.clone(), vec![url.origin().ascii_serialization()]));
+        if server.is_some_and(|server| is_mock(server) || server.build.is_some()) {
+            forwarded.push((name.clone(), vec![url.origin().ascii_serialization()]));
         }
         names.push(name);
     }
@@ -74,10 +95,20 @@ pub(super) fn add_endpoints(draft: &mut Draft, subject: &Subject) {
     draft.comment("Each responds with 200 and a small JSON body, unless you set `http-response`.");
     draft.set("http", &names);
     draft.set_mapping("env", &overrides);
-    if !mocks.is_empty() {
-        draft.guess("these mocks have the responses that the service expects");
-        draft.set_mapping("http-forward", &mocks);
+    if !forwarded.is_empty() {
+        draft.guess("these services have the responses that it expects");
+        draft.set_mapping("http-forward", &forwarded);
     }
+}
+
+fn is_api(subject: &Subject, server: &Service) -> bool {
+    let is_itself = subject.service.is_some_and(|service| service.name == server.name);
+    let is_application = subject.project.purpose(server) == Purpose::Application;
+    is_mock(server) || is_application && !is_itself && !is_store(server)
+}
+
+fn is_mock(server: &Service) -> bool {
+    MOCK_IMAGES.contains(&server.image_name())
 }
 
 /// An endpoint with the name of a Compose service replaces that service.

@@ -1,0 +1,147 @@
+//! Ranks the applications of a Compose project by how likely each is the consumer to test.
+
+use std::cmp::Reverse;
+
+use super::connects;
+use super::names::has_word;
+use super::probes::is_store;
+use super::repository::Repository;
+use super::sources::Sources;
+use crate::containers::compose::kind::ServiceKind;
+use crate::containers::compose::project::{Project, Service};
+use crate::containers::compose::purpose::Purpose;
+
+const CONSUMER_WORDS: [&str; 7] =
+    ["consumer", "worker", "processor", "listener", "subscriber", "sink", "projector"];
+const OTHER_ROLE_WORDS: [&str; 10] = [
+    "producer",
+    "publisher",
+    "generator",
+    "simulator",
+    "gateway",
+    "frontend",
+    "dashboard",
+    "ui",
+    "test",
+    "dlq",
+];
+/// Their workers take tasks from a scheduler, not from the broker.
+const SCHEDULER_WORDS: [&str; 5] = ["spark", "flink", "airflow", "celery", "sidekiq"];
+const APPLICATION_WORDS: [&str; 4] = ["app", "application", "service", "backend"];
+
+/// What speaks for and against one service.
+struct Signs {
+    has_sources: bool,
+    /// Its image has code that consumes, which may be that of another service.
+    has_consumer_code: bool,
+    owns_consumer_code: bool,
+    is_named_consumer: bool,
+    is_named_otherwise: bool,
+    is_named_application: bool,
+    has_group_variable: bool,
+    has_topic_variable: bool,
+    uses_broker: bool,
+    uses_postgres: bool,
+    uses_store: bool,
+    needs_profile: bool,
+}
+
+pub(super) fn applications(project: &Project) -> Vec<&Service> {
+    let services = project.services.values();
+    services.filter(|service| project.purpose(service) == Purpose::Application).collect()
+}
+
+/// Empty if the consumer seems to run outside of Compose.
+pub(super) fn rank<'a>(project: &'a Project, repository: &Repository) -> Vec<&'a Service> {
+    let services = applications(project);
+    let all_sources: Vec<Sources> =
+        services.iter().map(|service| Sources::of(service, repository)).collect();
+    let mut ranked = Vec::new();
+    for (service, sources) in services.into_iter().zip(&all_sources) {
+        ranked.push((service, Signs::of(service, project, repository, sources, &all_sources)));
+    }
+    if ranked.iter().any(|(_, signs)| signs.show_consumer()) {
+        ranked.retain(|(_, signs)| signs.show_consumer());
+    } else {
+        let has_other_consumer = repository.consumer_files().next().is_some();
+        ranked.retain(|(_, signs)| signs.allow_consumer(has_other_consumer));
+    }
+    ranked.sort_by_key(|(_, signs)| Reverse(signs.score()));
+    ranked.into_iter().map(|(service, _)| service).collect()
+}
+
+impl Signs {
+    fn of(
+        service: &Service,
+        project: &Project,
+        repository: &Repository,
+        sources: &Sources,
+        all_sources: &[Sources],
+    ) -> Self {
+        let has_variable =
+            |wanted: &[&str]| service.variables().any(|(name, _)| has_word(name, wanted));
+        let mut servers: Vec<&Service> = project.services.values().collect();
+        servers.retain(|server| connects(project, service, server));
+        let kinds: Vec<ServiceKind> = servers.iter().map(|server| server.kind()).collect();
+        let owns_consumer_code = repository.consumer_files().any(|file| {
+            let closeness = sources.closeness(file);
+            sources.is_specific(file)
+                && all_sources.iter().all(|other| other.closeness(file) <= closeness)
+        });
+        // An option such as `--no-consumer` does not count.
+        let mut command = service.arguments().flat_map(str::split_whitespace);
+        let runs_consumer =
+            command.any(|word| !word.starts_with('-') && has_word(word, &["consume", "consumer"]));
+        let mut names = service.arguments().chain([service.name.as_str(), service.image_name()]);
+        let is_scheduled = names.any(|name| has_word(name, &SCHEDULER_WORDS));
+        Self {
+            has_sources: service.build.is_some() || !sources.is_empty(),
+            has_consumer_code: repository.consumer_files().any(|file| sources.contains(file)),
+            owns_consumer_code,
+            is_named_consumer: runs_consumer || has_word(&service.name, &CONSUMER_WORDS),
+            is_named_otherwise: is_scheduled || has_word(&service.name, &OTHER_ROLE_WORDS),
+            is_named_application: has_word(&service.name, &APPLICATION_WORDS),
+            has_group_variable: has_variable(&["group", "groupid", "subscription"]),
+            has_topic_variable: has_variable(&["topic"]),
+            uses_broker: has_variable(&["kafka", "pulsar"])
+                || kinds.iter().any(|kind| matches!(kind, ServiceKind::Broker(_))),
+            uses_postgres: kinds.contains(&ServiceKind::Postgres),
+            uses_store: servers.into_iter().any(is_store),
+            needs_profile: service.is_inactive,
+        }
+    }
+
+    fn show_consumer(&self) -> bool {
+        let is_declared = self.is_named_consumer || self.has_group_variable;
+        self.has_consumer_code || is_declared && self.uses_broker && !self.is_named_otherwise
+    }
+
+    /// An unknown image that only connects to the broker is probably a console.
+    fn allow_consumer(&self, has_other_consumer: bool) -> bool {
+        if self.is_named_otherwise {
+            return false;
+        }
+        if self.has_sources {
+            return self.uses_broker || self.is_named_consumer || !has_other_consumer;
+        }
+        let has_effects = self.uses_postgres || self.uses_store;
+        self.uses_broker && (has_effects || self.has_topic_variable || self.is_named_application)
+    }
+
+    /// Among consumers, one with effects that can be compared makes the best first test.
+    fn score(&self) -> i32 {
+        let points = [
+            (5, self.has_consumer_code),
+            (3, self.owns_consumer_code),
+            (4, self.is_named_consumer),
+            (2, self.has_group_variable),
+            (2, self.uses_broker),
+            (2, self.uses_postgres),
+            (1, self.uses_store && !self.uses_postgres),
+            (1, self.has_sources),
+            (-5, self.is_named_otherwise),
+            (-2, self.needs_profile),
+        ];
+        points.into_iter().filter(|(_, applies)| *applies).map(|(points, _)| points).sum()
+    }
+}

@@ -1,0 +1,151 @@
+//! Drafts a service file from a Compose project and the files of its repository. It leaves out
+//! topics, groups and databases, because `try` learns them from the service's traffic.
+
+mod addresses;
+mod candidates;
+mod host_command;
+mod messages;
+mod names;
+mod probes;
+mod repository;
+mod schemas;
+mod sources;
+#[cfg(test)]
+mod tests;
+mod writer;
+
+use std::path::Path;
+
+use self::repository::Repository;
+use self::sources::Sources;
+pub(crate) use self::writer::Draft;
+use crate::checks::state::risks::Risk;
+use crate::containers::compose::kind::ServiceKind;
+use crate::containers::compose::project::{Project, Service};
+use crate::containers::compose::purpose::Purpose;
+
+pub(crate) struct Drafter<'a> {
+    project: &'a Project,
+    repository: Repository,
+}
+
+/// The consumer that is being described.
+struct Subject<'a> {
+    project: &'a Project,
+    repository: &'a Repository,
+    /// `None` for a command on the host.
+    service: Option<&'a Service>,
+    sources: Sources,
+}
+
+impl<'a> Drafter<'a> {
+    /// `root` is the directory of the service file, to which all paths in it are relative.
+    pub(crate) fn new(project: &'a Project, root: &Path) -> Self {
+        Self { project, repository: Repository::scan(root, project) }
+    }
+
+    /// The services that may be the consumer, the likeliest first.
+    pub(crate) fn candidates(&self) -> Vec<&'a Service> {
+        candidates::rank(self.project, &self.repository)
+    }
+
+    /// Without a service, the consumer is a command on the host.
+    pub(crate) fn draft(&self, compose_files: &[String], service: Option<&Service>) -> Draft {
+        let repository = &self.repository;
+        let sources = match service {
+            Some(service) => Sources::of(service, repository),
+            None => Sources::whole(repository),
+        };
+        let subject = Subject { project: self.project, repository, service, sources };
+        let mut draft = Draft::new();
+        draft.set("compose", compose_files);
+        if let Some(service) = service {
+            let mut others = self.candidates();
+            others.retain(|other| other.name != service.name);
+            draft.name_alternatives(&others);
+            draft.set("service", &[&service.name]);
+        } else {
+            draft.name_alternatives(&candidates::applications(self.project));
+        }
+        add_broker(&mut draft, &subject);
+        if service.is_none() {
+            host_command::add_command(&mut draft, &subject);
+        }
+        messages::add_messages(&mut draft, &subject);
+        suggest_migrations(&mut draft, &subject);
+        addresses::add_endpoints(&mut draft, &subject);
+        probes::add_probes(&mut draft, &subject);
+        suggest_deny(&mut draft);
+        draft
+    }
+}
+
+fn connects(project: &Project, client: &Service, server: &Service) -> bool {
+    client.name != server.name
+        && (project.uses(client, server) || project.is_named_in_files(client, server))
+}
+
+fn add_broker(draft: &mut Draft, subject: &Subject) {
+    if let [broker] = subject.project.brokers().as_slice() {
+        draft.set("broker", &[broker.to_string()]);
+        return;
+    }
+    let mentions_pulsar = subject.variables().any(|(_, value)| value.starts_with("pulsar"));
+    draft.add_task("the project has no broker, or both kinds. Write kafka or pulsar");
+    draft.set("broker", &[if mentions_pulsar { "pulsar" } else { "kafka" }]);
+}
+
+/// Only a suggestion, because a service that applies its own migrations would find them applied.
+fn suggest_migrations(draft: &mut Draft, subject: &Subject) {
+    if subject.project.services.values().all(|other| other.kind() != ServiceKind::Postgres) {
+        return;
+    }
+    let example = subject.files(&["sql"]).first().map(|&file| {
+        let folder = file.parent().filter(|folder| folder.ends_with("migrations"));
+        subject.repository.relative(folder.unwrap_or(file))
+    });
+    draft.explain("Unless an init script, a job or the service creates the tables, name the SQL");
+    draft.suggest("schema", example.as_deref().unwrap_or("migrations"));
+}
+
+fn suggest_deny(draft: &mut Draft) {
+    draft.explain("These risks are reported, but fail the test only if you deny them");
+    draft.comment(&format!("deny: [{}]", Risk::ALL.map(Risk::name).join(", ")));
+}
+
+impl<'a> Subject<'a> {
+    fn variables(&self) -> impl Iterator<Item = (&'a str, &'a str)> + use<'a> {
+        self.service.into_iter().flat_map(|service| service.variables())
+    }
+
+    /// The services that it names. A command on the host may use any server.
+    fn dependencies(&self) -> impl Iterator<Item = &'a Service> + use<'a> {
+        let (project, service) = (self.project, self.service);
+        project.services.values().filter(move |other| match service {
+            Some(service) => connects(project, service, other),
+            None => project.purpose(other) == Purpose::Server,
+        })
+    }
+
+    fn service_at(&self, host: &str) -> Option<&'a Service> {
+        let project = self.project;
+        project.services.values().find(|other| project.host_names(other).contains(host))
+    }
+
+    /// Its own files come first. Those of the whole repository follow, because services share some.
+    fn files(&self, extensions: &[&str]) -> Vec<&'a Path> {
+        let mut files = self.repository.with_extension(extensions);
+        files.sort_by_key(|file| std::cmp::Reverse(self.sources.closeness(file)));
+        files
+    }
+
+    /// Its source files that consume messages. Those beside its entry point win over shared ones.
+    fn consumer_files(&self) -> Vec<&'a Path> {
+        let mut files: Vec<&Path> = self.repository.consumer_files().collect();
+        files.retain(|file| self.sources.contains(file));
+        if files.iter().any(|file| self.sources.is_specific(file)) {
+            files.retain(|file| self.sources.is_specific(file));
+        }
+        files
+    }
+}

@@ -1,0 +1,113 @@
+//! Finds the source files of a Compose service. Services often share one build context, and an
+//! image that Maven or Gradle builds has none.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use super::names::words;
+use super::repository::{Repository, SOURCE_EXTENSIONS, has_extension, read, real_path};
+use crate::containers::compose::project::Service;
+
+/// A deeper folder with a service's name is more likely a package of another service.
+const MAX_NAMED_DEPTH: usize = 3;
+
+pub(super) struct Sources {
+    /// Its build context and its mounts.
+    available: Vec<PathBuf>,
+    /// Its entry point, and the folders that have its name or its Dockerfile.
+    specific: Vec<PathBuf>,
+}
+
+impl Sources {
+    pub(super) fn whole(repository: &Repository) -> Self {
+        Self { available: vec![repository.root.clone()], specific: Vec::new() }
+    }
+
+    pub(super) fn of(service: &Service, repository: &Repository) -> Self {
+        let code = repository.with_extension(&SOURCE_EXTENSIONS);
+        let has_code = |path: &PathBuf| code.iter().any(|file| file.starts_with(path));
+        let resolve = |path: &str| real_path(&repository.root.join(path));
+        let binds = service.volumes.iter().filter(|volume| volume.kind == "bind");
+        let mut available: Vec<PathBuf> = binds.map(|bind| resolve(&bind.source)).collect();
+        // A monitoring agent mounts `/`, and has none of the sources for that.
+        available.retain(|path| path.parent().is_some());
+        let mut specific = Vec::new();
+        let mut command = service.arguments().collect::<Vec<_>>().join(" ");
+        if let Some(build) = &service.build {
+            let context = resolve(&build.context);
+            let dockerfile = context.join(build.dockerfile.as_deref().unwrap_or("Dockerfile"));
+            specific.extend(dockerfile.parent().map(real_path).filter(|folder| *folder != context));
+            if command.is_empty() {
+                command = start_instructions(&read(&dockerfile));
+            }
+            available.push(context);
+        }
+        available.retain(has_code);
+        specific.retain(has_code);
+        for folder in &available {
+            specific.extend(entry_points(&command, folder, &code));
+            specific.extend(named_folders(service, folder, &code));
+        }
+        specific.retain(|path| !available.contains(path));
+        if service.build.is_none() && available.is_empty() {
+            available = named_folders(service, &repository.root, &code);
+        }
+        Self { available, specific }
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.available.is_empty()
+    }
+
+    pub(super) fn contains(&self, file: &Path) -> bool {
+        self.closeness(file).is_some()
+    }
+
+    /// Whether the file is in the narrowest part of the sources that is known.
+    pub(super) fn is_specific(&self, file: &Path) -> bool {
+        let paths = if self.specific.is_empty() { &self.available } else { &self.specific };
+        paths.iter().any(|path| file.starts_with(path))
+    }
+
+    /// The depth of the deepest of its paths that has the file.
+    pub(super) fn closeness(&self, file: &Path) -> Option<usize> {
+        let paths = self.available.iter().chain(&self.specific);
+        paths.filter(|path| file.starts_with(path)).map(|path| path.components().count()).max()
+    }
+}
+
+fn start_instructions(dockerfile: &str) -> String {
+    let starts = |line: &&str| line.starts_with("CMD") || line.starts_with("ENTRYPOINT");
+    dockerfile.lines().filter(starts).collect::<Vec<_>>().join(" ")
+}
+
+/// The scripts and Python modules below `folder` that a command names.
+fn entry_points(command: &str, folder: &Path, code: &[&Path]) -> Vec<PathBuf> {
+    let mut found = Vec::new();
+    for word in command.split(|c: char| !c.is_alphanumeric() && !"_-./".contains(c)) {
+        let script = if has_extension(Path::new(word), &SOURCE_EXTENSIONS) {
+            PathBuf::from(word)
+        } else {
+            PathBuf::from(word.replace('.', "/") + ".py")
+        };
+        // The command has the path in the container, which ends like the one in the folder.
+        let is_script =
+            |file: &&Path| file.strip_prefix(folder).is_ok_and(|rest| script.ends_with(rest));
+        found.extend(code.iter().copied().rfind(is_script).map(Path::to_owned));
+    }
+    found
+}
+
+/// The folders with code, from `top` down, that have the name of the service or of its image.
+fn named_folders(service: &Service, top: &Path, code: &[&Path]) -> Vec<PathBuf> {
+    let names = [words(&service.name), words(service.image_name())];
+    let mut folders: BTreeSet<&Path> =
+        code.iter().flat_map(|file| file.ancestors().skip(1)).collect();
+    folders.retain(|folder| {
+        let is_shallow =
+            folder.strip_prefix(top).is_ok_and(|rest| rest.iter().count() <= MAX_NAMED_DEPTH);
+        let name = folder.file_name().unwrap_or_default().to_string_lossy();
+        is_shallow && names.contains(&words(&name))
+    });
+    folders.into_iter().map(Path::to_owned).collect()
+}
