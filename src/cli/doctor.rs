@@ -1,26 +1,31 @@
 //! `ackproof doctor`: checks each requirement of a run and says how to fix those that fail.
-//! It installs and pulls nothing. One short-lived container tests published ports.
+//! It installs and pulls nothing. Short-lived containers test ports and Compose networks.
 
 use std::path::Path;
+use std::process::Command;
 
 use nix::unistd::{AccessFlags, access};
 
 use super::redaction::load_redaction_patterns;
-use super::{exit, output};
+use super::{exit, init, output, service_file};
 use crate::checks::format_count;
 use crate::containers::cleanup::container_counts_by_run;
+use crate::containers::compose::files::compose_command;
+use crate::containers::compose::relays;
 use crate::containers::engine::DockerEngine;
 use crate::containers::image::recipes_folder;
 use crate::drivers::planning::worker_dirs::manifest_paths;
 use crate::env::run_lock::state_folder;
 use crate::env::settings::ServerSettings;
 use crate::suite::manifest;
+use crate::suite::parse::parse_document;
 use crate::workers::build::probe_toolchain;
 use crate::workers::cache;
 
 /// Prints one line for each check, and returns the exit code.
 pub async fn doctor(workers: &Path) -> u8 {
     let mut lines = Vec::new();
+    let mut warnings = Vec::new();
     let mut code = exit::OK;
     let mut record = |name: &str, result: Result<String, String>| match result {
         Ok(detail) => lines.push(format!("ok   {name}: {detail}")),
@@ -41,11 +46,12 @@ pub async fn doctor(workers: &Path) -> u8 {
     for problem in problems {
         record("environment variable", Err(problem));
     }
-    match DockerEngine::connect().await {
+    let engine = DockerEngine::connect().await;
+    match &engine {
         Ok(engine) => {
             record("container engine", Ok(engine.version().to_owned()));
             record("engine address", Ok(engine.address()));
-            if let Ok(counts) = container_counts_by_run(&engine).await {
+            if let Ok(counts) = container_counts_by_run(engine).await {
                 let mut runs = Vec::new();
                 for (run, count) in counts {
                     runs.push(format!("{run} ({})", format_count(count as u64, "container")));
@@ -53,7 +59,7 @@ pub async fn doctor(workers: &Path) -> u8 {
                 let detail = if runs.is_empty() { "none".into() } else { runs.join(", ") };
                 record("runs with containers", Ok(detail));
             }
-            let ports = check_ports(&engine).await;
+            let ports = check_ports(engine).await;
             record("published ports", ports);
         }
         Err(error) => record("container engine", Err(error.to_string())),
@@ -74,7 +80,58 @@ pub async fn doctor(workers: &Path) -> u8 {
     }
     record("worker cache", check_writable(&cache::root()));
     record("run locks", check_writable(&state_folder()));
-    output::print_result(&lines.join("\n"), code)
+    for (name, result) in check_compose(engine.as_ref().ok()).await {
+        match result {
+            Err(problem) if !needs_compose() => warnings.push(format!("warn {name}: {problem}")),
+            result => record(name, result),
+        }
+    }
+    output::print_result(&[lines, warnings].concat().join("\n"), code)
+}
+
+/// Whether a test in this directory would use Compose. Elsewhere, its problems are only warnings.
+fn needs_compose() -> bool {
+    let Some(file) = service_file::default_file(Path::new(".")) else {
+        return init::default_compose_file().is_some();
+    };
+    let text = std::fs::read_to_string(file).unwrap_or_default();
+    let keys: serde_json::Value = parse_document(&text).unwrap_or_default();
+    [&keys, &keys["try"], &keys["chaos"]].iter().any(|section| !section["compose"].is_null())
+}
+
+async fn check_compose(
+    engine: Option<&DockerEngine>,
+) -> Vec<(&'static str, Result<String, String>)> {
+    let mut results =
+        vec![("Compose", check_compose_version()), ("Compose builds", check_builder())];
+    if let Some(engine) = engine {
+        let probed = relays::probe(engine).await.map_err(|error| error.to_string());
+        results.push(("Compose networks", probed.map(|()| "reachable through a relay".into())));
+    }
+    results
+}
+
+fn check_compose_version() -> Result<String, String> {
+    let version = output_of(compose_command()?.args(["version", "--short"])).unwrap_or_default();
+    if version.starts_with("1.") {
+        return Err(format!("{version} is too old; install Docker Compose 2 or newer"));
+    }
+    Ok(version)
+}
+
+fn check_builder() -> Result<String, String> {
+    output_of(Command::new("docker").arg("--version"))
+        .ok_or("`docker` is not on the PATH; install the Docker CLI")?;
+    Ok(match output_of(Command::new("docker").args(["buildx", "version"])) {
+        Some(_) => "with Buildx".into(),
+        None => "without Buildx; install it if a Dockerfile needs BuildKit".into(),
+    })
+}
+
+/// `None` if the command fails.
+fn output_of(command: &mut Command) -> Option<String> {
+    let output = command.output().ok().filter(|output| output.status.success())?;
+    Some(String::from_utf8_lossy(&output.stdout).trim().to_owned())
 }
 
 async fn check_ports(engine: &DockerEngine) -> Result<String, String> {
