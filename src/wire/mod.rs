@@ -10,8 +10,10 @@ mod event_filter;
 mod event_index;
 mod kafka;
 #[cfg_attr(not(feature = "servers"), allow(dead_code))]
+pub(crate) mod name_use;
+#[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) mod operation;
-mod postgres;
+pub(crate) mod postgres;
 mod primitives;
 #[cfg(feature = "servers")]
 pub(crate) mod publish;

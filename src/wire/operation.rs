@@ -1,6 +1,7 @@
 //! What a frame means in the interaction model. Each dissector translates its frames into these
 //! operations, so that triggers need not know a protocol.
 
+use super::name_use::NameUse;
 use super::{Frame, SqlError, is_acknowledgment, is_delivery};
 use crate::names::ServerKind;
 use crate::names::interaction::Operation;
@@ -54,6 +55,7 @@ pub(crate) struct Meaning {
     pub exchange: Option<Exchange>,
     /// Whether it only sets, releases or rolls back to a savepoint.
     pub is_savepoint: bool,
+    pub names: Vec<NameUse>,
 }
 
 /// A frame that waits for the proxy's decision.

@@ -7,6 +7,7 @@ mod coordinator_response;
 mod failure;
 mod leader_response;
 mod metadata;
+mod names;
 #[cfg(feature = "servers")]
 pub(super) mod publish;
 mod record;
@@ -91,7 +92,7 @@ impl Dissector for KafkaDissector {
 
 fn meaning_of(api: Api, side: Side, status: Status, operations: Vec<FrameOperation>) -> Meaning {
     let exchange = api::name(api.key).map(|method| Exchange { method, side, status });
-    Meaning { operations, exchange, is_savepoint: false }
+    Meaning { operations, exchange, ..Meaning::default() }
 }
 
 /// The correlation id of a response.
@@ -155,7 +156,9 @@ impl KafkaDissector {
             operations.push(FrameOperation::new(Operation::Acknowledge, Side::Request, &events));
         }
         let side = operations.first().map_or(Side::Request, |operation| operation.side);
-        let meaning = meaning_of(api, side, Status::Unknown, operations.clone());
+        let mut meaning = meaning_of(api, side, Status::Unknown, operations.clone());
+        meaning.names = names::of_request(api, rest, index).unwrap_or_default();
+        meaning.names.extend(commits.iter().map(names::of_commit));
         let request =
             PendingRequest { api, events: events.clone(), commits, transactional_id, operations };
         self.pending.insert(id, request);

@@ -20,6 +20,7 @@ pub const TOPIC_METADATA: u64 = 21;
 pub const TOPIC_METADATA_RESPONSE: u64 = 22;
 pub const LOOKUP: u64 = 23;
 pub const LOOKUP_RESPONSE: u64 = 24;
+pub const TOPICS_OF_NAMESPACE: u64 = 32;
 pub const ACK_RESPONSE: u64 = 38;
 
 /// A broker sends the request id -1 in a command that belongs to no numbered request.
@@ -61,7 +62,7 @@ pub fn name_and_id_field(command_type: u64) -> Option<(&'static str, u64)> {
         29 => ("GetLastMessageId", 2),
         30 => ("GetLastMessageIdResponse", 2),
         31 => ("ActiveConsumerChange", 0),
-        32 => ("GetTopicsOfNamespace", 1),
+        TOPICS_OF_NAMESPACE => ("GetTopicsOfNamespace", 1),
         33 => ("GetTopicsOfNamespaceResponse", 1),
         34 => ("GetSchema", 1),
         35 => ("GetSchemaResponse", 1),

@@ -5,6 +5,7 @@ pub mod batch;
 mod command;
 mod exchanges;
 mod failure;
+mod names;
 mod operations;
 pub(crate) mod protobuf;
 #[cfg(feature = "servers")]
@@ -109,7 +110,8 @@ impl Dissector for PulsarDissector {
             Direction::ToWorker => self.requests.on_response(command_type, &body),
         };
         let operations = Vec::from_iter(self.operations.translate(command_type, &body, &events));
-        let meaning = Meaning { operations, exchange, is_savepoint: false };
+        let names = names::of_command(command_type, &body).unwrap_or_default();
+        let meaning = Meaning { operations, exchange, names, ..Meaning::default() };
         Some(ParsedFrame { kind: name.to_owned(), id, events, resources, meaning })
     }
 
