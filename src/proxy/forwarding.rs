@@ -10,7 +10,7 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use tokio::io::{AsyncReadExt, AsyncWriteExt, copy, sink};
+use tokio::io::{AsyncWriteExt, copy, sink};
 use tokio::net::TcpStream;
 use tokio::net::tcp::{ReadHalf, WriteHalf};
 use tokio::sync::Mutex as AsyncMutex;
@@ -19,6 +19,7 @@ use super::action::FrameInjection;
 use super::capture::TrafficCapture;
 use super::late_delivery::LateRequest;
 use super::lock;
+use super::login::LoginFilter;
 use super::unit_connections::{ConnectionControl, NetworkCondition, RateLimit};
 use crate::wait;
 use crate::wire::operation::InterceptedFrame;
@@ -78,6 +79,7 @@ pub(super) async fn forward_connection(
     mut server: TcpStream,
     control: Option<ConnectionControl>,
     capture: Option<TrafficCapture>,
+    login: LoginFilter,
 ) -> Result<()> {
     let (outcome, late_request) = {
         let (from_worker, to_worker) = worker.split();
@@ -85,8 +87,8 @@ pub(super) async fn forward_connection(
         let connection = Connection::new(control.as_ref(), capture.as_ref(), to_server, to_worker);
         let forwarding = async {
             tokio::try_join!(
-                connection.forward(Direction::ToServer, from_worker),
-                connection.forward(Direction::ToWorker, from_server),
+                connection.forward(Direction::ToServer, from_worker, login),
+                connection.forward(Direction::ToWorker, from_server, LoginFilter::default()),
             )
         };
         let outcome = tokio::select! {
@@ -171,8 +173,13 @@ impl<'a> Connection<'a> {
         condition
     }
 
-    async fn forward(&self, direction: Direction, reader: ReadHalf<'_>) -> Result<()> {
-        let outcome = self.forward_until_eof(direction, reader).await;
+    async fn forward(
+        &self,
+        direction: Direction,
+        reader: ReadHalf<'_>,
+        login: LoginFilter,
+    ) -> Result<()> {
+        let outcome = self.forward_until_eof(direction, reader, login).await;
         if outcome.is_err() {
             // A killed worker's connection fails, but its held frame must still reach the server.
             let _ = self.hold_lock.lock().await;
@@ -184,12 +191,13 @@ impl<'a> Connection<'a> {
         &self,
         direction: Direction,
         mut reader: ReadHalf<'_>,
+        mut login: LoginFilter,
     ) -> Result<()> {
         let mut buffer = vec![0; BUFFER_BYTES];
         // The writer stays locked in the middle of a frame, so that no fake response can split it.
         let mut locked_writer = None;
         loop {
-            let size = reader.read(&mut buffer).await?;
+            let size = login.read(&mut reader, &mut buffer).await?;
             let bytes = &buffer[..size];
             if let Some(capture) = self.capture {
                 capture.record(direction, bytes);
@@ -271,6 +279,13 @@ impl<'a> Connection<'a> {
                 continue;
             }
             if self.continue_refusal(control, frame).await? {
+                continue;
+            }
+            if direction == Direction::ToServer
+                && let Some(parser) = &self.parser
+                && let Some(response) = control.adapt(frame, meaning).await
+            {
+                batch.extend(lock(parser).replace_kafka_response(response).unwrap_or_default());
                 continue;
             }
             let Some(injection) = control.injection_for(frame, meaning) else {

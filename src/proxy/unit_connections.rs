@@ -11,7 +11,9 @@ use tokio::net::TcpStream;
 use tokio::sync::watch;
 
 use super::action::FrameInjection;
+use super::adapter::RequestAdapter;
 use super::lock;
+use super::login::{LoginFilter, LoginHook};
 use crate::env::TrafficCounters;
 use crate::evidence::event::Process;
 use crate::names::ServerKind;
@@ -57,6 +59,27 @@ pub trait ProxyHooks: Send + Sync {
 /// Like [`ProxyHooks::strike`], with the meaning of the frame, which that public trait cannot take.
 pub(crate) type FrameHook =
     Box<dyn Fn(ServerKind, &Process, &Frame, &Meaning) -> Option<FrameInjection> + Send + Sync>;
+
+/// Stands for a client that is no worker of the unit.
+const NO_PROCESS: Process = Process { worker: String::new(), incarnation: 0 };
+
+struct NoFaults;
+
+impl ProxyHooks for NoFaults {
+    fn process_of(&self, _: &SocketOwner) -> Option<Process> {
+        None
+    }
+
+    fn wants(&self, _: ServerKind) -> BTreeSet<String> {
+        BTreeSet::new()
+    }
+
+    fn strike(&self, _: ServerKind, _: &Process, _: &Frame) -> Option<FrameInjection> {
+        None
+    }
+
+    fn struck(&self, _: FrameInjection, _: &Process, _: &Frame, _: u32) {}
+}
 
 /// The simulated state of the network between a process and a server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -135,6 +158,8 @@ pub struct UnitConnections {
     server: ServerKind,
     hooks: Box<dyn ProxyHooks>,
     frame_hook: OnceLock<FrameHook>,
+    pub(super) login_hook: OnceLock<LoginHook>,
+    adapter: OnceLock<Arc<dyn RequestAdapter>>,
     conditions: watch::Sender<Conditions>,
     /// Shared, because a Kafka client fetches on one connection and commits on another.
     event_index: Mutex<EventIndex>,
@@ -155,6 +180,8 @@ impl UnitConnections {
             server,
             hooks,
             frame_hook: OnceLock::new(),
+            login_hook: OnceLock::new(),
+            adapter: OnceLock::new(),
             conditions: watch::Sender::new(Conditions {
                 unit_wide: NetworkCondition::Whole,
                 by_process: BTreeMap::new(),
@@ -171,6 +198,24 @@ impl UnitConnections {
     #[cfg(feature = "servers")]
     pub(crate) fn set_frame_hook(&self, hook: FrameHook) {
         let _ = self.frame_hook.set(hook);
+    }
+
+    #[cfg(feature = "servers")]
+    pub(crate) fn set_adapter(&self, adapter: Arc<dyn RequestAdapter>) {
+        let _ = self.adapter.set(adapter);
+    }
+
+    /// For a client that is not under test. Its requests are adapted, but meet no fault.
+    pub(super) fn control_for_dependency(&self) -> Option<ConnectionControl> {
+        let adapter = OnceLock::from(Arc::clone(self.adapter.get()?));
+        let unit = Arc::new(Self { adapter, ..Self::new(self.server, Box::new(NoFaults)) });
+        let conditions = unit.conditions.subscribe();
+        Some(ConnectionControl { unit, process: NO_PROCESS, conditions })
+    }
+
+    #[cfg(feature = "servers")]
+    pub(crate) fn set_login_hook(&self, hook: LoginHook) {
+        let _ = self.login_hook.set(hook);
     }
 
     /// Sets the condition of the connections in `scope`. Others keep theirs.
@@ -265,7 +310,21 @@ impl ConnectionControl {
     }
 
     pub fn intercepted_kinds(&self) -> BTreeSet<String> {
-        self.unit.hooks.wants(self.unit.server)
+        let mut kinds = self.unit.hooks.wants(self.unit.server);
+        if let Some(adapter) = self.unit.adapter.get() {
+            kinds.extend(adapter.kinds().iter().copied().map(String::from));
+        }
+        kinds
+    }
+
+    /// Returns the response, if the unit's adapter has carried out the request.
+    pub async fn adapt(&self, request: &Frame, meaning: &Meaning) -> Option<Vec<u8>> {
+        let process = (self.process != NO_PROCESS).then_some(&self.process);
+        self.unit.adapter.get()?.on_request(process, request, meaning).await
+    }
+
+    pub fn login_filter(&self) -> LoginFilter {
+        LoginFilter(self.unit.login_hook.get().and_then(|hook| hook(Some(&self.process), None)))
     }
 
     pub fn needs_parsing(&self) -> bool {

@@ -11,7 +11,7 @@ use crate::brokers::BrokerError;
 use crate::wait::{self, PollOutcome};
 
 impl PulsarObserver {
-    pub(super) async fn create_namespace(&self, namespace: &str) -> Result<(), BrokerError> {
+    pub(crate) async fn create_namespace(&self, namespace: &str) -> Result<(), BrokerError> {
         // The tenants of an existing cluster belong to its administrator.
         if self.admin.external_cluster.is_none()
             && let Some((tenant, _)) = namespace.split_once('/')
@@ -33,7 +33,7 @@ impl PulsarObserver {
     }
 
     /// `policy` is a name in the admin API, such as `deduplication`. This is idempotent.
-    pub(super) async fn set_policy(
+    pub(crate) async fn set_policy(
         &self,
         namespace: &str,
         policy: &str,
