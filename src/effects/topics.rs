@@ -18,6 +18,16 @@ pub(crate) struct Topics<'a> {
     pub unit: &'a Unit,
     pub broker: &'a dyn Broker,
     pub names: &'a UnitNames,
+    pub observed_dlqs: Box<dyn Fn() -> Vec<ObservedDlq> + Send + Sync + 'a>,
+}
+
+/// A topic that is not declared as the DLQ, but that the service has used as one.
+pub(crate) struct ObservedDlq {
+    pub topic: String,
+    /// Its name in every unit.
+    pub label: String,
+    /// The events that this unit sent there. Parallel units may use the same topic.
+    pub events: BTreeSet<String>,
 }
 
 #[async_trait]
@@ -104,6 +114,15 @@ impl Topics<'_> {
             aliases.extend(self.unit.programs().find_map(|program| program.dlq.clone()));
             let name = String::from("the DLQ backlog");
             topics.push((describe(TableKind::Dlq, name, aliases, &log), log));
+        }
+        for ObservedDlq { topic, label, events } in (self.observed_dlqs)() {
+            let names = self.as_source(&topic);
+            let mut log = self.broker.read_messages(&names, TopicRole::Source).await?;
+            log.retain(|message| message.event.as_ref().is_some_and(|id| events.contains(id)));
+            if !log.is_empty() {
+                let name = format!("topic {label}");
+                topics.push((describe(TableKind::Dlq, name, vec![label], &log), log));
+            }
         }
         Ok(topics)
     }

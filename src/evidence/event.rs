@@ -11,6 +11,7 @@
 mod fault;
 pub(crate) mod http;
 pub(crate) mod interaction;
+pub(crate) mod names;
 mod process;
 mod read;
 pub(crate) mod script;
@@ -166,6 +167,14 @@ pub enum Event {
     Traced(TracedStep),
     /// One kind of request that a service sent.
     Interacted(interaction::ObservedInteraction),
+    /// The topics and groups that a service used.
+    UsedNames(names::UsedNames),
+    /// Without faults, the service did no useful work with its events. A `Trouble` record follows.
+    MessageRejected {},
+    /// A service asked PostgreSQL for this login. A name that the runner generated is `None`.
+    LoggedIn { database: Option<String>, user: Option<String> },
+    /// PostgreSQL ran from the image of a Compose project, so the plan's version does not apply.
+    ProjectPostgres { image: String },
     /// The tables that a service's transaction wrote for an event, and when it committed.
     Committed(CommittedWrite),
     /// The proxy intercepted the first frame for this fault. Its receipt can follow much later.

@@ -113,7 +113,7 @@ impl Admission {
         guard.exclusive.extend(self.lock_unknown_redriver(unit).await);
         if let Some(command) = command_of(unit) {
             let may_have_fixed_port = unit.is_reference()
-                && unit.programs().any(|program| program.compose.is_none())
+                && unit.programs().any(|program| !program.is_compose_service())
                 && !self.without_fixed_port().contains(&command);
             if runs_alone || may_have_fixed_port {
                 guard.exclusive.push(self.named_lock(command).write_owned().await);

@@ -14,6 +14,7 @@ use super::progress::UnitProgress;
 use super::proxies::UnitProxies;
 use super::servers::{ClassifiedError, Server};
 use super::subjects::service::compose;
+use super::subjects::service::topics::error_paths;
 use super::triggers::http::Endpoints;
 use super::{ProgressSender, admission, feed, workload};
 use crate::brokers::{Broker, UnitNames};
@@ -116,9 +117,18 @@ impl UnitContext {
         vec![
             Box::new(PostgresTables { unit, database: self.postgres(), migrator: self }),
             Box::new(Endpoints(&self.progress().http)),
-            Box::new(Topics { unit, broker: self.broker.as_ref(), names: &self.names }),
+            Box::new(self.topic_source()),
             Box::new(ProbedStores::new(unit, self)),
         ]
+    }
+
+    pub(super) fn topic_source(&self) -> Topics<'_> {
+        Topics {
+            unit: &self.unit,
+            broker: self.broker.as_ref(),
+            names: &self.names,
+            observed_dlqs: Box::new(move || error_paths::observed_dlqs(self)),
+        }
     }
 
     /// The global records of the fault-free runs that the unit is compared with.

@@ -1,19 +1,23 @@
 //! Judges a service by its final state, which it compares with that of the fault-free runs.
 
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 
 use super::{ControlReport, Counts, EventAnomalies, SourcedCount};
-use crate::checks::state::EventAttribution;
 use crate::checks::state::order::{breaks_key_order, spans_topics};
 use crate::checks::state::sources::{CAVEAT, add_caveat, caveats_of, uses_database};
+use crate::checks::state::{EventAttribution, recorded_tables};
 use crate::checks::{AlwaysOn, Finding, FindingResult};
 use crate::evidence::History;
 use crate::evidence::event::Event;
+use crate::evidence::event::names::UsedNames;
+use crate::evidence::event::table::TableKind;
 use crate::evidence::source::HistorySource;
 use crate::names::setting_names::SettingNames;
 use crate::names::{BrokerKind, EvidenceSource, Role};
 use crate::plan::{Unit, UnitKind};
 use crate::suite::model::SubscriptionType;
+use crate::suite::program::ProgramSpec;
 
 /// Completes the `state` finding of a unit that has one, and drops the findings that do not apply.
 pub(super) fn compare(
@@ -31,6 +35,7 @@ pub(super) fn compare(
         || unit.topology.dead_letter.is_some()
         || !spec.dead_letter_tables.is_empty()
         || unit.retry_topic_destination().is_some()
+        || history.events().any(|event| matches!(event, Event::Redriven { .. }))
     {
         findings.retain(|finding| finding.check != AlwaysOn::Published.name());
     }
@@ -63,8 +68,35 @@ pub(super) fn compare(
             `{database}` to the service in a variable";
         add_caveat(&mut comparison, caveat);
     }
+    for caveat in undeclared_topics(unit, history) {
+        add_caveat(&mut comparison, &caveat);
+    }
     *findings.iter_mut().find(|finding| finding.check == "state")? = comparison;
     Some(attribution)
+}
+
+/// Says what became of each written topic that is no declared output, DLQ or input.
+fn undeclared_topics(unit: &Unit, history: &History) -> BTreeSet<String> {
+    let is_declared = |topic: &String| {
+        topic == "{topic}"
+            || topic == "{dlq}" && unit.topology.dead_letter.is_some()
+            || unit.programs().flat_map(ProgramSpec::topic_names).any(|name| name == topic)
+    };
+    let is_observed_dlq = |topic: &String| {
+        let mut dlqs = recorded_tables(history).filter(|table| table.kind == TableKind::Dlq);
+        dlqs.any(|table| table.aliases == std::slice::from_ref(topic))
+    };
+    // What a service does with a bad message is not judged.
+    let is_judged = unit.kind == UnitKind::Subject && !unit.has_bad_message();
+    let written = UsedNames::all_in(history).filter(|_| is_judged).flat_map(|used| &used.written);
+    let caveats = written.map(|write| &write.topic).filter_map(|topic| {
+        if is_observed_dlq(topic) {
+            Some(format!("{topic} was written only after an error, and is treated as a DLQ"))
+        } else {
+            (!is_declared(topic)).then(|| format!("the messages of {topic} were not compared"))
+        }
+    });
+    caveats.collect()
 }
 
 /// Whether the service has stopped at a bad message. That is a risk, and not unfinished work.

@@ -32,9 +32,9 @@ const HEARTBEAT_WITHIN: Duration = Duration::from_secs(6);
 
 /// Empties the Kafka groups that a service has joined.
 pub(in crate::run) async fn evict(context: &UnitContext, worker: &str) {
+    let owns_broker = context.unit.has_fixed_names() || super::topics::is_discovery(context);
     for group in context.progress().supervisor.requested_groups(worker) {
-        let belongs_to_unit = context.unit.has_fixed_names() || group.contains(&context.mark);
-        if belongs_to_unit {
+        if owns_broker || group.contains(&context.mark) {
             evict_group(context, group).await;
         }
     }

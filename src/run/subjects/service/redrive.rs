@@ -1,6 +1,7 @@
 //! Publishes again the events that a fault sent to a service's DLQ, as an operator would. The final
 //! state then shows whether they were set aside whole, or half applied.
 
+use super::topics::error_paths::observed_dlqs;
 use crate::checks::state::dead_letters::diverted_events;
 use crate::effects;
 use crate::env::EnvError;
@@ -20,7 +21,9 @@ pub(super) async fn republish_dead_letters(
 ) -> Result<(), EnvError> {
     let unit = &context.unit;
     let Some(check) = unit.state_check() else { return Ok(()) };
-    let has_dlq = unit.topology.dead_letter.is_some() || !check.dead_letter_tables.is_empty();
+    let has_dlq = unit.topology.dead_letter.is_some()
+        || !check.dead_letter_tables.is_empty()
+        || !observed_dlqs(context).is_empty();
     // The user's own producer may refuse to publish an event twice.
     let is_reference_producer =
         |spec: &WorkerSpec| spec.role == Role::Producer && spec.program.is_none();

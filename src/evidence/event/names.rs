@@ -1,0 +1,53 @@
+//! The topics and groups in a service's traffic. The record is written at the end of a unit.
+//!
+//! Names are spelled as in a setting: generated ones as `{topic}`, `{group}` or `{dlq}`, and Pulsar
+//! topics without their scheme, partition and default namespace.
+
+use serde::{Deserialize, Serialize};
+
+use super::Event;
+use crate::evidence::History;
+
+/// What one worker read and wrote, in the order of first use.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct UsedNames {
+    pub(crate) worker: String,
+    pub(crate) read: Vec<ReadTopic>,
+    pub(crate) written: Vec<WrittenTopic>,
+    /// The groups in `read` that are Kafka share groups.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) share_groups: Vec<String>,
+}
+
+impl UsedNames {
+    pub(crate) fn all_in(history: &History) -> impl Iterator<Item = &Self> {
+        history.events().filter_map(|event| match event {
+            Event::UsedNames(used) => Some(used),
+            _ => None,
+        })
+    }
+}
+
+/// A topic that was subscribed to or fetched, even if it did not exist.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct ReadTopic {
+    pub(crate) topic: String,
+    /// `None` for a reader that keeps no position on the broker.
+    pub(crate) group: Option<String>,
+}
+
+/// A topic that was sent a message.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct WrittenTopic {
+    pub(crate) topic: String,
+    /// Whether a message had an event id.
+    pub(crate) has_events: bool,
+    /// Whether it has events, and all of them are poison messages.
+    pub(crate) only_poison: bool,
+    /// Relative to the first delivery to that process or, unless it is a consumer, in the unit.
+    pub(crate) before_delivery: bool,
+    pub(crate) after_delivery: bool,
+}

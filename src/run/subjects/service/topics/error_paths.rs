@@ -1,0 +1,135 @@
+//! Handles the topics that a service writes only after an error, besides its declared DLQ and retry
+//! topic. One that it reads back is a retry topic and must drain. Any other is a DLQ.
+
+use super::spelling::{find_setting, is_dlq, topic_setting};
+use super::{address_of, collect, manages_topics, reads, state_of, writes};
+use crate::brokers::kafka::offsets;
+use crate::checks::state::error_topics::{Purpose, purpose_of};
+use crate::effects::topics::{ObservedDlq, resolve};
+use crate::env::EnvError;
+use crate::evidence::History;
+use crate::evidence::event::names::UsedNames;
+use crate::names::{BrokerKind, TopicRole};
+use crate::run::context::UnitContext;
+use crate::run::subjects::service::provision::is_new_group;
+use crate::suite::model::Topology;
+use crate::suite::program::fill_placeholders;
+use crate::wait::PollOutcome;
+
+/// Whether the scenario already drains or compares the topic.
+fn is_covered(context: &UnitContext, topic: &str) -> bool {
+    let inputs = context.progress().feed.inputs.get();
+    inputs.is_some_and(|inputs| inputs.topics.iter().any(|input| input == topic))
+        || is_dlq(context, topic)
+        || find_setting(context, topic, |program| &program.retry_topic).is_some()
+        || find_setting(context, topic, |program| &program.outputs).is_some()
+}
+
+fn is_written_only_after_errors(context: &UnitContext, topic: &str) -> bool {
+    let setting = topic_setting(context, topic);
+    state_of(context).usual_writes.as_ref().is_some_and(|usual| !usual.contains(&setting))
+}
+
+pub(in crate::run) fn observed_dlqs(context: &UnitContext) -> Vec<ObservedDlq> {
+    let reads = reads(context);
+    let mut dlqs: Vec<ObservedDlq> = Vec::new();
+    for write in writes(context) {
+        let topic = &write.topic;
+        // A listener on a DLQ often only logs.
+        let is_final = reads.iter().all(|read| read.topic != *topic)
+            || purpose_of(topic) == Some(Purpose::DeadLetters);
+        if !is_final || is_covered(context, topic) || !is_written_only_after_errors(context, topic)
+        {
+            continue;
+        }
+        match dlqs.iter_mut().find(|dlq| dlq.topic == write.topic) {
+            Some(dlq) => dlq.events.extend(write.events),
+            None if write.events.is_empty() => {}
+            None => dlqs.push(ObservedDlq {
+                label: topic_setting(context, &write.topic),
+                topic: write.topic,
+                events: write.events,
+            }),
+        }
+    }
+    dlqs
+}
+
+/// Topics are asked in the order of their first write, in which a message passes through them.
+pub(in crate::run) async fn are_retries_drained(context: &UnitContext) -> PollOutcome<()> {
+    // A service may retry a bad message for ever.
+    if !manages_topics(context) || context.unit.has_bad_message() {
+        return PollOutcome::Done(());
+    }
+    let readers = collect(context, |usage| {
+        usage.reads().into_iter().filter(|read| usage.relies_on_group(read)).collect()
+    });
+    for write in writes(context) {
+        let topic = &write.topic;
+        let is_retry_topic = match purpose_of(topic) {
+            Some(Purpose::DeadLetters) => false,
+            Some(Purpose::Retries) => true,
+            Some(Purpose::Errors) | None => is_written_only_after_errors(context, topic),
+        };
+        if !is_retry_topic || is_covered(context, topic) {
+            continue;
+        }
+        let names = address_of(context, topic);
+        for reader in &readers {
+            let Some(group) = reader.group.as_ref().filter(|_| reader.topic == *topic) else {
+                continue;
+            };
+            let observation = match context.broker.backlog(&names, TopicRole::Source, group).await {
+                Ok(0) => continue,
+                Ok(backlog) => format!("{group} has a backlog of {backlog} messages in {topic}"),
+                Err(error) => error.to_string(),
+            };
+            return PollOutcome::NotYet(observation);
+        }
+    }
+    PollOutcome::Done(())
+}
+
+/// Starts the Kafka groups of further retry topics in steady state, like that of the source.
+/// Otherwise `auto.offset.reset=latest` would skip a retry after a restart.
+pub(super) async fn commit_initial_offsets(
+    context: &UnitContext,
+    references: &[History],
+) -> Result<(), EnvError> {
+    let unit = &context.unit;
+    match unit.broker {
+        BrokerKind::Kafka if !is_new_group(unit) => {}
+        BrokerKind::Kafka | BrokerKind::Pulsar => return Ok(()),
+    }
+    let topology = Topology { dead_letter: None, ..unit.topology.clone() };
+    for (topic, group) in retry_subscriptions(context, references) {
+        let created = context.broker.provision(&address_of(context, &topic), &topology).await;
+        created.map_err(|error| EnvError::new("provision", error))?;
+        let bootstrap = context.broker_url();
+        let committed = offsets::commit_initial(&bootstrap, &group, &topic, topology.partitions);
+        let problem = format!("cannot commit the initial offsets of group {group}");
+        committed.await.map_err(|error| EnvError::new(problem, error))?;
+    }
+    Ok(())
+}
+
+/// The retry topics among the programs' `topics`, each with a group that no other unit is using.
+fn retry_subscriptions(context: &UnitContext, references: &[History]) -> Vec<(String, String)> {
+    let UnitContext { unit, names, .. } = context;
+    let own_group = names.destinations.values().next().map_or("", String::as_str);
+    let mut subscriptions = Vec::new();
+    for used in references.iter().take(1).flat_map(UsedNames::all_in) {
+        for read in &used.read {
+            let Some(group) = &read.group else { continue };
+            let is_listed = |topics: &[String]| topics.iter().skip(1).any(|one| *one == read.topic);
+            let is_retry_topic = purpose_of(&read.topic) == Some(Purpose::Retries)
+                && unit.programs().any(|program| is_listed(&program.topics));
+            let is_private = unit.has_fixed_names() || group.contains("{group}");
+            if is_retry_topic && is_private && !used.share_groups.contains(group) {
+                let group = fill_placeholders(group, &[("group", own_group)]);
+                subscriptions.push((resolve(unit, names, &read.topic), group));
+            }
+        }
+    }
+    subscriptions
+}

@@ -1,0 +1,119 @@
+//! Converts between the names of a topic in a request, on the broker and in a setting.
+
+use crate::effects::topics::resolve;
+use crate::names::BrokerKind;
+use crate::run::context::UnitContext;
+use crate::suite::program::ProgramSpec;
+
+const DEFAULT_NAMESPACE: &str = "public/default/";
+const NON_PERSISTENT: &str = "non-persistent://";
+
+/// The name as `UnitNames` has it. `None` for a topic of the broker itself, or one without storage.
+pub(super) fn plain(broker: BrokerKind, requested: &str) -> Option<String> {
+    match broker {
+        BrokerKind::Kafka => (!requested.starts_with("__")).then(|| requested.to_owned()),
+        BrokerKind::Pulsar => {
+            let name = requested.trim_start_matches("persistent://");
+            let name = match name.rsplit_once("-partition-") {
+                Some((base, index)) if index.parse::<u32>().is_ok() => base,
+                _ => name,
+            };
+            let namespace = if name.contains('/') { "" } else { DEFAULT_NAMESPACE };
+            let is_internal = name.starts_with("pulsar/") || name.contains("/__");
+            let is_stored = !name.starts_with(NON_PERSISTENT);
+            (is_stored && !is_internal).then(|| format!("{namespace}{name}"))
+        }
+    }
+}
+
+/// Whether Kafka Streams keeps its state in this topic. What it writes there depends on timing.
+pub(super) fn is_stream_state(topic: &str, group: &str) -> bool {
+    let rest = topic.strip_prefix(group).and_then(|rest| rest.strip_prefix('-'));
+    rest.is_some_and(|rest| rest.ends_with("-changelog") || rest.ends_with("-repartition"))
+}
+
+/// The setting that stands for this topic, among those that `select` gives for each program.
+pub(in crate::run) fn find_setting<'a, I: IntoIterator<Item = &'a String>>(
+    context: &'a UnitContext,
+    topic: &str,
+    select: impl Fn(&'a ProgramSpec) -> I,
+) -> Option<&'a String> {
+    let mut settings = context.unit.programs().flat_map(select);
+    settings.find(|setting| resolve(&context.unit, &context.names, setting) == topic)
+}
+
+pub(in crate::run) fn is_dlq(context: &UnitContext, topic: &str) -> bool {
+    context.unit.topology.dead_letter.is_some() && topic == context.names.dead_letter
+}
+
+/// Whether the scenario itself creates, withholds and removes the topic.
+pub(super) fn is_declared(context: &UnitContext, topic: &str) -> bool {
+    topic == context.names.source
+        || is_dlq(context, topic)
+        || find_setting(context, topic, ProgramSpec::topic_names).is_some()
+}
+
+/// The spelling of a topic that is the same in every unit.
+pub(in crate::run) fn topic_setting(context: &UnitContext, topic: &str) -> String {
+    let names = &context.names;
+    let source_setting = context.unit.programs().find_map(|program| program.topics.first());
+    let declared = source_setting.filter(|_| topic == names.source);
+    if let Some(setting) = declared.or(find_setting(context, topic, ProgramSpec::topic_names)) {
+        return setting.clone();
+    }
+    let is_generated = source_setting.is_none_or(|setting| setting.starts_with("{topic}"));
+    if is_generated && topic == names.dead_letter {
+        return String::from("{dlq}");
+    }
+    let mut setting = topic.to_owned();
+    if is_generated {
+        setting = setting.replace(&names.source, "{topic}");
+    }
+    for group in names.destinations.values() {
+        if group.contains(&context.mark) {
+            setting = setting.replace(group, "{group}");
+        }
+    }
+    setting.trim_start_matches(DEFAULT_NAMESPACE).to_owned()
+}
+
+/// The spelling of a group that is the same in every unit.
+pub(super) fn group_setting(context: &UnitContext, group: &str) -> String {
+    let is_declared = |name: &&String| {
+        context.unit.programs().any(|program| program.group.as_ref() == Some(*name))
+    };
+    let mut generated = context.names.destinations.values().filter(|name| !is_declared(name));
+    // Pulsar's generated name is a plain word, which can be part of any other name.
+    let is_part = |name: &str| name.contains(&context.mark) && group.contains(name);
+    match generated.find(|name| *name == group || is_part(name)) {
+        Some(name) => group.replace(name, "{group}"),
+        None => group.to_owned(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::names::BrokerKind::{Kafka, Pulsar};
+
+    #[test]
+    fn a_topic_has_one_plain_name() {
+        for (broker, requested, expected) in [
+            (Kafka, "orders-partition-1", Some("orders-partition-1")),
+            (Kafka, "__consumer_offsets", None),
+            (Pulsar, "orders", Some("public/default/orders")),
+            (Pulsar, "persistent://shop/eu/orders-partition-1", Some("shop/eu/orders")),
+            (Pulsar, "persistent://pulsar/system/transaction_coordinator_assign", None),
+            (Pulsar, "non-persistent://shop/eu/ticks", None),
+        ] {
+            assert_eq!(plain(broker, requested).as_deref(), expected);
+        }
+    }
+
+    #[test]
+    fn stream_state_is_named_after_a_group_and_a_store() {
+        assert!(is_stream_state("billing-totals-changelog", "billing"));
+        assert!(!is_stream_state("billing-changelog", "billing"));
+        assert!(!is_stream_state("shop-totals-changelog", "billing"));
+    }
+}
