@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use super::context::{UnitContext, abort};
+use super::context::UnitContext;
 use super::subjects::service;
 use super::subjects::service::quiescence::PAUSE_MAX;
 use super::triggers::interaction;
@@ -13,7 +13,7 @@ use super::{activity, feed};
 use crate::checks::ExtraEvidence;
 use crate::effects::postgres::audit::EffectCounter;
 use crate::evidence::event::Event;
-use crate::names::{Cause, TopicRole};
+use crate::names::TopicRole;
 use crate::reports::progress::ProgressEvent;
 use crate::reports::status::UnitStatus;
 use crate::wait;
@@ -160,9 +160,8 @@ async fn watch_progress(context: &UnitContext) {
         } else if has_services && context.deadline.at() < stalled_since + PAUSE_MAX {
             context.deadline.note_progress();
         }
-        if let Some(detail) = service::wrong_topic_or_group(context) {
-            abort(context, Cause::NothingExamined, "program", detail);
-        }
+        drop(supervised);
+        service::abort_if_unusable(context).await;
     }
 }
 

@@ -38,6 +38,7 @@ pub(super) fn on_exit(context: &Arc<UnitContext>, process: Process, exit: Exit) 
     let output = error_output(context, &worker);
     let exited = Event::ProgramExited { process: process.clone(), exit, output: output.clone() };
     context.recorder.record(exited);
+    subjects::service::rejection::note_exit(context, exit, &output);
     if progress.supervisor.is_retired(&process) {
         return;
     }

@@ -8,8 +8,10 @@ use std::time::{Duration, Instant};
 use tokio::sync::Mutex as AsyncMutex;
 
 use super::subjects::service::consumption::Consumption;
+use super::subjects::service::rejection::RejectionWatch;
 use super::subjects::service::requests::Requests;
 use super::subjects::service::stall::StallWatch;
+use super::subjects::service::topics::TopicUse;
 use crate::evidence::event::Process;
 use crate::wire::Resource;
 
@@ -25,6 +27,8 @@ pub(super) struct SupervisorState {
     pub consumption: Consumption,
     pub requests: Requests,
     pub stall: StallWatch,
+    pub rejection: RejectionWatch,
+    pub topics: TopicUse,
     state: Mutex<State>,
 }
 

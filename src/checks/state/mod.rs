@@ -10,6 +10,8 @@ mod diff;
 pub(crate) mod disclosure;
 #[cfg(test)]
 mod disclosure_tests;
+#[cfg_attr(not(feature = "servers"), allow(dead_code))]
+pub(crate) mod error_topics;
 #[cfg(test)]
 mod message_tests;
 mod metadata;
@@ -79,6 +81,9 @@ pub struct StateSpec {
     /// Set when the unit starts.
     #[serde(skip)]
     pub(crate) ids: Option<IdScope>,
+    /// Set by `try` and `chaos` for the unit from which they learn the service's topics and group.
+    #[serde(skip)]
+    pub(crate) is_discovery: bool,
 }
 
 /// The events that a comparison found lost or duplicated.
@@ -115,6 +120,14 @@ pub(crate) fn has_times(history: &History) -> bool {
     let Some(period) = RunPeriod::of(history) else { return false };
     let mut values = recorded_tables(history).flat_map(rows).flat_map(|row| row.values.values());
     values.any(|value| TimedValue::parse(value, period).has_time())
+}
+
+/// Why the runner found that the service cannot be tested, even if it finished its work.
+fn program_problem(history: &History) -> Option<&String> {
+    history.events().find_map(|event| match event {
+        Event::Trouble { place, detail, .. } if place == "program" => Some(detail),
+        _ => None,
+    })
 }
 
 /// Why the recorded state is not final.
@@ -156,6 +169,9 @@ impl StateSpec {
 
     /// Why a fault-free run cannot serve as a reference.
     fn unusable_reason(&self, reference: &History, names: SettingNames) -> Option<String> {
+        if let Some(problem) = program_problem(reference) {
+            return Some(problem.clone());
+        }
         for (setting, selectors) in [
             (names.tables, &self.tables),
             (names.ignore, &self.ignore),

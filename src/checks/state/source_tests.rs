@@ -102,3 +102,26 @@ fn a_fingerprint_leaves_out_the_order_and_ignored_fields() {
     assert_eq!(fingerprint("c=a ttl=9,c=b"), fingerprint("c=b,c=a ttl=8"));
     assert_ne!(fingerprint("c=a n=1"), fingerprint("c=a n=2"));
 }
+
+#[test]
+fn a_finished_run_of_an_unusable_service_is_no_reference() {
+    let tables = [table("t", BOTH)];
+    let spec = StateSpec::default();
+    assert_eq!(compare(&spec, &tables, &tables).result, Holds);
+    let trouble = Event::Trouble {
+        cause: crate::names::Cause::NothingExamined,
+        place: String::from("program"),
+        detail: String::from("crashed 5 times"),
+    };
+    let reference = history_from(&tables, None, &[trouble]);
+    let (finding, _) = spec.compare(&reference, [&reference; 2], false, SettingNames::FLAGS);
+    assert!(finding.result == Indeterminate && finding.observed.contains("crashed 5 times"));
+}
+
+#[test]
+fn a_dlq_that_the_references_lack_explains_only_its_own_events() {
+    for (dead_letter, result) in [("event=e-0007", Indeterminate), ("event=e-0001", Violated)] {
+        let run = [table("t", WITHOUT_SEVENTH), topic(TableKind::Dlq, dead_letter)];
+        assert_eq!(compare(&StateSpec::default(), &run, &[table("t", BOTH)]).result, result);
+    }
+}

@@ -2,14 +2,78 @@
 
 use std::time::Duration;
 
-use super::{compose, workers_in_role};
+use super::{compose, rejection, topics, workers_in_role};
 use crate::evidence::History;
 use crate::evidence::event::Event;
-use crate::names::{Cause, Role};
+use crate::names::{BrokerKind, Cause, Role};
 use crate::run::context::{UnitContext, abort};
 use crate::run::supervisor::error_output;
-use crate::suite::model::WorkerSpec;
 use crate::wire::Resource;
+
+/// How long a service's names must stay the same before a discovery ends. It may start its
+/// consumers one after another.
+const SUBSCRIPTIONS_SETTLE: Duration = Duration::from_secs(3);
+/// The same if it only reads without a group, as when it loads a cache, or has found no topic.
+const PREPARATIONS_SETTLE: Duration = Duration::from_secs(15);
+/// A service that computes without a pause gets this many times as long.
+const BUSY_FACTOR: u32 = 5;
+
+/// Call it regularly while the unit's workers run.
+pub(in crate::run) async fn abort_if_unusable(context: &UnitContext) {
+    match end_of_discovery(context).or_else(|| wrong_topic_or_group(context)) {
+        Some(detail) => abort(context, Cause::NothingExamined, "program", detail),
+        None => rejection::check(context).await,
+    }
+}
+
+/// Why the unit need not go on: it has shown that the service uses other names than its own.
+fn end_of_discovery(context: &UnitContext) -> Option<String> {
+    let since = topics::since_last_new_name(context).filter(|_| topics::is_discovery(context))?;
+    let has_settled = |time: Duration| {
+        since.rested(context) >= time || since.unstarved(context) >= time * BUSY_FACTOR
+    };
+    let reads = topics::reads(context);
+    let knows_source = topics::has_looked_up_source(context);
+    let has_other_names = if !topics::seeks_input(context) {
+        has_other_group(context) && has_settled(SUBSCRIPTIONS_SETTLE)
+    } else if reads.is_empty() {
+        let detail = "the service lists the topics but subscribes to none, as if its pattern had \
+                      no match: name a matching topic with `try --topic`";
+        let lacks_match = awaits_match(context) && !knows_source;
+        return (lacks_match && has_settled(PREPARATIONS_SETTLE)).then(|| detail.into());
+    } else {
+        let has_group = reads.iter().any(|read| read.group.is_some());
+        let is_clear = has_group && !knows_source;
+        has_settled(if is_clear { SUBSCRIPTIONS_SETTLE } else { PREPARATIONS_SETTLE })
+    };
+    has_other_names.then(|| {
+        let fallback = || String::from("the service reads another topic, or in another group");
+        find_wrong_names(context, Duration::ZERO).unwrap_or_else(fallback)
+    })
+}
+
+/// Whether the service keeps its position in the source topic, but not in the unit's group.
+fn has_other_group(context: &UnitContext) -> bool {
+    let names = &context.names;
+    let groups = topics::collect(context, |usage| {
+        let mut reads = usage.reads();
+        reads.retain(|read| read.topic == names.source && usage.relies_on_group(read));
+        reads.into_iter().filter_map(|read| read.group).collect()
+    });
+    !groups.is_empty() && !names.destinations.values().any(|group| groups.contains(group))
+}
+
+fn awaits_match(context: &UnitContext) -> bool {
+    let by_worker = topics::collect(context, |usage| {
+        let is_consumer = match context.unit.broker {
+            // Some Kafka clients list all topics whenever they connect.
+            BrokerKind::Kafka => usage.has_looked_up_group,
+            BrokerKind::Pulsar => true,
+        };
+        vec![usage.has_listed_topics && is_consumer]
+    });
+    by_worker.contains(&true)
+}
 
 /// After a timeout, aborts the unit if a running consumer has never asked for messages.
 pub(super) fn report_unsubscribed(context: &UnitContext, waited: Duration) {
@@ -55,14 +119,21 @@ pub(super) fn abort_if_known_unusable(context: &UnitContext, references: &[Histo
 }
 
 /// Describes the topic or group that a service uses instead of the unit's, if any does.
-pub(in crate::run) fn wrong_topic_or_group(context: &UnitContext) -> Option<String> {
-    let mut consumers = workers_in_role(context, Role::Consumer);
-    consumers.find_map(|name| describe_wrong_names(context, name, &context.unit.workers[name]))
+fn wrong_topic_or_group(context: &UnitContext) -> Option<String> {
+    // A service may set up other consumers first.
+    find_wrong_names(context, Duration::from_secs(context.unit.limits.deadline_s.into()) / 4)
 }
 
-fn describe_wrong_names(context: &UnitContext, name: &str, spec: &WorkerSpec) -> Option<String> {
-    // A service may set up other consumers first.
-    let unchanged_for = Duration::from_secs(context.unit.limits.deadline_s.into()) / 4;
+fn find_wrong_names(context: &UnitContext, unchanged_for: Duration) -> Option<String> {
+    let mut consumers = workers_in_role(context, Role::Consumer);
+    consumers.find_map(|name| describe_wrong_names(context, name, unchanged_for))
+}
+
+fn describe_wrong_names(
+    context: &UnitContext,
+    name: &str,
+    unchanged_for: Duration,
+) -> Option<String> {
     let mut topics = Vec::new();
     let mut groups = Vec::new();
     for resource in context.progress().supervisor.requested_resources(name, unchanged_for) {
@@ -72,7 +143,7 @@ fn describe_wrong_names(context: &UnitContext, name: &str, spec: &WorkerSpec) ->
         }
     }
     topics.retain(|topic| !topic.is_empty());
-    let destination = spec.destination.as_deref()?;
+    let destination = context.unit.workers[name].destination.as_deref()?;
     let group = context.names.destinations.get(destination)?;
     // The group of a service that commits nothing is not read, so its name does not matter.
     let has_group = groups.contains(group)

@@ -6,14 +6,18 @@ mod command;
 pub(crate) mod compose;
 pub(crate) mod consumption;
 mod diagnosis;
+mod error_log;
 pub(in crate::run) mod handover;
+pub(in crate::run) mod logins;
 pub(in crate::run) mod provision;
 pub(in crate::run) mod quiescence;
 mod redrive;
 pub(in crate::run) mod redriver;
+pub(in crate::run) mod rejection;
 pub(in crate::run) mod requests;
 pub(in crate::run) mod stall;
 pub(in crate::run) mod store_commands;
+pub(in crate::run) mod topics;
 
 use std::time::{Duration, Instant};
 
@@ -22,7 +26,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use tokio::sync::Mutex;
 
-pub(in crate::run) use self::diagnosis::wrong_topic_or_group;
+pub(in crate::run) use self::diagnosis::abort_if_unusable;
 use super::{Subject, register, spawn, start_worker};
 use crate::effects;
 use crate::env::EnvError;
@@ -53,6 +57,7 @@ impl Subject for Service<'_> {
         provision::open_ports(context, &mut *self.fixed_ports.lock().await).await?;
         let references = context.fault_free_runs();
         diagnosis::abort_if_known_unusable(context, &references);
+        topics::prepare(context, &references).await?;
         if let Some(compose) = compose::of(context) {
             compose.start(context).await?;
         }
@@ -109,6 +114,9 @@ impl Subject for Service<'_> {
             quiescence::wait_until_finished(context).await
         };
         let outcome = finished.await;
+        if outcome.is_ok() {
+            rejection::note_finished(context);
+        }
         if let Some(compose) = compose::of(context) {
             compose.finish(context).await;
         }
@@ -117,7 +125,8 @@ impl Subject for Service<'_> {
 
     async fn release(&self) {
         let context = self.context;
-        if context.unit.has_fixed_names() {
+        rejection::conclude(context).await;
+        if context.unit.has_fixed_names() || topics::is_discovery(context) {
             for worker in context.unit.workers.keys() {
                 handover::evict(context, worker).await;
             }
@@ -129,6 +138,7 @@ impl Subject for Service<'_> {
         if let Some(compose) = compose::of(context) {
             compose.release(context).await;
         }
+        topics::release(context).await;
     }
 
     async fn start_process(
@@ -196,7 +206,11 @@ impl Subject for Service<'_> {
         if !wire::is_delivery(&frame.kind) {
             return requests::note_request(context, process, &frame.events);
         }
-        for event in context.planned_events(frame) {
+        let events = context.planned_events(frame);
+        if !events.is_empty() && topics::note_delivery(context, process) {
+            rejection::note_first_delivery(context, process);
+        }
+        for event in events {
             let is_repeated = context.progress().has_received(process, &event);
             requests::note_delivery(context, is_repeated);
             if !is_repeated {
@@ -241,10 +255,11 @@ impl Subject for Service<'_> {
             // The user of `try` knows the group, but not the suite's name for it.
             backlog_is_empty(context, TopicRole::Source, group, group).await
         };
-        if matches!(outcome, PollOutcome::NotYet(_)) {
-            stall::halt_if_stalled(context, destination);
-            interaction::wait_for_traffic(context).await;
+        if matches!(outcome, PollOutcome::Done(())) {
+            return topics::error_paths::are_retries_drained(context).await;
         }
+        stall::halt_if_stalled(context, destination);
+        interaction::wait_for_traffic(context).await;
         outcome
     }
 
