@@ -10,6 +10,8 @@ use crate::evidence::event::{AuditRow, ReadKind};
 
 /// Orders the rows, and is the same in every read. No workload has this many events for a batch.
 const AUDIT_SEQ: &str = "seq * 10000000 + nth";
+/// Keeps those numbers of a unit's databases apart.
+const SEQ_PER_DATABASE: i64 = 1 << 50;
 
 /// A running count of effects. It shows progress; checks use the final read.
 #[derive(Debug)]
@@ -21,6 +23,8 @@ pub(crate) struct EffectCounter {
     unseen: Vec<(i64, i64)>,
     /// A restart of the database can lose rows and reuse their numbers.
     server_start_time: String,
+    /// The counters of the unit's further databases.
+    further: Vec<Self>,
 }
 
 impl Default for EffectCounter {
@@ -30,6 +34,7 @@ impl Default for EffectCounter {
             service_rows: FxHashMap::default(),
             unseen: vec![(1, i64::MAX)],
             server_start_time: String::new(),
+            further: Vec::new(),
         }
     }
 }
@@ -63,6 +68,16 @@ impl UnitDatabase {
         &self,
         counter: &mut EffectCounter,
     ) -> Result<u64, EnvError> {
+        let mut total = self.update_own_count(counter).await?;
+        let databases = self.further_databases();
+        counter.further.resize_with(databases.len(), EffectCounter::default);
+        for (database, counter) in databases.iter().zip(&mut counter.further) {
+            total += database.update_own_count(counter).await?;
+        }
+        Ok(total)
+    }
+
+    async fn update_own_count(&self, counter: &mut EffectCounter) -> Result<u64, EnvError> {
         let sql = String::from("SELECT pg_postmaster_start_time()::text");
         let rows = self.fetch_sql(sql, "read the start time").await?;
         let server_start_time: String = rows.first().map(|row| row.get(0)).unwrap_or_default();
@@ -113,10 +128,12 @@ impl UnitDatabase {
         mut sink: impl FnMut(AuditRow) + Send,
     ) -> Result<(), EnvError> {
         if read_kind == ReadKind::Final {
-            self.verify_effect_tables().await?;
+            for database in self.all_databases() {
+                database.verify_effect_tables().await?;
+            }
         }
-        let columns = "op, txid, pid, application_name, event_id, destination, \"row\"::text";
-        let sql = self.select_audit(&format!("{AUDIT_SEQ}, {columns}"));
+        let columns =
+            ["op", "txid", "pid", "application_name", "event_id", "destination", "\"row\"::text"];
         let on_row = |row: PgRow| {
             sink(AuditRow {
                 audit_seq: row.get(0),
@@ -130,22 +147,32 @@ impl UnitDatabase {
                 why: read_kind,
             });
         };
-        self.stream(sql, "read the audit table", on_row).await
+        self.stream_audit(&columns, on_row).await
     }
 
     /// The `audit_seq` of each row of [`Self::audit_rows`].
     pub(crate) async fn audit_sequence_numbers(&self) -> Result<Vec<i64>, EnvError> {
-        let sql = self.select_audit(AUDIT_SEQ);
         let mut numbers = Vec::<i64>::new();
-        self.stream(sql, "read the audit table", |row| numbers.push(row.get(0))).await?;
+        self.stream_audit(&[], |row| numbers.push(row.get(0))).await?;
         Ok(numbers)
     }
 
-    fn select_audit(&self, columns: &str) -> String {
-        format!(
-            "SELECT {columns} FROM {}.audit_rows WHERE destination <> '' ORDER BY seq, nth",
-            self.schema
-        )
+    /// Each row has its `audit_seq`, and then these columns.
+    async fn stream_audit(
+        &self,
+        columns: &[&str],
+        mut sink: impl FnMut(PgRow) + Send,
+    ) -> Result<(), EnvError> {
+        for (index, database) in (0_i64..).zip(self.all_databases()) {
+            let audit_seq = format!("{} + {AUDIT_SEQ}", index * SEQ_PER_DATABASE);
+            let sql = format!(
+                "SELECT {} FROM {}.audit_rows WHERE destination <> '' ORDER BY seq, nth",
+                [[audit_seq.as_str()].as_slice(), columns].concat().join(", "),
+                self.schema
+            );
+            database.stream(sql, "read the audit table", &mut sink).await?;
+        }
+        Ok(())
     }
 }
 

@@ -14,8 +14,8 @@ use crate::names::event_id::ordinal_of;
 const CLOCK_READS: usize = 5;
 
 impl UnitDatabase {
-    /// Passes to `sink` one write for each transaction and event, in commit order. `now_us` is the
-    /// clock to which their times are converted.
+    /// Passes to `sink` one write for each transaction and event, in the commit order of each
+    /// database. `now_us` is the clock to which their times are converted.
     pub(crate) async fn stream_committed_writes(
         &self,
         now_us: impl Fn() -> u64 + Send + Sync,
@@ -32,7 +32,7 @@ impl UnitDatabase {
              GROUP BY txid, application_name ORDER BY min(seq)",
             self.schema
         );
-        let on_row = |row: PgRow| {
+        let mut on_row = |row: PgRow| {
             let application: String = row.get(0);
             let process = self.parse_process(&application);
             let database_us: i64 = row.get(1);
@@ -49,7 +49,10 @@ impl UnitDatabase {
                 sink(CommittedWrite { event, process: process.clone(), committed_us, changes });
             }
         };
-        self.stream(sql, "read the commit times", on_row).await
+        for database in self.all_databases() {
+            database.stream(sql.clone(), "read the commit times", &mut on_row).await?;
+        }
+        Ok(())
     }
 
     /// How far the database's clock is ahead of `now_us`. The result is never too high, because

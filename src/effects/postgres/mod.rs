@@ -5,10 +5,12 @@
 
 pub(crate) mod audit;
 mod commits;
+pub(crate) mod databases;
 pub mod dump;
 pub(crate) mod handler_tables;
 pub(crate) mod migrations;
 pub mod outbox;
+mod project;
 mod restore;
 pub mod services;
 mod snapshot;
@@ -16,6 +18,7 @@ pub(crate) mod source;
 pub(crate) mod sql_script;
 
 use std::collections::BTreeMap;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use futures_util::TryStreamExt as _;
@@ -31,7 +34,7 @@ use crate::names::ServerKind;
 
 const OWNER: &str = "ackproof";
 const OWNER_PASSWORD: &str = "ackproof-owner";
-const WORKER: &str = "ackproof_worker";
+pub(crate) const WORKER: &str = "ackproof_worker";
 const WORKER_PASSWORD: &str = "ackproof-worker";
 const DATABASE: &str = "ackproof";
 const PORT: u16 = 5432;
@@ -85,9 +88,8 @@ pub fn server_spec(
             ("POSTGRES_USER", OWNER.to_owned()),
             ("POSTGRES_PASSWORD", OWNER_PASSWORD.to_owned()),
             ("POSTGRES_DB", DATABASE.to_owned()),
-            // The default, SCRAM, hashes the password 4,096 times. That has taken an unoptimised
-            // client over 30 s on a busy machine.
-            ("POSTGRES_HOST_AUTH_METHOD", String::from("password")),
+            // A service can have any password.
+            ("POSTGRES_HOST_AUTH_METHOD", String::from("trust")),
             // Versions cannot read each other's files, so each has its own directory.
             ("PGDATA", format!("{data_path}/{pin}")),
         ]
@@ -106,6 +108,8 @@ pub fn server_spec(
 #[derive(Debug, Clone)]
 pub struct EffectsDatabase {
     pool: PgPool,
+    /// Set if a Compose project has set the server up: the name of its main database.
+    project_database: Arc<OnceLock<String>>,
 }
 
 type PgQuery<'q> = Query<'q, Postgres, PgArguments>;
@@ -118,13 +122,16 @@ pub struct UnitDatabase {
     /// The start of the `application_name` or login of each of the unit's processes.
     prefix: String,
     dedicated: Option<DedicatedDatabase>,
+    discovered: Arc<databases::Discovered>,
 }
 
 #[derive(Debug, Clone)]
 struct DedicatedDatabase {
     name: String,
     /// Connects to the shared database, because a session cannot drop the one that it uses.
-    shared_pool: PgPool,
+    server: EffectsDatabase,
+    /// The service's name for it, unless it is the unit's main database.
+    label: Option<String>,
 }
 
 impl EffectsDatabase {
@@ -145,7 +152,7 @@ impl EffectsDatabase {
             .max_connections(16)
             .acquire_timeout(CONNECT_TIMEOUT)
             .connect_lazy_with(options);
-        Self { pool }
+        Self { pool, project_database: Arc::default() }
     }
 
     /// Tries one query. The temporary server that initialises a new container does not answer it.
@@ -196,6 +203,7 @@ impl EffectsDatabase {
             schema: schema.to_owned(),
             prefix: prefix.to_owned(),
             dedicated: None,
+            discovered: Arc::default(),
         })
     }
 
@@ -251,8 +259,12 @@ impl UnitDatabase {
              AND left(entry_event_id, 64) IN (left($1, 64), '')",
             self.schema
         );
-        let query = sqlx::query(AssertSqlSafe(sql)).bind(event).bind(destination);
-        self.fetch_count(query.persistent(false), "count effects").await
+        let mut count = 0;
+        for database in self.all_databases() {
+            let query = sqlx::query(AssertSqlSafe(sql.clone())).bind(event).bind(destination);
+            count += database.fetch_count(query.persistent(false), "count effects").await?;
+        }
+        Ok(count)
     }
 
     /// Counts the unit's committed effects: inserted rows minus deleted ones, and at least one for
@@ -331,20 +343,25 @@ impl UnitDatabase {
     pub async fn count_backends(&self) -> Result<u32, EnvError> {
         let sql = "SELECT count(*) FROM pg_stat_activity \
                    WHERE starts_with(application_name, $1) OR starts_with(usename::text, $1) \
-                   OR datname = $2 AND usename <> current_user";
-        let dedicated_name = self.dedicated.as_ref().map(|database| &database.name);
-        let query = sqlx::query(sql).bind(&self.prefix).bind(dedicated_name);
+                   OR datname = ANY($2) AND usename <> current_user AND client_port > 0";
+        let query = sqlx::query(sql).bind(&self.prefix).bind(self.dedicated_names());
         let count = self.fetch_count(query, "count backends").await?;
         Ok(u32::try_from(count).unwrap_or(u32::MAX))
     }
 
-    /// Drops the unit's dedicated database, or its schemas in the shared one.
+    /// Drops the unit's dedicated databases, or its schemas in the shared one.
     pub async fn remove(&self) -> Result<(), EnvError> {
-        if let Some(DedicatedDatabase { name, shared_pool }) = &self.dedicated {
-            self.pool.close().await;
-            let sql = format!("DROP DATABASE {} WITH (FORCE)", quote_identifier(name));
-            let outcome = sqlx::raw_sql(AssertSqlSafe(sql)).execute(shared_pool).await;
-            return outcome.map(drop).map_err(|e| self.error("drop the database", &e));
+        if let Some(DedicatedDatabase { server, .. }) = &self.dedicated {
+            for database in self.all_databases() {
+                database.pool.close().await;
+                // A project's server is reset as a whole.
+                if !self.is_of_project() {
+                    let name = quote_identifier(database.database_name());
+                    let sql = format!("DROP DATABASE {name} WITH (FORCE)");
+                    server.execute(sql, "cannot drop the database").await?;
+                }
+            }
+            return Ok(());
         }
         let service_schema = self.service_schema();
         let sql = format!("DROP SCHEMA IF EXISTS {}, {service_schema} CASCADE", self.schema);

@@ -3,9 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, PoisonError};
 
-use serde_json::{Value, json};
+use serde::Serialize;
+use serde_json::json;
 use sqlx::postgres::{PgDatabaseError, PgErrorPosition, PgPoolOptions};
-use sqlx::{AssertSqlSafe, Connection, PgConnection};
+use sqlx::{AssertSqlSafe, Connection, PgConnection, Row as _};
 
 use super::sql_script::{SqlScript, Statement};
 use super::{
@@ -29,6 +30,16 @@ pub(crate) struct EffectTables<'a> {
     /// The event id column of each table.
     pub(crate) effects: &'a BTreeMap<String, String>,
     pub(crate) destination: &'a str,
+}
+
+/// An item of the `effects` argument of the SQL function `watch`.
+#[derive(Serialize)]
+pub(super) struct EffectEntry {
+    /// Without its incarnation.
+    login: String,
+    pub(super) table: String,
+    column: String,
+    destination: String,
 }
 
 /// The database credentials of one service process.
@@ -60,12 +71,23 @@ impl EffectsDatabase {
         // A fixed name may be `postgres`, which every server has.
         self.execute(format!("DROP DATABASE IF EXISTS {name} WITH (FORCE)"), &message).await?;
         self.execute(format!("CREATE DATABASE {name}"), &message).await?;
+        self.open_unit_database(database, schema, prefix, applications).await
+    }
+
+    /// Like [`Self::create_unit_schema`], in an existing database that no other unit uses.
+    pub(super) async fn open_unit_database(
+        &self,
+        database: &str,
+        schema: &str,
+        prefix: &str,
+        applications: &[&str],
+    ) -> Result<UnitDatabase, EnvError> {
         let options = (*self.pool.connect_options()).clone().database(database);
         let pool_options = PgPoolOptions::new().max_connections(3).acquire_timeout(CONNECT_TIMEOUT);
-        let new_database = Self { pool: pool_options.connect_lazy_with(options) };
+        let new_database = Self { pool: pool_options.connect_lazy_with(options), ..self.clone() };
         let mut unit = new_database.create_unit_schema(schema, prefix, applications).await?;
-        let shared_pool = self.pool.clone();
-        unit.dedicated = Some(DedicatedDatabase { name: database.to_owned(), shared_pool });
+        let name = database.to_owned();
+        unit.dedicated = Some(DedicatedDatabase { name, server: self.clone(), label: None });
         Ok(unit)
     }
 }
@@ -93,22 +115,33 @@ impl UnitDatabase {
         for script in &schema.scripts {
             self.run_script(script).await?;
         }
+        self.note_schema(path);
         self.end_setup().await
     }
 
-    async fn role_exists(&self, role: &str, purpose: &str) -> Result<bool, EnvError> {
+    pub(super) async fn role_exists(&self, role: &str, purpose: &str) -> Result<bool, EnvError> {
         let query = sqlx::query("SELECT count(*) FROM pg_roles WHERE rolname = $1").bind(role);
         Ok(self.fetch_count(query, purpose).await? > 0)
     }
 
     /// Creates the role that owns the services' tables, unless it exists. It has the same name as
-    /// the unit's schema.
-    async fn create_owner(&self) -> Result<(), EnvError> {
+    /// the unit's schema. On a project's server it is a superuser, as POSTGRES_USER is.
+    pub(super) async fn create_owner(&self) -> Result<(), EnvError> {
         let owner = &self.schema;
         if self.role_exists(owner, "find the owner role").await? {
             return Ok(());
         }
+        let rights = if self.is_of_project() { "SUPERUSER" } else { "REPLICATION" };
+        let sql = format!("CREATE ROLE {owner} {rights}; {}", self.service_audit_sql());
+        self.execute(sql, "create the owner role").await
+    }
+
+    /// Gives this database to the owner, and installs the audit functions. As one query, these
+    /// statements are one transaction.
+    pub(super) fn service_audit_sql(&self) -> String {
+        let owner = &self.schema;
         let grant_ownership = match &self.dedicated {
+            Some(_) if self.is_of_project() => String::new(),
             Some(database) => {
                 format!("ALTER DATABASE {} OWNER TO {owner}", quote_identifier(&database.name))
             }
@@ -117,20 +150,27 @@ impl UnitDatabase {
         // Functions keep this path. Unless `pg_temp` is last, a service's temporary tables would
         // hide the audit tables.
         let set_path = format!("SET LOCAL search_path = {owner}, pg_temp");
-        let audit_sql = SERVICE_AUDIT_SQL.concat();
-        let sql = format!(
-            "BEGIN; CREATE ROLE {owner}; {grant_ownership}; {set_path}; {audit_sql} COMMIT"
-        );
-        self.execute(sql, "create the owner role").await
+        format!("{grant_ownership}; {set_path}; {}", SERVICE_AUDIT_SQL.concat())
+    }
+
+    pub(super) async fn is_owner_superuser(&self) -> Result<bool, EnvError> {
+        let sql = "SELECT count(*) FROM pg_roles WHERE rolname = $1 AND rolsuper";
+        Ok(self.fetch_count(sqlx::query(sql).bind(&self.schema), "find the owner role").await? > 0)
     }
 
     /// The owner is a superuser until [`Self::end_setup`], so that it can create any extension.
     pub(crate) async fn begin_setup(&self) -> Result<(), EnvError> {
+        if self.is_of_project() {
+            return Ok(());
+        }
         self.create_owner().await?;
         self.execute(format!("ALTER ROLE {} SUPERUSER", self.schema), "begin the set-up").await
     }
 
     pub(crate) async fn end_setup(&self) -> Result<(), EnvError> {
+        if self.is_of_project() {
+            return Ok(());
+        }
         self.execute(format!("ALTER ROLE {} NOSUPERUSER", self.schema), "end the set-up").await
     }
 
@@ -161,15 +201,14 @@ impl UnitDatabase {
         connection.close().await.map_err(error)
     }
 
-    /// Audits the effect tables of these services. With `default_destination`, all other tables are
-    /// audited too, and count for that destination.
-    pub(crate) async fn start_auditing(
+    /// Like [`Self::start_auditing`], in this database alone.
+    pub(super) async fn watch(
         &self,
-        services: &[EffectTables<'_>],
+        entries: &[EffectEntry],
         default_destination: Option<&str>,
     ) -> Result<(), EnvError> {
         let sql = format!("SELECT {}.watch($1::text::jsonb, $2)", self.schema);
-        let effects = effects_json(&self.prefix, services).to_string();
+        let effects = json!(entries).to_string();
         let query = sqlx::query(AssertSqlSafe(sql)).bind(effects).bind(default_destination);
         self.fetch(query, "audit the program's tables").await.map(drop)
     }
@@ -185,34 +224,56 @@ impl UnitDatabase {
         self.execute(sql, "count the program's effects").await
     }
 
-    /// Advances every sequence, as a rollback or a restart can.
-    pub(crate) async fn advance_sequences(&self) -> Result<(), EnvError> {
+    pub(super) async fn advance_own_sequences(&self) -> Result<(), EnvError> {
+        let is_of_service = if self.is_of_project() {
+            String::from("sequenceowner <> current_user AND schemaname !~ '^_timescaledb_'")
+        } else {
+            format!("sequenceowner = '{}'", self.schema)
+        };
         let sql = format!(
             "SELECT setval(format('%I.%I', schemaname, sequencename), next::bigint) \
              FROM pg_sequences, LATERAL \
              (SELECT coalesce(last_value, start_value) + 101::numeric * increment_by AS next) n \
-             WHERE sequenceowner = '{}' AND next BETWEEN min_value AND max_value",
-            self.schema
+             WHERE {is_of_service} AND next BETWEEN min_value AND max_value"
         );
         self.execute(sql, "advance sequences").await
     }
 
     /// Copies the services' effects, unaudited, to where a reference redriver checks its canaries.
     pub(crate) async fn mirror_effects(&self) -> Result<(), EnvError> {
-        let sql = format!(
-            "SELECT set_config('session_replication_role', 'replica', true); \
-             INSERT INTO {0}.effects (event_id, destination, entity, amount) \
-             SELECT event_id, destination, '', 0 FROM {0}.audit_rows WHERE destination <> '' \
-             EXCEPT SELECT event_id, destination, '', 0 FROM {0}.effects",
-            self.schema
+        let schema = &self.schema;
+        let purpose = "copy the program's effects";
+        let own_effects = format!(
+            "SELECT event_id, destination FROM {schema}.audit_rows WHERE destination <> ''"
         );
-        self.execute(sql, "copy the program's effects").await
+        let mut events = Vec::<String>::new();
+        let mut destinations = Vec::<String>::new();
+        for database in self.further_databases() {
+            for row in database.fetch_sql(own_effects.clone(), purpose).await? {
+                events.push(row.get(0));
+                destinations.push(row.get(1));
+            }
+        }
+        let sql = format!(
+            "INSERT INTO {schema}.effects (event_id, destination, entity, amount) \
+             SELECT *, '', 0 FROM ({own_effects} \
+             UNION SELECT * FROM unnest($1::text[], $2::text[]) \
+             EXCEPT SELECT event_id, destination FROM {schema}.effects) AS missing"
+        );
+        let error = |e: sqlx::Error| self.error(purpose, &e);
+        let mut transaction = self.pool.begin().await.map_err(error)?;
+        let without_triggers = sqlx::raw_sql("SET LOCAL session_replication_role = replica");
+        without_triggers.execute(&mut *transaction).await.map_err(error)?;
+        let insert = sqlx::query(AssertSqlSafe(sql)).bind(events).bind(destinations);
+        insert.execute(&mut *transaction).await.map_err(error)?;
+        transaction.commit().await.map_err(error)
     }
 
     pub(crate) async fn has_lock_wait(&self) -> Result<bool, EnvError> {
-        let sql = "SELECT count(*) FROM pg_stat_activity \
-                   WHERE datname = current_database() AND wait_event_type = 'Lock'";
-        Ok(self.fetch_count(sqlx::query(sql), "list lock waits").await? > 0)
+        let sql = "SELECT count(*) FROM pg_stat_activity WHERE wait_event_type = 'Lock' \
+                   AND (datname = current_database() OR datname = ANY($1))";
+        let query = sqlx::query(sql).bind(self.dedicated_names());
+        Ok(self.fetch_count(query, "list lock waits").await? > 0)
     }
 
     /// Counts the services' transactions that have written or locked a row, or run a statement.
@@ -220,35 +281,45 @@ impl UnitDatabase {
     pub(crate) async fn count_working_transactions(&self) -> Result<u64, EnvError> {
         let sql = "SELECT count(*) FROM pg_stat_activity \
                    WHERE (starts_with(usename::text, $1) \
-                   OR datname = $2 AND usename <> current_user) \
+                   OR datname = ANY($2) AND usename <> current_user) \
                    AND backend_type = 'client backend' \
                    AND wait_event_type IS DISTINCT FROM 'Lock' \
                    AND (backend_xid IS NOT NULL OR state = 'active')";
-        let dedicated_name = self.dedicated.as_ref().map(|database| &database.name);
-        let query = sqlx::query(sql).bind(&self.prefix).bind(dedicated_name);
+        let query = sqlx::query(sql).bind(&self.prefix).bind(self.dedicated_names());
         self.fetch_count(query, "count open transactions").await
     }
 
     /// Creates a login for one process. It has access only to the services' tables.
     pub async fn create_login(&self, process: &Process) -> Result<ServiceLogin, EnvError> {
-        let user = format!("{}{}.{}", self.prefix, process.worker, process.incarnation);
+        let user = self.login_name(process);
         self.allow_login(&user, WORKER_PASSWORD).await?;
         Ok(ServiceLogin { user, password: WORKER_PASSWORD, database: DATABASE })
     }
 
-    /// Lets a user log in and act as the owner.
+    pub(super) fn login_name(&self, process: &Process) -> String {
+        format!("{}{}.{}", self.prefix, process.worker, process.incarnation)
+    }
+
+    /// Lets a user log in and act as the owner. A project's own user keeps its rights. The password
+    /// is for a pinned image that does not trust its clients.
     pub(crate) async fn allow_login(&self, user: &str, password: &str) -> Result<(), EnvError> {
         self.create_owner().await?;
-        let role = quote_identifier(user);
-        let owner = &self.schema;
-        let schema = self.service_schema();
-        let command = if self.role_exists(user, "find a role").await? { "ALTER" } else { "CREATE" };
-        let password = password.replace('\\', "\\\\").replace('\'', "''");
-        let sql = format!(
-            "{command} ROLE {role} LOGIN PASSWORD E'{password}'; GRANT {owner} TO {role};
-             ALTER ROLE {role} SET role = {owner}; ALTER ROLE {role} SET search_path = {schema}"
-        );
-        self.execute(sql, "create the program's login role").await
+        let exists = self.role_exists(user, "find a role").await?;
+        if !(exists && self.is_of_project()) {
+            let role = quote_identifier(user);
+            let owner = &self.schema;
+            let command = if exists { "ALTER" } else { "CREATE" };
+            let password = password.replace('\\', "\\\\").replace('\'', "''");
+            let sql = format!(
+                "{command} ROLE {role} LOGIN REPLICATION PASSWORD E'{password}';
+                 GRANT {owner} TO {role}; ALTER ROLE {role} SET role = {owner};
+                 ALTER ROLE {role} SET search_path = {}",
+                self.service_schema()
+            );
+            self.execute(sql, "create the program's login role").await?;
+        }
+        self.note_user(user);
+        Ok(())
     }
 
     pub(crate) fn database_name(&self) -> &str {
@@ -294,16 +365,17 @@ fn error_with_line(file: &str, statement: &Statement, error: &sqlx::Error) -> En
     EnvError::new(format!("{file}:{line}"), message)
 }
 
-/// The `effects` argument of the SQL function `watch`. Logins are given without their incarnation.
-fn effects_json(prefix: &str, services: &[EffectTables<'_>]) -> Value {
+pub(super) fn effect_entries(prefix: &str, services: &[EffectTables<'_>]) -> Vec<EffectEntry> {
     let mut entries = Vec::new();
-    for EffectTables { worker, effects, destination } in services {
-        let login = format!("{prefix}{worker}");
-        entries.extend(effects.iter().map(|(table, column)| {
-            json!({"login": login, "table": table, "column": column, "destination": destination})
+    for service in services {
+        entries.extend(service.effects.iter().map(|(table, column)| EffectEntry {
+            login: format!("{prefix}{}", service.worker),
+            table: table.clone(),
+            column: column.clone(),
+            destination: service.destination.to_owned(),
         }));
     }
-    Value::Array(entries)
+    entries
 }
 
 #[cfg(test)]
@@ -321,6 +393,6 @@ mod tests {
             {"login": "u1.x", "table": "a", "column": "id", "destination": "one"},
             {"login": "u1.y", "table": "b", "column": "id", "destination": "two"},
         ]);
-        assert_eq!(effects_json("u1.", &services), expected);
+        assert_eq!(json!(effect_entries("u1.", &services)), expected);
     }
 }

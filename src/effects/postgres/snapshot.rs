@@ -19,31 +19,57 @@ const MAX_SEED_ROWS: usize = 1_000;
 impl UnitDatabase {
     /// The service's tables with their write counts, without rows.
     pub(crate) async fn service_tables(&self) -> Result<Vec<Table>, EnvError> {
-        let sql = format!("SELECT * FROM {}.service_tables ORDER BY 1, 2", self.schema);
-        let rows = self.fetch_sql(sql, "list the service's tables").await?;
-        let to_table = |row: &PgRow| {
-            let schema: String = row.get("schema");
-            Table {
-                kind: TableKind::Database,
-                schema: if schema == self.service_schema() { String::new() } else { schema },
-                name: row.get("name"),
-                columns: row.get("columns"),
-                primary_key: row.get("primary_key"),
-                clocks: row.get("temporal"),
-                writes: unsigned(row.get("writes")),
-                ..Table::default()
-            }
-        };
-        Ok(rows.iter().map(to_table).collect())
+        let mut tables = Vec::new();
+        for database in self.all_databases() {
+            tables.extend(database.own_tables().await?.into_iter().map(|(table, _)| table));
+        }
+        Ok(tables)
     }
 
     pub(crate) async fn snapshot_service_tables(
         &self,
         spec: &StateSpec,
     ) -> Result<Vec<Table>, EnvError> {
-        let mut tables = self.service_tables().await?;
-        for table in tables.iter_mut().filter(|table| !spec.ignores(table)) {
-            self.load_rows(spec, table).await?;
+        let mut tables = Vec::new();
+        for database in self.all_databases() {
+            tables.extend(database.snapshot_own_tables(spec).await?);
+        }
+        Ok(tables)
+    }
+
+    /// The tables of this database, each with its name in SQL.
+    async fn own_tables(&self) -> Result<Vec<(Table, String)>, EnvError> {
+        let sql = format!("SELECT * FROM {}.service_tables ORDER BY 1, 2", self.schema);
+        let rows = self.fetch_sql(sql, "list the service's tables").await?;
+        let to_table = |row: &PgRow| {
+            let schema: String = row.get("schema");
+            let name: String = row.get("name");
+            let relation = format!("{}.{}", quote_identifier(&schema), quote_identifier(&name));
+            let mut table = Table {
+                kind: TableKind::Database,
+                schema: if schema == self.service_schema() { String::new() } else { schema },
+                name,
+                columns: row.get("columns"),
+                primary_key: row.get("primary_key"),
+                clocks: row.get("temporal"),
+                writes: unsigned(row.get("writes")),
+                ..Table::default()
+            };
+            if let Some(database) = self.dedicated.as_ref().and_then(|own| own.label.as_ref()) {
+                add_database_name(&mut table, database);
+            }
+            (table, relation)
+        };
+        Ok(rows.iter().map(to_table).collect())
+    }
+
+    async fn snapshot_own_tables(&self, spec: &StateSpec) -> Result<Vec<Table>, EnvError> {
+        let mut tables = Vec::new();
+        for (mut table, relation) in self.own_tables().await? {
+            if !spec.ignores(&table) {
+                self.load_rows(spec, &mut table, &relation).await?;
+            }
+            tables.push(table);
         }
         let sql = format!("SELECT * FROM {}.foreign_keys", self.schema);
         for key in self.fetch_sql(sql, "list the foreign keys").await? {
@@ -54,10 +80,13 @@ impl UnitDatabase {
         Ok(tables)
     }
 
-    async fn load_rows(&self, spec: &StateSpec, table: &mut Table) -> Result<(), EnvError> {
+    async fn load_rows(
+        &self,
+        spec: &StateSpec,
+        table: &mut Table,
+        relation: &str,
+    ) -> Result<(), EnvError> {
         let max_rows = if table.writes == 0 { MAX_SEED_ROWS } else { MAX_ROWS };
-        let schema = if table.schema.is_empty() { &self.service_schema() } else { &table.schema };
-        let relation = format!("{}.{}", quote_identifier(schema), quote_identifier(&table.name));
         let sql = format!("SELECT * FROM {}.service_rows($1::regclass, $2)", self.schema);
         let query = sqlx::query(AssertSqlSafe(sql)).bind(relation).bind(max_rows as i64 + 1);
         let mut rows = Vec::new();
@@ -76,6 +105,15 @@ impl UnitDatabase {
         table.rows = (rows.len() <= max_rows).then_some(rows);
         Ok(())
     }
+}
+
+/// Tables of different databases can have the same name. A selector may leave the database out.
+fn add_database_name(table: &mut Table, database: &str) {
+    let schema = if table.schema.is_empty() { "public" } else { &table.schema };
+    let qualified = format!("{schema}.{}", table.name);
+    // The schema stays in the label, because the main database may have one of this name.
+    table.schema = format!("{database}.{schema}");
+    table.aliases = vec![format!("{database}.{}", table.name), qualified];
 }
 
 /// Adds a value `COLUMN->event` to each row with a foreign key. A generated key varies between
@@ -116,6 +154,17 @@ fn add_referenced_events(
 mod tests {
     use super::*;
     use crate::names::id_scope::IdScope;
+
+    #[test]
+    fn a_table_of_a_further_database_has_its_own_label() {
+        let mut table = Table { name: "totals".into(), ..Table::default() };
+        add_database_name(&mut table, "reports");
+        assert_eq!(table.label(), "reports.public.totals");
+        for selector in ["totals", "public.totals", "reports.totals", "reports.public.totals"] {
+            assert!(table.resolve_selector(selector).is_some(), "{selector}");
+        }
+        assert!(table.resolve_selector("shop.totals").is_none());
+    }
 
     #[test]
     fn a_foreign_key_is_recorded_with_the_event_that_it_refers_to() {

@@ -10,7 +10,7 @@ use crate::checks::state::StateSpec;
 use crate::effects::{EffectSource, Migrator, are_recorded_late};
 use crate::env::EnvError;
 use crate::evidence::event::table::Table;
-use crate::plan::Unit;
+use crate::plan::{LeaseKind, Unit};
 use crate::suite::outbox::applications;
 
 pub(crate) struct PostgresTables<'a> {
@@ -84,6 +84,7 @@ impl PostgresTables<'_> {
                         self.database.run_script(script).await?;
                     }
                     applied.push(statements);
+                    self.database.note_schema(&program.schema);
                 }
             }
             if !program.migrate.is_empty() && migrated.insert(&program.migrate) {
@@ -105,6 +106,15 @@ pub(crate) async fn create_for_unit(
     let outboxes: Vec<_> = applications(&unit.workers).collect();
     if unit.programs().next().is_none() || unit.database.then.is_some() {
         return server.create_unit_schema(schema, prefix, &outboxes).await;
+    }
+    if let Some(name) = server.project_database.get() {
+        let database = server.open_unit_database(name, schema, prefix, &outboxes).await?;
+        database.create_owner().await?;
+        // No fault stops a server with this lease.
+        if unit.database_lease == LeaseKind::Shared {
+            database.make_audit_unlogged().await?;
+        }
+        return Ok(database);
     }
     let name = unit.programs().find_map(|program| program.database_name.as_deref());
     server.create_unit_database(name.unwrap_or(schema), schema, prefix, &outboxes).await

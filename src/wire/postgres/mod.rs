@@ -6,6 +6,7 @@ mod error;
 mod event_ids;
 mod session;
 mod sql;
+pub(crate) mod startup;
 
 use self::error::PendingError;
 pub use self::error::SqlError;

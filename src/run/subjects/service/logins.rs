@@ -1,0 +1,123 @@
+//! Learns a service's PostgreSQL databases and users from its start-up messages, and records them.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, PoisonError, Weak};
+
+use tokio::sync::oneshot;
+
+use super::compose;
+use crate::effects::postgres::WORKER;
+use crate::effects::postgres::databases::Client;
+use crate::env::EnvError;
+use crate::evidence::event::{Event, Process};
+use crate::names::{Cause, Role};
+use crate::proxy::UnitConnections;
+use crate::proxy::login::Admit;
+use crate::run::context::{UnitContext, abort};
+use crate::wire::postgres::startup::Login;
+
+struct Logins {
+    context: Weak<UnitContext>,
+    /// Pairs of a database and a user.
+    recorded: Mutex<BTreeSet<[Option<String>; 2]>>,
+}
+
+/// Makes the proxy pass the logins of the unit's services here.
+pub(in crate::run) fn attach(context: &Arc<UnitContext>, connections: &UnitConnections) {
+    if context.unit.programs().next().is_none() {
+        return;
+    }
+    let logins = Arc::new(Logins { context: Arc::downgrade(context), recorded: Mutex::default() });
+    connections.set_login_hook(Box::new(move |process, tag| {
+        let context = logins.context.upgrade()?;
+        let client = client_of(&context, process, tag)?;
+        let logins = Arc::clone(&logins);
+        let admit: Admit = Box::new(move |login| Box::pin(logins.admit(client, login)));
+        Some(admit)
+    }));
+}
+
+/// `None` for a client of another unit.
+fn client_of(
+    context: &UnitContext,
+    process: Option<&Process>,
+    tag: Option<&str>,
+) -> Option<Client> {
+    let unit_tag = tag.and_then(|tag| tag.split('/').next());
+    match process {
+        Some(process) => Some(Client::Service(process.clone())),
+        None if unit_tag == Some(context.mark.as_str()) => Some(Client::Command),
+        // A Compose unit has the server to itself.
+        None => compose::of(context).map(|_| Client::Dependency),
+    }
+}
+
+impl Logins {
+    async fn admit(self: Arc<Self>, client: Client, requested: Login) -> Option<Login> {
+        if requested.user == WORKER {
+            return Some(requested);
+        }
+        let (sender, admitted) = oneshot::channel();
+        let context = self.context.upgrade()?;
+        // A fault can end the connection, which must not leave a database half prepared.
+        let task = context.until_unit_ends({
+            let context = Arc::clone(&context);
+            async move {
+                match self.route(&context, &client, &requested).await {
+                    Ok(login) => drop(sender.send(login)),
+                    Err(error) => abort(&context, Cause::Environment, &error.what, error.detail),
+                }
+            }
+        });
+        drop(context);
+        tokio::spawn(task);
+        admitted.await.ok()
+    }
+
+    async fn route(
+        &self,
+        context: &UnitContext,
+        client: &Client,
+        requested: &Login,
+    ) -> Result<Login, EnvError> {
+        let postgres = context.postgres();
+        if matches!(client, Client::Service(_)) {
+            self.record(context, requested);
+            if requested.database == postgres.database_name() {
+                claim_main_database(context, None);
+            }
+        }
+        let has_given_name = context.unit.programs().any(|program| program.database_name.is_some());
+        let name = requested.database.as_str();
+        let means_main = || !has_given_name && claim_main_database(context, Some(name));
+        let database = postgres.admit_database(name, client, means_main).await?;
+        let user = postgres.admit_user(&requested.user, client).await?;
+        Ok(Login { user, database })
+    }
+
+    fn record(&self, context: &UnitContext, login: &Login) {
+        let names = [&login.database, &login.user]
+            .map(|name| (!context.postgres().is_generated_name(name)).then(|| name.clone()));
+        let mut recorded = self.recorded.lock().unwrap_or_else(PoisonError::into_inner);
+        if recorded.insert(names.clone()) {
+            let [database, user] = names;
+            context.recorder.record(Event::LoggedIn { database, user });
+        }
+    }
+}
+
+/// Whether this is the first name under which the service has asked for the main database. `None`
+/// is its real name. All units follow the first one, because their tables are compared by name,
+/// and a service may open its connections in any order.
+fn claim_main_database(context: &UnitContext, alias: Option<&str>) -> bool {
+    static CLAIMS: Mutex<BTreeMap<String, Option<String>>> = Mutex::new(BTreeMap::new());
+    let mut workers = context.unit.workers.values();
+    let consumer = workers.find(|worker| worker.role == Role::Consumer && worker.program.is_some());
+    let program = consumer.and_then(|worker| worker.program.as_ref());
+    let program = program.or_else(|| context.unit.programs().next());
+    // Arguments can have values that differ between units, such as the port of a registry.
+    let service = program.map(|own| (&own.compose, &own.image, own.command.first(), &own.schema));
+    let mut claims = CLAIMS.lock().unwrap_or_else(PoisonError::into_inner);
+    let first = claims.entry(format!("{service:?}")).or_insert(alias.map(str::to_owned));
+    first.as_deref() == alias
+}
