@@ -170,6 +170,10 @@ impl Node {
         }
     }
 
+    pub(super) fn observer_port(&self) -> u16 {
+        self.config.addresses.observer
+    }
+
     pub(super) fn proxy_ports(&self) -> Vec<u16> {
         let gateway_ports = self.session.iter().flat_map(|session| session.gateway.proxy_ports());
         gateway_ports.chain([self.link.port()]).collect()

@@ -25,6 +25,9 @@ use crate::suite::model::{Phase, WorkerSpec};
 pub async fn run_unit(context: &Arc<UnitContext>, progress: &ProgressSender) {
     context.recorder.record(context.server.attestation_record());
     context.recorder.record(context.database.attestation_record());
+    if let Some(record) = context.database.project_image_record() {
+        context.recorder.record(record);
+    }
     http::prepare(context);
     later_events::prepare(context);
     feed::start(context);

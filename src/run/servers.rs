@@ -4,7 +4,8 @@
 mod changes;
 pub(super) mod custom_image;
 mod description;
-mod private_copies;
+pub(super) mod private_copies;
+pub(super) mod seeds;
 
 use std::collections::BTreeMap;
 use std::num::NonZeroUsize;
@@ -82,10 +83,11 @@ pub struct ServerPool {
     /// Servers for a single unit, which boot when that unit needs them.
     dedicated: Arc<std::sync::Mutex<Vec<BootTask>>>,
     /// Further copies of shared servers, by number. Each boots when its first unit needs it.
-    copies: Arc<std::sync::Mutex<BTreeMap<(ServerKey, usize), BootTask>>>,
+    copies: Arc<std::sync::Mutex<BTreeMap<private_copies::CopyId, BootTask>>>,
     /// Admits one unit with dedicated servers per core, which a server needs to start in time.
     dedicated_slots: Arc<Semaphore>,
     private_copies: private_copies::Locks,
+    seeds: seeds::Seeds,
     launcher: Launcher,
 }
 
@@ -95,6 +97,8 @@ struct Launcher {
     setup: BootSetup,
     progress: ProgressSender,
     logs: ServerLogs,
+    /// Replaces the image of the pin.
+    seed: Option<Arc<seeds::Seed>>,
 }
 
 /// An error, with the cause that the history records for it.
@@ -142,7 +146,8 @@ impl ServerPool {
         progress: &ProgressSender,
         logs: ServerLogs,
     ) -> Self {
-        let launcher = Launcher { setup: setup.clone(), progress: progress.clone(), logs };
+        let launcher =
+            Launcher { setup: setup.clone(), progress: progress.clone(), logs, seed: None };
         let cores = available_parallelism().map_or(1, NonZeroUsize::get);
         let pool = Self {
             boots: Arc::default(),
@@ -150,6 +155,7 @@ impl ServerPool {
             copies: Arc::default(),
             dedicated_slots: Arc::new(Semaphore::new(cores)),
             private_copies: private_copies::Locks::default(),
+            seeds: seeds::Seeds::default(),
             launcher,
         };
         leases.into_iter().for_each(|lease| pool.add(&lease));
@@ -188,21 +194,6 @@ impl ServerPool {
         }
         let unknown = || EnvError::new(display_name(key), "this server is not in the plan");
         self.boot_task(lease).ok_or_else(unknown)?.wait().await
-    }
-
-    /// Waits until another server with this key has booted.
-    pub(super) async fn acquire_copy(
-        &self,
-        key: &ServerKey,
-        copy: usize,
-    ) -> BootResult<Arc<Server>> {
-        let task = {
-            let mut copies = self.copies.lock().unwrap_or_else(PoisonError::into_inner);
-            let suffix = format!("copy-{}", copies.len());
-            let boot = || self.launcher.spawn(key.clone(), suffix);
-            copies.entry((key.clone(), copy)).or_insert_with(boot).clone()
-        };
-        task.wait().await
     }
 
     fn boot_dedicated(&self, key: &ServerKey) -> BootTask {
@@ -312,6 +303,16 @@ impl Launcher {
         BootTask { outcome, exclusive_use: Arc::default() }
     }
 
+    async fn unless_cancelled<T>(
+        &self,
+        work: impl Future<Output = Result<T, EnvError>>,
+    ) -> Result<T, EnvError> {
+        tokio::select! {
+            outcome = work => outcome,
+            () = self.setup.cancelled() => Err(interrupted()),
+        }
+    }
+
     async fn boot_and_report(&self, key: ServerKey, suffix: &str) -> BootResult<Server> {
         if let Err(error) = &self.setup.engine {
             // This was already reported when the runner tried to connect to the engine.
@@ -339,11 +340,11 @@ impl Launcher {
             return Ok(super::external::connect(&key, file, setup).await?);
         }
         let engine = setup.engine.as_ref().map_err(Clone::clone)?;
-        let images = tokio::select! {
-            images = resolve_images(&key, engine, setup) => images?,
-            () = setup.cancelled() => return Err(interrupted().into()),
+        let images = match &self.seed {
+            Some(seed) => seed.images(),
+            None => self.unless_cancelled(resolve_images(&key, engine, setup)).await?,
         };
-        let image = images[&key.pin].clone();
+        let image = self.seed.as_ref().map_or(&images[&key.pin], |seed| &seed.base).clone();
         let name = format!("ackproof-{}-{}-{suffix}", setup.run, key.kind);
         let started = Instant::now();
         let mut members = vec![None];
@@ -363,10 +364,10 @@ impl Launcher {
         }
         let outcome = match start_error {
             Some(error) => Err(error),
-            None => tokio::select! {
-                outcome = finish_boot(&nodes, started, setup.settings.boot_deadline) => outcome,
-                () = setup.cancelled() => Err(interrupted()),
-            },
+            None => {
+                let timeout = setup.settings.boot_deadline;
+                self.unless_cancelled(finish_boot(&nodes, started, timeout)).await
+            }
         };
         match outcome {
             Ok((attested, boot_ms)) => Ok(Server { key, nodes, image, attested, boot_ms }),

@@ -1,108 +1,130 @@
-//! What a service expects of the PostgreSQL server that ackproof replaces: the database's name, the
-//! logins and the init scripts.
+//! The PostgreSQL services of a project that the service under test uses. One server stands for all
+//! of them, with the image of the first, and the settings and init scripts of each.
+
+mod files;
+pub(crate) mod seed;
+mod settings;
 
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
-use std::sync::LazyLock;
+use std::path::Path;
 
-use percent_encoding::percent_decode_str;
-use regex::Regex;
-
+use self::files::{MountedFiles, mounted_files};
 use super::project::{Project, Service};
+use crate::evidence::secrets::{register, register_process};
+use crate::suite::program::ProgramSpec;
 
-const INIT_FOLDER: &str = "/docker-entrypoint-initdb.d";
-/// The image runs these too, and ignores all other files.
-const OTHER_SCRIPTS: [&str; 4] = [".sh", ".sql.gz", ".sql.xz", ".sql.zst"];
+/// The variables of the official image, and then Bitnami's.
+const USER_VARIABLES: [&str; 2] = ["POSTGRES_USER", "POSTGRESQL_USERNAME"];
+const DATABASE_VARIABLES: [&str; 2] = ["POSTGRES_DB", "POSTGRESQL_DATABASE"];
+const PASSWORD_VARIABLES: [&str; 2] = ["POSTGRES_PASSWORD", "POSTGRESQL_PASSWORD"];
 
-static DATABASE_URL: LazyLock<Regex> = LazyLock::new(|| {
-    let login = r"(?:(?<user>[^:/@\s]+):(?<password>[^@\s]+)@|[^:/@\s]+@)?";
-    let pattern = format!(r"postgres[\w+]*://{login}(?<host>[\w.-]+)(?::\d+)?/(?<name>[\w-]+)");
-    Regex::new(&pattern).expect("a constant pattern")
-});
-
+#[derive(Clone)]
 pub(crate) struct DatabaseSettings {
-    pub name: String,
-    /// The password of each user.
-    pub logins: BTreeMap<String, String>,
-    /// In the order in which the image runs them.
-    pub init_scripts: Vec<PathBuf>,
-    /// What only the server's own image could do to create the tables.
-    pub unsupported_set_up: Vec<String>,
+    /// Never empty.
+    servers: Vec<PostgresService>,
+}
+
+#[derive(Clone)]
+struct PostgresService {
+    service: Service,
+    files: MountedFiles,
 }
 
 impl DatabaseSettings {
-    /// `client` is the service under test. Its URL wins, because an init script can create another
-    /// database and user.
-    pub(super) fn of(project: &Project, server: &Service, client: &Service) -> Self {
-        let files = mounted_files(project, server);
-        let user = setting(server, &files, ["POSTGRES_USER", "POSTGRESQL_USERNAME"]);
-        let user = user.unwrap_or_else(|| String::from("postgres"));
-        let name = setting(server, &files, ["POSTGRES_DB", "POSTGRESQL_DATABASE"]);
-        let mut name = name.unwrap_or_else(|| user.clone());
-        let password = setting(server, &files, ["POSTGRES_PASSWORD", "POSTGRESQL_PASSWORD"]);
-        let mut logins = BTreeMap::from_iter(password.map(|password| (user, password)));
-
-        let hosts = project.host_names(server);
-        let decode = |text: &str| percent_decode_str(text).decode_utf8_lossy().into_owned();
-        let mut urls = client.variables().filter_map(|(_, value)| DATABASE_URL.captures(value));
-        if let Some(url) = urls.find(|url| hosts.contains(&url["host"])) {
-            name = url["name"].to_owned();
-            if let (Some(user), Some(password)) = (url.name("user"), url.name("password")) {
-                logins.insert(decode(user.as_str()), decode(password.as_str()));
+    /// Fails if one server of the runner cannot stand for these.
+    pub(super) fn of(project: &Project, services: &[&Service]) -> Result<Self, String> {
+        let mut servers = Vec::new();
+        let mut service_by_database = BTreeMap::new();
+        for &service in services {
+            let files = mounted_files(project, service);
+            let server = PostgresService { service: service.clone(), files };
+            let user = server.value_of(USER_VARIABLES).unwrap_or_else(|| String::from("postgres"));
+            let database = server.value_of(DATABASE_VARIABLES).unwrap_or_else(|| user.clone());
+            let names = ProgramSpec {
+                database_name: Some(database.clone()),
+                database_user: Some(user),
+                ..ProgramSpec::default()
+            };
+            if let Some(problem) = names.validation_error(false) {
+                return Err(format!("in the Compose file, {problem}"));
             }
-        }
-
-        let mut init_scripts = Vec::new();
-        let mut unsupported_set_up = Vec::new();
-        for (file_name, path) in init_files(&files) {
-            if file_name.ends_with(".sql") {
-                init_scripts.push(path);
-            } else if OTHER_SCRIPTS.iter().any(|suffix| file_name.ends_with(suffix)) {
-                unsupported_set_up.push(format!("the init script {file_name}"));
+            if let Some(other) = service_by_database.insert(database, &service.name) {
+                return Err(format!(
+                    "unsupported Compose feature: the service uses several PostgreSQL servers \
+                     ({other}, {}) with the same database name; give each its own POSTGRES_DB",
+                    service.name
+                ));
             }
+            servers.push(server);
         }
-        if server.build.is_some() {
-            unsupported_set_up.push(String::from("`build`"));
+        if servers.is_empty() {
+            return Err(String::from("the Compose file has no PostgreSQL"));
         }
-        Self { name, logins, init_scripts, unsupported_set_up }
+        // An image with extensions can also serve the databases of a plain one.
+        servers.sort_by_key(|server| official_tag(&server.service).is_some());
+        Ok(Self { servers })
+    }
+
+    /// The service whose image the server runs.
+    pub(crate) fn first_service(&self) -> &Service {
+        &self.servers[0].service
+    }
+
+    pub(super) fn register_secrets(&self) {
+        for server in &self.servers {
+            let mut variables = server.service.owned_variables();
+            for (name, value) in server.service.build.iter().flat_map(|build| &build.args) {
+                variables.extend(value.clone().map(|value| (name.clone(), value)));
+            }
+            register_process(&[], &variables);
+            register(&server.value_of(PASSWORD_VARIABLES).unwrap_or_default());
+        }
     }
 }
 
-/// The host's file or folder for each path in the container.
-fn mounted_files(project: &Project, server: &Service) -> BTreeMap<PathBuf, PathBuf> {
-    let binds = server.volumes.iter().filter(|volume| volume.kind == "bind");
-    let binds = binds.map(|bind| (PathBuf::from(&bind.target), PathBuf::from(&bind.source)));
-    binds.chain(super::mounts::secrets_and_configs(project, server)).collect()
-}
-
-/// The value of the first variable that is set, or the content of the file in its `_FILE` variant.
-fn setting(
-    server: &Service,
-    files: &BTreeMap<PathBuf, PathBuf>,
-    variables: [&str; 2],
-) -> Option<String> {
-    variables.into_iter().find_map(|variable| {
-        if let Some(value) = server.variable(variable) {
-            return Some(value.to_owned());
-        }
-        let path = Path::new(server.variable(&format!("{variable}_FILE"))?);
-        let content = std::fs::read_to_string(files.get(path)?).ok()?;
-        Some(content.trim_end_matches('\n').to_owned())
-    })
-}
-
-/// The host's file for each name in the init folder.
-fn init_files(files: &BTreeMap<PathBuf, PathBuf>) -> BTreeMap<String, PathBuf> {
-    let init_folder = Path::new(INIT_FOLDER);
-    let name_of = |path: &Path| path.file_name().unwrap_or_default().to_string_lossy().into_owned();
-    let mut by_name = BTreeMap::new();
-    for (target, source) in files {
-        if target == init_folder {
-            let entries = std::fs::read_dir(source).into_iter().flatten().flatten();
-            by_name.extend(entries.map(|entry| (name_of(&entry.path()), entry.path())));
-        } else if target.parent() == Some(init_folder) {
-            by_name.insert(name_of(target), source.clone());
-        }
+impl PostgresService {
+    /// The first variable that is set, or the content of the file in its `_FILE` variant.
+    fn value_of(&self, variables: [&str; 2]) -> Option<String> {
+        variables.into_iter().find_map(|variable| {
+            if let Some(value) = self.service.variable(variable) {
+                return Some(value.to_owned());
+            }
+            let path = Path::new(self.service.variable(&format!("{variable}_FILE"))?);
+            Some(self.files.get(path)?.text()?.trim_end_matches('\n').to_owned())
+        })
     }
-    by_name
+}
+
+/// The tag, if the service runs the official image. The runner's image has the same extensions.
+pub(crate) fn official_tag(service: &Service) -> Option<&str> {
+    let image = service.image.as_deref().filter(|_| service.build.is_none())?;
+    let short_name = image.rsplit_once("library/").map_or(image, |(_, name)| name);
+    if short_name == "postgres" { Some("latest") } else { short_name.strip_prefix("postgres:") }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    fn settings_of(services: Value) -> Result<DatabaseSettings, String> {
+        let project = Project::parse(&json!({"services": services}).to_string())?;
+        DatabaseSettings::of(&project, &Vec::from_iter(project.services.values()))
+    }
+
+    #[test]
+    fn servers_are_merged_unless_their_databases_have_one_name() {
+        let mut services = json!({"a": {"image": "postgres:17"}, "b": {"image": "acme/postgres"}});
+        let error = settings_of(services.clone()).err().expect("a refusal");
+        assert!(error.contains("(a, b) with the same database name"), "{error}");
+        services["b"]["environment"] = json!({"POSTGRES_USER": "maps"});
+        assert_eq!(settings_of(services).expect("settings").first_service().name, "b");
+    }
+
+    #[test]
+    fn a_name_of_the_runner_is_refused() {
+        let services = json!({"db": {"environment": {"POSTGRES_DB": "ackproof"}}});
+        assert!(settings_of(services).is_err_and(|error| error.ends_with("is reserved")));
+    }
 }

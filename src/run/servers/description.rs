@@ -1,6 +1,7 @@
 //! What a unit tells its workers and its history about a server.
 
 use super::Server;
+use super::seeds::FROM_COMPOSE;
 use crate::evidence::event::{AttestedComponent, AttestedVersion, Event};
 use crate::names::BrokerKind;
 
@@ -12,6 +13,12 @@ impl Server {
             BrokerKind::Kafka => format!("127.0.0.1:{port}"),
             BrokerKind::Pulsar => format!("pulsar://127.0.0.1:{port}"),
         }
+    }
+
+    /// Set if it runs the image of a Compose project instead of the pinned one.
+    pub(in crate::run) fn project_image_record(&self) -> Option<Event> {
+        let image = self.image.name.clone();
+        (self.image.source == FROM_COMPOSE).then_some(Event::ProjectPostgres { image })
     }
 
     pub(in crate::run) fn attestation_record(&self) -> Event {

@@ -1,35 +1,112 @@
-//! Copies of a shared server that serve one unit at a time. Units with the same fixed database name
-//! run in parallel on them.
+//! Further copies of a shared server. A private one serves one unit at a time, so that units with
+//! the same fixed database names run in parallel.
 
-use std::sync::Arc;
+use std::sync::{Arc, PoisonError};
+use std::time::{Duration, Instant};
 
 use futures_util::future::select_all;
 use tokio::sync::{Mutex, OwnedMutexGuard};
 
-use super::{BootResult, Server, ServerPool};
+use super::seeds::{Seed, SeedRequest};
+use super::{BootResult, BootTask, Launcher, Server, ServerPool};
+use crate::containers::compose::database::{DatabaseSettings, seed};
+use crate::env::EnvError;
 use crate::plan::ServerKey;
+use crate::wait::{self, PollOutcome};
 
 /// This also limits the networks of Compose units. Docker's default pools hold about 30.
 const MAX_COPIES: usize = 12;
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// One lock for each copy.
 #[derive(Clone, Default)]
 pub(super) struct Locks([Arc<Mutex<()>>; MAX_COPIES]);
 
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct CopyId {
+    key: ServerKey,
+    seed_image: Option<String>,
+    number: usize,
+}
+
+/// The server is the caller's until the guard is dropped.
+pub(in crate::run) type PrivateCopy = (Arc<Server>, OwnedMutexGuard<()>);
+
 impl ServerPool {
-    /// Takes the first free copy, so that no more of them boot than run at once. The copy is the
-    /// caller's until the guard is dropped.
+    /// Waits until another server with this key has booted.
+    pub(in crate::run) async fn acquire_copy(
+        &self,
+        key: &ServerKey,
+        number: usize,
+    ) -> BootResult<Arc<Server>> {
+        let (task, _) = self.boot_copy(key, None, number);
+        task.wait().await
+    }
+
     pub(in crate::run) async fn acquire_private_copy(
         &self,
         key: &ServerKey,
-    ) -> BootResult<(Arc<Server>, OwnedMutexGuard<()>)> {
+    ) -> BootResult<PrivateCopy> {
+        let (number, guard) = self.claim_copy().await;
+        Ok((self.acquire_copy(key, number).await?, guard))
+    }
+
+    /// A PostgreSQL server as a Compose project's set-up has left it.
+    pub(in crate::run) async fn acquire_seeded_copy(
+        &self,
+        request: &SeedRequest,
+        database: &DatabaseSettings,
+    ) -> BootResult<PrivateCopy> {
+        let seed = self.seed(request, database).await?;
+        let (number, guard) = self.claim_copy().await;
+        let (task, is_new) = self.boot_copy(&seed.key, Some(Arc::clone(&seed)), number);
+        let server = task.wait().await?;
+        if !is_new {
+            self.reset(&server).await?;
+        }
+        server.effects_database()?.set_project_database(&seed.main_database);
+        Ok((server, guard))
+    }
+
+    /// Takes the first free copy, so that no more of them boot than run at once.
+    async fn claim_copy(&self) -> (usize, OwnedMutexGuard<()>) {
         let mut claims = Vec::new();
         for lock in &self.private_copies.0 {
             claims.push(Box::pin(Arc::clone(lock).lock_owned()));
         }
-        // The other claims must not wait in their queues while the copy boots.
-        let (guard, index, other_claims) = select_all(claims).await;
-        drop(other_claims);
-        Ok((self.acquire_copy(key, index + 1).await?, guard))
+        let (guard, index, _) = select_all(claims).await;
+        (index + 1, guard)
+    }
+
+    /// Also returns whether this call has started the boot.
+    fn boot_copy(
+        &self,
+        key: &ServerKey,
+        seed: Option<Arc<Seed>>,
+        number: usize,
+    ) -> (BootTask, bool) {
+        let seed_image = seed.as_ref().map(|seed| seed.image.clone());
+        let id = CopyId { key: key.clone(), seed_image, number };
+        let mut copies = self.copies.lock().unwrap_or_else(PoisonError::into_inner);
+        let is_new = !copies.contains_key(&id);
+        let suffix = format!("copy-{}", copies.len());
+        let boot = || Launcher { seed, ..self.launcher.clone() }.spawn(key.clone(), suffix);
+        (copies.entry(id).or_insert_with(boot).clone(), is_new)
+    }
+
+    async fn reset(&self, server: &Server) -> Result<(), EnvError> {
+        let setup = &self.launcher.setup;
+        let database = server.effects_database()?;
+        let previous_start = database.start_time().await?;
+        seed::begin_reset(&setup.engine.clone()?, &server.first_node().container()).await?;
+        let deadline = Instant::now() + setup.settings.boot_deadline;
+        let restarted = wait::until("its restart", deadline, POLL_INTERVAL, || async {
+            match database.start_time().await {
+                Ok(start) => PollOutcome::when(start != previous_start, || "still running".into()),
+                Err(error) => PollOutcome::NotYet(error.to_string()),
+            }
+        });
+        restarted.await.map_err(|timeout| EnvError::new("cannot reset PostgreSQL", timeout))?;
+        database.create_worker_role().await
     }
 }
