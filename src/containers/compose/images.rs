@@ -2,7 +2,7 @@
 //! user's images keep theirs.
 
 use std::collections::BTreeMap;
-use std::path::Path;
+use std::io::{self, Write};
 
 use tokio::process::Command;
 use tokio::sync::Mutex;
@@ -12,7 +12,6 @@ use super::stack::Stack;
 use crate::containers::engine::DockerEngine;
 use crate::containers::image::{resolve_for_worker, unique_tag};
 use crate::env::EnvError;
-use crate::evidence::hashing::sha256_of;
 use crate::evidence::secrets::redact_log;
 use crate::process::tool;
 
@@ -27,40 +26,41 @@ pub(crate) struct Image {
     pub(super) health_test: Vec<String>,
 }
 
-/// Each image is obtained once by this process, and so is a failure.
 pub(crate) async fn obtain(engine: &DockerEngine, stack: &Stack) -> Result<Images, EnvError> {
-    static OBTAINED: Mutex<BTreeMap<String, Result<Image, EnvError>>> =
-        Mutex::const_new(BTreeMap::new());
-    let mut obtained = OBTAINED.lock().await;
     let mut images = Images::new();
     let services: Vec<&Service> = stack.started().collect();
     for service in services {
-        let name = image_name(service);
-        if !obtained.contains_key(&name) {
-            obtained.insert(name.clone(), obtain_one(engine, service, &name).await);
-        }
-        images.insert(service.name.clone(), obtained[&name].clone()?);
+        images.insert(service.name.clone(), obtain_for(engine, service).await?);
     }
     Ok(images)
 }
 
-/// Services with the same build settings share an image.
-fn image_name(service: &Service) -> String {
-    let Some(Build { context, dockerfile, args, target, .. }) = &service.build else {
-        return service.image.clone().unwrap_or_default();
+/// Each image is obtained once by this process, and so is a failure.
+pub(crate) async fn obtain_for(
+    engine: &DockerEngine,
+    service: &Service,
+) -> Result<Image, EnvError> {
+    static OBTAINED: Mutex<BTreeMap<String, Result<Image, EnvError>>> =
+        Mutex::const_new(BTreeMap::new());
+    let name = match &service.build {
+        Some(build) => build.image_name(),
+        None => service.image.clone().unwrap_or_default(),
     };
-    let settings = format!("{context} {dockerfile:?} {args:?} {target:?}");
-    format!("ackproof/compose:{}", &sha256_of(settings.as_bytes())[..16])
+    let mut obtained = OBTAINED.lock().await;
+    if !obtained.contains_key(&name) {
+        obtained.insert(name.clone(), build_or_pull(engine, service, &name).await);
+    }
+    obtained[&name].clone()
 }
 
-async fn obtain_one(
+async fn build_or_pull(
     engine: &DockerEngine,
     service: &Service,
     name: &str,
 ) -> Result<Image, EnvError> {
     let context = format!("image of Compose service `{}`", service.name);
     let obtained = match &service.build {
-        Some(build) => tool::run("build", unique_tag("compose"), build_command(build, name)).await,
+        Some(build) => build_with_bases(build).await,
         None => resolve_for_worker(engine, name).await.map(drop),
     };
     obtained.map_err(|error| EnvError::new(&context, redact_log(&error.to_string())))?;
@@ -73,23 +73,49 @@ async fn obtain_one(
     })
 }
 
-fn build_command(build: &Build, name: &str) -> Command {
+async fn build_with_bases(build: &Build) -> Result<(), EnvError> {
+    for step in build.with_bases() {
+        let command = build_command(step).map_err(|error| EnvError::new("build", error))?;
+        tool::run("build", unique_tag("compose"), command).await?;
+    }
+    Ok(())
+}
+
+fn build_command(build: &Build) -> io::Result<Command> {
     let mut command = Command::new("docker");
-    command.args(["build", "--force-rm", "--tag", name]);
-    if let Some(dockerfile) = &build.dockerfile {
-        command.arg("--file").arg(Path::new(&build.context).join(dockerfile));
+    command.args(["build", "--force-rm", "--tag"]).arg(build.image_name());
+    if let Some(dockerfile) = build.dockerfile_inline.clone() {
+        let (reader, mut writer) = io::pipe()?;
+        // A long Dockerfile does not fit in the pipe.
+        std::thread::spawn(move || writer.write_all(dockerfile.as_bytes()));
+        command.args(["--file", "-"]).stdin(reader);
+    } else if let Some(path) = build.dockerfile_path() {
+        command.arg("--file").arg(path);
+    } else if let Some(path_in_repository) = &build.dockerfile {
+        command.arg("--file").arg(path_in_repository);
     }
     for (option, value) in [("--target", &build.target), ("--network", &build.network)] {
         if let Some(value) = value {
             command.arg(option).arg(value);
         }
     }
-    for (argument, value) in &build.args {
+    for (argument, value) in build.arguments() {
         // An error shows the command line, so the value goes through the environment.
-        if let Some(value) = value {
-            command.arg("--build-arg").arg(argument).env(argument, value);
-        }
+        command.arg("--build-arg").arg(&argument).env(&argument, value);
+    }
+    for (name, context) in &build.additional_contexts {
+        command.arg("--build-context").arg(format!("{name}={context}"));
+    }
+    for agent in &build.ssh {
+        command.arg("--ssh").arg(agent);
+    }
+    for (id, secret) in &build.secret_sources {
+        let source = match &secret.file {
+            Some(file) => format!("src={}", file.display()),
+            None => format!("env={}", secret.environment.as_ref().unwrap_or(id)),
+        };
+        command.arg("--secret").arg(format!("id={id},{source}"));
     }
     command.arg(&build.context);
-    command
+    Ok(command)
 }
