@@ -2,16 +2,14 @@
 //! the files, substituted the variables, read each `env_file` and made all paths absolute.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::path::PathBuf;
+use std::sync::{Arc, OnceLock};
 
 use serde::Deserialize;
 use serde_json::Value;
 
+use super::sources::NamedServices;
 use crate::evidence::secrets::redact;
-
-/// The Docker plugin, and the stand-alone program.
-const COMPOSE_COMMANDS: [&[&str]; 2] = [&["docker", "compose"], &["docker-compose"]];
 
 /// These types have no `Debug`, because an environment can hold secrets.
 #[derive(Clone, Default, Deserialize)]
@@ -21,6 +19,9 @@ pub(crate) struct Project {
     pub services: BTreeMap<String, Service>,
     pub secrets: BTreeMap<String, FileSource>,
     pub configs: BTreeMap<String, FileSource>,
+    /// Compose's error for each profile whose services are missing here.
+    #[serde(skip)]
+    pub invalid_profiles: BTreeMap<String, String>,
 }
 
 #[derive(Clone, Default, Deserialize)]
@@ -32,7 +33,15 @@ pub(crate) struct Service {
     /// `build.KEY`.
     #[serde(skip)]
     pub keys: BTreeSet<String>,
+    pub profiles: Vec<String>,
+    /// None of its profiles is active.
+    #[serde(skip)]
+    pub is_inactive: bool,
+    /// Its files are searched at most once.
+    #[serde(skip)]
+    pub named_in_files: Arc<OnceLock<NamedServices>>,
     pub image: Option<String>,
+    /// Its own, or that of the service that builds its image.
     pub build: Option<Build>,
     pub entrypoint: Option<Vec<String>>,
     pub command: Option<Vec<String>>,
@@ -40,6 +49,9 @@ pub(crate) struct Service {
     pub environment: BTreeMap<String, Option<String>>,
     pub working_dir: Option<String>,
     pub user: Option<String>,
+    pub group_add: Vec<String>,
+    pub restart: Option<String>,
+    pub network_mode: Option<String>,
     pub init: Option<bool>,
     pub depends_on: BTreeMap<String, Dependency>,
     pub healthcheck: Option<HealthCheck>,
@@ -67,12 +79,27 @@ pub(crate) struct Build {
     pub args: BTreeMap<String, Option<String>>,
     pub target: Option<String>,
     pub network: Option<String>,
+    pub dockerfile_inline: Option<String>,
+    pub additional_contexts: BTreeMap<String, String>,
+    pub tags: Vec<String>,
+    pub ssh: Vec<String>,
+    pub secrets: Vec<FileMount>,
+    /// The definitions of `secrets`, by their ids in the Dockerfile.
+    #[serde(skip)]
+    pub secret_sources: BTreeMap<String, FileSource>,
+    /// The project's builds whose images this one uses.
+    #[serde(skip)]
+    pub bases: Vec<Build>,
+    /// The image that it starts from, if it keeps that image's command.
+    #[serde(skip)]
+    pub wrapped_image: Option<String>,
 }
 
 #[derive(Clone, Default, Deserialize)]
 #[serde(default)]
 pub(crate) struct Dependency {
     pub condition: Condition,
+    pub required: Option<bool>,
 }
 
 /// What a service waits for before it starts, from the weakest condition to the strongest.
@@ -106,6 +133,9 @@ pub(crate) struct NetworkAttachment {
 pub(crate) struct Port {
     /// The port inside the container.
     pub target: u16,
+    /// The host's port or range. Early versions of Compose print a number, and later ones a string.
+    published: Value,
+    protocol: String,
 }
 
 #[derive(Clone, Default, Deserialize)]
@@ -128,34 +158,17 @@ pub(crate) struct FileMount {
     pub target: Option<String>,
 }
 
-/// The definition of a secret or config. It has no `file` if it is inline or external.
+/// The definition of a secret or config. An external one has neither `file` nor `content`.
 #[derive(Clone, Default, Deserialize)]
 #[serde(default)]
 pub(crate) struct FileSource {
     pub file: Option<PathBuf>,
+    pub content: Option<String>,
+    /// The variable from which `content` comes.
+    pub environment: Option<String>,
 }
 
 impl Project {
-    /// Reads the services of all profiles. A later file overrides an earlier one. This needs
-    /// Compose 2 or newer, but no engine.
-    pub(crate) fn read(files: &[impl AsRef<Path>]) -> Result<Self, String> {
-        let mut command = compose_command()?;
-        for file in files {
-            let file: &Path = file.as_ref();
-            if !file.is_file() {
-                return Err(format!("Compose file `{}` not found", file.display()));
-            }
-            command.arg("--file").arg(file);
-        }
-        command.args(["--profile", "*", "config", "--format", "json"]).stdin(Stdio::null());
-        let output = command.output().map_err(|error| format!("cannot run Compose: {error}"))?;
-        if !output.status.success() {
-            let message = String::from_utf8_lossy(&output.stderr);
-            return Err(format!("`docker compose config` failed: {}", redact(message.trim())));
-        }
-        Self::parse(&String::from_utf8_lossy(&output.stdout))
-    }
-
     pub(crate) fn parse(json: &str) -> Result<Self, String> {
         let invalid = |error: serde_json::Error| {
             let reason = error.to_string();
@@ -170,6 +183,11 @@ impl Project {
             service.keys = keys_of(definition).cloned().chain(build_keys).collect();
             service.name.clone_from(name);
         }
+        for source in project.secrets.values_mut().chain(project.configs.values_mut()) {
+            let value = source.environment.as_ref().and_then(|name| std::env::var(name).ok());
+            source.content = source.content.take().or(value);
+        }
+        project.resolve_builds();
         Ok(project)
     }
 
@@ -177,7 +195,12 @@ impl Project {
     pub(crate) fn service(&self, name: &str) -> Result<&Service, String> {
         self.services.get(name).ok_or_else(|| {
             let names: Vec<&str> = self.services.keys().map(String::as_str).collect();
-            format!("the Compose file has no service `{name}`: use one of {}", names.join(", "))
+            let names = names.join(", ");
+            let mut error = format!("the Compose file has no service `{name}`: use one of {names}");
+            for (profile, problem) in &self.invalid_profiles {
+                error += &format!("; for profile `{profile}`, {problem}");
+            }
+            error
         })
     }
 
@@ -218,22 +241,39 @@ impl Service {
     pub(crate) fn arguments(&self) -> impl Iterator<Item = &str> {
         self.entrypoint.iter().chain(&self.command).flatten().map(String::as_str)
     }
+
+    pub(super) fn command_line(&self) -> String {
+        self.arguments().collect::<Vec<_>>().join(" ")
+    }
+
+    /// The container's side of `ports` and `expose`.
+    pub(super) fn declared_ports(&self) -> impl Iterator<Item = u16> {
+        let exposed = self.expose.iter().filter_map(|port| port.split('/').next()?.parse().ok());
+        self.ports.iter().map(|port| port.target).chain(exposed)
+    }
+
+    pub(super) fn declares_port(&self, port: u16) -> bool {
+        self.declared_ports().any(|declared| declared == port)
+    }
+
+    pub(super) fn has_ports(&self) -> bool {
+        !self.ports.is_empty() || !self.expose.is_empty()
+    }
+
+    /// Each fixed TCP port of the host, with the container's port.
+    pub(super) fn published_ports(&self) -> impl Iterator<Item = (u16, u16)> {
+        self.ports.iter().filter(|port| port.protocol != "udp").filter_map(|port| {
+            let host_port: u16 = port.published.to_string().trim_matches('"').parse().ok()?;
+            (host_port != 0).then_some((host_port, port.target))
+        })
+    }
 }
 
-fn compose_command() -> Result<Command, String> {
-    let command_of = |words: &[&str]| {
-        let mut command = Command::new(words[0]);
-        command.args(&words[1..]);
-        command
-    };
-    for words in COMPOSE_COMMANDS {
-        if command_of(words).arg("version").output().is_ok_and(|output| output.status.success()) {
-            return Ok(command_of(words));
-        }
+impl Build {
+    /// The build arguments that have a value.
+    pub(super) fn arguments(&self) -> BTreeMap<String, String> {
+        self.args.iter().filter_map(|(name, value)| Some((name.clone(), value.clone()?))).collect()
     }
-    Err(String::from(
-        "neither `docker compose` nor `docker-compose` works: install Docker Compose 2 or newer",
-    ))
 }
 
 fn keys_of(object: &Value) -> impl Iterator<Item = &String> {

@@ -1,0 +1,133 @@
+//! Reads the files of a project with `docker compose config`, which needs no engine.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::process::{Command, Stdio};
+
+use super::project::Project;
+use crate::evidence::secrets::redact;
+
+/// In the order in which Compose looks for them.
+pub(crate) const DEFAULT_NAMES: [&str; 4] =
+    ["compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml"];
+const OVERRIDE_NAMES: [&str; 4] = [
+    "compose.override.yml",
+    "compose.override.yaml",
+    "docker-compose.override.yml",
+    "docker-compose.override.yaml",
+];
+/// The Docker plugin, and the stand-alone program.
+const COMPOSE_COMMANDS: [&[&str]; 2] = [&["docker", "compose"], &["docker-compose"]];
+const AS_JSON: &str = "--format=json";
+
+impl Project {
+    /// Reads the services of every profile that Compose can load. A later file overrides an earlier
+    /// one.
+    pub(crate) fn read(files: &[impl AsRef<Path>]) -> Result<Self, String> {
+        let files: Vec<&Path> = files.iter().map(AsRef::as_ref).collect();
+        if let Some(file) = files.iter().find(|file| !file.is_file()) {
+            return Err(format!("Compose file `{}` not found", file.display()));
+        }
+        let mut project = match config(&files, &["*"], AS_JSON) {
+            Ok(json) => Self::parse(&json)?,
+            Err(_) => read_valid_profiles(&files)?,
+        };
+        if project.services.values().any(|service| !service.profiles.is_empty()) {
+            // Compose knows the active profiles, which `.env` can set.
+            let active = config(&files, &[], "--services").unwrap_or_default();
+            for service in project.services.values_mut() {
+                let is_listed = active.lines().any(|name| name == service.name);
+                service.is_inactive = !service.profiles.is_empty() && !is_listed;
+            }
+        }
+        Ok(project)
+    }
+}
+
+/// An unused profile can need a file that a checkout lacks, such as a production `env_file`.
+fn read_valid_profiles(files: &[&Path]) -> Result<Project, String> {
+    let listed = config(files, &[], "--profiles")?;
+    let mut pending: Vec<&str> = listed.lines().collect();
+    let mut valid: Vec<&str> = Vec::new();
+    loop {
+        let mut errors = BTreeMap::new();
+        for profile in &pending {
+            valid.push(*profile);
+            if let Err(error) = config(files, &valid, AS_JSON) {
+                valid.pop();
+                errors.insert((*profile).to_owned(), error);
+            }
+        }
+        if errors.len() == pending.len() {
+            let project = Project::parse(&config(files, &valid, AS_JSON)?)?;
+            return Ok(Project { invalid_profiles: errors, ..project });
+        }
+        // A profile can depend on a service of one that has just been added.
+        pending.retain(|profile| errors.contains_key(*profile));
+    }
+}
+
+fn config(files: &[&Path], profiles: &[&str], option: &str) -> Result<String, String> {
+    let mut command = compose_command()?;
+    for file in files {
+        command.arg("--file").arg(file);
+    }
+    for profile in profiles {
+        command.arg("--profile").arg(profile);
+    }
+    command.args(["config", option]).stdin(Stdio::null());
+    let output = command.output().map_err(|error| format!("cannot run Compose: {error}"))?;
+    if !output.status.success() {
+        let message = String::from_utf8_lossy(&output.stderr);
+        return Err(format!("`docker compose config` failed: {}", redact(message.trim())));
+    }
+    Ok(String::from_utf8_lossy(&output.stdout).into_owned())
+}
+
+pub(crate) fn compose_command() -> Result<Command, String> {
+    let command_of = |words: &[&str]| {
+        let mut command = Command::new(words[0]);
+        command.args(&words[1..]);
+        command
+    };
+    for words in COMPOSE_COMMANDS {
+        if command_of(words).arg("version").output().is_ok_and(|output| output.status.success()) {
+            return Ok(command_of(words));
+        }
+    }
+    Err(String::from(
+        "neither `docker compose` nor `docker-compose` works: install Docker Compose 2 or newer",
+    ))
+}
+
+/// Adds the override file that a plain `docker compose up` merges into a lone default file.
+pub(crate) fn with_override(files: &[String]) -> Vec<String> {
+    files.iter().cloned().chain(missing_override(files)).collect()
+}
+
+pub(super) fn missing_override(files: &[String]) -> Option<String> {
+    let [file] = files else { return None };
+    let file = Path::new(file);
+    if !DEFAULT_NAMES.iter().any(|name| file.ends_with(name)) {
+        return None;
+    }
+    let mut candidates = OVERRIDE_NAMES.iter().map(|name| file.with_file_name(name));
+    candidates.find(|path| path.is_file()).map(|path| path.display().to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_lone_default_file_gets_the_override() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let path = |name: &str| folder.path().join(name).display().to_string();
+        assert_eq!(missing_override(&[path("compose.yaml")]), None);
+        std::fs::write(path("compose.override.yaml"), "").expect("written");
+        let both = ["compose.yaml", "compose.override.yaml"].map(path);
+        assert_eq!(with_override(&both[..1]), both);
+        assert_eq!(with_override(&both), both);
+        assert_eq!(missing_override(&[path("compose.test.yaml")]), None);
+    }
+}
