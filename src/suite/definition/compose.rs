@@ -19,17 +19,27 @@ const CONTAINER_PLACEHOLDER_START: &str = "{container:";
 pub struct ComposeSpec {
     /// Compose files, relative to the working directory. A later one overrides an earlier one.
     pub(crate) files: Vec<String>,
-    /// The name of the service.
+    /// The name of the service. Without it, the project supplies only the servers, and `command`
+    /// runs on the host.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
     pub(crate) service: String,
     /// The project has no PostgreSQL, so a seeded `chaos` schedule aims at the broker instead.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) without_postgres: bool,
+    /// Set by the planner: a pin replaces the project's PostgreSQL image.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[schemars(skip)]
+    pub(crate) pinned_postgres: bool,
 }
 
 impl ProgramSpec {
     /// Whether its commands start on the host, as opposed to in a container.
     pub(crate) fn runs_on_host(&self) -> bool {
-        self.image.is_none() && self.compose.is_none()
+        self.image.is_none() && !self.is_compose_service()
+    }
+
+    pub(crate) fn is_compose_service(&self) -> bool {
+        self.compose.as_ref().is_some_and(|compose| !compose.service.is_empty())
     }
 
     /// The services that its probes and its reset command name in `{container:NAME}`.
@@ -50,11 +60,11 @@ impl ProgramSpec {
             let name = self.probed_services().pop()?;
             return Some(format!("`{}` needs a Compose service", container_placeholder(name)));
         };
-        let problem = if compose.files.is_empty() || compose.service.is_empty() {
-            "`compose` needs a file and the name of a service"
+        let problem = if compose.files.is_empty() {
+            "`compose` needs a file"
         } else if self.image.is_some() {
             "set `image` or `compose`, not both"
-        } else if self.broker_port.or(self.database_port).is_some() {
+        } else if self.is_compose_service() && self.broker_port.or(self.database_port).is_some() {
             "`compose` takes the ports from its file: remove `broker_port` and `database_port`"
         } else {
             return None;
