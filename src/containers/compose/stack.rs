@@ -2,38 +2,62 @@
 //! servers that the runner replaces.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 
+use super::broker::BrokerSettings;
 use super::database::DatabaseSettings;
+use super::files::missing_override;
+use super::host_ports::{self, HostPort};
 use super::kind::ServiceKind;
-use super::project::{Condition, Project, Service};
-use super::support::unsupported_features;
-use crate::evidence::secrets::{register, register_process, register_variable};
+use super::needs::{Needs, in_stages};
+use super::notes::Note;
+use super::project::{Build, Condition, FileSource, Project, Service};
+use super::purpose::Purpose;
+use super::sources::read_small;
+use super::support::refuse_missing_dockerfile;
+use crate::evidence::secrets::{register_process, register_variable};
 use crate::names::BrokerKind;
 
 /// Pulsar's admin API, which the proxy does not serve.
 const PULSAR_HTTP_PORTS: [u16; 2] = [8080, 8443];
-/// A larger secret is a file such as a key store, which no log quotes.
-const MAX_SECRET_BYTES: u64 = 64 << 10;
+/// Under this name, a container reaches the published ports. Here it leads to a gateway.
+const DOCKER_HOST: &str = "host.docker.internal";
 
 /// What the test asks of the project.
 #[derive(Default)]
 pub(crate) struct Selection {
+    /// Empty for a command on the host.
     pub service: String,
     /// The names of the recording HTTP endpoints. Each replaces the service of that host name.
     pub endpoints: Vec<String>,
     /// Hosts that the runner itself connects to, such as a schema registry.
     pub runner_hosts: Vec<String>,
+    /// The user's `schema` or `migrate` creates the tables.
+    pub has_own_schema: bool,
+    /// The servers whose address the user gives to a command on the host.
+    pub redirected: Vec<Replacement>,
+    pub database_port: Option<u16>,
+}
+
+impl Selection {
+    pub(super) fn endpoint_for(&self, project: &Project, service: &Service) -> Option<String> {
+        let hosts = project.host_names(service);
+        self.endpoints.iter().find(|name| hosts.contains(*name)).cloned()
+    }
 }
 
 pub(crate) struct Stack {
     pub project: Arc<Project>,
-    pub service: Service,
+    /// `None` for a command on the host.
+    pub service: Option<Service>,
     /// The dependencies of one stage start in parallel, once those of earlier stages are ready.
     pub stages: Vec<Vec<Service>>,
     pub replaced: Vec<ReplacedService>,
     pub database: Option<DatabaseSettings>,
+    pub broker: BrokerSettings,
+    pub host_ports: BTreeMap<u16, HostPort>,
+    pub notes: Vec<Note>,
+    optional_jobs: BTreeSet<String>,
 }
 
 /// A service whose host names and ports lead to the runner.
@@ -50,6 +74,17 @@ pub(crate) enum Replacement {
     Database,
     /// A recording HTTP endpoint, by its name.
     Endpoint(String),
+}
+
+impl Replacement {
+    pub(super) fn default_port(&self) -> u16 {
+        match self {
+            Self::Broker(BrokerKind::Kafka) => 9092,
+            Self::Broker(BrokerKind::Pulsar) => 6650,
+            Self::Database => 5432,
+            Self::Endpoint(_) => 80,
+        }
+    }
 }
 
 /// One address on the network, at which the runner stands in for replaced services.
@@ -71,36 +106,46 @@ pub(crate) fn load_project(files: &[String]) -> Result<Arc<Project>, String> {
 
 impl Stack {
     pub(crate) fn load(files: &[String], selection: &Selection) -> Result<Self, String> {
-        let stack = Self::select(load_project(files)?, selection)?;
+        let mut stack = Self::select(load_project(files)?, selection)?;
+        stack.started().try_for_each(refuse_missing_dockerfile)?;
+        stack.notes.extend(missing_override(files).map(|file| Note::MissingOverride { file }));
         stack.register_secrets();
         Ok(stack)
     }
 
     pub(super) fn select(project: Arc<Project>, selection: &Selection) -> Result<Self, String> {
-        let service = project.service(&selection.service)?.clone();
-        if service.kind() != ServiceKind::Other {
-            let name = &service.name;
+        let name = &selection.service;
+        let service = if name.is_empty() { None } else { Some(project.service(name)?) };
+        if service.is_some_and(|service| service.kind() != ServiceKind::Other) {
             return Err(format!("`{name}` is a broker or a database: name the consumer instead"));
         }
-        let dependencies = find_dependencies(&project, &service, selection);
-        let started: Vec<&Service> = dependencies.iter().copied().chain([&service]).collect();
-        refuse_unsupported(&project, &started)?;
-        let database_server = find_database(&project, &started)?;
+        let Needs { databases, dependencies, optional_jobs, mut notes, .. } =
+            Needs::of(&project, service, selection)?;
         let mut replaced = Vec::new();
-        for other in project.services.values().filter(|other| other.name != service.name) {
+        for other in project.services.values().filter(|other| other.name != *name) {
             let replacement = match other.kind() {
                 ServiceKind::Broker(kind) => Some(Replacement::Broker(kind)),
-                _ if database_server.is_some_and(|server| server.name == other.name) => {
+                _ if databases.iter().any(|server| server.name == other.name) => {
                     Some(Replacement::Database)
                 }
-                _ => endpoint_for(&project, other, selection).map(Replacement::Endpoint),
+                _ => selection.endpoint_for(&project, other).map(Replacement::Endpoint),
             };
-            replaced.extend(replacement.map(|replacement| replace(&project, other, replacement)));
+            replaced.extend(replacement.map(|by| replace(&project, other, by, service)));
         }
-        let database =
-            database_server.map(|server| DatabaseSettings::of(&project, server, &service));
-        let stages = in_stages(&project, dependencies);
-        Ok(Self { project, service, stages, replaced, database })
+        let database = (!databases.is_empty()).then(|| DatabaseSettings::of(&project, &databases));
+        let mut stack = Self {
+            project: Arc::clone(&project),
+            service: service.cloned(),
+            stages: in_stages(&project, dependencies),
+            replaced,
+            database: database.transpose()?,
+            broker: BrokerSettings::of(&project, &mut notes),
+            host_ports: BTreeMap::new(),
+            notes,
+            optional_jobs,
+        };
+        stack.host_ports = host_ports::of(&stack, selection);
+        Ok(stack)
     }
 
     pub(crate) fn dependencies(&self) -> impl Iterator<Item = &Service> {
@@ -109,7 +154,7 @@ impl Stack {
 
     /// The service and its dependencies.
     pub(crate) fn started(&self) -> impl Iterator<Item = &Service> {
-        std::iter::once(&self.service).chain(self.dependencies())
+        self.service.iter().chain(self.dependencies())
     }
 
     /// At least one gateway. Services with different replacements on one port need separate ones.
@@ -146,6 +191,29 @@ impl Stack {
         declared.map(|declared| declared.condition).max().unwrap_or_default()
     }
 
+    /// Whether it seems to be a job, although no started service waits for it to complete.
+    pub(crate) fn is_presumed_job(&self, dependency: &Service) -> bool {
+        let is_job = self.project.purpose(dependency) == Purpose::Job
+            || self.optional_jobs.contains(&dependency.name);
+        is_job && self.condition_of(dependency) == Condition::Started
+    }
+
+    /// Whether the test can go on after a dependency has exited. An optional job may fail, as under
+    /// `docker compose up`, but only in all units alike, because their states are compared.
+    pub(crate) fn accepts_exit(&self, dependency: &Service, code: i64) -> bool {
+        static FIRST_CODES: Mutex<BTreeMap<(String, String), i64>> = Mutex::new(BTreeMap::new());
+        let name = &dependency.name;
+        if !self.optional_jobs.contains(name) {
+            return code == 0 && self.condition_of(dependency) != Condition::Healthy;
+        }
+        let mut first_codes = FIRST_CODES.lock().unwrap_or_else(PoisonError::into_inner);
+        let key = (self.project.name.clone(), name.clone());
+        if code != 0 && !first_codes.contains_key(&key) {
+            tracing::warn!("Compose job `{name}` exited with code {code}: see compose-{name}.log");
+        }
+        *first_codes.entry(key).or_insert(code) == code
+    }
+
     /// The names of a container on the network. Those of a replaced service lead to the runner.
     pub(crate) fn aliases_of(&self, service: &Service) -> BTreeSet<String> {
         if self.replaced.iter().any(|server| server.name == service.name) {
@@ -159,140 +227,50 @@ impl Stack {
         for service in self.started() {
             let command: Vec<String> = service.arguments().map(String::from).collect();
             // The error of a failed build quotes its steps, with the arguments substituted.
-            let mut build_arguments = BTreeMap::new();
-            for (name, value) in service.build.iter().flat_map(|build| &build.args) {
-                build_arguments.extend(value.clone().map(|value| (name.clone(), value)));
-            }
-            for settings in [service.owned_variables(), build_arguments] {
+            let builds: Vec<&Build> = service.build.iter().flat_map(Build::with_bases).collect();
+            let build_arguments = builds.iter().map(|build| build.arguments());
+            for settings in build_arguments.chain([service.owned_variables()]) {
                 settings.values().for_each(|value| register_variable(value));
                 register_process(&command, &settings);
             }
-            for secret in &service.secrets {
-                let source = self.project.secrets.get(&secret.source);
-                if let Some(file) = source.and_then(|source| source.file.as_deref()) {
-                    register_secret_file(file);
-                }
+            let secrets = builds.iter().flat_map(|build| &build.secrets).chain(&service.secrets);
+            let sources = secrets.filter_map(|secret| self.project.secrets.get(&secret.source));
+            sources.for_each(register_secret);
+        }
+        if let Some(database) = &self.database {
+            database.register_secrets();
+        }
+    }
+}
+
+/// Logs are redacted line by line, so each line is registered. No log quotes a large file.
+fn register_secret(secret: &FileSource) {
+    let content = secret.content.clone().or_else(|| read_small(secret.file.as_ref()?));
+    content.unwrap_or_default().lines().for_each(register_variable);
+}
+
+fn replace(
+    project: &Project,
+    server: &Service,
+    replacement: Replacement,
+    client: Option<&Service>,
+) -> ReplacedService {
+    let mut hosts = project.host_names(server);
+    let mut ports = project.ports_of(server);
+    ports.insert(replacement.default_port());
+    if let Some(client) = client {
+        ports.extend(project.named_in_files(client).get(&server.name).into_iter().flatten());
+        let used_ports = client.addresses(&BTreeSet::from([DOCKER_HOST.to_owned()]));
+        for (host_port, _) in server.published_ports() {
+            if used_ports.iter().any(|port| port.unwrap_or(replacement.default_port()) == host_port)
+            {
+                hosts.insert(DOCKER_HOST.to_owned());
+                ports.insert(host_port);
             }
         }
-        for password in self.database.iter().flat_map(|database| database.logins.values()) {
-            register(password);
-        }
     }
-}
-
-/// Logs are redacted line by line, so each line is registered.
-fn register_secret_file(file: &Path) {
-    if file.metadata().is_ok_and(|found| found.is_file() && found.len() <= MAX_SECRET_BYTES) {
-        let content = std::fs::read_to_string(file).unwrap_or_default();
-        content.lines().for_each(register_variable);
-    }
-}
-
-fn endpoint_for(project: &Project, service: &Service, selection: &Selection) -> Option<String> {
-    let hosts = project.host_names(service);
-    selection.endpoints.iter().find(|name| hosts.contains(*name)).cloned()
-}
-
-/// The services that the service or the runner uses, directly or through another one.
-fn find_dependencies<'a>(
-    project: &'a Project,
-    service: &Service,
-    selection: &Selection,
-) -> Vec<&'a Service> {
-    let mut remaining: Vec<&Service> = project.services.values().collect();
-    remaining.retain(|other| other.name != service.name && other.kind() == ServiceKind::Other);
-    let is_for_runner = |other: &mut &Service| {
-        let hosts = project.host_names(other);
-        selection.runner_hosts.iter().any(|host| hosts.contains(host))
-    };
-    let mut found: Vec<&Service> = remaining.extract_if(.., is_for_runner).collect();
-    remaining.retain(|other| endpoint_for(project, other, selection).is_none());
-    loop {
-        let is_used = |other: &mut &Service| {
-            project.uses(service, other) || found.iter().any(|client| project.uses(client, other))
-        };
-        let used: Vec<&Service> = remaining.extract_if(.., is_used).collect();
-        if used.is_empty() {
-            return found;
-        }
-        found.extend(used);
-    }
-}
-
-fn refuse_unsupported(project: &Project, started: &[&Service]) -> Result<(), String> {
-    let mut problems = Vec::new();
-    for service in started {
-        let features = unsupported_features(project, service);
-        if !features.is_empty() {
-            problems.push(format!("service `{}` uses {}", service.name, features.join(", ")));
-        }
-    }
-    if problems.is_empty() {
-        return Ok(());
-    }
-    Err(format!(
-        "unsupported Compose features: {}; remove them in a second Compose file, with `!reset`",
-        problems.join("; ")
-    ))
-}
-
-/// The PostgreSQL server that is used, or else the only one, whose address may be hard-coded.
-fn find_database<'a>(
-    project: &'a Project,
-    started: &[&Service],
-) -> Result<Option<&'a Service>, String> {
-    let mut servers: Vec<&Service> = project.services.values().collect();
-    servers.retain(|server| server.kind() == ServiceKind::Postgres);
-    if servers.len() <= 1 {
-        return Ok(servers.pop());
-    }
-    servers.retain(|server| started.iter().any(|client| project.uses(client, server)));
-    if servers.len() <= 1 {
-        return Ok(servers.pop());
-    }
-    let names: Vec<&str> = servers.iter().map(|server| server.name.as_str()).collect();
-    Err(format!(
-        "unsupported Compose feature: the service and its dependencies use several PostgreSQL \
-         servers ({}), and ackproof replaces only one",
-        names.join(", ")
-    ))
-}
-
-fn replace(project: &Project, server: &Service, replacement: Replacement) -> ReplacedService {
-    let mut ports = project.ports_of(server);
-    ports.insert(match replacement {
-        Replacement::Broker(BrokerKind::Kafka) => 9092,
-        Replacement::Broker(BrokerKind::Pulsar) => 6650,
-        Replacement::Database => 5432,
-        Replacement::Endpoint(_) => 80,
-    });
     if replacement == Replacement::Broker(BrokerKind::Pulsar) {
         ports.retain(|port| !PULSAR_HTTP_PORTS.contains(port));
     }
-    let hosts = project.host_names(server);
     ReplacedService { name: server.name.clone(), replacement, hosts, ports }
-}
-
-/// A service comes after those that it uses. Addresses can form a cycle, and then only
-/// `depends_on` counts, in which Compose allows none.
-fn in_stages(project: &Project, mut remaining: Vec<&Service>) -> Vec<Vec<Service>> {
-    let mut stages = Vec::new();
-    while !remaining.is_empty() {
-        let without_need = |needs: &dyn Fn(&Service, &Service) -> bool| -> Vec<Service> {
-            let waits = |client: &Service| {
-                remaining.iter().any(|other| other.name != client.name && needs(client, other))
-            };
-            remaining.iter().copied().filter(|client| !waits(client)).cloned().collect()
-        };
-        let mut stage = without_need(&|client, server| project.uses(client, server));
-        if stage.is_empty() {
-            stage = without_need(&|client, server| client.depends_on.contains_key(&server.name));
-        }
-        if stage.is_empty() {
-            stage = remaining.iter().copied().cloned().collect();
-        }
-        remaining.retain(|service| stage.iter().all(|started| started.name != service.name));
-        stages.push(stage);
-    }
-    stages
 }

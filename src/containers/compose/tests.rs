@@ -1,12 +1,11 @@
-//! Tests of what is started, replaced and mounted for a project.
+//! Tests of what is started, replaced and left out of a project.
 
-use std::collections::HashMap;
 use std::sync::Arc;
 
-use bollard::models::MountType;
 use serde_json::{Value, json};
 
-use super::mounts;
+use super::host_ports::Target;
+use super::notes::Note;
 use super::project::{Project, Service};
 use super::stack::{Replacement, Selection, Stack};
 use crate::evidence::secrets::redact_log;
@@ -18,6 +17,7 @@ fn select(services: Value, endpoints: &[&str]) -> Result<Stack, String> {
         service: String::from("app"),
         endpoints: endpoints.iter().map(|name| (*name).to_owned()).collect(),
         runner_hosts: vec![String::from("registry")],
+        ..Selection::default()
     };
     Stack::select(Arc::new(project), &selection)
 }
@@ -60,56 +60,168 @@ fn replaced_services_share_a_gateway_unless_their_ports_collide() {
     assert_eq!(second.ports[&8080], Replacement::Endpoint(String::from("pay")));
 }
 
-#[test]
-fn the_url_of_the_service_adds_its_database_and_login() {
-    let database = select(shop(), &[]).expect("a stack").database.expect("a database");
-    assert_eq!(database.name, "shop");
-    assert_eq!(json!(database.logins), json!({"app": "p@ss", "postgres": "root"}));
+fn stack_of(services: &Value, selection: &Selection) -> Stack {
+    let project = Project::parse(&json!({"services": services}).to_string()).expect("a project");
+    Stack::select(Arc::new(project), selection).expect("a stack")
+}
+
+fn app() -> Selection {
+    Selection { service: String::from("app"), ..Selection::default() }
+}
+
+fn started(stack: &Stack) -> Vec<&str> {
+    stack.stages.iter().flat_map(|stage| names(stage)).collect()
 }
 
 #[test]
-fn init_scripts_are_ordered_and_other_kinds_are_named() {
-    let folder = tempfile::tempdir().expect("a folder");
-    for name in ["2.sql", "1.sql", "3.sh", "README.md"] {
-        std::fs::write(folder.path().join(name), "").expect("written");
-    }
+fn an_unsupported_feature_is_refused_in_the_service_and_in_what_the_runner_needs() {
     let mut services = shop();
-    let target = "/docker-entrypoint-initdb.d/";
-    services["db"]["volumes"] =
-        json!([{"type": "bind", "source": folder.path(), "target": target}]);
-    let database = select(services, &[]).expect("a stack").database.expect("a database");
-    assert_eq!(database.init_scripts, ["1.sql", "2.sql"].map(|name| folder.path().join(name)));
-    assert_eq!(database.unsupported_set_up, ["the init script 3.sh"]);
-}
-
-#[test]
-fn every_unsupported_feature_of_a_started_service_is_named() {
-    let mut services = shop();
+    services["app"]["network_mode"] = json!("bridge");
+    assert!(select(services.clone(), &[]).is_ok());
     services["app"]["network_mode"] = json!("host");
-    services["app"]["restart"] = json!("always");
-    services["cache"]["volumes"] = json!([{"type": "bind", "source": "/a.sock", "target": "/a"}]);
+    services["registry"]["volumes"] = json!([{"type": "bind", "source": "/var/run/"}]);
     let error = select(services, &[]).err().expect("an error");
-    let expected = "service `cache` uses the mounted socket /a.sock; service `app` uses \
+    let expected = "service `registry` uses the host's folder /var/run/; service `app` uses \
                     `network_mode`; remove";
     assert!(error.contains(expected), "{error}");
 }
 
 #[test]
-fn a_container_cannot_write_to_the_files_or_volumes_of_the_user() {
+fn a_dependency_that_is_unsafe_or_disturbs_the_test_is_left_out() {
+    let socket = json!([{"type": "bind", "source": "/a.sock", "target": "/a"}]);
+    let services = json!({
+        "app": {"depends_on": {"agent": {}, "mysql": {}, "producer": {}, "ui": {}}},
+        "agent": {"volumes": socket, "depends_on": {"traces": {}}},
+        "traces": {},
+        "mysql": {"image": "mysql", "cap_add": ["SYS_NICE"]},
+        "producer": {"depends_on": {"kafka": {}}},
+        "ui": {"image": "kafbat/kafka-ui"},
+        "kafka": {"image": "apache/kafka"},
+    });
+    let stack = stack_of(&services, &app());
+    assert_eq!(started(&stack), ["mysql"]);
+    assert!(matches!(
+        stack.notes[..],
+        [Note::Unsupported { .. }, Note::Unprivileged { .. }, Note::Producer { .. }]
+    ));
+}
+
+#[test]
+fn jobs_that_prepare_the_database_run_although_nothing_depends_on_them() {
+    let services = json!({
+        "app": {"depends_on": {"db": {}}},
+        "db": {"image": "postgres"},
+        "other-db": {"image": "postgres"},
+        "kafka": {"image": "apache/kafka"},
+        "fixtures": {"depends_on": {"db": {}}},
+        "migrate": {"depends_on": {"db": {}}},
+        "migrate-down": {"depends_on": {"db": {}}},
+        "migrate-other": {"depends_on": {"other-db": {}}},
+        "seed-events": {"depends_on": {"db": {}, "kafka": {}}},
+        "setup": {"depends_on": {"db": {}, "app": {}}},
+        "reports": {"depends_on": {"db": {}}},
+    });
+    let stack = stack_of(&services, &app());
+    assert_eq!(started(&stack), ["migrate", "fixtures"]);
+    let [migration, seed] = ["migrate", "fixtures"].map(|name| &stack.project.services[name]);
+    assert!(stack.is_presumed_job(migration) && !stack.accepts_exit(migration, 1));
+    assert!(stack.accepts_exit(seed, 1) && !stack.accepts_exit(seed, 0));
+    assert!(stack_of(&services, &Selection { has_own_schema: true, ..app() }).stages.is_empty());
+}
+
+#[test]
+fn an_api_runs_only_its_migration_and_only_if_the_service_has_none() {
+    let command = json!(["sh", "-c", "cd /app && alembic upgrade head && uvicorn main:app"]);
+    let mut services = json!({
+        "app": {},
+        "api": {"command": command, "depends_on": {"db": {}}},
+        "db": {"image": "postgres"},
+    });
+    let stack = stack_of(&services, &app());
+    assert_eq!(stack.stages[0][0].command_line(), "sh -c cd /app && alembic upgrade head ");
+    services["app"]["command"] = command;
+    assert!(stack_of(&services, &app()).stages.is_empty());
+}
+
+#[test]
+fn a_database_of_the_same_name_starts_only_for_a_dependency() {
+    let mut services = json!({
+        "app": {"environment": {"DB_HOST": "db", "USERS_URL": "http://users"}},
+        "users": {"depends_on": {"users-db": {}}},
+        "db": {"image": "postgres"},
+        "users-db": {"image": "postgres"},
+    });
+    assert_eq!(started(&stack_of(&services, &app())), ["users-db", "users"]);
+    services["app"]["environment"]["USERS_HOST"] = json!("users-db");
+    assert!(select(services, &[]).is_err());
+}
+
+#[test]
+fn an_address_in_a_file_of_the_service_is_a_dependency() {
     let folder = tempfile::tempdir().expect("a folder");
-    std::fs::write(folder.path().join("dump.rdb"), "").expect("written");
-    let volumes = json!([
-        {"type": "bind", "source": folder.path(), "target": "/app"},
-        {"type": "bind", "source": folder.path(), "target": "/data"},
-        {"type": "volume", "source": "cache", "target": "/cache"},
-    ]);
-    let service: Service = serde_json::from_value(json!({"volumes": volumes})).expect("a service");
-    let mounts = mounts::of_service(&Project::default(), &service, "unit", &HashMap::new());
-    assert_eq!((mounts[0].typ, mounts[0].read_only), (Some(MountType::BIND), Some(true)));
-    for mount in &mounts[1..] {
-        assert_eq!(mount.typ, Some(MountType::VOLUME));
-        assert!(mount.source.as_ref().is_some_and(|name| name.starts_with("unit-")), "{mount:?}");
+    for (name, content) in [
+        ("application.yml", "host: cache\nbrokers: kafka:19092\n# search:9200\napi: api:80"),
+        ("compose.yaml", "url: http://search:9200"),
+    ] {
+        std::fs::write(folder.path().join(name), content).expect("written");
     }
+    let services = json!({
+        "app": {"build": {"context": folder.path()}},
+        "api": {"depends_on": {"kafka": {}}},
+        "cache": {"image": "redis"},
+        "search": {"image": "opensearch"},
+        "kafka": {"image": "apache/kafka"},
+    });
+    let stack = stack_of(&services, &app());
+    assert_eq!(started(&stack), ["cache"]);
+    assert!(stack.replaced[0].ports.contains(&19092));
+}
+
+#[test]
+fn topics_come_from_the_broker_and_from_a_mounted_script() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let script = folder.path().join("topics.sh");
+    let services = json!({
+        "app": {},
+        "kafka": {"image": "bitnami/kafka", "environment": {
+            "KAFKA_CFG_AUTO_CREATE_TOPICS_ENABLE": "false", "KAFKA_NUM_PARTITIONS": "4",
+            "KAFKA_OFFSETS_TOPIC_NUM_PARTITIONS": "1", "KAFKA_CREATE_TOPICS": "a:2:1:compact"}},
+        "kafka-init": {"image": "bitnami/kafka", "command": ["bash", "/topics.sh"],
+            "volumes": [{"type": "bind", "source": script, "target": "/topics.sh"}]},
+    });
+    let without_script = stack_of(&services, &app());
+    assert!(without_script.broker.auto_creates_topics);
+    assert!(matches!(without_script.notes[..], [Note::UnknownTopics { .. }]));
+
+    std::fs::write(&script, "kafka-topics.sh --create --topic b").expect("written");
+    let broker = stack_of(&services, &app()).broker;
+    assert_eq!((broker.auto_creates_topics, broker.default_partitions), (false, Some(4)));
+    let topics = broker.topics.iter().map(|topic| (topic.name.as_str(), topic.partitions));
+    assert_eq!(Vec::from_iter(topics), [("a", Some(2)), ("b", None)]);
+    assert_eq!(broker.topics[0].configs["cleanup.policy"], "compact");
+}
+
+#[test]
+fn a_command_on_the_host_gets_the_ports_of_all_servers() {
+    let port = |published: &str, target: u16| json!([{"published": published, "target": target}]);
+    let services = json!({
+        "kafka": {"image": "apache/kafka"},
+        "db": {"image": "postgres", "ports": port("5433", 5432)},
+        "cache": {"image": "redis", "ports": port("6380", 6379)},
+        "search": {"image": "opensearch", "ports": port("9200", 9200), "pid": "host"},
+        "ui": {"image": "kafbat/kafka-ui", "ports": port("8080", 8080)},
+    });
+    let stack = stack_of(&services, &Selection::default());
+    let targets = stack.host_ports.into_iter().map(|(port, host_port)| (port, host_port.target));
+    let expected = [
+        (5433, Some(Target::Replaced(Replacement::Database))),
+        (6380, Some(Target::Dependency { service: String::from("cache"), port: 6379 })),
+        (9092, Some(Target::Replaced(Replacement::Broker(BrokerKind::Kafka)))),
+        (9200, None),
+    ];
+    assert_eq!(Vec::from_iter(targets), expected);
+    let selection = Selection { redirected: vec![Replacement::Database], ..Selection::default() };
+    assert!(!stack_of(&services, &selection).host_ports.contains_key(&5433));
 }
 
 #[test]
@@ -135,18 +247,4 @@ fn the_content_of_a_secret_is_redacted_in_logs() {
     let selection = Selection { service: String::from("app"), ..Selection::default() };
     Stack::select(Arc::new(project), &selection).expect("a stack").register_secrets();
     assert_eq!(redact_log("loaded file-9Kd4sW7qZp2m"), "loaded ***");
-}
-
-#[test]
-fn a_folder_with_a_socket_is_refused_unless_it_becomes_a_volume() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let socket = folder.path().join("server");
-    let _listener = std::os::unix::net::UnixListener::bind(socket).expect("a socket");
-    let error_at = |target: &str| {
-        let volume = json!({"type": "bind", "source": folder.path(), "target": target});
-        select(json!({"app": {"image": "app", "volumes": [volume]}}), &[]).err()
-    };
-    let error = error_at("/var/run").expect("an error");
-    assert!(error.contains("a socket in the mounted folder"), "{error}");
-    assert_eq!(error_at("/var/lib/mysql"), None);
 }

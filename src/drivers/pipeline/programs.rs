@@ -36,7 +36,8 @@ pub fn check_plan(plan: &Plan) -> Result<(), String> {
 pub(super) fn note_programs(plan: &Plan, notices: &ProgressSender) {
     // `check_plan` reports the Compose files and schemas that cannot be read.
     let stacks = compose::stacks_of(&plan.units).unwrap_or_default();
-    for line in stacks.iter().map(compose::describe).collect::<BTreeSet<String>>() {
+    let descriptions: BTreeSet<Vec<String>> = stacks.iter().map(compose::describe).collect();
+    for line in descriptions.into_iter().flatten() {
         progress::note(notices, &line);
     }
     let programs = plan.units.iter().flat_map(|unit| unit.programs());

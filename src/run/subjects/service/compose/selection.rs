@@ -1,15 +1,14 @@
 //! Finds the Compose service of a unit, and checks that the unit can run it. This starts nothing.
 
 use super::tunnel;
-use crate::containers::compose::database::DatabaseSettings;
-use crate::containers::compose::stack::{Selection, Stack};
-use crate::effects::postgres::migrations;
+use crate::containers::compose::stack::{Replacement, Selection, Stack};
 use crate::plan::Unit;
 use crate::plan::external::cluster_file_of;
 use crate::suite::compose::container_placeholder;
 use crate::suite::program::ProgramSpec;
 
-/// The stacks of these units. Units that are alike, as most are, read their files only once.
+/// The stacks of these units, or the reason for which `try` and `validate` refuse the project.
+/// Units that are alike, as most are, read their files only once.
 pub(crate) fn stacks_of(units: &[Unit]) -> Result<Vec<Stack>, String> {
     let mut checked: Vec<&Unit> = Vec::new();
     let mut stacks = Vec::new();
@@ -52,6 +51,9 @@ pub(super) fn stack_of(unit: &Unit) -> Result<Option<Stack>, String> {
         service: spec.service.clone(),
         endpoints: endpoints.map(|endpoint| endpoint.name.clone()).collect(),
         runner_hosts,
+        has_own_schema: unit.programs().any(creates_tables),
+        redirected: redirected_servers(unit),
+        database_port: unit.programs().find_map(|program| program.database_port),
     };
     let stack = Stack::load(&spec.files, &selection)?;
     let is_dependency = |name: &str| stack.dependencies().any(|service| service.name == name);
@@ -65,72 +67,35 @@ pub(super) fn stack_of(unit: &Unit) -> Result<Option<Stack>, String> {
     if let Some(other) = brokers.first().filter(|_| !brokers.contains(&unit.broker)) {
         return Err(format!("the broker of the Compose file is {other}, not {}", unit.broker));
     }
-    if let Some(database) = &stack.database {
-        check_database(unit, database)?;
-    }
     Ok(Some(stack))
 }
 
-fn check_database(unit: &Unit, database: &DatabaseSettings) -> Result<(), String> {
-    let has_schema = unit.programs().any(|program| !program.schema.is_empty());
-    let has_migration = unit.programs().any(|program| !program.migrate.is_empty());
-    if !database.unsupported_set_up.is_empty() && !has_schema && !has_migration {
-        return Err(format!(
-            "unsupported Compose features: the PostgreSQL service uses {}; create the tables with \
-             `--schema` or `--migrate` (`schema` or `migrate` in a suite)",
-            database.unsupported_set_up.join(", ")
-        ));
-    }
-    let has_own_login = |program: &ProgramSpec| {
-        let is_login = |value: &String| value.contains("{database") || value.contains("{jdbc_url}");
-        program.database_user.is_some() || program.env.values().any(is_login)
-    };
-    if database.logins.is_empty() && !unit.programs().any(has_own_login) {
-        return Err(String::from(
-            "unsupported Compose feature: PostgreSQL without a password; set POSTGRES_PASSWORD, \
-             or pass `{database}` to the service in a variable",
-        ));
-    }
-    for user in database.logins.keys().map(Some).chain([None]) {
-        let names = ProgramSpec {
-            database_name: Some(database.name.clone()),
-            database_user: user.cloned(),
-            ..ProgramSpec::default()
-        };
-        if let Some(problem) = names.validation_error(false) {
-            return Err(format!("in the Compose file, {problem}"));
-        }
-    }
-    for script in database.init_scripts.iter().filter(|_| !has_schema) {
-        migrations::read_exact(&script.to_string_lossy())?;
-    }
-    Ok(())
+fn creates_tables(program: &ProgramSpec) -> bool {
+    !program.schema.is_empty() || !program.migrate.is_empty()
 }
 
-/// Gives the unit's database its name, and returns the schemas to apply. Those of the programs
-/// replace the init scripts, and are taken from them because a dependency may need the tables.
-pub(super) fn apply_database_settings(unit: &mut Unit, stack: &Stack) -> Vec<String> {
-    let has_name = unit.programs().any(|program| program.database_name.is_some());
-    let database = stack.database.as_ref();
-    let mut schemas = Vec::new();
-    for program in unit.workers.values_mut().filter_map(|worker| worker.program.as_mut()) {
-        if !has_name {
-            program.database_name = database.map(|database| database.name.clone());
+/// The servers for which the user passes a placeholder or names a port.
+fn redirected_servers(unit: &Unit) -> Vec<Replacement> {
+    let mut servers = Vec::new();
+    for program in unit.programs().filter(|program| program.compose.is_some()) {
+        let passes = |placeholders: &[&str]| {
+            let mut texts = program.command.iter().chain(program.env.values());
+            texts.any(|text| placeholders.iter().any(|placeholder| text.contains(placeholder)))
+        };
+        if program.broker_port.is_some() || passes(&["{broker}", "{broker_port}"]) {
+            servers.push(Replacement::Broker(unit.broker));
         }
-        let schema = std::mem::take(&mut program.schema);
-        if !schema.is_empty() && !schemas.contains(&schema) {
-            schemas.push(schema);
+        if program.database_port.is_some()
+            || passes(&["{database}", "{database_port}", "{jdbc_url}"])
+        {
+            servers.push(Replacement::Database);
         }
     }
-    if schemas.is_empty() {
-        let scripts = database.iter().flat_map(|database| &database.init_scripts);
-        schemas.extend(scripts.map(|script| script.display().to_string()));
-    }
-    schemas
+    servers
 }
 
 /// Says what becomes of each service of the project, so that a missing dependency is noticed.
-pub(crate) fn describe(stack: &Stack) -> String {
+pub(crate) fn describe(stack: &Stack) -> Vec<String> {
     let started: Vec<&str> = stack.started().map(|service| service.name.as_str()).collect();
     let replaced: Vec<&str> = stack.replaced.iter().map(|service| service.name.as_str()).collect();
     let mut unused: Vec<&str> = stack.project.services.keys().map(String::as_str).collect();
@@ -141,5 +106,7 @@ pub(crate) fn describe(stack: &Stack) -> String {
             parts.push(format!("{verb} {}", names.join(", ")));
         }
     }
-    format!("Compose: {}", parts.join("; "))
+    let mut lines = vec![format!("Compose: {}", parts.join("; "))];
+    lines.extend(stack.notes.iter().map(|note| format!("Compose: {note}")));
+    lines
 }
