@@ -80,6 +80,11 @@ fn a_compose_service_reaches_its_servers_but_not_the_host() {
     for line in ["job done", "broker open", "database open", "note ***"] {
         assert!(logs.contains(line), "{line}: {logs}");
     }
+    assert!(logs.contains("pid 1 of daemon in /usr/sbin"), "{logs}");
+    assert!(logs.contains("write survived a restart"), "{logs}");
+    for name in ["written", ".venv"] {
+        assert!(!Path::new("fixtures/compose-isolation").join(name).exists(), "{name}");
+    }
     for address in ["bridge", "gateway", "alias", "loopback"] {
         assert!(logs.contains(&format!("{address} closed")), "{address}: {logs}");
     }
