@@ -1,11 +1,12 @@
-//! Cargo build script: embeds the files that ship with ackproof, and identifies the Rust worker's
-//! build.
+//! Cargo build script: embeds the files that ship with ackproof, compiles the relay, and identifies
+//! the Rust worker's build.
 //!
 //! A release build is repeated when one of those files changes. A debug build is not: it reads them
 //! from the checkout at run time, and embeds copies only for use without that checkout.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::path::{Path, PathBuf};
+use std::process::Command;
 use std::{env, fs, io};
 
 #[path = "../fixtures/workers/rust/build.rs"]
@@ -14,6 +15,7 @@ mod client_versions;
 mod listing;
 
 const WORKER_SOURCES: &str = "fixtures/workers/rust/src";
+const RELAY_SOURCE: &str = "src/process/relay/program.rs";
 
 fn main() -> io::Result<()> {
     println!("cargo::rerun-if-changed=ci/build.rs");
@@ -34,6 +36,7 @@ fn main() -> io::Result<()> {
         }
     }
     let out = PathBuf::from(env::var_os("OUT_DIR").expect("cargo sets OUT_DIR"));
+    compile_relay(&out.join("relay"))?;
     let mut entries = String::new();
     for (index, path) in files.iter().enumerate() {
         let entry = embed(path, &out.join(format!("embedded-{index}")));
@@ -41,6 +44,26 @@ fn main() -> io::Result<()> {
             &entry.map_err(|error| io::Error::other(format!("{}: {error}", path.display())))?;
     }
     fs::write(out.join("embedded.rs"), format!("&[\n{entries}]\n"))
+}
+
+/// Without a static C library it leaves an empty file, because only containers need the relay.
+fn compile_relay(executable: &Path) -> io::Result<()> {
+    println!("cargo::rerun-if-changed={RELAY_SOURCE}");
+    let mut rustc = Command::new(env::var_os("RUSTC").expect("cargo sets RUSTC"));
+    rustc.arg("--target").arg(env::var_os("TARGET").expect("cargo sets TARGET"));
+    rustc.args(["--edition=2024", "-Copt-level=s", "-Cpanic=abort", "-Cstrip=symbols"]);
+    rustc.arg("-Ctarget-feature=+crt-static");
+    if let Ok(linker) = env::var("RUSTC_LINKER") {
+        rustc.arg(format!("-Clinker={linker}"));
+    }
+    if !rustc.arg(RELAY_SOURCE).arg("-o").arg(executable).status()?.success() {
+        println!(
+            "cargo::warning=cannot link the relay, so this build cannot run a service or worker in \
+             a container: install the static C library (glibc-static)"
+        );
+        fs::write(executable, "")?;
+    }
+    Ok(())
 }
 
 /// Cargo watches a directory recursively, so one that contains skipped entries is watched through

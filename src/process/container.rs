@@ -1,69 +1,97 @@
-//! Runs a worker in a container, and gives it pipes and a pidfd like a process on the host. The
-//! pidfd refers to the worker itself, so signals reach the process that holds the connections.
+//! Runs a worker in a container, and gives it pipes and signals like a process on the host. The
+//! container starts with a relay, which hands its process over to the worker and stays beside it.
+
+pub(crate) mod processes;
+pub(crate) mod upload;
 
 use std::collections::BTreeMap;
 use std::io;
 use std::os::unix::net::UnixStream;
-use std::time::{Duration, Instant};
+use std::sync::OnceLock;
+use std::time::Duration;
 
 use bollard::Docker;
 use bollard::container::{AttachContainerResults, LogOutput};
 use bollard::errors::Error;
-use bollard::models::{ContainerCreateBody, ContainerWaitResponse};
+use bollard::models::{ContainerCreateBody, ContainerWaitResponse, ImageConfig};
 use bollard::query_parameters::{
     AttachContainerOptionsBuilder, CreateContainerOptions, RemoveContainerOptionsBuilder,
-    StartContainerOptions, WaitContainerOptionsBuilder,
+    StartContainerOptions, WaitContainerOptions, WaitContainerOptionsBuilder,
 };
 use futures_util::{Stream, StreamExt};
 use tokio::io::AsyncWriteExt;
-use tokio::sync::{OnceCell, oneshot};
+use tokio::runtime::Handle;
+use tokio::sync::oneshot;
 
+use self::processes::{Container, Registration};
+use self::upload::Entry;
+use super::relay::{Relay, RelayListener};
 use super::spawner::{ProcessSpec, RunningProcess, SpawnedProcess};
-use super::tree;
+use super::tag::TAG_VARIABLE;
 use crate::env::EnvError;
-use crate::env::docker::DockerConnection;
-use crate::env::docker::queries::inspect;
+use crate::env::docker::{DockerConnection, RUNNER_IMAGE_ADVICE};
 use crate::evidence::event::Exit;
 use crate::evidence::secrets::redact_log;
-use crate::wait::{self, PollOutcome};
 
-/// How long the container runtime may take to execute the worker.
-const EXEC_TIMEOUT: Duration = Duration::from_secs(10);
-const POLL_INTERVAL: Duration = Duration::from_millis(5);
+/// How long the relay in a started container may take to connect.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
 /// How much of a failed worker's output an error shows.
 const OUTPUT_TAIL_BYTES: usize = 2000;
 /// The engine reports death by a signal as this exit code plus the signal's number.
 const SIGNAL_EXIT_BASE: i64 = 128;
 const MAX_SIGNAL: i64 = 64;
-pub(super) const PID_NAMESPACE_ADVICE: &str = "an image worker needs an engine on this host \
-    without `userns-remap`; if ackproof runs in a container, start it with `--pid host`";
 
-/// The settings of a container that a [`ProcessSpec`] lacks, such as its network and its mounts.
-#[derive(Debug, Clone, Default)]
-pub(crate) struct ContainerTemplate(pub ContainerCreateBody);
+/// Places a worker's container in the network namespace of an anchor.
+#[derive(Debug)]
+pub(crate) struct ContainerTemplate {
+    pub docker: Docker,
+    pub anchor: Relay,
+    /// The settings that a [`ProcessSpec`] lacks. One of the mounts has the relay's executable.
+    pub body: ContainerCreateBody,
+}
 
-/// Starts the program in a container as the current user, so that the runner can see its sockets
-/// and signal it. It is on the host's network, unless the template names another. The engine
-/// removes the container when the process exits, even if the runner is gone by then.
+/// Starts the program as the image's user. Without a template, it is on the host's network. The
+/// engine removes the container when the process exits, even if the runner is gone by then.
 pub(super) async fn spawn(
     program: &ProcessSpec,
     image: &str,
     labels: &BTreeMap<String, String>,
-    template: ContainerTemplate,
+    template: Option<ContainerTemplate>,
 ) -> Result<SpawnedProcess, EnvError> {
     let context = format!("cannot start a worker from image {image}");
     let failed = |e: Error| EnvError::new(&context, e);
-    let docker = DockerConnection::open().await?.docker;
-    let config = container_config(program, image, labels, container_user(&docker).await, template);
+    let is_isolated = template.is_some();
+    let (docker, listener, base) = match template {
+        Some(ContainerTemplate { docker, anchor, body }) => {
+            (docker, anchor.listen_on_network().await, body)
+        }
+        None => {
+            let docker = DockerConnection::open().await?.docker;
+            (docker, RelayListener::on_host_network(), ContainerCreateBody::default())
+        }
+    };
+    let listener = listener.map_err(|e| EnvError::new(&context, e))?;
+    let defaults = docker.inspect_image(image).await.map_err(failed)?.config.unwrap_or_default();
+    let command = command_line(defaults, base.entrypoint.clone(), &program.command);
+    if command.is_empty() {
+        return Err(EnvError::new(&context, "the image has no command, and none was given"));
+    }
+    let config = container_config(program, image, labels, &listener, base);
     let created = docker.create_container(None::<CreateContainerOptions>, config).await;
     let id = created.map_err(failed)?.id;
+    // The owner of an anchor waits for the removal later, when that delays no unit.
+    let condition = if is_isolated { "next-exit" } else { "removed" };
     // The engine forgets the exit status with the container, so the wait begins before the start.
-    let exit = watch_exit(docker.clone(), id.clone());
+    let exit = watch_exit(docker.clone(), id.clone(), condition);
     let streams =
         AttachContainerOptionsBuilder::new().stream(true).stdin(true).stdout(true).stderr(true);
     let attached = docker.attach_container(&id, Some(streams.build())).await.map_err(failed)?;
-    match start_container(program, &docker, &id, exit).await {
-        Ok(process) => connect_pipes(process, attached).map_err(|e| EnvError::new(&context, e)),
+    let tag = program.env.get(TAG_VARIABLE).cloned().unwrap_or_default();
+    match start_worker(&docker, &id, listener, &command, tag, is_isolated).await {
+        Ok(registration) => {
+            let process = RunningProcess::in_container(registration, exit);
+            connect_pipes(process, attached).map_err(|e| EnvError::new(&context, e))
+        }
         Err(reason) => {
             let output = remove_and_read_output(&docker, &id, attached).await;
             Err(EnvError::new(&context, format!("{reason}{output}")))
@@ -71,32 +99,79 @@ pub(super) async fn spawn(
     }
 }
 
-/// Returns a channel that delivers the exit status once the container has been removed.
-fn watch_exit(docker: Docker, id: String) -> oneshot::Receiver<Exit> {
-    let until_removed = WaitContainerOptionsBuilder::new().condition("removed").build();
+/// The command line that the engine would run. Another entrypoint discards the image's command.
+fn command_line(
+    image: ImageConfig,
+    entrypoint: Option<Vec<String>>,
+    command: &[String],
+) -> Vec<String> {
+    let default_command = image.cmd.filter(|_| entrypoint.is_none() && command.is_empty());
+    let mut words = entrypoint.or(image.entrypoint).unwrap_or_default();
+    if words == [""] {
+        words.clear();
+    }
+    words.extend(default_command.unwrap_or_else(|| command.to_vec()));
+    words
+}
+
+/// Returns a channel that delivers the exit status once the container meets the condition.
+fn watch_exit(docker: Docker, id: String, condition: &str) -> oneshot::Receiver<Exit> {
+    let options = WaitContainerOptionsBuilder::new().condition(condition).build();
     let (sender, receiver) = oneshot::channel();
     tokio::spawn(async move {
-        let _ = sender.send(exit_status(docker.wait_container(&id, Some(until_removed))).await);
+        let _ = sender.send(exit_status(docker.wait_container(&id, Some(options))).await);
     });
     receiver
 }
 
-/// Starts the container, and returns its process once that has executed the worker.
-async fn start_container(
-    program: &ProcessSpec,
+/// The container is registered before the worker runs, so even its first connection is attributed.
+async fn start_worker(
     docker: &Docker,
     id: &str,
-    exit: oneshot::Receiver<Exit>,
-) -> Result<RunningProcess, Box<dyn std::error::Error + Send + Sync>> {
-    docker.start_container(id, None::<StartContainerOptions>).await?;
-    let state = inspect(docker, id).await?.state;
-    let pid = state.and_then(|state| state.pid).and_then(|pid| u32::try_from(pid).ok());
-    let pid = pid.filter(|pid| *pid > 0).ok_or("the container exited immediately")?;
-    let process = RunningProcess::in_container(pid, exit).map_err(|e| {
-        format!("process {pid} has exited or is not visible ({e}); {PID_NAMESPACE_ADVICE}")
-    })?;
-    await_worker_tag(program, pid).await?;
-    Ok(process)
+    listener: RelayListener,
+    command: &[String],
+    tag: String,
+    is_isolated: bool,
+) -> io::Result<Registration> {
+    if !is_isolated {
+        upload::upload(docker, id, "/", vec![Entry::relay()?]).await?;
+    }
+    let relay = start_relay(docker, id, listener).await?;
+    let procfs = relay.procfs().await?;
+    let container = Container {
+        tag,
+        is_isolated,
+        number: processes::free_number()?,
+        id: id.to_owned(),
+        docker: docker.clone(),
+        runtime: Handle::current(),
+        relay: relay.clone(),
+        relay_pid: OnceLock::new(),
+        procfs,
+        is_killed: false.into(),
+    };
+    let registration = container.register();
+    // A worker that exits at once takes the relay with it. Its exit is reported like any other.
+    if let Ok(pid) = relay.execute(command).await {
+        let _ = registration.0.relay_pid.set(pid);
+    }
+    Ok(registration)
+}
+
+/// Starts a container whose entrypoint is that of the listener, and waits for its relay.
+pub(crate) async fn start_relay(
+    docker: &Docker,
+    id: &str,
+    listener: RelayListener,
+) -> io::Result<Relay> {
+    docker.start_container(id, None::<StartContainerOptions>).await.map_err(io::Error::other)?;
+    let unreachable =
+        || io::Error::other(format!("the container cannot reach ackproof: {RUNNER_IMAGE_ADVICE}"));
+    let exit = exit_status(docker.wait_container(id, None::<WaitContainerOptions>));
+    tokio::select! {
+        relay = listener.accept() => relay,
+        _ = tokio::time::timeout(CONNECT_TIMEOUT, exit) => Err(unreachable()),
+    }
 }
 
 /// Removes a container that failed, and returns the end of its output as a suffix for the error.
@@ -121,27 +196,13 @@ async fn remove_and_read_output(
     }
 }
 
-/// The current user's `UID:GID` inside a container. A rootless engine maps its own user to root.
-pub(crate) async fn container_user(docker: &Docker) -> String {
-    static ROOTLESS: OnceCell<bool> = OnceCell::const_new();
-    let rootless = ROOTLESS.get_or_init(|| async {
-        let options = docker.info().await.ok().and_then(|info| info.security_options);
-        options.unwrap_or_default().contains(&String::from("name=rootless"))
-    });
-    if *rootless.await {
-        return String::from("0:0");
-    }
-    format!("{}:{}", nix::unistd::getuid(), nix::unistd::getgid())
-}
-
 fn container_config(
     program: &ProcessSpec,
     image: &str,
     labels: &BTreeMap<String, String>,
-    user: String,
-    template: ContainerTemplate,
+    listener: &RelayListener,
+    mut base: ContainerCreateBody,
 ) -> ContainerCreateBody {
-    let ContainerTemplate(mut base) = template;
     let mut host_config = base.host_config.take().unwrap_or_default();
     host_config.network_mode.get_or_insert_with(|| String::from("host"));
     host_config.auto_remove = Some(true);
@@ -149,9 +210,8 @@ fn container_config(
     let env = program.env.iter().map(|(name, value)| format!("{name}={value}"));
     ContainerCreateBody {
         image: Some(image.to_owned()),
-        cmd: (!program.command.is_empty()).then(|| program.command.clone()),
-        env: Some(env.collect()),
-        user: Some(user),
+        entrypoint: Some(listener.entrypoint()),
+        env: Some(env.chain([listener.variable()]).collect()),
         open_stdin: Some(true),
         // Closes the worker's standard input when the runner exits.
         stdin_once: Some(true),
@@ -175,22 +235,6 @@ async fn exit_status(responses: impl Stream<Item = Result<ContainerWaitResponse,
         signal @ 1..=MAX_SIGNAL => Exit::Signal(to_i32(signal)),
         _ => Exit::Code(to_i32(code)),
     }
-}
-
-/// Waits until the pid belongs to the worker. At first it is the container runtime's. If the engine
-/// is in another pid namespace, it can belong to any process.
-async fn await_worker_tag(program: &ProcessSpec, pid: u32) -> Result<(), wait::WaitError> {
-    let tag = program.env.get(tree::TAG_VARIABLE).cloned().unwrap_or_default();
-    let goal = format!("process {pid} to become the worker");
-    wait::until(&goal, Instant::now() + EXEC_TIMEOUT, POLL_INTERVAL, || async {
-        if tree::has_tag(pid, &tag) {
-            return PollOutcome::Done(());
-        }
-        PollOutcome::NotYet(format!(
-            "the process lacks the worker's marker variable; {PID_NAMESPACE_ADVICE}"
-        ))
-    })
-    .await
 }
 
 /// Splits the engine's multiplexed connection into three pipes.
@@ -227,4 +271,29 @@ fn pipe() -> io::Result<(UnixStream, tokio::net::UnixStream)> {
     let (blocking_end, async_end) = UnixStream::pair()?;
     async_end.set_nonblocking(true)?;
     Ok((blocking_end, tokio::net::UnixStream::from_std(async_end)?))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_command_line_is_the_one_that_the_engine_would_run() {
+        let word = |text: &str| vec![text.to_owned()];
+        let image = ImageConfig {
+            entrypoint: Some(word("init")),
+            cmd: Some(word("serve")),
+            ..ImageConfig::default()
+        };
+        for (entrypoint, command, expected) in [
+            (None, None, "init serve"),
+            (None, Some("work"), "init work"),
+            (Some("sh"), None, "sh"),
+            (Some(""), Some("work"), "work"),
+        ] {
+            let command = command.map(word).unwrap_or_default();
+            let words = command_line(image.clone(), entrypoint.map(word), &command);
+            assert_eq!(words.join(" "), expected);
+        }
+    }
 }

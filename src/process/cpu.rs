@@ -4,7 +4,10 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fs::{self, File};
 use std::io::Read;
+use std::path::Path;
 use std::time::{Duration, Instant};
+
+use super::container::processes::{folder_of, id_beside};
 
 /// A tree that wants more than this percentage of a CPU does more than poll.
 pub(crate) const COMPUTING_PERCENT: u32 = 25;
@@ -127,14 +130,19 @@ impl TreeSampler {
         let mut times_by_thread = BTreeMap::new();
         let mut unread = std::mem::take(&mut self.pids);
         while let Some(pid) = unread.pop_first() {
-            let threads = threads_of(pid);
+            let tasks = folder_of(pid).join("task");
+            let threads = threads_in(&tasks);
             if threads.is_empty() || !self.pids.insert(pid) {
                 continue;
             }
             for thread in threads {
-                times_by_thread.extend(read_times(pid, thread).map(|times| (thread, times)));
+                let folder = tasks.join(thread.to_string());
+                let thread = id_beside(pid, thread);
+                times_by_thread.extend(read_times(&folder).map(|times| (thread, times)));
                 if searches_all || thread == pid {
-                    unread.extend(children_of(pid, thread));
+                    unread.extend(
+                        children_of(&folder).into_iter().map(|child| id_beside(pid, child)),
+                    );
                 }
             }
         }
@@ -142,18 +150,18 @@ impl TreeSampler {
     }
 }
 
-fn threads_of(pid: u32) -> Vec<u32> {
-    let Ok(entries) = fs::read_dir(format!("/proc/{pid}/task")) else { return Vec::new() };
+fn threads_in(tasks: &Path) -> Vec<u32> {
+    let Ok(entries) = fs::read_dir(tasks) else { return Vec::new() };
     entries.filter_map(|entry| entry.ok()?.file_name().to_str()?.parse().ok()).collect()
 }
 
-fn children_of(pid: u32, thread: u32) -> Vec<u32> {
-    let text = fs::read_to_string(format!("/proc/{pid}/task/{thread}/children"));
+fn children_of(thread: &Path) -> Vec<u32> {
+    let text = fs::read_to_string(thread.join("children"));
     text.unwrap_or_default().split_whitespace().filter_map(|child| child.parse().ok()).collect()
 }
 
-fn read_times(pid: u32, thread: u32) -> Option<ThreadTimes> {
-    let mut file = File::open(format!("/proc/{pid}/task/{thread}/schedstat")).ok()?;
+fn read_times(thread: &Path) -> Option<ThreadTimes> {
+    let mut file = File::open(thread.join("schedstat")).ok()?;
     let mut buffer = [0_u8; 64];
     let length = file.read(&mut buffer).ok()?;
     let mut fields = std::str::from_utf8(&buffer[..length]).ok()?.split(' ');

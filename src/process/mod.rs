@@ -5,7 +5,7 @@ pub(crate) mod container;
 #[cfg(feature = "servers")]
 pub(crate) mod cpu;
 #[cfg(feature = "servers")]
-pub(crate) mod namespace;
+pub(crate) mod relay;
 mod sock_diag;
 pub mod sockets;
 #[cfg(feature = "servers")]

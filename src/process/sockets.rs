@@ -1,42 +1,26 @@
 //! Finds the TCP sockets of a process, and the process that owns a socket. The two are matched by
 //! the socket's inode in `/proc`, so nothing depends on a worker's own report or on a port alone.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::fs;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
-use std::os::fd::AsRawFd;
 use std::path::Path;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use tokio::net::TcpStream;
 
+#[cfg(feature = "servers")]
+use super::container::processes;
 use super::sock_diag::inode_of;
 use super::tag::{all_pids, tag_of, worker_pids};
 
 /// In `/proc/PID/net`. They list the sockets in the network namespace of that process.
 const TABLES: [&str; 2] = ["tcp", "tcp6"];
 /// The runner's own folder in `/proc`.
-const RUNNER: &str = "self";
+const RUNNER: &str = "/proc/self";
 const INODE_COLUMN: usize = 9;
 /// The states of a socket without a peer.
 const LISTEN: &str = "0A";
 const CLOSED: &str = "07";
-
-/// The other network namespaces from which the runner accepts connections, by the id of a process
-/// in each.
-static NAMESPACES: Mutex<BTreeMap<u32, NamespaceAddresses>> = Mutex::new(BTreeMap::new());
-
-/// Narrows the search for a socket, because reading a table takes milliseconds.
-#[cfg_attr(not(feature = "servers"), allow(dead_code))]
-pub(super) struct NamespaceAddresses {
-    pub own_address: IpAddr,
-    /// Where the runner listens in this namespace.
-    pub listeners: BTreeSet<SocketAddr>,
-}
-
-pub(super) fn namespaces() -> MutexGuard<'static, BTreeMap<u32, NamespaceAddresses>> {
-    NAMESPACES.lock().unwrap_or_else(PoisonError::into_inner)
-}
 
 /// A connected TCP socket.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -61,21 +45,19 @@ impl SocketOwner {
             _ => None,
         };
         let wanted = Socket { local, remote };
-        let inode = netlink_inode
-            .or_else(|| inode_in_namespaces(wanted, None))
-            .or_else(|| inode_from_tables(wanted))?;
+        let inode = netlink_inode.or_else(|| inode_from_tables(wanted))?;
         Some(Self::of_inode(inode))
     }
 
-    /// Finds the owner of the other end of an accepted connection. Unlike [`Self::find`], this is
-    /// exact even if several network namespaces have the same listener on their loopback.
+    /// Finds the owner of the other end of an accepted connection.
     pub(crate) fn of_peer(accepted: &TcpStream) -> Option<Self> {
-        let peer =
-            Socket { local: accepted.peer_addr().ok()?, remote: accepted.local_addr().ok()? };
-        match inode_in_namespaces(peer, Some(accepted)) {
-            Some(inode) => Some(Self::of_inode(inode)),
-            None => Self::find(peer.local, peer.remote),
-        }
+        Self::find(accepted.peer_addr().ok()?, accepted.local_addr().ok()?)
+    }
+
+    /// An owner that is known without its socket, because it has an address of its own.
+    #[cfg(feature = "servers")]
+    pub(crate) fn tagged(tag: String) -> Self {
+        Self { inode: 0, mark: Some(tag) }
     }
 
     fn of_inode(inode: u64) -> Self {
@@ -85,8 +67,10 @@ impl SocketOwner {
             return Self { inode, mark: Some(tag) };
         }
         // A process that connects has usually just started, so the highest pids are tried first.
-        let mut pids = all_pids().into_iter().rev();
-        let tag = pids.find_map(|pid| tag_of(pid).filter(|_| has_socket(pid, inode)));
+        let pids = all_pids().into_iter();
+        #[cfg(feature = "servers")]
+        let pids = pids.chain(processes::on_host_network());
+        let tag = pids.rev().find_map(|pid| tag_of(pid).filter(|_| has_socket(pid, inode)));
         Self { inode, mark: tag }
     }
 
@@ -103,16 +87,19 @@ pub struct SocketTable(Vec<(u64, Socket)>);
 impl SocketTable {
     /// Reads the kernel's tables, which takes some milliseconds.
     pub fn read() -> Self {
-        Self(connected_sockets(RUNNER, "").collect())
+        Self(connected_sockets(Path::new(RUNNER), "").collect())
     }
 
     /// The sockets of one process. There are none if it has exited.
     pub fn sockets_of(&self, pid: u32) -> Vec<Socket> {
+        #[cfg(feature = "servers")]
+        if let Some(member) = processes::member(pid).filter(|member| member.container.is_isolated) {
+            // The main process stands for all, so that no socket is listed twice.
+            let is_main = pid == member.container.main_id();
+            return if is_main { sockets_beside(&member.folder()) } else { Vec::new() };
+        }
         let inodes = socket_inodes(pid);
-        let own_table: Option<Vec<(u64, Socket)>> =
-            has_own_network(pid).then(|| connected_sockets(&pid.to_string(), "").collect());
-        let table = own_table.as_ref().unwrap_or(&self.0);
-        let entries = table.iter().filter(|(inode, _)| inodes.contains(inode));
+        let entries = self.0.iter().filter(|(inode, _)| inodes.contains(inode));
         entries.map(|(_, socket)| *socket).collect()
     }
 }
@@ -120,38 +107,17 @@ impl SocketTable {
 /// The fallback for `sock_diag`. It is slower, because the tables can be long.
 fn inode_from_tables(wanted: Socket) -> Option<u64> {
     let filter = port_filter(wanted.local);
-    let entry = connected_sockets(RUNNER, &filter).find(|(_, socket)| *socket == wanted);
+    let entry = connected_sockets(Path::new(RUNNER), &filter).find(|(_, socket)| *socket == wanted);
     entry.map(|(inode, _)| inode)
 }
 
-/// The inode of a client's socket, if it is in one of the other namespaces. `accepted` is the
-/// runner's end of the connection.
-fn inode_in_namespaces(client: Socket, accepted: Option<&TcpStream>) -> Option<u64> {
-    let mut candidates = Vec::new();
-    for (pid, addresses) in namespaces().iter() {
-        if addresses.own_address == client.local.ip()
-            || addresses.listeners.contains(&client.remote)
-        {
-            candidates.push(pid.to_string());
-        }
-    }
-    // Each namespace has its own loopback, so such a connection must have both ends in the table.
-    let accepted = accepted.filter(|_| client.local.ip().is_loopback());
-    let descriptor = accepted.map(|stream| format!("/proc/self/fd/{}", stream.as_raw_fd()));
-    candidates.iter().find_map(|pid| {
-        let entries: Vec<_> = connected_sockets(pid, &port_filter(client.local)).collect();
-        if let Some(descriptor) = &descriptor {
-            let accepted_inode = socket_inode(Path::new(descriptor))?;
-            entries.iter().find(|(inode, _)| *inode == accepted_inode)?;
-        }
-        entries.iter().find(|(_, socket)| *socket == client).map(|(inode, _)| *inode)
-    })
-}
-
-fn has_own_network(pid: u32) -> bool {
-    let namespace_of = |process: &str| fs::read_link(format!("/proc/{process}/ns/net")).ok();
-    let has_namespaces = !namespaces().is_empty();
-    has_namespaces && namespace_of(&pid.to_string()) != namespace_of(RUNNER)
+/// The open sockets in the network namespace of a process, except those that the runner holds.
+#[cfg(feature = "servers")]
+fn sockets_beside(process: &Path) -> Vec<Socket> {
+    let mut entries: Vec<(u64, Socket)> = connected_sockets(process, "").collect();
+    let runner_inodes = socket_inodes(std::process::id());
+    entries.retain(|(inode, _)| *inode != 0 && !runner_inodes.contains(inode));
+    entries.into_iter().map(|(_, socket)| socket).collect()
 }
 
 /// Text that every line with this port contains, so that no other line is parsed.
@@ -160,13 +126,13 @@ fn port_filter(address: SocketAddr) -> String {
 }
 
 /// `process` is a folder in `/proc`.
-fn read_tables(process: &str) -> impl Iterator<Item = String> {
-    let read = move |name: &str| fs::read_to_string(format!("/proc/{process}/net/{name}")).ok();
+fn read_tables(process: &Path) -> impl Iterator<Item = String> {
+    let read = move |name: &str| fs::read_to_string(process.join("net").join(name)).ok();
     TABLES.into_iter().filter_map(read)
 }
 
 /// The connected sockets, with their inodes, whose line in the tables contains `filter`.
-fn connected_sockets(process: &str, filter: &str) -> impl Iterator<Item = (u64, Socket)> {
+fn connected_sockets(process: &Path, filter: &str) -> impl Iterator<Item = (u64, Socket)> {
     read_tables(process).flat_map(move |table| {
         let lines = table.lines().filter(|line| line.contains(filter));
         lines.filter_map(parse_line).collect::<Vec<_>>()
@@ -175,13 +141,13 @@ fn connected_sockets(process: &str, filter: &str) -> impl Iterator<Item = (u64, 
 
 /// Whether any socket in the network namespace of a process listens on this port.
 #[cfg(feature = "servers")]
-pub(crate) fn is_port_open_beside(pid: u32, port: u16) -> bool {
+pub(crate) fn is_port_open_beside(process: &Path, port: u16) -> bool {
     let is_listener = |line: &str| {
         let fields: Vec<&str> = line.split_whitespace().collect();
         fields.get(3) == Some(&LISTEN)
             && parse_address(fields[1]).is_some_and(|local| local.port() == port)
     };
-    read_tables(&pid.to_string()).any(|table| table.lines().any(is_listener))
+    read_tables(process).any(|table| table.lines().any(is_listener))
 }
 
 /// The TCP ports of the runner's network on which a process listens.
@@ -196,7 +162,7 @@ pub(crate) fn listening_ports(pid: u32) -> BTreeSet<u16> {
         }
         parse_address(fields[1]).map(|local| local.port())
     };
-    let text: String = read_tables(RUNNER).collect();
+    let text: String = read_tables(Path::new(RUNNER)).collect();
     text.lines().filter_map(listening_port).collect()
 }
 
@@ -204,15 +170,23 @@ fn has_socket(pid: u32, inode: u64) -> bool {
     socket_inodes(pid).contains(&inode)
 }
 
+/// An isolated container has no socket on the runner's network, so its relay is not asked.
 fn socket_inodes(pid: u32) -> BTreeSet<u64> {
+    #[cfg(feature = "servers")]
+    if let Some(member) = processes::member(pid) {
+        if member.container.is_isolated {
+            return BTreeSet::new();
+        }
+        return member.open_files().lines().filter_map(socket_inode).collect();
+    }
     let Ok(entries) = fs::read_dir(format!("/proc/{pid}/fd")) else { return BTreeSet::new() };
-    entries.filter_map(|entry| socket_inode(&entry.ok()?.path())).collect()
+    let targets = entries.filter_map(|entry| fs::read_link(entry.ok()?.path()).ok());
+    targets.filter_map(|target| socket_inode(target.to_str()?)).collect()
 }
 
-/// The inode behind an entry of `/proc/PID/fd`, if it is a socket.
-fn socket_inode(descriptor: &Path) -> Option<u64> {
-    let target = fs::read_link(descriptor).ok()?;
-    target.to_str()?.strip_prefix("socket:[")?.strip_suffix(']')?.parse().ok()
+/// The inode in the target of a link in `/proc/PID/fd`, if that is a socket.
+fn socket_inode(target: &str) -> Option<u64> {
+    target.strip_prefix("socket:[")?.strip_suffix(']')?.parse().ok()
 }
 
 /// The inode and addresses in a line of `/proc/net/tcp`, if the socket is connected.

@@ -5,7 +5,7 @@ use std::os::fd::{AsFd, OwnedFd};
 use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, mpsc};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak, mpsc};
 use std::{fmt, io, thread};
 
 use rustix::process::{
@@ -13,6 +13,7 @@ use rustix::process::{
 };
 use tokio::sync::oneshot;
 
+use super::container::processes::{Container, Registration};
 use super::container::{self, ContainerTemplate};
 use super::tag::TAG_VARIABLE;
 use crate::env::{EnvError, run_lock};
@@ -79,25 +80,33 @@ impl fmt::Debug for SpawnedProcess {
 #[derive(Debug)]
 pub struct RunningProcess {
     parent: Parent,
-    pidfd: OwnedFd,
 }
 
 /// The parent that reaps a process.
 #[derive(Debug)]
 enum Parent {
-    Runner(Child),
+    Runner {
+        child: Child,
+        pidfd: OwnedFd,
+    },
     /// The container engine, which reports the exit status.
     Engine {
-        pid: u32,
+        registration: Registration,
         exit: oneshot::Receiver<Exit>,
     },
 }
 
-/// Signals one process through its pidfd, so a signal cannot reach a process that reused the pid.
+/// Signals one process through its pidfd or its container, and so never one that reused the pid.
 /// Sending fails once the process has been reaped.
 #[derive(Debug)]
 pub struct SignalHandle {
-    pidfd: OwnedFd,
+    target: SignalTarget,
+}
+
+#[derive(Debug)]
+enum SignalTarget {
+    Pidfd(OwnedFd),
+    Container(Weak<Container>),
 }
 
 impl Spawner {
@@ -136,8 +145,8 @@ impl Spawner {
     pub async fn spawn(&self, program: ProcessSpec) -> Result<SpawnedProcess, EnvError> {
         if let Some(image) = &program.image {
             let tag = program.env.get(TAG_VARIABLE);
-            let template = tag.and_then(|tag| self.templates().remove(tag)).unwrap_or_default();
-            return container::spawn(&program, image, &self.labels, template).await;
+            let template = tag.and_then(|tag| self.templates().remove(tag));
+            return Box::pin(container::spawn(&program, image, &self.labels, template)).await;
         }
         let program = program.with_temporary_files_in(&run_lock::temp_folder_of(&self.labels));
         let context = format!("cannot start {}", program.command.join(" "));
@@ -206,7 +215,7 @@ fn spawn_on_host(program: &ProcessSpec, file_limit: Rlimit) -> io::Result<Spawne
     // The child has not been reaped, so its pid cannot have been reused.
     let pidfd = pidfd_open(pid, PidfdFlags::empty())?;
     Ok(SpawnedProcess {
-        process: RunningProcess { parent: Parent::Runner(child), pidfd },
+        process: RunningProcess { parent: Parent::Runner { child, pidfd } },
         stdin: Box::new(stdin),
         stdout: Box::new(stdout),
         stderr: Box::new(stderr),
@@ -235,29 +244,36 @@ fn set_up_child(command: &mut Command, file_limit: Rlimit) {
 
 impl RunningProcess {
     /// A process that the container engine started. `exit` delivers its exit status.
-    pub(super) fn in_container(pid: u32, exit: oneshot::Receiver<Exit>) -> io::Result<Self> {
-        let valid_pid = Pid::from_raw(pid.cast_signed()).ok_or(io::ErrorKind::InvalidInput)?;
-        let pidfd = pidfd_open(valid_pid, PidfdFlags::empty())?;
-        Ok(Self { parent: Parent::Engine { pid, exit }, pidfd })
+    pub(super) fn in_container(registration: Registration, exit: oneshot::Receiver<Exit>) -> Self {
+        Self { parent: Parent::Engine { registration, exit } }
     }
 
+    /// For a process in a container, this is an id above all pids, which only ackproof knows.
     pub fn pid(&self) -> u32 {
         match &self.parent {
-            Parent::Runner(child) => child.id(),
-            Parent::Engine { pid, .. } => *pid,
+            Parent::Runner { child, .. } => child.id(),
+            Parent::Engine { registration, .. } => registration.0.main_id(),
         }
     }
 
     /// A handle that can signal the process while another task waits for it.
     pub fn signal_handle(&self) -> io::Result<SignalHandle> {
-        Ok(SignalHandle { pidfd: self.pidfd.try_clone()? })
+        let target = match &self.parent {
+            Parent::Runner { pidfd, .. } => SignalTarget::Pidfd(pidfd.try_clone()?),
+            Parent::Engine { registration, .. } => {
+                SignalTarget::Container(Arc::downgrade(&registration.0))
+            }
+        };
+        Ok(SignalHandle { target })
     }
 
     /// Waits until the process has exited, and reaps it.
     pub async fn wait(self) -> io::Result<Exit> {
         let mut child = match self.parent {
-            Parent::Runner(child) => child,
-            Parent::Engine { exit, .. } => return exit.await.map_err(io::Error::other),
+            Parent::Runner { child, .. } => child,
+            Parent::Engine { exit, registration: _until_exit } => {
+                return exit.await.map_err(io::Error::other);
+            }
         };
         let status =
             tokio::task::spawn_blocking(move || child.wait()).await.map_err(io::Error::other)??;
@@ -274,12 +290,21 @@ impl RunningProcess {
 impl SignalHandle {
     /// Sends SIGKILL.
     pub fn kill(&self) -> io::Result<()> {
-        Ok(pidfd_send_signal(self.pidfd.as_fd(), Signal::KILL)?)
+        self.send(Signal::KILL)
     }
 
     /// Sends SIGTERM.
     pub fn terminate(&self) -> io::Result<()> {
-        Ok(pidfd_send_signal(self.pidfd.as_fd(), Signal::TERM)?)
+        self.send(Signal::TERM)
+    }
+
+    fn send(&self, signal: Signal) -> io::Result<()> {
+        match &self.target {
+            SignalTarget::Pidfd(pidfd) => Ok(pidfd_send_signal(pidfd.as_fd(), signal)?),
+            SignalTarget::Container(container) => {
+                container.upgrade().ok_or(rustix::io::Errno::SRCH)?.signal_main(signal)
+            }
+        }
     }
 }
 

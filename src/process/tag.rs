@@ -60,6 +60,10 @@ pub(super) fn worker_pids() -> Vec<u32> {
 
 /// The tag of a live process.
 pub fn tag_of(pid: u32) -> Option<String> {
+    #[cfg(feature = "servers")]
+    if let Some(member) = super::container::processes::member(pid) {
+        return Some(member.container.tag.clone());
+    }
     tag_in_environment(pid).or_else(|| tag_of_group(pid))
 }
 

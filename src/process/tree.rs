@@ -2,10 +2,10 @@
 //! the same tag, which includes those that were detached from their parent.
 
 use std::collections::BTreeSet;
-use std::fs;
 
 use rustix::process::{Pid, PidfdFlags, Signal, pidfd_open, pidfd_send_signal};
 
+use super::container::processes::{self, folder_of, state_in};
 pub use super::tag::TAG_VARIABLE;
 use super::tag::{all_pids, tag_of};
 
@@ -15,6 +15,9 @@ const MAX_KILL_ROUNDS: u32 = 200;
 /// The ids of the live processes with this tag. A process that has both cleared its environment and
 /// left its process group is not found.
 pub fn members(tag: &str) -> Vec<u32> {
+    if let Some(container) = processes::with_tag(tag) {
+        return container.members();
+    }
     all_pids().into_iter().filter(|pid| has_tag(*pid, tag)).collect()
 }
 
@@ -28,6 +31,9 @@ pub fn live_tags() -> BTreeSet<String> {
 /// One round can miss a process that has just been forked, or whose environment is unreadable
 /// during `execve`. So it repeats until two rounds in a row find no process.
 pub fn kill(tag: &str) -> usize {
+    if let Some(container) = processes::with_tag(tag) {
+        return container.signal_all(Signal::KILL);
+    }
     let mut total_sent = 0;
     let mut empty_rounds = 0;
     for _ in 0..MAX_KILL_ROUNDS {
@@ -59,12 +65,7 @@ pub fn thaw(tag: &str) -> usize {
 
 /// The pid and the kernel's state code of each process with this tag. `T` means stopped.
 pub fn states(tag: &str) -> Vec<(u32, char)> {
-    let state_of = |pid: u32| {
-        let stat = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
-        // The program name is in parentheses, and may contain more of them.
-        let (_, fields) = stat.rsplit_once(')')?;
-        Some((pid, fields.trim_start().chars().next()?))
-    };
+    let state_of = |pid: u32| Some((pid, state_in(&folder_of(pid))?));
     members(tag).into_iter().filter_map(state_of).collect()
 }
 
@@ -80,6 +81,9 @@ impl Drop for KillTreeOnDrop {
 
 /// Returns the number of processes that were signalled.
 fn signal_all(tag: &str, signal: Signal) -> usize {
+    if let Some(container) = processes::with_tag(tag) {
+        return container.signal_all(signal);
+    }
     let mut sent = 0;
     for pid in members(tag) {
         let Some(valid_pid) = Pid::from_raw(pid.cast_signed()) else { continue };
@@ -92,12 +96,13 @@ fn signal_all(tag: &str, signal: Signal) -> usize {
     sent
 }
 
-pub(super) fn has_tag(pid: u32, tag: &str) -> bool {
+fn has_tag(pid: u32, tag: &str) -> bool {
     tag_of(pid).as_deref() == Some(tag)
 }
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
     use std::process::Command;
     use std::time::{Duration, Instant};
 

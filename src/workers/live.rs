@@ -22,6 +22,7 @@ use super::protocol::{FromWorker, LINE_BYTES_MAX, ToWorker, parse_message};
 use crate::env::EnvError;
 use crate::evidence::event::{Exit, Process};
 use crate::evidence::secrets::redact_log;
+use crate::process::container::processes;
 use crate::process::sockets::SocketOwner;
 use crate::process::spawner::{ProcessSpec, SignalHandle, Spawner};
 use crate::process::tag::TaggedGroup;
@@ -160,7 +161,7 @@ impl LiveWorker {
         self.stdin = None;
     }
 
-    /// Sends SIGKILL through the pidfd, and kills its descendants. Fails if it was already reaped.
+    /// Sends SIGKILL, and kills its descendants. Fails if it was already reaped.
     pub fn kill(&self) -> std::io::Result<()> {
         self.record_peak_memory();
         let result = self.signals.kill();
@@ -219,6 +220,11 @@ impl LiveWorker {
         self.signals.terminate()
     }
 
+    /// Whether SIGTERM is known to have no effect on it.
+    pub(crate) fn discards_sigterm(&self) -> bool {
+        processes::discards_sigterm(&self.tag)
+    }
+
     /// Its peak resident memory in KiB, if it was alive when it was killed or terminated.
     pub fn peak_rss_kib(&self) -> Option<u64> {
         self.peak_memory_kib.get().copied()
@@ -226,7 +232,7 @@ impl LiveWorker {
 
     /// The kernel discards this figure when the process exits, so it is read before the signal.
     fn record_peak_memory(&self) {
-        let status = std::fs::read_to_string(format!("/proc/{}/status", self.pid));
+        let status = std::fs::read_to_string(processes::folder_of(self.pid).join("status"));
         let peak = status
             .unwrap_or_default()
             .lines()

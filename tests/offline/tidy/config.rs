@@ -78,7 +78,7 @@ pub const CONFINED_LIBRARIES: &[(&str, &[&str])] = &[
     ("maud", &["src/reports/html/"]),
     ("sqlx", &["src/effects/postgres/"]),
     ("testcontainers", &["src/containers/"]),
-    ("bollard", &["src/containers/", "src/env/docker", "src/process/container.rs"]),
+    ("bollard", &["src/containers/", "src/env/docker", "src/process/container"]),
     ("hyper", &["src/effects/http/"]),
     ("rdkafka", &["src/brokers/kafka"]),
 ];

@@ -1,0 +1,229 @@
+//! Lists and signals the processes in a worker's container, through its relay and the engine.
+//!
+//! They need not have a pid in the runner's namespace. So each gets an id that no pid can equal:
+//! the container's number, above the bits of its pid in the container.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::{fs, io};
+
+use bollard::Docker;
+use bollard::query_parameters::KillContainerOptionsBuilder;
+use rustix::process::Signal;
+use tokio::runtime::Handle;
+
+use crate::process::relay::{Procfs, Relay};
+
+/// Linux has no pid with more bits.
+const PID_BITS: u32 = 22;
+/// Keeps an id positive as an `i32`.
+const MAX_NUMBER: u32 = (1 << (31 - PID_BITS)) - 1;
+const INIT_PID: u32 = 1;
+
+/// The running containers, by number.
+static RUNNING: Mutex<BTreeMap<u32, Arc<Container>>> = Mutex::new(BTreeMap::new());
+
+#[derive(Debug)]
+pub(in crate::process) struct Container {
+    pub tag: String,
+    /// Whether it is alone in a network namespace, and not on the runner's network.
+    pub is_isolated: bool,
+    pub(super) number: u32,
+    pub(super) id: String,
+    pub(super) docker: Docker,
+    pub(super) runtime: Handle,
+    pub(super) relay: Relay,
+    pub(super) relay_pid: OnceLock<u32>,
+    pub(super) procfs: Procfs,
+    /// A worker and its tree are killed one after the other, but need only one request.
+    pub(super) is_killed: AtomicBool,
+}
+
+/// A process in a container.
+pub(in crate::process) struct Member {
+    pub container: Arc<Container>,
+    pid: u32,
+}
+
+/// While this exists, the container is found by its tag and by the ids of its processes.
+#[derive(Debug)]
+pub(in crate::process) struct Registration(pub Arc<Container>);
+
+fn running() -> MutexGuard<'static, BTreeMap<u32, Arc<Container>>> {
+    RUNNING.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// Numbers take turns, so that the id of an exited process is not soon that of another.
+pub(super) fn free_number() -> io::Result<u32> {
+    static COUNT: AtomicU32 = AtomicU32::new(0);
+    let mut numbers =
+        (0..MAX_NUMBER).map(|_| COUNT.fetch_add(1, Ordering::Relaxed) % MAX_NUMBER + 1);
+    let free = numbers.find(|number| !running().contains_key(number));
+    free.ok_or_else(|| io::Error::other(format!("{MAX_NUMBER} containers are running already")))
+}
+
+pub(in crate::process) fn with_tag(tag: &str) -> Option<Arc<Container>> {
+    running().values().find(|container| container.tag == tag).cloned()
+}
+
+/// `None` for a pid of the runner's namespace, and once the container has exited.
+pub(in crate::process) fn member(id: u32) -> Option<Member> {
+    let container = running().get(&(id >> PID_BITS)).cloned()?;
+    Some(Member { container, pid: id % (1 << PID_BITS) })
+}
+
+/// The id of a pid or thread id that was read from the files of the process with the id `reader`.
+pub(in crate::process) fn id_beside(reader: u32, pid: u32) -> u32 {
+    ((reader >> PID_BITS) << PID_BITS) | pid
+}
+
+/// The ids of the processes in containers on the runner's network.
+pub(in crate::process) fn on_host_network() -> Vec<u32> {
+    let mut containers: Vec<Arc<Container>> = running().values().cloned().collect();
+    containers.retain(|container| !container.is_isolated);
+    containers.iter().flat_map(|container| container.members()).collect()
+}
+
+/// The folder in `/proc` of a process, whether it is in a container or not.
+pub(crate) fn folder_of(id: u32) -> PathBuf {
+    member(id).map_or_else(|| format!("/proc/{id}").into(), |member| member.folder())
+}
+
+/// Whether the kernel would discard a SIGTERM, as it does for a lone pid 1 that has no handler.
+pub(crate) fn discards_sigterm(tag: &str) -> bool {
+    let Some(container) = with_tag(tag) else { return false };
+    let Ok(threads) = fs::read_dir(container.folder(INIT_PID).join("task")) else { return false };
+    let mut statuses = threads.map(|thread| fs::read_to_string(thread?.path().join("status")));
+    container.pids() == [INIT_PID]
+        && statuses.all(|status| status.is_ok_and(|status| !awaits_sigterm(&status)))
+}
+
+/// Whether a thread has a handler, or blocks the signal in order to receive it in another way.
+fn awaits_sigterm(status: &str) -> bool {
+    let bit = 1_u64 << (Signal::TERM.as_raw() - 1);
+    ["SigCgt:", "SigBlk:"].into_iter().any(|field| {
+        let digits = status.lines().find_map(|line| line.strip_prefix(field));
+        let mask = digits.and_then(|digits| u64::from_str_radix(digits.trim(), 16).ok());
+        mask.is_none_or(|mask| mask & bit != 0)
+    })
+}
+
+/// The kernel's state code of the process with this folder in `/proc`.
+pub(in crate::process) fn state_in(folder: &Path) -> Option<char> {
+    let stat = fs::read_to_string(folder.join("stat")).ok()?;
+    // The program name is in parentheses, and may contain more of them.
+    let (_, fields) = stat.rsplit_once(')')?;
+    fields.trim_start().chars().next()
+}
+
+impl Container {
+    pub(super) fn register(self) -> Registration {
+        let container = Arc::new(self);
+        running().insert(container.number, Arc::clone(&container));
+        Registration(container)
+    }
+
+    pub fn main_id(&self) -> u32 {
+        (self.number << PID_BITS) | INIT_PID
+    }
+
+    /// The ids of its live processes, without the relay.
+    pub fn members(&self) -> Vec<u32> {
+        self.pids().into_iter().map(|pid| id_beside(self.main_id(), pid)).collect()
+    }
+
+    /// Returns the number of processes that were signalled.
+    pub fn signal_all(&self, signal: Signal) -> usize {
+        let pids = self.pids();
+        // The others die with pid 1. If they died first, it could react, and exit by itself.
+        if signal == Signal::KILL {
+            return self.signal_main(signal).map_or(0, |()| pids.len());
+        }
+        let send = |pid: u32| match pid {
+            INIT_PID => self.signal_main(signal),
+            pid => self.relay.signal(pid, signal),
+        };
+        pids.into_iter().map(send).filter(Result::is_ok).count()
+    }
+
+    /// Only the engine can kill or stop pid 1, and it does so after this has returned. The exit
+    /// status or the process's state is the receipt.
+    pub fn signal_main(&self, signal: Signal) -> io::Result<()> {
+        if !self.folder(INIT_PID).exists() {
+            return Err(rustix::io::Errno::SRCH.into());
+        }
+        if signal == Signal::KILL && self.is_killed.swap(true, Ordering::Relaxed) {
+            return Ok(());
+        }
+        let needs_engine = [Signal::KILL, Signal::STOP].contains(&signal);
+        if !needs_engine && self.relay.signal(INIT_PID, signal).is_ok() {
+            return Ok(());
+        }
+        let number = signal.as_raw().to_string();
+        let options = KillContainerOptionsBuilder::new().signal(&number).build();
+        let docker = self.docker.clone();
+        let id = self.id.clone();
+        self.runtime.spawn(async move {
+            if let Err(error) = docker.kill_container(&id, Some(options)).await {
+                tracing::debug!(%error, "cannot signal a container");
+            }
+        });
+        Ok(())
+    }
+
+    fn pids(&self) -> Vec<u32> {
+        let Ok(entries) = fs::read_dir(self.procfs.path()) else { return Vec::new() };
+        let mut pids: Vec<u32> =
+            entries.filter_map(|entry| entry.ok()?.file_name().to_str()?.parse().ok()).collect();
+        pids.retain(|pid| {
+            let is_alive = !matches!(state_in(&self.folder(*pid)), None | Some('Z' | 'X'));
+            is_alive && self.relay_pid.get() != Some(pid)
+        });
+        pids
+    }
+
+    fn folder(&self, pid: u32) -> PathBuf {
+        self.procfs.path().join(pid.to_string())
+    }
+}
+
+impl Member {
+    pub fn folder(&self) -> PathBuf {
+        self.container.folder(self.pid)
+    }
+
+    /// See [`Relay::open_files`]. Empty if it has exited.
+    pub fn open_files(&self) -> String {
+        self.container.relay.open_files(self.pid).unwrap_or_default()
+    }
+}
+
+impl Drop for Registration {
+    fn drop(&mut self) {
+        running().remove(&self.0.number);
+        // It still runs if its start was cancelled.
+        let _ = self.0.signal_main(Signal::KILL);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_handler_a_blocked_signal_or_an_unknown_status_keeps_the_grace_period() {
+        assert!(!awaits_sigterm("SigBlk:\t0000\nSigCgt:\t0002\n"));
+        for status in ["SigBlk:\t0000\nSigCgt:\t4002\n", "SigBlk:\t4000\nSigCgt:\t0000\n", ""] {
+            assert!(awaits_sigterm(status), "{status}");
+        }
+    }
+
+    #[test]
+    fn a_child_is_in_the_container_of_its_parent() {
+        assert_eq!(id_beside(4321, 7), 7);
+        assert_eq!(id_beside((3 << PID_BITS) + 1, 7), (3 << PID_BITS) + 7);
+        assert_eq!(folder_of(4321), Path::new("/proc/4321"));
+    }
+}
