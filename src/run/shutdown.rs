@@ -32,7 +32,13 @@ pub async fn stop_workers(context: &UnitContext, only: Option<&str>) -> Result<S
     let mut workers = context.running_processes();
     workers.retain(|worker| is_selected(context.worker_name(&worker.process)));
     context.record_sockets("stop");
+    // After the unit's work, a grace period is of no use to a service that never sees the signal.
+    let mut without_grace = Vec::new();
     for worker in &workers {
+        if only.is_none() && !context.reports_progress(&worker.process) && worker.discards_sigterm()
+        {
+            without_grace.push(&worker.process);
+        }
         context.progress().note_signalled(worker.process.clone(), SIGTERM);
         // A worker that has just been reaped needs no signal.
         let _ = worker.terminate();
@@ -43,6 +49,7 @@ pub async fn stop_workers(context: &UnitContext, only: Option<&str>) -> Result<S
     let mut late = Vec::new();
     for worker in &workers {
         let process = &worker.process;
+        let grace_end = if without_grace.contains(&process) { Instant::now() } else { grace_end };
         let mut has_exited = context.wait_for_exit(process, grace_end).await.is_ok();
         if !has_exited && worker.process_states().is_empty() {
             let deadline = Instant::now() + OUTPUT_TIMEOUT;
