@@ -1,12 +1,13 @@
-//! Removes the containers, volumes, networks and processes that dead runs left behind. A run is
-//! dead when no process holds its run lock.
+//! Removes the containers, images, volumes, networks and processes that dead runs left behind. A
+//! run is dead when no process holds its run lock.
 
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::{Duration, Instant};
 
 use bollard::query_parameters::{
-    ListNetworksOptionsBuilder, ListVolumesOptionsBuilder, RemoveVolumeOptionsBuilder,
+    ListImagesOptionsBuilder, ListNetworksOptionsBuilder, ListVolumesOptionsBuilder,
+    RemoveImageOptions, RemoveVolumeOptionsBuilder,
 };
 
 use super::engine::DockerEngine;
@@ -101,6 +102,14 @@ async fn remove_objects(
         let Some(id) = container.id else { continue };
         if engine.remove_container(&id).await.is_ok() {
             summary.containers += 1;
+            summary.runs.insert(run);
+        }
+    }
+    let options = ListImagesOptionsBuilder::new().filters(&filter).build();
+    for image in docker.list_images(Some(options)).await.map_err(failed)? {
+        let Some(run) = removable_run(Some(&image.labels), scope) else { continue };
+        object_count += 1;
+        if docker.remove_image(&image.id, None::<RemoveImageOptions>, None).await.is_ok() {
             summary.runs.insert(run);
         }
     }

@@ -202,7 +202,7 @@ pub(super) fn unique_tag(purpose: &str) -> String {
     tool::process_tag(&format!("{purpose}/{}", CALLS.fetch_add(1, Ordering::Relaxed)))
 }
 
-async fn build(spec: &ServerSpec, recipes: Option<&Path>) -> Result<(), EnvError> {
+pub(crate) async fn build(spec: &ServerSpec, recipes: Option<&Path>) -> Result<(), EnvError> {
     let context = format!("{} {}", spec.kind, spec.pin);
     let script = recipes.map(|folder| folder.join("build"));
     let Some(script) = script.filter(|script| script.is_file()) else {
