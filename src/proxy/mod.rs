@@ -4,9 +4,12 @@
 //! a unit injects a fault into its own connections.
 
 mod action;
+pub(crate) mod adapter;
 mod capture;
 mod forwarding;
+pub(crate) mod incoming;
 mod late_delivery;
+pub(crate) mod login;
 mod unit_connections;
 
 use std::net::{Ipv4Addr, SocketAddr};
@@ -22,13 +25,14 @@ pub use self::action::{FrameInjection, ProxyAction};
 pub use self::capture::CAPTURE_DIR_VAR;
 use self::capture::TrafficCapture;
 use self::forwarding::BUFFER_BYTES;
+use self::incoming::{Client, Incoming};
+use self::login::LoginFilter;
 use self::unit_connections::ConnectionControl;
 pub use self::unit_connections::{
     ConnectionScope, NetworkCondition, ProxyHooks, RateLimit, UnitConnections,
 };
 use crate::env::EnvError;
 use crate::names::ServerKind;
-use crate::process::sockets::SocketOwner;
 use crate::wait;
 
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
@@ -83,7 +87,10 @@ impl ProxyListener {
             connection_count: AtomicU64::new(0),
             units: Mutex::default(),
         });
-        let task = tokio::spawn(accept_connections(self.listener, Arc::clone(&shared)));
+        let incoming = Incoming::from(self.listener);
+        let task = tokio::spawn(accept_connections(incoming, Arc::clone(&shared), |_| {
+            Some(Client::Local)
+        }));
         TcpProxy { port: self.port, shared, task }
     }
 }
@@ -107,15 +114,21 @@ impl TcpProxy {
             let fix = format!("{e}; stop the server that uses this port");
             EnvError::new(format!("cannot listen on the fixed port {port}"), fix)
         })?;
-        Ok(self.serve_also(listener))
+        let mut proxy = self.serve_also(listener.into(), |_| Some(Client::Local));
+        proxy.port = port;
+        Ok(proxy)
     }
 
-    /// Accepts connections for the same server and units from another listener.
+    /// Accepts connections for the same server and units from another source. `identify` gets the
+    /// address of each client, which is disconnected if it returns `None`.
     #[cfg(feature = "servers")]
-    pub(crate) fn serve_also(&self, listener: TcpListener) -> Self {
-        let port = listener.local_addr().map_or(0, |address| address.port());
-        let task = tokio::spawn(accept_connections(listener, Arc::clone(&self.shared)));
-        Self { port, shared: Arc::clone(&self.shared), task }
+    pub(crate) fn serve_also(
+        &self,
+        incoming: Incoming,
+        identify: impl Fn(SocketAddr) -> Option<Client> + Send + 'static,
+    ) -> Self {
+        let task = tokio::spawn(accept_connections(incoming, Arc::clone(&self.shared), identify));
+        Self { port: self.port, shared: Arc::clone(&self.shared), task }
     }
 
     /// Returns once the port is free.
@@ -153,26 +166,48 @@ impl Drop for TcpProxy {
 }
 
 impl ProxyState {
-    /// Returns `None` unless the connection comes from a worker of a registered unit.
-    fn control_for(&self, worker: &TcpStream) -> Option<ConnectionControl> {
+    /// For a client that is not a worker, such as a migration.
+    fn login_filter(&self, stream: &TcpStream, client: &Client) -> LoginFilter {
+        let units = lock(&self.units).clone();
+        // The newest comes first, because the previous user of a private server may still exist.
+        let mut units = Vec::from_iter(units.iter().rev().filter_map(Weak::upgrade));
+        units.retain(|unit| unit.login_hook.get().is_some());
+        if units.is_empty() {
+            return LoginFilter::default();
+        }
+        let tag = client.socket_owner(stream).and_then(|owner| owner.mark);
+        LoginFilter(units.iter().find_map(|unit| unit.login_hook.get()?(None, tag.as_deref())))
+    }
+
+    /// Returns `None` unless the connection comes from a worker or a dependency of a unit.
+    fn control_for(&self, worker: &TcpStream, client: &Client) -> Option<ConnectionControl> {
         let units = lock(&self.units).clone();
         let units: Vec<Arc<UnitConnections>> = units.iter().filter_map(Weak::upgrade).collect();
         if units.is_empty() {
             return None;
         }
-        let socket_owner = SocketOwner::of_peer(worker)?;
+        if let Client::Dependency(unit) = client {
+            return unit.control_for_dependency();
+        }
+        let socket_owner = client.socket_owner(worker)?;
         units.iter().find_map(|unit| unit.control_for(&socket_owner))
     }
 }
 
-async fn accept_connections(listener: TcpListener, shared: Arc<ProxyState>) {
+async fn accept_connections(
+    mut incoming: Incoming,
+    shared: Arc<ProxyState>,
+    identify: impl Fn(SocketAddr) -> Option<Client>,
+) {
     let mut connections = JoinSet::new();
     loop {
         tokio::select! {
-            accepted = listener.accept() => match accepted {
-                Ok((worker, _)) => {
+            accepted = incoming.accept() => match accepted {
+                Ok((worker, address)) => {
+                    let Some(client) = identify(address) else { continue };
                     let number = shared.connection_count.fetch_add(1, Ordering::Relaxed);
-                    connections.spawn(serve_connection(worker, Arc::clone(&shared), number));
+                    let shared = Arc::clone(&shared);
+                    connections.spawn(serve_connection(worker, client, shared, number));
                 }
                 Err(error) => {
                     tracing::warn!(%error, "the proxy could not accept a connection");
@@ -185,8 +220,13 @@ async fn accept_connections(listener: TcpListener, shared: Arc<ProxyState>) {
     }
 }
 
-async fn serve_connection(mut worker: TcpStream, shared: Arc<ProxyState>, number: u64) {
-    let control = shared.control_for(&worker);
+async fn serve_connection(
+    mut worker: TcpStream,
+    client: Client,
+    shared: Arc<ProxyState>,
+    number: u64,
+) {
+    let control = shared.control_for(&worker, &client);
     if let Some(control) = &control
         && control.is_refused()
     {
@@ -198,12 +238,16 @@ async fn serve_connection(mut worker: TcpStream, shared: Arc<ProxyState>, number
     let _ = worker.set_nodelay(true);
     let _ = server.set_nodelay(true);
     let capture = TrafficCapture::create_if_enabled(shared.server, shared.port, number);
-    let outcome = if control.is_none() && capture.is_none() {
+    let login = match &control {
+        Some(control) => control.login_filter(),
+        None => shared.login_filter(&worker, &client),
+    };
+    let outcome = if control.is_none() && capture.is_none() && login.0.is_none() {
         copy_bidirectional_with_sizes(&mut worker, &mut server, BUFFER_BYTES, BUFFER_BYTES)
             .await
             .map(drop)
     } else {
-        forwarding::forward_connection(worker, server, control, capture).await
+        forwarding::forward_connection(worker, server, control, capture, login).await
     };
     if let Err(error) = outcome {
         tracing::debug!(%error, "a proxied connection closed");

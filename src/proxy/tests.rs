@@ -8,6 +8,7 @@ use tokio::sync::Semaphore;
 
 use super::*;
 use crate::evidence::event::Process;
+use crate::process::sockets::SocketOwner;
 use crate::wire::{BrokerError, ConnectionParser, Direction, EventIndex, Frame};
 
 /// Pulsar's Ping and Pong: the frame's length, the command's length, its type and an empty body.

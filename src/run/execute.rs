@@ -20,6 +20,7 @@ use super::ProgressSender;
 use super::admission::Admission;
 use super::script::pool::WorkerPool;
 use super::servers::{BootSetup, Lease, ServerPool};
+use crate::containers::compose::pool::SandboxPool;
 use crate::containers::server_logs::ServerLogs;
 use crate::env::EnvError;
 use crate::env::health::HealthMonitor;
@@ -95,6 +96,7 @@ struct SharedState {
     servers: ServerPool,
     admission: Admission,
     cohorts: Cohorts,
+    sandboxes: Arc<SandboxPool>,
     spawner: Spawner,
     call_workers: WorkerPool,
     health: HealthMonitor,
@@ -123,6 +125,7 @@ impl SharedState {
             servers,
             admission: Admission::default(),
             cohorts: Cohorts::default(),
+            sandboxes: Arc::default(),
             call_workers: WorkerPool::new(spawner.clone(), &setup.boot.run, setup.out.join("logs")),
             spawner,
             health: HealthMonitor::start(),
@@ -207,7 +210,7 @@ pub(crate) async fn execute_with_checkpoints(
     };
 
     shared.call_workers.shut_down().await;
-    let server_runs = shut_down(&servers, &logs).await;
+    let (server_runs, ()) = tokio::join!(shut_down(&servers, &logs), shared.sandboxes.shut_down());
     let unit_runs = std::mem::take(&mut shared.checkpoint().units);
     let workers = worker_runs(&shared, &units, &unit_runs);
     // This error is returned only now, after the servers were removed.
@@ -229,6 +232,9 @@ async fn run_later_stages(
         // The plan may have been replaced even if no stage follows.
         save(shared.snapshot());
         let Some(added_units) = stage else { break };
+        for (server, kind) in added_units.iter().flat_map(Unit::used_leases) {
+            shared.servers.add(&(server.clone(), kind));
+        }
         let first = units.len();
         units.extend(match order {
             StartOrder::LongestFirst => longest_first(&added_units),
@@ -333,6 +339,7 @@ async fn shut_down(servers: &ServerPool, logs: &ServerLogs) -> Vec<ServerRun> {
         removals.spawn(async move { server.remove().await });
     }
     while removals.join_next().await.is_some() {}
+    servers.remove_seeds().await;
     runs
 }
 

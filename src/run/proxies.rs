@@ -63,6 +63,8 @@ impl UnitProxies {
                     hooks.on_frame(server, process, frame, meaning)
                 }));
             }
+            service::topics::attach(context, &broker);
+            service::logins::attach(context, &database);
             let requests = RequestLog::default();
             let (frames, trace) = (FrameBuffer::default(), EventTrace::default());
             let compose = OnceLock::new();
@@ -84,7 +86,7 @@ impl UnitProxies {
         }
     }
 
-    fn connections_to(&self, server: ServerRole) -> &UnitConnections {
+    pub(super) fn connections_to(&self, server: ServerRole) -> &Arc<UnitConnections> {
         match server {
             ServerRole::Broker => &self.broker,
             ServerRole::Database => &self.database,

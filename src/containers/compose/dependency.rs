@@ -1,79 +1,71 @@
 //! Starts a dependency of the service, waits until it is ready, and reads its state and its log.
 
-use std::collections::BTreeMap;
-use std::net::IpAddr;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use bollard::Docker;
 use bollard::errors::Error;
 use bollard::exec::{StartExecOptions, StartExecResults};
 use bollard::models::{ContainerCreateBody, ExecConfig};
-use bollard::query_parameters::{KillContainerOptionsBuilder, LogsOptionsBuilder};
+use bollard::query_parameters::{
+    CreateContainerOptions, KillContainerOptionsBuilder, LogsOptionsBuilder, StartContainerOptions,
+};
 use futures_util::StreamExt;
 
 use super::images::Image;
-use super::network::{Attachment, InternalNetwork};
+use super::network::Anchor;
 use super::project::{Condition, Service};
 use super::stack::Stack;
 use crate::containers::engine::log_text;
 use crate::env::EnvError;
 use crate::env::docker::queries::inspect;
 use crate::evidence::secrets::redact_log;
-use crate::process::container::ContainerTemplate;
-use crate::process::sockets::is_port_open_beside;
 use crate::wait::{self, PollOutcome};
 
 /// Compose does not wait for a port, so a dependency that opens none is used after this time.
 const PORT_TIMEOUT: Duration = Duration::from_secs(30);
+/// Likewise for a presumed job that does not exit.
+const JOB_TIMEOUT: Duration = Duration::from_secs(60);
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 const SAVED_LOG_LINES: usize = 2000;
 const QUOTED_LOG_LINES: usize = 10;
 
-#[derive(Debug)]
 pub(crate) struct RunningDependency {
     pub name: String,
     /// The id of its container.
     pub container: String,
-    pub address: Option<IpAddr>,
-    pid: u32,
-    network: InternalNetwork,
+    pub anchor: Arc<Anchor>,
+    docker: Docker,
+    config: Box<ContainerCreateBody>,
 }
 
 impl RunningDependency {
-    /// `env` overrides variables of the Compose file.
-    pub(crate) async fn start(
-        network: &InternalNetwork,
-        stack: &Stack,
-        service: &Service,
-        image: &Image,
-        attachment: Attachment<'_>,
-        env: BTreeMap<String, String>,
+    pub(super) async fn start(
+        docker: &Docker,
+        name: &str,
+        anchor: Arc<Anchor>,
+        config: ContainerCreateBody,
     ) -> Result<Self, EnvError> {
-        let mut variables = service.owned_variables();
-        variables.extend(env);
-        let ContainerTemplate(template) = network.template(&stack.project, service, attachment);
-        let body = ContainerCreateBody {
-            image: Some(image.id.clone()),
-            cmd: service.command.clone(),
-            env: Some(variables.iter().map(|(name, value)| format!("{name}={value}")).collect()),
-            user: service.user.clone(),
-            ..template
-        };
-        let started = network.start(body).await.map_err(|error| {
-            let context = format!("cannot start Compose service `{}`", service.name);
+        let failed = |error: Error| {
+            let context = format!("cannot start Compose service `{name}`");
             EnvError::new(context, redact_log(&error.to_string()))
-        })?;
-        let address = match attachment {
-            Attachment::Beside(anchor) => Some(anchor.namespace.address),
-            Attachment::Named(_) => started.address,
         };
-        let name = service.name.clone();
-        Ok(Self {
-            name,
-            container: started.id,
-            address,
-            pid: started.pid,
-            network: network.clone(),
-        })
+        let created = docker.create_container(None::<CreateContainerOptions>, config.clone()).await;
+        let container = created.map_err(failed)?.id;
+        docker.start_container(&container, None::<StartContainerOptions>).await.map_err(failed)?;
+        let config = Box::new(config);
+        Ok(Self { name: name.to_owned(), container, anchor, docker: docker.clone(), config })
+    }
+
+    /// Starts a new container with the same settings. This one must have been removed.
+    pub(super) async fn start_another(&self) -> Result<Self, EnvError> {
+        let config = (*self.config).clone();
+        Self::start(&self.docker, &self.name, Arc::clone(&self.anchor), config).await
+    }
+
+    pub(crate) async fn is_running(&self) -> bool {
+        let container = inspect(&self.docker, &self.container).await.ok();
+        container.and_then(|container| container.state?.running) == Some(true)
     }
 
     /// Waits for the condition in `depends_on`. Without one, it waits for a port, so that the
@@ -91,8 +83,10 @@ impl RunningDependency {
             return Err(self.error("must be healthy, but has no health check").await);
         }
         let ports = stack.project.ports_of(service);
-        let port_deadline = Instant::now() + PORT_TIMEOUT;
+        let is_presumed_job = stack.is_presumed_job(service);
+        let started = Instant::now();
         let goal = match condition {
+            Condition::Started if is_presumed_job => "it to exit",
             Condition::Started => "it to listen",
             Condition::Healthy => "its health check to pass",
             Condition::Completed => "it to exit",
@@ -106,33 +100,36 @@ impl RunningDependency {
                 (Condition::Healthy, Some(command)) => {
                     self.succeeds(command).await.unwrap_or(false)
                 }
+                _ if is_presumed_job => started.elapsed() > JOB_TIMEOUT,
                 _ => {
                     ports.is_empty()
-                        || ports.iter().any(|port| is_port_open_beside(self.pid, *port))
-                        || Instant::now() > port_deadline
+                        || ports.iter().any(|port| self.anchor.is_port_open(*port))
+                        || started.elapsed() > PORT_TIMEOUT
                 }
             };
             if is_ready { PollOutcome::Done(None) } else { PollOutcome::NotYet("running".into()) }
         });
         match exit_code.await {
             Ok(None) => Ok(()),
-            Ok(Some(0)) if condition != Condition::Healthy => Ok(()),
+            Ok(Some(code)) if stack.accepts_exit(service, code) => Ok(()),
             Ok(Some(code)) => Err(self.error(&format!("exited with code {code}")).await),
             Err(timeout) => Err(self.error(&timeout.to_string()).await),
         }
     }
 
     /// Fails if it has crashed, because the service must not be blamed for that.
-    pub(crate) async fn check(&self) -> Result<(), EnvError> {
+    pub(crate) async fn check(&self, stack: &Stack) -> Result<(), EnvError> {
+        let service = &stack.project.services[&self.name];
         match self.exit_code().await {
             None | Some(0) => Ok(()),
+            Some(code) if stack.accepts_exit(service, code) => Ok(()),
             Some(code) => Err(self.error(&format!("exited with code {code}")).await),
         }
     }
 
     /// It is not an error if it has exited.
     pub(crate) async fn kill(&self) {
-        let docker = self.network.engine.docker();
+        let docker = &self.docker;
         let options = KillContainerOptionsBuilder::new().signal("SIGKILL").build();
         let _ = docker.kill_container(&self.container, Some(options)).await;
     }
@@ -145,7 +142,7 @@ impl RunningDependency {
     async fn log_tail(&self, line_count: usize) -> String {
         let tail = line_count.to_string();
         let options = LogsOptionsBuilder::new().stdout(true).stderr(true).tail(&tail).build();
-        let mut chunks = self.network.engine.docker().logs(&self.container, Some(options));
+        let mut chunks = self.docker.logs(&self.container, Some(options));
         let mut log = String::new();
         while let Some(Ok(chunk)) = chunks.next().await {
             log.push_str(&log_text(chunk));
@@ -163,12 +160,12 @@ impl RunningDependency {
     }
 
     async fn exit_code(&self) -> Option<i64> {
-        let state = inspect(self.network.engine.docker(), &self.container).await.ok()?.state?;
+        let state = inspect(&self.docker, &self.container).await.ok()?.state?;
         if state.running == Some(true) { None } else { state.exit_code }
     }
 
     async fn succeeds(&self, command: &[String]) -> Result<bool, Error> {
-        let docker = self.network.engine.docker();
+        let docker = &self.docker;
         let config = ExecConfig {
             cmd: Some(command.to_vec()),
             attach_stdout: Some(true),

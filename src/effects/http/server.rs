@@ -10,10 +10,11 @@ use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper::{Request, Response};
 use hyper_util::rt::TokioIo;
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::TcpStream;
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinSet;
 
+use crate::proxy::incoming;
 use crate::wait;
 
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
@@ -31,10 +32,13 @@ pub(crate) struct Exchange {
 
 /// Runs until it is dropped, which also ends its connections and handlers. A handler outlives its
 /// connection, because a server finishes a request even if the client is killed.
-pub(crate) async fn serve<F>(listener: TcpListener, handle: impl Fn(Exchange) -> F)
-where
+pub(crate) async fn serve<F>(
+    listener: impl Into<incoming::Incoming>,
+    handle: impl Fn(Exchange) -> F,
+) where
     F: Future<Output = ()> + Send + 'static,
 {
+    let mut listener = listener.into();
     let (sender, mut exchanges) = mpsc::unbounded_channel();
     let mut tasks = JoinSet::new();
     loop {

@@ -145,8 +145,12 @@ impl Executor {
 
     /// Removes the workers and servers. No call of [`Self::run`] may be in progress.
     pub(crate) async fn shut_down(&self) {
-        let SharedState { call_workers, servers, .. } = &*self.shared;
-        tokio::join!(call_workers.shut_down(), shut_down(servers, &self.logs));
+        let SharedState { call_workers, servers, sandboxes, .. } = &*self.shared;
+        tokio::join!(
+            call_workers.shut_down(),
+            shut_down(servers, &self.logs),
+            sandboxes.shut_down()
+        );
     }
 }
 

@@ -13,7 +13,7 @@ use super::checkpoint::longest_waits;
 use super::cohorts::Membership;
 use super::{NextAction, RunSetup, SharedState, create_folder};
 use crate::brokers::{Broker, UnitNames};
-use crate::containers::compose::network::InternalNetwork;
+use crate::containers::compose::sandbox::Sandbox;
 use crate::effects::payment_provider::{FirstChargeFaults, PaymentProvider};
 use crate::effects::postgres::source;
 use crate::env::{EnvError, health};
@@ -198,7 +198,7 @@ impl UnitTask<'_> {
             }
         };
         let mut dedicated = Vec::new();
-        let mut network = None;
+        let mut sandbox = None;
         let outcome = tokio::select! {
             () = cancelled => {
                 let error = EnvError::new("interrupted", "the run was stopped by a signal");
@@ -208,53 +208,61 @@ impl UnitTask<'_> {
                 let error = EnvError::new("cancelled", "another cell failed (--fail-fast)");
                 Err(ClassifiedError { cause: Cause::Cancelled, error })
             }
-            result = self.run_on_servers(unit, membership, &mut dedicated, &mut network) => result,
+            result = self.run_on_servers(unit, membership, &mut dedicated, &mut sandbox) => result,
         };
         // They are stopped after an error too, because later units need the memory and networks.
         for server in dedicated {
             server.shut_down().await;
         }
-        if let Some(network) = network {
-            network.remove().await;
+        if let Some(sandbox) = sandbox {
+            self.shared.sandboxes.give_back(sandbox);
         }
         outcome
     }
 
-    /// Adds the servers that are started for this unit alone to `dedicated`, and sets `network` if
+    /// Adds the servers that are started for this unit alone to `dedicated`, and sets `sandbox` if
     /// the unit has a Compose service.
     async fn run_on_servers(
         &self,
         mut unit: Unit,
         membership: Option<Membership>,
         dedicated: &mut Vec<Arc<Server>>,
-        network: &mut Option<InternalNetwork>,
+        sandbox: &mut Option<Arc<Sandbox>>,
     ) -> Result<(), ClassifiedError> {
         if let Some((script, membership)) = unit.script().zip(membership) {
             let server = membership.server().await?;
             return self.run_script(&unit, script, &server, Some(membership.member)).await;
         }
         let shared = self.shared;
-        let compose = ComposeUnit::prepare(&mut unit, self.index, &shared.setup.boot).await?;
-        *network = compose.as_ref().map(|compose| compose.network.clone());
+        let mut compose = ComposeUnit::prepare(&mut unit, &shared.setup.boot).await?;
         let [broker_lease, database_lease] = unit.leases();
-        let server = match self.broker_copy {
-            0 => shared.servers.acquire(&broker_lease).await?,
-            copy => shared.servers.acquire_copy(&unit.server, copy).await?,
+        let acquire_broker = async {
+            match self.broker_copy {
+                0 => shared.servers.acquire(&broker_lease).await,
+                copy => shared.servers.acquire_copy(&unit.server, copy).await,
+            }
         };
+        // The database comes first, because the number of its copies limits that of the networks.
+        let acquire_for_compose = Box::pin(async {
+            let Some(compose) = &mut compose else { return Ok(None) };
+            let database = compose.database.acquire(&shared.servers, &unit).await?;
+            compose.take_sandbox(&shared.sandboxes, &shared.setup.boot, unit.broker).await?;
+            sandbox.clone_from(&compose.sandbox);
+            Ok::<_, ClassifiedError>(Some(database))
+        });
+        let (server, private_database) = tokio::join!(acquire_broker, acquire_for_compose);
+        let server = server?;
         if unit.lease == LeaseKind::Own {
             dedicated.push(Arc::clone(&server));
         }
         if let Some(script) = unit.script() {
             return self.run_script(&unit, script, &server, None).await;
         }
-        let needs_private_copy = compose.is_some() && unit.database_lease == LeaseKind::Shared;
-        let (database, _private_use) = if needs_private_copy {
-            let (copy, guard) = shared.servers.acquire_private_copy(&unit.database).await?;
-            (copy, Some(guard))
-        } else {
-            (shared.servers.acquire(&database_lease).await?, None)
+        let (database, private_use) = match private_database? {
+            Some((copy, guard)) => (copy, Some(guard)),
+            None => (shared.servers.acquire(&database_lease).await?, None),
         };
-        if unit.database_lease == LeaseKind::Own {
+        if unit.database_lease == LeaseKind::Own && private_use.is_none() {
             dedicated.push(Arc::clone(&database));
         }
         shared.checkpoint().add_servers([&*server, &*database]);

@@ -21,9 +21,11 @@ use crate::faults::target::{Probes, Processes};
 use crate::names::Cause;
 use crate::names::event_id::event_id;
 use crate::process::sockets::SocketOwner;
+use crate::proxy::incoming::Incoming;
 use crate::run::context::{UnitContext, abort};
 use crate::run::event_trace;
-use crate::run::subjects::service::{compose, requests};
+use crate::run::subjects::service::compose::clients::{self, container_address};
+use crate::run::subjects::service::requests;
 use crate::spec::FaultSpec;
 use crate::spec::http::HttpFaultSpec;
 use crate::suite::endpoint::{EndpointSpec, url_placeholder};
@@ -100,7 +102,7 @@ async fn start(context: &Arc<UnitContext>) -> io::Result<Vec<Arc<Endpoint>>> {
         let listener = listen(context).await?;
         let endpoint = Arc::new(Endpoint::new(spec, check.clone(), listener.local_addr()?));
         endpoints.push(Arc::clone(&endpoint));
-        context.spawn(move |context| serve(context, endpoint, listener, None));
+        context.spawn(move |context| serve(context, endpoint, listener.into(), None));
     }
     Ok(endpoints)
 }
@@ -118,19 +120,14 @@ fn declared_endpoints(context: &UnitContext) -> Vec<EndpointSpec> {
 pub(in crate::run) async fn serve(
     context: Arc<UnitContext>,
     endpoint: Arc<Endpoint>,
-    listener: TcpListener,
+    incoming: Incoming,
     anchor: Option<IpAddr>,
 ) {
     let handler = move |exchange: Exchange| {
         let container = anchor.map(|anchor| container_address(exchange.client_address, anchor));
         on_exchange(Arc::clone(&context), Arc::clone(&endpoint), exchange, container)
     };
-    http::serve(listener, handler).await;
-}
-
-/// The address of a client in a Compose network. One on an anchor's loopback shares its address.
-fn container_address(client: SocketAddr, anchor: IpAddr) -> IpAddr {
-    if client.ip().is_loopback() { anchor } else { client.ip() }
+    http::serve(incoming, handler).await;
 }
 
 /// A request that an endpoint cannot handle leaves its table incomplete, so it aborts the unit.
@@ -154,6 +151,7 @@ async fn handle(
     container: Option<IpAddr>,
 ) -> Result<(), EnvError> {
     let addresses = (exchange.client_address, exchange.server_address);
+    let occupant = container.and_then(|address| clients::identify(context, address));
     let Some(mut call) = Call::read(endpoint, exchange).await? else { return Ok(()) };
     if let Some(status) = call.endpoint.outage_status() {
         call.reject(status);
@@ -169,7 +167,7 @@ async fn handle(
     // Finding the process takes milliseconds, which a large workload should not pay for each call.
     if is_traced || has_fault || chaos::http::awaits_call(context) {
         call.process = match container {
-            Some(address) => compose::process_at(context, address).await,
+            Some(_) => occupant.filter(|process| clients::is_running_worker(context, process)),
             None => find_caller(context, addresses, &call.events()),
         };
     }
@@ -200,7 +198,7 @@ fn find_caller(
     let mut services = context.running_processes();
     services.retain(|worker| {
         let program = context.worker_spec(&worker.process).and_then(|spec| spec.program.as_ref());
-        program.is_some_and(|program| program.compose.is_none())
+        program.is_some_and(|program| !program.is_compose_service())
     });
     if services.len() > 1
         && let Some(owner) = SocketOwner::find(client_address, server_address)

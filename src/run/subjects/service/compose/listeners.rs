@@ -1,16 +1,19 @@
-//! Serves the unit's proxies and HTTP endpoints on ports inside its Compose network.
+//! Serves the unit's proxies and HTTP endpoints on ports inside its Compose network, and on the
+//! project's published ports.
 
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
 
-use tokio::net::TcpListener;
-
+use super::clients::{self, container_address};
 use crate::containers::compose::network::Anchor;
 use crate::containers::compose::stack::{Gateway, Replacement};
 use crate::env::EnvError;
+use crate::process::sockets::SocketOwner;
 use crate::proxy::TcpProxy;
+use crate::proxy::incoming::{Client, Incoming};
 use crate::run::context::UnitContext;
 use crate::run::triggers::http;
+use crate::spec::cut::ServerRole;
 
 #[derive(Default)]
 pub(super) struct Listeners {
@@ -32,12 +35,8 @@ impl Listeners {
         gateway: &Gateway,
     ) -> Result<(), EnvError> {
         for (port, replacement) in &gateway.ports {
-            let listener = listen(anchor, Ipv4Addr::UNSPECIFIED, *port).await?;
-            match replacement {
-                Replacement::Broker(_) => self.serve(&context.server.first_node().link, listener),
-                Replacement::Database => self.serve(&context.database.first_node().link, listener),
-                Replacement::Endpoint(name) => self.serve_endpoint(name, anchor, listener),
-            }
+            let incoming = listen(anchor, Ipv4Addr::UNSPECIFIED, *port).await?;
+            self.serve(context, replacement, incoming, Some(anchor.address));
         }
         Ok(())
     }
@@ -48,17 +47,35 @@ impl Listeners {
         context: &UnitContext,
         anchor: &Anchor,
     ) -> Result<(), EnvError> {
-        for server in [&context.server, &context.database] {
+        for (role, server) in
+            [(ServerRole::Broker, &context.server), (ServerRole::Database, &context.database)]
+        {
             for node in &server.nodes {
-                let listener = listen(anchor, Ipv4Addr::LOCALHOST, node.link.port()).await?;
-                self.serve(&node.link, listener);
+                let incoming = listen(anchor, Ipv4Addr::LOCALHOST, node.link.port()).await?;
+                self.serve_proxy(role, &node.link, incoming, Some(anchor.address));
             }
         }
         for endpoint in context.progress().http.endpoints() {
-            let listener = listen(anchor, Ipv4Addr::LOCALHOST, endpoint.address.port()).await?;
-            self.serve_endpoint(endpoint.name(), anchor, listener);
+            let incoming = listen(anchor, Ipv4Addr::LOCALHOST, endpoint.address.port()).await?;
+            self.serve_endpoint(endpoint.name(), incoming, Some(anchor.address));
         }
         Ok(())
+    }
+
+    /// `anchor` is the address of the anchor where the connections arrive, or `None` for the host.
+    pub(super) fn serve(
+        &self,
+        context: &UnitContext,
+        replacement: &Replacement,
+        incoming: Incoming,
+        anchor: Option<IpAddr>,
+    ) {
+        let (role, server) = match replacement {
+            Replacement::Broker(_) => (ServerRole::Broker, &context.server),
+            Replacement::Database => (ServerRole::Database, &context.database),
+            Replacement::Endpoint(name) => return self.serve_endpoint(name, incoming, anchor),
+        };
+        self.serve_proxy(role, &server.first_node().link, incoming, anchor);
     }
 
     pub(super) fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
@@ -72,16 +89,32 @@ impl Listeners {
         self.proxies().clear();
     }
 
-    fn serve(&self, proxy: &TcpProxy, listener: TcpListener) {
-        self.proxies().push(proxy.serve_also(listener));
+    fn serve_proxy(
+        &self,
+        server: ServerRole,
+        proxy: &TcpProxy,
+        incoming: Incoming,
+        anchor: Option<IpAddr>,
+    ) {
+        let context = self.context.get().cloned().unwrap_or_default();
+        let identify = move |peer: SocketAddr| {
+            let Some(anchor) = anchor else { return Some(Client::Local) };
+            let context = context.upgrade()?;
+            Some(match clients::identify(&context, container_address(peer, anchor)) {
+                Some(process) => {
+                    Client::Container(SocketOwner::tagged(format!("{}/{process}", context.mark)))
+                }
+                None => Client::Dependency(Arc::clone(context.proxies()?.connections_to(server))),
+            })
+        };
+        self.proxies().push(proxy.serve_also(incoming, identify));
     }
 
-    fn serve_endpoint(&self, name: &str, anchor: &Anchor, listener: TcpListener) {
+    fn serve_endpoint(&self, name: &str, incoming: Incoming, anchor: Option<IpAddr>) {
         let Some(context) = self.context() else { return };
         let endpoints = context.progress().http.endpoints();
         if let Some(endpoint) = endpoints.iter().find(|endpoint| endpoint.name() == name) {
-            let address = Some(anchor.namespace.address);
-            context.spawn(|context| http::serve(context, Arc::clone(endpoint), listener, address));
+            context.spawn(|context| http::serve(context, Arc::clone(endpoint), incoming, anchor));
         }
     }
 
@@ -94,7 +127,7 @@ impl Listeners {
     }
 }
 
-async fn listen(anchor: &Anchor, host: Ipv4Addr, port: u16) -> Result<TcpListener, EnvError> {
-    let listener = anchor.namespace.listen(SocketAddr::from((host, port))).await;
+async fn listen(anchor: &Anchor, host: Ipv4Addr, port: u16) -> Result<Incoming, EnvError> {
+    let listener = anchor.listen(SocketAddr::from((host, port))).await.map(Incoming::from);
     listener.map_err(|e| EnvError::new(format!("cannot listen on port {port} in a container"), e))
 }

@@ -1,30 +1,39 @@
-//! Runs a unit's service from its Compose file, on an internal network of its own.
+//! Runs a unit's service from its Compose file, on an internal network that it has to itself.
 //!
 //! The runner's proxies and endpoints listen inside that network. A gateway has the host names of
-//! the replaced services. Each process of the service also has the runner's ports on its own
-//! loopback, because Kafka advertises such an address and the placeholders use them.
+//! the replaced services. Each container also has the runner's ports on its own loopback,
+//! because Kafka advertises such an address and the placeholders use them.
 
+pub(in crate::run) mod clients;
+mod database;
+mod host;
 mod listeners;
 mod selection;
 mod tunnel;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fmt;
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, OnceLock, PoisonError};
+use std::sync::{Arc, MutexGuard, PoisonError};
 
 use futures_util::future::try_join_all;
 use tokio::sync::Mutex;
 
+use self::clients::{Clients, is_running_worker};
+use self::database::ProjectDatabase;
+pub(crate) use self::host::reserve_host_ports;
 use self::listeners::Listeners;
 use self::selection::stack_of;
 pub(crate) use self::selection::{describe, stacks_of};
 use self::tunnel::Tunnel;
 use crate::containers::compose::dependency::RunningDependency;
+use crate::containers::compose::host_ports::Target;
 use crate::containers::compose::images::{self, Images};
-use crate::containers::compose::network::{Anchor, Attachment, InternalNetwork};
+use crate::containers::compose::network::Anchor;
+use crate::containers::compose::pool::SandboxPool;
 use crate::containers::compose::project::Service;
+use crate::containers::compose::sandbox::Sandbox;
 use crate::containers::compose::stack::{Replacement, Stack};
 use crate::effects::EffectSource;
 use crate::env::EnvError;
@@ -32,6 +41,7 @@ use crate::evidence::event::Process;
 use crate::names::{BrokerKind, Cause};
 use crate::plan::Unit;
 use crate::process::spawner::ProcessSpec;
+use crate::proxy::incoming::Incoming;
 use crate::run::context::{UnitContext, abort};
 use crate::run::servers::BootSetup;
 use crate::run::triggers::http::Endpoints;
@@ -42,31 +52,24 @@ use crate::suite::program::ProgramSpec;
 const LIBPQ_VARIABLES: [&str; 5] = ["PGHOST", "PGPORT", "PGDATABASE", "PGUSER", "PGPASSWORD"];
 
 pub(in crate::run) struct ComposeUnit {
-    pub network: InternalNetwork,
-    stack: Stack,
+    pub stack: Stack,
+    pub database: ProjectDatabase,
+    /// `None` if the unit starts no container.
+    pub sandbox: Option<Arc<Sandbox>>,
     images: Images,
-    /// SQL files and folders, which are applied before any dependency starts.
-    schemas: Vec<String>,
     listeners: Listeners,
     tunnels: Mutex<Vec<Tunnel>>,
-    gateway_addresses: OnceLock<Vec<IpAddr>>,
-    /// Those of the gateways and of dependencies.
-    anchors: Mutex<Vec<Arc<Anchor>>>,
+    clients: std::sync::Mutex<Clients>,
     dependencies: std::sync::Mutex<Vec<Arc<RunningDependency>>>,
-    instances: Mutex<Vec<Instance>>,
-    /// From a successful start until `finish`.
-    is_running: AtomicBool,
-}
-
-/// The network identity of one running process of the service. A restarted process reuses it.
-struct Instance {
-    anchor: Anchor,
-    process: Option<Process>,
+    /// One for each running process of the service. A restarted process reuses one.
+    instances: Mutex<Vec<Arc<Anchor>>>,
+    has_started: AtomicBool,
+    has_finished: AtomicBool,
 }
 
 impl fmt::Debug for ComposeUnit {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("ComposeUnit").field(&self.stack.service.name).finish()
+        f.debug_tuple("ComposeUnit").field(&self.stack.project.name).finish()
     }
 }
 
@@ -76,16 +79,9 @@ pub(in crate::run) fn of(context: &UnitContext) -> Option<&ComposeUnit> {
 
 /// Whether a connection to this address goes to a proxy or an endpoint of the runner.
 pub(in crate::run) fn is_gateway(context: &UnitContext, remote: &SocketAddr) -> bool {
-    let addresses = of(context).and_then(|compose| compose.gateway_addresses.get());
-    addresses.is_some_and(|addresses| addresses.contains(&remote.ip()))
-}
-
-/// The running process of the service that has this address. A dependency has none.
-pub(in crate::run) async fn process_at(context: &UnitContext, address: IpAddr) -> Option<Process> {
-    let instances = of(context)?.instances.lock().await;
-    let instance =
-        instances.iter().find(|instance| instance.anchor.namespace.address == address)?;
-    instance.process.clone().filter(|process| context.progress().exit_status(process).is_none())
+    let sandbox = of(context).and_then(|compose| compose.sandbox.as_ref());
+    let mut gateways = sandbox.into_iter().flat_map(|sandbox| &sandbox.gateways);
+    gateways.any(|gateway| gateway.address == remote.ip()) || host::is_reserved(remote)
 }
 
 /// Replaces each `{container:NAME}` with the id of that dependency's container.
@@ -104,8 +100,12 @@ pub(super) async fn place(
     process: &Process,
     mut spec: ProcessSpec,
 ) -> Result<ProcessSpec, EnvError> {
-    let Some(compose) = of(context).filter(|_| program.compose.is_some()) else { return Ok(spec) };
-    let service = &compose.stack.service;
+    let Some(compose) = of(context).filter(|_| program.is_compose_service()) else {
+        return Ok(spec);
+    };
+    let (Some(service), Some(sandbox)) = (&compose.stack.service, &compose.sandbox) else {
+        return Ok(spec);
+    };
     let is_given = |name: &str| program.env.contains_key(name);
     spec.env.retain(|name, _| is_given(name) || !LIBPQ_VARIABLES.contains(&name.as_str()));
     spec.env.extend(service.owned_variables().into_iter().filter(|(name, _)| !is_given(name)));
@@ -115,21 +115,18 @@ pub(super) async fn place(
     spec.image = Some(compose.images[&service.name].id.clone());
 
     let mut instances = compose.instances.lock().await;
-    let is_free = |instance: &Instance| match &instance.process {
-        Some(process) => context.progress().exit_status(process).is_some(),
-        None => true,
+    let is_free = |anchor: &Arc<Anchor>| {
+        let occupant = compose.clients().processes.get(&anchor.address).cloned();
+        !occupant.is_some_and(|occupant| is_running_worker(context, &occupant))
     };
-    let free_index = instances.iter().position(is_free);
-    let index = free_index.unwrap_or(instances.len());
-    if free_index.is_none() {
-        instances.push(compose.start_instance(context).await?);
+    let index = instances.iter().position(is_free).unwrap_or(instances.len());
+    if index == instances.len() {
+        let anchor = Box::pin(sandbox.anchor(service, index)).await?;
+        compose.listeners.open_loopback(context, &anchor).await?;
+        instances.push(anchor);
     }
-    // The exit of a migration is not recorded, and nothing else runs beside it.
-    if process.belongs_to(context.worker_name(process)) {
-        instances[index].process = Some(process.clone());
-    }
-    let attachment = Attachment::Beside(&instances[index].anchor);
-    let template = compose.network.template(&compose.stack.project, service, attachment);
+    compose.clients().processes.insert(instances[index].address, process.clone());
+    let template = sandbox.template(service, &instances[index]);
     context.spawner.set_template(format!("{}/{process}", context.mark), template);
     Ok(spec)
 }
@@ -139,29 +136,43 @@ impl ComposeUnit {
     /// `None` if the unit has no Compose service.
     pub(in crate::run) async fn prepare(
         unit: &mut Unit,
-        index: usize,
         boot: &BootSetup,
     ) -> Result<Option<Self>, EnvError> {
         let stack = stack_of(unit).map_err(|problem| EnvError::new("Compose", problem))?;
         let Some(stack) = stack else { return Ok(None) };
         let engine = boot.engine.clone()?;
         let images = images::obtain(&engine, &stack).await?;
-        let name = format!("ackproof-{}-u{index:03}", boot.run);
-        let schemas = selection::apply_database_settings(unit, &stack);
+        let database = ProjectDatabase::take_from(unit, &stack);
         let tunnels = tunnel::replace_urls(unit, &stack)?;
         Ok(Some(Self {
-            network: InternalNetwork::new(engine, name, &boot.labels),
             stack,
+            database,
+            sandbox: None,
             images,
-            schemas,
             listeners: Listeners::default(),
             tunnels: Mutex::new(tunnels),
-            gateway_addresses: OnceLock::new(),
-            anchors: Mutex::default(),
+            clients: Default::default(),
             dependencies: Default::default(),
             instances: Mutex::default(),
-            is_running: AtomicBool::new(false),
+            has_started: AtomicBool::new(false),
+            has_finished: AtomicBool::new(false),
         }))
+    }
+
+    /// The unit's task gives the sandbox back, because it also does so after an interruption.
+    pub(in crate::run) async fn take_sandbox(
+        &mut self,
+        pool: &SandboxPool,
+        boot: &BootSetup,
+        broker: BrokerKind,
+    ) -> Result<(), EnvError> {
+        let has_containers = self.stack.started().next().is_some();
+        if has_containers {
+            let engine = boot.engine.clone()?;
+            let taken = pool.take(&engine, &boot.labels, &self.stack, &self.images, broker);
+            self.sandbox = Some(Box::pin(taken).await?);
+        }
+        Ok(())
     }
 
     /// Makes this available through [`of`]. The unit's proxies must be open.
@@ -172,48 +183,44 @@ impl ComposeUnit {
         }
     }
 
-    /// Creates the network and the database, and returns when all dependencies are ready.
+    /// Creates the tables, opens the listeners, and returns when all dependencies are ready.
     pub(super) async fn start(&self, context: &UnitContext) -> Result<(), EnvError> {
         if context.progress().halt_reason().is_some() {
             return Ok(());
         }
         // Their ports must be known before the other effect sources are provisioned.
         Endpoints(&context.progress().http).provision().await?;
-        self.network.create().await?;
-        let (gateway, instance, ()) = tokio::try_join!(
-            self.start_gateways(context),
-            self.start_instance(context),
-            self.create_database(context),
-        )?;
-        self.instances.lock().await.push(instance);
-        // A migration job has the rights that it has in the project.
-        context.postgres().begin_setup().await?;
-        for stage in &self.stack.stages {
-            let mut starts = Vec::new();
-            for service in stage {
-                starts.push(self.start_dependency(context, service));
+        self.database.create_tables(context).await?;
+        if let Some(sandbox) = &self.sandbox {
+            self.start_containers(context, sandbox).await?;
+        }
+        let mut tunnels = std::mem::take(&mut *self.tunnels.lock().await);
+        for (target, queue) in host::connections(&self.stack, &context.mark)? {
+            let incoming = Incoming::Queue(queue);
+            match target {
+                Target::Replaced(server) => self.listeners.serve(context, &server, incoming, None),
+                Target::Dependency { service, port } => {
+                    tunnels.push(Tunnel { incoming, service, port });
+                }
             }
-            try_join_all(starts).await?;
-            context.deadline.note_progress();
         }
-        context.postgres().end_setup().await?;
-        let tunnels = std::mem::take(&mut *self.tunnels.lock().await);
         for tunnel in tunnels {
-            let forwarding = tunnel.forward(&self.dependencies(), Arc::clone(&gateway))?;
-            self.listeners.spawn(forwarding);
+            self.listeners.spawn(tunnel.forward(&self.dependencies())?);
         }
-        self.is_running.store(true, Ordering::SeqCst);
+        self.has_started.store(true, Ordering::SeqCst);
         Ok(())
     }
 
     /// Aborts the unit if a dependency has crashed. Then stops those that use the database, whose
     /// connections would count as the service's.
     pub(super) async fn finish(&self, context: &UnitContext) {
-        if !self.is_running.swap(false, Ordering::SeqCst) {
+        if !self.has_started.load(Ordering::SeqCst)
+            || self.has_finished.swap(true, Ordering::SeqCst)
+        {
             return;
         }
         for dependency in self.dependencies() {
-            if let Err(error) = dependency.check().await {
+            if let Err(error) = dependency.check(&self.stack).await {
                 abort(context, Cause::Environment, &error.what, error.detail);
             }
             let service = &self.stack.project.services[&dependency.name];
@@ -223,88 +230,82 @@ impl ComposeUnit {
         }
     }
 
-    /// Closes the listeners, and saves the logs of the dependencies. The unit's task removes the
-    /// network, because it also does so after an interruption.
+    /// Closes the listeners, and saves the logs of the dependencies.
     pub(super) async fn release(&self, context: &UnitContext) {
         // After a timeout this has not run yet, and a crashed dependency may be the cause.
         self.finish(context).await;
         self.listeners.close();
+        let mut independent = Vec::new();
         for dependency in self.dependencies() {
             let path = context.logs.join(format!("compose-{}.log", dependency.name));
             let log = dependency.log().await;
             if let Err(error) = std::fs::write(&path, log) {
                 tracing::warn!(%error, "cannot save the log of a Compose service");
             }
+            if self.is_independent(&dependency) && dependency.is_running().await {
+                independent.push(dependency);
+            }
         }
+        if let Some(sandbox) = &self.sandbox
+            && self.has_started.load(Ordering::SeqCst)
+        {
+            sandbox.allow_reuse(independent).await;
+        }
+    }
+
+    /// Whether neither its settings nor its traffic show that it needs another service.
+    fn is_independent(&self, dependency: &RunningDependency) -> bool {
+        let Stack { project, stages, .. } = &self.stack;
+        let mut first_stage = stages.first().into_iter().flatten();
+        let Some(service) = first_stage.find(|service| service.name == dependency.name) else {
+            return false;
+        };
+        let mut others = project.services.values().filter(|other| other.name != service.name);
+        !others.any(|other| project.uses(service, other))
+            && !self.clients().seen.contains(&dependency.anchor.address)
+    }
+
+    fn clients(&self) -> MutexGuard<'_, Clients> {
+        self.clients.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn dependencies(&self) -> Vec<Arc<RunningDependency>> {
         self.dependencies.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    async fn create_database(&self, context: &UnitContext) -> Result<(), EnvError> {
-        for path in &self.schemas {
-            context.postgres().create_tables_from(path).await?;
-        }
-        let Some(database) = &self.stack.database else { return Ok(()) };
-        for (user, password) in &database.logins {
-            context.postgres().allow_login(user, password).await?;
-        }
-        Ok(())
-    }
-
-    /// PostgreSQL's image is always present, and has what an anchor needs.
-    async fn start_anchor(
+    async fn start_containers(
         &self,
         context: &UnitContext,
-        names: &BTreeSet<String>,
-    ) -> Result<Anchor, EnvError> {
-        self.network.start_anchor(&context.database.image.name, names).await
-    }
-
-    /// Returns the first gateway.
-    async fn start_gateways(&self, context: &UnitContext) -> Result<Arc<Anchor>, EnvError> {
-        let mut anchors = Vec::new();
-        for gateway in self.stack.gateways(context.unit.broker) {
-            let anchor = self.start_anchor(context, &gateway.hosts).await?;
-            self.listeners.open_gateway(context, &anchor, &gateway).await?;
-            anchors.push(Arc::new(anchor));
+        sandbox: &Sandbox,
+    ) -> Result<(), EnvError> {
+        let gateways = self.stack.gateways(context.unit.broker);
+        for (gateway, anchor) in gateways.iter().zip(&sandbox.gateways) {
+            self.listeners.open_gateway(context, anchor, gateway).await?;
         }
-        let addresses = anchors.iter().map(|anchor| anchor.namespace.address).collect();
-        let _ = self.gateway_addresses.set(addresses);
-        let first = Arc::clone(&anchors[0]);
-        self.anchors.lock().await.extend(anchors);
-        Ok(first)
-    }
-
-    async fn start_instance(&self, context: &UnitContext) -> Result<Instance, EnvError> {
-        let names = self.stack.aliases_of(&self.stack.service);
-        let anchor = self.start_anchor(context, &names).await?;
-        self.listeners.open_loopback(context, &anchor).await?;
-        Ok(Instance { anchor, process: None })
+        for stage in &self.stack.stages {
+            let mut starts = Vec::new();
+            for service in stage {
+                starts.push(self.start_dependency(context, sandbox, service));
+            }
+            try_join_all(starts).await?;
+            context.deadline.note_progress();
+        }
+        Ok(())
     }
 
     async fn start_dependency(
         &self,
         context: &UnitContext,
+        sandbox: &Sandbox,
         service: &Service,
     ) -> Result<(), EnvError> {
-        let Self { network, stack, .. } = self;
-        let names = stack.aliases_of(service);
-        let mut anchor = None;
-        if stack.uses(service, &Replacement::Broker(BrokerKind::Kafka)) {
-            let own_anchor = Arc::new(self.start_anchor(context, &names).await?);
-            self.listeners.open_loopback(context, &own_anchor).await?;
-            self.anchors.lock().await.push(Arc::clone(&own_anchor));
-            anchor = Some(own_anchor);
-        }
-        let attachment = anchor.as_deref().map_or(Attachment::Named(&names), Attachment::Beside);
+        let anchor = sandbox.anchor(service, 0).await?;
+        self.listeners.open_loopback(context, &anchor).await?;
         let image = &self.images[&service.name];
         let env = registry_settings(service, &context.mark);
-        let started = RunningDependency::start(network, stack, service, image, attachment, env);
-        let dependency = Arc::new(started.await?);
+        let dependency = Arc::new(sandbox.start_dependency(service, image, env).await?);
         self.add_dependency(Arc::clone(&dependency));
-        dependency.wait_until_ready(stack, image, context.deadline.at()).await
+        dependency.wait_until_ready(&self.stack, image, context.deadline.at()).await
     }
 
     fn add_dependency(&self, dependency: Arc<RunningDependency>) {

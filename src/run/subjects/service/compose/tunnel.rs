@@ -15,12 +15,13 @@ use crate::containers::compose::project::Service;
 use crate::containers::compose::stack::Stack;
 use crate::env::EnvError;
 use crate::plan::Unit;
+use crate::proxy::incoming::Incoming;
 use crate::suite::program::ProgramSpec;
 
 pub(super) struct Tunnel {
-    listener: TcpListener,
-    service: String,
-    port: u16,
+    pub incoming: Incoming,
+    pub service: String,
+    pub port: u16,
 }
 
 /// The host and port of an `http://` URL. A URL parser would escape its placeholders.
@@ -72,7 +73,7 @@ pub(super) fn replace_urls(unit: &mut Unit, stack: &Stack) -> Result<Vec<Tunnel>
         let Some(service) = stack.dependencies().find(has_host) else { continue };
         let (listener, address) = bind().map_err(|e| EnvError::new("cannot open a tunnel", e))?;
         url.replace_range(range, &address.to_string());
-        tunnels.push(Tunnel { listener, service: service.name.clone(), port });
+        tunnels.push(Tunnel { incoming: listener.into(), service: service.name.clone(), port });
     }
     Ok(tunnels)
 }
@@ -85,28 +86,29 @@ fn bind() -> std::io::Result<(TcpListener, SocketAddr)> {
 }
 
 impl Tunnel {
-    /// Returns the task that forwards its connections, from the anchor's address.
+    /// Returns the task that forwards its connections.
     pub(super) fn forward(
         self,
         dependencies: &[Arc<RunningDependency>],
-        anchor: Arc<Anchor>,
     ) -> Result<impl Future<Output = ()> + Send + use<>, EnvError> {
         let dependency = dependencies.iter().find(|dependency| dependency.name == self.service);
-        let address = dependency.and_then(|dependency| dependency.address).ok_or_else(|| {
-            EnvError::new(format!("Compose service `{}`", self.service), "has exited")
-        })?;
-        Ok(forward_connections(self.listener, anchor, SocketAddr::new(address, self.port)))
+        let anchor =
+            dependency.map(|dependency| Arc::clone(&dependency.anchor)).ok_or_else(|| {
+                EnvError::new(format!("Compose service `{}`", self.service), "was not started")
+            })?;
+        let target = SocketAddr::new(anchor.address, self.port);
+        Ok(forward_connections(self.incoming, anchor, target))
     }
 }
 
-async fn forward_connections(listener: TcpListener, anchor: Arc<Anchor>, target: SocketAddr) {
+async fn forward_connections(mut incoming: Incoming, anchor: Arc<Anchor>, target: SocketAddr) {
     let mut connections = JoinSet::new();
-    while let Ok((mut client, _)) = listener.accept().await {
+    while let Ok((mut client, _)) = incoming.accept().await {
         while connections.try_join_next().is_some() {}
         let anchor = Arc::clone(&anchor);
         // The client sees a failure as a closed connection, and reports it.
         connections.spawn(async move {
-            let Ok(mut server) = anchor.namespace.connect(target).await else { return };
+            let Ok(mut server) = anchor.connect(target).await else { return };
             let _ = client.set_nodelay(true);
             let _ = server.set_nodelay(true);
             let _ = copy_bidirectional(&mut client, &mut server).await;
