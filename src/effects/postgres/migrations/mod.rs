@@ -63,11 +63,6 @@ pub(crate) fn read(path: &str) -> Result<Schema, String> {
     Schema::from_folder(path, &folder).map_err(|problem| refusal(path, &problem))
 }
 
-/// For a schema that the user did not choose. It is refused if its tool's result is uncertain.
-pub(crate) fn read_exact(path: &str) -> Result<Schema, String> {
-    read(path)?.require_exact()
-}
-
 fn read_error(path: &str, problem: &str) -> String {
     escape_controls(&format!("cannot read schema `{path}`: {problem}"))
 }
@@ -165,15 +160,6 @@ impl Schema {
             self.warnings.extend(warnings);
         }
         Ok(())
-    }
-
-    fn require_exact(self) -> Result<Self, String> {
-        for warning in &self.warnings {
-            if let Warning::Inexact { problem, .. } = warning {
-                return Err(refusal(&self.path, problem));
-            }
-        }
-        Ok(self)
     }
 
     /// One line for each warning. Only `is_verbose` lists them all.

@@ -38,9 +38,19 @@ pub(super) fn statements(schema: &Schema) -> Vec<&str> {
     statements.map(|statement| statement.sql.as_str()).collect()
 }
 
-/// As `read_exact` does. `warning_tests` has the folders that `read` accepts nonetheless.
+/// Turns a warning that the result may differ from the tool's into an error.
+fn require_exact(schema: Schema) -> Result<Schema, String> {
+    for warning in &schema.warnings {
+        if let Warning::Inexact { problem, .. } = warning {
+            return Err(refusal(&schema.path, problem));
+        }
+    }
+    Ok(schema)
+}
+
+/// `warning_tests` has the folders that `read` accepts nonetheless.
 fn assert_refused(files: Files<'_>, expected: &str) {
-    let error = read_folder(files).and_then(Schema::require_exact).expect_err(expected);
+    let error = read_folder(files).and_then(require_exact).expect_err(expected);
     assert!(error.contains(expected) && error.contains("--migrate"), "{error}");
 }
 
@@ -64,7 +74,8 @@ fn the_fixtures_run_in_the_order_of_their_real_tools() {
             .lines()
             .filter_map(|line| line.strip_prefix("INSERT INTO public.applied"))
             .collect();
-        let schema = read_exact(&folder.join("migrations").to_string_lossy()).expect("readable");
+        let schema = read(&folder.join("migrations").to_string_lossy());
+        let schema = schema.and_then(require_exact).expect("readable");
         let sql = statements(&schema);
         let actual: Vec<_> =
             sql.iter().filter_map(|sql| sql.strip_prefix("INSERT INTO applied")).collect();
