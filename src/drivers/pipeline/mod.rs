@@ -31,7 +31,7 @@ use self::live_verdicts::LiveVerdicts;
 use self::options::{OnFailure, RunOptions};
 use self::reaper::Reaper;
 use self::record::RecordWriter;
-use self::stages::PlanExtender;
+use self::stages::{PlanExtender, Staging};
 use super::planning::{RunnablePlan, secrets};
 use super::{Error, stderr};
 use crate::checks::format_count;
@@ -42,10 +42,12 @@ use crate::env::EnvError;
 use crate::env::ports::PortAllocator;
 use crate::env::run_lock::RunLock;
 use crate::env::settings::ServerSettings;
+use crate::plan::Plan;
 use crate::run::ProgressSender;
 use crate::run::execute::checkpoint::Checkpoint;
 use crate::run::execute::{RunSetup, StagePlanner, StartOrder, execute_with_checkpoints};
 use crate::run::servers::BootSetup;
+use crate::run::subjects::service::compose;
 use crate::saved;
 use crate::verdict::{RunRecord, RunReport};
 
@@ -57,6 +59,8 @@ pub(crate) struct Pipeline<'a> {
     pub(crate) command: Vec<String>,
     /// Set if the run has several stages.
     pub(crate) extend_plan: Option<PlanExtender>,
+    /// Any but the default needs [`Self::with_stages`], which starts the remaining units.
+    pub(crate) staging: Staging,
     /// Cancels the run after this long.
     pub(crate) time_limit: Option<Duration>,
 }
@@ -73,7 +77,8 @@ impl<'a> Pipeline<'a> {
         options: &'a RunOptions,
         command: Vec<String>,
     ) -> Self {
-        Self { runnable, options, command, extend_plan: None, time_limit: None }
+        let staging = Staging::AllUnits;
+        Self { runnable, options, command, extend_plan: None, staging, time_limit: None }
     }
 
     pub(crate) async fn run(self) -> Result<FinishedRun, Error> {
@@ -85,6 +90,7 @@ impl<'a> Pipeline<'a> {
             return Err(Error::Usage(format!("{}\nnothing was run", missing.join("\n"))));
         }
         programs::check_plan(plan)
+            .and_then(|()| compose::reserve_host_ports(&plan.units))
             .map_err(|missing| Error::Usage(format!("{missing}; nothing was run")))?;
         let out = output_dir::claim(&self.options.out)
             .and_then(|out| out.check_writable(plan))
@@ -150,16 +156,15 @@ impl<'a> Pipeline<'a> {
             next: None,
             epoch,
         };
-        let executed =
-            execute_with_checkpoints(plan, setup, notices, stages, start_order(options), &save)
-                .await
-                .map_err(|e| e.to_string())?;
+        let first_stage = Plan { units: self.staging.next_units(&plan.units), ..plan.clone() };
+        let order = start_order(options);
+        let execution =
+            execute_with_checkpoints(&first_stage, setup, notices, stages, order, &save);
+        let executed = execution.await.map_err(|e| e.to_string())?;
         progress_task.await.map_err(|e| e.to_string())?;
         record_writer.save_final(executed, first_failure.failed_cell())?;
         drop(run_lock);
-        if plan.units.iter().any(|unit| unit.programs().next().is_some()) {
-            describe_user_data();
-        }
+        describe_user_data(plan);
         judge_and_report(out)
     }
 
@@ -175,6 +180,7 @@ impl<'a> Pipeline<'a> {
         let on_failure = self.options.on_failure;
         let out = record_writer.out;
         let mut known_cells = self.runnable.plan.cells.clone();
+        let mut shows_verdicts = self.staging == Staging::ReferencesFirst;
         Some(Box::new(move || {
             let Some(stage) = extend_plan(out, &record_writer.initial)? else { return Ok(None) };
             if let Some(sha256) = stage.plan_sha256 {
@@ -183,7 +189,9 @@ impl<'a> Pipeline<'a> {
             // An unreadable plan is reported when the run is judged.
             if let Ok(plan) = saved::read_plan(out) {
                 // A stage without new cells only records traffic, and has no verdicts to show.
-                if plan.cells != known_cells {
+                let ids = plan.cells.iter().map(|cell| &cell.id);
+                shows_verdicts |= ids.ne(known_cells.iter().map(|cell| &cell.id));
+                if shows_verdicts && plan.cells != known_cells {
                     progress::follow(&plan, &verdicts, &notices);
                     known_cells.clone_from(&plan.cells);
                 }
@@ -195,10 +203,10 @@ impl<'a> Pipeline<'a> {
         }))
     }
 
-    /// The cells of a first stage only record traffic, so they get no verdict during the run.
+    /// The first cells of a growing plan only record traffic, so they get no verdict in the run.
     fn live_verdicts(&self, out: &Path, record: &RunRecord) -> Arc<LiveVerdicts> {
         let verdicts = LiveVerdicts::new(out, record.clone());
-        if self.extend_plan.is_none() {
+        if self.extend_plan.is_none() || self.staging == Staging::ReferencesFirst {
             verdicts.follow(self.runnable.plan.clone());
         }
         Arc::new(verdicts)
@@ -260,8 +268,11 @@ async fn clean_up_dead_runs(engine: &DockerEngine, notices: &ProgressSender) {
 }
 
 /// Says what publishing the output would reveal. `chaos` makes many runs, so only the first does.
-fn describe_user_data() {
+fn describe_user_data(plan: &Plan) {
     static DESCRIBED: Once = Once::new();
+    if plan.units.iter().all(|unit| unit.programs().next().is_none()) {
+        return;
+    }
     DESCRIBED.call_once(|| {
         stderr::message(
             "the output directory holds your service's command, redacted logs, table and column \

@@ -1,6 +1,7 @@
 //! Runs whose plan grows. `try` and `sweep` plan each stage from the histories of the earlier ones.
 //! All stages use the same servers and output directory, and are judged once, as one run.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
 
@@ -42,9 +43,27 @@ impl SecondStage {
     }
 }
 
+/// Which of the planned units form the next stage.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Staging {
+    AllUnits,
+    /// The fault-free units of a service run before the others, which can then still be replaced.
+    ReferencesFirst,
+}
+
+impl Staging {
+    pub(super) fn next_units(self, waiting: &[Unit]) -> Vec<Unit> {
+        let mut units = waiting.to_vec();
+        if self == Self::ReferencesFirst && units.iter().any(Unit::is_reference) {
+            units.retain(Unit::is_reference);
+        }
+        units
+    }
+}
+
 /// The stages of a run that have ended.
 pub(crate) struct FinishedStages {
-    /// The plan so far. All of its units have ended.
+    /// The plan so far, with the units that have ended.
     pub(crate) plan: Plan,
     /// The number of stages, including those that added no unit.
     pub(crate) count: usize,
@@ -69,8 +88,17 @@ impl FinishedStages {
         Some(history.into_owned())
     }
 
+    /// Only the records that belong to no event, so a large history takes little memory.
+    pub(crate) fn global_history(&self, unit: &Unit) -> Option<History> {
+        History::read_global(self.histories.get(&unit.id)?.as_ref().ok()?).ok()
+    }
+
+    pub(crate) fn unit(&self, id: &str) -> Option<&Unit> {
+        self.plan.units.iter().find(|unit| unit.id == id)
+    }
+
     pub(crate) fn has_unit(&self, id: &str) -> bool {
-        self.plan.units.iter().any(|unit| unit.id == id)
+        self.unit(id).is_some()
     }
 
     pub(crate) fn has_failed(&self, cell: &Cell) -> bool {
@@ -98,7 +126,7 @@ impl FinishedStages {
 
     /// Keeps each finished unit as it ran, even if no cell of `next` needs it, because its history
     /// is part of the output. The new units follow.
-    fn extended_by(&self, mut next: Plan) -> Plan {
+    pub(crate) fn extended_by(&self, mut next: Plan) -> Plan {
         next.units.retain(|unit| !self.has_unit(&unit.id));
         next.units.splice(..0, self.plan.units.iter().cloned());
         next
@@ -111,23 +139,28 @@ fn repeat_id(unit: &Unit) -> String {
 
 impl Pipeline<'_> {
     /// Calls `plan_next` after each stage, until it returns `None`. It returns the plan of the
-    /// whole run, whose new units are the next stage. They can use only the servers and workers of
-    /// the first stage. Errors are reported under `error_context`.
+    /// whole run, whose new units are the next stage. They can use only the workers of the first
+    /// plan. Errors are reported under `error_context`.
     pub(crate) fn with_stages<F>(self, error_context: &'static str, mut plan_next: F) -> Self
     where
         F: FnMut(&FinishedStages) -> Result<Option<Plan>, String> + Send + Sync + 'static,
     {
         let mut plan = self.runnable.plan.clone();
+        let staging = self.staging;
+        let first_units = staging.next_units(&plan.units).into_iter();
+        let mut started: BTreeSet<String> = first_units.map(|unit| unit.id).collect();
         let mut count = 0;
         let extend_plan: PlanExtender = Box::new(move |out: &Path, run: &RunRecord| {
             count += 1;
+            plan.units.retain(|unit| started.contains(&unit.id));
             let finished = FinishedStages::new(plan.clone(), count, out, run);
             let next = plan_next(&finished).map_err(|e| EnvError::new(error_context, e))?;
             let Some(next) = next else { return Ok(None) };
             plan = finished.extended_by(next);
             let sha256 =
                 output_dir::write_plan(out, &plan).map_err(|e| EnvError::new(error_context, e))?;
-            let units = plan.units[finished.plan.units.len()..].to_vec();
+            let units = staging.next_units(&plan.units[finished.plan.units.len()..]);
+            started.extend(units.iter().map(|unit| unit.id.clone()));
             Ok(Some(Stage { units, plan_sha256: Some(sha256) }))
         });
         Self { extend_plan: Some(extend_plan), ..self }

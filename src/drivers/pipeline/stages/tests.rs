@@ -102,3 +102,14 @@ fn fail_fast_judges_a_cell_that_is_planned_after_its_units() {
         assert_eq!(first_failure.failed_cell().is_some(), has_failure, "{name}");
     }
 }
+
+#[test]
+fn other_units_can_wait_for_the_fault_free_ones() {
+    let (_runs, _, finished) = saved_try("try-pass");
+    let units = finished.plan.units;
+    assert_eq!(Staging::AllUnits.next_units(&units), units);
+    let (references, others): (Vec<Unit>, Vec<Unit>) =
+        units.iter().cloned().partition(Unit::is_reference);
+    assert_eq!(Staging::ReferencesFirst.next_units(&units), references);
+    assert_eq!(Staging::ReferencesFirst.next_units(&others), others);
+}
