@@ -218,6 +218,12 @@ pub(super) fn add_pin_sets<P: AsRef<Path>>(loaded: &mut LoadedFiles, paths: &[P]
     }
 }
 
+/// Whether the user chose a version of PostgreSQL, which then replaces a Compose project's image.
+pub(super) fn pins_postgres(request: &Request) -> bool {
+    request.sets != [DEFAULT_SET]
+        || request.overrides.iter().any(|pin| pin.starts_with("postgres="))
+}
+
 /// Selects the set `current`, or else every set, and leaves out the brokers that have no version.
 pub(super) fn complete_versions(loaded: &LoadedFiles, request: &mut Request) {
     let sets = || loaded.pins.iter().flat_map(|read| &read.file.sets);

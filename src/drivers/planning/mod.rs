@@ -128,6 +128,15 @@ pub fn plan_files(
     plan_loaded(&load(paths, workers), workers, request)
 }
 
+/// Plans generated files, given as name and text, without writing them.
+pub(super) fn plan_texts(
+    files: &[(&str, &str)],
+    workers: &Path,
+    request: Request,
+) -> Result<RunnablePlan, Vec<Problem>> {
+    plan_loaded(&complete(suite::load_texts(files), &[workers], workers), workers, request)
+}
+
 /// Validates and plans the files. Fails with all their problems, or else with the request's.
 pub fn plan_loaded(
     loaded: &LoadedFiles,
@@ -170,7 +179,10 @@ fn plan_with_manifests(
         request.publisher = Some(manifest.clone());
         manifests.push((manifest, dir));
     }
-    let (plan, warnings) = plan::build_with_warnings(loaded, &request)?;
+    let (mut plan, warnings) = plan::build_with_warnings(loaded, &request)?;
+    for compose in secrets::programs(&mut plan).filter_map(|program| program.compose.as_mut()) {
+        compose.pinned_postgres = defaults::pins_postgres(&request);
+    }
     defaults::report_brokers_without_client(loaded, &request);
     for warning in warnings {
         stderr::message(&warning);

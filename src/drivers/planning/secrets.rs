@@ -39,7 +39,7 @@ fn for_each_process(
     crate::plan::images::visit_image_commands(plan, visit);
 }
 
-fn programs(plan: &mut Plan) -> impl Iterator<Item = &mut ProgramSpec> {
+pub(super) fn programs(plan: &mut Plan) -> impl Iterator<Item = &mut ProgramSpec> {
     let workers = plan.units.iter_mut().flat_map(|unit| unit.workers.values_mut());
     workers.filter_map(|worker| worker.program.as_mut())
 }
