@@ -5,6 +5,7 @@ mod options;
 pub(super) use self::options::ChaosArguments;
 use super::{exit, output};
 use crate::drivers::Error;
+use crate::drivers::chaos::ChaosResults;
 use crate::drivers::pipeline::interrupt::is_interrupted;
 use crate::drivers::planning::worker_dirs::{self, WorkerManifests};
 use crate::drivers::vary::Search;
@@ -15,7 +16,7 @@ pub(super) async fn run(arguments: &ChaosArguments) -> Result<u8, Error> {
     if arguments.is_vary() {
         return vary(arguments, &manifests).await;
     }
-    let test = arguments.to_test(&manifests).map_err(Error::Usage)?;
+    let mut test = arguments.to_test(&manifests).map_err(Error::Usage)?;
     if let Some(service) = test.suite.service().filter(|service| !service.secrets.is_empty()) {
         output::message(&format!("to run the suite yourself, set {}", service.secrets.join(", ")));
     }
@@ -23,7 +24,14 @@ pub(super) async fn run(arguments: &ChaosArguments) -> Result<u8, Error> {
         return Ok(output::print_result(&test.preview()?, exit::OK));
     }
     let _lock = test.workspace.lock()?;
-    let (plan, finished) = test.run().await?;
+    let ChaosResults { plan, run: finished, discovered } = test.run().await?;
+    let settings = discovered.settings();
+    if !settings.is_empty() {
+        output::message(&format!("discovered {settings}"));
+    }
+    for gap in discovered.gaps() {
+        output::message(&format!("not tested: {gap}"));
+    }
     let code = output::print_run_summary(&finished.report, &finished.dir);
     for seed in test.failed_seeds(&plan, &finished.report.cells) {
         if arguments.no_shrink || is_interrupted() {

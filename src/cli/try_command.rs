@@ -17,7 +17,7 @@ use std::io::{BufRead, IsTerminal, Write, stderr, stdin, stdout};
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use clap::Args;
+use clap::{ArgMatches, Args, FromArgMatches};
 
 pub(super) use self::service_options::ServiceOptions;
 use super::arguments::{WORKERS_VARIABLE, path_or_built_in};
@@ -144,7 +144,7 @@ pub(super) async fn run_with(
         }
         return Ok(output::print_result(&format_scenarios(&scenarios), exit::OK));
     }
-    let ServiceResults { run: finished, untested, classes } = test.run().await?;
+    let ServiceResults { run: finished, untested, classes, discovered } = test.run().await?;
     let code = if progress::is_verbose() {
         output::print_run_summary(&finished.report, &finished.dir)
     } else {
@@ -157,12 +157,25 @@ pub(super) async fn run_with(
         changes: &changes,
         classes: &classes,
         untested: untested.as_deref(),
+        discovered: &discovered,
         has_dlq: test.service.has_dlq(),
         output_dir: &finished.dir,
         suite_file: &suite_file,
         secrets: &test.service.secrets,
     };
     Ok(output::print_result(&report.render(Style::for_stream(&stdout())), code))
+}
+
+/// Finds what `try` would refuse with these options, but writes and starts nothing.
+pub(super) fn check(matches: &ArgMatches) -> Result<(), String> {
+    disable_prompts();
+    let arguments = TryArguments::from_arg_matches(matches).map_err(|error| error.to_string())?;
+    let options = ServiceOptions::from_arg_matches(matches).map_err(|error| error.to_string())?;
+    // Such a file can still have the options of `chaos` for a reference worker.
+    if !options.describes_service(&arguments) {
+        return Ok(());
+    }
+    arguments.to_test(&options)?.check()
 }
 
 fn format_scenarios(scenarios: &[(String, String)]) -> String {

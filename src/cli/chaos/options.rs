@@ -211,7 +211,7 @@ impl ChaosArguments {
             ),
             (
                 self.poison_events.is_some() && lacks_poison,
-                "--poison-events needs --poison and --dlq for a service",
+                "--poison-events needs --poison for a service",
             ),
             (
                 self.poison_events.is_some_and(|poison| poison > events / 2),

@@ -9,23 +9,32 @@ use crate::suite::compose::ComposeSpec;
 
 #[derive(Debug, Default, PartialEq, Eq, Args)]
 pub(crate) struct ComposeOptions {
-    /// Take the service's image, environment and dependencies from this Compose file (repeatable).
-    #[arg(long, value_name = "FILE", requires = "service")]
-    #[arg(conflicts_with_all = ["image", "broker_port", "database_port"])]
-    compose: Vec<String>,
+    /// Take the service and its servers from this Compose file (repeatable). Without --service,
+    /// COMMAND runs on the host.
+    #[arg(long, value_name = "FILE", conflicts_with = "image")]
+    pub(super) compose: Vec<String>,
     /// Test this service of the Compose file.
     #[arg(long, value_name = "NAME", requires = "compose")]
-    service: Option<String>,
+    #[arg(conflicts_with_all = ["broker_port", "database_port"])]
+    pub(super) service: Option<String>,
 }
 
 impl ComposeOptions {
     pub(super) fn to_spec(&self) -> Option<ComposeSpec> {
-        let service = self.service.clone()?;
+        if self.compose.is_empty() {
+            return None;
+        }
+        let service = self.service.clone().unwrap_or_default();
         // A file that cannot be read is reported before the run starts.
         let without_postgres = stack::load_project(&self.compose).is_ok_and(|project| {
             project.services.values().all(|other| other.kind() != ServiceKind::Postgres)
         });
-        Some(ComposeSpec { files: self.compose.clone(), service, without_postgres })
+        Some(ComposeSpec {
+            files: self.compose.clone(),
+            service,
+            without_postgres,
+            ..ComposeSpec::default()
+        })
     }
 
     /// The kind of the project's brokers, if it has exactly one kind.

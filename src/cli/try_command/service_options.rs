@@ -44,6 +44,7 @@ pub(crate) struct ServiceOptions {
     #[arg(long, value_name = "TABLE[.COLUMN]", value_delimiter = ',')]
     ignore: Vec<String>,
     /// Create these input topics. A message goes to the first, unless its sample names another.
+    /// By default they are discovered, like the group, the outputs and the DLQ.
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
     topic: Vec<String>,
     /// Expect this fixed consumer group or subscription.
@@ -96,21 +97,21 @@ pub(crate) struct ServiceOptions {
     #[arg(long, value_name = "NAME")]
     retry_topic: Option<String>,
     /// Test a missing DLQ with a message from this template, which the service must dead-letter.
-    #[arg(long, value_name = "TEXT", requires = "dlq")]
+    #[arg(long, value_name = "TEXT")]
     poison: Option<String>,
     /// Keep a Kafka DLQ missing this long, to outlast the service's publish timeout [default: 70].
     #[arg(long, value_name = "SECONDS", requires = "poison")]
     publish_timeout: Option<NonZeroU16>,
     /// Interrupt this command while it moves messages from the DLQ to the topic.
-    #[arg(long, value_name = "COMMAND", requires = "dlq")]
+    #[arg(long, value_name = "COMMAND")]
     redrive: Option<String>,
-    /// Compare the messages that the service publishes to this topic (repeatable).
+    /// Create this output topic, and require that the service publishes to it (repeatable).
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
     output: Vec<String>,
     #[command(flatten)]
     probes: ProbeOptions,
     /// Run and crash-test this outbox relay beside the consumer.
-    #[arg(long, value_name = "COMMAND", requires = "output")]
+    #[arg(long, value_name = "COMMAND")]
     relay: Option<String>,
     /// Publish with this command, which reads one message per line from stdin and then exits.
     #[arg(long, value_name = "COMMAND")]
@@ -218,9 +219,7 @@ impl ServiceOptions {
         }
         let [command, migrate, other_commands @ ..] = commands;
         let compose = self.compose.to_spec();
-        if command.is_empty() && self.image.is_none() && compose.is_none() {
-            return Err(String::from("no service given: add `-- COMMAND` or `--image IMAGE`"));
-        }
+        self.require_service(&command)?;
         let shared = ProgramSpec {
             env,
             image: self.image.clone(),
@@ -267,6 +266,15 @@ impl ServiceOptions {
             outage_s,
             secrets: secrets.into_iter().collect(),
         })
+    }
+
+    fn require_service(&self, command: &[String]) -> Result<(), String> {
+        if !command.is_empty() || self.image.is_some() || self.compose.service.is_some() {
+            return Ok(());
+        }
+        let option =
+            if self.compose.compose.is_empty() { "--image IMAGE" } else { "--service NAME" };
+        Err(format!("no service given: add `-- COMMAND` or `{option}`"))
     }
 
     /// Without `--timeout`, the deadline grows with the longest wait of a scenario.

@@ -101,3 +101,14 @@ fn findings_name_the_group_of_the_service() {
         assert!(plan.units.iter().all(|unit| unit.scope.destinations.iter().eq([destination])));
     }
 }
+
+#[test]
+fn no_option_needs_a_topic_that_can_be_discovered() {
+    let dir = tempfile::tempdir().expect("a directory");
+    for broker in BrokerKind::ALL {
+        for option in ["--poison bad", "--redrive true", "--relay true", "--only output-refused"] {
+            let line = format!("--broker {broker} --message {{event}} {option} -- true");
+            assert_eq!(parse(dir.path(), &line).and_then(|test| test.check()), Ok(()), "{line}");
+        }
+    }
+}

@@ -3,23 +3,38 @@
 pub(crate) mod reference;
 mod rounds;
 mod shrink;
+mod stages;
 pub(crate) mod suite;
 
 use std::collections::BTreeSet;
 use std::num::NonZeroU32;
 use std::path::PathBuf;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use self::rounds::{FailedSeed, Violation};
 use self::shrink::Case;
+use self::stages::ServiceStages;
 use self::suite::ChaosSuite;
 use super::generated::{self, Workspace};
+use super::pipeline::stages::Staging;
 use super::pipeline::{FinishedRun, Pipeline};
+use super::planning::RunnablePlan;
 use super::run_command::RunCommand;
+use super::service::discovery::{Discovery, mark_first_runs};
 use super::{Error, planning, stderr};
 use crate::plan::{Plan, Request};
+use crate::reports::service::Discovered;
 use crate::verdict::CellReport;
 
+pub(crate) struct ChaosResults {
+    /// Has the schedules, which shrinking needs.
+    pub(crate) plan: Plan,
+    pub(crate) run: FinishedRun,
+    pub(crate) discovered: Discovered,
+}
+
+#[derive(Clone)]
 pub(crate) struct ChaosTest {
     pub(crate) suite: ChaosSuite,
     pub(crate) workspace: Workspace,
@@ -60,18 +75,49 @@ impl ChaosTest {
         planning::validate_texts(&files, &self.workspace.workers).map_err(Error::Problems)
     }
 
-    /// Saves the suite and runs it. Shrinking needs the plan, which has the schedules.
-    pub(crate) async fn run(&self) -> Result<(Plan, FinishedRun), Error> {
-        let Workspace { dir, workers, options, .. } = &self.workspace;
+    /// Saves the suite and runs it. A service keeps the names that are discovered, for shrinking.
+    pub(crate) async fn run(&mut self) -> Result<ChaosResults, Error> {
+        let options = &self.workspace.options;
+        let (mut runnable, command) = self.save_and_plan()?;
+        let Some(service) = self.suite.service() else {
+            let run = Pipeline::new(&runnable, options, command).run().await?;
+            return Ok(ChaosResults {
+                plan: runnable.plan,
+                run,
+                discovered: Discovered::default(),
+            });
+        };
+        mark_first_runs(&mut runnable.plan);
+        let stages = Arc::new(Mutex::new(ServiceStages {
+            test: self.clone(),
+            discovery: Discovery::new(service, options.progress),
+            plan: runnable.plan.clone(),
+        }));
+        let shared = Arc::clone(&stages);
+        let mut pipeline = Pipeline::new(&runnable, options, command);
+        pipeline.staging = Staging::ReferencesFirst;
+        let run = pipeline
+            .with_stages("cannot plan the seeds", move |finished| {
+                shared.lock().unwrap_or_else(PoisonError::into_inner).plan_next(finished)
+            })
+            .run()
+            .await?;
+
+        let stages = stages.lock().unwrap_or_else(PoisonError::into_inner);
+        self.suite = stages.test.suite.clone();
+        Ok(ChaosResults { plan: stages.plan.clone(), run, discovered: stages.discovery.summary() })
+    }
+
+    /// Also returns the command that runs the saved suite.
+    fn save_and_plan(&self) -> Result<(RunnablePlan, Vec<String>), Error> {
+        let Workspace { dir, workers, .. } = &self.workspace;
         let files = generated::write(dir, "chaos", &self.suite.seeded()).map_err(Error::Usage)?;
         if let Some(service) = self.suite.service() {
             service.save_samples().map_err(Error::Usage)?;
         }
         let request = Request { shard: self.shard.clone(), ..self.workspace.request() };
         let command = self.run_command(&files, &request);
-        let runnable = planning::plan_files(&files, workers, request)?;
-        let run = Pipeline::new(&runnable, options, command).run().await?;
-        Ok((runnable.plan, run))
+        Ok((planning::plan_files(&files, workers, request)?, command))
     }
 
     /// The first failed seed for each kind of violation.

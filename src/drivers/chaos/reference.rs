@@ -36,6 +36,7 @@ const SEQUENTIAL_PATTERNS: [&str; 7] = [
 type Options = BTreeMap<String, String>;
 type Defaults = Vec<(&'static str, String)>;
 
+#[derive(Clone)]
 pub(crate) struct ReferenceWorkers {
     pub broker: BrokerKind,
     pub pattern: String,

@@ -49,12 +49,14 @@ const KEYS_REPEAT_MS: u64 = 8000;
 /// Keeps a small workload running until a step with a `delay` is due.
 const TIMED_STEP_MS: u64 = 5000;
 
+#[derive(Clone)]
 pub(crate) enum Subject {
     Service(Box<Service>),
     Reference(Box<ReferenceWorkers>),
 }
 
 /// The settings of the seeded scenarios. A field that is `None` gets a default that fits the rest.
+#[derive(Clone)]
 pub(crate) struct ChaosSuite {
     pub subject: Subject,
     pub seeds: BTreeSet<u64>,

@@ -99,7 +99,6 @@ impl Coverage<'_> {
             (lacks(Dependency::Database), "faults at the database", "no statement was seen"),
             (lacks_calls, "faults at HTTP calls", "no event led to a call"),
             (!traffic.acknowledges, "faults at the ACK", "the service acknowledges nothing"),
-            (service.consumer.outputs.is_empty(), "published messages", "add --output"),
             (
                 !has_later_events,
                 "traffic after most faults",

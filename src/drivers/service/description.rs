@@ -1,6 +1,7 @@
 //! The user's service, as the options of `try` and `chaos` describe it, and its fault-free
 //! scenario.
 
+use super::discovery::Names;
 use super::samples::Samples;
 use crate::checks::CheckSpec;
 use crate::checks::drained::DrainedSpec;
@@ -41,7 +42,7 @@ impl Service {
         let destination = self.destination();
         let mut scenario =
             Scenario::new(id, self.broker, &destination, SubscriptionType::Shared, self.events);
-        if self.consumer.dlq.is_some() {
+        if self.has_dlq_topic() {
             scenario.set_dlq(ResourcePresence::Created, ResourcePresence::Created);
         }
         let consumer = WorkerSpec {
@@ -62,8 +63,24 @@ impl Service {
         scenario
     }
 
+    /// A poison message or a redriver implies one, even before its name is known.
+    pub(super) fn has_dlq_topic(&self) -> bool {
+        self.consumer.dlq.is_some() || self.consumer.poison.is_some() || self.redriver.is_some()
+    }
+
+    /// Gives a scenario the topics that were discovered since it was built.
+    pub(super) fn update_names(&self, scenario: &mut Scenario) {
+        let consumer = scenario.workers.get_mut(CONSUMER);
+        if let Some(program) = consumer.and_then(|worker| worker.program.as_mut()) {
+            Names::of(&self.consumer).apply_to(program);
+        }
+        if self.has_dlq_topic() && scenario.topology.dead_letter.is_none() {
+            scenario.set_dlq(ResourcePresence::Created, ResourcePresence::Created);
+        }
+    }
+
     pub(crate) fn has_dlq(&self) -> bool {
-        self.consumer.dlq.is_some() || !self.state.dead_letter_tables.is_empty()
+        self.has_dlq_topic() || !self.state.dead_letter_tables.is_empty()
     }
 
     pub(super) fn producer_worker(&self) -> WorkerSpec {

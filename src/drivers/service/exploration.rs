@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::ServiceTest;
+use super::discovery::{Discovery, Repeat};
 use super::matrix::Prelude;
 use super::matrix::names::{POISON_PREFIX, RECOVERY_PREFIX, REDRIVE_PREFIX};
 use super::scenarios::{MISSING_DLQ, PLAIN_REDRIVE};
@@ -13,7 +14,7 @@ use crate::evidence::History;
 use crate::plan::{Cell, Plan, Unit};
 use crate::reports::service::FaultClass;
 
-/// The stages, in order. One without units takes no time.
+/// The stages, in order. One without units takes no time. One that shows new names is repeated.
 #[derive(Debug, Clone, Copy)]
 enum Stage {
     FaultFree,
@@ -27,7 +28,9 @@ enum Stage {
 }
 
 pub(super) struct Exploration {
-    test: ServiceTest,
+    /// Its service gains the names that are discovered.
+    pub test: ServiceTest,
+    pub discovery: Discovery,
     stage: Stage,
     poison_unit: Option<Unit>,
     redrive_unit: Option<Unit>,
@@ -43,17 +46,38 @@ fn unit_of<'a>(plan: &'a Plan, id: &str) -> Option<&'a Unit> {
     plan.units.iter().find(|unit| unit.id == id)
 }
 
+/// The units that show the traffic of a poison message and of a redrive.
+fn role_units(test: &ServiceTest, draft: &Plan) -> [Option<Unit>; 2] {
+    let ServiceTest { service, selection, .. } = test;
+    // The poison message shows the DLQ, which the other scenarios withhold or fill.
+    let seeks_dlq = service.consumer.dlq.is_none() && service.consumer.poison.is_some();
+    let needs_poison = seeks_dlq || selection.may_select(POISON_PREFIX);
+    let needs_redrive = !seeks_dlq && selection.may_select(REDRIVE_PREFIX);
+    let poison = cell_of(draft, MISSING_DLQ).filter(|_| needs_poison).map(|cell| &cell.baseline);
+    let redrive = cell_of(draft, PLAIN_REDRIVE).filter(|_| needs_redrive).map(|cell| &cell.subject);
+    [poison, redrive].map(|id| unit_of(draft, id?).cloned())
+}
+
 impl Exploration {
     pub(super) fn new(test: ServiceTest, draft: &Plan) -> Self {
-        let cell = |id, prefix| cell_of(draft, id).filter(|_| test.selection.may_select(prefix));
-        let poison = cell(MISSING_DLQ, POISON_PREFIX).map(|cell| &cell.baseline);
-        let redrive = cell(PLAIN_REDRIVE, REDRIVE_PREFIX).map(|cell| &cell.subject);
-        let [poison_unit, redrive_unit] = [poison, redrive].map(|id| unit_of(draft, id?).cloned());
-        Self { test, stage: Stage::FaultFree, poison_unit, redrive_unit, traffic: None }
+        let discovery = Discovery::new(&test.service, test.workspace.options.progress);
+        let [poison_unit, redrive_unit] = role_units(&test, draft);
+        Self { test, discovery, stage: Stage::FaultFree, poison_unit, redrive_unit, traffic: None }
     }
 
     /// The plan of the whole run with its next stage, or `None` at its end.
     pub(super) fn plan_next(&mut self, finished: &FinishedStages) -> Result<Option<Plan>, String> {
+        let service = &mut self.test.service;
+        let has_new_names = match self.stage {
+            Stage::FaultFree => self.discovery.after_fault_free_runs(finished, service)?,
+            _ => self.discovery.after_faults(finished, service)?,
+        };
+        if has_new_names {
+            return match self.stage {
+                Stage::FaultFree | Stage::Roles => self.start_again(finished).map(Some),
+                Stage::Matrix | Stage::Recoveries | Stage::Repeats => self.plan_again(finished),
+            };
+        }
         let (next, plan) = match self.stage {
             Stage::FaultFree => (Stage::Roles, self.plan_roles(finished)),
             Stage::Roles => (Stage::Matrix, self.plan_matrix(finished)?),
@@ -65,8 +89,24 @@ impl Exploration {
         Ok(plan)
     }
 
+    fn start_again(&mut self, finished: &FinishedStages) -> Result<Plan, String> {
+        let draft = self.discovery.with_free_ids(self.test.plan_draft()?.plan, finished);
+        [self.poison_unit, self.redrive_unit] = role_units(&self.test, &draft);
+        self.stage = Stage::FaultFree;
+        self.traffic = None;
+        super::fault_free_stage(draft)
+    }
+
+    /// Adds the new scenarios, and repeats those that lacked a name.
+    fn plan_again(&self, finished: &FinishedStages) -> Result<Option<Plan>, String> {
+        let Some(traffic) = &self.traffic else { return Ok(None) };
+        let plan = plan_selected(&self.test, &self.test.entries(traffic))?;
+        Ok(Some(self.discovery.keep_finished_cells(plan, finished, Repeat::Concerned)))
+    }
+
     fn plan_roles(&mut self, finished: &FinishedStages) -> Option<Plan> {
-        let units = finished.plan.units.iter();
+        let ids = finished.plan.cells.first()?.baseline_ids();
+        let units = ids.filter_map(|id| finished.unit(&id));
         let histories: Vec<History> = units.filter_map(|unit| finished.history(unit)).collect();
         self.traffic = Some(self.test.observe_traffic(&histories)?);
         let mut plan = finished.plan.clone();
@@ -76,7 +116,8 @@ impl Exploration {
 
     fn plan_matrix(&mut self, finished: &FinishedStages) -> Result<Option<Plan>, String> {
         let entries = self.observe_roles(|unit| finished.history(unit));
-        entries.map(|entries| plan_selected(&self.test, &entries)).transpose()
+        let plan = entries.map(|entries| plan_selected(&self.test, &entries)).transpose()?;
+        Ok(plan.map(|plan| self.discovery.with_free_ids(plan, finished)))
     }
 
     /// Returns the scenarios of all roles.
@@ -112,12 +153,7 @@ impl Exploration {
         if extended.len() == entries.len() || !self.test.selection.may_select(RECOVERY_PREFIX) {
             return Ok(Some(finished.plan.clone()));
         }
-        let mut plan = plan_selected(&self.test, &extended)?;
-        // A cell that has run stays in the report, even if the suite has no more room for it.
-        let planned: BTreeSet<String> = plan.cells.iter().map(|cell| cell.id.clone()).collect();
-        let earlier = finished.plan.cells.iter().filter(|cell| !planned.contains(&cell.id));
-        plan.cells.extend(earlier.cloned());
-        Ok(Some(plan))
+        self.plan_again(finished)
     }
 }
 

@@ -3,6 +3,7 @@
 
 mod coverage;
 pub(crate) mod description;
+pub(super) mod discovery;
 mod exploration;
 mod matrix;
 pub(crate) mod samples;
@@ -32,7 +33,9 @@ use crate::checks::FindingResult;
 use crate::evidence::History;
 use crate::names::setting_names::SettingNames;
 use crate::plan::{Cell, Plan};
-use crate::reports::service::ClassesByScenario;
+use crate::reports::service::{ClassesByScenario, Discovered};
+use crate::run::subjects::service::compose;
+use crate::suite::Problem;
 
 const FAULT_FREE: &str = "try/fault-free";
 
@@ -48,6 +51,7 @@ pub(crate) struct ServiceResults {
     /// What the scenarios did not cover. `None` if the run ended after its first stage.
     pub(crate) untested: Option<Vec<String>>,
     pub(crate) classes: ClassesByScenario,
+    pub(crate) discovered: Discovered,
 }
 
 impl ServiceTest {
@@ -55,7 +59,8 @@ impl ServiceTest {
         let _lock = self.workspace.lock()?;
         let draft = self.plan_draft().map_err(Error::Usage)?;
         let exploration = Arc::new(Mutex::new(Exploration::new(self.clone(), &draft.plan)));
-        let fault_free = fault_free_stage(draft).map_err(Error::Usage)?;
+        let plan = fault_free_stage(draft.plan).map_err(Error::Usage)?;
+        let fault_free = RunnablePlan { plan, manifests: draft.manifests };
 
         let shared = Arc::clone(&exploration);
         let run = Pipeline::new(&fault_free, &self.workspace.options, self.run_command())
@@ -65,15 +70,43 @@ impl ServiceTest {
             .run()
             .await?;
 
-        let traffic = exploration.lock().unwrap_or_else(PoisonError::into_inner).traffic.take();
-        Ok(match traffic {
-            Some(traffic) => self.account_for(run, &traffic),
-            None => ServiceResults { run, untested: None, classes: ClassesByScenario::new() },
+        let exploration = exploration.lock().unwrap_or_else(PoisonError::into_inner);
+        let discovered = exploration.discovery.summary();
+        Ok(match &exploration.traffic {
+            Some(traffic) => exploration.test.account_for(run, traffic, discovered),
+            None => ServiceResults {
+                run,
+                untested: None,
+                classes: ClassesByScenario::new(),
+                discovered,
+            },
         })
     }
 
+    /// Finds what [`Self::run`] would refuse, but writes and starts nothing.
+    pub(crate) fn check(&self) -> Result<(), String> {
+        let Workspace { dir, workers, .. } = &self.workspace;
+        let suite = yaml::suite_with_merges("try", &self.draft_scenarios()?);
+        let saved_pins = std::fs::read_to_string(dir.join("pins.yaml")).ok();
+        let pins = saved_pins.as_deref().unwrap_or(generated::default_pins());
+        let files = [("try.yaml", suite.as_str()), ("pins.yaml", pins)];
+        let planned = planning::plan_texts(&files, workers, self.workspace.request());
+        let plan = planned.map_err(|problems| first_error(&problems))?.plan;
+        // A job that only validates has no secrets.
+        for missing in planning::secrets::missing_variables(&plan) {
+            stderr::warn_once(&missing);
+        }
+        // The files of the programs were checked when the service was described.
+        compose::stacks_of(&plan.units).map(drop)
+    }
+
     /// Saves what became of each combination.
-    fn account_for(&self, run: FinishedRun, traffic: &Traffic) -> ServiceResults {
+    fn account_for(
+        &self,
+        run: FinishedRun,
+        traffic: &Traffic,
+        discovered: Discovered,
+    ) -> ServiceResults {
         let entries = self.entries(traffic);
         let scenarios = self.scenarios(traffic);
         let coverage = Coverage { scenarios, entries: &entries, cells: &run.report.cells };
@@ -81,10 +114,10 @@ impl ServiceTest {
         if let Err(error) = std::fs::write(&file, coverage.table()) {
             stderr::message(&format!("cannot write {}: {error}", file.display()));
         }
-        let untested = Some(coverage.untested());
+        let untested = Some([discovered.gaps(), coverage.untested()].concat());
         let candidates = entries.into_iter().map(|entry| entry.candidate);
         let classes = candidates.map(|one| (one.scenario.id, one.class)).collect();
-        ServiceResults { run, untested, classes }
+        ServiceResults { run, untested, classes, discovered }
     }
 
     /// The id and title of each selected scenario, for typical traffic.
@@ -106,10 +139,14 @@ impl ServiceTest {
     /// Saves and plans the suite for typical traffic. This finds mistakes before any server starts,
     /// and leaves the user a suite even if the fault-free runs fail.
     pub(crate) fn plan_draft(&self) -> Result<RunnablePlan, String> {
+        self.save_and_plan(&self.draft_scenarios()?)
+    }
+
+    fn draft_scenarios(&self) -> Result<Vec<Scenario>, String> {
         let mut scenarios = saved_scenarios(&self.draft_entries()?);
         // If the run ends after its first stage, its only cell is reproduced from this scenario.
         scenarios.push(self.scenarios(&Traffic::typical(&self.service)).fault_free());
-        self.save_and_plan(&scenarios)
+        Ok(scenarios)
     }
 
     /// Saves and plans a suite with as many scenarios as one can have.
@@ -145,7 +182,13 @@ impl ServiceTest {
 
     fn draft_entries(&self) -> Result<Vec<Entry>, String> {
         let candidates = self.scenarios(&Traffic::typical(&self.service)).candidates();
-        self.selection.validate(&candidates, &self.service)?;
+        if self.selection.validate(&candidates, &self.service).is_err() {
+            // `--only` may name a scenario of an output that is yet to be discovered.
+            let mut service = self.service.clone();
+            service.consumer.outputs.push(String::from("output"));
+            let with_output = Scenarios { service: &service, traffic: &Traffic::typical(&service) };
+            self.selection.validate(&with_output.candidates(), &service)?;
+        }
         Ok(self.selection.apply(candidates))
     }
 
@@ -163,10 +206,8 @@ impl ServiceTest {
         let Workspace { dir, workers, .. } = &self.workspace;
         let files = generated::write(dir, "try", &yaml::suite_with_merges("try", scenarios))?;
         self.service.save_samples()?;
-        planning::plan_files(&files, workers, self.workspace.request()).map_err(|problems| {
-            let first_error = problems.iter().find(|problem| problem.is_error());
-            first_error.map(|problem| problem.rendered.to_string()).unwrap_or_default()
-        })
+        let planned = planning::plan_files(&files, workers, self.workspace.request());
+        planned.map_err(|problems| first_error(&problems))
     }
 
     /// The command that runs the saved suite. Repeating `try` would generate a new one.
@@ -179,6 +220,11 @@ impl ServiceTest {
     }
 }
 
+fn first_error(problems: &[Problem]) -> String {
+    let error = problems.iter().find(|problem| problem.is_error());
+    error.map(|problem| problem.rendered.to_string()).unwrap_or_default()
+}
+
 /// The saved suite also has the scenarios that `--only` leaves out.
 fn saved_scenarios(entries: &[Entry]) -> Vec<Scenario> {
     let is_saved = |entry: &&Entry| matches!(entry.choice, Choice::Selected | Choice::NotSelected);
@@ -187,8 +233,8 @@ fn saved_scenarios(entries: &[Entry]) -> Vec<Scenario> {
 
 /// The two fault-free units that the planner adds to the draft's first scenario. They get a cell of
 /// their own, with that scenario's versions, which is the result if the run ends after this stage.
-fn fault_free_stage(draft: RunnablePlan) -> Result<RunnablePlan, String> {
-    let RunnablePlan { plan, manifests } = draft;
+fn fault_free_stage(mut plan: Plan) -> Result<Plan, String> {
+    discovery::mark_first_runs(&mut plan);
     let first_cell = plan.cells.first().ok_or("the generated suite has no cell")?;
     let (_, versions) = first_cell.id.split_once('@').unwrap_or_default();
     let cell = Cell {
@@ -200,5 +246,5 @@ fn fault_free_stage(draft: RunnablePlan) -> Result<RunnablePlan, String> {
         ..first_cell.clone()
     };
     let ids = BTreeSet::from([cell.id.clone()]);
-    Ok(RunnablePlan { plan: Plan { cells: vec![cell], ..plan }.keep_cells(&ids), manifests })
+    Ok(Plan { cells: vec![cell], ..plan }.keep_cells(&ids))
 }

@@ -56,7 +56,7 @@ impl Traffic {
             call.interaction.object.clone_from(&endpoint.name);
             steps.push(call);
         }
-        if !service.consumer.outputs.is_empty() {
+        if !service.consumer.outputs.is_empty() || service.relay.is_some() {
             steps.push(step(service.publisher(), Broker, Publish));
         }
         steps.push(step(CONSUMER, Broker, Acknowledge));

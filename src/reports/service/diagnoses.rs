@@ -25,8 +25,6 @@ pub(super) struct Diagnosis {
     pub(super) also_explains: Classes,
     /// A scenario that must have passed, to rule out a simpler cause.
     pub(super) needs_pass: Option<FaultClass>,
-    /// Whether the service got errors, after which it may have dead-lettered the event.
-    pub(super) follows_errors: bool,
     pub(super) cause: &'static str,
     pub(super) fix: &'static str,
 }
@@ -54,7 +52,6 @@ const OTHER: Diagnosis = Diagnosis {
     shown_by: All,
     also_explains: Only(&[]),
     needs_pass: None,
-    follows_errors: false,
     cause: "",
     fix: "",
 };
@@ -126,7 +123,6 @@ pub(super) const DIAGNOSES: &[Diagnosis] = &[
     Diagnosis {
         shown_by: Only(&[SqlError]),
         also_explains: WITH_ERRORS,
-        follows_errors: true,
         cause: "A database error is swallowed, and the event is acknowledged or skipped anyway.",
         fix: "After an error, roll back and retry the whole transaction, nack the event or exit. \
             Do not mark it as seen, or commit a later offset, until it has succeeded.",
@@ -135,7 +131,6 @@ pub(super) const DIAGNOSES: &[Diagnosis] = &[
     Diagnosis {
         shown_by: Only(&[Call]),
         also_explains: Only(&[InterruptedRetry, Partitions]),
-        follows_errors: true,
         cause: "The event counts as done although its HTTP call has failed or was never made.",
         fix: "Check the status of each response, and retry with the same idempotency key or exit. \
             Record the event as done, and acknowledge it, only after the call has succeeded.",
@@ -144,7 +139,6 @@ pub(super) const DIAGNOSES: &[Diagnosis] = &[
     Diagnosis {
         shown_by: LASTING_ERRORS,
         also_explains: WITH_ERRORS,
-        follows_errors: true,
         cause: "The retries run out while the error lasts, or later events are committed past it.",
         fix: "Retry with a backoff until the database is back, or exit. If the service gives up, \
             it must dead-letter the event before it acknowledges it or commits a later offset.",

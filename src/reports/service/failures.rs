@@ -56,15 +56,13 @@ impl ServiceReport<'_> {
         let mut losses = group.failures.iter().filter(|failure| failure.symptom == Symptom::Lost);
         let table =
             losses.find_map(|failure| dead_letter_table(failure.tables, &failure.cell.marks.lost));
-        if let Some(table) = table {
-            return Some(format!(
+        table.map(|table| {
+            format!(
                 "A lost event is in {table}, which fault-free runs never write. If that table \
                  holds dead letters, pass `--dlq-table {}`.",
                 shell_quote(table)
-            ));
-        }
-        let hint = "If the service sends such events to a DLQ, pass `--dlq TOPIC`.";
-        group.diagnosis.follows_errors.then(|| hint.to_owned())
+            )
+        })
     }
 
     fn redrive_hint(&self, failure: &Failure<'_>) -> Option<String> {

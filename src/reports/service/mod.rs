@@ -2,6 +2,7 @@
 //! inconclusive result once, and then what the run did and did not cover.
 
 mod diagnoses;
+mod discovered;
 mod failures;
 mod fault_class;
 mod groups;
@@ -16,6 +17,7 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
+pub(crate) use self::discovered::Discovered;
 pub(crate) use self::fault_class::{ClassesByScenario, FaultClass};
 use self::page::{Page, UNLIMITED};
 use super::console::{Style, state_caveats};
@@ -41,6 +43,7 @@ pub(crate) struct ServiceReport<'a> {
     pub(crate) classes: &'a ClassesByScenario,
     /// The lines of "Not tested". `None` if the run ended after its fault-free runs.
     pub(crate) untested: Option<&'a [String]>,
+    pub(crate) discovered: &'a Discovered,
     /// Whether the user has said where the service puts its dead letters.
     pub(crate) has_dlq: bool,
     pub(crate) output_dir: &'a Path,
@@ -80,6 +83,7 @@ impl ServiceReport<'_> {
             self.write_inconclusive(&mut page, &group);
         }
         page.start_section();
+        page.field("Discovered", &self.discovered.settings(), UNLIMITED);
         self.write_passes(&mut page);
         self.write_warnings(&mut page);
         self.write_columns(&mut page);

@@ -127,6 +127,7 @@ impl Run {
             changes: &self.changes,
             classes: &SCENARIOS.iter().map(|(name, class)| (name.to_string(), *class)).collect(),
             untested: Some(untested.as_slice()),
+            discovered: &Discovered::default(),
             has_dlq: self.has_dlq,
             output_dir: Path::new("try/out"),
             suite_file: Path::new("try/try.yaml"),
@@ -329,7 +330,7 @@ fn ignore_is_suggested_only_if_nothing_but_attempts_differ() {
 }
 
 #[test]
-fn a_loss_after_errors_suggests_declaring_the_dlq() {
+fn a_loss_after_errors_suggests_declaring_the_dlq_table() {
     let loss = || copies("payments", 0, 1);
     let parked = TableChanges { is_written_without_faults: false, ..copies("parked", 1, 0) };
     let mut run = Run::new().fail("keeps-failing", &[parked, loss()]);
@@ -337,8 +338,6 @@ fn a_loss_after_errors_suggests_declaring_the_dlq() {
     let text = run.prose();
     assert!(text.contains("e-0007 lost") && text.contains("`--dlq-table parked`"), "{text}");
 
-    let mut run = Run::new().fail("keeps-failing", &[loss()]);
-    assert!(run.prose().contains("`--dlq TOPIC`"));
     run.has_dlq = true;
     assert!(!run.prose().contains("--dlq"));
     assert!(!Run::new().fail("new-group", &[loss()]).prose().contains("--dlq"));

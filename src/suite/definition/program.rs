@@ -297,9 +297,7 @@ impl ProgramSpec {
             let known = known.join("}, {");
             return Some(format!("unknown placeholder `{{{name}}}`: expected one of {{{known}}}"));
         }
-        let is_valid_char = |c: char| c.is_ascii_alphanumeric() || "._-/:={}".contains(c);
-        let is_invalid_topic = |name: &&String| name.is_empty() || !name.chars().all(is_valid_char);
-        if let Some(name) = self.topic_names().find(is_invalid_topic) {
+        if let Some(name) = self.topic_names().find(|name| !is_topic_name(name)) {
             return Some(format!(
                 "invalid topic name `{name}`: use letters, digits, `.`, `_` and `-`"
             ));
@@ -333,6 +331,12 @@ impl ProgramSpec {
         first_unknown(arguments.chain(self.env.values()), &COMMAND_PLACEHOLDERS, registry)
             .or_else(|| first_unknown(self.topic_names(), &["topic", "group"], None))
     }
+}
+
+/// Whether a setting can have this topic, which may contain placeholders.
+pub(crate) fn is_topic_name(name: &str) -> bool {
+    let is_valid_char = |c: char| c.is_ascii_alphanumeric() || "._-/:={}".contains(c);
+    !name.is_empty() && name.chars().all(is_valid_char)
 }
 
 fn first_unknown<'a>(

@@ -97,6 +97,7 @@ impl Builder<'_> {
             (Setting::Redrive, _) => scenario = scenarios.with_redrive(scenario),
             (Setting::Recovery(prelude), _) => {
                 scenario = prelude.0.clone();
+                scenarios.service.update_names(&mut scenario);
                 if let Some(FaultSpec::Interaction(first)) = scenario.faults.first_mut() {
                     first.later_events = None;
                 }

@@ -25,7 +25,7 @@ impl Scenarios<'_> {
     }
 
     pub(super) fn missing_dlq(&self) -> Planned {
-        require(self.service.consumer.poison.is_some(), "add --poison and --dlq")?;
+        require(self.service.consumer.poison.is_some(), "add --poison")?;
         Ok(vec![self.with_poison(self.without_dlq())])
     }
 
@@ -49,7 +49,7 @@ impl Scenarios<'_> {
     }
 
     pub(super) fn plain_redrive(&self) -> Planned {
-        require(self.service.redriver.is_some(), "add --redrive and --dlq")?;
+        require(self.service.redriver.is_some(), "add --redrive")?;
         Ok(vec![self.with_redrive(self.without_fault(PLAIN_REDRIVE, "The DLQ is redriven"))])
     }
 

@@ -1,0 +1,46 @@
+//! Plans the stages of `chaos` for a service: its fault-free runs until they show no new names, and
+//! then the seeds.
+
+use super::ChaosTest;
+use super::suite::Subject;
+use crate::drivers::pipeline::stages::FinishedStages;
+use crate::drivers::service::discovery::{Discovery, Repeat, mark_first_runs};
+use crate::drivers::{Error, render_problems};
+use crate::plan::Plan;
+
+pub(super) struct ServiceStages {
+    pub test: ChaosTest,
+    pub discovery: Discovery,
+    /// The latest plan, including the units that have not started.
+    pub plan: Plan,
+}
+
+impl ServiceStages {
+    /// The plan of the whole run, or `None` at its end.
+    pub(super) fn plan_next(&mut self, finished: &FinishedStages) -> Result<Option<Plan>, String> {
+        let Subject::Service(service) = &mut self.test.suite.subject else { return Ok(None) };
+        let has_ended = |plan: &Plan| plan.units.iter().all(|unit| finished.has_unit(&unit.id));
+        if finished.plan.units.iter().all(|unit| unit.is_reference()) {
+            if self.discovery.after_fault_free_runs(finished, service)? {
+                self.plan = self.plan_again()?;
+                mark_first_runs(&mut self.plan);
+            }
+        } else if has_ended(&self.plan) && self.discovery.after_faults(finished, service)? {
+            let plan = self.plan_again()?;
+            let plan = self.discovery.keep_finished_cells(plan, finished, Repeat::Disturbed);
+            self.plan = finished.extended_by(plan);
+        }
+        Ok((!has_ended(&self.plan)).then(|| self.plan.clone()))
+    }
+
+    fn plan_again(&self) -> Result<Plan, String> {
+        match self.test.save_and_plan() {
+            Ok((runnable, _)) => Ok(runnable.plan),
+            Err(Error::Problems(problems)) => Err(render_problems(&problems)),
+            Err(error) => {
+                error.print();
+                Err(String::from("the suite was not saved"))
+            }
+        }
+    }
+}

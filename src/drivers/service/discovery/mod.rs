@@ -1,0 +1,146 @@
+//! Learns a service's topics and group from the units that have run, for `try` and `chaos`. They
+//! become ordinary settings of the generated suite, and the units that lacked them run again.
+
+mod names;
+mod replanning;
+mod rules;
+#[cfg(test)]
+mod tests;
+mod usage;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+pub(super) use self::names::Names;
+pub(in crate::drivers) use self::replanning::{Repeat, mark_first_runs};
+use self::rules::Rules;
+use self::usage::Usage;
+use super::description::Service;
+use crate::drivers::pipeline::options::ProgressOutput;
+use crate::drivers::pipeline::stages::FinishedStages;
+use crate::drivers::stderr;
+use crate::plan::Unit;
+use crate::reports::service::Discovered;
+
+/// A service that makes up a topic at each start would otherwise be planned for ever.
+const MAX_REVISIONS: u32 = 12;
+
+pub(in crate::drivers) struct Discovery {
+    rules: Rules,
+    /// How often the names have changed.
+    revision: u32,
+    /// Of the latest fault-free run.
+    ordinary_usage: Usage,
+    usage_by_unit: BTreeMap<String, Usage>,
+    /// The topics that were written after a fault, a poison message or a bad message.
+    written_after_errors: BTreeSet<String>,
+    progress: ProgressOutput,
+}
+
+impl Discovery {
+    pub(in crate::drivers) fn new(service: &Service, progress: ProgressOutput) -> Self {
+        Self {
+            rules: Rules::new(Names::of(&service.consumer)),
+            revision: 0,
+            ordinary_usage: Usage::default(),
+            usage_by_unit: BTreeMap::new(),
+            written_after_errors: BTreeSet::new(),
+            progress,
+        }
+    }
+
+    /// Learns from the baseline of the plan's cells. Returns whether `service` has new settings.
+    pub(in crate::drivers) fn after_fault_free_runs(
+        &mut self,
+        finished: &FinishedStages,
+        service: &mut Service,
+    ) -> Result<bool, String> {
+        self.read_new_units(finished);
+        let mut cells = finished.plan.cells.iter();
+        let Some(usage) = cells.find_map(|cell| self.usage_by_unit.get(&cell.baseline)) else {
+            return Ok(false);
+        };
+        self.rules.learn_without_faults(usage);
+        let group = self.rules.names.source_group();
+        if usage.share_groups.iter().any(|name| name == group) {
+            return Err(String::from(
+                "the service is a Kafka share consumer: test it in a suite, with `subscription: \
+                 share_group`",
+            ));
+        }
+        self.ordinary_usage = usage.clone();
+        self.update(service)
+    }
+
+    /// Learns from the units of the latest stage. Returns whether `service` has new settings.
+    pub(in crate::drivers) fn after_faults(
+        &mut self,
+        finished: &FinishedStages,
+        service: &mut Service,
+    ) -> Result<bool, String> {
+        let mut units = self.read_new_units(finished);
+        // Of two DLQs, the suite gets the one for valid events.
+        units.sort_by_key(|unit| (!unit.is_reference(), unit.has_bad_message()));
+        for unit in units {
+            let usage = &self.usage_by_unit[&unit.id];
+            if unit.is_reference() {
+                self.rules.note_ordinary_topics(usage);
+            }
+            self.rules.learn_after_errors(usage);
+            let topics = usage.written.iter().map(|written| written.topic.clone());
+            self.written_after_errors.extend(topics);
+        }
+        self.update(service)
+    }
+
+    fn read_new_units<'a>(&mut self, finished: &'a FinishedStages) -> Vec<&'a Unit> {
+        let mut units = Vec::from_iter(&finished.plan.units);
+        units.retain(|unit| !self.usage_by_unit.contains_key(&unit.id));
+        for unit in &units {
+            self.usage_by_unit.insert(unit.id.clone(), Usage::of(unit, finished));
+        }
+        units
+    }
+
+    fn update(&mut self, service: &mut Service) -> Result<bool, String> {
+        if self.rules.names == Names::of(&service.consumer) {
+            return Ok(false);
+        }
+        self.revision += 1;
+        if self.revision > MAX_REVISIONS {
+            return Err(format!(
+                "the service uses other topics in each run ({}): give them fixed names",
+                self.summary().settings()
+            ));
+        }
+        self.rules.names.clone().apply_to(&mut service.consumer);
+        if self.progress != ProgressOutput::Nothing {
+            stderr::message(&format!("discovered {}; planning again", self.summary().settings()));
+        }
+        Ok(true)
+    }
+
+    pub(in crate::drivers) fn summary(&self) -> Discovered {
+        let Rules { given, names, ordinary_topics, .. } = &self.rules;
+        let is_new = |topic: &&String| !given.explains_write(topic);
+        let is_unexplained = |topic: &&String| !names.explains_write(topic);
+        let after_errors = self.written_after_errors.difference(ordinary_topics);
+        let (retried, set_aside): (Vec<&String>, Vec<&String>) =
+            after_errors.filter(is_unexplained).partition(|topic| self.ordinary_usage.reads(topic));
+        let is_idle = |topic: &&String| {
+            is_unexplained(topic) && !retried.contains(topic) && !given.topics.contains(topic)
+        };
+        let subscribed = self.ordinary_usage.read.iter().map(|read| &read.topic);
+        let idle_inputs = subscribed.filter(is_idle).cloned().collect();
+        Discovered {
+            source: names.topics.first().filter(is_new).cloned(),
+            group: names.group.clone().filter(|_| given.group.is_none()),
+            outputs: names.outputs.iter().filter(is_new).cloned().collect(),
+            dlqs: names.dlq.iter().filter(is_new).chain(set_aside).cloned().collect(),
+            retry_topics: names.retry_topic.iter().filter(is_new).chain(retried).cloned().collect(),
+            databases: self.ordinary_usage.databases.clone(),
+            logins: self.ordinary_usage.logins.clone(),
+            idle_inputs,
+            uncompared: ordinary_topics.iter().filter(is_unexplained).cloned().collect(),
+        }
+    }
+}

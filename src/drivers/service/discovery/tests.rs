@@ -1,0 +1,134 @@
+//! The settings that follow from each kind of traffic.
+
+use super::*;
+use crate::evidence::event::names::{ReadTopic, WrittenTopic};
+
+fn words(text: &str) -> Vec<String> {
+    text.split_whitespace().map(str::to_owned).collect()
+}
+
+/// `read` has `TOPIC` or `TOPIC:GROUP`. Each of `written` gets events.
+fn usage(read: &str, written: &str) -> Usage {
+    let to_read = |word: String| match word.split_once(':') {
+        Some((topic, group)) => ReadTopic { topic: topic.into(), group: Some(group.into()) },
+        None => ReadTopic { topic: word.clone(), group: None },
+    };
+    let with_events = WrittenTopic { has_events: true, after_delivery: true, ..Default::default() };
+    let to_written = |topic| WrittenTopic { topic, ..with_events.clone() };
+    Usage {
+        read: words(read).into_iter().map(to_read).collect(),
+        written: words(written).into_iter().map(to_written).collect(),
+        has_effect: true,
+        ..Usage::default()
+    }
+}
+
+fn names(topics: &str, group: &str) -> Names {
+    Names { topics: words(topics), group: words(group).pop(), ..Names::default() }
+}
+
+fn learned(given: Names, usage: &Usage) -> Rules {
+    let mut rules = Rules::new(given);
+    rules.learn_without_faults(usage);
+    rules
+}
+
+#[test]
+fn generated_and_given_names_are_not_planned_again() {
+    for (given, read) in [
+        (Names::default(), "{topic}:{group} settings"),
+        (Names::default(), ""),
+        (names("orders", "billing"), "orders:billing refunds:billing"),
+        (names("orders", "billing"), "parcels:depot"),
+        (names("orders", "billing"), "orders:depot"),
+    ] {
+        assert_eq!(learned(given.clone(), &usage(read, "")).names, given, "{read}");
+    }
+}
+
+#[test]
+fn the_main_subscription_gets_the_message() {
+    for (given_group, read, topics, group) in [
+        ("", "orders:billing", "orders", "billing"),
+        ("", "orders:{group}", "orders", ""),
+        ("", "{topic}:billing", "", "billing"),
+        ("", "orders", "orders", ""),
+        ("", "dlt:a cache orders:b failed:c", "orders cache dlt failed", "b"),
+        ("b", "accounts:a orders:b", "orders accounts", "b"),
+        ("", "orders-dlq:repair", "orders-dlq", "repair"),
+    ] {
+        let rules = learned(names("", given_group), &usage(read, ""));
+        assert_eq!(rules.names, names(topics, group), "{read}");
+    }
+}
+
+#[test]
+fn a_rejected_message_goes_to_the_next_topic_but_never_to_a_dlq_listener() {
+    let subscriptions = "a:first b:second dlq:third";
+    let mut rules = learned(Names::default(), &usage(subscriptions, ""));
+    let rejection = Usage { is_rejected: true, ..usage(subscriptions, "parked") };
+    rules.learn_without_faults(&rejection);
+    assert_eq!(rules.names, names("b a dlq", "second"));
+
+    let mut accepting = rules.clone();
+    accepting.learn_without_faults(&usage(subscriptions, ""));
+    assert_eq!(accepting.names, rules.names);
+    for _ in 0..2 {
+        rules.learn_without_faults(&rejection);
+        assert_eq!(rules.names, names("a b dlq", "first"));
+    }
+}
+
+#[test]
+fn every_topic_that_the_events_cause_is_an_output() {
+    let mut traffic = usage("{topic}:{group}", "totals heartbeat parked labels payment-failed");
+    traffic.written[0].has_events = false;
+    traffic.written[1].has_events = false;
+    traffic.written[1].before_delivery = true;
+    traffic.written[2].only_poison = true;
+    let rules = learned(Names { outputs: words("labels"), ..Names::default() }, &traffic);
+    assert_eq!(rules.names.outputs, words("labels totals payment-failed"));
+    assert_eq!(rules.names.dlq.as_deref(), Some("parked"));
+    assert_eq!(Vec::from_iter(rules.ordinary_topics), ["heartbeat"]);
+}
+
+#[test]
+fn a_topic_that_is_written_only_after_an_error_is_a_dlq_or_a_retry_topic() {
+    let read = "in:g later:g in-retry:other in-dlt:other";
+    let mut rules = learned(Names::default(), &usage(read, "out"));
+    assert!(rules.names.outputs.is_empty(), "a run with other names shows no rejection");
+    rules.learn_without_faults(&usage(read, "out"));
+    rules.learn_after_errors(&usage(read, "out alerts later in-retry in-dlt"));
+    let expected = Names {
+        outputs: words("out"),
+        dlq: Some(String::from("in-dlt")),
+        retry_topic: Some(String::from("later")),
+        ..names("in in-retry", "g")
+    };
+    assert_eq!(rules.names, expected);
+}
+
+#[test]
+fn a_topic_of_another_fault_free_workload_is_no_dlq() {
+    let mut rules = Rules::default();
+    rules.note_ordinary_topics(&usage("", "bonuses"));
+    rules.learn_after_errors(&usage("", "bonuses parked"));
+    assert_eq!(rules.names.dlq.as_deref(), Some("parked"));
+}
+
+#[test]
+fn the_summary_has_only_what_was_not_given() {
+    let ordinary_usage = usage("orders:billing refunds:billing", "labels");
+    let discovery = Discovery {
+        rules: learned(names("orders", "billing"), &ordinary_usage),
+        revision: 1,
+        ordinary_usage,
+        usage_by_unit: BTreeMap::new(),
+        written_after_errors: words("labels parked").into_iter().collect(),
+        progress: ProgressOutput::Nothing,
+    };
+    let summary = discovery.summary();
+    let expected = "further input refunds; output labels; DLQ parked (written only after an error)";
+    assert_eq!(summary.settings(), expected);
+    assert_eq!(summary.gaps(), ["events in refunds (choose the input with --topic)"]);
+}

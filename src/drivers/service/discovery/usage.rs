@@ -1,0 +1,91 @@
+//! Reads from a unit's history which topics, groups and databases its service used.
+
+use std::collections::BTreeSet;
+
+use crate::drivers::generated::scenario::CONSUMER;
+use crate::drivers::pipeline::stages::FinishedStages;
+use crate::drivers::service::description::{REDRIVER, RELAY};
+use crate::evidence::event::Event;
+use crate::evidence::event::names::{ReadTopic, UsedNames, WrittenTopic};
+use crate::evidence::event::table::TableKind;
+use crate::names::BrokerKind;
+use crate::plan::Unit;
+use crate::suite::program::{fill_placeholders, is_topic_name};
+
+#[derive(Debug, Clone, Default)]
+pub(super) struct Usage {
+    /// By the consumer.
+    pub read: Vec<ReadTopic>,
+    /// By the consumer and its relay.
+    pub written: Vec<WrittenTopic>,
+    /// The topics that the redriver read.
+    pub redriven: Vec<String>,
+    pub share_groups: Vec<String>,
+    /// Generated names are left out of these two.
+    pub databases: BTreeSet<String>,
+    pub logins: BTreeSet<String>,
+    pub is_rejected: bool,
+    /// Whether any compared effect source was written.
+    pub has_effect: bool,
+}
+
+impl Usage {
+    /// Empty if the unit left no history.
+    pub(super) fn of(unit: &Unit, finished: &FinishedStages) -> Self {
+        let mut usage = Self::default();
+        let Some(history) = finished.global_history(unit) else { return usage };
+        for event in history.events() {
+            match event {
+                Event::UsedNames(used) => usage.add(used.clone(), unit.broker),
+                Event::LoggedIn { database, user } => {
+                    usage.databases.extend(database.clone());
+                    usage.logins.extend(user.clone());
+                }
+                Event::MessageRejected { .. } => usage.is_rejected = true,
+                Event::Table(table) if table.kind != TableKind::Dlq => {
+                    usage.has_effect |= table.writes > 0;
+                }
+                _ => {}
+            }
+        }
+        usage
+    }
+
+    fn add(&mut self, mut used: UsedNames, broker: BrokerKind) {
+        used.read.retain_mut(|read| respell(&mut read.topic, broker));
+        used.written.retain_mut(|written| respell(&mut written.topic, broker));
+        match used.worker.as_str() {
+            CONSUMER => {
+                self.read.extend(used.read);
+                self.written.extend(used.written);
+                self.share_groups.extend(used.share_groups);
+            }
+            RELAY => self.written.extend(used.written),
+            REDRIVER => self.redriven.extend(used.read.into_iter().map(|read| read.topic)),
+            _ => {}
+        }
+    }
+
+    pub(super) fn reads(&self, topic: &str) -> bool {
+        self.read.iter().any(|read| read.topic == topic)
+    }
+
+    pub(super) fn writes(&self, topic: &str) -> bool {
+        self.written.iter().any(|written| written.topic == topic)
+    }
+
+    pub(super) fn groups_of(&self, topic: &str) -> Vec<&str> {
+        let reads = self.read.iter().filter(|read| read.topic == topic);
+        reads.filter_map(|read| read.group.as_deref()).collect()
+    }
+}
+
+/// Gives a topic the spelling of a setting. False if no setting can have it.
+fn respell(topic: &mut String, broker: BrokerKind) -> bool {
+    let generated_dlq = match broker {
+        BrokerKind::Kafka => "{topic}.DLT",
+        BrokerKind::Pulsar => "{topic}-{group}-DLQ",
+    };
+    *topic = fill_placeholders(topic, &[("dlq", generated_dlq)]);
+    is_topic_name(topic)
+}

@@ -1,0 +1,61 @@
+//! The names that `try` or `chaos` learned from a service's traffic, and their sentences.
+
+use std::collections::BTreeSet;
+
+use crate::checks::format_ids;
+use crate::reports::text::escape_line;
+
+/// Has none of the topics and groups that the user gave.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct Discovered {
+    /// The topic that got the messages.
+    pub(crate) source: Option<String>,
+    pub(crate) group: Option<String>,
+    pub(crate) outputs: BTreeSet<String>,
+    pub(crate) dlqs: BTreeSet<String>,
+    pub(crate) retry_topics: BTreeSet<String>,
+    pub(crate) databases: BTreeSet<String>,
+    pub(crate) logins: BTreeSet<String>,
+    /// Subscribed topics that got no message.
+    pub(crate) idle_inputs: BTreeSet<String>,
+    /// Topics that the service writes regardless of the usual events.
+    pub(crate) uncompared: BTreeSet<String>,
+}
+
+impl Discovered {
+    /// One line, which is empty if nothing was discovered.
+    pub(crate) fn settings(&self) -> String {
+        let after_error = " (written only after an error)";
+        let mut parts = Vec::new();
+        parts.extend(self.source.iter().map(|topic| format!("topic {topic}")));
+        parts.extend(self.group.iter().map(|group| format!("group {group}")));
+        for (label, names, note) in [
+            ("further input", &self.idle_inputs, ""),
+            ("output", &self.outputs, ""),
+            ("retry topic", &self.retry_topics, after_error),
+            ("DLQ", &self.dlqs, after_error),
+            ("database", &self.databases, ""),
+            ("login", &self.logins, ""),
+        ] {
+            if !names.is_empty() {
+                let plural = if names.len() > 1 { "s" } else { "" };
+                parts.push(format!("{label}{plural} {}{note}", format_ids(names)));
+            }
+        }
+        escape_line(&parts.join("; "))
+    }
+
+    /// Lines for "Not tested".
+    pub(crate) fn gaps(&self) -> Vec<String> {
+        let mut gaps = Vec::new();
+        if !self.idle_inputs.is_empty() {
+            let topics = format_ids(&self.idle_inputs);
+            gaps.push(format!("events in {topics} (choose the input with --topic)"));
+        }
+        if !self.uncompared.is_empty() {
+            let topics = format_ids(&self.uncompared);
+            gaps.push(format!("messages to {topics} (not caused by the events; add --output)"));
+        }
+        gaps
+    }
+}
