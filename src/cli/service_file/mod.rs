@@ -3,6 +3,7 @@
 
 mod keys;
 mod merge;
+mod refusal;
 mod schema;
 mod settings;
 #[cfg(test)]
@@ -16,6 +17,8 @@ use clap::{ArgMatches, Args, Command};
 
 use self::keys::SUBCOMMANDS;
 use self::merge::Selection;
+pub(super) use self::refusal::refusal;
+use self::settings::Setting;
 use super::output;
 use crate::drivers::Error;
 use crate::suite::problem::ProblemDetails;
@@ -76,12 +79,7 @@ pub(super) fn expand(
         note += &format!(", except `{}`", selection.unused.join("`, `"));
     }
     let used = selection.settings.iter().filter(|setting| !setting.values.is_empty());
-    let origins = used.map(|setting| Origin {
-        name: setting.key.name.to_owned(),
-        values: setting.values.clone(),
-        file_and_line: source.file_and_line(&setting.path),
-    });
-    let origins: Vec<Origin> = origins.collect();
+    let origins: Vec<Origin> = used.map(|setting| Origin::of(setting, &source)).collect();
     let mut arguments = vec![program.clone(), word.clone()];
     arguments.extend(selection.arguments(flags));
     Ok(Some(Expanded { arguments, note, origins }))
@@ -181,6 +179,14 @@ impl Expanded {
 }
 
 impl Origin {
+    fn of(setting: &Setting<'_>, source: &SourceFile) -> Self {
+        Self {
+            name: setting.key.name.to_owned(),
+            values: setting.values.clone(),
+            file_and_line: source.file_and_line(&setting.path),
+        }
+    }
+
     fn is_mentioned_in(&self, message: &str) -> bool {
         let mut words = message.split(|c: char| !c.is_alphanumeric() && c != '-');
         let names_option = words.any(|word| word.strip_prefix("--") == Some(self.name.as_str()));

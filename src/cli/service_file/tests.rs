@@ -52,8 +52,8 @@ fn flags_replace_values_and_lists_but_merge_with_mappings() {
 
 #[test]
 fn a_flag_can_require_a_key() {
-    let expected = "--broker=kafka --dlq=dead --poison bad -- ./run --fast";
-    assert_eq!(arguments("dlq: dead", "try --poison bad"), expected);
+    let expected = "--broker=kafka --poison=bad --publish-timeout 9 -- ./run --fast";
+    assert_eq!(arguments("poison: bad", "try --publish-timeout 9"), expected);
 }
 
 #[test]
@@ -89,7 +89,7 @@ fn mistakes_are_located() {
         ("env: [A]", Rule::WrongType, 7, "expected NAME=VALUE"),
         ("quiet: 1", Rule::WrongType, 8, "`true` or `false`"),
         ("try: {broker: kafak}", Rule::UnknownWord, 15, "did you mean `kafka`?"),
-        ("poison: bad", Rule::MissingKey, 1, "--dlq"),
+        ("publish-timeout: 9", Rule::MissingKey, 1, "--poison"),
     ] {
         let problems = expand_with(&definition(), &format!("{BASE}{keys}\n"), "try");
         let problems = problems.expect_err("a mistake");

@@ -52,3 +52,32 @@ fn validate_locates_a_mistake_that_a_suite_directory_ignores() {
     by_name.expect_exit_code(2);
     assert!(by_name.stderr.contains("ackproof try --file ackproof.yaml"), "{}", by_name.stderr);
 }
+
+#[test]
+fn validate_refuses_what_try_would_and_writes_nothing() {
+    let dir = tempfile::tempdir().unwrap();
+    for (key, message) in [
+        ("only: nothing", "unknown scenario `nothing`"),
+        ("migrate: no-such-program", "`no-such-program` not found"),
+        ("env: {URL: '{jdbc}'}", "unknown placeholder `{jdbc}`"),
+    ] {
+        fs::write(dir.path().join("ackproof.yaml"), format!("{SERVICE}{key}\n")).unwrap();
+        let output = run_in(dir.path(), "validate");
+        output.expect_exit_code(2);
+        for part in [message, "ackproof.yaml:7"] {
+            assert!(output.stdout.contains(part), "{}", output.stdout);
+        }
+        assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 1);
+    }
+}
+
+#[test]
+fn validate_finds_the_paths_of_a_file_in_another_directory() {
+    let root = tempfile::tempdir().unwrap();
+    let dir = root.path().join("billing");
+    fs::create_dir(&dir).unwrap();
+    fs::write(dir.join("ackproof.yaml"), format!("{SERVICE}schema: tables.sql\n")).unwrap();
+    run_in(root.path(), "validate billing").expect_exit_code(2);
+    fs::write(dir.join("tables.sql"), "CREATE TABLE payments (id text);").unwrap();
+    run_in(root.path(), "validate billing").expect_exit_code(0);
+}

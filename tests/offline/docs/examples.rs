@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::path::Path;
+use std::process::Command;
 
 use ackproof::reports::conformance::Implementation;
 use ackproof::suite;
@@ -54,11 +55,23 @@ fn write(path: &Path, text: &str) -> Result<(), String> {
     fs::write(path, text).map_err(|error| error.to_string())
 }
 
+/// The example has no project around it, so `validate` may miss its files and programs.
+fn check_service_file(text: &str) -> Result<(), String> {
+    let directory = tempfile::tempdir().unwrap();
+    write(&directory.path().join("ackproof.yaml"), text)?;
+    let mut command = Command::new(env!("CARGO_BIN_EXE_ackproof"));
+    command.args(["validate", "--message-format=json"]).current_dir(directory.path());
+    let problems = String::from_utf8(command.output().unwrap().stdout).unwrap();
+    let mistake = problems.lines().find(|line| !line.contains(r#""rule":"out-of-bounds""#));
+    mistake.map_or(Ok(()), |line| Err(line.to_owned()))
+}
+
 /// Adds a suite example to the directory, or checks any other example directly.
 fn add_example(directory: &Path, block: &Block) -> Result<(), String> {
     let unnamed = directory.join(format!("line-{}.yaml", block.line));
     let tag = block.tag.as_str();
     match tag.split_once('=').unwrap_or((tag, "")) {
+        ("" | "file", _) if block.text.contains("kind: service") => check_service_file(&block.text),
         ("", "") => write(&unnamed, &block.text),
         ("scenario", "") => write(&unnamed, &complete_scenario(block)),
         ("file", path) => write(&directory.join(path), &block.text),

@@ -1,0 +1,51 @@
+//! Finds what `try` would refuse in a well-formed service file, but starts and writes nothing.
+
+use std::path::Path;
+use std::process;
+
+use clap::Command;
+use serde_json::Value;
+
+use super::merge::Selection;
+use super::{Origin, load, settings};
+use crate::cli::try_command;
+use crate::evidence::secrets::redact;
+use crate::suite::Problem;
+use crate::suite::rule::Rule;
+use crate::suite::source::YamlPath;
+
+const SUBCOMMAND: &str = "try";
+
+/// `None` also for a malformed file, whose problems [`super::validate`] reports.
+pub(in crate::cli) fn refusal(parser: &Command, path: &Path) -> Option<Problem> {
+    let source = load(path).ok()?;
+    let selection = Selection::new(parser, SUBCOMMAND, &settings::read(parser, &source).ok()?);
+    let definition = parser.find_subcommand(SUBCOMMAND)?.clone().no_binary_name(true);
+    let matches = definition.try_get_matches_from(selection.arguments(&[])).ok()?;
+    let outcome = try_command::check(&matches);
+    // Paths are relative to where `try` starts: here with `--file`, or else beside the file.
+    let message = outcome.or_else(|error| check_beside(path).unwrap_or(Err(error))).err()?;
+    let mut settings = selection.settings.iter();
+    let cause = settings.find(|setting| Origin::of(setting, &source).is_mentioned_in(&message));
+    let location = cause.map_or_else(YamlPath::default, |setting| setting.path.clone());
+    let help = String::from("correct this, because `ackproof try` stops with the same error");
+    Some(source.problem_with_help(Rule::OutOfBounds, &location, redact(&message), Some(help)))
+}
+
+/// Checks the file from its own directory. `None` if that is the current one. This takes another
+/// process, because Compose files and schemas are cached by their relative paths.
+fn check_beside(path: &Path) -> Option<Result<(), String>> {
+    let dir = path.parent()?.canonicalize().ok()?;
+    if dir == Path::new(".").canonicalize().ok()? {
+        return None;
+    }
+    let mut command = process::Command::new(std::env::current_exe().ok()?);
+    command.args(["validate", "--message-format=json", "--"]).arg(path.file_name()?);
+    let output = command.current_dir(dir).output().ok()?;
+    if output.status.success() {
+        return Some(Ok(()));
+    }
+    let mut problems = serde_json::Deserializer::from_slice(&output.stdout).into_iter::<Value>();
+    let problem = problems.next()?.ok()?;
+    Some(Err(problem["message"].as_str()?.to_owned()))
+}
