@@ -8,7 +8,7 @@ mod settings;
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use self::files::{MountedFiles, mounted_files};
+use self::files::{MountedFiles, Source, init_files, mounted_files};
 use super::project::{Project, Service};
 use crate::evidence::secrets::{register, register_process};
 use crate::suite::program::ProgramSpec;
@@ -17,6 +17,8 @@ use crate::suite::program::ProgramSpec;
 const USER_VARIABLES: [&str; 2] = ["POSTGRES_USER", "POSTGRESQL_USERNAME"];
 const DATABASE_VARIABLES: [&str; 2] = ["POSTGRES_DB", "POSTGRESQL_DATABASE"];
 const PASSWORD_VARIABLES: [&str; 2] = ["POSTGRES_PASSWORD", "POSTGRESQL_PASSWORD"];
+/// The init scripts besides plain SQL.
+const OTHER_SCRIPTS: [&str; 4] = [".sh", ".sql.gz", ".sql.xz", ".sql.zst"];
 
 #[derive(Clone)]
 pub(crate) struct DatabaseSettings {
@@ -70,6 +72,22 @@ impl DatabaseSettings {
         &self.servers[0].service
     }
 
+    /// The first server's init scripts that are plain SQL, in their order.
+    pub(crate) fn sql_scripts(&self) -> Vec<String> {
+        let mut files = init_files(&self.servers[0].files);
+        files.retain(|name, _| name.ends_with(".sql"));
+        files.values().map(|path| path.display().to_string()).collect()
+    }
+
+    /// Whether [`Self::sql_scripts`] are the whole set-up.
+    pub(crate) fn has_only_sql_scripts(&self) -> bool {
+        let [server] = self.servers.as_slice() else { return false };
+        let is_other = |name: &String| OTHER_SCRIPTS.iter().any(|suffix| name.ends_with(suffix));
+        server.service.build.is_none()
+            && server.files.values().all(|source| matches!(source, Source::Host(_)))
+            && !init_files(&server.files).keys().any(is_other)
+    }
+
     pub(super) fn register_secrets(&self) {
         for server in &self.servers {
             let mut variables = server.service.owned_variables();
@@ -120,6 +138,21 @@ mod tests {
         assert!(error.contains("(a, b) with the same database name"), "{error}");
         services["b"]["environment"] = json!({"POSTGRES_USER": "maps"});
         assert_eq!(settings_of(services).expect("settings").first_service().name, "b");
+    }
+
+    #[test]
+    fn sql_scripts_cannot_stand_for_a_shell_script() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let target = "/docker-entrypoint-initdb.d";
+        let volume = json!({"type": "bind", "source": folder.path(), "target": target});
+        let settings = settings_of(json!({"db": {"volumes": [volume]}})).expect("settings");
+        for (name, expected) in [("2.sql", true), ("1.sql", true), ("a.md", true), ("3.sh", false)]
+        {
+            std::fs::write(folder.path().join(name), "").expect("written");
+            assert_eq!(settings.has_only_sql_scripts(), expected, "{name}");
+        }
+        let paths = ["1.sql", "2.sql"].map(|name| folder.path().join(name).display().to_string());
+        assert_eq!(settings.sql_scripts(), paths);
     }
 
     #[test]

@@ -72,6 +72,16 @@ impl ServerPool {
         task
     }
 
+    /// Why this seed cannot be made. An interruption does not count.
+    pub(in crate::run) async fn seed_error(
+        &self,
+        request: &SeedRequest,
+        database: &DatabaseSettings,
+    ) -> Option<EnvError> {
+        let error = self.seed(request, database).await.err()?;
+        (!*self.launcher.setup.cancel.borrow()).then_some(error)
+    }
+
     /// Call this once the servers are removed.
     pub(in crate::run) async fn remove_seeds(&self) {
         let setup = &self.launcher.setup;

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use crate::containers::compose::project::{Project, Service, Volume};
 use crate::process::container::upload::{Content, Entry};
 
+const INIT_FOLDER: &str = "/docker-entrypoint-initdb.d";
 const DEFAULT_DATA_FOLDER: &str = "/var/lib/postgresql/data";
 /// These hold the state of the user's own server, or describe the host.
 const SKIPPED_TARGETS: [&str; 9] = [
@@ -70,6 +71,23 @@ pub(super) fn mounted_files(project: &Project, service: &Service) -> MountedFile
         }
     }
     files
+}
+
+/// The host's file for each name in the folder of init scripts.
+pub(super) fn init_files(files: &MountedFiles) -> BTreeMap<String, PathBuf> {
+    let init_folder = Path::new(INIT_FOLDER);
+    let name_of = |path: &Path| path.file_name().unwrap_or_default().to_string_lossy().into_owned();
+    let mut by_name = BTreeMap::new();
+    for (target, source) in files {
+        let Source::Host(source) = source else { continue };
+        if target == init_folder {
+            let entries = source.read_dir().into_iter().flatten().flatten();
+            by_name.extend(entries.map(|entry| (name_of(&entry.path()), entry.path())));
+        } else if target.parent() == Some(init_folder) {
+            by_name.insert(name_of(target), source.clone());
+        }
+    }
+    by_name
 }
 
 fn is_input(service: &Service, volume: &Volume) -> bool {

@@ -1,5 +1,7 @@
 //! Gives a Compose unit its PostgreSQL server, and applies the test's own schemas to it.
 
+use std::sync::Once;
+
 use crate::containers::compose::database::DatabaseSettings;
 use crate::containers::compose::database::seed::SeedOptions;
 use crate::containers::compose::stack::Stack;
@@ -30,8 +32,10 @@ impl ProjectDatabase {
         Self { settings: stack.database.clone(), schemas }
     }
 
+    /// If the project's set-up fails, its SQL scripts are applied as schemas, which is more
+    /// lenient. Projects rely on that since release 0.2.0.
     pub(in crate::run) async fn acquire(
-        &self,
+        &mut self,
         servers: &ServerPool,
         unit: &Unit,
     ) -> Result<PrivateCopy, ClassifiedError> {
@@ -42,12 +46,24 @@ impl ProjectDatabase {
         let has_migration = unit.programs().any(|program| !program.migrate.is_empty());
         let database_name = unit.programs().find_map(|program| program.database_name.clone());
         let compose = unit.programs().find_map(|program| program.compose.clone());
-        let request = SeedRequest {
+        let mut request = SeedRequest {
             compose: compose.unwrap_or_default(),
             pinned: unit.database.clone(),
             options: SeedOptions { runs_init_scripts: !has_schema, database_name },
             has_own_tables: has_schema || has_migration,
         };
+        let has_fallback = request.has_own_tables || settings.has_only_sql_scripts();
+        if has_fallback && let Some(error) = servers.seed_error(&request, settings).await {
+            warn_of_fallback(&error);
+            if !has_schema {
+                self.schemas = settings.sql_scripts();
+            }
+            request.options.runs_init_scripts = false;
+            request.compose.pinned_postgres = true;
+            if servers.seed_error(&request, settings).await.is_some() {
+                return servers.acquire_private_copy(&unit.database).await;
+            }
+        }
         servers.acquire_seeded_copy(&request, settings).await
     }
 
@@ -58,4 +74,12 @@ impl ProjectDatabase {
         }
         Ok(())
     }
+}
+
+/// Warns once, though every unit falls back.
+fn warn_of_fallback(error: &EnvError) {
+    static WARNING: Once = Once::new();
+    WARNING.call_once(|| {
+        tracing::warn!("{error}; using ackproof's image and the rules of `--schema` instead");
+    });
 }
