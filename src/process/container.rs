@@ -21,7 +21,7 @@ use bollard::query_parameters::{
 use futures_util::{Stream, StreamExt};
 use tokio::io::AsyncWriteExt;
 use tokio::runtime::Handle;
-use tokio::sync::oneshot;
+use tokio::sync::{OnceCell, oneshot};
 
 use self::processes::{Container, Registration};
 use self::upload::Entry;
@@ -50,8 +50,8 @@ pub(crate) struct ContainerTemplate {
     pub body: ContainerCreateBody,
 }
 
-/// Starts the program as the image's user. Without a template, it is on the host's network. The
-/// engine removes the container when the process exits, even if the runner is gone by then.
+/// Without a template, the program runs on the host's network and as the current user. The engine
+/// removes the container when the process exits, even if the runner is gone by then.
 pub(super) async fn spawn(
     program: &ProcessSpec,
     image: &str,
@@ -67,7 +67,9 @@ pub(super) async fn spawn(
         }
         None => {
             let docker = DockerConnection::open().await?.docker;
-            (docker, RelayListener::on_host_network(), ContainerCreateBody::default())
+            let user = Some(container_user(&docker).await);
+            let body = ContainerCreateBody { user, ..ContainerCreateBody::default() };
+            (docker, RelayListener::on_host_network(), body)
         }
     };
     let listener = listener.map_err(|e| EnvError::new(&context, e))?;
@@ -134,7 +136,7 @@ async fn start_worker(
     is_isolated: bool,
 ) -> io::Result<Registration> {
     if !is_isolated {
-        upload::upload(docker, id, "/", vec![Entry::relay()?]).await?;
+        upload::upload(docker, id, "/", Entry::relay()?).await?;
     }
     let relay = start_relay(docker, id, listener).await?;
     let procfs = relay.procfs().await?;
@@ -194,6 +196,19 @@ async fn remove_and_read_output(
         "" => String::new(),
         tail => format!("; output: {}", redact_log(tail)),
     }
+}
+
+/// The current user's `UID:GID` inside a container. A rootless engine maps its own user to root.
+async fn container_user(docker: &Docker) -> String {
+    static ROOTLESS: OnceCell<bool> = OnceCell::const_new();
+    let rootless = ROOTLESS.get_or_init(|| async {
+        let options = docker.info().await.ok().and_then(|info| info.security_options);
+        options.unwrap_or_default().contains(&String::from("name=rootless"))
+    });
+    if *rootless.await {
+        return String::from("0:0");
+    }
+    format!("{}:{}", nix::unistd::getuid(), nix::unistd::getgid())
 }
 
 fn container_config(

@@ -137,7 +137,7 @@ async fn import_image(docker: &Docker) -> io::Result<String> {
     let tag = &hash[..16];
     let name = format!("{REPOSITORY}:{tag}");
     if docker.inspect_image(&name).await.is_err() {
-        let archive = write_archive(vec![Entry::relay()?], Vec::<u8>::new()).await?;
+        let archive = write_archive(Entry::relay()?, Vec::<u8>::new()).await?;
         let options = CreateImageOptionsBuilder::new().from_src("-").repo(REPOSITORY).tag(tag);
         let body = body_full(archive.into());
         let progress = docker.create_image(Some(options.build()), Some(body), None);

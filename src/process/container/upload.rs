@@ -35,11 +35,16 @@ pub(crate) enum Content {
 }
 
 impl Entry {
-    /// The relay's executable, relative to the root.
-    pub(crate) fn relay() -> io::Result<Self> {
-        let path = PathBuf::from(relay::PATH.trim_start_matches('/'));
-        let content = Content::Bytes(relay::executable()?.to_vec());
-        Ok(Self { path, mode: 0o755, owner: (0, 0), content })
+    /// The relay's executable and its folder, for every user. They are relative to the root.
+    pub(crate) fn relay() -> io::Result<Vec<Self>> {
+        let entry = |path: &str, content| Self {
+            path: path.trim_start_matches('/').into(),
+            mode: 0o755,
+            owner: (0, 0),
+            content,
+        };
+        let executable = Content::Bytes(relay::executable()?.to_vec());
+        Ok(vec![entry(relay::FOLDER, Content::Folder), entry(relay::PATH, executable)])
     }
 }
 
