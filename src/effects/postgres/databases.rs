@@ -209,7 +209,7 @@ impl UnitDatabase {
             self.end_setup().await?;
         }
         if let Some(destination) = &recording.default_destination {
-            added.watch(&[], Some(destination)).await?;
+            added.audit_own_tables(&[], Some(destination)).await?;
         }
         if recording.has_advanced_sequences {
             added.advance_own_sequences().await?;
@@ -236,10 +236,10 @@ impl UnitDatabase {
                     remaining.push(entry);
                 }
             }
-            database.watch(&entries, default_destination).await?;
+            database.audit_own_tables(&entries, default_destination).await?;
         }
         // This reports a table that no database has.
-        self.watch(&remaining, default_destination).await
+        self.audit_own_tables(&remaining, default_destination).await
     }
 
     async fn has_table(&self, table: &str) -> Result<bool, EnvError> {

@@ -202,7 +202,7 @@ impl UnitDatabase {
     }
 
     /// Like [`Self::start_auditing`], in this database alone.
-    pub(super) async fn watch(
+    pub(super) async fn audit_own_tables(
         &self,
         entries: &[EffectEntry],
         default_destination: Option<&str>,

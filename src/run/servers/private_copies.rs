@@ -102,7 +102,7 @@ impl ServerPool {
         let deadline = Instant::now() + setup.settings.boot_deadline;
         let restarted = wait::until("its restart", deadline, POLL_INTERVAL, || async {
             match database.start_time().await {
-                Ok(start) => PollOutcome::when(start != previous_start, || "still running".into()),
+                Ok(start) => PollOutcome::when(start != previous_start, || "still running"),
                 Err(error) => PollOutcome::NotYet(error.to_string()),
             }
         });
