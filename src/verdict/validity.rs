@@ -10,7 +10,7 @@ use crate::evidence::History;
 use crate::evidence::event::{
     AttestedComponent, Event, Exit, FaultStage, FaultStep, PlannedEvent, Process, SettleStep,
 };
-use crate::names::Cause;
+use crate::names::{Cause, ServerKind};
 use crate::plan::Unit;
 use crate::suite::server_pin;
 
@@ -176,7 +176,12 @@ fn component_name(subject: &PinSubject) -> String {
 
 fn wrong_versions(pins: &[Pin], history: &History) -> Vec<EvidenceProblem> {
     let mut problems = Vec::new();
+    let has_project_image =
+        history.global_events().any(|event| matches!(event, Event::ProjectPostgres { .. }));
     for pin in pins {
+        if has_project_image && pin.subject == PinSubject::Server(ServerKind::Postgres) {
+            continue;
+        }
         let name = component_name(&pin.subject);
         for (process, version) in reported_versions(pin, pins, history) {
             let is_match = match pin.subject {
