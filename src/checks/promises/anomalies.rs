@@ -9,7 +9,11 @@ use super::symptom::Symptom;
 use super::trace::{Message, SECOND, Trace};
 use super::{Setup, apply_promises};
 use crate::evidence::History;
+use crate::evidence::event::Event;
+use crate::evidence::event::script::ScriptRecord;
+use crate::names::BrokerKind;
 use crate::spec::script::{Action, Script};
+use crate::wire::catalog;
 
 /// A publish that takes this long without a fault has stalled.
 const SLOW_PUBLISH: u64 = 5 * SECOND;
@@ -18,6 +22,8 @@ const SLOW_PUBLISH: u64 = 5 * SECOND;
 pub(crate) enum Anomaly {
     CallError(Action),
     PublishError,
+    /// An abnormal error response, which the client may hide from the application.
+    BrokerError(&'static str),
     StoredTwice,
     DeliveredTwice,
     Stall,
@@ -28,6 +34,7 @@ impl fmt::Display for Anomaly {
         match self {
             Self::CallError(call) => write!(f, "an error from `{call}`"),
             Self::PublishError => f.write_str("a failed publish"),
+            Self::BrokerError(name) => write!(f, "the broker's error {name}"),
             Self::StoredTwice => f.write_str("a message that is stored twice"),
             Self::DeliveredTwice => f.write_str("a message that is delivered twice"),
             Self::Stall => f.write_str("a stall"),
@@ -46,8 +53,24 @@ impl Diagnosis {
     pub(crate) fn of(setup: &Setup, script: &Script, history: &History) -> Self {
         let trace = Trace::new(*setup, script, history);
         let (_, symptoms) = apply_promises(&trace);
-        Self { symptoms, anomalies: anomalies(&trace) }
+        let mut anomalies = anomalies(&trace);
+        anomalies.extend(broker_errors(setup.broker, history));
+        Self { symptoms, anomalies }
     }
+}
+
+fn broker_errors(broker: BrokerKind, history: &History) -> BTreeMap<Anomaly, String> {
+    let mut examples = BTreeMap::new();
+    for event in history.events() {
+        let Event::Script(ScriptRecord::Traffic { errors, .. }) = event else { continue };
+        for (method, code) in errors {
+            if let Some(name) = catalog::abnormal_error(broker, *code) {
+                let example = format!("the broker responded to {method} with {name}");
+                examples.insert(Anomaly::BrokerError(name), example);
+            }
+        }
+    }
+    examples
 }
 
 fn anomalies(trace: &Trace<'_>) -> BTreeMap<Anomaly, String> {

@@ -57,6 +57,9 @@ pub enum ScriptRecord {
         requests: BTreeMap<String, u32>,
         /// The pairs of exchanges that followed each other.
         sequences: BTreeSet<(String, String)>,
+        /// The names of the requests that had an error response, each with the error's code.
+        #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+        errors: BTreeSet<(String, i16)>,
     },
     /// The runner stopped waiting for a call, or for the result of a publish. The worker and the
     /// broker had answered other requests throughout that time.

@@ -50,6 +50,17 @@ pub const INVALID_SHARE_SESSION_EPOCH: ErrorKind =
 pub const SHARE_SESSION_LIMIT_REACHED: ErrorKind =
     ErrorKind::retriable("SHARE_SESSION_LIMIT_REACHED", 133);
 
+pub(super) const ABNORMAL_ERRORS: &[ErrorKind] = &[
+    ErrorKind::reported("UNKNOWN_SERVER_ERROR", -1),
+    ErrorKind::reported("OFFSET_OUT_OF_RANGE", 1),
+    ErrorKind::reported("INCONSISTENT_GROUP_PROTOCOL", 23),
+    ErrorKind::reported("INVALID_REQUEST", 42),
+    ErrorKind::reported("INVALID_TXN_STATE", 48),
+    ErrorKind::reported("FENCED_INSTANCE_ID", 82),
+    ErrorKind::reported("INVALID_RECORD", 87),
+    ErrorKind::reported("INVALID_RECORD_STATE", 121),
+];
+
 /// A partition without a leader serves no requests, which also makes clients ask for metadata. An
 /// incremental fetch may name no partition, so it loses its session first.
 const WITHOUT_LEADER: &[&str] = &[NOT_LEADER_OR_FOLLOWER.name, FETCH_SESSION_ID_NOT_FOUND.name];

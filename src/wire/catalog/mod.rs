@@ -74,6 +74,16 @@ pub(crate) fn error_name(broker: BrokerKind, code: i16) -> Option<&'static str> 
     errors.find(|error| error.code == code).map(|error| error.name)
 }
 
+/// The name of an error that points to a bug: the request was wrong, or the broker failed at it.
+/// The proxy injects none of these, and no handshake or retry depends on them.
+pub(crate) fn abnormal_error(broker: BrokerKind, code: i16) -> Option<&'static str> {
+    let errors = match broker {
+        BrokerKind::Kafka => kafka::ABNORMAL_ERRORS,
+        BrokerKind::Pulsar => pulsar::ABNORMAL_ERRORS,
+    };
+    errors.iter().find(|error| error.code == code).map(|error| error.name)
+}
+
 impl RequestKind {
     const fn read(method: &'static str, caused_by: &'static [Action]) -> Self {
         Self { method, errors: &[], caused_by, needs: Needs::Nothing, is_write: false }
@@ -125,6 +135,7 @@ mod tests {
                 assert_eq!(request(broker, listed.method), Some(listed));
                 for error in listed.errors {
                     assert_eq!(error_name(broker, error.code), Some(error.name));
+                    assert_eq!(abnormal_error(broker, error.code), None);
                 }
             }
         }

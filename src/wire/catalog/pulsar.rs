@@ -14,6 +14,15 @@ pub const QUOTA_EXCEEDED: ErrorKind =
     ErrorKind::reported("ProducerBlockedQuotaExceededException", 8);
 pub const TOO_MANY_REQUESTS: ErrorKind = ErrorKind::retriable("TooManyRequests", 14);
 
+pub(super) const ABNORMAL_ERRORS: &[ErrorKind] = &[
+    ErrorKind::reported("ConsumerBusy", 5),
+    ErrorKind::reported("ChecksumError", 9),
+    ErrorKind::reported("ProducerBusy", 16),
+    ErrorKind::reported("InvalidTopicName", 17),
+    ErrorKind::reported("NotAllowedError", 22),
+    ErrorKind::reported("ProducerFenced", 25),
+];
+
 /// A broker disconnects producers after a failed write, so that none can overtake it. They resend.
 const FAILED_WRITE: ErrorKind =
     ErrorKind { is_retriable: true, effect: Effect::Disconnected, ..PERSISTENCE_ERROR };

@@ -187,6 +187,16 @@ fn an_excused_error_or_duplicate_is_an_anomaly() {
     assert_eq!(anomalies, [Anomaly::CallError(commit), Anomaly::DeliveredTwice]);
 }
 
+#[cfg(feature = "servers")]
+#[test]
+fn only_an_abnormal_error_response_is_an_anomaly() {
+    let mut run = kafka();
+    let errors = [("JoinGroup", 79), ("Produce", 6), ("Produce", 87)];
+    run.record(json!({"traffic": {"requests": {}, "sequences": [], "errors": errors}}));
+    let anomalies = Diagnosis::of(&run.setup, &run.script, &run.history()).anomalies;
+    assert_eq!(Vec::from_iter(anomalies.into_keys()), [Anomaly::BrokerError("INVALID_RECORD")]);
+}
+
 #[test]
 fn a_slow_error_on_a_busy_machine_is_no_failure() {
     let run = |call_ms: u64, starved_ms: u64| {

@@ -24,6 +24,7 @@ type Completed = (&'static str, Outcome);
 pub(super) struct TrafficSummary {
     requests: BTreeMap<&'static str, u32>,
     sequences: BTreeSet<(Completed, Completed)>,
+    errors: BTreeSet<(&'static str, i16)>,
     latest: Option<Completed>,
 }
 
@@ -39,6 +40,9 @@ impl TrafficSummary {
             (None, Status::Failed(code)) => Outcome::Error(code),
             (None, Status::Succeeded | Status::Unknown) => Outcome::Served,
         };
+        if let Outcome::Error(code) = outcome {
+            self.errors.insert((exchange.method, code));
+        }
         let completed = (exchange.method, outcome);
         if let Some(previous) = self.latest.replace(completed) {
             self.sequences.insert((previous, completed));
@@ -51,7 +55,12 @@ impl TrafficSummary {
             .sequences
             .iter()
             .map(|&(first, second)| (name_of(broker, first), name_of(broker, second)));
-        ScriptRecord::Traffic { requests: requests.collect(), sequences: sequences.collect() }
+        let errors = self.errors.iter().map(|&(method, code)| (method.to_owned(), code));
+        ScriptRecord::Traffic {
+            requests: requests.collect(),
+            sequences: sequences.collect(),
+            errors: errors.collect(),
+        }
     }
 }
 
@@ -89,7 +98,9 @@ mod tests {
             ["EndTxn:48", "EndTxn:delay"],
             ["EndTxn:NOT_COORDINATOR", "EndTxn:48"],
         ];
-        let expected = json!({"traffic": {"requests": {"EndTxn": 4}, "sequences": sequences}});
+        let errors = [("EndTxn", 16), ("EndTxn", 48)];
+        let traffic = json!({"requests": {"EndTxn": 4}, "sequences": sequences, "errors": errors});
+        let expected = json!({ "traffic": traffic });
         assert_eq!(json!(summary.to_record(BrokerKind::Kafka)), expected);
     }
 }
