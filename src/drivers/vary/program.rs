@@ -2,6 +2,7 @@
 //! sizes and waits are drawn around the seed's limits.
 
 mod cycles;
+mod dead_letters;
 mod membership;
 mod request_faults;
 mod rounds;
@@ -71,6 +72,7 @@ pub(super) fn draw(swarm: Swarm, random: &mut Random) -> Vec<Step> {
         Pattern::Cycles => program.cycles(),
         Pattern::Transactions => program.transactions(),
     }
+    program.exhaust_deliveries();
     program.add_server_faults();
     if program.swarm.world.enabled.contains(&Action::Disrupt) {
         program.add_request_faults();

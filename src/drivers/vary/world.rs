@@ -77,7 +77,7 @@ impl World {
     fn enlarge(&mut self, space: &Space, random: &mut Random) {
         if space.allows(Mode::SeveralTopics) {
             self.topics = match (self.pattern, space.broker) {
-                (Pattern::Crowd, _) => random.between(2, 8),
+                (Pattern::Crowd, _) => random.between(3, 8),
                 (_, BrokerKind::Kafka) => random.one_of([1, 1, 1, 2, 3]),
                 // Each Pulsar partition takes long to create.
                 (_, BrokerKind::Pulsar) => random.one_of([1, 1, 1, 1, 2]),
@@ -86,6 +86,7 @@ impl World {
         self.partitions = match space.broker {
             // Each broker then leads one partition or several.
             BrokerKind::Kafka if self.nodes > 1 => random.one_of([3, 6, 6, 9]),
+            BrokerKind::Kafka if self.pattern == Pattern::Crowd => random.one_of([1, 1, 2, 2, 3]),
             BrokerKind::Kafka => random.one_of([1, 2, 2, 3, 4, 6]),
             BrokerKind::Pulsar => random.one_of([1, 1, 2, 3]),
         };
@@ -202,7 +203,7 @@ fn draw_pattern(space: &Space, has_own_server: bool, random: &mut Random) -> Pat
     // A Pulsar client has more ways to settle messages, and no assignor.
     let (plain, rounds, stream, crowd, cycles) = match space.broker {
         _ if has_own_server => (0, 15, 60, 0, 5),
-        BrokerKind::Kafka => (30, 15, 22, 6, 8),
+        BrokerKind::Kafka => (26, 14, 25, 8, 8),
         BrokerKind::Pulsar => (48, 24, 11, 0, 17),
     };
     let weights = [

@@ -7,18 +7,26 @@ use crate::spec::script::{Action, Step};
 use crate::suite::vary::{LimitUnit, Mode};
 
 const MAX_STREAM_MEMBERS: u32 = 5;
+/// A larger group grows only by one or two members at a time.
+const MAX_CROWD_MEMBERS: u32 = 8;
 /// The most events of a stream whose consumers make a request for every few of them.
 const SLOW_STREAM_EVENTS: u32 = 160;
 const SMALL_FETCH_BYTES: u32 = 1024;
+const SLOW_POLLS: u32 = 3;
+const SLOW_POLL_MS: u32 = 200;
 const CHANGES: &[Action] =
     &[Action::OpenConsumer, Action::OpenConsumer, Action::CloseConsumer, Action::Subscribe];
 
 impl Program<'_> {
     pub(super) fn stream(&mut self) {
-        let events = self.stream_events();
-        let turns = self.random.between(5, 9);
-        let turn_ms = self.random.between(200, 450);
-        let head_start = self.random.one_of([4, events / 4, events / 2]).max(1);
+        let lags = self.random.chance(50);
+        let events = self.stream_events(lags);
+        let (turns, turn_ms, head_start) = if lags {
+            (self.random.between(3, 5), SLOW_POLLS * SLOW_POLL_MS, events * 2 / 3)
+        } else {
+            let head_start = self.random.one_of([4, events / 4, events / 2]).max(1);
+            (self.random.between(5, 9), self.random.between(200, 450), head_start)
+        };
         self.send_burst(head_start, None);
         // The group has formed before the clock of the stream starts.
         self.receive(1, 4000);
@@ -32,14 +40,12 @@ impl Program<'_> {
             self.swarm.options.get(Owner::Consumer, "enable.auto.commit") == Some("true");
         let settles = !is_automatic || self.random.chance(30);
         let percent_released = self.random.one_of([0, 0, 25, 80]);
-        let lags = self.random.chance(40);
         for _ in 0..turns {
-            if self.random.chance(50) {
+            if self.random.chance(if lags { 80 } else { 50 }) {
                 self.change_members();
             }
             if lags {
-                self.receive((events / turns / 3).max(1), turn_ms);
-                self.wait_ms(turn_ms / 2);
+                self.poll_slowly();
             } else {
                 self.receive(events, turn_ms);
             }
@@ -54,7 +60,15 @@ impl Program<'_> {
         }
     }
 
-    fn stream_events(&mut self) -> u32 {
+    /// Takes so little that a backlog outlasts a whole rebalance.
+    fn poll_slowly(&mut self) {
+        for _ in 0..SLOW_POLLS {
+            self.receive(1, 1000);
+            self.wait_ms(SLOW_POLL_MS);
+        }
+    }
+
+    fn stream_events(&mut self, lags: bool) -> u32 {
         let fetch_bytes = self.swarm.smallest(Owner::Consumer, LimitUnit::Bytes);
         let is_slow = match self.swarm.broker {
             BrokerKind::Kafka => fetch_bytes.is_some_and(|bytes| bytes < SMALL_FETCH_BYTES),
@@ -64,6 +78,7 @@ impl Program<'_> {
             true => SLOW_STREAM_EVENTS,
             // Each record takes a call to acknowledge.
             false if self.swarm.world.has(Mode::ShareGroup) => 3 * SLOW_STREAM_EVENTS,
+            false if lags => 800,
             false => self.random.one_of([200, 400, 800, MAX_STREAM_EVENTS]),
         };
         self.random.between(most / 2, most).min(self.swarm.longest_send())
@@ -88,12 +103,9 @@ impl Program<'_> {
 
     /// Members join in waves, so that each assignment starts from an earlier one.
     pub(super) fn crowd(&mut self) {
-        let largest_step = self.random.one_of([1, 2, 3]);
         for _ in 0..self.random.between(2, 3) {
-            for _ in 0..self.random.between(2, 4) {
-                let count = self.random.between(1, largest_step);
-                let topics = self.some_topics(90);
-                self.open_consumers(count, topics);
+            for _ in 0..self.random.between(2, 3) {
+                self.join_crowd();
             }
             let count = self.random.between(16, 48).min(self.swarm.longest_send());
             self.send_burst(count, None);
@@ -103,6 +115,21 @@ impl Program<'_> {
             for _ in 0..self.random.below(3) {
                 self.change_members();
             }
+        }
+    }
+
+    /// Adds members with one subscription. They can outnumber its partitions, so that some idle.
+    fn join_crowd(&mut self) {
+        let world = &self.swarm.world;
+        if self.members() < MAX_CROWD_MEMBERS && self.random.chance(35) {
+            let count = world.partitions + self.random.between(1, 3);
+            let topic = self.random.between(1, world.topics);
+            let topics = Vec::from_iter((world.topics > 1).then_some(topic));
+            self.open_consumers(count, topics);
+        } else {
+            let count = self.random.one_of([1, 1, 2]);
+            let topics = self.some_topics(60);
+            self.open_consumers(count, topics);
         }
     }
 }

@@ -68,7 +68,7 @@ fn weight_of_handling(handling: Handling, request: &RequestKind) -> u32 {
     match handling {
         Handling::Error | Handling::LastingError if request.errors.is_empty() => 1,
         // Only the client's timeout can fail such a request on a connection that stays open.
-        Handling::NoResponse | Handling::Timeout if request.errors.is_empty() => 4,
+        Handling::NoResponse | Handling::Timeout if request.errors.is_empty() => 7,
         Handling::LastingError if spreads(request) => 14,
         Handling::Error => 6,
         Handling::LastingError => 4,
@@ -206,7 +206,7 @@ impl Program<'_> {
             Handling::NoResponse | Handling::Timeout
                 if self.swarm.world.pattern == Pattern::Cycles =>
             {
-                65
+                85
             }
             Handling::NoResponse | Handling::Timeout | Handling::Delay => 25,
             _ => 8,
