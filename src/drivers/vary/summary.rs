@@ -91,7 +91,10 @@ impl Summary {
 
     /// All but the regressions, which are findings.
     fn add_differences(&mut self, records: &Records) {
-        for difference in records.undecided() {
+        let mut undecided = records.undecided();
+        // The other symptoms of a test with a regression are usually its side effects.
+        undecided.retain(|found| records.regressions().all(|(_, test)| test != found.test));
+        for difference in undecided {
             let lines = describe_difference(records, difference.symptom, difference.test);
             self.add(Severity::Inconclusive, format!("UNDECIDED {}", difference.symptom), lines);
         }
