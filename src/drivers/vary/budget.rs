@@ -44,7 +44,7 @@ impl Budget {
 
     /// For how long shipped scenarios start.
     pub(super) fn scenario_time(self) -> Duration {
-        self.total * 3 / 10
+        self.total / 5
     }
 }
 
