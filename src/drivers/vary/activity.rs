@@ -18,6 +18,8 @@ pub(super) struct Activity {
     pub(super) sequences: BTreeSet<Sequence>,
     /// A hang or a crash ended the script before the end of its drain.
     pub(super) has_halted: bool,
+    /// It spent most of its time waiting for a hung call or a stalled consumer.
+    pub(super) was_stuck: bool,
 }
 
 impl Activity {
@@ -42,7 +44,11 @@ impl Activity {
                     activity.fired_steps.extend(fault.and_then(|fault| fault.step));
                 }
                 ScriptRecord::Traffic { sequences, .. } => activity.sequences.clone_from(sequences),
-                ScriptRecord::DrainEnded { .. } => activity.has_halted = false,
+                ScriptRecord::DrainEnded { is_stalled, .. } => {
+                    activity.has_halted = false;
+                    activity.was_stuck |= is_stalled;
+                }
+                ScriptRecord::GaveUp { .. } => activity.was_stuck = true,
                 _ => {}
             }
         }

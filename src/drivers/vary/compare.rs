@@ -122,6 +122,12 @@ pub(super) struct TestRecord {
     pub(super) repetitions: Results,
 }
 
+impl TestRecord {
+    pub(super) fn was_stuck(&self) -> bool {
+        self.first.all().any(|run| run.activity.was_stuck)
+    }
+}
+
 #[derive(Debug, Default)]
 pub(super) struct Records {
     pub(super) tests: BTreeMap<Test, TestRecord>,
@@ -294,10 +300,13 @@ impl Records {
             let progress = (difference.lead(), is_compared(difference.test));
             (self.urgency(difference), Reverse(progress), cost)
         })?;
-        let batch = if is_compared(next.test) {
-            Batch::Repetitions(next.suspicion.next_runs(next.tallies[0].runs))
-        } else {
+        let runs = next.tallies[0].runs;
+        let batch = if !is_compared(next.test) {
             Batch::First(Version::Reference)
+        } else if next.symptom.is_violation() && self.tests[next.test].was_stuck() {
+            Batch::Repetitions(next.suspicion.next_stuck_runs(runs))
+        } else {
+            Batch::Repetitions(next.suspicion.next_runs(runs))
         };
         Some((next.test.clone(), batch, self.urgency(&next)))
     }

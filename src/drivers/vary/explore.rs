@@ -8,7 +8,7 @@ use futures_util::future::{FutureExt, LocalBoxFuture};
 use futures_util::stream::{FuturesUnordered, StreamExt};
 
 use super::cohort_schedule::CohortSchedule;
-use super::compare::{Batch, Records, Test, Urgency};
+use super::compare::{Batch, Records, Test, TestRecord, Urgency};
 use super::coverage::Coverage;
 use super::guidance::Guide;
 use super::results::{Results, RunResult, Version};
@@ -317,12 +317,12 @@ impl<'a> Explorer<'a> {
     }
 
     fn load_for(&self, test: &Test, batch: Batch) -> Load {
+        if self.found.records.tests.get(test).is_some_and(TestRecord::was_stuck) {
+            return Load::Any;
+        }
         let has_few_seeds = self.queue.is_none()
             && self.search.request.seeds.len() < self.runner.jobs * MIN_SEEDS_PER_JOB;
-        let first = self.found.records.tests.get(test).and_then(|record| record.first.all().next());
-        // A run that hangs puts no load on the machine.
-        let hangs = first.is_some_and(|run| run.activity.has_halted);
-        let is_decisive = matches!(batch, Batch::Repetitions(3..)) && !hangs;
+        let is_decisive = matches!(batch, Batch::Repetitions(3..));
         if has_few_seeds || is_decisive || !test.is_seed() { Load::Half } else { Load::Full }
     }
 

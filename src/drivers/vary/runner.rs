@@ -27,6 +27,8 @@ const JOBS_PER_CPU: usize = 6;
 /// How many other runs may share the machine with a run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Load {
+    /// For a run that is expected to get stuck, and so needs little CPU. It takes no job slot.
+    Any,
     Full,
     /// Load hides bugs that depend on timers.
     Half,
@@ -93,7 +95,9 @@ impl<'a> Runner<'a> {
             ProgressOutput::Nothing
         };
         let out = rounds_dir.join(SESSION_DIR);
-        let options = RunOptions { out, progress, jobs: Some(jobs), ..options.clone() };
+        // The second half is for the runs that take no slot.
+        let max_units = options.jobs.unwrap_or(2 * jobs);
+        let options = RunOptions { out, progress, jobs: Some(max_units), ..options.clone() };
         let samples = target.versions().iter().map(|version| &target.side(*version).sample);
         let session = Session::start(&Vec::from_iter(samples), &options, deadline).await?;
         Ok(Self {
@@ -107,8 +111,12 @@ impl<'a> Runner<'a> {
 
     /// How many of the `jobs` slots a run takes.
     pub(super) fn weight(&self, load: Load) -> usize {
-        let is_default = self.target.workspace.options.jobs.is_none();
-        if load == Load::Half && is_default { 2 } else { 1 }
+        match load {
+            _ if self.target.workspace.options.jobs.is_some() => 1,
+            Load::Any => 0,
+            Load::Full => 1,
+            Load::Half => 2,
+        }
     }
 
     /// `None` if the run was cancelled.

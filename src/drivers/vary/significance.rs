@@ -48,6 +48,14 @@ impl Suspicion {
             _ => 4,
         }
     }
+
+    /// Like [`Self::next_runs`], but in fewer rounds, for runs that take long and need little CPU.
+    pub(super) fn next_stuck_runs(self, runs: u32) -> u32 {
+        match (self, runs) {
+            (Self::Weak, 0) => 3,
+            _ => 6,
+        }
+    }
 }
 
 /// `failing` is the version that had the symptom in the first run.
