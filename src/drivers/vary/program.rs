@@ -129,7 +129,7 @@ impl Program<'_> {
         } else if world.has(Mode::SeveralConsumers) && !starts_alone && self.random.chance(70) {
             let count = self.random.one_of([2, 2, 3]);
             self.open_consumers(count, Vec::new());
-        } else if self.random.chance(40) {
+        } else if world.pattern != Pattern::Crowd && self.random.chance(40) {
             self.add(Action::OpenConsumer);
         }
     }

@@ -77,7 +77,7 @@ impl World {
     fn enlarge(&mut self, space: &Space, random: &mut Random) {
         if space.allows(Mode::SeveralTopics) {
             self.topics = match (self.pattern, space.broker) {
-                (Pattern::Crowd, _) => random.between(3, 8),
+                (Pattern::Crowd, _) => random.one_of([3, 6, 6, 7, 8]),
                 (_, BrokerKind::Kafka) => random.one_of([1, 1, 1, 2, 3]),
                 // Each Pulsar partition takes long to create.
                 (_, BrokerKind::Pulsar) => random.one_of([1, 1, 1, 1, 2]),
@@ -86,7 +86,7 @@ impl World {
         self.partitions = match space.broker {
             // Each broker then leads one partition or several.
             BrokerKind::Kafka if self.nodes > 1 => random.one_of([3, 6, 6, 9]),
-            BrokerKind::Kafka if self.pattern == Pattern::Crowd => random.one_of([1, 1, 2, 2, 3]),
+            BrokerKind::Kafka if self.pattern == Pattern::Crowd => random.one_of([1, 2, 2, 2, 3]),
             BrokerKind::Kafka => random.one_of([1, 2, 2, 3, 4, 6]),
             BrokerKind::Pulsar => random.one_of([1, 1, 2, 3]),
         };

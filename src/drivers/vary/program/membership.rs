@@ -7,8 +7,8 @@ use crate::spec::script::{Action, Step};
 use crate::suite::vary::{LimitUnit, Mode};
 
 const MAX_STREAM_MEMBERS: u32 = 5;
-/// A larger group grows only by one or two members at a time.
-const MAX_CROWD_MEMBERS: u32 = 8;
+/// In a large group, up to this many services have one topic each. Another has the rest.
+const MAX_SMALL_SERVICES: u32 = 3;
 /// The most events of a stream whose consumers make a request for every few of them.
 const SLOW_STREAM_EVENTS: u32 = 160;
 const SMALL_FETCH_BYTES: u32 = 1024;
@@ -103,13 +103,20 @@ impl Program<'_> {
 
     /// Members join in waves, so that each assignment starts from an earlier one.
     pub(super) fn crowd(&mut self) {
-        for _ in 0..self.random.between(2, 3) {
-            for _ in 0..self.random.between(2, 3) {
-                self.join_crowd();
+        let has_services = self.swarm.world.topics > MAX_SMALL_SERVICES && self.random.chance(60);
+        for wave in 0..2 {
+            if has_services && wave == 0 {
+                self.start_services();
+            } else {
+                for _ in 0..self.random.between(2, 3) {
+                    let count = if has_services { 1 } else { self.random.between(1, 3) };
+                    let topics = self.some_topics(90);
+                    self.open_consumers(count, topics);
+                }
             }
             let count = self.random.between(16, 48).min(self.swarm.longest_send());
             self.send_burst(count, None);
-            self.listen(1000);
+            self.listen(1500);
             let acknowledgment = self.acknowledgment();
             self.settle_rest(acknowledgment);
             for _ in 0..self.random.below(3) {
@@ -118,18 +125,16 @@ impl Program<'_> {
         }
     }
 
-    /// Adds members with one subscription. They can outnumber its partitions, so that some idle.
-    fn join_crowd(&mut self) {
+    /// Several services share the group but no topic. Each has an instance for every partition of
+    /// a topic, and sometimes a spare one.
+    fn start_services(&mut self) {
         let world = &self.swarm.world;
-        if self.members() < MAX_CROWD_MEMBERS && self.random.chance(35) {
-            let count = world.partitions + self.random.between(1, 3);
-            let topic = self.random.between(1, world.topics);
-            let topics = Vec::from_iter((world.topics > 1).then_some(topic));
-            self.open_consumers(count, topics);
-        } else {
-            let count = self.random.one_of([1, 1, 2]);
-            let topics = self.some_topics(60);
-            self.open_consumers(count, topics);
+        let last_topic = world.topics;
+        let instances = world.partitions + u32::from(self.random.chance(20));
+        let small_services = self.random.between(2, MAX_SMALL_SERVICES);
+        for topic in 1..=small_services {
+            self.open_consumers(instances, vec![topic]);
         }
+        self.open_consumers(instances, (small_services + 1..=last_topic).collect());
     }
 }
