@@ -31,6 +31,7 @@ mod summary;
 mod swarm;
 mod symptom;
 mod target;
+mod throttle;
 mod traits;
 mod world;
 

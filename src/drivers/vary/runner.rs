@@ -11,6 +11,7 @@ use tokio::sync::Semaphore;
 use super::case::{self, Case};
 use super::results::{RunResult, Version};
 use super::target::Target;
+use super::throttle::Throttle;
 use crate::drivers::pipeline::options::{ProgressOutput, RunOptions};
 use crate::drivers::pipeline::session::{FinishedCell, Session};
 use crate::drivers::pipeline::{output_dir, progress, record};
@@ -78,6 +79,7 @@ pub(super) struct Runner<'a> {
     slots: Semaphore,
     /// For costly runs, which can wait long for their cluster.
     costly_slots: Semaphore,
+    throttle: Throttle,
 }
 
 impl<'a> Runner<'a> {
@@ -97,6 +99,7 @@ impl<'a> Runner<'a> {
         let out = rounds_dir.join(SESSION_DIR);
         // The second half is for the runs that take no slot.
         let max_units = options.jobs.unwrap_or(2 * jobs);
+        let throttle = Throttle::new(options.jobs.unwrap_or(jobs / 2));
         let options = RunOptions { out, progress, jobs: Some(max_units), ..options.clone() };
         let samples = target.versions().iter().map(|version| &target.side(*version).sample);
         let session = Session::start(&Vec::from_iter(samples), &options, deadline).await?;
@@ -106,6 +109,7 @@ impl<'a> Runner<'a> {
             jobs,
             slots: Semaphore::new(jobs),
             costly_slots: Semaphore::new(jobs),
+            throttle,
         })
     }
 
@@ -136,6 +140,9 @@ impl<'a> Runner<'a> {
             let slots = if trial.is_costly() { &self.costly_slots } else { &self.slots };
             slots.acquire_many(self.weight(load) as u32).await.ok()
         };
+        // The explorer limits the runs of scenarios and clusters itself.
+        let is_throttled = trial.generated.is_some() && !trial.is_costly();
+        let _admission = if is_throttled { self.throttle.admit().await } else { None };
         let cell = self.session.run(plan).await?;
         let mut run = RunResult::of(&cell.report, &cell.subject, cell.history.as_ref());
         let name = match output {
