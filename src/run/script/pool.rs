@@ -80,7 +80,8 @@ impl WorkerPool {
         let mut idle = self.idle.lock().unwrap_or_else(PoisonError::into_inner);
         // A worker with no client open has nothing to say, unless it has exited.
         idle.retain_mut(|worker| worker.process.messages.get_mut().is_empty());
-        let index = idle.iter().position(|worker| worker.key == *key)?;
+        // The latest one is likeliest to have its code compiled and cached.
+        let index = idle.iter().rposition(|worker| worker.key == *key)?;
         Some(idle.remove(index))
     }
 

@@ -93,13 +93,13 @@ impl Session<'_> {
     fn on_failure(self, id: u32, action: Action) {
         let mut state = self.state();
         state.failed_calls.insert(id);
-        // Other errors are routine after a fault, and closing the client cleans up after them.
+        // Other errors are routine in faults and rebalances. Closing the client cleans up.
         let may_leak_client = action.opens_consumer()
             || matches!(
                 action,
                 Action::OpenProducer | Action::CloseProducer | Action::CloseConsumer
             );
-        if may_leak_client || state.fault_time.is_none() {
+        if may_leak_client {
             state.is_worker_tainted = true;
         }
         // The rest of a failed `send` never reached the library.
