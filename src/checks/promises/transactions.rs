@@ -122,7 +122,7 @@ fn check_reads(
     let is_aborted = transaction.outcome == Outcome::Aborted;
     let is_in_log = message.committed_copies > 0;
     if is_aborted && is_in_log {
-        let reason = "aborted read: it is in the committed log, but its transaction was aborted";
+        let reason = "aborted read: it is in the committed log, but its commit was never requested";
         return results.fail(Kind::AbortedRead, event, reason);
     }
     let Some(read) = message.received.first().filter(|_| trace.reads_committed()) else { return };
