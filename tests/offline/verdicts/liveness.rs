@@ -216,14 +216,14 @@ fn producer_whose_publishes_all_expire_fails_although_its_baseline_does_too() {
     assert_outcome(&fixture.cell_report(), Outcome::Fail, None, "all 2 publishes expired");
 }
 
-/// Event 2 has no publish result after 55 s, on a broker whose settings may refuse it.
+/// Event 2 has no publish result after 55 s, on a topic whose settings may refuse it.
 fn judge_pending_publish(timeout_ms: &str, load: f64) -> CellReport {
     let mut fixture = timed_out_run(55, &json!({}));
     let options = json!({"kafka": {"message.timeout.ms": timeout_ms}});
     let producer = from_value(json!({"role": "producer", "options": options})).unwrap();
     let unit = fixture.unit_mut(SUBJECT);
     unit.workers.insert("producer".into(), producer);
-    unit.topology.server = from_value(json!({"kafka": {"message.max.bytes": "100"}})).unwrap();
+    unit.topology.settings = from_value(json!({"kafka": {"max.message.bytes": "100"}})).unwrap();
     let ends_publish = |event: &Event| match event {
         Event::ClaimResult(result) => {
             result.operation == Operation::Publish && result.event == "e-0002"

@@ -217,7 +217,7 @@ fn a_slow_error_on_a_busy_machine_is_no_failure() {
 fn a_producer_that_never_sends_a_publish_starves() {
     let run = |requests: Value| {
         let mut run = Run::with_producer(KAFKA, &json!({"delivery.timeout.ms": "10000"}));
-        run.disrupt("Metadata", "error", Some("LEADER_NOT_AVAILABLE"));
+        run.disrupt("Metadata", "error", None);
         run.send(&[1]).wait(10_000).result(1, "unknown");
         run.record(json!({"traffic": {"requests": requests, "sequences": []}})).symptoms()
     };

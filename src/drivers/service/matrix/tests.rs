@@ -102,8 +102,10 @@ fn each_combination_runs_has_an_equivalent_that_runs_cannot_occur_or_is_listed()
 }
 
 #[test]
-fn every_action_of_the_fault_is_in_the_matrix() {
-    let actions: BTreeSet<Action> = Disruption::ALL.map(Disruption::action).into();
+fn every_action_but_late_delivery_is_in_the_matrix() {
+    let mut actions: BTreeSet<Action> = Disruption::ALL.map(Disruption::action).into();
+    // A late request tests the client library and the broker, which a service cannot fix.
+    assert!(actions.insert(Action::DeliverLate));
     let schema = schemars::schema_for!(Action);
     let variants = schema.get("oneOf").and_then(|list| list.as_array()).expect("variants");
     assert_eq!(actions.len(), variants.len());
