@@ -95,6 +95,7 @@ fn check_lasting_failure(
 ) {
     let mut failed_sends = Vec::new();
     let mut last_result = 0;
+    let mut last_refusal = None;
     for send in sends {
         // A publish can fail with an earlier one, or because that one fills the queue.
         let is_alone = last_result < send.invoked;
@@ -103,9 +104,11 @@ fn check_lasting_failure(
         let fits = is_ordinary || sizes.get(&shape).is_some_and(|largest| bytes <= *largest);
         if trace.messages_of(send).any(|(_, message)| message.is_confirmed()) {
             failed_sends.clear();
+            last_refusal = None;
         } else if is_alone && fits {
             let first = trace.messages_of(send).next();
             failed_sends.extend(first.filter(|(_, one)| fails_after_recovery(trace, send, one)));
+            last_refusal = first.filter(|(_, one)| is_refused_after_fault(trace, send, one));
         }
         let result_times = trace.messages_of(send).map(|(_, message)| result_time(send, message));
         last_result = result_times.fold(last_result, u64::max);
@@ -117,7 +120,30 @@ fn check_lasting_failure(
         let reason = format!("the producer still failed after the last fault had healed: {error}");
         results.count_item();
         results.fail(Kind::ProducerKeepsFailing, event, reason);
+    } else if let Some((event, message)) = last_refusal {
+        let error = message.error.unwrap_or_default();
+        let reason =
+            format!("refused, and no later send shows that the producer recovers: {error}");
+        results.count_item();
+        results.mark_undecided(event, reason);
     }
+}
+
+fn is_refused_by_client(trace: &Trace<'_>, message: &Message<'_>) -> bool {
+    matches!(message.result, Some((_, CallOutcome::Error))) && !trace.was_published(message)
+}
+
+/// Whether the producer may have failed for good, after faults that it should survive.
+fn is_refused_after_fault(trace: &Trace<'_>, send: &Call<'_>, message: &Message<'_>) -> bool {
+    let excuses = &trace.excuses;
+    let producer = trace.client(send.client());
+    let failed = result_time(send, message);
+    let healed = excuses.last_end(Effect::ProducerFault, failed);
+    is_refused_by_client(trace, message)
+        && healed.is_some_and(|at| at <= send.invoked)
+        && trace.transaction_of(message).is_none()
+        && !producer.is_closing_by(failed)
+        && !excuses.allow(Effect::ProducerFatal, producer.opened, failed)
 }
 
 /// The rest of a failed `send` never reached the library.
@@ -127,8 +153,11 @@ fn result_time(send: &Call<'_>, message: &Message<'_>) -> u64 {
 }
 
 fn fails_after_recovery(trace: &Trace<'_>, send: &Call<'_>, message: &Message<'_>) -> bool {
-    // The outcome `error` is about the message, and not about the producer.
-    let Some((failed, CallOutcome::Unknown)) = message.result else { return false };
+    let Some((failed, outcome)) = message.result else { return false };
+    // A broker's rejection is about the message, and not about the producer.
+    if outcome != CallOutcome::Unknown && !is_refused_by_client(trace, message) {
+        return false;
+    }
     let excuses = &trace.excuses;
     let producer = trace.client(send.client());
     let Some(healed) = excuses.last_end(Effect::ProducerFault, failed) else { return false };

@@ -91,6 +91,20 @@ fn a_producer_may_fail_for_good_only_after_a_fatal_error() {
 }
 
 #[test]
+fn a_producer_that_refuses_its_last_send_does_not_pass() {
+    let recovers = |later_ms: u64, outcome: &str| {
+        let mut run = Run::with_producer(KAFKA, &json!({"enable.idempotence": "true"}));
+        run.publish(&[1]).disrupt("Produce", "error", None).wait(later_ms);
+        run.send(&[2]).result(2, outcome);
+        let findings = examine(&run.setup, &run.script, &run.history());
+        findings.into_iter().find(|finding| finding.check == "recovers").unwrap().result
+    };
+    assert_eq!(recovers(2100, "error"), FindingResult::Violated);
+    assert_eq!(recovers(100, "error"), FindingResult::Indeterminate);
+    assert_eq!(recovers(100, "ok"), FindingResult::Holds);
+}
+
+#[test]
 fn a_producer_without_idempotence_may_fail_once() {
     let run = |second: &str| {
         let mut run = with_timeout();
