@@ -66,8 +66,10 @@ pub(super) fn delivered(trace: &Trace<'_>, results: &mut Results) {
     let confirmed = trace.messages.values().filter(|message| message.is_confirmed()).count();
     let total = trace.messages.len();
     if confirmed == 0 || confirmed * 4 < total {
-        results
-            .mark_check_undecided(format!("only {confirmed} of {total} publishes were confirmed"));
+        let error = trace.messages.values().find_map(|message| message.error);
+        let cause = error.map(|error| format!(": {error}")).unwrap_or_default();
+        let reason = format!("only {confirmed} of {total} publishes were confirmed{cause}");
+        results.mark_check_undecided(reason);
     } else if trace.deliveries.is_empty() && trace.producer_option("acks") == Some("0") {
         results.mark_check_undecided("no publish with `acks=0` was delivered");
     }

@@ -49,7 +49,8 @@ impl Session<'_> {
                 };
                 if unsupported == Some(true) {
                     let problem = format!("`{}`: {}", call.action, error.unwrap_or_default());
-                    let error = EnvError::new("the worker does not support the call", problem);
+                    let error =
+                        EnvError::new("the worker refuses the call or its options", problem);
                     return Err(error.into());
                 }
                 let effective = effective.unwrap_or_default();
