@@ -15,7 +15,7 @@ use crate::names::BrokerKind;
 use crate::spec::script::{Action, Script};
 use crate::wire::catalog;
 
-/// A publish that takes this long without a fault has stalled.
+/// A publish that takes this long without a fault is an anomaly.
 const SLOW_PUBLISH: u64 = 5 * SECOND;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -26,6 +26,7 @@ pub(crate) enum Anomaly {
     BrokerError(&'static str),
     StoredTwice,
     DeliveredTwice,
+    SlowPublish,
     Stall,
 }
 
@@ -37,6 +38,7 @@ impl fmt::Display for Anomaly {
             Self::BrokerError(name) => write!(f, "the broker's error {name}"),
             Self::StoredTwice => f.write_str("a message that is stored twice"),
             Self::DeliveredTwice => f.write_str("a message that is delivered twice"),
+            Self::SlowPublish => f.write_str("a slow publish"),
             Self::Stall => f.write_str("a stall"),
         }
     }
@@ -90,7 +92,7 @@ fn anomalies(trace: &Trace<'_>) -> BTreeMap<Anomaly, String> {
             note(Anomaly::PublishError, format_args!("{event}: its publish failed: {error}"));
         }
         if let Some(seconds) = slow_publish_seconds(trace, message) {
-            note(Anomaly::Stall, format_args!("{event}: its publish took {seconds} s"));
+            note(Anomaly::SlowPublish, format_args!("{event}: its publish took {seconds} s"));
         }
         // A redelivery that the script asked for would hide one that it did not.
         let is_request = |action: Action| action.nacks() || action == Action::Retry;

@@ -34,6 +34,8 @@ pub(crate) use self::share_groups::ShareGroup;
 use self::sources::Source;
 use self::symptom::Results;
 pub(crate) use self::symptom::Symptom;
+#[cfg(feature = "servers")]
+pub(crate) use self::symptom::SymptomKind;
 use self::trace::Trace;
 use self::triggers::Triggers;
 use super::finding::{Tally, format_count};

@@ -122,7 +122,7 @@ impl<'a> Investigator<'a> {
         let runs = [&replays, results, first].into_iter().flat_map(|runs| &runs.subject);
         let affected = runs.filter(|run| run.has(symptom));
         if let Some(example) = affected.min_by_key(|run| run.dir.is_none()) {
-            lines.insert(0, example.symptoms[symptom].clone());
+            lines.insert(0, example.observation(symptom).cloned().unwrap_or_default());
             lines.extend(example.dir.as_ref().map(|dir| format!("evidence: {}", dir.display())));
         }
         Finding { symptom: symptom.clone(), lines, test: test.clone(), replays }

@@ -105,7 +105,13 @@ impl RunResult {
     }
 
     pub(super) fn has(&self, symptom: &Symptom) -> bool {
-        self.symptoms.contains_key(symptom)
+        self.observation(symptom).is_some()
+    }
+
+    /// A stuck client hangs in whichever call comes next, so one script's hangs are all alike.
+    pub(super) fn observation(&self, symptom: &Symptom) -> Option<&String> {
+        let is_alike = |own: &Symptom| own == symptom || own.is_hang() && symptom.is_hang();
+        self.symptoms.iter().find(|(own, _)| is_alike(own)).map(|(_, observed)| observed)
     }
 
     pub(super) fn violations(&self) -> impl Iterator<Item = &Symptom> {
@@ -159,7 +165,7 @@ impl Results {
     }
 
     pub(super) fn observation(&self, symptom: &Symptom) -> Option<&String> {
-        self.all().find_map(|run| run.symptoms.get(symptom))
+        self.all().find_map(|run| run.observation(symptom))
     }
 
     pub(super) fn tally(&self, version: Version, symptom: &Symptom) -> Tally {
@@ -236,6 +242,8 @@ impl fmt::Display for Tally {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::checks::promises::{self, SymptomKind};
+    use crate::spec::script::Action;
 
     fn of_five_runs(violated: u32) -> Tally {
         Tally { violated, kept: 5 - violated, runs: 5 }
@@ -253,6 +261,17 @@ mod tests {
         let results = Results { subject: vec![affected], reference };
         let tally = results.tally(Version::Reference, &symptom);
         assert_eq!(tally, Tally { violated: 0, kept: 1, runs: 2 });
+    }
+
+    #[test]
+    fn a_hang_recurs_in_any_call_but_an_error_only_in_its_own() {
+        for (kind, recurs) in [(SymptomKind::NoReturn, true), (SymptomKind::CallFailed, false)] {
+            let in_call =
+                |call| Symptom::Promise(promises::Symptom { promise: "calls", kind, call });
+            let mut run = RunResult::default();
+            run.symptoms.insert(in_call(Some(Action::Commit)), String::new());
+            assert_eq!(run.has(&in_call(Some(Action::CloseConsumer))), recurs);
+        }
     }
 
     #[test]

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use crate::checks::promises::{self, Anomaly};
+use crate::checks::promises::{self, Anomaly, SymptomKind};
 
 /// In the order in which they are reported.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -21,6 +21,10 @@ impl Symptom {
     /// Whether it fails a run by itself, without a reference.
     pub(super) fn is_violation(&self) -> bool {
         matches!(self, Self::Promise(_) | Self::Check(_))
+    }
+
+    pub(super) fn is_hang(&self) -> bool {
+        matches!(self, Self::Promise(symptom) if symptom.kind == SymptomKind::NoReturn)
     }
 
     /// The name of its promise or check, or else of its kind. It is safe in a file name.
