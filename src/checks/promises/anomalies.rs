@@ -9,17 +9,24 @@ use super::symptom::Symptom;
 use super::trace::{Message, SECOND, Trace};
 use super::{Setup, apply_promises};
 use crate::evidence::History;
+use crate::evidence::event::Event;
+use crate::evidence::event::script::ScriptRecord;
+use crate::names::BrokerKind;
 use crate::spec::script::{Action, Script};
+use crate::wire::catalog;
 
-/// A publish that takes this long without a fault has stalled.
+/// A publish that takes this long without a fault is an anomaly.
 const SLOW_PUBLISH: u64 = 5 * SECOND;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Anomaly {
     CallError(Action),
     PublishError,
+    /// An abnormal error response, which the client may hide from the application.
+    BrokerError(&'static str),
     StoredTwice,
     DeliveredTwice,
+    SlowPublish,
     Stall,
 }
 
@@ -28,8 +35,10 @@ impl fmt::Display for Anomaly {
         match self {
             Self::CallError(call) => write!(f, "an error from `{call}`"),
             Self::PublishError => f.write_str("a failed publish"),
+            Self::BrokerError(name) => write!(f, "the broker's error {name}"),
             Self::StoredTwice => f.write_str("a message that is stored twice"),
             Self::DeliveredTwice => f.write_str("a message that is delivered twice"),
+            Self::SlowPublish => f.write_str("a slow publish"),
             Self::Stall => f.write_str("a stall"),
         }
     }
@@ -46,8 +55,24 @@ impl Diagnosis {
     pub(crate) fn of(setup: &Setup, script: &Script, history: &History) -> Self {
         let trace = Trace::new(*setup, script, history);
         let (_, symptoms) = apply_promises(&trace);
-        Self { symptoms, anomalies: anomalies(&trace) }
+        let mut anomalies = anomalies(&trace);
+        anomalies.extend(broker_errors(setup.broker, history));
+        Self { symptoms, anomalies }
     }
+}
+
+fn broker_errors(broker: BrokerKind, history: &History) -> BTreeMap<Anomaly, String> {
+    let mut examples = BTreeMap::new();
+    for event in history.events() {
+        let Event::Script(ScriptRecord::Traffic { errors, .. }) = event else { continue };
+        for (method, code) in errors {
+            if let Some(name) = catalog::abnormal_error(broker, *code) {
+                let example = format!("the broker responded to {method} with {name}");
+                examples.insert(Anomaly::BrokerError(name), example);
+            }
+        }
+    }
+    examples
 }
 
 fn anomalies(trace: &Trace<'_>) -> BTreeMap<Anomaly, String> {
@@ -67,7 +92,7 @@ fn anomalies(trace: &Trace<'_>) -> BTreeMap<Anomaly, String> {
             note(Anomaly::PublishError, format_args!("{event}: its publish failed: {error}"));
         }
         if let Some(seconds) = slow_publish_seconds(trace, message) {
-            note(Anomaly::Stall, format_args!("{event}: its publish took {seconds} s"));
+            note(Anomaly::SlowPublish, format_args!("{event}: its publish took {seconds} s"));
         }
         // A redelivery that the script asked for would hide one that it did not.
         let is_request = |action: Action| action.nacks() || action == Action::Retry;

@@ -11,6 +11,7 @@ use tokio::sync::Semaphore;
 use super::case::{self, Case};
 use super::results::{RunResult, Version};
 use super::target::Target;
+use super::throttle::Throttle;
 use crate::drivers::pipeline::options::{ProgressOutput, RunOptions};
 use crate::drivers::pipeline::session::{FinishedCell, Session};
 use crate::drivers::pipeline::{output_dir, progress, record};
@@ -27,6 +28,8 @@ const JOBS_PER_CPU: usize = 6;
 /// How many other runs may share the machine with a run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Load {
+    /// For a run that is expected to get stuck, and so needs little CPU. It takes no job slot.
+    Any,
     Full,
     /// Load hides bugs that depend on timers.
     Half,
@@ -76,6 +79,7 @@ pub(super) struct Runner<'a> {
     slots: Semaphore,
     /// For costly runs, which can wait long for their cluster.
     costly_slots: Semaphore,
+    throttle: Throttle,
 }
 
 impl<'a> Runner<'a> {
@@ -93,7 +97,10 @@ impl<'a> Runner<'a> {
             ProgressOutput::Nothing
         };
         let out = rounds_dir.join(SESSION_DIR);
-        let options = RunOptions { out, progress, jobs: Some(jobs), ..options.clone() };
+        // The second half is for the runs that take no slot.
+        let max_units = options.jobs.unwrap_or(2 * jobs);
+        let throttle = Throttle::new(options.jobs.unwrap_or(jobs / 2));
+        let options = RunOptions { out, progress, jobs: Some(max_units), ..options.clone() };
         let samples = target.versions().iter().map(|version| &target.side(*version).sample);
         let session = Session::start(&Vec::from_iter(samples), &options, deadline).await?;
         Ok(Self {
@@ -102,13 +109,18 @@ impl<'a> Runner<'a> {
             jobs,
             slots: Semaphore::new(jobs),
             costly_slots: Semaphore::new(jobs),
+            throttle,
         })
     }
 
     /// How many of the `jobs` slots a run takes.
     pub(super) fn weight(&self, load: Load) -> usize {
-        let is_default = self.target.workspace.options.jobs.is_none();
-        if load == Load::Half && is_default { 2 } else { 1 }
+        match load {
+            _ if self.target.workspace.options.jobs.is_some() => 1,
+            Load::Any => 0,
+            Load::Full => 1,
+            Load::Half => 2,
+        }
     }
 
     /// `None` if the run was cancelled.
@@ -128,6 +140,9 @@ impl<'a> Runner<'a> {
             let slots = if trial.is_costly() { &self.costly_slots } else { &self.slots };
             slots.acquire_many(self.weight(load) as u32).await.ok()
         };
+        // The explorer limits the runs of scenarios and clusters itself.
+        let is_throttled = trial.generated.is_some() && !trial.is_costly();
+        let _admission = if is_throttled { self.throttle.admit().await } else { None };
         let cell = self.session.run(plan).await?;
         let mut run = RunResult::of(&cell.report, &cell.subject, cell.history.as_ref());
         let name = match output {

@@ -49,7 +49,8 @@ impl Session<'_> {
                 };
                 if unsupported == Some(true) {
                     let problem = format!("`{}`: {}", call.action, error.unwrap_or_default());
-                    let error = EnvError::new("the worker does not support the call", problem);
+                    let error =
+                        EnvError::new("the worker refuses the call or its options", problem);
                     return Err(error.into());
                 }
                 let effective = effective.unwrap_or_default();
@@ -93,13 +94,13 @@ impl Session<'_> {
     fn on_failure(self, id: u32, action: Action) {
         let mut state = self.state();
         state.failed_calls.insert(id);
-        // Other errors are routine after a fault, and closing the client cleans up after them.
+        // Other errors are routine in faults and rebalances. Closing the client cleans up.
         let may_leak_client = action.opens_consumer()
             || matches!(
                 action,
                 Action::OpenProducer | Action::CloseProducer | Action::CloseConsumer
             );
-        if may_leak_client || state.fault_time.is_none() {
+        if may_leak_client {
             state.is_worker_tainted = true;
         }
         // The rest of a failed `send` never reached the library.

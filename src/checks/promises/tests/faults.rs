@@ -91,6 +91,20 @@ fn a_producer_may_fail_for_good_only_after_a_fatal_error() {
 }
 
 #[test]
+fn a_producer_that_refuses_its_last_send_does_not_pass() {
+    let recovers = |later_ms: u64, outcome: &str| {
+        let mut run = Run::with_producer(KAFKA, &json!({"enable.idempotence": "true"}));
+        run.publish(&[1]).disrupt("Produce", "error", None).wait(later_ms);
+        run.send(&[2]).result(2, outcome);
+        let findings = examine(&run.setup, &run.script, &run.history());
+        findings.into_iter().find(|finding| finding.check == "recovers").unwrap().result
+    };
+    assert_eq!(recovers(2100, "error"), FindingResult::Violated);
+    assert_eq!(recovers(100, "error"), FindingResult::Indeterminate);
+    assert_eq!(recovers(100, "ok"), FindingResult::Holds);
+}
+
+#[test]
 fn a_producer_without_idempotence_may_fail_once() {
     let run = |second: &str| {
         let mut run = with_timeout();
@@ -187,6 +201,16 @@ fn an_excused_error_or_duplicate_is_an_anomaly() {
     assert_eq!(anomalies, [Anomaly::CallError(commit), Anomaly::DeliveredTwice]);
 }
 
+#[cfg(feature = "servers")]
+#[test]
+fn only_an_abnormal_error_response_is_an_anomaly() {
+    let mut run = kafka();
+    let errors = [("JoinGroup", 79), ("Produce", 6), ("Produce", 87)];
+    run.record(json!({"traffic": {"requests": {}, "sequences": [], "errors": errors}}));
+    let anomalies = Diagnosis::of(&run.setup, &run.script, &run.history()).anomalies;
+    assert_eq!(Vec::from_iter(anomalies.into_keys()), [Anomaly::BrokerError("INVALID_RECORD")]);
+}
+
 #[test]
 fn a_slow_error_on_a_busy_machine_is_no_failure() {
     let run = |call_ms: u64, starved_ms: u64| {
@@ -207,7 +231,7 @@ fn a_slow_error_on_a_busy_machine_is_no_failure() {
 fn a_producer_that_never_sends_a_publish_starves() {
     let run = |requests: Value| {
         let mut run = Run::with_producer(KAFKA, &json!({"delivery.timeout.ms": "10000"}));
-        run.disrupt("Metadata", "error", Some("LEADER_NOT_AVAILABLE"));
+        run.disrupt("Metadata", "error", None);
         run.send(&[1]).wait(10_000).result(1, "unknown");
         run.record(json!({"traffic": {"requests": requests, "sequences": []}})).symptoms()
     };
