@@ -245,7 +245,7 @@ impl<'a> Needs<'a> {
         for job in self.take(Self::prepares_a_server) {
             let is_migration = job.job_kind() == Some(JobKind::Migration);
             if self.is_active(job) {
-                self.optional_jobs.extend((!is_migration).then(|| job.name.clone()));
+                self.optional_jobs.insert(job.name.clone());
                 self.add(job.clone());
             } else if is_migration {
                 self.notes.push(Note::InactiveMigration { service: job.name.clone() });

@@ -124,7 +124,7 @@ fn jobs_that_prepare_the_database_run_although_nothing_depends_on_them() {
     let stack = stack_of(&services, &app());
     assert_eq!(started(&stack), ["migrate", "fixtures"]);
     let [migration, seed] = ["migrate", "fixtures"].map(|name| &stack.project.services[name]);
-    assert!(stack.is_presumed_job(migration) && !stack.accepts_exit(migration, 1));
+    assert!(stack.is_presumed_job(migration) && stack.accepts_exit(migration, 1));
     assert!(stack.accepts_exit(seed, 1) && !stack.accepts_exit(seed, 0));
     assert!(stack_of(&services, &Selection { has_own_schema: true, ..app() }).stages.is_empty());
 }
