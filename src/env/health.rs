@@ -84,19 +84,26 @@ pub fn load_1m() -> f64 {
 /// CPU steal time since boot in clock ticks, or 0 if it is unavailable.
 pub fn steal_ticks() -> u64 {
     const STEAL_COLUMN: usize = 8;
-    cpu_ticks(STEAL_COLUMN).unwrap_or(0)
+    cpu_ticks(&[STEAL_COLUMN]).unwrap_or(0)
 }
 
 /// The time since boot in which CPUs were idle, in clock ticks.
 #[cfg(feature = "servers")]
 pub(crate) fn idle_ticks() -> Option<u64> {
     const IDLE_AND_IOWAIT_COLUMNS: [usize; 2] = [4, 5];
-    IDLE_AND_IOWAIT_COLUMNS.into_iter().map(cpu_ticks).sum()
+    cpu_ticks(&IDLE_AND_IOWAIT_COLUMNS)
 }
 
-fn cpu_ticks(column: usize) -> Option<u64> {
+/// The sum of these columns in the line for all CPUs.
+fn cpu_ticks(columns: &[usize]) -> Option<u64> {
     let text = fs::read_to_string("/proc/stat").ok()?;
-    text.lines().next()?.split_whitespace().nth(column)?.parse().ok()
+    let fields: Vec<&str> = text.lines().next()?.split_whitespace().collect();
+    columns.iter().map(|column| fields.get(*column)?.parse::<u64>().ok()).sum()
+}
+
+#[cfg(feature = "servers")]
+pub(crate) fn cpu_count() -> usize {
+    std::thread::available_parallelism().map_or(1, usize::from)
 }
 
 /// The peak resident memory of this process in MiB, or 0 if it is unavailable.

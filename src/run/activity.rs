@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use tokio::sync::{Semaphore, SemaphorePermit};
 
 use super::context::UnitContext;
+use crate::env::health::cpu_count;
 use crate::evidence::History;
 use crate::evidence::event::{Event, Process};
 use crate::process::cpu::{COMPUTING_PERCENT, CpuSample, TreeSampler};
@@ -24,10 +25,8 @@ const MIN_RECORDED: Duration = Duration::from_millis(50);
 const MAX_START_SLOT_TIME: Duration = Duration::from_secs(20);
 
 /// Many JVMs that start at once would delay the running consumers past their poll intervals.
-static START_SLOTS: LazyLock<Semaphore> = LazyLock::new(|| {
-    let cpus = std::thread::available_parallelism().map_or(1, usize::from);
-    Semaphore::new((cpus * 3).div_ceil(2))
-});
+static START_SLOTS: LazyLock<Semaphore> =
+    LazyLock::new(|| Semaphore::new((cpu_count() * 3).div_ceil(2)));
 
 /// The latest samples of a unit.
 #[derive(Debug, Default)]

@@ -8,10 +8,8 @@ pub(super) mod private_copies;
 pub(super) mod seeds;
 
 use std::collections::BTreeMap;
-use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::sync::{Arc, PoisonError};
-use std::thread::available_parallelism;
 use std::time::{Duration, Instant};
 
 use futures_util::future::{join_all, try_join_all};
@@ -26,6 +24,7 @@ use crate::containers::server_logs::ServerLogs;
 use crate::containers::spec::{ClusterMember, ServerAddresses, ServerSpec};
 use crate::effects::postgres::{self, EffectsDatabase};
 use crate::env::EnvError;
+use crate::env::health::cpu_count;
 use crate::env::ports::PortAllocator;
 use crate::env::run_lock::Keep;
 use crate::env::settings::ServerSettings;
@@ -148,12 +147,12 @@ impl ServerPool {
     ) -> Self {
         let launcher =
             Launcher { setup: setup.clone(), progress: progress.clone(), logs, seed: None };
-        let cores = available_parallelism().map_or(1, NonZeroUsize::get);
+
         let pool = Self {
             boots: Arc::default(),
             dedicated: Arc::default(),
             copies: Arc::default(),
-            dedicated_slots: Arc::new(Semaphore::new(cores)),
+            dedicated_slots: Arc::new(Semaphore::new(cpu_count())),
             private_copies: private_copies::Locks::default(),
             seeds: seeds::Seeds::default(),
             launcher,

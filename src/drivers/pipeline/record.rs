@@ -58,7 +58,7 @@ pub fn host(engine: Option<&DockerEngine>) -> Host {
 
 /// The number of cores that this process may use, or 1 if that is unknown.
 pub fn cpu_count() -> usize {
-    std::thread::available_parallelism().map_or(1, std::num::NonZero::get)
+    crate::env::health::cpu_count()
 }
 
 /// Keeps `run.json` current, so that a killed run can be judged.

@@ -10,6 +10,7 @@ use tokio::sync::mpsc::{self, UnboundedReceiver};
 use tokio::sync::{Mutex as AsyncMutex, Semaphore, watch};
 
 use crate::env::EnvError;
+use crate::env::health::cpu_count;
 use crate::evidence::event::{Exit, Process};
 use crate::names::{BrokerKind, Cause};
 use crate::process::spawner::{ProcessSpec, Spawner};
@@ -126,10 +127,6 @@ impl WorkerPool {
         worker.send(&Request::StartCalls { broker });
         Ok(worker)
     }
-}
-
-fn cpu_count() -> usize {
-    std::thread::available_parallelism().map_or(1, usize::from)
 }
 
 /// A process that is killed when this is dropped.
