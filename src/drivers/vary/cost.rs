@@ -1,4 +1,4 @@
-//! Estimates the seconds that a case takes. The weights are rough, and serve only to rank seeds.
+//! Estimates the cost of a case in seconds. The weights are rough, and serve only to rank seeds.
 
 use super::case::Case;
 use crate::spec::script::{Action, Step};
@@ -11,6 +11,8 @@ const CALL_S: f64 = 0.05;
 const CLIENT_S: f64 = 0.4;
 /// For the client's timeouts and backoff.
 const FAULT_S: f64 = 1.0;
+/// Other seeds use the CPUs while one waits.
+const WAIT_WEIGHT: f64 = 0.2;
 
 pub(super) fn of_case(case: &Case) -> f64 {
     let steps: f64 = case.steps.iter().map(of_step).sum();
@@ -18,7 +20,7 @@ pub(super) fn of_case(case: &Case) -> f64 {
 }
 
 fn of_step(step: &Step) -> f64 {
-    let planned = f64::from(step.ms.unwrap_or(0)) / 1000.0;
+    let planned = WAIT_WEIGHT * f64::from(step.ms.unwrap_or(0)) / 1000.0;
     match step.action {
         Action::OpenConsumer => CLIENT_S * f64::from(step.count.unwrap_or(1)),
         Action::CloseConsumer | Action::CloseProducer | Action::Subscribe => CLIENT_S,
@@ -34,9 +36,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn waits_and_faults_cost_their_time_but_a_receive_does_not() {
+    fn waits_and_faults_cost_part_of_their_time_but_a_receive_does_not() {
         let cost = |action: Action| of_step(&Step { ms: Some(5000), ..Step::from(action) });
-        assert!(cost(Action::Wait) > 5.0 && cost(Action::Disrupt) > 5.0);
-        assert!(cost(Action::Receive) < 1.0);
+        assert!(cost(Action::Wait) > 1.0 && cost(Action::Disrupt) > 1.0);
+        assert!(cost(Action::Receive) < 0.1);
     }
 }
