@@ -159,7 +159,11 @@ impl Program<'_> {
             Action::Flush | Action::AbortTransaction | Action::CommitTransaction => 10,
             _ => return None,
         };
-        let earlier = self.steps[..index].iter().rposition(|step| step.action != Action::Wait)?;
+        let is_of_producer = self.steps[index].action.is_producer_call();
+        let starts_work = |step: &Step| {
+            if is_of_producer { step.action == Action::Send } else { step.action != Action::Wait }
+        };
+        let earlier = self.steps[..index].iter().rposition(starts_work)?;
         let request = self.draw_request(self.steps[earlier].action)?;
         let handling =
             self.random.one_of([Handling::Delay, Handling::NoResponse, Handling::Timeout]);
