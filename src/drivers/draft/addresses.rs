@@ -35,7 +35,7 @@ const OTHER_URL_WORDS: [&str; 20] = [
 /// In a container, these hosts are the service's own address.
 const OWN_HOSTS: [&str; 7] = ["*", "+", "0.0.0.0", "[::]", "localhost", "127.0.0.1", "[::1]"];
 const URL_WORDS: [&str; 6] = ["url", "uri", "base", "endpoint", "host", "api"];
-const MOCK_IMAGES: [&str; 4] = ["wiremock", "forwardederver", "prism", "stripe-mock"];
+const MOCK_IMAGES: [&str; 4] = ["wiremock", "mockserver", "prism", "stripe-mock"];
 /// A longer segment of a path may be a token, which must not be written to the repository.
 const MAX_SEGMENT_BYTES: usize = 16;
 
