@@ -26,8 +26,10 @@ use std::fmt;
 pub(crate) use classify::{is_acknowledgment, is_delivery};
 pub use classify::{is_background, response_kind_for};
 pub use error::BrokerError;
+pub(crate) use error::ErrorInjection;
 use error::Failure;
-pub(crate) use error::{ErrorInjection, possible_error};
+#[cfg(feature = "servers")]
+pub(crate) use error::possible_error;
 pub(crate) use event_filter::EventFrameFilter;
 pub use event_index::EventIndex;
 use operation::{InterceptedFrame, Meaning};
