@@ -23,7 +23,12 @@ pub(super) struct Activity {
 }
 
 impl Activity {
-    pub(super) fn of(history: &History) -> Self {
+    pub(super) fn of_scenario(history: &History) -> Self {
+        let has_timed_out = |event: &Event| matches!(event, Event::Waited { met: false, .. });
+        Self { was_stuck: history.events().any(has_timed_out), ..Self::default() }
+    }
+
+    pub(super) fn of_script(history: &History) -> Self {
         let mut activity = Self { has_halted: true, ..Self::default() };
         let mut faults = BTreeMap::new();
         for event in history.events() {
@@ -53,5 +58,23 @@ impl Activity {
             }
         }
         activity
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_scenario_is_stuck_if_a_wait_timed_out() {
+        for met in [true, false] {
+            let wait = json!({"what": "drain", "waited_us": 1, "met": met, "last_seen": ""});
+            let waited = json!({"seq": 0, "at_us": 1, "event": {"waited": wait}});
+            let sealed = json!({"seq": 1, "at_us": 2, "event": {"sealed": {"records": 1}}});
+            let history = History::parse(&format!("{waited}\n{sealed}\n")).expect("a history");
+            assert_eq!(Activity::of_scenario(&history).was_stuck, !met);
+        }
     }
 }

@@ -57,8 +57,10 @@ impl RunResult {
 
     pub(super) fn of(cell: &CellReport, subject: &Unit, history: Option<&History>) -> Self {
         let mut run = Self { duration: Duration::from_millis(cell.duration_ms), ..Self::default() };
-        let history = history.filter(|_| subject.script().is_some());
-        run.activity = history.map(Activity::of).unwrap_or_default();
+        let is_script = subject.script().is_some();
+        let read_activity = if is_script { Activity::of_script } else { Activity::of_scenario };
+        run.activity = history.map(read_activity).unwrap_or_default();
+        let history = history.filter(|_| is_script);
         let diagnosis = history.map(|history| diagnose(subject, history)).unwrap_or_default();
         match cell.outcome {
             Outcome::Pass => {}
