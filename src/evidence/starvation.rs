@@ -49,6 +49,13 @@ impl Starvation {
         later.iter().take_while(|period| period.from_us < to_us).map(starved_us).sum()
     }
 
+    /// The starved microseconds of the worst period that overlaps an interval.
+    pub(crate) fn peak_during(&self, from_us: u64, to_us: u64) -> u64 {
+        let later = &self.0[self.0.partition_point(|period| period.to_us <= from_us)..];
+        let overlapping = later.iter().take_while(|period| period.from_us < to_us);
+        overlapping.map(|period| period.starved_us).max().unwrap_or(0)
+    }
+
     /// The starved microseconds in the worst interval of this length.
     pub(crate) fn worst_within(&self, length_us: u64) -> u64 {
         let ending_with =

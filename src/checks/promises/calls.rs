@@ -13,6 +13,8 @@ const BACKOFF_FAILURES: usize = 5;
 const UNEXPLAINED_HANG: u64 = 10 * SECOND;
 /// How long after its timeout a publish can get its result.
 const TIMEOUT_SLACK: u64 = 15 * SECOND;
+/// The `group.consumer.heartbeat.interval.ms` of generated scripts.
+const HEARTBEAT_INTERVAL: u64 = 200 * MS;
 
 pub(super) fn calls_return(trace: &Trace<'_>, results: &mut Results) {
     for call in trace.client_calls() {
@@ -93,12 +95,21 @@ pub(super) fn calls_succeed(trace: &Trace<'_>, results: &mut Results) {
 
 fn judge_error(trace: &Trace<'_>, results: &mut Results, call: &Call<'_>, error: &str) {
     let (invoked, returned) = call.period();
-    if trace.excuses.may_time_out_under_load(invoked, returned) {
+    if trace.excuses.may_time_out_under_load(invoked, returned) || may_miss_heartbeat(trace, call) {
         let action = call.action;
         results.mark_check_undecided(format!("`{action}` failed on a busy machine: {error}"));
     } else {
         results.fail_call(Kind::CallFailed, trace, call, format!("failed: {error}"));
     }
+}
+
+/// In the consumer group protocol, librdkafka times out a heartbeat after one interval. It then
+/// closes the connection to the coordinator, which fails the other requests in flight.
+fn may_miss_heartbeat(trace: &Trace<'_>, call: &Call<'_>) -> bool {
+    let (invoked, returned) = call.period();
+    trace.consumer_option("group.protocol") == Some("consumer")
+        && !call.action.is_producer_call()
+        && trace.excuses.may_outlast_under_load(HEARTBEAT_INTERVAL, invoked, returned)
 }
 
 /// What a client's earlier calls allow its next one.

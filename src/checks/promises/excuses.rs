@@ -118,6 +118,13 @@ impl Excuses {
         let waited = to.saturating_sub(from);
         waited >= SECOND && self.starvation.during(from, to) * 3 >= waited
     }
+
+    /// Whether a busy machine can have made a round trip outlast a timer during a wait. A delay
+    /// counts twice, because both the request and the response pass the proxy.
+    pub(super) fn may_outlast_under_load(&self, timer: u64, from: u64, to: u64) -> bool {
+        let round_trip = self.starvation.peak_during(from, to).saturating_mul(2);
+        timer > 0 && round_trip.min(to.saturating_sub(from)) >= timer
+    }
 }
 
 struct Builder<'t, 'a> {

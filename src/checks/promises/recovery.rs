@@ -171,7 +171,8 @@ fn fails_after_recovery(trace: &Trace<'_>, send: &Call<'_>, message: &Message<'_
         return false;
     }
     if has_expired(trace, send, failed) {
-        return unexplained_wait(trace, send.invoked, failed) >= STARVATION_TIME;
+        return unexplained_wait(trace, send.invoked, failed) >= STARVATION_TIME
+            && !may_wait_behind_metadata(trace, message);
     }
     // A Pulsar client can refuse publishes during its whole backoff. A close fails pending ones.
     let is_refused = trace.is_kafka() && failed.saturating_sub(send.invoked) < AT_ONCE;
@@ -208,13 +209,31 @@ fn check_starvation(trace: &Trace<'_>, results: &mut Results, sends: &[&Call<'_>
         busy_until = others.map(|(_, one)| in_flight_until(trace, one)).fold(busy_until, u64::max);
         for (event, message) in concurrent.iter().flat_map(|send| trace.messages_of(send)) {
             if has_starved(trace, message, busy_until) {
-                let reason = "it expired without being sent, although the broker was available";
                 results.count_item();
-                results.fail(Kind::PublishStarved, event, reason);
+                judge_starvation(trace, results, event, message);
             }
             busy_until = busy_until.max(in_flight_until(trace, message));
         }
     }
+}
+
+fn judge_starvation(trace: &Trace<'_>, results: &mut Results, event: &str, message: &Message<'_>) {
+    if may_wait_behind_metadata(trace, message) {
+        let reason = "it expired on a machine too busy for `topic.metadata.refresh.interval.ms`";
+        results.mark_undecided(event, reason);
+    } else {
+        let reason = "it expired without being sent, although the broker was available";
+        results.fail(Kind::PublishStarved, event, reason);
+    }
+}
+
+/// librdkafka queues a Metadata request at each refresh, even if the last one has no response yet,
+/// and creates no Produce request while a request is queued.
+fn may_wait_behind_metadata(trace: &Trace<'_>, message: &Message<'_>) -> bool {
+    let Some(failed) = message.failed_at() else { return false };
+    let refresh = trace.producer_timer("topic.metadata.refresh.interval.ms");
+    !trace.was_published(message)
+        && trace.excuses.may_outlast_under_load(refresh, trace.sent_at(message), failed)
 }
 
 /// Until when a publish may have waited for the broker. 0 if only a fault kept it waiting.

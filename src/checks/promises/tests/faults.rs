@@ -32,6 +32,14 @@ impl Run {
         self.record(json!({"returned": {"id": id, "error": "refused"}}))
     }
 
+    /// Records how much of the last second went to a busy machine.
+    fn starve(&mut self, starved_ms: u64) -> &mut Self {
+        let starved_us = starved_ms * 1000;
+        let load = json!({"period_us": 1_000_000, "starved_us": starved_us, "while_ready_us": 0});
+        self.records.push((self.now_ms, json!({"starved": load})));
+        self
+    }
+
     /// A poll that finds nothing.
     fn idle(&mut self) -> &mut Self {
         self.call("receive", &[])
@@ -225,6 +233,37 @@ fn a_slow_error_on_a_busy_machine_is_no_failure() {
     assert_eq!(run(8000, 6000), NONE);
     assert_eq!(run(8000, 500), FAILED_COMMIT);
     assert_eq!(run(10, 6000), FAILED_COMMIT);
+}
+
+#[test]
+fn metadata_requests_may_hold_up_a_publish_on_a_busy_machine() {
+    let run = |refresh_ms: &str, starved_ms: u64| {
+        let options = json!({"enable.idempotence": "true", "message.timeout.ms": "10000",
+            "topic.metadata.refresh.interval.ms": refresh_ms});
+        let mut run = Run::with_producer(KAFKA, &options);
+        run.send(&[1]).frame("publish", &[1]).result(1, "ok").disrupt("Metadata", "error", None);
+        run.send(&[2]).wait(10_000).starve(starved_ms).result(2, "unknown");
+        let findings = examine(&run.setup, &run.script, &run.history());
+        findings.into_iter().find(|finding| finding.check == "recovers").unwrap().result
+    };
+    assert_eq!(run("100", 200), FindingResult::Indeterminate);
+    assert_eq!(run("100", 0), FindingResult::Violated);
+    assert_eq!(run("1000", 200), FindingResult::Violated);
+    assert_eq!(run("-1", 200), FindingResult::Violated);
+}
+
+#[test]
+fn a_late_heartbeat_may_fail_a_commit_on_a_busy_machine() {
+    let run = |protocol: &str, call_ms: u64, starved_ms: u64| {
+        let mut run = Run::new(KAFKA, &json!({"group.protocol": protocol}));
+        let id = run.receive(&[1, 2]).wait(8000).start("commit", &[2]);
+        run.wait(call_ms).starve(starved_ms);
+        run.record(json!({"returned": {"id": id, "error": "timed out"}})).symptoms()
+    };
+    assert_eq!(run("consumer", 3400, 400), NONE);
+    assert_eq!(run("consumer", 3400, 50), FAILED_COMMIT);
+    assert_eq!(run("consumer", 10, 400), FAILED_COMMIT);
+    assert_eq!(run("classic", 3400, 400), FAILED_COMMIT);
 }
 
 #[test]
