@@ -8,7 +8,7 @@ use super::target::{Side, Target};
 use crate::drivers::planning;
 use crate::drivers::planning::defaults::Suites;
 use crate::names::BrokerKind;
-use crate::plan::{Cell, LeaseKind, Plan, Request, Unit};
+use crate::plan::{Cell, KnownIssue, LeaseKind, Plan, Request, Unit};
 use crate::suite::Problem;
 
 /// The properties that test clients and brokers. The others mostly test application patterns.
@@ -36,12 +36,12 @@ pub(super) struct ShippedScenario {
 }
 
 impl ShippedScenario {
-    /// A deviation that the upgrade would bring is new to the user, although it is documented.
-    fn new(mut subject: Plan, reference: Plan) -> Self {
+    /// A deviation that is declared for one version is compared like any failure. The upgrade may
+    /// bring it or fix it, or the other version may have it too.
+    fn new(mut subject: Plan, mut reference: Plan) -> Self {
         let cell = &mut subject.cells[0];
         let declared_count = cell.known.len();
-        let shared = &reference.cells[0].known;
-        cell.known.retain(|issue| shared.iter().any(|other| other.check == issue.check));
+        keep_shared_deviations(&mut cell.known, &mut reference.cells[0].known);
         let is_suspected = cell.known.len() < declared_count;
         Self { id: cell.scenario.clone(), subject, reference, is_suspected }
     }
@@ -52,6 +52,11 @@ impl ShippedScenario {
             Version::Reference => &self.reference,
         }
     }
+}
+
+fn keep_shared_deviations(subject: &mut Vec<KnownIssue>, reference: &mut Vec<KnownIssue>) {
+    subject.retain(|issue| reference.iter().any(|other| other.check == issue.check));
+    reference.retain(|issue| subject.iter().any(|other| other.check == issue.check));
 }
 
 pub(super) fn select(
@@ -118,4 +123,26 @@ fn sort_by_relevance(scenarios: &mut [ShippedScenario]) {
         let is_known = !cell.known.is_empty();
         (!scenario.is_suspected, is_costly, rank.unwrap_or(usize::MAX), is_known)
     });
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn deviation(check: &str) -> KnownIssue {
+        let issue = serde_json::json!({
+            "check": check, "of": {"client": "kafkajs"}, "versions": "<=2.2.4",
+            "reason": "", "url": "", "expires": "2030-01-01", "occurs": "always",
+        });
+        serde_json::from_value(issue).expect("a deviation")
+    }
+
+    #[test]
+    fn only_a_deviation_of_both_versions_is_exempt_from_the_comparison() {
+        let mut subject = vec![deviation("order"), deviation("effects")];
+        let mut reference = vec![deviation("effects"), deviation("deliveries")];
+        keep_shared_deviations(&mut subject, &mut reference);
+        assert_eq!(subject, [deviation("effects")]);
+        assert_eq!(reference, subject);
+    }
 }
