@@ -95,9 +95,11 @@ impl Coverage<'_> {
         let lacks_calls = !service.consumer.http.is_empty() && lacks(Dependency::Http);
         let has_other_topics = !service.for_other_topics().is_empty();
         let has_later_events = service.can_hold_back && service.target_event() < service.events;
+        let has_one_message = service.samples.messages.len() <= 1;
         let gaps = [
             (lacks(Dependency::Database), "faults at the database", "no statement was seen"),
             (lacks_calls, "faults at HTTP calls", "no event led to a call"),
+            (has_one_message, "code that only other messages reach", "add --samples"),
             (!traffic.acknowledges, "faults at the ACK", "the service acknowledges nothing"),
             (
                 !has_later_events,
