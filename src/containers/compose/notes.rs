@@ -34,6 +34,8 @@ pub(crate) enum Note {
     MissingOverride {
         file: String,
     },
+    /// No host name leads to the broker, and the user passes no address.
+    NoBroker,
 }
 
 impl fmt::Display for Note {
@@ -74,6 +76,10 @@ impl fmt::Display for Note {
                 f,
                 "{file} is not applied, although `docker compose up` would apply it; add it as a \
                  second Compose file"
+            ),
+            Self::NoBroker => f.write_str(
+                "no service is a broker, so yours can reach one only at $BROKER; add the Compose \
+                 file with the broker, or pass `{broker}` in a variable",
             ),
         }
     }

@@ -132,6 +132,11 @@ impl Stack {
             };
             replaced.extend(replacement.map(|by| replace(&project, other, by, service)));
         }
+        let mut servers =
+            replaced.iter().map(|server| &server.replacement).chain(&selection.redirected);
+        if !servers.any(|server| matches!(server, Replacement::Broker(_))) {
+            notes.push(Note::NoBroker);
+        }
         let database = (!databases.is_empty()).then(|| DatabaseSettings::of(&project, &databases));
         let mut stack = Self {
             project: Arc::clone(&project),

@@ -52,6 +52,13 @@ fn only_used_services_start_and_each_after_its_own_dependencies() {
 }
 
 #[test]
+fn a_project_without_a_broker_gets_a_note() {
+    let notes = |services| select(services, &[]).expect("a stack").notes;
+    assert_eq!(notes(json!({"app": {"image": "app"}})), [Note::NoBroker]);
+    assert!(!notes(shop()).contains(&Note::NoBroker));
+}
+
+#[test]
 fn replaced_services_share_a_gateway_unless_their_ports_collide() {
     let gateways = select(shop(), &["pay", "mail"]).expect("a stack").gateways(BrokerKind::Kafka);
     let [first, second] = gateways.as_slice() else { panic!("{gateways:?}") };

@@ -91,7 +91,11 @@ fn add_broker(draft: &mut Draft, subject: &Subject) {
         return;
     }
     let mentions_pulsar = subject.variables().any(|(_, value)| value.starts_with("pulsar"));
-    draft.add_task("the project has no broker, or both kinds. Write kafka or pulsar");
+    draft.add_task(if subject.project.brokers().is_empty() {
+        "add the file with the broker to `compose`, or pass {broker} in `env`"
+    } else {
+        "the project has both brokers. Write kafka or pulsar"
+    });
     draft.set("broker", &[if mentions_pulsar { "pulsar" } else { "kafka" }]);
 }
 
