@@ -27,6 +27,9 @@ const OTHER_ROLE_WORDS: [&str; 10] = [
 ];
 /// Their workers take tasks from a scheduler, not from the broker.
 const SCHEDULER_WORDS: [&str; 5] = ["spark", "flink", "airflow", "celery", "sidekiq"];
+/// Flink and Spark run these in the project's own image, with its code mounted beside them.
+const CLUSTER_DAEMONS: [&str; 5] =
+    ["jobmanager", "taskmanager", "start-master.sh", "start-worker.sh", "spark-class"];
 const APPLICATION_WORDS: [&str; 4] = ["app", "application", "service", "backend"];
 
 /// What speaks for and against one service.
@@ -53,7 +56,8 @@ pub(super) fn applications(project: &Project) -> Vec<&Service> {
 
 /// Empty if the consumer seems to run outside of Compose.
 pub(super) fn rank<'a>(project: &'a Project, repository: &Repository) -> Vec<&'a Service> {
-    let services = applications(project);
+    let mut services = applications(project);
+    services.retain(|service| !runs_cluster_daemon(service));
     let all_sources: Vec<Sources> =
         services.iter().map(|service| Sources::of(service, repository)).collect();
     let mut ranked = Vec::new();
@@ -68,6 +72,11 @@ pub(super) fn rank<'a>(project: &'a Project, repository: &Repository) -> Vec<&'a
     }
     ranked.sort_by_key(|(_, signs)| Reverse(signs.score()));
     ranked.into_iter().map(|(service, _)| service).collect()
+}
+
+fn runs_cluster_daemon(service: &Service) -> bool {
+    let program = service.arguments().next().and_then(|path| path.rsplit('/').next());
+    program.is_some_and(|program| CLUSTER_DAEMONS.contains(&program))
 }
 
 impl Signs {

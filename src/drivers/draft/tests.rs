@@ -131,6 +131,15 @@ fn servers_and_unknown_tools_get_a_command_on_the_host() {
 }
 
 #[test]
+fn a_cluster_daemon_is_no_consumer_although_its_image_has_the_code() {
+    for (program, expected) in [("jobmanager", Value::Null), ("serve", json!("jobs"))] {
+        let jobs = json!({"build": {"context": "."}, "command": [program]});
+        let (keys, _) = drafted(&with_servers(json!({"jobs": jobs})), &[("run.py", CONSUMER)]);
+        assert_eq!(keys["service"], expected);
+    }
+}
+
+#[test]
 fn named_recursive_and_logical_avro_types_are_filled() {
     let schema = r#"{"type": "record", "name": "Order", "namespace": "shop", "fields": [
         {"name": "id", "type": "long"}, {"name": "parent", "type": ["null", "Order"]},
