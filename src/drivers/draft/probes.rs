@@ -59,7 +59,7 @@ pub(super) fn add_probes(draft: &mut Draft, subject: &Subject) {
     }
     if !probes.is_empty() {
         draft.guess("the service keeps effects in these stores");
-        draft.comment("Remove the probe of a cache or of locks, which a fault may change.");
+        draft.comment("A fault may change caches, locks and metrics: `ignore` or remove those.");
         draft.set_mapping("probe", &probes);
     }
 }
