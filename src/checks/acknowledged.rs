@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, format_distribution};
 use super::queries::{final_cursors, final_reads_done, source_positions};
-use super::{Bound, Check, Finding, Scope};
+use super::{Bound, Examination, Rule, Scope};
 use crate::evidence::History;
 use crate::names::{EventSet, EvidenceSource};
 
@@ -22,12 +22,12 @@ pub struct AcknowledgedSpec {
     pub count: Bound,
 }
 
-impl Check for AcknowledgedSpec {
+impl Rule for AcknowledgedSpec {
     fn name(&self) -> &'static str {
         "acknowledged"
     }
 
-    fn examine(&self, history: &History, scope: &Scope) -> Finding {
+    fn apply(&self, history: &History, scope: &Scope) -> Examination {
         let expected = format!(
             "{} per event (set `{}`)",
             self.count.describe("acknowledged message"),

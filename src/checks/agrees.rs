@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, format_count};
 use super::queries::{EffectAmount, final_reads_done};
-use super::{Check, Finding, Scope};
+use super::{Examination, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::event::{Event, ReadKind};
 use crate::names::EvidenceSource;
@@ -17,12 +17,12 @@ use crate::names::EvidenceSource;
 #[serde(deny_unknown_fields)]
 pub struct AgreesSpec {}
 
-impl Check for AgreesSpec {
+impl Rule for AgreesSpec {
     fn name(&self) -> &'static str {
         "agrees"
     }
 
-    fn examine(&self, history: &History, _scope: &Scope) -> Finding {
+    fn apply(&self, history: &History, _scope: &Scope) -> Examination {
         let expected = String::from("every key in the read model to match its latest effect");
         let mut tally = Tally::new(self.name(), expected, EvidenceSource::Ledger);
         if !final_reads_done(history) {

@@ -10,7 +10,7 @@ use super::finding::{Tally, format_count};
 use super::queries::{
     application_commits, audited_changes, committed_entries, final_reads_done, outbox_transitions,
 };
-use super::{Check, Finding, Scope};
+use super::{Examination, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::event::ReadKind;
 use crate::names::{EventSet, EvidenceSource, TopicRole};
@@ -23,12 +23,12 @@ pub struct AnnouncedSpec {
     pub of: EventSet,
 }
 
-impl Check for AnnouncedSpec {
+impl Rule for AnnouncedSpec {
     fn name(&self) -> &'static str {
         "announced"
     }
 
-    fn examine(&self, history: &History, _scope: &Scope) -> Finding {
+    fn apply(&self, history: &History, _scope: &Scope) -> Examination {
         let expected = format!(
             "each event (set `{}`) to be published if and only if its order was committed, with \
              any outbox row in the same transaction",

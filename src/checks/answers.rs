@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, format_count};
 use super::queries::{final_reads_done, publish_status_by_event};
-use super::{Check, Finding, Scope};
+use super::{Examination, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::names::{EventSet, EvidenceSource};
@@ -21,12 +21,12 @@ pub struct AnswersSpec {
     pub of: EventSet,
 }
 
-impl Check for AnswersSpec {
+impl Rule for AnswersSpec {
     fn name(&self) -> &'static str {
         "answers"
     }
 
-    fn examine(&self, history: &History, scope: &Scope) -> Finding {
+    fn apply(&self, history: &History, scope: &Scope) -> Examination {
         let expected = format!("a stored result for each event (set `{}`)", self.of);
         let mut tally = Tally::new(self.name(), expected, EvidenceSource::Ledger);
         if !final_reads_done(history) {

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, format_count};
 use super::queries::{EffectAmount, final_reads_done};
-use super::{Check, Finding, Scope};
+use super::{Examination, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::event::{AuditRow, ReadKind};
 use crate::names::EvidenceSource;
@@ -21,12 +21,12 @@ pub struct BalanceSpec {
     pub never_below: i64,
 }
 
-impl Check for BalanceSpec {
+impl Rule for BalanceSpec {
     fn name(&self) -> &'static str {
         "balance"
     }
 
-    fn examine(&self, history: &History, _scope: &Scope) -> Finding {
+    fn apply(&self, history: &History, _scope: &Scope) -> Examination {
         let expected = format!("no key's running balance below {}", self.never_below);
         let mut tally = Tally::new(self.name(), expected, EvidenceSource::Ledger);
         if !final_reads_done(history) {

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, format_count, format_distribution};
 use super::queries::{committed_entries, without_batch_index};
-use super::{Bound, Check, Finding, Scope};
+use super::{Bound, Examination, Rule, Scope};
 use crate::evidence::History;
 use crate::names::{CallOutcome, EventSet, EvidenceSource, Operation, Position, TopicRole};
 
@@ -26,12 +26,12 @@ pub struct ConfirmedSpec {
     pub unknown: Option<Bound>,
 }
 
-impl Check for ConfirmedSpec {
+impl Rule for ConfirmedSpec {
     fn name(&self) -> &'static str {
         "confirmed"
     }
 
-    fn examine(&self, history: &History, _scope: &Scope) -> Finding {
+    fn apply(&self, history: &History, _scope: &Scope) -> Examination {
         let expected = format!(
             "{} per event (set `{}`)",
             self.count.describe("producer acknowledgment"),

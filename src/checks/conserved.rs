@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::disposition::{EventAccount, EventFate, cached_accounts};
 use super::finding::{Tally, format_count, format_ids};
-use super::{Check, Finding, Scope};
+use super::{Examination, Rule, Scope};
 use crate::evidence::History;
 use crate::names::{EvidenceSource, serialized_name};
 
@@ -18,12 +18,12 @@ use crate::names::{EvidenceSource, serialized_name};
 #[serde(deny_unknown_fields)]
 pub struct ConservedSpec {}
 
-impl Check for ConservedSpec {
+impl Rule for ConservedSpec {
     fn name(&self) -> &'static str {
         "conserved"
     }
 
-    fn examine(&self, history: &History, scope: &Scope) -> Finding {
+    fn apply(&self, history: &History, scope: &Scope) -> Examination {
         let expected = if scope.drained {
             "every published event accounted for exactly once per group or subscription"
         } else {

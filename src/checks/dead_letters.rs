@@ -12,7 +12,7 @@ use super::queries::{
     committed_entries, is_unsent_in_chaos, keeps_acknowledged, without_batch_index,
 };
 use super::required_properties::{Carried, FieldCheck, PropertyVerifier};
-use super::{Bound, Check, Finding, Scope};
+use super::{Bound, Examination, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::event::{Event, LogEntry, PlannedEvent, ReadKind};
 use crate::names::{EventSet, EvidenceSource, Position, TopicRole};
@@ -46,12 +46,12 @@ pub enum Fidelity {
     PayloadAndProperties,
 }
 
-impl Check for DeadLettersSpec {
+impl Rule for DeadLettersSpec {
     fn name(&self) -> &'static str {
         "dead_letters"
     }
 
-    fn examine(&self, history: &History, scope: &Scope) -> Finding {
+    fn apply(&self, history: &History, scope: &Scope) -> Examination {
         let mut tally = Tally::new(self.name(), self.expected(), EvidenceSource::Broker);
         let Some(final_log) = history.log_entries(TopicRole::DeadLetter, ReadKind::Final) else {
             return tally.finish_undecided("the DLQ was not fully read");

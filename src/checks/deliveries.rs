@@ -11,7 +11,7 @@ use super::queries::{
     is_consumer, lock_waits, non_consumer_processes, publish_status_by_event, source_positions,
     without_batch_index, writers_of,
 };
-use super::{Bound, Check, Finding, Scope};
+use super::{Bound, Examination, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::cursor::Cursor;
 use crate::evidence::event::{Event, FaultProbe, FaultStage, ProbeTiming, Process, ReadKind};
@@ -29,12 +29,12 @@ pub struct DeliveriesSpec {
     pub count: Bound,
 }
 
-impl Check for DeliveriesSpec {
+impl Rule for DeliveriesSpec {
     fn name(&self) -> &'static str {
         "deliveries"
     }
 
-    fn examine(&self, history: &History, scope: &Scope) -> Finding {
+    fn apply(&self, history: &History, scope: &Scope) -> Examination {
         let expected = format!("{} per event (set `{}`)", self.count.describe("delivery"), self.of);
         let mut tally = Tally::new(self.name(), expected, EvidenceSource::Wire);
         if scope.destinations.len() > 1 {

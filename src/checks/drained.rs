@@ -12,7 +12,7 @@ use super::queries::{
     final_cursors, final_reads_done, outbox_transitions, retry_topic_backlog, source_positions,
     without_batch_index,
 };
-use super::{Check, Finding, Scope};
+use super::{Examination, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::cursor::Cursor;
 use crate::evidence::event::{Event, ReadKind};
@@ -23,12 +23,12 @@ use crate::names::{EvidenceSource, TopicRole};
 #[serde(deny_unknown_fields)]
 pub struct DrainedSpec {}
 
-impl Check for DrainedSpec {
+impl Rule for DrainedSpec {
     fn name(&self) -> &'static str {
         "drained"
     }
 
-    fn examine(&self, history: &History, scope: &Scope) -> Finding {
+    fn apply(&self, history: &History, scope: &Scope) -> Examination {
         let expected = String::from("every message acknowledged by every group or subscription");
         let mut tally = Tally::new(self.name(), expected, EvidenceSource::Broker);
         if !final_reads_done(history) {

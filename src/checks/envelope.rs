@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::finding::{Tally, format_count, format_ids};
 use super::queries::source_entries;
 use super::required_properties::{Carried, FieldCheck, PropertyVerifier};
-use super::{Check, Finding, Scope};
+use super::{Examination, Rule, Scope};
 use crate::evidence::History;
 use crate::names::{EventSet, EvidenceSource};
 
@@ -24,12 +24,12 @@ pub struct EnvelopeSpec {
     pub carries: BTreeMap<String, Carried>,
 }
 
-impl Check for EnvelopeSpec {
+impl Rule for EnvelopeSpec {
     fn name(&self) -> &'static str {
         "envelope"
     }
 
-    fn examine(&self, history: &History, scope: &Scope) -> Finding {
+    fn apply(&self, history: &History, scope: &Scope) -> Examination {
         let properties = format_ids(self.carries.keys());
         let expected = format!(
             "messages (set `{}`) with the original payload and properties: {properties}",

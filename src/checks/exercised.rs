@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, format_count};
 use super::queries::source_positions;
-use super::{Check, ExtraEvidence, Finding, PinSubject, Scope};
+use super::{Examination, ExtraEvidence, PinSubject, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::event::{Event, Process};
 use crate::names::{EventSet, EvidenceSource, LogCoordinates};
@@ -63,12 +63,12 @@ struct BatchFormat {
     is_chunk: bool,
 }
 
-impl Check for ExercisedSpec {
+impl Rule for ExercisedSpec {
     fn name(&self) -> &'static str {
         "exercised"
     }
 
-    fn examine(&self, history: &History, scope: &Scope) -> Finding {
+    fn apply(&self, history: &History, scope: &Scope) -> Examination {
         let (achieved, shortfall) = self.descriptions();
         let quantity = match self.at_least {
             Some(count) => format!("at least {}", format_count(count.into(), "event")),

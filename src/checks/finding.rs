@@ -3,13 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 
-use super::{Finding, FindingResult};
+use super::{Examination, Extent, Finding, FindingResult};
 use crate::names::EvidenceSource;
 
 /// How many events or reasons a message lists. `Finding::events` is not truncated.
 pub(super) const MAX_LISTED: usize = 10;
-const NO_ITEMS: &str = "; no items were checked";
-const ENDED_EARLY: &str = "insufficient evidence: ";
 
 /// Collects the failed and undecided items of one check.
 #[derive(Debug)]
@@ -88,23 +86,26 @@ impl Tally {
     }
 
     /// Ends the check early with an indeterminate finding.
-    pub(super) fn finish_undecided(self, reason: impl Display) -> Finding {
-        Finding {
+    pub(super) fn finish_undecided(self, reason: impl Display) -> Examination {
+        let finding = Finding {
             check: self.check.to_owned(),
             result: FindingResult::Indeterminate,
             examined: self.item_count,
             expected: self.expected,
-            observed: format!("{ENDED_EARLY}{reason}"),
+            observed: format!("insufficient evidence: {reason}"),
             events: self.undecided_events,
             grade: self.grade,
-        }
+        };
+        Examination::new(finding, Extent::EndedEarly)
     }
 
     /// Builds the finding. A failure takes precedence over undecided items, and a check that
     /// examined nothing does not pass.
-    pub(super) fn finish(mut self, summary: impl Display) -> Finding {
+    pub(super) fn finish(mut self, summary: impl Display) -> Examination {
         let has_failed = !self.failed_events.is_empty() || self.has_general_failure;
         let is_undecided = !self.undecided_events.is_empty() || self.has_general_unknown;
+        let extent =
+            if self.is_empty() && !has_failed { Extent::NoItems } else { Extent::AllItems };
         let (result, events) = if has_failed {
             (FindingResult::Violated, self.failed_events)
         } else if is_undecided || self.item_count == 0 {
@@ -114,7 +115,7 @@ impl Tally {
         };
         let mut observed = summary.to_string();
         if self.item_count == 0 {
-            observed.push_str(NO_ITEMS);
+            observed.push_str("; no items were checked");
         }
         if self.reasons.len() > MAX_LISTED {
             // Failures come first, so that undecided items cannot push them off the list.
@@ -127,7 +128,7 @@ impl Tally {
         if self.reasons.len() > MAX_LISTED {
             observed.push_str(&format!("; and {} more", self.reasons.len() - MAX_LISTED));
         }
-        Finding {
+        let finding = Finding {
             check: self.check.to_owned(),
             result,
             examined: self.item_count,
@@ -135,22 +136,25 @@ impl Tally {
             observed,
             events,
             grade: self.grade,
-        }
+        };
+        Examination::new(finding, extent)
     }
 }
 
 /// Merges one check's findings for the key slices of a large history. `base` is its finding for
 /// the global records alone, which every slice includes.
-pub(crate) fn merge_slice_findings(base: Finding, mut slices: Vec<Finding>) -> Finding {
+pub(crate) fn merge_slices(base: Examination, mut slices: Vec<Examination>) -> Examination {
     if slices.iter().all(|slice| *slice == base) {
         return base;
     }
     let total = slices.len();
-    let slice_items = slices.iter().map(|slice| slice.examined.saturating_sub(base.examined));
-    let examined = base.examined + slice_items.sum::<u64>();
-    let grade = slices.iter().map(|slice| slice.grade).min().unwrap_or(base.grade);
+    let base_items = base.finding.examined;
+    let slice_items = slices.iter().map(|slice| slice.finding.examined.saturating_sub(base_items));
+    let examined = base_items + slice_items.sum::<u64>();
+    let grade = slices.iter().map(|slice| slice.finding.grade).min().unwrap_or(base.finding.grade);
     // A slice may contain none of the events that the check selects.
-    slices.retain(|slice| !has_no_items(slice));
+    slices.retain(|slice| slice.extent != Extent::NoItems);
+    let mut slices: Vec<Finding> = slices.into_iter().map(|slice| slice.finding).collect();
     let Some(result) = slices.iter().map(|slice| slice.result).min() else { return base };
     slices.retain(|slice| slice.result == result);
     let count = slices.len();
@@ -163,19 +167,8 @@ pub(crate) fn merge_slice_findings(base: Finding, mut slices: Vec<Finding>) -> F
         FindingResult::Indeterminate => format!("{event_count} undecided"),
     };
     let observed = format!("{summary} in {count} of {total} key slices; first such slice: {first}");
-    Finding { result, examined, observed, events, grade, ..base }
-}
-
-/// Whether the check lacked the evidence to examine all of its items.
-pub(crate) fn has_ended_early(finding: &Finding) -> bool {
-    finding.observed.starts_with(ENDED_EARLY)
-}
-
-/// Whether the finding has neither items nor reasons.
-fn has_no_items(finding: &Finding) -> bool {
-    finding.result == FindingResult::Indeterminate
-        && finding.examined == 0
-        && finding.observed.ends_with(NO_ITEMS)
+    let merged = Finding { result, examined, observed, events, grade, ..base.finding };
+    Examination::new(merged, Extent::AllItems)
 }
 
 /// `e-0001, e-0002 and 3 more`, or `none`.
@@ -240,9 +233,18 @@ mod tests {
 
     #[test]
     fn check_without_items_does_not_pass() {
-        let finding = tally().finish("nothing");
+        let finding = tally().finish("nothing").finding;
         assert_eq!(finding.result, FindingResult::Indeterminate);
         assert!(finding.observed.contains("no items were checked"), "{}", finding.observed);
+    }
+
+    #[test]
+    fn the_extent_does_not_depend_on_the_text() {
+        assert_eq!(tally().finish("o").extent, Extent::NoItems);
+        assert_eq!(tally().finish_undecided("o").extent, Extent::EndedEarly);
+        let mut undecided = tally();
+        undecided.mark_check_undecided("no items were checked");
+        assert_eq!(undecided.finish("insufficient evidence: o").extent, Extent::AllItems);
     }
 
     #[test]
@@ -253,7 +255,7 @@ mod tests {
         tally.fail_with_reason("b", "gone");
         tally.limit_grade(EvidenceSource::Claimed);
         tally.limit_grade(EvidenceSource::Wire);
-        let finding = tally.finish("o");
+        let finding = tally.finish("o").finding;
         assert_eq!(finding.result, FindingResult::Violated);
         assert_eq!(finding.events.into_iter().collect::<Vec<_>>(), ["b"]);
         assert_eq!(finding.grade, EvidenceSource::Claimed);
@@ -266,7 +268,7 @@ mod tests {
         tally.count_item();
         (0..MAX_LISTED).for_each(|number| tally.mark_undecided(&number.to_string(), "?"));
         tally.fail_with_reason("b", "gone");
-        let observed = tally.finish("o").observed;
+        let observed = tally.finish("o").finding.observed;
         assert!(observed.starts_with("o; b: gone; 0: ?; "), "{observed}");
         assert!(observed.ends_with("; 8: ?; and 1 more"), "{observed}");
     }
@@ -282,7 +284,7 @@ mod tests {
         let observed = |ids: &[String]| {
             let mut tally = tally();
             ids.iter().for_each(|id| tally.mark_undecided(id, "?"));
-            tally.finish("o").observed
+            tally.finish("o").finding.observed
         };
         assert!(observed(&ids).ends_with("; and 2 more"));
         assert!(observed(&ids[..10]).ends_with("; 9: ?"));

@@ -7,7 +7,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::finding::Tally;
-use super::{Check, Finding, Scope};
+use super::{Examination, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::event::{Event, Process};
 use crate::names::{EventSet, EvidenceSource, Failpoint, ID_PATTERN};
@@ -27,12 +27,12 @@ pub struct GivesUpSpec {
     pub of: EventSet,
 }
 
-impl Check for GivesUpSpec {
+impl Rule for GivesUpSpec {
     fn name(&self) -> &'static str {
         "gives_up"
     }
 
-    fn examine(&self, history: &History, _scope: &Scope) -> Finding {
+    fn apply(&self, history: &History, _scope: &Scope) -> Examination {
         let Self { worker, of } = self;
         let expected =
             format!("{worker} to exit with a fatal error before receiving any event (set `{of}`)");

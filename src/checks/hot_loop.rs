@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use super::deliveries::count_deliveries;
 use super::finding::{Tally, format_count};
-use super::{Check, Finding, Scope};
+use super::{Examination, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::names::EvidenceSource;
@@ -14,12 +14,12 @@ use crate::names::EvidenceSource;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct HotLoop;
 
-impl Check for HotLoop {
+impl Rule for HotLoop {
     fn name(&self) -> &'static str {
         "hot_loop"
     }
 
-    fn examine(&self, history: &History, scope: &Scope) -> Finding {
+    fn apply(&self, history: &History, scope: &Scope) -> Examination {
         self.examine_stats(&DeliveryStats::from_history(history), history, scope)
     }
 }
@@ -77,7 +77,7 @@ impl HotLoop {
         stats: &DeliveryStats,
         history: &History,
         scope: &Scope,
-    ) -> Finding {
+    ) -> Examination {
         let expected = format!("at most {} in total", format_count(scope.delivery_cap, "delivery"));
         let mut tally = Tally::new(self.name(), expected, EvidenceSource::Claimed);
         for _ in 0..stats.events {

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, format_count};
 use super::queries::{audited_changes, final_reads_done, published_by_key, rejections};
-use super::{Check, Finding, Scope};
+use super::{Examination, Rule, Scope};
 use crate::evidence::History;
 use crate::names::EvidenceSource;
 
@@ -20,12 +20,12 @@ pub struct IssuedSpec {
     pub stock: u64,
 }
 
-impl Check for IssuedSpec {
+impl Rule for IssuedSpec {
     fn name(&self) -> &'static str {
         "issued"
     }
 
-    fn examine(&self, history: &History, scope: &Scope) -> Finding {
+    fn apply(&self, history: &History, scope: &Scope) -> Examination {
         let expected = format!("requests granted up to a stock of {} per key", self.stock);
         let mut tally = Tally::new(self.name(), expected, EvidenceSource::Ledger);
         if !final_reads_done(history) {

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use super::finding::{Tally, format_count};
-use super::{Check, Finding, Scope};
+use super::{Examination, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::event::{Event, FaultStage, Process};
 use crate::names::EvidenceSource;
@@ -16,12 +16,12 @@ const DONE: &str = "done";
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct LinksOnly;
 
-impl Check for LinksOnly {
+impl Rule for LinksOnly {
     fn name(&self) -> &'static str {
         "links_only"
     }
 
-    fn examine(&self, history: &History, _scope: &Scope) -> Finding {
+    fn apply(&self, history: &History, _scope: &Scope) -> Examination {
         let expected = String::from("every sampled worker socket to go through a proxy");
         let mut tally = Tally::new(self.name(), expected, EvidenceSource::Wire);
         let mut proxied_sockets = 0;

@@ -7,7 +7,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::finding::Tally;
-use super::{Check, Finding, Scope};
+use super::{Examination, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::names::EvidenceSource;
@@ -30,12 +30,12 @@ impl LookupCost {
     }
 }
 
-impl Check for LookupsSpec {
+impl Rule for LookupsSpec {
     fn name(&self) -> &'static str {
         "lookups"
     }
 
-    fn examine(&self, history: &History, _scope: &Scope) -> Finding {
+    fn apply(&self, history: &History, _scope: &Scope) -> Examination {
         let expected = "no increase in pages read per lookup as the log grows".to_owned();
         let mut tally = Tally::new(self.name(), expected, EvidenceSource::Ledger);
         let mut first_and_last: BTreeMap<(&str, &str), (LookupCost, LookupCost)> = BTreeMap::new();

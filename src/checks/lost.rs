@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::disposition::{EventFate, accounts};
 use super::finding::{Tally, format_ids};
-use super::{Check, Finding, FindingResult, Scope};
+use super::{Examination, FindingResult, Rule, Scope};
 use crate::evidence::History;
 use crate::names::{EventSet, EvidenceSource, serialized_name};
 
@@ -18,12 +18,12 @@ pub struct LostSpec {
     pub of: EventSet,
 }
 
-impl Check for LostSpec {
+impl Rule for LostSpec {
     fn name(&self) -> &'static str {
         "lost"
     }
 
-    fn examine(&self, history: &History, scope: &Scope) -> Finding {
+    fn apply(&self, history: &History, scope: &Scope) -> Examination {
         let expected = format!("each event (set `{}`) lost: no effect and no redelivery", self.of);
         let mut tally = Tally::new(self.name(), expected, EvidenceSource::Ledger);
         let event_accounts = match accounts(history, scope) {
@@ -48,10 +48,10 @@ impl Check for LostSpec {
                 EventFate::Undecided(reason) => tally.mark_undecided(&event, reason),
             }
         }
-        let mut finding = tally.finish(format!("lost: {}", format_ids(&lost)));
-        if finding.result == FindingResult::Holds {
-            finding.events = selected;
+        let mut examination = tally.finish(format!("lost: {}", format_ids(&lost)));
+        if examination.finding.result == FindingResult::Holds {
+            examination.finding.events = selected;
         }
-        finding
+        examination
     }
 }

@@ -20,6 +20,7 @@ pub mod announced;
 pub mod answers;
 pub mod balance;
 mod bound;
+pub(crate) mod caveat;
 pub mod charges;
 mod compaction;
 pub mod confirmed;
@@ -60,6 +61,7 @@ pub mod recovery;
 pub mod redelivery_counts;
 pub mod redrive_known;
 pub mod required_properties;
+mod rule;
 mod runner_stalls;
 pub mod settled;
 pub mod state;
@@ -71,9 +73,8 @@ pub mod unretained;
 pub mod within_limit;
 
 pub use bound::Bound;
-pub(crate) use finding::{
-    format_count, format_fault, format_ids, has_ended_early, merge_slice_findings, source_label,
-};
+pub(crate) use finding::{format_count, format_fault, format_ids, merge_slices, source_label};
+pub(crate) use rule::{Examination, Extent, Rule};
 
 /// The result of applying one check to a history.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -229,7 +230,7 @@ macro_rules! checks {
         pub const CHECKS: &[&str] = &[$(stringify!($file),)+];
 
         impl CheckSpec {
-            fn rule(&self) -> &dyn Check {
+            pub(crate) fn rule(&self) -> &dyn Rule {
                 match self {
                     $(Self::$variant(spec) => spec,)+
                 }
@@ -338,7 +339,7 @@ impl CheckSpec {
 
     /// Applies the check to a history.
     pub fn examine(&self, history: &History, scope: &Scope) -> Finding {
-        self.rule().examine(history, scope)
+        self.rule().apply(history, scope).finding
     }
 
     /// The additional evidence that the runner must record for this check.
@@ -401,7 +402,7 @@ impl AlwaysOn {
     /// All always-on checks, in report order.
     pub const ALL: [Self; 4] = [Self::Published, Self::Settled, Self::LinksOnly, Self::HotLoop];
 
-    fn rule(self) -> &'static dyn Check {
+    pub(crate) fn rule(self) -> &'static dyn Rule {
         match self {
             Self::Published => &published::Published,
             Self::Settled => &settled::Settled,
@@ -417,7 +418,7 @@ impl AlwaysOn {
 
     /// Applies the check to a history.
     pub fn examine(self, history: &History, scope: &Scope) -> Finding {
-        self.rule().examine(history, scope)
+        self.rule().apply(history, scope).finding
     }
 }
 

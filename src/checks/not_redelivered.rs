@@ -10,7 +10,7 @@ use super::queries::{
     ReportedDelivery, non_consumer_processes, reported_deliveries, source_positions,
     without_batch_index,
 };
-use super::{Check, Finding, Scope};
+use super::{Examination, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::event::{Event, ReadKind};
 use crate::names::{CallOutcome, EventSet, EvidenceSource, Operation, Position, TopicRole};
@@ -35,12 +35,12 @@ pub enum Since {
     Visible,
 }
 
-impl Check for NotRedeliveredSpec {
+impl Rule for NotRedeliveredSpec {
     fn name(&self) -> &'static str {
         "not_redelivered"
     }
 
-    fn examine(&self, history: &History, scope: &Scope) -> Finding {
+    fn apply(&self, history: &History, scope: &Scope) -> Examination {
         let since = match self.since {
             Since::Reported => "the client reported its ACK",
             Since::Visible => "its ACK was visible on the broker",

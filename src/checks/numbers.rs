@@ -11,7 +11,7 @@ use super::disposition::{EventAccount, cached_accounts};
 use super::finding::Tally;
 use super::outages::{OutageMetrics, outage_metrics};
 use super::queries::{audited_changes, non_consumer_processes};
-use super::{Bound, Check, Finding, Scope};
+use super::{Bound, Examination, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::event::{Event, FailpointHit, SettleStep};
 use crate::evidence::starvation::Starvation;
@@ -76,12 +76,12 @@ impl NumbersSpec {
     }
 }
 
-impl Check for NumbersSpec {
+impl Rule for NumbersSpec {
     fn name(&self) -> &'static str {
         "numbers"
     }
 
-    fn examine(&self, history: &History, scope: &Scope) -> Finding {
+    fn apply(&self, history: &History, scope: &Scope) -> Examination {
         self.check_metrics(&Metrics::of(history, scope), outage_metrics(history))
     }
 }
@@ -139,7 +139,7 @@ impl Metrics {
 }
 
 impl NumbersSpec {
-    pub(crate) fn check_metrics(&self, metrics: &Metrics, outages: OutageMetrics) -> Finding {
+    pub(crate) fn check_metrics(&self, metrics: &Metrics, outages: OutageMetrics) -> Examination {
         let bounds = self.bounds();
         let expected: Vec<String> =
             bounds.iter().map(|(name, bound)| format!("{name}: {bound}")).collect();

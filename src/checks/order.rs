@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, format_count};
 use super::queries::{final_reads_done, reported_deliveries, source_positions};
-use super::{Check, Finding, Scope};
+use super::{Examination, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::event::{AuditRow, ReadKind};
 use crate::names::{EvidenceSource, LogCoordinates};
@@ -33,12 +33,12 @@ pub enum OrderBy {
     FirstEffect,
 }
 
-impl Check for OrderSpec {
+impl Rule for OrderSpec {
     fn name(&self) -> &'static str {
         "order"
     }
 
-    fn examine(&self, history: &History, scope: &Scope) -> Finding {
+    fn apply(&self, history: &History, scope: &Scope) -> Examination {
         let (sequence_name, grade) = match self.by {
             OrderBy::Effect => ("effects", EvidenceSource::Ledger),
             OrderBy::Delivery => ("first deliveries", EvidenceSource::Claimed),

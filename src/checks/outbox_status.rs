@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, format_count};
 use super::queries::{final_reads_done, outbox_transitions};
-use super::{Bound, Check, Finding, Scope};
+use super::{Bound, Examination, Rule, Scope};
 use crate::evidence::History;
 use crate::names::{EventSet, EvidenceSource, RowStatus, serialized_name};
 
@@ -24,12 +24,12 @@ pub struct OutboxStatusSpec {
     pub failures: Option<Bound>,
 }
 
-impl Check for OutboxStatusSpec {
+impl Rule for OutboxStatusSpec {
     fn name(&self) -> &'static str {
         "outbox_status"
     }
 
-    fn examine(&self, history: &History, _scope: &Scope) -> Finding {
+    fn apply(&self, history: &History, _scope: &Scope) -> Examination {
         let sequence = join_statuses(&self.passes);
         let mut expected =
             format!("outbox rows (set `{}`) with status sequence {sequence}", self.of);

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, format_count};
 use super::queries::{is_consumer, lock_waits, writers_of};
-use super::{Check, Finding, Scope};
+use super::{Examination, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::event::{Event, FaultStage, Process};
 use crate::names::{EventSet, EvidenceSource, Failpoint};
@@ -21,12 +21,12 @@ pub struct OverlapSpec {
     pub of: EventSet,
 }
 
-impl Check for OverlapSpec {
+impl Rule for OverlapSpec {
     fn name(&self) -> &'static str {
         "overlap"
     }
 
-    fn examine(&self, history: &History, _scope: &Scope) -> Finding {
+    fn apply(&self, history: &History, _scope: &Scope) -> Examination {
         let expected = format!("each event (set `{}`) handled by two processes at once", self.of);
         let mut tally = Tally::new(self.name(), expected, EvidenceSource::Ledger);
         let mut with_lock_wait = 0;

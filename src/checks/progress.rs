@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, format_count};
 use super::queries::{is_consumer, writers_of};
-use super::{Check, Finding, Scope};
+use super::{Examination, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::event::{Event, FaultStage, Process};
 use crate::names::{CallOutcome, EventSet, EvidenceSource, Failpoint, ID_PATTERN, Operation};
@@ -26,12 +26,12 @@ pub struct ProgressSpec {
     pub worker: Option<String>,
 }
 
-impl Check for ProgressSpec {
+impl Rule for ProgressSpec {
     fn name(&self) -> &'static str {
         "progress"
     }
 
-    fn examine(&self, history: &History, scope: &Scope) -> Finding {
+    fn apply(&self, history: &History, scope: &Scope) -> Examination {
         let by = self.worker.as_ref().map(|worker| format!(" by {worker}")).unwrap_or_default();
         let expected = format!(
             "an effect for each event (set `{}`){by} during fault {}",

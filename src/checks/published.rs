@@ -11,7 +11,7 @@ use super::finding::{Tally, format_count};
 use super::queries::{
     committed_entries, final_cursors, has_worker_with_role, keeps_acknowledged, without_batch_index,
 };
-use super::{Check, Finding, Scope};
+use super::{Examination, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::cursor::Cursor;
 use crate::evidence::event::{Event, PlannedEvent, ReadKind};
@@ -24,12 +24,12 @@ type StoredMessages<'a> = FxHashSet<(Option<&'a str>, Position)>;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Published;
 
-impl Check for Published {
+impl Rule for Published {
     fn name(&self) -> &'static str {
         "published"
     }
 
-    fn examine(&self, history: &History, scope: &Scope) -> Finding {
+    fn apply(&self, history: &History, scope: &Scope) -> Examination {
         let expected = String::from(
             "every message that the broker accepted to be readable unchanged, or acknowledged by \
              all consumers",

@@ -12,7 +12,7 @@ use super::finding::{Tally, format_count};
 use super::queries::{
     has_worker_with_role, keeps_acknowledged, non_consumer_processes, source_positions,
 };
-use super::{Check, Finding, Scope};
+use super::{Examination, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::event::{Event, ReadKind};
 use crate::names::{EvidenceSource, Failpoint, Position, Role, TopicRole};
@@ -23,12 +23,12 @@ use crate::spec::FaultSpec;
 #[serde(deny_unknown_fields)]
 pub struct ReadsSpec {}
 
-impl Check for ReadsSpec {
+impl Rule for ReadsSpec {
     fn name(&self) -> &'static str {
         "reads"
     }
 
-    fn examine(&self, history: &History, scope: &Scope) -> Finding {
+    fn apply(&self, history: &History, scope: &Scope) -> Examination {
         let expected = String::from("no aborted or phantom reads");
         let mut tally = Tally::new(self.name(), expected, EvidenceSource::Ledger);
         if history.log_entries(TopicRole::Source, ReadKind::Final).is_none() {

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, format_count};
 use super::queries::final_reads_done;
-use super::{Check, Finding, Scope};
+use super::{Examination, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::names::{EventSet, EvidenceSource};
@@ -20,12 +20,12 @@ pub struct ReconciledSpec {
     pub of: EventSet,
 }
 
-impl Check for ReconciledSpec {
+impl Rule for ReconciledSpec {
     fn name(&self) -> &'static str {
         "reconciled"
     }
 
-    fn examine(&self, history: &History, _scope: &Scope) -> Finding {
+    fn apply(&self, history: &History, _scope: &Scope) -> Examination {
         let expected =
             format!("drift reported for each event's key (set `{}`) and no other", self.of);
         let mut tally = Tally::new(self.name(), expected, EvidenceSource::Ledger);

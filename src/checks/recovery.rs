@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::fault_windows::{FaultWindow, fault_windows};
 use super::finding::{Tally, format_count};
 use super::offsets::lost_ack;
-use super::{Check, Finding, Scope};
+use super::{Examination, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::cursor::Cursor;
 use crate::evidence::event::{Event, Record, SettleStep};
@@ -38,12 +38,12 @@ pub(crate) struct Recovery {
     pub(crate) within_ms: Option<u64>,
 }
 
-impl Check for RecoverySpec {
+impl Rule for RecoverySpec {
     fn name(&self) -> &'static str {
         "recovery"
     }
 
-    fn examine(&self, history: &History, scope: &Scope) -> Finding {
+    fn apply(&self, history: &History, scope: &Scope) -> Examination {
         let expected = format!("acknowledgments resume within {} of each fault's end", self.within);
         let mut tally = Tally::new(self.name(), expected, EvidenceSource::Broker);
         let Some(limit_ms) = self.within.to_millis(scope.ack_timeout_ms) else {

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, format_count, format_ids};
 use super::queries::{publish_status_by_event, reported_deliveries};
-use super::{Bound, Check, Finding, Scope};
+use super::{Bound, Examination, Rule, Scope};
 use crate::evidence::History;
 use crate::names::{EventSet, EvidenceSource};
 
@@ -25,12 +25,12 @@ pub struct RedeliveryCountsSpec {
     pub resets: Option<Bound>,
 }
 
-impl Check for RedeliveryCountsSpec {
+impl Rule for RedeliveryCountsSpec {
     fn name(&self) -> &'static str {
         "redelivery_counts"
     }
 
-    fn examine(&self, history: &History, scope: &Scope) -> Finding {
+    fn apply(&self, history: &History, scope: &Scope) -> Examination {
         let mut tally = Tally::new(self.name(), self.expected(), EvidenceSource::Claimed);
         if scope.destinations.len() > 1 {
             return tally.finish_undecided(

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, format_count};
 use super::queries::{audited_changes_of, role_of, source_entries, without_batch_index};
-use super::{Check, Finding, Scope};
+use super::{Examination, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::event::{Event, FaultStage, ProbeTiming};
 use crate::names::{EventSet, EvidenceSource, Role};
@@ -36,12 +36,12 @@ pub struct Growth {
     pub at_most_per_s: u32,
 }
 
-impl Check for RedriveKnownSpec {
+impl Rule for RedriveKnownSpec {
     fn name(&self) -> &'static str {
         "redrive_known"
     }
 
-    fn examine(&self, history: &History, _scope: &Scope) -> Finding {
+    fn apply(&self, history: &History, _scope: &Scope) -> Examination {
         let mut expected = format!(
             "every dead letter (set `{}`) recorded as redriven, with progress known at the crash",
             self.of

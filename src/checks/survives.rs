@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, format_count};
 use super::queries::without_batch_index;
-use super::{Check, Finding, Scope};
+use super::{Examination, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::cursor::Cursor;
 use crate::evidence::event::{Event, FaultStage, LogEntry};
@@ -25,12 +25,12 @@ pub struct SurvivesSpec {
     pub during: String,
 }
 
-impl Check for SurvivesSpec {
+impl Rule for SurvivesSpec {
     fn name(&self) -> &'static str {
         "survives"
     }
 
-    fn examine(&self, history: &History, _scope: &Scope) -> Finding {
+    fn apply(&self, history: &History, _scope: &Scope) -> Examination {
         let expected = format!("the same broker state before and after fault {}", self.during);
         let mut tally = Tally::new(self.name(), expected, EvidenceSource::Broker);
         let Some((from_seq, to_seq)) = self.window(history) else {

@@ -5,7 +5,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, format_count};
-use super::{Check, Finding, Scope};
+use super::{Examination, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::event::FaultStage;
 use crate::names::EvidenceSource;
@@ -18,12 +18,12 @@ use crate::spec::swap::UpgradeOutcome;
 #[serde(deny_unknown_fields)]
 pub struct TakesOverSpec {}
 
-impl Check for TakesOverSpec {
+impl Rule for TakesOverSpec {
     fn name(&self) -> &'static str {
         "takes_over"
     }
 
-    fn examine(&self, history: &History, scope: &Scope) -> Finding {
+    fn apply(&self, history: &History, scope: &Scope) -> Examination {
         let expected = String::from(
             "each version to accept or reject the existing data as the upgrade path declares",
         );

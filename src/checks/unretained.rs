@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, format_count, format_ids};
 use super::queries::final_cursors;
-use super::{Check, Finding, FindingResult, Scope};
+use super::{Examination, FindingResult, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::event::{Event, FaultStage, ReadKind, TopicCounts};
 use crate::names::{EventSet, EvidenceSource, TopicRole};
@@ -21,12 +21,12 @@ pub struct UnretainedSpec {
     pub of: EventSet,
 }
 
-impl Check for UnretainedSpec {
+impl Rule for UnretainedSpec {
     fn name(&self) -> &'static str {
         "unretained"
     }
 
-    fn examine(&self, history: &History, scope: &Scope) -> Finding {
+    fn apply(&self, history: &History, scope: &Scope) -> Examination {
         let expected = format!("dead letters (set `{}`) published but not retained", self.of);
         let mut tally = Tally::new(self.name(), expected, EvidenceSource::Broker);
         let Some(action_seq) = first_admin_action_seq(history) else {
@@ -63,15 +63,15 @@ impl Check for UnretainedSpec {
         }
         let published = counters.and_then(|counters| counters.messages_in);
         let published = published.map_or_else(|| String::from("?"), |count| count.to_string());
-        let mut finding = tally.finish(format!(
+        let mut examination = tally.finish(format!(
             "{published} published, {} retained; deleted: {}",
             format_count(retained.len() as u64, "event"),
             format_ids(deleted)
         ));
-        if finding.result == FindingResult::Holds {
-            finding.events = events;
+        if examination.finding.result == FindingResult::Holds {
+            examination.finding.events = events;
         }
-        finding
+        examination
     }
 }
 

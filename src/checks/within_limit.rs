@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use super::finding::Tally;
 use super::queries::is_consumer;
 use super::runner_stalls::RunnerStalls;
-use super::{Check, Finding, Scope};
+use super::{Examination, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::names::{EventSet, EvidenceSource, Failpoint};
@@ -19,12 +19,12 @@ pub struct WithinLimitSpec {
     pub of: EventSet,
 }
 
-impl Check for WithinLimitSpec {
+impl Rule for WithinLimitSpec {
     fn name(&self) -> &'static str {
         "within_limit"
     }
 
-    fn examine(&self, history: &History, scope: &Scope) -> Finding {
+    fn apply(&self, history: &History, scope: &Scope) -> Examination {
         let expected = format!("each event (set `{}`) handled within the ack timeout", self.of);
         let mut tally = Tally::new(self.name(), expected, EvidenceSource::Claimed);
         let Some(limit_ms) = scope.ack_timeout_ms else {

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use super::command::{shell_quote, without_selection_options};
 use super::control::judge_control;
 use super::known_issues::KnownIssues;
+use super::notes::{Caveat, CellNotes};
 use super::pass_rate::Repetitions;
 use super::unit::{JudgedUnit, JudgedUnits, UnitStatus};
 use super::validity::EvidenceProblem;
@@ -79,7 +80,8 @@ pub(super) fn cell_report(cell: &Cell, units: &JudgedUnits<'_>, run: &RunRecord)
     {
         verdict.add_notes(cell, subject);
         if verdict.outcome == Outcome::Pass {
-            verdict.reason.push_str(&state::caveat_notes(&subject.findings, &controls));
+            let notes = CellNotes::of(cell, units, verdict.outcome);
+            verdict.reason.extend(notes.caveats.iter().map(Caveat::to_clause));
         }
     }
     let rate = known.as_ref().ok().and_then(|known| repetitions.report(&known.excused_checks()));

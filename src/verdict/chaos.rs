@@ -2,6 +2,7 @@
 //! a failure leads with.
 
 use std::collections::BTreeSet;
+use std::fmt;
 
 use super::metrics::EventCounters;
 use super::timeline::Timeline;
@@ -16,8 +17,35 @@ use crate::evidence::source::LoadedHistory;
 use crate::names::{CallOutcome, Cause, Operation};
 use crate::plan::Unit;
 
-/// Starts the reason of a failed chaos cell. [`CellReport::nearest_fault`] depends on it.
-const NEAREST_FAULT: &str = "nearest fault to ";
+/// The confirmed fault that is nearest to a failed event. It starts the reason of its cell.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct NearestFault {
+    pub(crate) fault: FaultReport,
+    event: String,
+    distance: Distance,
+}
+
+/// Where a fault lies, relative to the decisive moment of an event.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Distance {
+    AtTheEvent,
+    After { ms: u64, moment: &'static str },
+    Before { ms: u64, moment: &'static str },
+    During { moment: &'static str },
+}
+
+impl fmt::Display for NearestFault {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let FaultReport { id, kind, target, .. } = &self.fault;
+        write!(f, "nearest fault to {}: {id} ({kind} of {target}), ", self.event)?;
+        match self.distance {
+            Distance::AtTheEvent => f.write_str("injected at that event"),
+            Distance::After { ms, moment } => write!(f, "which began {ms} ms after {moment}"),
+            Distance::Before { ms, moment } => write!(f, "which ended {ms} ms before {moment}"),
+            Distance::During { moment } => write!(f, "which was active at {moment}"),
+        }
+    }
+}
 
 /// How many steps of a seed must be confirmed. `None` if the unit needs all of its faults.
 pub(super) fn required_steps(unit: &Unit, history: Option<&History>) -> Option<usize> {
@@ -83,14 +111,14 @@ pub(super) fn verdict_notes(unit: &Unit, faults: &[FaultReport], history: &Histo
     notes
 }
 
-/// Names the confirmed fault that is nearest to the first event of the timeline, if that event
+/// Finds the confirmed fault that is nearest to the first event of the timeline, if that event
 /// failed. A fault that was injected at the event itself is nearer than any other.
-pub(super) fn describe_nearest_fault(
+pub(super) fn nearest_fault(
     judged: &JudgedUnit<'_>,
     loaded: &LoadedHistory<'_>,
     timeline: &Timeline,
     marks: &EventAnomalies,
-) -> Result<Option<String>, String> {
+) -> Result<Option<NearestFault>, String> {
     let has_failed = |event: &&String| {
         marks.lost.contains(*event)
             || marks.doubled.contains(*event)
@@ -112,13 +140,12 @@ pub(super) fn describe_nearest_fault(
         (!at_the_event.contains(&fault.id), distance_us, moment_us.abs_diff(window.from_us))
     });
     let Some((fault, window)) = nearest else { return Ok(None) };
-    let relation = if at_the_event.contains(&fault.id) {
-        String::from("injected at that event")
+    let distance = if at_the_event.contains(&fault.id) {
+        Distance::AtTheEvent
     } else {
-        describe_distance(window, moment_us, moment)
+        distance_of(window, moment_us, moment)
     };
-    let FaultReport { id, kind, target, .. } = fault;
-    Ok(Some(format!("{NEAREST_FAULT}{event}: {id} ({kind} of {target}), {relation}")))
+    Ok(Some(NearestFault { fault: fault.clone(), event: event.clone(), distance }))
 }
 
 /// When things went wrong for an event, with a name for that moment. A duplicate has its cause
@@ -169,13 +196,13 @@ fn faults_at_event<'a>(history: &'a History, event: &String) -> BTreeSet<&'a Str
     faults.collect()
 }
 
-fn describe_distance(window: &FaultWindow, moment_us: u64, moment: &str) -> String {
+fn distance_of(window: &FaultWindow, moment_us: u64, moment: &'static str) -> Distance {
     if moment_us < window.from_us {
-        format!("which began {} ms after {moment}", (window.from_us - moment_us) / 1000)
+        Distance::After { ms: (window.from_us - moment_us) / 1000, moment }
     } else if moment_us > window.to_us {
-        format!("which ended {} ms before {moment}", (moment_us - window.to_us) / 1000)
+        Distance::Before { ms: (moment_us - window.to_us) / 1000, moment }
     } else {
-        format!("which was active at {moment}")
+        Distance::During { moment }
     }
 }
 
@@ -184,7 +211,7 @@ impl CellReport {
     /// reason, because this type is released and cannot gain a field.
     pub(crate) fn nearest_fault(&self) -> Option<(&str, &FaultReport)> {
         let (clause, _) = self.reason.split_once("; ")?;
-        let (_, description) = clause.strip_prefix(NEAREST_FAULT)?.split_once(": ")?;
+        let (_, description) = clause.strip_prefix("nearest fault to ")?.split_once(": ")?;
         let (id, _) = description.split_once(" (")?;
         let fault = self.faults.iter().find(|fault| fault.id == id)?;
         Some((clause, fault))

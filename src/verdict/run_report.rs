@@ -7,6 +7,7 @@ use rayon::prelude::*;
 
 use super::cell::{cell_report, fails_without_controls, truncate_event_lists};
 use super::crash_map::build_crash_map;
+use super::notes::{CellNotes, NotesByCell};
 use super::unit::{JudgedUnit, JudgedUnits};
 use super::{CellReport, REPORT_VERSION, RunInfo, RunRecord, RunReport, Summary};
 use crate::evidence::History;
@@ -19,15 +20,16 @@ type Histories = BTreeMap<String, Result<History, String>>;
 
 /// Gives every cell of the plan its outcome. A unit without an entry in `histories` never ran.
 pub fn judge(plan: &Plan, run: &RunRecord, histories: &Histories, root_hash: &str) -> RunReport {
-    judge_from(plan, run, HistorySource::Memory(histories), root_hash)
+    let (report, _) = judge_with_notes(plan, run, HistorySource::Memory(histories), root_hash);
+    report
 }
 
-pub(crate) fn judge_from(
+pub(crate) fn judge_with_notes(
     plan: &Plan,
     run: &RunRecord,
     source: HistorySource<'_>,
     root_hash: &str,
-) -> RunReport {
+) -> (RunReport, NotesByCell) {
     let units = judge_units(plan, run, source, |_| true);
     let mut cells: Vec<_> = plan.cells.iter().map(|cell| cell_report(cell, &units, run)).collect();
     for cell in &mut cells {
@@ -35,7 +37,11 @@ pub(crate) fn judge_from(
             truncate_event_lists(cell);
         }
     }
-    RunReport {
+    let mut notes = NotesByCell::new();
+    for (cell, report) in plan.cells.iter().zip(&cells) {
+        notes.insert(cell.id.clone(), CellNotes::of(cell, &units, report.outcome));
+    }
+    let report = RunReport {
         version: REPORT_VERSION,
         run: RunInfo {
             id: run.id.clone(),
@@ -58,7 +64,8 @@ pub(crate) fn judge_from(
         summary: count_outcomes(plan, &cells),
         crash_map: build_crash_map(&plan.cells, &cells, &units),
         cells,
-    }
+    };
+    (report, notes)
 }
 
 /// Judges small units in parallel, and large ones one at a time to bound memory.

@@ -1,13 +1,13 @@
 //! Judges a service by its final state, which it compares with that of the fault-free runs.
 
 use std::borrow::Cow;
-use std::collections::BTreeSet;
 
 use super::{ControlReport, Counts, EventAnomalies, SourcedCount};
+use crate::checks::caveat::Caveat;
 use crate::checks::state::order::{breaks_key_order, spans_topics};
-use crate::checks::state::sources::{CAVEAT, add_caveat, caveats_of, uses_database};
+use crate::checks::state::sources::uses_database;
 use crate::checks::state::{EventAttribution, recorded_tables};
-use crate::checks::{AlwaysOn, Finding, FindingResult};
+use crate::checks::{AlwaysOn, Examination, Finding, FindingResult};
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::evidence::event::names::UsedNames;
@@ -25,7 +25,7 @@ pub(super) fn compare(
     history: &History,
     source: HistorySource<'_>,
     setting_names: SettingNames,
-    findings: &mut Vec<Finding>,
+    examinations: &mut Vec<Examination>,
 ) -> Option<EventAttribution> {
     let spec = unit.state_check()?;
     // A service may rewrite the messages that it publishes, and reports no producer ACKs.
@@ -37,18 +37,19 @@ pub(super) fn compare(
         || unit.retry_topic_destination().is_some()
         || history.events().any(|event| matches!(event, Event::Redriven { .. }))
     {
-        findings.retain(|finding| finding.check != AlwaysOn::Published.name());
+        examinations
+            .retain(|Examination { finding, .. }| finding.check != AlwaysOn::Published.name());
     }
     if history.self_managed_destinations().next().is_some() {
-        findings.retain(|finding| finding.check != "offsets");
+        examinations.retain(|Examination { finding, .. }| finding.check != "offsets");
     }
     if rests_at_bad_message(unit, history) {
-        findings.retain(|finding| !reports_standstill(finding));
+        examinations.retain(|Examination { finding, .. }| !reports_standstill(finding));
     }
     // A service that crashes on a bad message may be stopped before it has connected again. No
     // fault depends on the proxy there.
     if spec.rests_at_bad_message(history) && unit.faults.is_empty() {
-        findings.retain(|finding| {
+        examinations.retain(|Examination { finding, .. }| {
             finding.check != AlwaysOn::LinksOnly.name()
                 || finding.result != FindingResult::Indeterminate
         });
@@ -64,19 +65,17 @@ pub(super) fn compare(
     let (mut comparison, attribution) =
         spec.compare(history, references, is_order_binding(unit, history), setting_names);
     if unit.chaos_avoids_database() && uses_database(history) {
-        let caveat = "no fault targeted PostgreSQL, although the service wrote to it; pass \
-            `{database}` to the service in a variable";
-        add_caveat(&mut comparison, caveat);
+        comparison.add_caveat(Caveat::UntargetedDatabase);
     }
     for caveat in undeclared_topics(unit, history) {
-        add_caveat(&mut comparison, &caveat);
+        comparison.add_caveat(caveat);
     }
-    *findings.iter_mut().find(|finding| finding.check == "state")? = comparison;
+    *examinations.iter_mut().find(|other| other.finding.check == "state")? = comparison;
     Some(attribution)
 }
 
 /// Says what became of each written topic that is no declared output, DLQ or input.
-fn undeclared_topics(unit: &Unit, history: &History) -> BTreeSet<String> {
+fn undeclared_topics(unit: &Unit, history: &History) -> Vec<Caveat> {
     let is_declared = |topic: &String| {
         topic == "{topic}"
             || topic == "{dlq}" && unit.topology.dead_letter.is_some()
@@ -91,12 +90,16 @@ fn undeclared_topics(unit: &Unit, history: &History) -> BTreeSet<String> {
     let written = UsedNames::all_in(history).filter(|_| is_judged).flat_map(|used| &used.written);
     let caveats = written.map(|write| &write.topic).filter_map(|topic| {
         if is_observed_dlq(topic) {
-            Some(format!("{topic} was written only after an error, and is treated as a DLQ"))
+            Some(Caveat::AssumedDlq { topic: topic.clone() })
         } else {
-            (!is_declared(topic)).then(|| format!("the messages of {topic} were not compared"))
+            (!is_declared(topic)).then(|| Caveat::UncomparedTopic { topic: topic.clone() })
         }
     });
-    caveats.collect()
+    let mut caveats: Vec<Caveat> = caveats.collect();
+    // Saved reports list them in this order.
+    caveats.sort_by_cached_key(Caveat::to_string);
+    caveats.dedup();
+    caveats
 }
 
 /// Whether the service has stopped at a bad message. That is a risk, and not unfinished work.
@@ -116,12 +119,11 @@ fn reports_standstill(finding: &Finding) -> bool {
 /// The limits of the evidence, in the findings of a cell's subject and of its negative controls.
 pub(crate) fn caveats<'a>(findings: &'a [Finding], controls: &'a [ControlReport]) -> Vec<&'a str> {
     let of_controls = controls.iter().filter_map(|control| control.finding.as_ref());
-    findings.iter().chain(of_controls).flat_map(caveats_of).collect()
-}
-
-/// The caveats, to append to the reason of a pass.
-pub(super) fn caveat_notes(findings: &[Finding], controls: &[ControlReport]) -> String {
-    caveats(findings, controls).into_iter().flat_map(|caveat| [CAVEAT, caveat]).collect()
+    findings
+        .iter()
+        .chain(of_controls)
+        .flat_map(|one| one.observed.split("; caveat: ").skip(1))
+        .collect()
 }
 
 /// Whether the broker's freedom to reorder cannot excuse a difference: it has none, or the service

@@ -12,9 +12,10 @@ use super::validity::EvidenceProblem;
 use super::{
     Counts, Durations, EventAnomalies, FaultReport, RunRecord, chaos, hang, script, slowness, state,
 };
+use crate::checks::caveat::Caveat;
 use crate::checks::queries::settle_step_done;
 use crate::checks::state::EventAttribution;
-use crate::checks::{AlwaysOn, Finding, FindingResult, format_fault, has_ended_early};
+use crate::checks::{AlwaysOn, Examination, Extent, Finding, FindingResult, format_fault};
 use crate::evidence::History;
 use crate::evidence::event::SettleStep;
 use crate::evidence::source::{HistorySource, LoadedHistory};
@@ -36,6 +37,9 @@ pub(super) struct JudgedUnit<'a> {
     /// For a negative control, the events of each set that its defect is declared to affect.
     pub affected_events: BTreeMap<EventSet, BTreeSet<String>>,
     pub findings: Vec<Finding>,
+    /// The findings of the checks that lacked the evidence to examine all of their items.
+    ended_early: Vec<Finding>,
+    pub caveats: Vec<Caveat>,
     pub faults: Vec<FaultReport>,
     pub problems: Vec<EvidenceProblem>,
     /// Set if the unit is judged by its final state.
@@ -59,7 +63,7 @@ pub(super) struct UnitDetails {
     pub durations: Durations,
     pub timeline: Timeline,
     /// For a chaos schedule with a failed event, the start of the cell's reason.
-    pub nearest_fault: Option<String>,
+    pub nearest_fault: Option<chaos::NearestFault>,
     /// A note on the events that are not known to be in the topic.
     pub unpublished: String,
     pub is_redelivered: bool,
@@ -102,6 +106,8 @@ impl<'a> JudgedUnit<'a> {
             details: UnitDetails::default(),
             affected_events: BTreeMap::new(),
             findings: Vec::new(),
+            ended_early: Vec::new(),
+            caveats: Vec::new(),
             faults: Vec::new(),
             problems,
             state: None,
@@ -130,11 +136,11 @@ impl<'a> JudgedUnit<'a> {
         let history = loaded.global();
         let property = plan.cells.first().map_or("", |cell| &cell.property);
         let setting_names = SettingNames::of_property(property);
-        let attribution = state::compare(unit, history, source, setting_names, &mut facts.findings);
+        let attribution =
+            state::compare(unit, history, source, setting_names, &mut facts.examinations);
         let mut judged = Self {
             history: Some(history.outline()),
             affected_events: facts.sets,
-            findings: facts.findings,
             faults: facts.faults,
             unfired: attribution
                 .as_ref()
@@ -143,6 +149,7 @@ impl<'a> JudgedUnit<'a> {
             incomplete: chaos::too_few_events(unit, &facts.counters),
             ..Self::with_problems(unit, facts.problems)
         };
+        judged.add_findings(facts.examinations);
         judged.adjust_problems(&facts.counters.marks);
         let unfinished = facts.backlog.into_unfinished_work(unit, history, setting_names);
         let unfinished = unfinished.filter(|_| !state::rests_at_bad_message(unit, history));
@@ -159,7 +166,7 @@ impl<'a> JudgedUnit<'a> {
         let scope = judged.state.is_none().then_some(&unit.scope);
         let timeline = build_timeline(unit, loaded, scope, facts.totals, &judged.findings, &marks)?;
         judged.details = UnitDetails {
-            nearest_fault: chaos::describe_nearest_fault(&judged, loaded, &timeline, &marks)?,
+            nearest_fault: chaos::nearest_fault(&judged, loaded, &timeline, &marks)?,
             timeline,
             durations: metrics::reported_durations(facts.counters.metrics.longest, facts.outages),
             marks,
@@ -169,6 +176,16 @@ impl<'a> JudgedUnit<'a> {
             notices: super::notices::of_unit(unit, history, source, &judged.faults),
         };
         Ok(judged)
+    }
+
+    fn add_findings(&mut self, examinations: Vec<Examination>) {
+        for Examination { finding, extent, caveats } in examinations {
+            if extent == Extent::EndedEarly {
+                self.ended_early.push(finding.clone());
+            }
+            self.findings.push(finding);
+            self.caveats.extend(caveats);
+        }
     }
 
     /// Adds and removes the problems that depend on findings.
@@ -372,7 +389,7 @@ impl<'a> JudgedUnit<'a> {
         let Some(work) = &self.stalled else { return false };
         let is_reported =
             |event: &String| self.failed_findings().any(|failed| failed.events.contains(event));
-        if !work.events.iter().all(is_reported) || has_ended_early(undecided) {
+        if !work.events.iter().all(is_reported) || self.ended_early.contains(undecided) {
             return false;
         }
         let is_about_stalled_events =

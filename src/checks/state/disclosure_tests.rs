@@ -3,6 +3,7 @@
 use super::disclosure::{Disclosure, conceal};
 use super::tests::{history_from, planned_seventh_event, table};
 use super::*;
+use crate::checks::Finding;
 use crate::checks::FindingResult::{Holds, Violated};
 
 /// 2026-12-26T12:00:00Z, when a run and its first reference start.
@@ -16,12 +17,13 @@ fn history(table: &Table, start_ms: i64) -> History {
 /// Compares a run with the two references that follow it.
 fn compare(tables: &[Table; 3]) -> (Finding, EventAttribution) {
     let references = [&history(&tables[1], START_MS), &history(&tables[2], SECOND_START_MS)];
-    StateSpec::default().compare(
+    let (examination, attribution) = StateSpec::default().compare(
         &history(&tables[0], START_MS),
         references,
         true,
         SettingNames::KEYS,
-    )
+    );
+    (examination.finding, attribution)
 }
 
 /// The tables as their histories store them.

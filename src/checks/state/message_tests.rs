@@ -3,6 +3,7 @@
 use super::disclosure::{Disclosure, conceal};
 use super::tests::{history_from, table};
 use super::*;
+use crate::checks::Finding;
 use crate::checks::FindingResult::{self, Holds, Indeterminate, Violated};
 
 /// 2026-12-26T12:00:00Z, when all runs start.
@@ -26,7 +27,7 @@ fn history(topic: &Table) -> History {
 /// The run comes first, then its references.
 fn compare(spec: &StateSpec, topics: &[Table; 3], is_ordered: bool) -> Finding {
     let [run, first, second] = topics.each_ref().map(history);
-    spec.compare(&run, [&first, &second], is_ordered, SettingNames::KEYS).0
+    spec.compare(&run, [&first, &second], is_ordered, SettingNames::KEYS).0.finding
 }
 
 fn outputs(versions: [&str; 3]) -> [Table; 3] {

@@ -38,7 +38,7 @@ use self::risks::Risk;
 use self::times::{RunPeriod, TimedValue};
 use super::finding::{Tally, format_count, format_ids};
 use super::queries::final_reads_done;
-use super::{Check, Finding, FindingResult, Scope};
+use super::{Examination, FindingResult, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::event::table::{Table, TableKind};
 use crate::evidence::event::{Event, SettleStep};
@@ -97,12 +97,12 @@ pub(crate) struct EventAttribution {
     off_by_amount: BTreeSet<String>,
 }
 
-impl Check for StateSpec {
+impl Rule for StateSpec {
     fn name(&self) -> &'static str {
         "state"
     }
 
-    fn examine(&self, _history: &History, _scope: &Scope) -> Finding {
+    fn apply(&self, _history: &History, _scope: &Scope) -> Examination {
         self.tally().finish_undecided("the fault-free runs are missing")
     }
 }
@@ -219,16 +219,16 @@ impl StateSpec {
         references: [&History; 2],
         is_ordered: bool,
         names: SettingNames,
-    ) -> (Finding, EventAttribution) {
-        let (mut finding, attribution) =
+    ) -> (Examination, EventAttribution) {
+        let (mut examination, attribution) =
             self.compare_tables(history, references, is_ordered, names);
-        if finding.result == FindingResult::Indeterminate {
-            return (finding, attribution);
+        if examination.finding.result == FindingResult::Indeterminate {
+            return (examination, attribution);
         }
         match self.caveats(history, references, is_ordered, names) {
             Ok(caveats) => {
-                caveats.iter().for_each(|caveat| sources::add_caveat(&mut finding, caveat));
-                (finding, attribution)
+                caveats.into_iter().for_each(|caveat| examination.add_caveat(caveat));
+                (examination, attribution)
             }
             Err(reason) => (self.tally().finish_undecided(reason), EventAttribution::default()),
         }
@@ -246,7 +246,7 @@ impl StateSpec {
         references: [&History; 2],
         is_ordered: bool,
         names: SettingNames,
-    ) -> (Finding, EventAttribution) {
+    ) -> (Examination, EventAttribution) {
         let mut tally = self.tally();
         let histories = [history, references[0], references[1]];
         let unfinished = self.unfinished_run(histories, names);
@@ -300,15 +300,15 @@ impl StateSpec {
             Err(reason) => return (tally.finish_undecided(reason), EventAttribution::default()),
         }
         let attribution = tally_differences(&mut tally, differences, &diverted);
-        let mut finding = tally.finish(summary);
+        let mut examination = tally.finish(summary);
         if !timed.is_empty() {
             notes.push(format!("; compared as times: {}", timed.join(", ")));
         }
         if !ignored.is_empty() {
             notes.push(format!("; ignored: {}", ignored.join(", ")));
         }
-        finding.observed.extend(notes);
-        (finding, attribution)
+        examination.finding.observed.extend(notes);
+        (examination, attribution)
     }
 }
 

@@ -1,9 +1,9 @@
 //! Comparisons of probes, and negative controls with several effect sources.
 
 use super::message_tests::topic;
-use super::sources::caveats_of;
 use super::tests::{history_from, planned_seventh_event, table};
 use super::*;
+use crate::checks::Finding;
 use crate::checks::FindingResult::{Holds, Indeterminate, Violated};
 
 const BOTH: &str = "o=e-0001,o=e-0007";
@@ -23,9 +23,13 @@ fn history(tables: &[Table]) -> History {
 }
 
 /// The broker promises no order.
-fn compare(spec: &StateSpec, run: &[Table], reference: &[Table]) -> Finding {
+fn examine(spec: &StateSpec, run: &[Table], reference: &[Table]) -> Examination {
     let reference = history(reference);
     spec.compare(&history(run), [&reference; 2], false, SettingNames::FLAGS).0
+}
+
+fn compare(spec: &StateSpec, run: &[Table], reference: &[Table]) -> Finding {
+    examine(spec, run, reference).finding
 }
 
 fn control(run: &[Table], reference: &[Table]) -> Finding {
@@ -73,9 +77,11 @@ fn each_source_must_notice_the_withheld_event_or_be_unaffected_by_it() {
         (output("n=1"), output("n=1"), Violated, Some(unaffected("topic replies"))),
     ] {
         let run = [table("t", WITHOUT_SEVENTH), in_control];
-        let finding = control(&run, &[table("t", BOTH), in_reference]);
+        let spec = StateSpec { withheld: Some(7), ..StateSpec::default() };
+        let Examination { finding, caveats, .. } =
+            examine(&spec, &run, &[table("t", BOTH), in_reference]);
         assert_eq!(finding.result, result, "{finding:?}");
-        assert_eq!(caveats_of(&finding).next(), caveat.as_deref(), "{finding:?}");
+        assert_eq!(caveats.first().map(ToString::to_string), caveat, "{finding:?}");
     }
 }
 
@@ -114,7 +120,7 @@ fn a_finished_run_of_an_unusable_service_is_no_reference() {
         detail: String::from("crashed 5 times"),
     };
     let reference = history_from(&tables, None, &[trouble]);
-    let (finding, _) = spec.compare(&reference, [&reference; 2], false, SettingNames::FLAGS);
+    let finding = spec.compare(&reference, [&reference; 2], false, SettingNames::FLAGS).0.finding;
     assert!(finding.result == Indeterminate && finding.observed.contains("crashed 5 times"));
 }
 

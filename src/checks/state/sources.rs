@@ -9,24 +9,12 @@ use serde_json::json;
 use super::changes::{RowChange, TableChanges};
 use super::diff::{Difference, is_reordering, rows};
 use super::{StateSpec, recorded_tables};
-use crate::checks::Finding;
+use crate::checks::caveat::Caveat;
 use crate::evidence::History;
 use crate::evidence::event::table::{Row, Table, TableKind, is_within};
 use crate::evidence::hashing::sha256_of;
 use crate::names::event_id::event_id;
 use crate::names::setting_names::SettingNames;
-
-/// Starts each limit of the evidence, at the end of a finding's text.
-pub(crate) const CAVEAT: &str = "; caveat: ";
-
-pub(crate) fn add_caveat(finding: &mut Finding, caveat: &str) {
-    finding.observed.push_str(CAVEAT);
-    finding.observed.push_str(caveat);
-}
-
-pub(crate) fn caveats_of(finding: &Finding) -> impl Iterator<Item = &str> {
-    finding.observed.split(CAVEAT).skip(1)
-}
 
 /// Whether the service changed any of its PostgreSQL tables.
 pub(crate) fn uses_database(history: &History) -> bool {
@@ -82,11 +70,10 @@ impl StateSpec {
         references: [&History; 2],
         is_ordered: bool,
         names: SettingNames,
-    ) -> Result<Vec<String>, String> {
+    ) -> Result<Vec<Caveat>, String> {
         let Some(withheld) = self.withheld.map(event_id) else {
             let probes = self.judged_probes(references[0]).into_iter().map(Table::label);
-            let caveat = |probe| format!("commits inside the store of {probe} were not targeted");
-            return Ok(probes.map(caveat).collect());
+            return Ok(probes.map(|probe| Caveat::UntargetedStore { probe }).collect());
         };
         let sources = self.sources_to_prove(references[0]);
         if sources.is_empty() {
@@ -107,7 +94,7 @@ impl StateSpec {
                     names.ignore
                 ));
             }
-            caveats.push(format!("{source} is unproven, because {withheld} has no effect on it"));
+            caveats.push(Caveat::UnprovenSource { source, withheld: withheld.clone() });
         }
         Ok(caveats)
     }

@@ -6,6 +6,7 @@ use serde_json::json;
 
 use super::changes::RowChange;
 use super::*;
+use crate::checks::Finding;
 use crate::checks::FindingResult::{Holds, Indeterminate, Violated};
 use crate::evidence::event::PlannedEvent;
 use crate::evidence::event::table::Row;
@@ -72,7 +73,7 @@ pub(super) fn planned_seventh_event() -> Event {
 
 fn compare(spec: &StateSpec, runs: [&[Table]; 3], is_ordered: bool) -> Finding {
     let [run, first, second] = runs.map(history);
-    spec.compare(&run, [&first, &second], is_ordered, SettingNames::KEYS).0
+    spec.compare(&run, [&first, &second], is_ordered, SettingNames::KEYS).0.finding
 }
 
 /// Compares one table with the default options. The run comes first, then its references.
@@ -191,7 +192,7 @@ fn compare_timed(spec: &StateSpec, [first, second, run]: [&str; 3], writes: u64)
         history_from(&[table], Some((1_800_000_000 + delay_s) * 1000), &[])
     };
     let references = [&started(first, 0, 1), &started(second, 100, 1)];
-    spec.compare(&started(run, 200, writes), references, true, SettingNames::KEYS).0
+    spec.compare(&started(run, 200, writes), references, true, SettingNames::KEYS).0.finding
 }
 
 #[test]
@@ -237,8 +238,10 @@ fn a_missing_row_is_undecided_only_while_a_polled_job_can_still_write_it() {
         ("o=e-1 done=f at=1800000000", polling, Violated),
     ] {
         let actual = run("o=e-1", jobs, events);
-        let (finding, _) =
-            StateSpec::default().compare(&actual, [&reference; 2], true, SettingNames::FLAGS);
+        let finding = StateSpec::default()
+            .compare(&actual, [&reference; 2], true, SettingNames::FLAGS)
+            .0
+            .finding;
         assert_eq!(finding.result, result, "{jobs}: {finding:?}");
         let has_advice = finding.observed.contains("raise `--settle`");
         assert_eq!(has_advice, !events.is_empty(), "{finding:?}");

@@ -114,7 +114,7 @@ fn after_bad_message(records: &[Timed], usual: &[Timed]) -> (FindingResult, Opti
     let spec = StateSpec { bad_message_before: Some(2), ..StateSpec::default() };
     let run = history(4, records);
     let reference = history(3, usual);
-    let (finding, _) = spec.compare(&run, [&reference; 2], true, SettingNames::KEYS);
+    let finding = spec.compare(&run, [&reference; 2], true, SettingNames::KEYS).0.finding;
     (finding.result, shows(Risk::Malformed, &spec, "error", [&run, &reference, &reference]))
 }
 

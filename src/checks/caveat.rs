@@ -1,0 +1,42 @@
+//! The limits of the evidence behind a finding.
+
+use std::fmt;
+
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Caveat {
+    UntargetedStore { probe: String },
+    UntargetedDatabase,
+    UnprovenSource { source: String, withheld: String },
+    AssumedDlq { topic: String },
+    UncomparedTopic { topic: String },
+}
+
+impl Caveat {
+    /// To append to an observation or a reason.
+    pub(crate) fn to_clause(&self) -> String {
+        format!("; caveat: {self}")
+    }
+}
+
+impl fmt::Display for Caveat {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::UntargetedStore { probe } => {
+                write!(f, "commits inside the store of {probe} were not targeted")
+            }
+            Self::UntargetedDatabase => f.write_str(
+                "no fault targeted PostgreSQL, although the service wrote to it; pass \
+                 `{database}` to the service in a variable",
+            ),
+            Self::UnprovenSource { source, withheld } => {
+                write!(f, "{source} is unproven, because {withheld} has no effect on it")
+            }
+            Self::AssumedDlq { topic } => {
+                write!(f, "{topic} was written only after an error, and is treated as a DLQ")
+            }
+            Self::UncomparedTopic { topic } => {
+                write!(f, "the messages of {topic} were not compared")
+            }
+        }
+    }
+}

@@ -1,0 +1,51 @@
+//! The trait that every built-in check implements. Its result says more than a [`Finding`], which
+//! is released and cannot grow, so the public [`Check`] is derived from it.
+
+use super::caveat::Caveat;
+use super::{Check, Finding, Scope};
+use crate::evidence::History;
+
+pub(crate) trait Rule {
+    /// The check's name in YAML.
+    fn name(&self) -> &'static str;
+    fn apply(&self, history: &History, scope: &Scope) -> Examination;
+}
+
+impl<T: Rule> Check for T {
+    fn name(&self) -> &'static str {
+        Rule::name(self)
+    }
+
+    fn examine(&self, history: &History, scope: &Scope) -> Finding {
+        self.apply(history, scope).finding
+    }
+}
+
+/// A finding, with the facts that it has only as text.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Examination {
+    pub(crate) finding: Finding,
+    pub(crate) extent: Extent,
+    pub(crate) caveats: Vec<Caveat>,
+}
+
+/// How far a check got.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Extent {
+    AllItems,
+    /// It found nothing to examine or to report.
+    NoItems,
+    /// It lacked the evidence to examine all of its items.
+    EndedEarly,
+}
+
+impl Examination {
+    pub(super) fn new(finding: Finding, extent: Extent) -> Self {
+        Self { finding, extent, caveats: Vec::new() }
+    }
+
+    pub(crate) fn add_caveat(&mut self, caveat: Caveat) {
+        self.finding.observed.push_str(&caveat.to_clause());
+        self.caveats.push(caveat);
+    }
+}

@@ -1,0 +1,35 @@
+//! The facts of a cell that its released report type has only as text in its reason.
+
+use std::collections::BTreeMap;
+
+pub(crate) use super::chaos::NearestFault;
+use super::pass_rate::Repetitions;
+use super::unit::JudgedUnits;
+pub(crate) use crate::checks::caveat::Caveat;
+use crate::names::Outcome;
+use crate::plan::Cell;
+
+/// By cell id.
+pub(crate) type NotesByCell = BTreeMap<String, CellNotes>;
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct CellNotes {
+    /// Set if an event failed under a chaos schedule.
+    pub(crate) nearest_fault: Option<NearestFault>,
+    /// Those of the subject, and then those of its negative controls.
+    pub(crate) caveats: Vec<Caveat>,
+}
+
+impl CellNotes {
+    pub(super) fn of(cell: &Cell, units: &JudgedUnits<'_>, outcome: Outcome) -> Self {
+        let subject = Repetitions::new(cell, units).representative();
+        let failed_subject = subject.filter(|_| outcome == Outcome::Fail);
+        let state_controls = cell.controls.iter().filter(|control| control.caught_by == "state");
+        let controls = state_controls.filter_map(|control| units.get(control.unit.as_str()));
+        let caveats = subject.into_iter().chain(controls).flat_map(|unit| &unit.caveats);
+        Self {
+            nearest_fault: failed_subject.and_then(|unit| unit.details.nearest_fault.clone()),
+            caveats: caveats.cloned().collect(),
+        }
+    }
+}
