@@ -72,7 +72,7 @@ pub(crate) fn restrict(
     let mut unmet_by_unit = BTreeMap::new();
     let mut factors_by_unit = BTreeMap::new();
     for unit in &mut plan.units {
-        unit.server.settings.retain(|name, _| !super::images::is_image_setting(name));
+        unit.server.use_default_images();
         if let Some(factor) = required_timer_factor(unit, settings)
             && timers::scale(unit, factor)
         {

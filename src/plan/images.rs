@@ -11,18 +11,41 @@ use crate::suite::problem::{Problem, ProblemDetails};
 use crate::suite::rule::Rule;
 use crate::suite::server_pin::{self, IMAGE_HELP};
 
-/// `ServerKey::settings` holds a pin's image as JSON, under this prefix followed by the pin. Such a
-/// key is not a valid setting name, so older releases fail instead of testing the upstream image.
+/// `ServerKey` and `plan.json` are released and have no field for an image, so it is stored in
+/// `settings` as JSON, under this prefix followed by the pin. Such a key is not a valid setting
+/// name, so older releases fail instead of testing the upstream image. Only this file knows that.
 const KEY_PREFIX: &str = "ackproof:image:";
 
-pub(crate) fn is_image_setting(setting: &str) -> bool {
+fn is_image_setting(setting: &str) -> bool {
     setting.starts_with(KEY_PREFIX)
 }
 
-/// The image of a server's current version, unless it is the default one.
-pub(crate) fn image_of(key: &ServerKey) -> serde_json::Result<Option<ServerImage>> {
-    let json = key.settings.get(&format!("{KEY_PREFIX}{}", key.pin));
-    json.map(|json| serde_json::from_str(json)).transpose()
+impl ServerKey {
+    /// The settings that the server itself gets.
+    pub(crate) fn native_settings(&self) -> BTreeMap<String, String> {
+        let mut settings = self.settings.clone();
+        settings.retain(|name, _| !is_image_setting(name));
+        settings
+    }
+
+    pub(crate) fn clear_native_settings(&mut self) {
+        self.settings.retain(|name, _| is_image_setting(name));
+    }
+
+    pub(crate) fn use_default_images(&mut self) {
+        self.settings = self.native_settings();
+    }
+
+    /// Whether any of its versions has one.
+    pub(crate) fn has_custom_image(&self) -> bool {
+        self.settings.keys().any(|name| is_image_setting(name))
+    }
+
+    /// The image of its current version, unless that is the default one.
+    pub(crate) fn custom_image(&self) -> serde_json::Result<Option<ServerImage>> {
+        let json = self.settings.get(&format!("{KEY_PREFIX}{}", self.pin));
+        json.map(|json| serde_json::from_str(json)).transpose()
+    }
 }
 
 /// Visits the command and the environment variables of each image in a plan.

@@ -169,7 +169,7 @@ async fn inspect_with_images(
 fn distinct_servers(plan: &Plan) -> BTreeSet<ServerKey> {
     let keys = plan.units.iter().flat_map(crate::plan::Unit::used_servers);
     let without_settings = keys.flat_map(ServerKey::versions).map(|mut key| {
-        key.settings.retain(|name, _| crate::plan::images::is_image_setting(name));
+        key.clear_native_settings();
         ServerKey { nodes: 1, ..key }
     });
     without_settings.collect()

@@ -9,7 +9,7 @@ use crate::containers::spec::ServerSpec;
 use crate::env::EnvError;
 use crate::evidence::secrets;
 use crate::names::{EvidenceSource, ServerKind};
-use crate::plan::{ServerKey, images};
+use crate::plan::ServerKey;
 use crate::suite::pins::{ServerImage, is_pin};
 
 /// Turns the container spec of the upstream image into that of `image`.
@@ -97,7 +97,7 @@ pub(in crate::run) async fn probe_version(
 ) -> Result<Option<Attestation>, EnvError> {
     let error = |detail: String| EnvError::new("version_probe", detail);
     let key = ServerKey { pin: container.spec().pin.clone(), ..key.clone() };
-    let image = images::image_of(&key).map_err(|e| error(e.to_string()))?;
+    let image = key.custom_image().map_err(|e| error(e.to_string()))?;
     let Some(probe) = image.and_then(|image| image.version_probe) else { return Ok(None) };
     let command = probe.join(" ");
     let output = tokio::time::timeout(timeout, container.exec(&probe)).await;

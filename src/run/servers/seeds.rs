@@ -17,7 +17,6 @@ use crate::containers::image::{self, ImageChoice, ResolvedImage};
 use crate::env::EnvError;
 use crate::env::run_lock::Keep;
 use crate::plan::ServerKey;
-use crate::plan::images::is_image_setting;
 use crate::reports::progress::ProgressEvent;
 use crate::run::node::ImagesByPin;
 use crate::suite::compose::ComposeSpec;
@@ -106,7 +105,7 @@ impl Launcher {
         let service = database.first_service();
         let (container, base) = self.start_seed_container(&engine, &request, service).await?;
         let mut key = request.pinned.clone();
-        key.settings.retain(|name, _| !is_image_setting(name));
+        key.use_default_images();
         let mut defaults = Vec::new();
         if base.source == FROM_COMPOSE {
             key.pin = container.major_version.to_string();
@@ -193,7 +192,7 @@ impl Launcher {
 
 fn prefers_project_image(request: &SeedRequest, service: &Service, choice: ImageChoice) -> bool {
     let pinned = &request.pinned;
-    let has_pinned_image = pinned.settings.keys().any(|name| is_image_setting(name));
+    let has_pinned_image = pinned.has_custom_image();
     let is_covered_by_pin =
         official_tag(service).is_some_and(|tag| tag == pinned.pin || choice == ImageChoice::Local);
     !(request.compose.pinned_postgres || has_pinned_image || is_covered_by_pin)
