@@ -1,6 +1,8 @@
 //! Loads a saved run from its output directory: the plan, the run record and the histories.
 
 pub(crate) mod combine;
+#[cfg(feature = "servers")]
+mod details;
 pub(crate) mod limit;
 #[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) mod parts;
@@ -21,6 +23,7 @@ use crate::evidence::limits::checked_file_size;
 use crate::evidence::source::HistoryFiles;
 use crate::evidence::store::history_path;
 use crate::plan::{PLAN_VERSION, Plan};
+use crate::reports::service::facts::{FACTS_VERSION, ServiceFacts};
 use crate::verdict::{REVISION, RunRecord, RunReport, UnitRun};
 
 /// The file name of the plan in the output directory.
@@ -32,6 +35,8 @@ const NOT_A_LOCAL_FILE: &str = "not a regular file in the output directory";
 pub const RUN_VERSION: u32 = 3;
 /// The key of the report revision in `run.json`, where the root hash covers it.
 pub(crate) const REVISION_KEY: &str = "revision";
+/// The key of the [`ServiceFacts`] in `run.json`.
+pub(crate) const SERVICE_KEY: &str = "service";
 /// Set in `run.json` until the run has ended.
 pub(crate) const UNFINISHED_KEY: &str = "unfinished";
 
@@ -143,11 +148,18 @@ pub fn read_plan(dir: &Path) -> Result<Plan, EvidenceError> {
 
 /// Reads `run.json`, and rejects an unsupported format version.
 pub fn read_run_record(dir: &Path) -> Result<RunRecord, EvidenceError> {
-    record_and_revision(dir).map(|(record, _)| record)
+    read_run_file(dir).map(|file| file.record)
 }
 
-/// The run record and the revision of the run's reports, which is 1 if none is recorded.
-pub(crate) fn record_and_revision(dir: &Path) -> Result<(RunRecord, u32), EvidenceError> {
+/// The content of `run.json`.
+struct RunFile {
+    record: RunRecord,
+    /// The revision of the run's reports, which is 1 if none is recorded.
+    revision: u32,
+    facts: Option<ServiceFacts>,
+}
+
+fn read_run_file(dir: &Path) -> Result<RunFile, EvidenceError> {
     let path = evidence_path(dir, RUN_FILE)?;
     let mut fields: Map<String, Value> = read_versioned(&path, RUN_VERSION)?;
     let stored = fields.remove(REVISION_KEY).unwrap_or_else(|| Value::from(1));
@@ -159,6 +171,7 @@ pub(crate) fn record_and_revision(dir: &Path) -> Result<(RunRecord, u32), Eviden
         ));
     };
     let is_unfinished = fields.remove(UNFINISHED_KEY) == Some(Value::Bool(true));
+    let facts = fields.remove(SERVICE_KEY).map(|facts| parse_facts(&path, facts)).transpose()?;
     let mut record: RunRecord = serde_json::from_value(Value::Object(fields.clone()))
         .map_err(|e| evidence_error(&path, e))?;
     let known_fields = serde_json::to_value(&record).map_err(|e| evidence_error(&path, e))?;
@@ -175,7 +188,13 @@ pub(crate) fn record_and_revision(dir: &Path) -> Result<(RunRecord, u32), Eviden
             }
         }
     }
-    Ok((record, revision))
+    Ok(RunFile { record, revision, facts })
+}
+
+fn parse_facts(path: &Path, facts: Value) -> Result<ServiceFacts, EvidenceError> {
+    let invalid = |reason: String| evidence_error(path, format!("`{SERVICE_KEY}`: {reason}"));
+    check_version(path, facts["version"].as_u64(), FACTS_VERSION).map_err(|e| invalid(e.why))?;
+    serde_json::from_value(facts).map_err(|e| invalid(e.to_string()))
 }
 
 /// Rebuilds the entry of a unit whose history was sealed after the last checkpoint of a killed run.

@@ -24,15 +24,8 @@ pub(super) async fn run(arguments: &ChaosArguments) -> Result<u8, Error> {
         return Ok(output::print_result(&test.preview()?, exit::OK));
     }
     let _lock = test.workspace.lock()?;
-    let ChaosResults { plan, run: finished, discovered } = test.run().await?;
-    let settings = discovered.settings();
-    if !settings.is_empty() {
-        output::message(&format!("discovered {settings}"));
-    }
-    for gap in discovered.gaps() {
-        output::message(&format!("not tested: {gap}"));
-    }
-    let code = output::print_run_summary(&finished.report, &finished.dir);
+    let ChaosResults { plan, run: finished } = test.run().await?;
+    let code = output::print_run(&finished);
     for seed in test.failed_seeds(&plan, &finished.report.cells) {
         if arguments.no_shrink || is_interrupted() {
             break;

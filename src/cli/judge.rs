@@ -26,8 +26,10 @@ pub fn judge(dir: &Path) -> u8 {
         Err(error) => return output::fail(exit::USAGE, format!("cannot judge: {error}")),
     };
     let report = &rejudged.run.report;
-    let code = merge::require_shards(dir, &rejudged.run, output::print_run_summary(report, dir));
-    let current = match reports::json::render(report) {
+    let details = &rejudged.details;
+    let code =
+        merge::require_shards(dir, &rejudged.run, output::print_report(report, details, dir));
+    let current = match reports::json::render_with(report, details.service.as_ref()) {
         Ok(text) => text.into_bytes(),
         Err(error) => {
             return output::fail(exit::INCONCLUSIVE, format!("cannot render the report: {error}"));
@@ -40,7 +42,7 @@ pub fn judge(dir: &Path) -> u8 {
         }
         Some(previous) => supersede(dir, &rejudged, &previous),
     };
-    if let Err(error) = output_dir::write_reports(dir, report) {
+    if let Err(error) = output_dir::write_reports(dir, report, details) {
         let message = format!("the verdicts above are valid, but a report is missing: {error}");
         return output::fail(exit::at_least_inconclusive(code), message);
     }
@@ -59,9 +61,7 @@ fn load(dir: &Path) -> Result<(Option<Vec<u8>>, RejudgedRun), EvidenceError> {
 fn supersede(dir: &Path, rejudged: &RejudgedRun, previous: &[u8]) -> (String, u8) {
     let stored = StoredDocument::read(&dir.join(JSON_FILE)).ok();
     let corrected = match stored.map(|stored| stored.check(rejudged)) {
-        Some(differences) if rejudged.is_older_revision() && differences.unexplained.is_empty() => {
-            differences.corrected
-        }
+        Some(differences) if differences.unexplained.is_empty() => differences.corrected,
         _ => {
             let backup = back_up(dir, BACKUP_FILE, previous);
             return (format!("judged again: the report DIFFERS; {backup}"), exit::INCONCLUSIVE);

@@ -10,7 +10,7 @@ use crate::drivers::pipeline::{output_dir, output_files};
 use crate::evidence::limits::checked_file_size;
 use crate::names::Outcome;
 use crate::plan::Cell;
-use crate::reports::{self, json};
+use crate::reports::{self, RunDetails, json};
 use crate::saved::parts::{
     MERGED_FILE, MERGED_VERSION, MergeIndex, PARTS_DIR, RunPart, SavedRun, is_merged,
 };
@@ -23,7 +23,9 @@ const STAGING: &str = ".ackproof-copy";
 /// Merges the parts and writes their evidence and the reports into `out`.
 pub fn merge(dirs: &[PathBuf], out: &Path) -> u8 {
     match write_merged_run(dirs, out) {
-        Ok(run) => require_shards(out, &run, output::print_run_summary(&run.report, out)),
+        Ok((run, details)) => {
+            require_shards(out, &run, output::print_report(&run.report, &details, out))
+        }
         Err(error) => output::fail(exit::USAGE, format!("cannot merge: {error}")),
     }
 }
@@ -47,7 +49,10 @@ pub(super) fn require_complete(dir: &Path, run: &SavedRun, code: u8) -> u8 {
     exit::at_least_inconclusive(code)
 }
 
-fn write_merged_run(dirs: &[PathBuf], out: &Path) -> Result<SavedRun, Box<dyn Error>> {
+fn write_merged_run(
+    dirs: &[PathBuf],
+    out: &Path,
+) -> Result<(SavedRun, RunDetails), Box<dyn Error>> {
     if out.join(PLAN_FILE).exists() {
         let out = out.display();
         return Err(format!("{out} already contains a run; use a different --out").into());
@@ -75,7 +80,8 @@ fn write_merged_run(dirs: &[PathBuf], out: &Path) -> Result<SavedRun, Box<dyn Er
     output_files::remove(out, &output_files::documents(out))?;
     reports::write_atomically(out, MERGED_FILE, &json::to_pretty_string(&index)?)?;
     let run = SavedRun::load(out)?;
-    output_dir::write_reports(out, &run.report)?;
+    let details = run.details(out);
+    output_dir::write_reports(out, &run.report, &details)?;
     for name in earlier_parts.difference(&index.parts) {
         let dir = out.join(PARTS_DIR).join(name);
         if !dir.is_symlink() {
@@ -83,7 +89,7 @@ fn write_merged_run(dirs: &[PathBuf], out: &Path) -> Result<SavedRun, Box<dyn Er
             let _ = fs::remove_dir(dir);
         }
     }
-    Ok(run)
+    Ok((run, details))
 }
 
 /// Copies through a staging file, because the source can be the target of an earlier merge.

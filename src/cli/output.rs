@@ -7,7 +7,9 @@ use std::path::Path;
 
 use super::exit;
 use crate::drivers::Error;
+use crate::drivers::pipeline::{FinishedRun, progress};
 pub use crate::drivers::stderr::message;
+use crate::reports::RunDetails;
 use crate::reports::console::{self, Style};
 use crate::suite::Problem;
 use crate::verdict::RunReport;
@@ -42,6 +44,18 @@ pub(super) fn print_comparison(rendered: io::Result<String>, code: u8) -> u8 {
 /// Prints the summary of a run whose reports are in `dir`, and returns the run's exit code.
 pub fn print_run_summary(report: &RunReport, dir: &Path) -> u8 {
     let text = console::render(report, dir, Style::for_stream(&io::stdout()));
+    print_result(&text, run_exit_code(report))
+}
+
+/// Prints the result of a run that has just ended, and returns its exit code.
+pub(super) fn print_run(run: &FinishedRun) -> u8 {
+    print_report(&run.report, &run.details, &run.dir)
+}
+
+/// Like [`print_run_summary`], with what the evidence shows beyond the verdicts.
+pub(super) fn print_report(report: &RunReport, details: &RunDetails, dir: &Path) -> u8 {
+    let style = Style::for_stream(&io::stdout());
+    let text = console::render_with(report, details, dir, style, progress::is_verbose());
     print_result(&text, run_exit_code(report))
 }
 

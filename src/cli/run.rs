@@ -58,7 +58,7 @@ pub async fn run_plan(
         Ok(finished) => finished,
         Err(error) => return output::report_error(error),
     };
-    let code = output::print_run_summary(&finished.report, &finished.dir);
+    let code = output::print_run(&finished);
     let Some(baseline) = &options.baseline else { return code };
     match saved::read_plan(&finished.dir) {
         Ok(plan) => baseline.compare_planned(&finished.report, Some(&plan), code),

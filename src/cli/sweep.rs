@@ -69,7 +69,7 @@ pub async fn sweep(arguments: SweepArguments, command: Vec<String>) -> u8 {
     };
     let options = arguments.execution.into_run_options(arguments.out);
     match sweep.run(&options, command).await {
-        Ok(finished) => output::print_run_summary(&finished.report, &finished.dir),
+        Ok(finished) => output::print_run(&finished),
         Err(error) => output::report_error(error),
     }
 }

@@ -13,7 +13,7 @@ mod service_options;
 #[cfg(test)]
 mod tests;
 
-use std::io::{BufRead, IsTerminal, Write, stderr, stdin, stdout};
+use std::io::{BufRead, IsTerminal, Write, stderr, stdin};
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -26,13 +26,10 @@ use crate::containers::image::ImageChoice;
 use crate::drivers::Error;
 use crate::drivers::generated::Workspace;
 use crate::drivers::pipeline::options::{OnFailure, ProgressOutput, RunOptions};
-use crate::drivers::pipeline::progress;
 use crate::drivers::planning::worker_dirs;
+use crate::drivers::service::ServiceTest;
 use crate::drivers::service::selection::Selection;
-use crate::drivers::service::{ServiceResults, ServiceTest, state_changes};
 use crate::names::BrokerKind;
-use crate::reports::console::Style;
-use crate::reports::service::ServiceReport;
 
 static MAY_PROMPT: AtomicBool = AtomicBool::new(true);
 
@@ -144,26 +141,7 @@ pub(super) async fn run_with(
         }
         return Ok(output::print_result(&format_scenarios(&scenarios), exit::OK));
     }
-    let ServiceResults { run: finished, untested, classes, discovered } = test.run().await?;
-    let code = if progress::is_verbose() {
-        output::print_run_summary(&finished.report, &finished.dir)
-    } else {
-        output::run_exit_code(&finished.report)
-    };
-    let changes = state_changes::read(&finished);
-    let suite_file = test.workspace.dir.join("try.yaml");
-    let report = ServiceReport {
-        run: &finished.report,
-        changes: &changes,
-        classes: &classes,
-        untested: untested.as_deref(),
-        discovered: &discovered,
-        has_dlq: test.service.has_dlq(),
-        output_dir: &finished.dir,
-        suite_file: &suite_file,
-        secrets: &test.service.secrets,
-    };
-    Ok(output::print_result(&report.render(Style::for_stream(&stdout())), code))
+    Ok(output::print_run(&test.run().await?))
 }
 
 /// Finds what `try` would refuse with these options, but writes and starts nothing.

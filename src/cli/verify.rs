@@ -6,13 +6,15 @@ pub(super) mod rejudge;
 
 use std::path::Path;
 
+use serde_json::Value;
+
 use self::rejudge::{Differences, RejudgedRun};
 use super::exit;
 use super::output::{self, format_list};
 use crate::drivers::pipeline::output_dir;
 use crate::names::Cause;
 use crate::reports::conformance::file::ConformanceFile;
-use crate::reports::json::{self, Document};
+use crate::reports::json::{self, Document, ReportFile};
 use crate::reports::{JSON_FILE, early_end_reason};
 use crate::saved::limit::SizeLimit;
 use crate::saved::parse_versioned;
@@ -95,7 +97,7 @@ pub(super) struct StoredDocument {
 }
 
 enum Content {
-    Report(Box<Document>),
+    Report { document: Box<Document>, service: Option<Value> },
     Conformance(Box<ConformanceFile>),
 }
 
@@ -112,17 +114,22 @@ impl StoredDocument {
             let file = ConformanceFile::parse(&text)?;
             (file.to_yaml()?, Content::Conformance(Box::new(file)))
         } else {
-            let report: Document =
+            let mut report: ReportFile =
                 parse_versioned(path, &text, REPORT_VERSION).map_err(|e| e.to_string())?;
             let canonical = json::to_pretty_string(&report).map_err(|e| e.to_string())?;
-            (canonical, Content::Report(Box::new(report)))
+            let service = report.service.take();
+            (canonical, Content::Report { document: Box::new(report.into()), service })
         };
         Ok(Self { content, is_canonical: text == canonical })
     }
 
     pub(super) fn check(&self, rejudged: &RejudgedRun) -> Differences {
         let mut differences = match &self.content {
-            Content::Report(report) => rejudged.check_report(report),
+            Content::Report { document, service } => {
+                let mut differences = rejudged.check_report(document);
+                differences.unexplained.extend(rejudged.check_service(service.as_ref()));
+                differences
+            }
             Content::Conformance(file) => rejudged.check_conformance(file),
         };
         if !self.is_canonical {

@@ -1,18 +1,20 @@
 //! Renders the results of a run for the console: one table row per cell, the details of failed
 //! and inconclusive cells, and a summary.
 
-use std::collections::BTreeSet;
 use std::fmt::Write;
 use std::io::IsTerminal;
 use std::path::Path;
 
+use super::service::page;
+use super::service::sections::Detail;
 use super::text::{self, escape_line, escape_short};
 use super::{
-    HTML_FILE, JSON_FILE, JUNIT_FILE, SUMMARY_FILE, control_kinds, crash_map, notices, wording,
+    HTML_FILE, JSON_FILE, JUNIT_FILE, RunDetails, SUMMARY_FILE, control_kinds, crash_map, notices,
+    wording,
 };
 use crate::names::Outcome;
+use crate::names::setting_names::SettingNames;
 use crate::verdict::crash_map::CrashMap;
-use crate::verdict::state::caveats;
 use crate::verdict::{CellReport, RunReport};
 
 /// The limit for a reason in the table. The report files have the full text.
@@ -53,16 +55,50 @@ impl Style {
 }
 
 pub fn render(report: &RunReport, output_dir: &Path, style: Style) -> String {
+    render_cells(report, &RunDetails::from_report(report), output_dir, style)
+}
+
+/// The suites of `try` and `chaos` get the report of a service. Others keep the table of cells,
+/// because they can have known deviations, expected losses and pass rates.
+#[cfg_attr(not(feature = "servers"), allow(dead_code))]
+pub(crate) fn render_with(
+    report: &RunReport,
+    details: &RunDetails,
+    output_dir: &Path,
+    style: Style,
+    is_verbose: bool,
+) -> String {
+    let is_generated = report.cells.iter().all(|cell| {
+        SettingNames::of_property(&cell.property) == SettingNames::FLAGS && cell.known.is_empty()
+    });
+    let Some(result) = details.service.as_ref().filter(|_| is_generated) else {
+        return render_cells(report, details, output_dir, style);
+    };
+    let page = page::render(result, report, output_dir, style);
+    if !is_verbose {
+        return page;
+    }
+    let only_notes = RunDetails { notes: details.notes.clone(), service: None };
+    render_cells(report, &only_notes, output_dir, style) + &page
+}
+
+fn render_cells(
+    report: &RunReport,
+    details: &RunDetails,
+    output_dir: &Path,
+    style: Style,
+) -> String {
+    let RunDetails { notes, service } = details;
     let groups = wording::group_by_reason(report);
     let mut lines = outcome_table(&report.cells, &groups, style);
     for group in &groups {
         let first = group[0];
         let id = escape_line(&first.id);
-        let warning = unchecked_events_warning(group);
+        let warning = notices::unchecked_events(group).map(|text| format!("  warning: {text}"));
         let needs_explanation =
             first.outcome == Outcome::Inconclusive || report.counts_as_failure(first.outcome);
-        let (title, details) = match group.len() {
-            1 if needs_explanation => (id, wording::explanation(first)),
+        let (title, explanation) = match group.len() {
+            1 if needs_explanation => (id, wording::explanation(first, notes)),
             // The reason names the skipped events, and the table may truncate it.
             1 if warning.is_some() => (id, escape_line(&first.reason)),
             1 => continue,
@@ -71,7 +107,7 @@ pub fn render(report: &RunReport, output_dir: &Path, style: Style) -> String {
         lines.push(String::new());
         lines.push(style.paint(first.outcome, &title));
         lines.extend(warning);
-        lines.extend(details.lines().map(|line| format!("  {line}")));
+        lines.extend(explanation.lines().map(|line| format!("  {line}")));
     }
     if !report.counts_as_failure(Outcome::Known) {
         lines.extend(known_deviations(&report.cells, style));
@@ -83,19 +119,20 @@ pub fn render(report: &RunReport, output_dir: &Path, style: Style) -> String {
         lines.push(String::new());
         lines.extend(crash_map::sentences(map));
     }
-    lines.push(String::new());
-    lines.extend(notices::lines(report).iter().map(|line| escape_line(line)));
-    for caveat in state_caveats(report) {
-        lines.push(format!("warning: {}", escape_line(caveat)));
+    if let Some(result) = service {
+        let findings = result.findings.iter().map(|one| result.finding_section(one, Detail::Brief));
+        let risks = result.risks.iter().map(|risk| risk.section(Detail::Brief));
+        let sections = findings.chain(risks).chain([result.coverage_section(Detail::Brief)]);
+        lines.push(page::lay_out(&Vec::from_iter(sections), Detail::Brief, style));
+    } else {
+        lines.push(String::new());
+        lines.extend(notices::lines(report).iter().map(|line| escape_line(line)));
+        for caveat in notices::state_caveats(report, notes) {
+            lines.push(format!("warning: {}", escape_line(&caveat)));
+        }
     }
     lines.extend(footer(report, output_dir));
     lines.join("\n") + "\n"
-}
-
-/// The limits of the evidence behind the conclusive cells, such as an unproven effect source.
-pub(super) fn state_caveats(report: &RunReport) -> BTreeSet<&str> {
-    let conclusive = report.cells.iter().filter(|cell| wording::is_conclusive(cell));
-    conclusive.flat_map(|cell| caveats(&cell.findings, &cell.controls)).collect()
 }
 
 /// The deviations of the cells with the outcome `known`. The table has no room for them.
@@ -108,16 +145,6 @@ fn known_deviations(cells: &[CellReport], style: Style) -> Vec<String> {
         lines.extend(deviations.map(|deviation| format!("  known: {deviation}")));
     }
     lines
-}
-
-fn unchecked_events_warning(cells: &[&CellReport]) -> Option<String> {
-    let counts = cells.iter().filter_map(|cell| cell.counts.unknown).map(|count| count.value);
-    let events = match counts.fold(0, u64::saturating_add) {
-        0 => return None,
-        1 => String::from("1 event was"),
-        count => format!("{count} events were"),
-    };
-    Some(format!("  warning: {events} left out of the checks (publish outcome unknown)"))
 }
 
 /// Lists the conclusive cells that have no system-breaking control.

@@ -6,7 +6,9 @@ use std::fmt::Write as _;
 use std::io;
 
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
+use super::service::result::ServiceResult;
 use super::text::needs_escape;
 use crate::checks::{Finding, FindingResult};
 use crate::names::{BrokerKind, Cause, EvidenceSource, Level, Outcome, ServerKind};
@@ -20,9 +22,9 @@ use crate::verdict::{
     WorkerRun,
 };
 
-/// The content of `report.json`.
+/// The content of `report.json`, without its `service` object.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
+#[serde(from = "ReportFile")]
 pub struct Document {
     pub version: u32,
     pub run: RunPart,
@@ -31,6 +33,27 @@ pub struct Document {
     /// The result at each crash point. Only a sweep has it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub crash_map: Option<CrashMap>,
+}
+
+/// The whole file. [`Document`] is released, so it cannot gain a field.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct ReportFile {
+    version: u32,
+    run: RunPart,
+    cells: Vec<CellPart>,
+    summary: Summary,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    crash_map: Option<CrashMap>,
+    /// A [`ServiceResult`]. It is only ever compared, so that of any revision can be read.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub service: Option<Value>,
+}
+
+impl From<ReportFile> for Document {
+    fn from(ReportFile { version, run, cells, summary, crash_map, .. }: ReportFile) -> Self {
+        Self { version, run, cells, summary, crash_map }
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -175,7 +198,16 @@ pub struct WaitPart {
 
 /// The same report always gives the same bytes. No value in a report can cause an error.
 pub fn render(report: &RunReport) -> io::Result<String> {
-    to_pretty_string(&document(report))
+    render_with(report, None)
+}
+
+pub(crate) fn render_with(
+    report: &RunReport,
+    service: Option<&ServiceResult>,
+) -> io::Result<String> {
+    let Document { version, run, cells, summary, crash_map } = document(report);
+    let service = service.map(serde_json::to_value).transpose()?;
+    to_pretty_string(&ReportFile { version, run, cells, summary, crash_map, service })
 }
 
 /// Indented JSON with a final line feed. Characters that are unsafe in a terminal are escaped.

@@ -8,12 +8,13 @@ use std::time::Duration;
 use quick_junit::{NonSuccessKind, Property, Report, TestCase, TestCaseStatus, TestSuite};
 
 use super::text::{self, escape_line};
-use super::{control_kinds, long_runs, notices, wording};
+use super::{Diagnostics, control_kinds, long_runs, notices, wording};
 use crate::names::{Cause, Outcome};
 use crate::verdict::notices::Notice;
 use crate::verdict::{CellReport, RunReport};
 
 mod names;
+mod service;
 
 pub(crate) use names::TestNaming;
 
@@ -22,11 +23,15 @@ const MAX_RECEIPTS: usize = 64;
 
 /// No string in a report can cause an error.
 pub fn render(report: &RunReport) -> io::Result<String> {
-    render_with(report, TestNaming::Versioned)
+    render_with(report, &Diagnostics::from_report(report), TestNaming::Versioned)
 }
 
 /// Like [`render`], with a choice of test names.
-pub(super) fn render_with(report: &RunReport, naming: TestNaming) -> io::Result<String> {
+pub(super) fn render_with(
+    report: &RunReport,
+    diagnostics: &Diagnostics,
+    naming: TestNaming,
+) -> io::Result<String> {
     let mut document = Report::new("ackproof");
     document.set_time(Duration::from_millis(report.run.duration_ms));
     let mut cells_by_property: BTreeMap<&str, Vec<&CellReport>> = BTreeMap::new();
@@ -34,7 +39,7 @@ pub(super) fn render_with(report: &RunReport, naming: TestNaming) -> io::Result<
         cells_by_property.entry(&cell.property).or_default().push(cell);
     }
     for (property, cells) in cells_by_property {
-        document.add_test_suite(test_suite(property, &cells, report, naming));
+        document.add_test_suite(test_suite(property, &cells, report, diagnostics, naming));
     }
     // CI systems only count failures and errors, so these runs would otherwise look green.
     if wording::has_no_supported_cell(report) {
@@ -52,6 +57,7 @@ fn test_suite(
     name: &str,
     cells: &[&CellReport],
     report: &RunReport,
+    diagnostics: &Diagnostics,
     naming: TestNaming,
 ) -> TestSuite {
     let mut suite = TestSuite::new(escape_line(name));
@@ -90,8 +96,13 @@ fn test_suite(
         let image = format!("{} ({}, {})", server.image, server.source, server.digest);
         suite.add_property(escaped_property(&name, &image));
     }
+    if let Some(result) = &diagnostics.service {
+        suite.set_system_out(service::overview(result));
+    }
     let named_cells = cells.iter().zip(naming.test_names(cells));
-    suite.add_test_cases(named_cells.map(|(cell, name)| test_case(&name, cell, report)));
+    suite.add_test_cases(
+        named_cells.map(|(cell, name)| test_case(&name, cell, report, diagnostics)),
+    );
     suite
 }
 
@@ -112,13 +123,22 @@ fn run_error(name: &str, cause: Cause, message: &str) -> TestSuite {
     suite
 }
 
-fn test_case(name: &str, cell: &CellReport, report: &RunReport) -> TestCase {
-    let mut case = TestCase::new(escape_line(name), cell_status(cell, report));
+fn test_case(
+    name: &str,
+    cell: &CellReport,
+    report: &RunReport,
+    diagnostics: &Diagnostics,
+) -> TestCase {
+    let mut case = TestCase::new(escape_line(name), cell_status(cell, report, diagnostics));
     case.set_classname(escape_line(&cell.scenario.replace('/', ".")));
     case.set_time(Duration::from_millis(cell.duration_ms));
     if cell.outcome == Outcome::Known {
         // For CI systems that show neither properties nor the reason for a skip.
-        case.set_system_out(text::escape_block(&wording::explanation(cell), text::MAX_BLOCK_CHARS));
+        case.set_system_out(description(cell, diagnostics));
+    } else if cell.outcome == Outcome::Pass
+        && let Some(risks) = service::description(diagnostics, cell)
+    {
+        case.set_system_out(risks);
     }
     if name != cell.id {
         case.add_property(escaped_property("id", &cell.id));
@@ -135,7 +155,7 @@ fn test_case(name: &str, cell: &CellReport, report: &RunReport) -> TestCase {
 }
 
 /// Follows the table of outcomes in `docs/reports.md`.
-fn cell_status(cell: &CellReport, report: &RunReport) -> TestCaseStatus {
+fn cell_status(cell: &CellReport, report: &RunReport, diagnostics: &Diagnostics) -> TestCaseStatus {
     let mut status = match cell.outcome {
         Outcome::Pass => return TestCaseStatus::success(),
         // Like an expected failure in pytest: not a pass, and the build stays green.
@@ -148,10 +168,24 @@ fn cell_status(cell: &CellReport, report: &RunReport) -> TestCaseStatus {
         (Outcome::Inconclusive, Some(cause)) => cause.to_string(),
         (outcome, _) => outcome.to_string(),
     };
-    status.set_message(escape_line(wording::reason(cell))).set_type(kind);
-    // Each line is already truncated, but there can be many lines.
-    status.set_description(text::escape_block(&wording::explanation(cell), text::MAX_BLOCK_CHARS));
+    let finding = diagnostics.service.as_ref().and_then(|result| service::message(result, cell));
+    let message = finding.as_deref().unwrap_or(wording::reason(cell));
+    status.set_message(escape_line(message)).set_type(kind);
+    status.set_description(description(cell, diagnostics));
     status
+}
+
+/// A failure of a service leads with its finding. Any other result leads with its reason.
+fn description(cell: &CellReport, diagnostics: &Diagnostics) -> String {
+    let mut blocks = vec![wording::explanation(cell, &diagnostics.notes)];
+    blocks.extend(service::description(diagnostics, cell));
+    if cell.outcome == Outcome::Fail {
+        blocks.reverse();
+    }
+    // Each line is already truncated, but there can be many lines.
+    let escape =
+        |block: &String| text::escape_block(block.trim_end_matches('\n'), text::MAX_BLOCK_CHARS);
+    Vec::from_iter(blocks.iter().map(escape)).join("\n\n")
 }
 
 fn cell_properties(cell: &CellReport) -> Vec<Property> {

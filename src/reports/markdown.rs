@@ -1,10 +1,13 @@
 //! Renders `summary.md` for the summary page of a CI job. It is GitHub-flavoured Markdown that
 //! also reads well as plain text. External text is escaped, so that it cannot become markup.
 
+mod service;
+
 use std::collections::BTreeSet;
 
 use super::wording::{self, format_seconds};
 use super::{Diagnostics, control_kinds, crash_map, long_runs, notices, text};
+use crate::checks::format_count;
 use crate::names::Outcome;
 use crate::verdict::command::shell_line;
 use crate::verdict::{CellReport, RunReport, WorkerRun};
@@ -12,26 +15,37 @@ use crate::verdict::{CellReport, RunReport, WorkerRun};
 const MAX_VALUE_CHARS: usize = 300;
 
 pub fn render(report: &RunReport) -> String {
-    render_with(report, &Diagnostics::default())
+    render_with(report, &Diagnostics::from_report(report))
 }
 
 pub(super) fn render_with(report: &RunReport, diagnostics: &Diagnostics) -> String {
-    let mut parts = vec![header(report)];
-    parts.extend(section("Crash points", crash_points(report)));
-    parts.push(outcome_table(report));
-    parts.extend(section("Failures", explanations(report, Outcome::Fail)));
-    parts.extend(section("Inconclusive", explanations(report, Outcome::Inconclusive)));
-    parts.extend(section("Risks and warnings", risks_and_warnings(report)));
+    let mut parts = vec![header(report, diagnostics)];
+    if let Some(result) = &diagnostics.service {
+        parts.extend(service::sections(result));
+    } else {
+        parts.extend(section("Crash points", crash_points(report)));
+        parts.push(outcome_table(report));
+        for (title, outcome) in
+            [("Failures", Outcome::Fail), ("Inconclusive", Outcome::Inconclusive)]
+        {
+            parts.extend(section(title, explanations(report, diagnostics, outcome)));
+        }
+        parts.extend(section("Risks and warnings", risks_and_warnings(report)));
+    }
     parts.extend(section("Expected losses observed", expected_losses(report)));
     parts.extend(section("Known deviations", known_deviations(report)));
     parts.extend(section("Version-specific expectations", expectations(report)));
-    parts.extend(section("Unsupported", unsupported_cells(report)));
-    parts.extend(section("Negative controls", controls(report)));
-    parts.extend(section("Metrics", metrics_table(report)));
+    if diagnostics.service.is_none() {
+        parts.extend(section("Unsupported", unsupported_cells(report)));
+        parts.extend(section("Negative controls", controls(report)));
+        parts.extend(section("Metrics", metrics_table(report)));
+    }
     parts.extend(section("Recovery after faults", recovery_times(diagnostics)));
     parts.extend(section("Errors in broker logs", broker_errors(diagnostics)));
-    parts.extend(section("Versions", versions(report)));
-    parts.extend(section("Workers", report.run.workers.iter().map(worker_usage).collect()));
+    parts.extend(section("Versions", versions(report, diagnostics)));
+    if diagnostics.service.is_none() {
+        parts.extend(section("Workers", report.run.workers.iter().map(worker_usage).collect()));
+    }
     parts.push(evidence(report));
     parts.join("\n\n") + "\n"
 }
@@ -41,26 +55,29 @@ fn section(title: &str, lines: Vec<String>) -> Option<String> {
     (!lines.is_empty()).then(|| format!("## {title}\n\n{}", lines.join("\n")))
 }
 
-fn header(report: &RunReport) -> String {
+fn header(report: &RunReport, diagnostics: &Diagnostics) -> String {
     let summary = &report.summary;
-    let cells = if summary.cells == 1 { "cell" } else { "cells" };
+    let (noun, kinds_of_controls) = match diagnostics.service {
+        Some(_) => ("scenario", String::new()),
+        None => ("cell", control_kinds::breakdown(report)),
+    };
     let early_end = wording::early_end_reason(report);
     let early_end = early_end.map(|reason| format!(" Ended early: {}.", escape(&reason)));
     let partial = wording::skipped_cells(report).map(|skipped| {
         format!(" The profile {} is partial: {}.", code_span(&report.run.profile), escape(&skipped))
     });
     format!(
-        "# ackproof: {}\n\n{} {cells}: {} pass, {} fail, {} inconclusive, {} known, {} \
+        "# ackproof: {}\n\n{}: {} pass, {} fail, {} inconclusive, {} known, {} \
          unsupported. Negative controls caught: **{}**{}.{}{}",
         wording::headline(report),
-        summary.cells,
+        format_count(summary.cells, noun),
         summary.pass,
         summary.fail,
         summary.inconclusive,
         summary.known,
         summary.unsupported,
         wording::controls_caught_in_run(report),
-        control_kinds::breakdown(report),
+        kinds_of_controls,
         early_end.unwrap_or_default(),
         partial.unwrap_or_default(),
     )
@@ -147,12 +164,12 @@ fn metrics_table(report: &RunReport) -> Vec<String> {
 }
 
 /// The full explanation of each cell with this outcome, as a code block.
-fn explanations(report: &RunReport, outcome: Outcome) -> Vec<String> {
+fn explanations(report: &RunReport, diagnostics: &Diagnostics, outcome: Outcome) -> Vec<String> {
     let mut blocks = Vec::new();
     let groups = wording::group_by_reason(report);
     for group in groups.iter().filter(|group| group[0].outcome == outcome) {
         let (title, explanation) = match group.as_slice() {
-            [cell] => (code_span(&cell.id), wording::explanation(cell)),
+            [cell] => (code_span(&cell.id), wording::explanation(cell, &diagnostics.notes)),
             cells => {
                 (format!("{} cells", cells.len()), wording::group_explanation(cells[0], cells))
             }
@@ -247,11 +264,14 @@ fn broker_errors(diagnostics: &Diagnostics) -> Vec<String> {
     lines
 }
 
-fn versions(report: &RunReport) -> Vec<String> {
+fn versions(report: &RunReport, diagnostics: &Diagnostics) -> Vec<String> {
     let mut lines = BTreeSet::new();
     for cell in &report.cells {
         lines.insert(format!("- broker: {}", escape(&wording::broker_version(cell))));
-        lines.insert(format!("- client: {}", escape(&wording::client_version(cell))));
+        // A service has its own client. This one only published the events.
+        if diagnostics.service.is_none() {
+            lines.insert(format!("- client: {}", escape(&wording::client_version(cell))));
+        }
         if !cell.database_pin.is_empty() {
             lines.insert(format!("- database: {}", escape(&wording::database_version(cell))));
         }
@@ -314,8 +334,12 @@ pub(super) fn table_rule(columns: usize) -> String {
 
 /// Truncates the text to one line, and escapes every character that could be markup.
 pub(super) fn escape(text: &str) -> String {
+    escape_markup(&text::escape_line_max(text, MAX_VALUE_CHARS))
+}
+
+fn escape_markup(line: &str) -> String {
     let mut escaped = String::new();
-    for c in text::escape_line_max(text, MAX_VALUE_CHARS).chars() {
+    for c in line.chars() {
         match c {
             '&' => escaped.push_str("&amp;"),
             '<' => escaped.push_str("&lt;"),

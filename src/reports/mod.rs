@@ -6,7 +6,9 @@ use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::Path;
 
+use self::service::result::ServiceResult;
 use crate::verdict::RunReport;
+use crate::verdict::notes::{self, NotesByCell};
 use crate::verdict::series::TimeSeries;
 
 mod broker_errors;
@@ -30,6 +32,7 @@ pub(crate) mod service;
 mod service_details;
 pub(crate) mod status;
 mod text;
+mod timeline;
 mod wording;
 
 #[cfg(feature = "servers")]
@@ -40,21 +43,45 @@ pub const JSON_FILE: &str = "report.json";
 pub const SUMMARY_FILE: &str = "summary.md";
 pub const HTML_FILE: &str = "index.html";
 
+/// What the evidence shows beyond a [`RunReport`], which is released and cannot gain a field.
+#[derive(Debug)]
+pub(crate) struct RunDetails {
+    pub notes: NotesByCell,
+    /// Set if every cell tests a service.
+    pub service: Option<ServiceResult>,
+}
+
+impl RunDetails {
+    /// For the released functions, which get no evidence.
+    fn from_report(report: &RunReport) -> Self {
+        Self { notes: notes::recover(report), service: None }
+    }
+}
+
 /// Diagnostics from the output directory. They are shown beside the verdicts and change none.
 #[derive(Debug, Default)]
 struct Diagnostics {
+    notes: NotesByCell,
+    service: Option<ServiceResult>,
     logs: html::Logs,
     series: BTreeMap<String, TimeSeries>,
     services: BTreeMap<String, service_details::Service>,
     broker_errors: broker_errors::BrokerErrors,
 }
 
+impl Diagnostics {
+    /// For the released functions, which get no output directory.
+    fn from_report(report: &RunReport) -> Self {
+        Self { notes: notes::recover(report), ..Self::default() }
+    }
+}
+
 type Renderer = fn(&RunReport, &Diagnostics, junit::TestNaming) -> io::Result<String>;
 
 /// The name and renderer of each report file. A new format needs one module and one line here.
 const FORMATS: [(&str, Renderer); 4] = [
-    (JUNIT_FILE, |report, _, naming| junit::render_with(report, naming)),
-    (JSON_FILE, |report, _, _| json::render(report)),
+    (JUNIT_FILE, junit::render_with),
+    (JSON_FILE, |report, diagnostics, _| json::render_with(report, diagnostics.service.as_ref())),
     (SUMMARY_FILE, |report, diagnostics, _| Ok(markdown::render_with(report, diagnostics))),
     (HTML_FILE, |report, diagnostics, _| Ok(html::render_with(report, diagnostics))),
 ];
@@ -69,18 +96,22 @@ pub fn file_names() -> impl Iterator<Item = &'static str> {
 /// # Errors
 /// Returns the first error, with the file's name in its message. The other files are still written.
 pub fn write_all(dir: &Path, report: &RunReport) -> io::Result<()> {
-    write_all_with(dir, report, junit::TestNaming::Versioned, |_, _| Ok(()))
+    let details = RunDetails::from_report(report);
+    write_all_with(dir, report, &details, junit::TestNaming::Versioned, |_, _| Ok(()))
 }
 
 /// Like [`write_all`], with a choice of JUnit test names and a check before each file.
 pub(crate) fn write_all_with(
     dir: &Path,
     report: &RunReport,
+    details: &RunDetails,
     naming: junit::TestNaming,
     may_write: fn(&Path, &str) -> io::Result<()>,
 ) -> io::Result<()> {
     fs::create_dir_all(dir)?;
     let diagnostics = Diagnostics {
+        notes: details.notes.clone(),
+        service: details.service.clone(),
         logs: logs::tails(dir, report),
         series: long_runs::read_series(dir, report),
         services: service_details::read_all(dir, report),

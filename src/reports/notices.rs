@@ -1,9 +1,11 @@
 //! Collects the risks and warnings of a run, each once, and has the sentences that reports share.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
+use super::wording;
 use crate::checks::{Finding, FindingResult, format_count};
 use crate::names::Outcome;
+use crate::verdict::notes::NotesByCell;
 use crate::verdict::notices::Notice;
 use crate::verdict::{CellReport, RunReport};
 
@@ -48,6 +50,23 @@ fn fails(cell: &CellReport, finding: &Finding) -> bool {
 /// One unescaped line for each risk and warning.
 pub(super) fn lines(report: &RunReport) -> Vec<String> {
     groups(report).iter().map(NoticeGroup::line).collect()
+}
+
+/// The limits of the evidence behind the conclusive cells, such as an unproven effect source.
+pub(super) fn state_caveats(report: &RunReport, notes: &NotesByCell) -> BTreeSet<String> {
+    let conclusive = report.cells.iter().filter(|cell| wording::is_conclusive(cell));
+    let caveats = conclusive.filter_map(|cell| notes.get(&cell.id)).flat_map(|one| &one.caveats);
+    caveats.map(ToString::to_string).collect()
+}
+
+pub(super) fn unchecked_events(cells: &[&CellReport]) -> Option<String> {
+    let counts = cells.iter().filter_map(|cell| cell.counts.unknown).map(|count| count.value);
+    let events = match counts.fold(0, u64::saturating_add) {
+        0 => return None,
+        1 => String::from("1 event was"),
+        count => format!("{count} events were"),
+    };
+    Some(format!("{events} left out of the checks (publish outcome unknown)"))
 }
 
 /// The findings of a cell's checks, and its denied risks that were observed.

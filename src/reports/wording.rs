@@ -1,13 +1,16 @@
 //! The wording that the console, Markdown, HTML and JUnit reports share: headlines, event lists,
 //! receipts, explanations and next steps. It is plain text, without markup or colour.
 
+mod next_step;
+
 use std::collections::BTreeSet;
 
+pub(super) use self::next_step::{next_step_for_cause, next_step_for_cell};
 use super::text::{self, escape_line, escape_short};
 use super::{control_kinds, long_runs, notices};
 use crate::checks::{Finding, FindingResult, source_label};
-use crate::names::setting_names::SettingNames;
 use crate::names::{Cause, Outcome};
+use crate::verdict::notes::{NearestFault, NotesByCell};
 use crate::verdict::{
     CellReport, Counts, Durations, ExpectationReport, FaultReport, KnownReport, KnownStatus,
     RunReport, SourcedCount,
@@ -322,8 +325,16 @@ pub fn group_explanation(first: &CellReport, cells: &[&CellReport]) -> String {
     lines.join("\n")
 }
 
+/// Set for a failed chaos cell.
+pub(super) fn nearest_fault<'a>(
+    cell: &CellReport,
+    notes: &'a NotesByCell,
+) -> Option<&'a NearestFault> {
+    notes.get(&cell.id)?.nearest_fault.as_ref()
+}
+
 /// The full explanation of a cell that did not pass, in several lines.
-pub fn explanation(cell: &CellReport) -> String {
+pub(super) fn explanation(cell: &CellReport, notes: &NotesByCell) -> String {
     let mut lines = opening_lines(cell);
     lines.extend(variable_values(cell).map(|values| format!("values: {values}")));
     if let Some(missing) = &cell.unsupported {
@@ -338,8 +349,8 @@ pub fn explanation(cell: &CellReport) -> String {
     }
     if !was_interrupted(cell) {
         let findings = problem_findings(cell).into_iter().flat_map(finding_lines);
-        if let Some((_, nearest)) = cell.nearest_fault() {
-            lines.push(format!("nearest fault: {}", receipt(nearest)));
+        if let Some(nearest) = nearest_fault(cell, notes) {
+            lines.push(format!("nearest fault: {}", receipt(&nearest.fault)));
             lines.extend(findings);
             lines.push(format!("all faults: {}", long_runs::count_faults(&cell.faults)));
         } else {
@@ -387,102 +398,6 @@ pub fn finding_lines(finding: &Finding) -> [String; 4] {
         format!("  observed: {}", escape_line(&finding.observed)),
         format!("  events ({event_count}): {}", event_list(&finding.events)),
     ]
-}
-
-/// The next step for an inconclusive cell.
-///
-/// A unit records its servers' versions before it starts any worker. Once it has, the engine and
-/// the images are known to work, so `doctor` has nothing to add.
-pub(super) fn next_step_for_cell(cell: &CellReport) -> Option<&'static str> {
-    let servers_started = cell.server_attested.is_some() || cell.database_attested.is_some();
-    let is_generated = SettingNames::of_property(&cell.property) == SettingNames::FLAGS;
-    cell.cause.map(|cause| match cause {
-        Cause::Deadline if is_generated => {
-            "the consumer did not finish in time; read its log under logs/ in the output \
-             directory, and raise --timeout if it is only slow"
-        }
-        Cause::NothingExamined | Cause::BaselineFailed if cell.property == "try" => {
-            "fix the problem given in the reason; the service's output is under logs/ in the \
-             output directory"
-        }
-        Cause::NothingExamined if cell.reason.starts_with("exercised:") => {
-            "the run did not use the feature; check the client options, or lower --jobs"
-        }
-        Cause::FaultNotLanded if cell.property == "try" => {
-            "the fault injection was not confirmed; read its receipt, then repeat the scenario \
-             with --only"
-        }
-        Cause::Environment if cell.reason.contains("`docker build ") => {
-            "an image could not be built; run the `docker build` command in the reason, and fix \
-             the error that it prints"
-        }
-        Cause::Environment if !servers_started => {
-            "the servers could not be set up; run `ackproof doctor`, then read the server logs \
-             under logs/ in the output directory"
-        }
-        Cause::Toolchain if cell.reason.contains(" cannot be fetched ") => {
-            "pin a published version of the client, and check that your package mirror serves it"
-        }
-        _ => next_step_for_cause(cause),
-    })
-}
-
-pub fn next_step_for_cause(cause: Cause) -> &'static str {
-    match cause {
-        Cause::WrongVersion => {
-            "the running version differs from the pin; compare the pinned and attested versions, \
-             then pull or build the pinned image, or update pins.yaml"
-        }
-        Cause::Oom => {
-            "a process ran out of memory; give the container engine more memory, or reduce \
-             parallelism with --jobs 1"
-        }
-        Cause::Environment => {
-            "fix the worker, program or server problem given in the reason; their logs are under \
-             logs/ in the output directory"
-        }
-        Cause::Toolchain => {
-            "the worker could not be built or started; run `ackproof doctor` to check its toolchain"
-        }
-        Cause::RunnerError => {
-            "if the worker rejected an unsupported option or keyword, unset it in \
-             `client_options` or declare the capability in `needs`; if it violated the \
-             protocol, fix the worker (docs/workers.md); otherwise this is an ackproof bug: \
-             rerun the cell with --keep and report it with its history"
-        }
-        Cause::DamagedEvidence => {
-            "the evidence is missing, truncated or was modified after the run; restore the \
-             original output directory, or rerun the cell"
-        }
-        Cause::HealNotVerified => {
-            "recovery from the fault was not confirmed, so later results are invalid; read the \
-             fault's receipt and the server log"
-        }
-        Cause::BaselineFailed => {
-            "the fault-free baseline failed, so the results with faults prove nothing; fix the \
-             baseline first"
-        }
-        Cause::FaultNotLanded => {
-            "the fault injection was not confirmed; check that the worker reaches the failpoint \
-             for that event, then run the cell alone"
-        }
-        Cause::Deadline => {
-            "the scenario exceeded `limits.deadline_s`, and the `settled` check shows what was \
-             pending; raise the deadline, or shorten the timeouts in the workers' `options`"
-        }
-        Cause::ControlNotCaught => {
-            "the checks missed a deliberate defect, so a pass would prove nothing; read the \
-             negative control's finding and history"
-        }
-        Cause::NothingExamined => {
-            "a check had no data; confirm that the workload ran and that the required broker and \
-             database reads completed"
-        }
-        Cause::Cancelled => {
-            "an interrupt or --fail-fast stopped the run before this cell finished; run \
-             `ackproof rerun` to complete it"
-        }
-    }
 }
 
 /// The part of a cell id that names a control or repetition, such as `~no-inbox` or `#2`, if any.

@@ -7,14 +7,16 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 
 use super::{
-    EvidenceError, PLAN_FILE, RUN_FILE, VerifiedEvidence, combine, evidence_error, evidence_path,
-    name_and_hash,
+    EvidenceError, PLAN_FILE, RUN_FILE, RunFile, VerifiedEvidence, combine, evidence_error,
+    evidence_path, name_and_hash,
 };
 use crate::evidence::hashing::root_hash;
 use crate::evidence::source::HistorySource;
 use crate::names::Outcome;
 use crate::plan::Plan;
 use crate::plan::fingerprint::{Fingerprints, ScenarioKey};
+use crate::reports::service::facts::ServiceFacts;
+use crate::verdict::notes::NotesByCell;
 use crate::verdict::{self, CellReport, REVISION, RunReport};
 
 pub(crate) const MERGED_FILE: &str = "merged.json";
@@ -62,18 +64,30 @@ pub(crate) struct RunPart {
     pub(crate) evidence: VerifiedEvidence,
     pub(crate) revision: u32,
     pub(crate) report: RunReport,
+    pub(crate) notes: NotesByCell,
+    /// Absent unless a run of a service ended normally, in a release that saves them.
+    pub(crate) facts: Option<ServiceFacts>,
 }
 
 impl RunPart {
     fn load(dir: &Path) -> Result<Self, EvidenceError> {
         let evidence = super::verify_hashes(dir)?;
-        let (_, revision) = super::record_and_revision(dir)?;
+        let RunFile { revision, facts, .. } = super::read_run_file(dir)?;
         let VerifiedEvidence { plan, run, files, root_hash: actual_hash } = &evidence;
         let mut hashes =
             vec![(PLAN_FILE.to_owned(), run.plan_sha256.clone()), name_and_hash(dir, RUN_FILE)?];
         hashes.extend(run.units.values().map(|unit| (unit.history.clone(), unit.sha256.clone())));
-        let report = verdict::judge_from(plan, run, HistorySource::Disk(files), actual_hash);
-        Ok(Self { dir: dir.to_owned(), name: root_hash(&hashes), evidence, revision, report })
+        let (report, notes) =
+            verdict::judge_with_notes(plan, run, HistorySource::Disk(files), actual_hash);
+        Ok(Self {
+            dir: dir.to_owned(),
+            name: root_hash(&hashes),
+            evidence,
+            revision,
+            report,
+            notes,
+            facts,
+        })
     }
 
     /// Its folder in a merged run.

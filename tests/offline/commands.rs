@@ -26,6 +26,7 @@ mod report;
 mod rerun;
 mod saved_runs;
 mod service_file;
+mod service_reports;
 mod slices;
 mod unused_pins;
 mod verify;

@@ -395,8 +395,11 @@ fn every_schema_object_is_closed_and_requires_all_its_properties() {
             assert_eq!(schema["additionalProperties"], Value::Bool(false), "{path} is open");
             let required = schema["required"].as_array().unwrap();
             let names: Vec<_> = properties.keys().map(|key| Value::from(key.as_str())).collect();
-            let optional: Vec<_> = names.iter().filter(|name| !required.contains(name)).collect();
-            assert!(optional.is_empty(), "{path}: {optional:?} should be required");
+            let optional: Vec<_> =
+                names.into_iter().filter(|name| !required.contains(name)).collect();
+            // Only a sweep has the first, and only the run of a service the second.
+            let expected: &[&str] = if path.is_empty() { &["crash_map", "service"] } else { &[] };
+            assert_eq!(optional, expected, "{path} should require the others");
         }
         for (key, subschema) in schema.as_object().into_iter().flatten() {
             assert_closed(subschema, &format!("{path}/{key}"));

@@ -10,6 +10,7 @@ use super::fields::{self, ProseFields};
 use crate::cli::report::conformance_file;
 use crate::evidence::source::HistorySource;
 use crate::names::{Outcome, serialized_name};
+use crate::reports::RunDetails;
 use crate::reports::conformance::Conformance;
 use crate::reports::conformance::file::ConformanceFile;
 use crate::reports::json::Document;
@@ -35,6 +36,7 @@ const JUDGED_FIELDS: [&str; 10] = [
 /// A saved run, judged with the current rules.
 pub(crate) struct RejudgedRun {
     pub(crate) run: SavedRun,
+    pub(crate) details: RunDetails,
     /// By cell id, the rules that apply to it and were corrected after the run.
     corrections: BTreeMap<String, Vec<&'static str>>,
 }
@@ -59,7 +61,7 @@ impl RejudgedRun {
                 }
             }
         }
-        Ok(Self { run, corrections })
+        Ok(Self { details: run.details(dir), run, corrections })
     }
 
     pub(crate) fn is_older_revision(&self) -> bool {
@@ -109,6 +111,18 @@ impl RejudgedRun {
         expected["summary"] = json!(combine::summary(&self.run.parts, &assumed.cells));
         expected["crash_map"] = json!(assumed.crash_map);
         fields::compare("", &stored_json, &expected, &mut differences.unexplained);
+        differences
+    }
+
+    /// Compares the `service` object of a report. That of an older revision counts as explanatory
+    /// text, and a run from before the facts of a service were saved may have none.
+    pub(super) fn check_service(&self, stored: Option<&Value>) -> Vec<String> {
+        let has_facts = self.run.parts.iter().any(|part| part.facts.is_some());
+        let mut differences = Vec::new();
+        if !self.is_older_revision() && (has_facts || stored.is_some()) {
+            let expected = json!(self.details.service);
+            fields::compare("service", stored.unwrap_or(&Value::Null), &expected, &mut differences);
+        }
         differences
     }
 

@@ -24,14 +24,13 @@ use super::run_command::RunCommand;
 use super::service::discovery::{Discovery, mark_first_runs};
 use super::{Error, planning, stderr};
 use crate::plan::{Plan, Request};
-use crate::reports::service::Discovered;
+use crate::reports::service::facts::ServiceFacts;
 use crate::verdict::CellReport;
 
 pub(crate) struct ChaosResults {
     /// Has the schedules, which shrinking needs.
     pub(crate) plan: Plan,
     pub(crate) run: FinishedRun,
-    pub(crate) discovered: Discovered,
 }
 
 #[derive(Clone)]
@@ -81,11 +80,7 @@ impl ChaosTest {
         let (mut runnable, command) = self.save_and_plan()?;
         let Some(service) = self.suite.service() else {
             let run = Pipeline::new(&runnable, options, command).run().await?;
-            return Ok(ChaosResults {
-                plan: runnable.plan,
-                run,
-                discovered: Discovered::default(),
-            });
+            return Ok(ChaosResults { plan: runnable.plan, run });
         };
         mark_first_runs(&mut runnable.plan);
         let stages = Arc::new(Mutex::new(ServiceStages {
@@ -96,7 +91,17 @@ impl ChaosTest {
         let shared = Arc::clone(&stages);
         let mut pipeline = Pipeline::new(&runnable, options, command);
         pipeline.staging = Staging::ReferencesFirst;
+        let facts = ServiceFacts {
+            suite: Some(self.workspace.dir.join("chaos.yaml").display().to_string()),
+            suite_variables: service.secrets.clone(),
+            ..ServiceFacts::default()
+        };
+        let observed = Arc::clone(&stages);
         let run = pipeline
+            .with_service_facts(move || {
+                let stages = observed.lock().unwrap_or_else(PoisonError::into_inner);
+                ServiceFacts { discovered: stages.discovery.summary(), ..facts }
+            })
             .with_stages("cannot plan the seeds", move |finished| {
                 shared.lock().unwrap_or_else(PoisonError::into_inner).plan_next(finished)
             })
@@ -105,7 +110,7 @@ impl ChaosTest {
 
         let stages = stages.lock().unwrap_or_else(PoisonError::into_inner);
         self.suite = stages.test.suite.clone();
-        Ok(ChaosResults { plan: stages.plan.clone(), run, discovered: stages.discovery.summary() })
+        Ok(ChaosResults { plan: stages.plan.clone(), run })
     }
 
     /// Also returns the command that runs the saved suite.

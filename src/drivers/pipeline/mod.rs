@@ -43,12 +43,16 @@ use crate::env::ports::PortAllocator;
 use crate::env::run_lock::RunLock;
 use crate::env::settings::ServerSettings;
 use crate::plan::Plan;
+use crate::reports::RunDetails;
+use crate::reports::service::evidence::tests_only_services;
+use crate::reports::service::facts::ServiceFacts;
 use crate::run::ProgressSender;
 use crate::run::execute::checkpoint::Checkpoint;
 use crate::run::execute::{RunSetup, StagePlanner, StartOrder, execute_with_checkpoints};
 use crate::run::servers::BootSetup;
 use crate::run::subjects::service::compose;
 use crate::saved;
+use crate::saved::parts::SavedRun;
 use crate::verdict::{RunRecord, RunReport};
 
 /// One run of a plan.
@@ -63,11 +67,13 @@ pub(crate) struct Pipeline<'a> {
     pub(crate) staging: Staging,
     /// Cancels the run after this long.
     pub(crate) time_limit: Option<Duration>,
+    pub(crate) service_facts: Option<Box<dyn FnOnce() -> ServiceFacts + Send + Sync>>,
 }
 
 /// A run whose reports are written.
 pub(crate) struct FinishedRun {
     pub(crate) report: RunReport,
+    pub(crate) details: RunDetails,
     pub(crate) dir: PathBuf,
 }
 
@@ -78,7 +84,31 @@ impl<'a> Pipeline<'a> {
         command: Vec<String>,
     ) -> Self {
         let staging = Staging::AllUnits;
-        Self { runnable, options, command, extend_plan: None, staging, time_limit: None }
+        Self {
+            runnable,
+            options,
+            command,
+            extend_plan: None,
+            staging,
+            time_limit: None,
+            service_facts: None,
+        }
+    }
+
+    /// Calls `facts` after the last unit, and saves the result in the run record.
+    pub(crate) fn with_service_facts(
+        self,
+        facts: impl FnOnce() -> ServiceFacts + Send + Sync + 'static,
+    ) -> Self {
+        Self { service_facts: Some(Box::new(facts)), ..self }
+    }
+
+    /// Even a suite that runs by itself has them, so that `verify` requires its service result.
+    fn take_facts(&mut self) -> Option<ServiceFacts> {
+        match self.service_facts.take() {
+            Some(facts) => Some(facts()),
+            None => tests_only_services([&self.runnable.plan]).then(ServiceFacts::default),
+        }
     }
 
     pub(crate) async fn run(self) -> Result<FinishedRun, Error> {
@@ -162,7 +192,7 @@ impl<'a> Pipeline<'a> {
             execute_with_checkpoints(&first_stage, setup, notices, stages, order, &save);
         let executed = execution.await.map_err(|e| e.to_string())?;
         progress_task.await.map_err(|e| e.to_string())?;
-        record_writer.save_final(executed, first_failure.failed_cell())?;
+        record_writer.save_final(executed, first_failure.failed_cell(), self.take_facts())?;
         drop(run_lock);
         describe_user_data(plan);
         judge_and_report(out)
@@ -293,7 +323,9 @@ fn judge_and_report(out: &Path) -> Result<FinishedRun, String> {
             dir.display()
         ));
     }
-    let report = saved::judge(&dir).map_err(|e| format!("cannot judge: {e}"))?;
-    output_dir::write_reports(&dir, &report).map_err(|e| format!("cannot write reports: {e}"))?;
-    Ok(FinishedRun { report, dir })
+    let run = SavedRun::load(&dir).map_err(|e| format!("cannot judge: {e}"))?;
+    let details = run.details(&dir);
+    output_dir::write_reports(&dir, &run.report, &details)
+        .map_err(|e| format!("cannot write reports: {e}"))?;
+    Ok(FinishedRun { report: run.report, details, dir })
 }

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use serde_json::json;
 
 use super::directory_lock::{DirectoryLock, LOCK_FILE};
 use super::{output_files, previous_run};
@@ -16,9 +17,10 @@ use crate::evidence::hashing::sha256_of;
 use crate::evidence::source::HistoryFiles;
 use crate::evidence::store::history_path;
 use crate::plan::Plan;
-use crate::reports;
+use crate::reports::service::facts::ServiceFacts;
+use crate::reports::{self, RunDetails};
 use crate::saved::{
-    EvidenceError, PLAN_FILE, REVISION_KEY, RUN_FILE, UNFINISHED_KEY, evidence_error,
+    EvidenceError, PLAN_FILE, REVISION_KEY, RUN_FILE, SERVICE_KEY, UNFINISHED_KEY, evidence_error,
 };
 use crate::verdict::{REVISION, RunRecord, RunReport};
 
@@ -50,6 +52,7 @@ pub(super) fn write_plan(dir: &Path, plan: &Plan) -> Result<String, EvidenceErro
 pub(super) fn write_record(
     dir: &Path,
     run: &RunRecord,
+    facts: Option<&ServiceFacts>,
     is_final: bool,
 ) -> Result<String, EvidenceError> {
     let path = dir.join(RUN_FILE);
@@ -57,6 +60,13 @@ pub(super) fn write_record(
     let mut value = serde_json::to_value(redacted.as_ref().unwrap_or(run))
         .map_err(|e| evidence_error(&path, e))?;
     value[REVISION_KEY] = REVISION.into();
+    if let Some(facts) = facts {
+        match redact(facts) {
+            Ok(redacted) => value[SERVICE_KEY] = json!(redacted.as_ref().unwrap_or(facts)),
+            // The verdicts do not depend on them.
+            Err(error) => stderr::message(&format!("the reports lack the fault matrix: {error}")),
+        }
+    }
     if !is_final {
         value[UNFINISHED_KEY] = true.into();
     }
@@ -71,9 +81,13 @@ fn write_json(dir: &Path, name: &str, value: &impl Serialize) -> Result<String, 
 }
 
 /// Writes the report files, with the JUnit test names that the environment selects.
-pub(crate) fn write_reports(dir: &Path, report: &RunReport) -> io::Result<()> {
+pub(crate) fn write_reports(
+    dir: &Path,
+    report: &RunReport,
+    details: &RunDetails,
+) -> io::Result<()> {
     let names = parse_junit_names(std::env::var(JUNIT_NAMES).ok()).map_err(io::Error::other)?;
-    reports::write_all_with(dir, report, names, output_files::check_writable)
+    reports::write_all_with(dir, report, details, names, output_files::check_writable)
 }
 
 /// An output directory that is locked until this value is dropped.

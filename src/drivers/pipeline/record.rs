@@ -10,6 +10,7 @@ use super::{output_dir, previous_run};
 use crate::containers::engine::DockerEngine;
 use crate::env::run_lock::RunLock;
 use crate::evidence::secrets::redact;
+use crate::reports::service::facts::ServiceFacts;
 use crate::run::execute::ExecutedRun;
 use crate::run::execute::checkpoint::Checkpoint;
 use crate::saved::RUN_VERSION;
@@ -88,7 +89,7 @@ impl<'a> RecordWriter<'a> {
     /// A failure is only a warning, because the final record can still succeed.
     pub(super) fn save_checkpoint(&self, Checkpoint { servers, units, has_result }: Checkpoint) {
         let record = RunRecord { cancelled: true, servers, units, ..self.current() };
-        if let Err(error) = output_dir::write_record(self.out, &record, false) {
+        if let Err(error) = output_dir::write_record(self.out, &record, None, false) {
             tracing::warn!(%error, "cannot save the progress of the run");
         } else if has_result && let Err(error) = previous_run::discard(self.out) {
             tracing::warn!(%error, "cannot remove the previous run");
@@ -100,10 +101,11 @@ impl<'a> RecordWriter<'a> {
         &self,
         ExecutedRun { servers, workers, units, cancelled }: ExecutedRun,
         stopped_after: Option<String>,
+        facts: Option<ServiceFacts>,
     ) -> Result<(), String> {
         let record =
             RunRecord { cancelled, stopped_after, servers, workers, units, ..self.current() };
-        output_dir::write_record(self.out, &record, true).map(drop).map_err(|e| {
+        output_dir::write_record(self.out, &record, facts.as_ref(), true).map(drop).map_err(|e| {
             format!(
                 "cannot save the run record, so there is no verdict: {e}; fix this and run again"
             )

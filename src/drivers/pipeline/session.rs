@@ -249,9 +249,9 @@ impl FinishedCell {
             fs::copy(self.out.join(&unit.history), copy)?;
         }
         let record = RunRecord { command, plan_sha256, ..self.record.clone() };
-        output_dir::write_record(dir, &record, true).map_err(io::Error::other)?;
-        let report = saved::judge(dir).map_err(io::Error::other)?;
-        output_dir::write_reports(dir, &report)
+        output_dir::write_record(dir, &record, None, true).map_err(io::Error::other)?;
+        let run = saved::parts::SavedRun::load(dir).map_err(io::Error::other)?;
+        output_dir::write_reports(dir, &run.report, &run.details(dir))
     }
 }
 

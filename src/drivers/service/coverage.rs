@@ -1,38 +1,87 @@
 //! Accounts for every combination of a run of `try`, and tells what was not tested.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 
-use super::matrix::{Matrix, Obstacle, Status};
+use super::exploration::Exploration;
+use super::matrix::{Combination, Matrix, Obstacle, Setting, Status};
 use super::scenarios::Scenarios;
 use super::selection::{Choice, Entry};
 use super::steps::MAX_REPETITIONS;
-use crate::checks::format_count;
 use crate::drivers::generated::scenario::CONSUMER;
+use crate::drivers::pipeline::FinishedRun;
+use crate::drivers::stderr;
 use crate::names::interaction::{Dependency, Interaction, Operation};
-use crate::names::{Cause, Outcome, serialized_name};
-use crate::verdict::CellReport;
+use crate::reports::service::facts::{self, Explored, Omission, ServiceFacts};
+use crate::reports::service::matrix::{action_label, interaction_label};
 
-pub(super) const MATRIX_FILE: &str = "matrix.tsv";
+const MATRIX_FILE: &str = "matrix.tsv";
 const MAX_LISTED_INTERACTIONS: usize = 8;
 
-pub(super) struct Coverage<'a> {
-    pub scenarios: Scenarios<'a>,
-    pub entries: &'a [Entry],
-    pub cells: &'a [CellReport],
+impl Exploration {
+    /// What the reports need besides the plan and the histories.
+    pub(super) fn facts(&self) -> ServiceFacts {
+        let test = &self.test;
+        let exploration = self.traffic.as_ref().map(|traffic| {
+            let entries = test.entries(traffic);
+            Coverage { scenarios: test.scenarios(traffic), entries: &entries }.explored()
+        });
+        ServiceFacts {
+            suite: Some(test.workspace.dir.join("try.yaml").display().to_string()),
+            suite_variables: test.service.secrets.clone(),
+            discovered: self.discovery.summary(),
+            exploration,
+            ..ServiceFacts::default()
+        }
+    }
+}
+
+/// Saves what became of each combination beside the suite, if the run got as far as its matrix.
+pub(super) fn save_matrix(dir: &Path, run: &FinishedRun) {
+    let file = dir.join(MATRIX_FILE);
+    if let Some(result) = &run.details.service
+        && !result.matrix.is_empty()
+        && let Err(error) = std::fs::write(&file, result.matrix_table())
+    {
+        stderr::message(&format!("cannot write {}: {error}", file.display()));
+    }
+}
+
+fn omission(choice: Choice) -> Omission {
+    match choice {
+        Choice::Selected => Omission::EarlyEnd,
+        Choice::OtherShard => Omission::OtherShard,
+        Choice::NotSelected => Omission::NotSelected,
+        Choice::BeyondLimit => Omission::BeyondLimit,
+        Choice::Equivalent => Omission::Equivalent,
+    }
+}
+
+struct Coverage<'a> {
+    scenarios: Scenarios<'a>,
+    entries: &'a [Entry],
 }
 
 impl Coverage<'_> {
-    fn cell_of(&self, entry: &Entry) -> Option<&CellReport> {
-        let scenario = format!("try/{}", entry.candidate.scenario.id);
-        self.cells.iter().find(|cell| cell.scenario == scenario)
+    fn explored(&self) -> Explored {
+        let mut scenarios: BTreeMap<Omission, BTreeSet<String>> = BTreeMap::new();
+        for entry in self.entries {
+            let id = entry.candidate.scenario.id.clone();
+            scenarios.entry(omission(entry.choice)).or_default().insert(id);
+        }
+        let mut combinations = Vec::new();
+        for matrix in self.matrices() {
+            let of_flow = matrix.combinations().into_iter();
+            combinations.extend(of_flow.map(|combination| self.describe(&matrix, combination)));
+        }
+        Explored { scenarios, combinations, gaps: self.gaps() }
     }
 
     fn matrices(&self) -> Vec<Matrix<'_>> {
         Matrix::all(self.scenarios.service, self.scenarios.traffic)
     }
 
-    /// One line for each gap. Skipped cells are left out, because the report lists them.
-    pub(super) fn untested(&self) -> Vec<String> {
+    fn gaps(&self) -> Vec<String> {
         let mut reasons = self.scenarios.missing_workloads();
         for matrix in self.matrices() {
             for status in matrix.combinations().into_iter().map(|one| matrix.status(one)) {
@@ -45,46 +94,8 @@ impl Coverage<'_> {
         let mut listed = BTreeSet::new();
         reasons.retain(|gap| listed.insert(*gap));
 
-        let mut gaps = self.scenarios_without_verdict();
-        gaps.extend(reasons.iter().map(|(subject, reason)| format!("{subject} ({reason})")));
-        gaps.extend(self.untargeted_requests());
-        let program = &self.scenarios.service.consumer;
-        gaps.push(unseen_effects(!program.http.is_empty(), !program.probes.is_empty()).to_owned());
-        gaps
-    }
-
-    fn scenarios_without_verdict(&self) -> Vec<String> {
-        let mut gaps = Vec::new();
-        for (choice, noun, reason) in [
-            (Choice::NotSelected, "scenario", "that --only leaves out"),
-            (
-                Choice::BeyondLimit,
-                "scenario",
-                "beyond the size of a suite (divide them with --only)",
-            ),
-            (Choice::Equivalent, "equivalent combination", "(add --thorough; see matrix.tsv)"),
-        ] {
-            let count = self.entries.iter().filter(|entry| entry.choice == choice).count();
-            if count > 0 {
-                gaps.push(format!("{} {reason}", format_count(count as u64, noun)));
-            }
-        }
-        let mut undecided = Vec::new();
-        let mut cancelled = 0;
-        for entry in self.entries.iter().filter(|entry| entry.choice == Choice::Selected) {
-            match self.cell_of(entry).map(|cell| (cell.outcome, cell.cause)) {
-                None | Some((_, Some(Cause::Cancelled))) => cancelled += 1,
-                Some((Outcome::Inconclusive, _)) => undecided.push(&*entry.candidate.scenario.id),
-                Some(_) => {}
-            }
-        }
-        if cancelled > 0 {
-            gaps.push(format!("{} (the run ended early)", format_count(cancelled, "scenario")));
-        }
-        if !undecided.is_empty() {
-            gaps.push(format!("{} (no verdict)", undecided.join(", ")));
-        }
-        gaps
+        let lines = reasons.iter().map(|(subject, reason)| format!("{subject} ({reason})"));
+        lines.chain(self.untargeted_requests()).collect()
     }
 
     /// What a user may expect to be tested, although the service does not do it or cannot show it.
@@ -139,37 +150,41 @@ impl Coverage<'_> {
         lines.map(|(interactions, reason)| format!("{} ({reason})", list(&interactions))).collect()
     }
 
-    /// The content of [`MATRIX_FILE`].
-    pub(super) fn table(&self) -> String {
-        let entries: BTreeMap<&String, &Entry> =
-            self.entries.iter().map(|entry| (&entry.candidate.name, entry)).collect();
-        let id_of = |name: String| {
-            entries.get(&name).map_or(name.clone(), |entry| entry.candidate.scenario.id.clone())
-        };
-        let mut table = String::from("combination\tresult\tscenario or reason\n");
-        for matrix in self.matrices() {
-            for combination in matrix.combinations() {
-                let name = matrix.name(combination);
-                let cell = entries.get(&name).and_then(|entry| self.cell_of(entry));
-                let result = match (cell, matrix.status(combination)) {
-                    (Some(cell), _) => {
-                        format!("{}\t{}", serialized_name(&cell.outcome), id_of(name.clone()))
-                    }
-                    (None, Status::Runs) => format!("not run\t{}", id_of(name.clone())),
-                    (None, Status::EquivalentTo(other)) => {
-                        format!("equivalent\t{}", id_of(matrix.name(other)))
-                    }
-                    (None, Status::LeftOut(Obstacle::CannotOccur(reason))) => {
-                        format!("cannot occur\t{reason}")
-                    }
-                    (None, Status::LeftOut(Obstacle::Untested { reason, .. })) => {
-                        format!("not tested\t{reason}")
-                    }
-                };
-                table += &format!("{name}\t{result}\n");
+    fn id_of(&self, name: String) -> String {
+        let entry = self.entries.iter().rfind(|entry| entry.candidate.name == name);
+        entry.map_or(name, |entry| entry.candidate.scenario.id.clone())
+    }
+
+    fn describe(&self, matrix: &Matrix<'_>, combination: Combination) -> facts::Combination {
+        let (coverage, detail) = match matrix.status(combination) {
+            Status::Runs => (facts::Coverage::Runs, String::new()),
+            Status::EquivalentTo(other) => {
+                (facts::Coverage::Equivalent, self.id_of(matrix.name(other)))
             }
+            Status::LeftOut(Obstacle::CannotOccur(reason)) => {
+                (facts::Coverage::CannotOccur, reason.to_owned())
+            }
+            Status::LeftOut(Obstacle::Untested { reason, .. }) => {
+                (facts::Coverage::NotTested, reason.to_owned())
+            }
+        };
+        let setting = match matrix.flow.setting {
+            Setting::Normal | Setting::Redrive => String::new(),
+            Setting::Poison => String::from(" (poison message)"),
+            Setting::Recovery(prelude) => format!(" (after {})", prelude.0.id),
+        };
+        let step = matrix.step(combination);
+        let disruption = combination.disruption;
+        let error = disruption.error(step.interaction.dependency);
+        let name = matrix.name(combination);
+        facts::Combination {
+            id: self.id_of(name.clone()),
+            name,
+            interaction: interaction_label(&step.interaction, step.nth) + &setting,
+            action: action_label(disruption.action(), error, disruption.interruption()).to_owned(),
+            coverage,
+            detail,
         }
-        table
     }
 }
 
@@ -185,30 +200,5 @@ fn list(interactions: &[&Interaction]) -> String {
     match names.split_at_checked(MAX_LISTED_INTERACTIONS) {
         Some((first, rest @ [_, ..])) => format!("{} and {} more", first.join(", "), rest.len()),
         _ => names.join(", "),
-    }
-}
-
-/// The effects that no effect source of the service shows.
-fn unseen_effects(has_endpoints: bool, has_probes: bool) -> &'static str {
-    match (has_endpoints, has_probes) {
-        (false, false) => "effects outside PostgreSQL and the broker",
-        (true, false) => "effects outside PostgreSQL, the broker and the --http endpoints",
-        (false, true) => "effects outside PostgreSQL and the broker that no --probe prints",
-        (true, true) => {
-            "effects outside PostgreSQL, the broker and the --http endpoints that no --probe prints"
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::unseen_effects;
-
-    #[test]
-    fn a_declared_effect_source_is_not_listed_as_untested() {
-        for declared in [(false, false), (true, false), (false, true), (true, true)] {
-            let line = unseen_effects(declared.0, declared.1);
-            assert_eq!((line.contains("--http"), line.contains("--probe")), declared);
-        }
     }
 }

@@ -79,10 +79,6 @@ impl Service {
         }
     }
 
-    pub(crate) fn has_dlq(&self) -> bool {
-        self.has_dlq_topic() || !self.state.dead_letter_tables.is_empty()
-    }
-
     pub(super) fn producer_worker(&self) -> WorkerSpec {
         WorkerSpec { program: self.producer.clone(), ..worker(Role::Producer) }
     }

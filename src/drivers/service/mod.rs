@@ -9,14 +9,13 @@ mod matrix;
 pub(crate) mod samples;
 mod scenarios;
 pub(crate) mod selection;
-pub(crate) mod state_changes;
 mod steps;
 mod traffic;
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use self::coverage::{Coverage, MATRIX_FILE};
+use self::coverage::save_matrix;
 use self::description::Service;
 use self::exploration::Exploration;
 use self::scenarios::Scenarios;
@@ -33,7 +32,6 @@ use crate::checks::FindingResult;
 use crate::evidence::History;
 use crate::names::setting_names::SettingNames;
 use crate::plan::{Cell, Plan};
-use crate::reports::service::{ClassesByScenario, Discovered};
 use crate::run::subjects::service::compose;
 use crate::suite::Problem;
 
@@ -46,16 +44,8 @@ pub(crate) struct ServiceTest {
     pub(crate) workspace: Workspace,
 }
 
-pub(crate) struct ServiceResults {
-    pub(crate) run: FinishedRun,
-    /// What the scenarios did not cover. `None` if the run ended after its first stage.
-    pub(crate) untested: Option<Vec<String>>,
-    pub(crate) classes: ClassesByScenario,
-    pub(crate) discovered: Discovered,
-}
-
 impl ServiceTest {
-    pub(crate) async fn run(&self) -> Result<ServiceResults, Error> {
+    pub(crate) async fn run(&self) -> Result<FinishedRun, Error> {
         let _lock = self.workspace.lock()?;
         let draft = self.plan_draft().map_err(Error::Usage)?;
         let exploration = Arc::new(Mutex::new(Exploration::new(self.clone(), &draft.plan)));
@@ -63,24 +53,19 @@ impl ServiceTest {
         let fault_free = RunnablePlan { plan, manifests: draft.manifests };
 
         let shared = Arc::clone(&exploration);
+        let explored = Arc::clone(&exploration);
         let run = Pipeline::new(&fault_free, &self.workspace.options, self.run_command())
+            .with_service_facts(move || {
+                explored.lock().unwrap_or_else(PoisonError::into_inner).facts()
+            })
             .with_stages("cannot plan the scenarios", move |finished| {
                 shared.lock().unwrap_or_else(PoisonError::into_inner).plan_next(finished)
             })
             .run()
             .await?;
 
-        let exploration = exploration.lock().unwrap_or_else(PoisonError::into_inner);
-        let discovered = exploration.discovery.summary();
-        Ok(match &exploration.traffic {
-            Some(traffic) => exploration.test.account_for(run, traffic, discovered),
-            None => ServiceResults {
-                run,
-                untested: None,
-                classes: ClassesByScenario::new(),
-                discovered,
-            },
-        })
+        save_matrix(&self.workspace.dir, &run);
+        Ok(run)
     }
 
     /// Finds what [`Self::run`] would refuse, but writes and starts nothing.
@@ -98,26 +83,6 @@ impl ServiceTest {
         }
         // The files of the programs were checked when the service was described.
         compose::stacks_of(&plan.units).map(drop)
-    }
-
-    /// Saves what became of each combination.
-    fn account_for(
-        &self,
-        run: FinishedRun,
-        traffic: &Traffic,
-        discovered: Discovered,
-    ) -> ServiceResults {
-        let entries = self.entries(traffic);
-        let scenarios = self.scenarios(traffic);
-        let coverage = Coverage { scenarios, entries: &entries, cells: &run.report.cells };
-        let file = self.workspace.dir.join(MATRIX_FILE);
-        if let Err(error) = std::fs::write(&file, coverage.table()) {
-            stderr::message(&format!("cannot write {}: {error}", file.display()));
-        }
-        let untested = Some([discovered.gaps(), coverage.untested()].concat());
-        let candidates = entries.into_iter().map(|entry| entry.candidate);
-        let classes = candidates.map(|one| (one.scenario.id, one.class)).collect();
-        ServiceResults { run, untested, classes, discovered }
     }
 
     /// The id and title of each selected scenario, for typical traffic.
@@ -197,7 +162,7 @@ impl ServiceTest {
     fn observe_traffic(&self, histories: &[History]) -> Option<Traffic> {
         let [first, second] = histories else { return None };
         let state = &self.service.state;
-        let (finding, _) = state.compare(second, [first, second], true, SettingNames::FLAGS);
+        let finding = state.compare(second, [first, second], true, SettingNames::FLAGS).0.finding;
         (finding.result == FindingResult::Holds).then(|| Traffic::of(&self.service, histories))
     }
 

@@ -2,11 +2,14 @@
 
 use std::collections::BTreeSet;
 
+use serde::{Deserialize, Serialize};
+
 use crate::checks::format_ids;
 use crate::reports::text::escape_line;
 
 /// Has none of the topics and groups that the user gave.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
 pub(crate) struct Discovered {
     /// The topic that got the messages.
     pub(crate) source: Option<String>,
@@ -23,6 +26,23 @@ pub(crate) struct Discovered {
 }
 
 impl Discovered {
+    /// Adds the names that another shard has found.
+    pub(super) fn add(&mut self, other: &Self) {
+        self.source = self.source.take().or_else(|| other.source.clone());
+        self.group = self.group.take().or_else(|| other.group.clone());
+        for (names, more) in [
+            (&mut self.outputs, &other.outputs),
+            (&mut self.dlqs, &other.dlqs),
+            (&mut self.retry_topics, &other.retry_topics),
+            (&mut self.databases, &other.databases),
+            (&mut self.logins, &other.logins),
+            (&mut self.idle_inputs, &other.idle_inputs),
+            (&mut self.uncompared, &other.uncompared),
+        ] {
+            names.extend(more.iter().cloned());
+        }
+    }
+
     /// One line, which is empty if nothing was discovered.
     pub(crate) fn settings(&self) -> String {
         let after_error = " (written only after an error)";

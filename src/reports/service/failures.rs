@@ -1,72 +1,155 @@
-//! Writes the section of one cause of failure: its simplest scenario, the changed rows and the fix.
+//! Builds one finding for each bug: its simplest scenario, the changed rows, the cause and the fix.
 
 use std::collections::BTreeSet;
 
-use super::groups::{Failure, FailureGroup};
-use super::hints::{dead_letter_table, ignore_selectors};
-use super::page::{Page, UNLIMITED};
+use super::ServiceRun;
+use super::diagnoses::{advice, headline};
+use super::evidence::ScenarioEvidence;
+use super::result::{CauseAndFix, Failure, ServiceFinding};
+use super::risks::fails_only_by_risks;
 use super::rows::diff_lines;
-use super::symptom::{Symptom, changed_tables};
-use super::{MAX_LIST_LINES, ServiceReport, scenario_count, scenario_name, scenario_names};
 use crate::checks::format_ids;
-use crate::names::Outcome;
-use crate::verdict::CellReport;
+use crate::names::setting_names::SettingNames;
+use crate::names::{Cause, Outcome};
+use crate::reports::wording;
 use crate::verdict::command::shell_quote;
+use crate::verdict::diagnosis::{
+    Diagnosis, Symptom, changed_tables, dead_letter_table, group, ignore_selectors,
+};
 
-/// The limit for the reason of a failure that has no rows to show.
-const MAX_REASON_LINES: usize = 10;
+const MAX_TIMELINE_LINES: usize = 60;
 
-impl ServiceReport<'_> {
-    pub(super) fn write_failure(&self, page: &mut Page, group: &FailureGroup<'_>) {
-        let [simplest, others @ ..] = group.failures.as_slice() else { return };
-        let cell = simplest.cell;
-        let diagnosis = group.diagnosis;
-        let count = scenario_count(group.failures.len());
-        page.heading(Outcome::Fail, &format!("{} ({count})", diagnosis.headline));
-        page.field("Scenario", &format!("{}: {}", scenario_name(cell), cell.title), UNLIMITED);
-        if simplest.symptom.is_about_rows() {
-            let result = format!("{} (- without faults, + in this scenario)", describe(simplest));
-            page.field("Result", &result, UNLIMITED);
-            for line in diff_lines(&changed_tables(simplest.tables)) {
-                page.diff_line(&line);
-            }
-        } else {
-            page.field("Result", &cell.reason, MAX_REASON_LINES);
+#[derive(Clone, Copy)]
+struct Diagnosed<'a> {
+    scenario: &'a ScenarioEvidence<'a>,
+    diagnosis: &'a Diagnosis,
+}
+
+impl ServiceRun<'_> {
+    pub(super) fn findings(&self) -> Vec<ServiceFinding> {
+        let mut failed = self.diagnosed(Outcome::Fail);
+        failed.retain(|one| !fails_only_by_risks(one.scenario.cell));
+        let mut undecided = self.diagnosed(Outcome::Inconclusive);
+        let mut findings = Vec::new();
+        for indexes in group(&Vec::from_iter(failed.iter().map(|one| one.diagnosis))) {
+            let failures = Vec::from_iter(indexes.into_iter().map(|index| failed[index]));
+            let Some(mut finding) = self.finding(&failures) else { continue };
+            let explained = undecided.extract_if(.., |one| one.is_explained_by(&failures));
+            finding.explains = explained.map(|one| self.scenario(one.scenario.cell)).collect();
+            findings.push(finding);
         }
-        let other_cells: Vec<&CellReport> = others.iter().map(|failure| failure.cell).collect();
-        page.field("Also in", &scenario_names(&other_cells), MAX_LIST_LINES);
-        page.field("Likely cause", diagnosis.cause, UNLIMITED);
-        page.field("Usual fix", diagnosis.fix, UNLIMITED);
-        let hints = [
-            ignore_hint(group),
-            self.dlq_hint(group),
-            self.redrive_hint(simplest),
-            self.settle_hint(simplest),
-        ];
-        for hint in hints {
-            page.field("Hint", &hint.unwrap_or_default(), UNLIMITED);
-        }
-        self.write_rerun(page, cell);
+        findings
     }
 
-    fn dlq_hint(&self, group: &FailureGroup<'_>) -> Option<String> {
-        if self.has_dlq {
-            return None;
-        }
-        let mut losses = group.failures.iter().filter(|failure| failure.symptom == Symptom::Lost);
-        let table =
-            losses.find_map(|failure| dead_letter_table(failure.tables, &failure.cell.marks.lost));
-        table.map(|table| {
-            format!(
-                "A lost event is in {table}, which fault-free runs never write. If that table \
-                 holds dead letters, pass `--dlq-table {}`.",
-                shell_quote(table)
-            )
+    fn diagnosed(&self, outcome: Outcome) -> Vec<Diagnosed<'_>> {
+        let scenarios = self.with_outcome(outcome).into_iter();
+        scenarios
+            .filter_map(|scenario| {
+                Some(Diagnosed { scenario, diagnosis: scenario.diagnosis.as_ref()? })
+            })
+            .collect()
+    }
+
+    fn finding(&self, failures: &[Diagnosed<'_>]) -> Option<ServiceFinding> {
+        let (simplest, others) = failures.split_first()?;
+        let diagnosis = simplest.diagnosis;
+        let cause = advice(diagnosis).map(|advice| CauseAndFix {
+            kind: diagnosis.cause.as_ref().map(|cause| cause.kind),
+            description: advice.cause,
+            evidence: advice.evidence,
+            fix: advice.fix,
+        });
+        let hints = [
+            ignore_hint(failures),
+            failures.iter().find_map(Diagnosed::dlq_hint),
+            simplest.redrive_hint(),
+            simplest.settle_hint(),
+        ];
+        let timeline = simplest.scenario.timeline.as_ref();
+        Some(ServiceFinding {
+            symptom: diagnosis.symptom,
+            headline: headline(diagnosis).to_owned(),
+            cause,
+            hints: hints.into_iter().flatten().collect(),
+            example: self.failure(simplest),
+            timeline: timeline.map(|steps| steps.lines(MAX_TIMELINE_LINES)).unwrap_or_default(),
+            also_in: others.iter().map(|failed| self.failure(failed)).collect(),
+            explains: Vec::new(),
         })
     }
 
-    fn redrive_hint(&self, failure: &Failure<'_>) -> Option<String> {
-        let dead_lettered = &self.changes.get(&failure.cell.id)?.dead_lettered;
+    fn failure(&self, failed: &Diagnosed<'_>) -> Failure {
+        let ScenarioEvidence { cell, changes, stall, .. } = failed.scenario;
+        let (result, diff) = if failed.diagnosis.symptom.is_about_rows() {
+            (failed.describe_rows(), diff_lines(&changed_tables(&changes.tables)))
+        } else {
+            (cell.reason.clone(), Vec::new())
+        };
+        Failure {
+            scenario: self.scenario(cell),
+            nearest_fault: wording::nearest_fault(cell, self.notes).map(ToString::to_string),
+            result,
+            diff,
+            stall: stall.clone(),
+            rerun: self.rerun(cell),
+        }
+    }
+}
+
+impl Diagnosed<'_> {
+    /// Whether this inconclusive scenario shows the same cause as these failures. A problem of the
+    /// environment or the evidence is never put down to the service.
+    fn is_explained_by(&self, failures: &[Diagnosed<'_>]) -> bool {
+        let may_follow_from_bug = matches!(
+            self.scenario.cell.cause,
+            Some(Cause::FaultNotLanded | Cause::Deadline | Cause::NothingExamined)
+        );
+        let kind = |one: &Diagnosed<'_>| one.diagnosis.cause.as_ref().map(|cause| cause.kind);
+        may_follow_from_bug
+            && kind(self).is_some()
+            && failures.iter().any(|failed| kind(failed) == kind(self))
+    }
+
+    /// `e-0007 lost`. The event behind a wrong value is not known.
+    fn describe_rows(&self) -> String {
+        let marks = &self.scenario.cell.marks;
+        match self.diagnosis.symptom {
+            Symptom::Lost if !marks.lost.is_empty() => format!("{} lost", format_ids(&marks.lost)),
+            Symptom::Duplicated if !marks.doubled.is_empty() => {
+                format!("{} processed twice", format_ids(&marks.doubled))
+            }
+            _ => String::from("The final state differs"),
+        }
+    }
+
+    fn setting_names(&self) -> SettingNames {
+        SettingNames::of_property(&self.scenario.cell.property)
+    }
+
+    /// How to add a value to a setting: with its flag, or in a hand-written suite with its key.
+    fn how_to_add(&self, value: &str, flag: &str, key: &str) -> String {
+        if self.setting_names() == SettingNames::FLAGS {
+            format!("pass `{flag} {}`", shell_quote(value))
+        } else {
+            format!("add {value} to {key}")
+        }
+    }
+
+    fn dlq_hint(&self) -> Option<String> {
+        let ScenarioEvidence { cell, changes, has_dlq, .. } = self.scenario;
+        if *has_dlq || self.diagnosis.symptom != Symptom::Lost {
+            return None;
+        }
+        let table = dead_letter_table(&changes.tables, &cell.marks.lost)?;
+        Some(format!(
+            "A lost event is in {table}, which fault-free runs never write. If that table holds \
+             dead letters, {}.",
+            self.how_to_add(table, "--dlq-table", SettingNames::KEYS.dead_letter_tables)
+        ))
+    }
+
+    fn redrive_hint(&self) -> Option<String> {
+        let dead_lettered = &self.scenario.changes.dead_lettered;
         (!dead_lettered.is_empty()).then(|| {
             format!(
                 "{} went to the DLQ, but a redrive did not give the right state. Roll back all \
@@ -76,38 +159,31 @@ impl ServiceReport<'_> {
         })
     }
 
-    fn settle_hint(&self, failure: &Failure<'_>) -> Option<String> {
-        let changes = self.changes.get(&failure.cell.id)?;
-        let hint = "The service still polled its database. If a job is only waiting for its lease \
-            to expire, raise `--settle`.";
-        (failure.symptom == Symptom::Lost && changes.was_still_polling).then(|| hint.to_owned())
-    }
-}
-
-/// `e-0007 lost`. The event behind a wrong value is not known.
-fn describe(failure: &Failure<'_>) -> String {
-    let marks = &failure.cell.marks;
-    match failure.symptom {
-        Symptom::Lost if !marks.lost.is_empty() => format!("{} lost", format_ids(&marks.lost)),
-        Symptom::Duplicated if !marks.doubled.is_empty() => {
-            format!("{} processed twice", format_ids(&marks.doubled))
-        }
-        _ => String::from("The final state differs"),
+    fn settle_hint(&self) -> Option<String> {
+        let is_lost = self.diagnosis.symptom == Symptom::Lost;
+        (is_lost && self.scenario.changes.was_still_polling).then(|| {
+            format!(
+                "The service still polled its database. If a job is only waiting for its lease to \
+                 expire, raise {}.",
+                self.setting_names().settle
+            )
+        })
     }
 }
 
 /// Suggests `--ignore` only for scenarios that would pass with it.
-fn ignore_hint(group: &FailureGroup<'_>) -> Option<String> {
+fn ignore_hint(failures: &[Diagnosed<'_>]) -> Option<String> {
     let mut selectors: BTreeSet<String> = BTreeSet::new();
-    for failure in group.failures.iter().filter(|failure| failure.symptom == Symptom::AttemptsOnly)
-    {
-        for table in changed_tables(failure.tables) {
-            selectors.extend(ignore_selectors(table, failure.tables).unwrap_or_default());
+    for failed in failures.iter().filter(|one| one.diagnosis.symptom == Symptom::AttemptsOnly) {
+        let tables = &failed.scenario.changes.tables;
+        for table in changed_tables(tables) {
+            selectors.extend(ignore_selectors(table, tables).unwrap_or_default());
         }
     }
     if selectors.is_empty() {
         return None;
     }
-    let value = shell_quote(&Vec::from_iter(selectors).join(","));
-    Some(format!("If a retry or redelivery may change this, pass `--ignore {value}`."))
+    let value = Vec::from_iter(selectors).join(",");
+    let action = failures.first()?.how_to_add(&value, "--ignore", SettingNames::KEYS.ignore);
+    Some(format!("If a retry or redelivery may change this, {action}."))
 }

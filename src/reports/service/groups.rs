@@ -1,85 +1,54 @@
-//! Groups failed scenarios by their likely cause, and other scenarios by their reason.
+//! Groups inconclusive and skipped scenarios by their reason.
 
-use super::diagnoses::{Classes, DIAGNOSES, Diagnosis};
-use super::symptom::Symptom;
-use super::{ChangesByCell, ClassesByScenario, FaultClass, scenario_name};
-use crate::checks::state::changes::TableChanges;
+use super::ServiceRun;
+use super::result::{InconclusiveGroup, SkippedGroup};
 use crate::names::Outcome;
+use crate::reports::wording;
 use crate::verdict::CellReport;
 
-pub(super) struct Failure<'a> {
-    pub(super) cell: &'a CellReport,
-    pub(super) tables: &'a [TableChanges],
-    pub(super) symptom: Symptom,
-    /// `None` if no fault was confirmed, so that none is blamed.
-    class: Option<FaultClass>,
-}
-
-pub(super) struct FailureGroup<'a> {
-    pub(super) diagnosis: &'static Diagnosis,
-    /// Never empty. The simplest one is first, and the others are in the order of the plan.
-    pub(super) failures: Vec<Failure<'a>>,
-}
-
-/// Each diagnosis in turn takes the remaining failures that it explains.
-pub(super) fn group_failures<'a>(
-    cells: &'a [CellReport],
-    changes: &'a ChangesByCell,
-    classes: &ClassesByScenario,
-) -> Vec<FailureGroup<'a>> {
-    let class_of = |cell: &CellReport| classes.get(scenario_name(cell)).copied();
-    let mut remaining: Vec<Failure<'a>> = Vec::new();
-    for cell in cells.iter().filter(|cell| cell.outcome == Outcome::Fail) {
-        let tables = changes.get(&cell.id).map(|state| state.tables.as_slice()).unwrap_or_default();
-        let is_confirmed = cell.faults.is_empty() || cell.faults.iter().any(|fault| fault.landed);
-        let class = class_of(cell).filter(|_| is_confirmed);
-        remaining.push(Failure { cell, tables, class, symptom: Symptom::of_cell(cell, tables) });
-    }
-    let has_passed = |class: FaultClass| {
-        cells.iter().any(|cell| cell.outcome == Outcome::Pass && class_of(cell) == Some(class))
-    };
-    let mut groups = Vec::new();
-    for diagnosis in DIAGNOSES {
-        if diagnosis.needs_pass.is_some_and(|class| !has_passed(class)) {
-            continue;
+impl ServiceRun<'_> {
+    pub(super) fn inconclusive_groups(
+        &self,
+        is_explained: impl Fn(&CellReport) -> bool,
+    ) -> Vec<InconclusiveGroup> {
+        let mut cells = self.cells_with(Outcome::Inconclusive);
+        cells.retain(|cell| !is_explained(cell));
+        if self.report.run.stopped_after.is_some() {
+            // The user asked for this with `--fail-fast`, and the summary counts them.
+            cells.retain(|cell| !wording::was_interrupted(cell));
         }
-        let evidence = remaining.iter().filter(|failure| failure.shows(diagnosis));
-        let Some(simplest) = evidence.min_by_key(|failure| failure.complexity()) else { continue };
-        let simplest_id = simplest.cell.id.clone();
-        let (mut failures, others): (Vec<Failure<'a>>, Vec<Failure<'a>>) =
-            remaining.into_iter().partition(|failure| failure.is_explained_by(diagnosis));
-        remaining = others;
-        failures.sort_by_key(|failure| failure.cell.id != simplest_id);
-        groups.push(FailureGroup { diagnosis, failures });
-    }
-    groups
-}
-
-impl Failure<'_> {
-    fn shows(&self, diagnosis: &Diagnosis) -> bool {
-        self.matches(diagnosis, diagnosis.shown_by)
-    }
-
-    fn is_explained_by(&self, diagnosis: &Diagnosis) -> bool {
-        self.shows(diagnosis) || self.matches(diagnosis, diagnosis.also_explains)
+        let mut groups = Vec::new();
+        for group in group_by_reason(&cells) {
+            let [first, others @ ..] = group.as_slice() else { continue };
+            let can_rerun = !self.injected_no_fault() && !wording::was_interrupted(first);
+            groups.push(InconclusiveGroup {
+                cause: first.cause,
+                reason: first.reason.clone(),
+                next_step: wording::next_step_for_cell(first).unwrap_or_default().to_owned(),
+                scenario: self.scenario(first),
+                also_in: self.scenarios_of(others),
+                rerun: can_rerun.then(|| self.rerun(first)),
+            });
+        }
+        groups
     }
 
-    fn matches(&self, diagnosis: &Diagnosis, classes: Classes) -> bool {
-        let has_class = match classes {
-            Classes::All => true,
-            Classes::Only(listed) => self.class.is_some_and(|class| listed.contains(&class)),
+    pub(super) fn skipped_groups(&self) -> Vec<SkippedGroup> {
+        let describe = |group: Vec<&CellReport>| {
+            let reason = group[0].unsupported.as_ref()?.reason.clone();
+            Some(SkippedGroup { reason, scenarios: self.scenarios_of(&group) })
         };
-        has_class && diagnosis.symptoms.contains(&self.symptom)
+        let groups = group_by_reason(&self.cells_with(Outcome::Unsupported));
+        groups.into_iter().filter_map(describe).collect()
     }
 
-    /// The number of faults, and then of changed rows.
-    fn complexity(&self) -> (usize, usize) {
-        (self.cell.faults.len(), self.tables.iter().map(|table| table.rows.len()).sum())
+    pub(super) fn cells_with(&self, outcome: Outcome) -> Vec<&CellReport> {
+        self.report.cells.iter().filter(|cell| cell.outcome == outcome).collect()
     }
 }
 
 /// Reasons that differ only in their numbers, such as durations, count as the same.
-pub(super) fn group_by_reason<'a>(cells: &[&'a CellReport]) -> Vec<Vec<&'a CellReport>> {
+fn group_by_reason<'a>(cells: &[&'a CellReport]) -> Vec<Vec<&'a CellReport>> {
     let key = |cell: &CellReport| (cell.cause, cell.reason.replace(char::is_numeric, ""));
     let mut groups: Vec<Vec<&'a CellReport>> = Vec::new();
     for &cell in cells {

@@ -1,54 +1,78 @@
 //! Lays out the report as headings and labelled fields in 120 columns, and escapes their text.
 
+use std::path::Path;
+
+use super::result::ServiceResult;
+use super::sections::{Content, Detail, Section, UNLIMITED};
 use crate::names::Outcome;
 use crate::reports::console::Style;
 use crate::reports::text::{MAX_BLOCK_CHARS, escape_block, escape_line};
+use crate::verdict::RunReport;
 
 const PAGE_COLUMNS: usize = 120;
 /// Labels are right-aligned in this many columns, including their colon.
 const LABEL_COLUMNS: usize = 13;
 pub(super) const TEXT_COLUMNS: usize = PAGE_COLUMNS - LABEL_COLUMNS - 1;
-/// The line limit of a field that is always shown in full.
-pub(super) const UNLIMITED: usize = usize::MAX;
 
-pub(super) struct Page {
+/// The whole report for the terminal.
+pub(crate) fn render(
+    result: &ServiceResult,
+    report: &RunReport,
+    output_dir: &Path,
+    style: Style,
+) -> String {
+    let mut sections = result.problem_sections(Detail::Brief);
+    sections.push(result.coverage_section(Detail::Brief));
+    sections.push(result.summary_section(report, output_dir));
+    lay_out(&sections, Detail::Brief, style)
+}
+
+/// Each section starts with an empty line. The first one separates the text from that above it.
+pub(in crate::reports) fn lay_out(sections: &[Section], detail: Detail, style: Style) -> String {
+    let mut page = Page::new(style);
+    for section in sections {
+        page.lines.push(String::new());
+        if let Some((outcome, heading)) = &section.heading {
+            page.lines.push(style.paint(*outcome, &escape_line(heading)));
+        }
+        for (label, content) in &section.fields {
+            page.add(label, content, detail);
+        }
+    }
+    page.into_text()
+}
+
+struct Page {
     style: Style,
     lines: Vec<String>,
 }
 
 impl Page {
-    pub(super) fn new(style: Style) -> Self {
+    fn new(style: Style) -> Self {
         Self { style, lines: Vec::new() }
     }
 
-    /// Whether a field can show this text on one line.
-    pub(super) fn fits(text: &str) -> bool {
-        text.chars().count() <= TEXT_COLUMNS
-    }
-
-    /// Adds an empty line. The first one separates the report from the progress above it.
-    pub(super) fn start_section(&mut self) {
-        if self.lines.last().is_none_or(|line| !line.is_empty()) {
-            self.lines.push(String::new());
+    fn add(&mut self, label: &str, content: &Content, detail: Detail) {
+        match content {
+            Content::Text { text, max_lines } => {
+                let limit = if detail == Detail::Brief { *max_lines } else { UNLIMITED };
+                self.field(label, text, limit);
+            }
+            Content::Unwrapped(text) => self.push(label, &escape_line(text)),
+            Content::Diff(lines) => {
+                lines.iter().for_each(|line| self.diff_line(&escape_line(line)))
+            }
+            Content::Preformatted(lines) => {
+                for (index, line) in lines.iter().enumerate() {
+                    self.push(if index == 0 { label } else { "" }, &escape_line(line));
+                }
+            }
         }
-    }
-
-    /// Starts a section with a line such as `FAIL: events are lost`.
-    pub(super) fn heading(&mut self, outcome: Outcome, text: &str) {
-        self.start_section();
-        let heading = format!("{}: {}", outcome.to_string().to_uppercase(), escape_line(text));
-        self.lines.push(self.style.paint(outcome, &heading));
-    }
-
-    /// Starts the section of a risk that is not denied, in the colour of a known issue.
-    pub(super) fn risk_heading(&mut self, text: &str) {
-        self.start_section();
-        self.lines.push(self.style.paint(Outcome::Known, &format!("RISK: {}", escape_line(text))));
     }
 
     /// Adds wrapped text, or nothing if it is empty. Text that is too long loses its middle,
     /// because a stack trace names its error at either end.
-    pub(super) fn field(&mut self, label: &str, text: &str, max_lines: usize) {
+    fn field(&mut self, label: &str, text: &str, max_lines: usize) {
         let escaped = escape_block(&text.replace('\t', " "), MAX_BLOCK_CHARS);
         let mut lines: Vec<String> = escaped.lines().flat_map(wrap).collect();
         if lines.len() > max_lines {
@@ -62,13 +86,8 @@ impl Page {
         }
     }
 
-    /// Adds a path or a command, which must stay on one line to be copied.
-    pub(super) fn unwrapped(&mut self, label: &str, text: &str) {
-        self.push(label, &escape_line(text));
-    }
-
     /// Adds a line of a diff that is already escaped: red if it starts with `-`, green with `+`.
-    pub(super) fn diff_line(&mut self, line: &str) {
+    fn diff_line(&mut self, line: &str) {
         let painted = match line.chars().next() {
             Some('-') => self.style.paint(Outcome::Fail, line),
             Some('+') => self.style.paint(Outcome::Pass, line),
@@ -82,7 +101,7 @@ impl Page {
         self.lines.push(format!("{label:>LABEL_COLUMNS$} {text}"));
     }
 
-    pub(super) fn into_text(self) -> String {
+    fn into_text(self) -> String {
         self.lines.join("\n") + "\n"
     }
 }

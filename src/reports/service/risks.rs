@@ -1,10 +1,9 @@
-//! Writes one section for each observed risk, with its evidence and its fix, and the warnings.
+//! Lists each observed risk once, with its evidence and its fix.
 
-use super::page::{Page, UNLIMITED};
-use super::{MAX_LIST_LINES, ServiceReport, scenario_count, scenario_name, scenario_names};
+use super::ServiceRun;
+use super::result::ObservedRisk;
 use crate::checks::FindingResult;
 use crate::checks::state::risks::Risk;
-use crate::names::Outcome;
 use crate::reports::notices;
 use crate::verdict::CellReport;
 use crate::verdict::notices::Notice;
@@ -55,38 +54,24 @@ pub(super) fn fails_only_by_risks(cell: &CellReport) -> bool {
     kinds.peek().is_some() && kinds.all(|kind| kind.is_some())
 }
 
-impl ServiceReport<'_> {
-    pub(super) fn write_risks(&self, page: &mut Page) {
-        for group in notices::groups(self.run) {
+impl ServiceRun<'_> {
+    pub(super) fn risks(&self) -> Vec<ObservedRisk> {
+        let mut risks = Vec::new();
+        for group in notices::groups(self.report) {
             let Notice::Risk(risk) = group.notice else { continue };
             let [first, others @ ..] = group.cells.as_slice() else { continue };
             let Advice { headline, fix } = advice(risk);
-            let heading = format!("{headline} ({})", scenario_count(group.cells.len()));
-            let name = risk.name();
-            let status = if group.is_failure() {
-                page.heading(Outcome::Fail, &heading);
-                format!("{name}, which `--deny` makes a failure")
-            } else {
-                page.risk_heading(&heading);
-                format!("{name}; it is a failure only with `--deny {name}`")
-            };
-            page.field("Risk", &status, UNLIMITED);
-            let scenario = format!("{}: {}", scenario_name(first), first.title);
-            page.field("Scenario", &scenario, UNLIMITED);
-            page.field("Evidence", &group.evidence(), UNLIMITED);
-            page.field("Also in", &scenario_names(others), MAX_LIST_LINES);
-            page.field("Usual fix", fix, UNLIMITED);
-            if group.is_failure() {
-                self.write_rerun(page, first);
-            }
+            risks.push(ObservedRisk {
+                risk,
+                is_denied: group.is_failure(),
+                headline: headline.to_owned(),
+                evidence: group.evidence(),
+                fix: fix.to_owned(),
+                scenario: self.scenario(first),
+                also_in: self.scenarios_of(others),
+                rerun: self.rerun(first),
+            });
         }
-    }
-
-    pub(super) fn write_warnings(&self, page: &mut Page) {
-        for group in notices::groups(self.run) {
-            if !matches!(group.notice, Notice::Risk(_)) {
-                page.field("Warning", &group.evidence(), UNLIMITED);
-            }
-        }
+        risks
     }
 }

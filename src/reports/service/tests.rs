@@ -1,56 +1,57 @@
 //! Reports for the failures that typical bugs cause.
 
 use std::cmp::Ordering;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 
-use super::diagnoses::{Classes, DIAGNOSES};
+use super::facts::{Explored, Omission};
 use super::*;
-use crate::checks::state::changes::{RowChange, TableChanges};
+use crate::checks::state::changes::{RowChange, StateChanges, TableChanges};
 use crate::checks::{Finding, FindingResult};
 use crate::evidence::event::table::TableKind;
-use crate::names::EvidenceSource;
+use crate::names::{Cause, EvidenceSource};
+use crate::reports::console::Style;
+use crate::verdict::diagnosis::Diagnosis;
 use crate::verdict::{FaultReport, Summary};
 
-const SCENARIOS: &[(&str, FaultClass)] = &[
-    ("published-twice", FaultClass::Duplicate),
-    ("old-event", FaultClass::Replay),
-    ("replay", FaultClass::Replay),
-    ("killed-at-work", FaultClass::KilledAtWork),
-    ("killed-before-commit", FaultClass::KilledAtCommit),
-    ("killed-after-commit", FaultClass::KilledAtCommit),
-    ("killed-before-ack", FaultClass::KilledAtAck),
-    ("killed-after-ack", FaultClass::KilledAtAck),
-    ("sigterm", FaultClass::Sigterm),
-    ("new-group", FaultClass::NewGroup),
-    ("connection-lost", FaultClass::SqlError),
-    ("commit-unknown", FaultClass::SqlError),
-    ("statement-fails", FaultClass::SqlError),
-    ("commit-fails", FaultClass::SqlError),
-    ("statement-timeout", FaultClass::SqlError),
-    ("read-only", FaultClass::LastingSqlError),
-    ("keeps-failing", FaultClass::LastingSqlError),
-    ("database-outage", FaultClass::LastingSqlError),
-    ("ack-refused", FaultClass::FailedAck),
-    ("output-refused", FaultClass::Publish),
-    ("dlq-refused", FaultClass::DeadLetter),
-    ("broker-restart", FaultClass::BrokerOutage),
-    ("missing-dlq", FaultClass::DeadLetter),
-    ("ack-timeout", FaultClass::SecondInstance),
-    ("rebalance-and-back", FaultClass::SecondInstance),
-    ("partitions-killed", FaultClass::Partitions),
-    ("partitions-statement-fails", FaultClass::Partitions),
-    ("failing-then-sigterm", FaultClass::InterruptedRetry),
-    ("failing-then-killed", FaultClass::InterruptedRetry),
-    ("failing-then-rebalance", FaultClass::InterruptedRetry),
+const SCENARIOS: &[&str] = &[
+    "published-twice",
+    "old-event",
+    "replay",
+    "killed-at-work",
+    "killed-before-commit",
+    "killed-after-commit",
+    "killed-before-ack",
+    "killed-after-ack",
+    "sigterm",
+    "new-group",
+    "connection-lost",
+    "commit-unknown",
+    "statement-fails",
+    "commit-fails",
+    "statement-timeout",
+    "read-only",
+    "keeps-failing",
+    "database-outage",
+    "ack-refused",
+    "output-refused",
+    "dlq-refused",
+    "broker-restart",
+    "missing-dlq",
+    "ack-timeout",
+    "rebalance-and-back",
+    "partitions-killed",
+    "partitions-statement-fails",
+    "failing-then-sigterm",
+    "failing-then-killed",
+    "failing-then-rebalance",
 ];
-
-fn scenario_names() -> Vec<&'static str> {
-    SCENARIOS.iter().map(|(name, _)| *name).collect()
-}
 
 /// A run in which every scenario passes until a test changes it.
 struct Run {
     report: RunReport,
-    changes: ChangesByCell,
+    changes: BTreeMap<String, StateChanges>,
+    facts: ServiceFacts,
     has_dlq: bool,
 }
 
@@ -61,12 +62,13 @@ impl Run {
         let template = report.cells[0].clone();
         let fault: FaultReport = template.faults[0].clone();
         report.cells.clear();
-        let mut changes = ChangesByCell::new();
-        for &(name, _) in SCENARIOS {
+        let mut changes = BTreeMap::new();
+        for &name in SCENARIOS {
             let has_fault = !["published-twice", "old-event"].contains(&name);
             report.cells.push(CellReport {
                 id: name.to_owned(),
                 scenario: format!("try/{name}"),
+                property: String::from("try"),
                 title: String::from("A title"),
                 outcome: Outcome::Pass,
                 marks: Default::default(),
@@ -77,7 +79,11 @@ impl Run {
             let ignored = vec![String::from("payments.id")];
             changes.insert(name.to_owned(), StateChanges { ignored, ..StateChanges::default() });
         }
-        Self { report, changes, has_dlq: false }
+        let explored = Explored { gaps: vec![String::from("a redrive")], ..Explored::default() };
+        let suite = Some(String::from("try/try.yaml"));
+        let facts = ServiceFacts { suite, exploration: Some(explored), ..ServiceFacts::default() };
+        report.run.root_hash = String::from("abc");
+        Self { report, changes, facts, has_dlq: false }
     }
 
     fn cell(&mut self, name: &str) -> &mut CellReport {
@@ -111,6 +117,20 @@ impl Run {
         self
     }
 
+    fn evidence<'a>(&self, cell: &'a CellReport) -> ScenarioEvidence<'a> {
+        let changes = self.changes[&cell.id].clone();
+        ScenarioEvidence {
+            cell,
+            unit: None,
+            is_fault_free_run: false,
+            has_dlq: self.has_dlq,
+            diagnosis: Some(Diagnosis::without_history(cell, &changes.tables)),
+            changes,
+            stall: Vec::new(),
+            timeline: None,
+        }
+    }
+
     fn render(&mut self) -> String {
         let cells = &self.report.cells;
         let count = |outcome| cells.iter().filter(|cell| cell.outcome == outcome).count() as u64;
@@ -121,19 +141,13 @@ impl Run {
             inconclusive: count(Outcome::Inconclusive),
             ..Summary::default()
         };
-        let untested = ["a redrive", "effects outside PostgreSQL"].map(str::to_owned);
-        let report = ServiceReport {
-            run: &self.report,
-            changes: &self.changes,
-            classes: &SCENARIOS.iter().map(|(name, class)| (name.to_string(), *class)).collect(),
-            untested: Some(untested.as_slice()),
-            discovered: &Discovered::default(),
-            has_dlq: self.has_dlq,
-            output_dir: Path::new("try/out"),
-            suite_file: Path::new("try/try.yaml"),
-            secrets: &[],
-        };
-        let text = report.render(Style::Plain);
+        let result = ServiceResult::new(&ServiceRun {
+            report: &self.report,
+            notes: &NotesByCell::new(),
+            facts: &self.facts,
+            scenarios: &Vec::from_iter(cells.iter().map(|cell| self.evidence(cell))),
+        });
+        let text = page::render(&result, &self.report, Path::new("try/out"), Style::Plain);
         assert!(text.lines().all(|line| line.chars().count() <= 120), "{text}");
         text
     }
@@ -197,7 +211,7 @@ fn a_risk_has_its_own_section_whether_or_not_it_is_denied() {
 }
 
 #[test]
-fn a_failure_shows_its_simplest_scenario_with_a_diff_a_fix_and_a_command() {
+fn a_failure_shows_its_simplest_scenario_with_a_diff_and_a_command() {
     let tables = [value("balance", "157", Ordering::Greater), copies("payments", 2, 1)];
     let mut run = Run::new().fail("published-twice killed-before-ack", &tables);
     run.cell("published-twice").marks.doubled.insert(String::from("e-0007"));
@@ -209,22 +223,19 @@ FAIL: events are processed twice (2 scenarios)
               - accounts[k-2]: balance=100
               + accounts[k-2]: balance=157
      Also in: killed-before-ack
-Likely cause: The handler is not idempotent, and delivery is at-least-once.
        Rerun: `ackproof try --only published-twice` with your other options
               or `ackproof run suites --filter 'id(try/published-twice)'`
 
      Ignored: payments.id (they vary without faults, or are in `--ignore`)
   Not tested: a redrive
-              effects outside PostgreSQL
+              effects outside PostgreSQL and the broker
 
      Summary: 30 scenarios in 61.2 s: 28 passed, 2 failed
+   Root hash: abc
       Report: try/out/index.html
        Suite: try/try.yaml
 ";
-    let text = run.render();
-    let (start, rest) = text.split_once("   Usual fix: Record the event id").expect("a fix");
-    let (_, end) = rest.split_once("key.\n").expect("a fix");
-    assert_eq!(format!("{start}{end}"), expected);
+    assert_eq!(run.render(), expected);
 }
 
 #[test]
@@ -233,8 +244,7 @@ fn one_bug_that_fails_every_scenario_fits_in_40_lines() {
     let RowChange::Count { fields, .. } = &mut wide.rows[0] else { panic!("a count") };
     fields.push(format!("note=\n{}", "x".repeat(500)));
     wide.rows = vec![wide.rows[0].clone(); 11];
-    let text =
-        Run::new().fail(&scenario_names().join(" "), &[wide, copies("ledger", 2, 1)]).render();
+    let text = Run::new().fail(&SCENARIOS.join(" "), &[wide, copies("ledger", 2, 1)]).render();
     assert!(text.lines().count() <= 30, "\"Not tested\" needs up to 10 more lines: {text}");
     assert_eq!(text.matches("FAIL: ").count(), 1, "{text}");
     assert!(text.contains("xx… (2 rows, expected 1)\n"), "{text}");
@@ -252,33 +262,6 @@ fn a_row_is_not_cut_to_make_room_for_its_note() {
 }
 
 #[test]
-fn the_failed_scenarios_decide_between_the_causes_of_a_symptom() {
-    let duplicate = copies("payments", 2, 1);
-    let loss = copies("payments", 0, 1);
-    let higher_sum = value("balance", "157", Ordering::Greater);
-    for (scenarios, changes, cause) in [
-        ("published-twice old-event replay", &higher_sum, "The handler is not idempotent"),
-        ("killed-before-ack ack-timeout", &duplicate, "The check for duplicates is in memory"),
-        ("ack-timeout", &duplicate, "A check-then-insert race"),
-        ("old-event replay", &value("price", "7", Ordering::Greater), "An old event is applied"),
-        ("rebalance-and-back", &value("balance", "43", Ordering::Equal), "An instance writes"),
-        ("killed-at-work new-group read-only", &loss, "The event is acknowledged, or marked as"),
-        ("killed-after-commit connection-lost", &loss, "The event counts as done"),
-        ("statement-fails read-only failing-then-killed", &loss, "A database error is swallowed"),
-        ("database-outage", &value("balance", "43", Ordering::Less), "The retries run out"),
-        ("failing-then-sigterm", &loss, "An unfinished event is acknowledged"),
-        ("new-group", &loss, "A group without committed offsets"),
-        ("partitions-killed", &loss, "A commit includes fetched records"),
-        ("output-refused", &loss, "A message counts as published"),
-    ] {
-        let text = Run::new().fail(scenarios, std::slice::from_ref(changes)).prose();
-        assert_eq!(text.matches("FAIL: ").count(), 1, "{text}");
-        assert!(text.contains(&format!("Likely cause: {cause}")), "{text}");
-        assert!(!text.contains("pass `--ignore"), "{text}");
-    }
-}
-
-#[test]
 fn two_bugs_get_a_section_each() {
     let run = Run::new().fail("ack-timeout", &[copies("payments", 2, 1)]);
     let text = run.fail("new-group", &[copies("payments", 0, 1)]).render();
@@ -289,12 +272,20 @@ fn two_bugs_get_a_section_each() {
 }
 
 #[test]
-fn no_failure_is_left_without_a_diagnosis() {
-    for symptom in DIAGNOSES.iter().flat_map(|diagnosis| diagnosis.symptoms) {
-        let last = DIAGNOSES.iter().rfind(|diagnosis| diagnosis.symptoms.contains(symptom));
-        let last = last.expect("a diagnosis");
-        assert!(last.shown_by == Classes::All && last.needs_pass.is_none(), "{symptom:?}");
-    }
+fn a_scenario_that_one_shard_ran_is_not_listed_as_untested() {
+    let shard = |own: &str, others: [&str; 2]| {
+        let scenarios = BTreeMap::from([
+            (Omission::EarlyEnd, BTreeSet::from([own.to_owned()])),
+            (Omission::OtherShard, others.map(str::to_owned).into()),
+        ]);
+        let explored =
+            Explored { scenarios, gaps: vec![String::from("a redrive")], ..Explored::default() };
+        ServiceFacts { exploration: Some(explored), ..ServiceFacts::default() }
+    };
+    let shards = [shard("replay", ["unstarted", "third"]), shard("unstarted", ["replay", "third"])];
+    let text = Run { facts: ServiceFacts::merge(&shards), ..Run::new() }.prose();
+    let expected = "1 scenario (the run ended early) 1 scenario of other shards a redrive effects";
+    assert!(text.contains(&format!("Not tested: {expected}")), "{text}");
 }
 
 #[test]
@@ -307,7 +298,6 @@ fn a_crash_loop_shows_its_reason() {
     let text = run.prose();
     assert!(text.contains("is in a crash loop (2 scenarios)"), "{text}");
     assert_eq!(text.matches("its output ends with: UniqueViolation").count(), 1, "{text}");
-    assert!(text.contains("A duplicate makes the handler fail"), "{text}");
 }
 
 #[test]
@@ -370,7 +360,7 @@ fn a_pass_names_its_scenarios_and_gives_each_warning_once() {
         run.state(name).tables = vec![TableChanges { is_judged: false, ..copies("log", 2, 1) }];
     }
     let text = run.prose();
-    assert!(text.starts_with(&format!("Passed: {} ", scenario_names().join(", "))), "{text}");
+    assert!(text.starts_with(&format!("Passed: {} ", SCENARIOS.join(", "))), "{text}");
     for part in [
         "redrive: e-0002, e-0007 (in read-only, keeps-failing)",
         "`--effects` leaves out: log ",

@@ -1,0 +1,62 @@
+//! Adds the result of a service to its test cases. CI systems show one case at a time, so each
+//! failure has its whole finding.
+
+use crate::names::Outcome;
+use crate::reports::Diagnostics;
+use crate::reports::console::Style;
+use crate::reports::service::page;
+use crate::reports::service::result::ServiceResult;
+use crate::reports::service::sections::{Detail, Section};
+use crate::verdict::CellReport;
+
+/// The line that a CI system shows in its list of failed tests.
+pub(super) fn message(result: &ServiceResult, cell: &CellReport) -> Option<String> {
+    let finding = result.finding_of(&cell.id)?;
+    let headline = &finding.headline;
+    if cell.outcome != Outcome::Fail {
+        let example = &finding.example.scenario.name;
+        return Some(format!(
+            "explained by the failure of {example} ({headline}): {}",
+            cell.reason
+        ));
+    }
+    Some(match &finding.cause {
+        Some(cause) => format!("{headline}. Likely cause: {}", cause.description),
+        None => format!("{headline}: {}", cell.reason),
+    })
+}
+
+/// The finding and the risks of a cell, and the service's last output. `None` if it has none.
+pub(super) fn description(diagnostics: &Diagnostics, cell: &CellReport) -> Option<String> {
+    let result = diagnostics.service.as_ref()?;
+    let mut sections = Vec::new();
+    if let Some(finding) = result.finding_of(&cell.id) {
+        sections.push(result.finding_section(finding, Detail::Full));
+        let own = finding.also_in.iter().find(|failure| failure.scenario.cell == cell.id);
+        sections.extend(own.map(|failure| failure.section()));
+    }
+    for risk in &result.risks {
+        if risk.also_in.iter().chain([&risk.scenario]).any(|scenario| scenario.cell == cell.id) {
+            sections.push(risk.section(Detail::Full));
+        }
+    }
+    for output in diagnostics.services.get(&cell.id).iter().flat_map(|service| &service.output) {
+        let mut lines = vec![format!("the end of {} of {}", output.stream, output.process)];
+        lines.extend(output.lines.iter().map(|line| format!("| {line}")));
+        let mut section = Section::default();
+        section.preformatted("Log", lines);
+        sections.push(section);
+    }
+    (!sections.is_empty()).then(|| plain_text(&sections))
+}
+
+/// The risks, the warnings and "Not tested", which also a run without failures has.
+pub(super) fn overview(result: &ServiceResult) -> String {
+    let mut sections = Vec::from_iter(result.risks.iter().map(|risk| risk.section(Detail::Full)));
+    sections.push(result.coverage_section(Detail::Full));
+    plain_text(&sections)
+}
+
+fn plain_text(sections: &[Section]) -> String {
+    page::lay_out(sections, Detail::Full, Style::Plain).trim_start_matches('\n').to_owned()
+}

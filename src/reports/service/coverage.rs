@@ -1,0 +1,144 @@
+//! Says what limits a run's evidence: its warnings, and what was not tested.
+
+use std::collections::BTreeSet;
+
+use super::facts::Omission;
+use super::result::scenario_names;
+use super::{ServiceRun, scenario_id};
+use crate::checks::{format_count, format_ids};
+use crate::names::Outcome;
+use crate::reports::{notices, wording};
+use crate::verdict::notices::Notice;
+
+impl ServiceRun<'_> {
+    pub(super) fn warnings(&self) -> Vec<String> {
+        let mut warnings = self.warnings_about_passes();
+        for group in notices::groups(self.report) {
+            if !matches!(group.notice, Notice::Risk(_)) {
+                warnings.push(group.evidence());
+            }
+        }
+        warnings.extend(notices::state_caveats(self.report, self.notes));
+        let mut conclusive = Vec::from_iter(&self.report.cells);
+        conclusive.retain(|cell| wording::is_conclusive(cell));
+        warnings.extend(notices::unchecked_events(&conclusive));
+        warnings
+    }
+
+    fn warnings_about_passes(&self) -> Vec<String> {
+        let mut dead_letters: BTreeSet<&String> = BTreeSet::new();
+        let mut dead_lettering = Vec::new();
+        let mut unjudged_tables: BTreeSet<&String> = BTreeSet::new();
+        for passed in self.with_outcome(Outcome::Pass) {
+            if !passed.changes.dead_lettered.is_empty() {
+                dead_letters.extend(&passed.changes.dead_lettered);
+                dead_lettering.push(self.scenario(passed.cell));
+            }
+            let unjudged = passed.changes.tables.iter().filter(|table| !table.is_judged);
+            let changed = unjudged.filter(|table| !table.rows.is_empty());
+            unjudged_tables.extend(changed.map(|table| &table.name));
+        }
+        let mut warnings = Vec::new();
+        if !dead_letters.is_empty() {
+            warnings.push(format!(
+                "Valid events went to the DLQ, where they need a redrive: {} (in {})",
+                format_ids(dead_letters),
+                scenario_names(&dead_lettering)
+            ));
+        }
+        if !unjudged_tables.is_empty() {
+            let tables = format_ids(unjudged_tables);
+            warnings.push(format!("Faults changed tables that `--effects` leaves out: {tables}"));
+        }
+        warnings
+    }
+
+    /// One line for each gap. Skipped scenarios are listed separately.
+    pub(super) fn not_tested(&self) -> Vec<String> {
+        if self.injected_no_fault() {
+            return vec![String::from(
+                "every fault, because the run ended after its fault-free runs",
+            )];
+        }
+        let mut gaps = self.facts.discovered.gaps();
+        gaps.extend(self.omitted_scenarios());
+        let left_out = wording::skipped_cells(self.report);
+        gaps.extend(left_out.map(|parts| format!("a part of the suite: the run is {parts}")));
+        let mut undecided = self.cells_with(Outcome::Inconclusive);
+        undecided.retain(|cell| !wording::was_interrupted(cell));
+        if !undecided.is_empty() {
+            gaps.push(format!("{} (no verdict)", scenario_names(&self.scenarios_of(&undecided))));
+        }
+        match &self.facts.exploration {
+            Some(explored) => gaps.extend_from_slice(&explored.gaps),
+            None => gaps.push(String::from(
+                "faults that these scenarios lack (`ackproof try` derives them from the traffic)",
+            )),
+        }
+        let units = self.scenarios.iter().filter_map(|scenario| scenario.unit);
+        let programs = Vec::from_iter(units.flat_map(|unit| unit.programs()));
+        let has_endpoints = programs.iter().any(|program| !program.http.is_empty());
+        let has_probes = programs.iter().any(|program| !program.probes.is_empty());
+        gaps.push(unseen_effects(has_endpoints, has_probes).to_owned());
+        gaps
+    }
+
+    /// The shards of a merged run give a scenario different omissions. The first one counts.
+    fn omitted_scenarios(&self) -> Vec<String> {
+        let cells = &self.report.cells;
+        let interrupted = cells.iter().filter(|cell| wording::was_interrupted(cell)).count();
+        let mut counted: BTreeSet<&str> = cells.iter().map(scenario_id).collect();
+        let explored = self.facts.exploration.as_ref();
+        let mut gaps = Vec::new();
+        for (omission, noun, reason) in [
+            (Omission::EarlyEnd, "scenario", "(the run ended early)"),
+            (Omission::OtherShard, "scenario", "of other shards"),
+            (Omission::NotSelected, "scenario", "that --only leaves out"),
+            (
+                Omission::BeyondLimit,
+                "scenario",
+                "beyond the size of a suite (divide them with --only)",
+            ),
+            (
+                Omission::Equivalent,
+                "equivalent combination",
+                "(add --thorough; see the fault matrix)",
+            ),
+        ] {
+            let ids = explored.and_then(|explored| explored.scenarios.get(&omission));
+            let mut count = if omission == Omission::EarlyEnd { interrupted } else { 0 };
+            for id in ids.into_iter().flatten() {
+                count += usize::from(counted.insert(id));
+            }
+            if count > 0 {
+                gaps.push(format!("{} {reason}", format_count(count as u64, noun)));
+            }
+        }
+        gaps
+    }
+}
+
+/// The effects that no effect source of the service shows.
+fn unseen_effects(has_endpoints: bool, has_probes: bool) -> &'static str {
+    match (has_endpoints, has_probes) {
+        (false, false) => "effects outside PostgreSQL and the broker",
+        (true, false) => "effects outside PostgreSQL, the broker and the --http endpoints",
+        (false, true) => "effects outside PostgreSQL and the broker that no --probe prints",
+        (true, true) => {
+            "effects outside PostgreSQL, the broker and the --http endpoints that no --probe prints"
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::unseen_effects;
+
+    #[test]
+    fn a_declared_effect_source_is_not_listed_as_untested() {
+        for declared in [(false, false), (true, false), (false, true), (true, true)] {
+            let line = unseen_effects(declared.0, declared.1);
+            assert_eq!((line.contains("--http"), line.contains("--probe")), declared);
+        }
+    }
+}

@@ -1,0 +1,125 @@
+//! Reads what the plan, the histories and the logs show about one scenario beyond its verdict.
+
+use std::path::Path;
+
+use super::diagnoses::stall_lines;
+use crate::checks::state::changes::StateChanges;
+use crate::evidence::source::HistorySource;
+use crate::names::setting_names::SettingNames;
+use crate::names::{Outcome, Role};
+use crate::plan::{Cell, Plan, Unit};
+use crate::reports::timeline::{self, EventTimeline};
+use crate::reports::{logs, wording};
+use crate::verdict::CellReport;
+use crate::verdict::diagnosis::{Diagnosis, Stall, diagnose};
+use crate::verdict::notices::Notice;
+use crate::verdict::state::is_order_binding;
+
+/// Enough to reach back beyond a Java stack trace.
+const LOG_TAIL_BYTES: u64 = 32 * 1024;
+
+pub(crate) struct ScenarioEvidence<'a> {
+    pub(super) cell: &'a CellReport,
+    /// An unsupported cell has none.
+    pub(super) unit: Option<&'a Unit>,
+    /// Such a cell stands for a `try` that ended after its first stage.
+    pub(super) is_fault_free_run: bool,
+    pub(super) has_dlq: bool,
+    /// Empty if a history cannot be read. The verdict reports that.
+    pub(super) changes: StateChanges,
+    /// Set if the cell failed, or finished without a verdict.
+    pub(super) diagnosis: Option<Diagnosis>,
+    pub(super) stall: Vec<String>,
+    pub(super) timeline: Option<EventTimeline>,
+}
+
+/// Whether the run of these plans gets a service result. A sweep has its crash map instead.
+pub(crate) fn tests_only_services<'a>(plans: impl IntoIterator<Item = &'a Plan>) -> bool {
+    let tests_service = |(plan, cell): (&Plan, &Cell)| {
+        let Some(unit) = unit_of(plan, &cell.subject) else { return false };
+        // The first release of `try` had no `state` check.
+        let is_generated = SettingNames::of_property(&cell.property) == SettingNames::FLAGS;
+        let is_compared = is_generated || unit.state_check().is_some();
+        let is_plain = cell.crash_point.is_none() && !cell.only_control;
+        unit.programs().next().is_some() && is_compared && is_plain
+    };
+    let cells = plans.into_iter().flat_map(|plan| plan.cells.iter().map(move |cell| (plan, cell)));
+    let mut supported = cells.filter(|(_, cell)| cell.unsupported.is_none()).peekable();
+    supported.peek().is_some() && supported.all(tests_service)
+}
+
+fn unit_of<'a>(plan: &'a Plan, id: &str) -> Option<&'a Unit> {
+    plan.units.iter().find(|unit| unit.id == id)
+}
+
+impl<'a> ScenarioEvidence<'a> {
+    /// `dir` is the output directory of the whole run, also for a cell of a merged part.
+    pub(crate) fn read(
+        dir: &Path,
+        plan: &'a Plan,
+        cell: &'a CellReport,
+        source: HistorySource<'_>,
+    ) -> Self {
+        let planned = plan.cells.iter().find(|planned| planned.id == cell.id);
+        let repetition = cell.rate.as_ref().map(|rate| &rate.shown);
+        let unit_id = repetition.or(planned.map(|planned| &planned.subject));
+        let unit = unit_id.and_then(|id| unit_of(plan, id));
+        let changes = unit.and_then(|unit| read_changes(unit, source));
+
+        let is_problem = wording::is_problem(cell) && !wording::was_interrupted(cell);
+        let diagnosis = is_problem.then(|| diagnose(plan, cell, changes.as_ref(), source));
+        let of_failure = diagnosis.as_ref().filter(|_| cell.outcome == Outcome::Fail);
+        let stall = of_failure.and_then(|diagnosis| diagnosis.stall.clone());
+        let event = of_failure.and_then(diagnosed_event);
+        let has_risk =
+            cell.findings.iter().any(|one| matches!(Notice::of(one), Some(Notice::Risk(_))));
+        let timeline = if is_problem || has_risk {
+            timeline::read(dir, plan, cell, event, source)
+        } else {
+            None
+        };
+        Self {
+            cell,
+            unit,
+            is_fault_free_run: planned.is_some_and(|planned| planned.subject == planned.baseline),
+            has_dlq: unit.is_some_and(has_dlq),
+            changes: changes.unwrap_or_default(),
+            diagnosis,
+            stall: stall.map(|stall| describe_stall(dir, cell, stall)).unwrap_or_default(),
+            timeline,
+        }
+    }
+}
+
+fn diagnosed_event(diagnosis: &Diagnosis) -> Option<&str> {
+    let of_cause = diagnosis.cause.as_ref().map(|cause| cause.event.as_str());
+    of_cause.or_else(|| diagnosis.stall.as_ref()?.event.as_deref())
+}
+
+fn read_changes(unit: &Unit, source: HistorySource<'_>) -> Option<StateChanges> {
+    let check = unit.state_check()?;
+    let [first_id, second_id] = check.references.as_slice() else { return None };
+    let history = source.load_whole(&unit.id)?.ok()?;
+    let first = source.load_whole(first_id)?.ok()?;
+    let second = source.load_whole(second_id)?.ok()?;
+    let references = [first.as_ref(), second.as_ref()];
+    Some(check.changes(&history, references, is_order_binding(unit, &history)))
+}
+
+fn has_dlq(unit: &Unit) -> bool {
+    unit.programs().any(|program| program.dlq.is_some() || program.poison.is_some())
+        || unit.workers.values().any(|worker| worker.role == Role::Redriver)
+        || unit.state_check().is_some_and(|check| !check.dead_letter_tables.is_empty())
+}
+
+fn describe_stall(dir: &Path, cell: &CellReport, mut stall: Stall) -> Vec<String> {
+    if let Some(process) = &stall.process
+        && let Some(folder) = logs::unit_folder(cell)
+    {
+        let stem = format!("{folder}/{}-{}", process.worker, process.incarnation);
+        let read = |stream| logs::read_tail(dir, format!("{stem}.{stream}"), LOG_TAIL_BYTES);
+        let tails = ["stdout", "stderr"].into_iter().filter_map(read);
+        stall.read_log(&Vec::from_iter(tails.map(|tail| tail.text)).join("\n"));
+    }
+    stall_lines(&stall)
+}

@@ -1,0 +1,105 @@
+//! Joins the fault matrix with the outcomes of its scenarios. Without the facts of `try`, the
+//! matrix has only the faults in the plan.
+
+use super::evidence::ScenarioEvidence;
+use super::facts::{Combination, Coverage};
+use super::result::{MatrixEntry, ServiceResult};
+use super::{ServiceRun, scenario_id};
+use crate::names::interaction::Interaction;
+use crate::spec::FaultSpec;
+use crate::spec::interaction::{Action, RequestError};
+use crate::spec::outage::Interruption;
+use crate::wire::SqlError;
+
+impl ServiceRun<'_> {
+    pub(super) fn matrix(&self) -> Vec<MatrixEntry> {
+        let Some(explored) = &self.facts.exploration else {
+            return self.scenarios.iter().filter_map(|one| self.planned_entry(one)).collect();
+        };
+        let mut entries = Vec::new();
+        for combination in &explored.combinations {
+            let entry = |scenario| MatrixEntry { combination: combination.clone(), scenario };
+            let cells = match combination.coverage {
+                Coverage::Runs | Coverage::Equivalent => self.cells_of(&combination.id),
+                Coverage::CannotOccur | Coverage::NotTested => Vec::new(),
+            };
+            if cells.is_empty() {
+                entries.push(entry(None));
+            }
+            entries.extend(cells.into_iter().map(|cell| entry(Some(self.scenario(cell)))));
+        }
+        entries
+    }
+
+    /// Any earlier fault of the scenario only leads up to its last one.
+    fn planned_entry(&self, scenario: &ScenarioEvidence<'_>) -> Option<MatrixEntry> {
+        let FaultSpec::Interaction(fault) = scenario.unit?.faults.last()? else { return None };
+        let id = scenario_id(scenario.cell);
+        let combination = Combination {
+            name: id.to_owned(),
+            id: id.to_owned(),
+            interaction: interaction_label(&fault.at, fault.nth.unwrap_or(1)),
+            action: action_label(fault.action, fault.error, fault.then).to_owned(),
+            coverage: Coverage::Runs,
+            detail: String::new(),
+        };
+        Some(MatrixEntry { combination, scenario: Some(self.scenario(scenario.cell)) })
+    }
+}
+
+/// The row of the matrix for the `nth` such request of an event.
+pub(crate) fn interaction_label(interaction: &Interaction, nth: u32) -> String {
+    let number = if nth > 1 { format!(" (number {nth})") } else { String::new() };
+    format!("{}: {interaction}{number}", interaction.worker)
+}
+
+/// The column of the matrix.
+pub(crate) fn action_label(
+    action: Action,
+    error: Option<RequestError>,
+    then: Option<Interruption>,
+) -> &'static str {
+    match (action, error) {
+        (Action::KillBefore, _) => "killed before",
+        (Action::KillAfter, _) => "killed after",
+        (Action::Error, Some(RequestError::Disconnect)) => "disconnected",
+        (Action::Error, Some(RequestError::Sql(SqlError::StatementTimeout))) => "cancelled",
+        (Action::Error, Some(RequestError::RateLimit)) => "rate limited",
+        (Action::Error, _) => "error",
+        (Action::LastingError, _) => match then {
+            None => "keeps failing",
+            Some(Interruption::Terminate) => "failing, then SIGTERM",
+            Some(Interruption::Kill) => "failing, then killed",
+            Some(Interruption::Rebalance) => "failing, then rebalance",
+        },
+        (Action::Outage, Some(RequestError::Disconnect)) => "unreachable",
+        (Action::Outage, _) => "outage",
+        (Action::LoseResponse, _) => "response lost",
+        (Action::Delay, _) => "slow",
+        (Action::NoResponse, _) => "no response",
+        (Action::Timeout, _) => "timeout",
+        (Action::Terminate, _) => "SIGTERM",
+        (Action::Join, _) => "rebalance",
+        (Action::TakeOver, _) => "takeover",
+        (Action::DeliverLate, _) => "applied late",
+    }
+}
+
+impl ServiceResult {
+    /// The content of `matrix.tsv`.
+    pub(crate) fn matrix_table(&self) -> String {
+        let mut table = String::from("combination\tresult\tscenario or reason\n");
+        for MatrixEntry { combination, scenario } in &self.matrix {
+            let Combination { name, id, detail, .. } = combination;
+            let result = match (scenario, combination.coverage) {
+                (Some(scenario), _) => format!("{}\t{id}", scenario.outcome),
+                (None, Coverage::Runs) => format!("not run\t{id}"),
+                (None, Coverage::Equivalent) => format!("equivalent\t{detail}"),
+                (None, Coverage::CannotOccur) => format!("cannot occur\t{detail}"),
+                (None, Coverage::NotTested) => format!("not tested\t{detail}"),
+            };
+            table += &format!("{name}\t{result}\n");
+        }
+        table
+    }
+}

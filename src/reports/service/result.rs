@@ -1,0 +1,167 @@
+//! The result of testing a service, which every report format renders. It is also the `service`
+//! object of `report.json`, so its field names are stable. Renderers escape its text.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::Serialize;
+
+use super::discovered::Discovered;
+use super::facts::Combination;
+use crate::checks::state::risks::Risk;
+use crate::names::{Cause, Outcome};
+use crate::reports::timeline::EventTimeline;
+use crate::verdict::diagnosis::{CauseKind, Symptom};
+
+#[derive(Debug, Clone, Default, Serialize)]
+pub(crate) struct ServiceResult {
+    /// One for each bug.
+    pub findings: Vec<ServiceFinding>,
+    pub risks: Vec<ObservedRisk>,
+    /// Without the scenarios that a finding explains.
+    pub inconclusive: Vec<InconclusiveGroup>,
+    pub skipped: Vec<SkippedGroup>,
+    /// In the order of the report's cells.
+    pub scenarios: Vec<Scenario>,
+    /// Scenarios such as a duplicate or a chaos seed target no interaction, and are not in it.
+    pub matrix: Vec<MatrixEntry>,
+    pub discovered: Discovered,
+    /// The tables and columns that were not compared.
+    pub ignored_columns: BTreeSet<String>,
+    /// The columns that were compared with a tolerance.
+    pub timed_columns: BTreeSet<String>,
+    pub warnings: Vec<String>,
+    pub not_tested: Vec<String>,
+    /// The suite file that `try` or `chaos` saved.
+    pub suite: Option<String>,
+    /// The environment variables that the saved suite needs.
+    pub suite_variables: Vec<String>,
+    /// By cell id, for each scenario with a problem or a risk. They include log lines.
+    #[serde(skip)]
+    pub timelines: BTreeMap<String, EventTimeline>,
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize)]
+pub(crate) struct Scenario {
+    /// Under `try`, the name that `--only` takes.
+    pub name: String,
+    /// The id of its cell.
+    pub cell: String,
+    pub title: String,
+    pub outcome: Outcome,
+}
+
+/// One bug, with the scenarios that show it.
+#[derive(Debug, Clone, PartialEq, Serialize)]
+pub(crate) struct ServiceFinding {
+    pub symptom: Symptom,
+    /// Such as `events are lost`.
+    pub headline: String,
+    /// `None` if the history shows no cause.
+    pub cause: Option<CauseAndFix>,
+    /// Options that may apply, if the service is right.
+    pub hints: Vec<String>,
+    /// The simplest scenario, from which the cause is taken.
+    pub example: Failure,
+    /// The steps of the affected event in the example.
+    pub timeline: Vec<String>,
+    pub also_in: Vec<Failure>,
+    /// Inconclusive scenarios that this bug explains. They keep their outcome.
+    pub explains: Vec<Scenario>,
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize)]
+pub(crate) struct CauseAndFix {
+    pub kind: Option<CauseKind>,
+    pub description: String,
+    /// What the history shows. Can be empty.
+    pub evidence: String,
+    pub fix: String,
+}
+
+/// What happened in one failed scenario.
+#[derive(Debug, Clone, PartialEq, Serialize)]
+pub(crate) struct Failure {
+    pub scenario: Scenario,
+    /// Under `chaos`, the fault that is nearest in time to the affected event.
+    pub nearest_fault: Option<String>,
+    /// Such as `e-0007 lost`. Can have several lines.
+    pub result: String,
+    /// A line that starts with `-` is the fault-free state, and one with `+` is the scenario's.
+    pub diff: Vec<String>,
+    /// Lines about a stall. They quote the service's log, which is not evidence, so `report.json`
+    /// omits them.
+    #[serde(skip)]
+    pub stall: Vec<String>,
+    pub rerun: Rerun,
+}
+
+/// The commands that repeat one scenario.
+#[derive(Debug, Clone, PartialEq, Serialize)]
+pub(crate) struct Rerun {
+    /// Set under `try`. It lacks the user's other options, which may contain secrets.
+    pub try_command: Option<String>,
+    /// Runs the scenario of the saved suite.
+    pub run_command: String,
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize)]
+pub(crate) struct ObservedRisk {
+    pub risk: Risk,
+    /// Whether `--deny` has made it a failure.
+    pub is_denied: bool,
+    pub headline: String,
+    pub evidence: String,
+    pub fix: String,
+    pub scenario: Scenario,
+    pub also_in: Vec<Scenario>,
+    pub rerun: Rerun,
+}
+
+/// Scenarios that are inconclusive for one reason.
+#[derive(Debug, Clone, PartialEq, Serialize)]
+pub(crate) struct InconclusiveGroup {
+    pub cause: Option<Cause>,
+    pub reason: String,
+    pub next_step: String,
+    pub scenario: Scenario,
+    pub also_in: Vec<Scenario>,
+    /// `None` if the whole run must be repeated.
+    pub rerun: Option<Rerun>,
+}
+
+/// Scenarios that are unsupported for one reason.
+#[derive(Debug, Clone, PartialEq, Serialize)]
+pub(crate) struct SkippedGroup {
+    pub reason: String,
+    pub scenarios: Vec<Scenario>,
+}
+
+/// A place in the fault matrix. It has several entries if its fault has several positions in the
+/// workload, or ran with several versions.
+#[derive(Debug, Clone, PartialEq, Serialize)]
+pub(crate) struct MatrixEntry {
+    pub combination: Combination,
+    /// Set if it ran, whatever its coverage.
+    pub scenario: Option<Scenario>,
+}
+
+pub(crate) fn scenario_names<'a>(scenarios: impl IntoIterator<Item = &'a Scenario>) -> String {
+    Vec::from_iter(scenarios.into_iter().map(|scenario| scenario.name.as_str())).join(", ")
+}
+
+impl ServiceResult {
+    /// The finding that a failed cell shows, or that explains an inconclusive one.
+    pub(crate) fn finding_of(&self, cell_id: &str) -> Option<&ServiceFinding> {
+        self.findings.iter().find(|finding| {
+            let failed = finding.failures().map(|failure| &failure.scenario);
+            failed.chain(&finding.explains).any(|scenario| scenario.cell == cell_id)
+        })
+    }
+}
+
+impl ServiceFinding {
+    /// The example is first.
+    pub(crate) fn failures(&self) -> impl Iterator<Item = &Failure> {
+        std::iter::once(&self.example).chain(&self.also_in)
+    }
+}

@@ -1,0 +1,166 @@
+//! Tests that every report of a service has the same result, from the output directory alone.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use ackproof::reports::json::Document;
+use serde_json::{Value, json};
+use tempfile::TempDir;
+
+use super::output_dirs::{edit_json, read_json};
+use crate::binary::{CliOutput, run};
+
+struct SavedRun {
+    root: TempDir,
+    dir: PathBuf,
+}
+
+impl SavedRun {
+    fn unpack(archive: &str, folder: &str) -> Self {
+        let root = tempfile::tempdir().unwrap();
+        let mut tar = Command::new("tar");
+        tar.args(["-xzf", &format!("fixtures/{archive}.tar.gz"), "-C"]).arg(root.path());
+        assert!(tar.status().unwrap().success());
+        Self { dir: root.path().join(folder), root }
+    }
+
+    /// A `try` with the facts of version 1. Its service commits the inbox row before the payment.
+    fn with_facts() -> Self {
+        Self::unpack("saved-runs-service", "out")
+    }
+
+    fn run(&self, subcommand: &str, code: i32) -> CliOutput {
+        let output = run(&[subcommand, self.dir.to_str().unwrap()]);
+        output.expect_exit_code(code);
+        output
+    }
+
+    fn read(&self, name: &str) -> String {
+        fs::read_to_string(self.dir.join(name)).unwrap()
+    }
+
+    fn result(&self) -> Value {
+        read_json(&self.dir.join("report.json"))["service"].take()
+    }
+}
+
+/// Only the letters and digits, which no format wraps or escapes.
+fn letters(text: &str) -> String {
+    let entities = ["&apos;", "&quot;", "&amp;", "&lt;", "&gt;", "<code>", "</code>"];
+    let plain = entities.iter().fold(text.to_owned(), |text, entity| text.replace(entity, ""));
+    plain.chars().filter(|c| c.is_alphanumeric()).collect()
+}
+
+#[test]
+fn every_format_has_the_cause_the_fix_the_diff_and_the_gaps() {
+    let saved = SavedRun::with_facts();
+    let terminal = saved.run("judge", 1).stdout;
+    let result = saved.result();
+    let finding = &result["findings"][0];
+    assert_eq!(finding["symptom"], "lost");
+    let mut parts = vec![
+        &finding["headline"],
+        &finding["cause"]["description"],
+        &finding["cause"]["fix"],
+        &finding["example"]["diff"][0],
+        &finding["example"]["rerun"]["try_command"],
+        &result["ignored_columns"][0],
+    ];
+    parts.extend(result["not_tested"].as_array().unwrap());
+    assert!(terminal.contains("that --only leaves out"), "{terminal}");
+    let files = ["junit.xml", "summary.md", "index.html"].map(|name| saved.read(name));
+    for text in files.iter().chain([&terminal]) {
+        for part in &parts {
+            assert!(letters(text).contains(&letters(part.as_str().unwrap())), "{part}: {text}");
+        }
+    }
+}
+
+#[test]
+fn each_junit_failure_has_its_whole_finding() {
+    let saved = SavedRun::unpack("recordings/kafka-swallow", "out");
+    saved.run("judge", 1);
+    let junit = saved.read("junit.xml");
+    for name in ["statement-fails-1", "commit-fails", "connection-lost"] {
+        let (_, case) = junit.split_once(&format!("classname=\"try.{name}\"")).unwrap();
+        let (case, _) = case.split_once("</testcase>").unwrap();
+        let scenario = format!("Scenario: {name}");
+        for part in ["Likely cause:", "Usual fix:", "Timeline:", "- payments:", "Rerun:", &scenario]
+        {
+            assert!(case.contains(part), "{part}: {case}");
+        }
+    }
+}
+
+#[test]
+fn a_run_without_facts_gets_its_matrix_from_the_plan() {
+    let saved = SavedRun::unpack("recordings/kafka-swallow", "out");
+    saved.run("judge", 1);
+    let result = saved.result();
+    let mut entries = result["matrix"].as_array().unwrap().iter();
+    let entry = entries.find(|entry| entry["scenario"]["name"] == "statement-fails-1").unwrap();
+    assert_eq!(entry["combination"]["interaction"], "consumer: INSERT inbox");
+    assert_eq!(entry["combination"]["action"], "error");
+    assert_eq!(entry["scenario"]["outcome"], "fail");
+}
+
+#[test]
+fn verify_covers_the_result_and_the_facts_but_not_the_logs() {
+    let saved = SavedRun::with_facts();
+    saved.run("judge", 1);
+    fs::remove_dir_all(saved.dir.join("logs")).unwrap();
+    saved.run("verify", 0);
+
+    let report = saved.read("report.json");
+    let (without_result, _) = report.split_once(",\n  \"service\"").unwrap();
+    for (edited, difference) in [
+        (report.replace("events are lost", "all is well"), "service.findings[0].headline"),
+        (format!("{without_result}\n}}\n"), "service: the report says null"),
+    ] {
+        fs::write(saved.dir.join("report.json"), edited).unwrap();
+        assert!(saved.run("verify", 1).stdout.contains(difference), "{difference}");
+    }
+    fs::write(saved.dir.join("report.json"), &report).unwrap();
+
+    let record = saved.dir.join("run.json");
+    edit_json(&record, |run| run["service"]["exploration"]["gaps"] = json!([]));
+    let differences = saved.run("verify", 1).stdout;
+    assert!(differences.contains("run.root_hash") && differences.contains("service.not_tested"));
+    edit_json(&record, |run| run["service"]["version"] = json!(2));
+    assert!(saved.run("judge", 2).stderr.contains("`service`: unsupported format version 2"));
+}
+
+#[test]
+fn a_merged_run_keeps_the_result() {
+    let mut saved = SavedRun::with_facts();
+    saved.run("judge", 1);
+    let original = saved.result();
+    let merged = saved.root.path().join("merged");
+    let [from, to] = [&saved.dir, &merged].map(|dir| dir.to_str().unwrap());
+    let output = run(&["report", "merge", from, "--out", to]);
+    assert!(output.expect_exit_code(1).stdout.contains("Usual fix:"), "{}", output.stdout);
+    saved.dir = merged;
+    saved.run("verify", 0);
+    for key in ["findings", "matrix", "not_tested", "discovered"] {
+        assert_eq!(saved.result()[key], original[key], "{key}");
+    }
+}
+
+#[test]
+fn the_optional_objects_fit_the_schema_and_the_released_type() {
+    let schema = read_json(Path::new("fixtures/reports/report.schema.json"));
+    let validator = jsonschema::draft202012::new(&schema).unwrap();
+    for (saved, key) in [
+        (SavedRun::with_facts(), "service"),
+        (SavedRun::unpack("recordings/kafka-swallow", "out"), "service"),
+        (SavedRun::unpack("saved-runs-4119861", "sweep"), "crash_map"),
+    ] {
+        saved.run("judge", 1);
+        let report = read_json(&saved.dir.join("report.json"));
+        assert!(report[key].is_object());
+        let errors = Vec::from_iter(validator.iter_errors(&report).map(|error| error.to_string()));
+        assert_eq!(errors, [""; 0]);
+        serde_json::from_value::<Document>(report).unwrap();
+    }
+}
