@@ -16,7 +16,7 @@ use super::service_file::{self, FileArguments};
 use super::{
     bisect, chaos, clean, compare, completions, diff, doctor, exit, explain, export, images, init,
     judge, list, man, output, plan, protocol_check, report, rerun, run, schema, sweep, try_command,
-    validate, verify,
+    validate, verify, watch,
 };
 use crate::containers::cleanup::CleanupScope;
 use crate::containers::image::ImageChoice;
@@ -28,7 +28,7 @@ use crate::drivers::planning::worker_dirs;
 use crate::names::BrokerKind;
 use crate::suite::Problem;
 
-/// Run chaos and conformance tests against real Kafka, Pulsar and PostgreSQL servers.
+/// Run chaos and conformance tests on real Kafka, Pulsar and PostgreSQL servers.
 #[derive(Debug, Parser)]
 #[command(version, propagate_version = true, max_term_width = 100)]
 struct Cli {
@@ -69,6 +69,8 @@ enum Command {
         arguments: try_command::TryArguments,
         #[command(flatten)]
         service: Box<try_command::ServiceOptions>,
+        #[command(flatten)]
+        looping: try_command::LoopArguments,
         #[command(flatten)]
         verbosity: Verbosity,
     },
@@ -163,13 +165,13 @@ enum Command {
         #[arg(long)]
         json: bool,
     },
-    /// Explain a keyword used in suites, reports or the worker protocol.
+    /// Explain a scenario, a risk, or a keyword of suites, reports or the worker protocol.
     Explain {
-        /// Look up this key, check, fault, failpoint, pattern, capability, clause or outcome. Omit
-        /// it to list all keywords.
+        /// Look up this scenario, risk, key, check, fault, failpoint, pattern, capability, clause
+        /// or outcome. Omit it to list all keywords.
         #[arg(value_name = "KEYWORD")]
         word: Option<String>,
-        /// Take examples from these suites.
+        /// Take scenarios and examples from these suites.
         #[arg(long, default_value = "suites", requires = "word")]
         #[arg(value_parser = path_or_built_in())]
         suites: PathBuf,
@@ -258,7 +260,7 @@ impl From<Broker> for BrokerKind {
 
 /// The clap definition of all subcommands and options.
 pub fn definition() -> clap::Command {
-    Cli::command()
+    super::help::arrange(Cli::command())
 }
 
 /// An empty `ACKPROOF_WORKERS` counts as unset, like every other variable.
@@ -371,8 +373,11 @@ async fn dispatch(command: Command) -> Result<u8, Error> {
         Command::Rerun { dir, workers, out, running, .. } => {
             rerun::rerun(&dir, &workers, running.into_run_options(out)).await
         }
-        Command::Try { arguments, service, .. } => {
-            try_command::run_with(&arguments, &service).await?
+        Command::Try { arguments, looping, .. } if looping.watch => {
+            watch::run(&parser(), &arguments.dir).await?
+        }
+        Command::Try { arguments, service, looping, .. } => {
+            try_command::run_with(&arguments, &service, &looping, None).await?
         }
         Command::Sweep { arguments, .. } => sweep::sweep(arguments, command_line()).await,
         Command::Bisect { arguments, .. } => bisect::run(*arguments).await?,

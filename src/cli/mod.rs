@@ -14,6 +14,7 @@ pub mod doctor;
 pub mod exit;
 pub mod explain;
 mod export;
+mod help;
 pub mod images;
 pub mod init;
 pub mod judge;
@@ -36,6 +37,7 @@ pub mod sweep;
 pub mod try_command;
 pub mod validate;
 pub mod verify;
+mod watch;
 
 #[cfg(not(test))]
 pub use crate::compat::cli::*;

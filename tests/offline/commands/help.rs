@@ -30,6 +30,22 @@ fn help_texts_match_their_golden_files() {
 }
 
 #[test]
+fn every_short_help_fits_on_one_screen() {
+    let subcommands = visible_subcommands().into_iter().map(|name| format!("{name} -h"));
+    let mut screens = String::new();
+    for line in std::iter::once(String::from("-h")).chain(subcommands) {
+        let arguments: Vec<&str> = line.split(' ').collect();
+        let output = run_with_env(&arguments, &[("COLUMNS", "80"), ("NO_COLOR", "1")]);
+        output.expect_exit_code(0);
+        let screen = &output.stdout;
+        assert!(screen.lines().count() <= 24, "{screen}");
+        assert!(screen.lines().all(|line| line.chars().count() <= 80), "{screen}");
+        screens += &format!("$ ackproof {line}\n{screen}");
+    }
+    assert_golden(String::from("fixtures/help/summaries.txt"), &screens);
+}
+
+#[test]
 fn every_subcommand_and_option_has_a_description() {
     for subcommand in definition().get_subcommands() {
         let name = subcommand.get_name();
