@@ -3,6 +3,8 @@
 
 mod concepts;
 mod options;
+mod risks;
+mod scenarios;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -12,6 +14,7 @@ use std::path::Path;
 use super::command;
 use super::keyword_schemas::{Glossary, ProtocolKeywords, ReportKeywords};
 use crate::drivers::planning::{self, worker_dirs};
+use crate::drivers::service::glossary;
 use crate::env::checkout::embedded;
 use crate::suite::keywords::{
     Keyword, KeywordIndex, Presence, SchemaPath, UNIMPLEMENTED, ValueInfo, file_keywords,
@@ -55,11 +58,24 @@ pub fn list() -> String {
         let _ = writeln!(text, "\n{group} ({})", names.len());
         text.push_str(&wrap_list(&names));
     }
-    let concepts = concepts::names();
-    let _ = writeln!(text, "\nconcepts ({})\n{}", concepts.len(), wrap_list(&concepts));
+    for (group, names) in other_groups() {
+        let _ = write!(text, "\n{group} ({})\n{}", names.len(), wrap_list(&names));
+    }
+    text.push_str(
+        "\nAny scenario name in a report works, such as `error-write-payments-insert`.\n",
+    );
     text.push_str("You can also look up client options (such as `session.timeout.ms`),\n");
     text.push_str("validation rules (see `ackproof validate --rules`), subcommands and flags.\n");
     text
+}
+
+/// The names that are in no schema.
+fn other_groups() -> [(&'static str, Vec<&'static str>); 3] {
+    [
+        ("concepts", concepts::names()),
+        ("risks and warnings", risks::names()),
+        ("scenarios of `try`", glossary::fixed_names()),
+    ]
 }
 
 /// The keywords, and the files to take examples from.
@@ -95,12 +111,17 @@ impl Explanations {
         }
         let mut sections: Vec<String> = Vec::new();
         sections.extend(concepts::explain(name));
+        sections.extend(risks::explain(name));
+        sections.extend(scenarios::of_service(name));
         sections.extend(options::explain(name, &self.loaded.libraries));
         for keyword in self.keywords.lookup(name) {
             sections.push(self.explain_keyword(keyword));
         }
         sections.extend(explain_rule(name));
         sections.extend(explain_subcommand_or_flag(&name.to_lowercase()));
+        if sections.is_empty() || name.contains('/') {
+            sections.extend(scenarios::of_suites(name, &self.loaded));
+        }
         if sections.is_empty() { Err(self.unknown_keyword(name)) } else { Ok(sections.join("\n")) }
     }
 
@@ -155,9 +176,13 @@ impl Explanations {
     }
 
     fn unknown_keyword(&self, name: &str) -> Problem {
+        let scenario_ids = scenarios::ids(&self.loaded);
         let mut similar = self.keywords.similar(name);
         let mut other_names = options::names(&self.loaded.libraries);
-        other_names.extend(concepts::names());
+        for (_, names) in other_groups() {
+            other_names.extend(names);
+        }
+        other_names.extend(scenario_ids.iter().map(String::as_str));
         let closest = problem::closest_match(name, other_names);
         let closest = closest.filter(|closest| !similar.contains(closest));
         similar.extend(closest);
@@ -199,6 +224,7 @@ fn explain_subcommand_or_flag(name: &str) -> Vec<String> {
             sections.push(format!("{name}  (subcommand)\n  {about}\n"));
         }
         let flags = subcommand.get_arguments().filter(|flag| flag.get_long() == Some(name));
+        let flags = flags.filter(|_| !["help", "version"].contains(&name));
         for help in flags.filter_map(|flag| flag.get_help()) {
             subcommands_by_help.entry(help.to_string()).or_default().push(subcommand_name.into());
         }

@@ -266,3 +266,26 @@ fn explanations_name_only_real_locations_and_commands() {
     assert!(!explanation("cell").contains("glossary: term"));
     assert!(explanation("occupied-folder").contains("error of `init` and `export`"));
 }
+
+#[test]
+fn scenarios_and_risks_are_explained_as_reports_spell_them() {
+    for (name, expected) in [
+        ("killed-before-ack", "request: The ACK or offset commit."),
+        ("try/commit-unknown-2@kafka-4.3.1", "It is number 2"),
+        ("error-write-order_lines-insert-early", "(INSERT) to the table `order_lines`"),
+        ("relay-keeps-failing-publish-orders-out", "to the topic `orders-out`"),
+        ("published-twice-topic-2", "input topic 2"),
+        ("http-pay-api-request-lost", "endpoint `pay-api`"),
+        ("ack-timeout/past-limit", "clauses: "),
+        ("past-limit", "--filter 'id(ack-timeout/past-limit)'"),
+        ("tombstone", "tombstone  (risk)"),
+        ("tombstone", "--only tombstone"),
+        ("risk.no-timeout", "`--deny no-timeout`"),
+        ("changed-body", "idempotency key"),
+    ] {
+        let text = explanation(name);
+        assert!(text.contains(expected), "{text}");
+    }
+    let problem = without_suites().explain("killed-before-akc").unwrap_err();
+    assert!(problem.help.contains("`killed-before-ack`"), "{problem}");
+}

@@ -18,6 +18,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use self::coverage::save_matrix;
 use self::description::Service;
 use self::exploration::Exploration;
+pub(crate) use self::matrix::glossary;
 use self::scenarios::Scenarios;
 use self::selection::{Choice, Entry, Selection};
 use self::traffic::Traffic;

@@ -14,7 +14,7 @@ mod groups;
 pub(crate) mod matrix;
 pub(crate) mod page;
 pub(crate) mod result;
-mod risks;
+pub(crate) mod risks;
 mod rows;
 pub(super) mod sections;
 #[cfg(test)]

@@ -8,12 +8,12 @@ use crate::reports::notices;
 use crate::verdict::CellReport;
 use crate::verdict::notices::Notice;
 
-struct Advice {
-    headline: &'static str,
-    fix: &'static str,
+pub(crate) struct Advice {
+    pub(crate) headline: &'static str,
+    pub(crate) fix: &'static str,
 }
 
-fn advice(risk: Risk) -> Advice {
+pub(crate) fn advice(risk: Risk) -> Advice {
     match risk {
         Risk::Tombstone => Advice {
             headline: "a message without a value stops the events behind it",

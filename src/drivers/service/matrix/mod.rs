@@ -7,6 +7,7 @@ mod disruption;
 mod equivalence;
 mod feasibility;
 mod flow;
+pub(crate) mod glossary;
 pub(super) mod names;
 mod released;
 #[cfg(test)]

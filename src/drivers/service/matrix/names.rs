@@ -17,6 +17,12 @@ pub(in crate::drivers::service) fn overlaps(selector: &str, prefix: &str) -> boo
     selector.starts_with(prefix) || prefix.starts_with(selector)
 }
 
+/// Whether the start of a name is long enough to include its disruption.
+pub(in crate::drivers::service) fn has_disruption(stem: &str) -> bool {
+    let words = format!("-{stem}-");
+    Disruption::ALL.iter().any(|one| words.contains(&format!("-{}-", one.name())))
+}
+
 /// The scenarios of a role that only an option adds.
 struct OptionalRole {
     prefix: &'static str,
@@ -84,7 +90,18 @@ impl Disruption {
     }
 }
 
-fn name_of(operation: Operation) -> &'static str {
+impl Position {
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Self::LastOfKey => "last",
+            Self::WithSuccessors => "early",
+            Self::Backlog => "backlog",
+            Self::NewGroup => "new-group",
+        }
+    }
+}
+
+pub(super) fn name_of(operation: Operation) -> &'static str {
     match operation {
         Operation::Deliver => "delivery",
         Operation::Acknowledge => "ack",
@@ -114,13 +131,8 @@ impl Matrix<'_> {
         let method =
             if interaction.operation == Operation::Read { "" } else { &interaction.method };
         let number = if step.nth > 1 { step.nth.to_string() } else { String::new() };
-        let position = match combination.position {
-            _ if combination.has_usual_position() => "",
-            Position::LastOfKey => "last",
-            Position::WithSuccessors => "early",
-            Position::Backlog => "backlog",
-            Position::NewGroup => "new-group",
-        };
+        let position =
+            if combination.has_usual_position() { "" } else { combination.position.name() };
         let operation = name_of(interaction.operation);
         let parts =
             [role, combination.disruption.name(), operation, object, method, &number, position];

@@ -146,3 +146,23 @@ fn a_lookup_does_not_shield_a_write_and_an_equivalent_runs_when_it_is_named() {
     assert_eq!(selected(&requests, "keeps-failing"), ["keeps-failing"]);
     assert_eq!(selected(&requests, "sigterm-ack-early"), ["sigterm-ack-early"]);
 }
+
+#[test]
+fn every_name_is_explained_and_its_short_id_has_the_same_fault() {
+    let fault_of = |name: &str| {
+        let lines = glossary::explain(name).expect(name);
+        lines.into_iter().find(|(label, _)| *label == "fault").expect(name)
+    };
+    for has_roles in [false, true] {
+        let mut service = service(has_roles);
+        service.consumer.outputs.push(String::from("out"));
+        let random = (0..10).map(|seed| random_traffic(&service, seed));
+        for traffic in random.chain([Traffic::typical(&service)]) {
+            let scenarios = Scenarios { service: &service, traffic: &traffic };
+            for candidate in scenarios.candidates() {
+                let id = candidate.released_id.as_ref().unwrap_or(&candidate.name);
+                assert_eq!(fault_of(id), fault_of(&candidate.name), "{id}");
+            }
+        }
+    }
+}

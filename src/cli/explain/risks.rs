@@ -1,0 +1,47 @@
+//! Explains the risks and warnings that reports show for a service.
+
+use crate::checks::state::risks::Risk;
+use crate::checks::state::warnings::WarningKind;
+use crate::reports::service::risks::advice;
+use crate::suite::notation::is_same_keyword;
+
+pub(super) fn names() -> Vec<&'static str> {
+    Risk::ALL.map(Risk::name).into_iter().chain(WarningKind::ALL.map(WarningKind::name)).collect()
+}
+
+/// Also takes the spelling of JSON and JUnit reports, such as `risk.tombstone`.
+pub(super) fn explain(word: &str) -> Option<String> {
+    let name = match word.split_once('.') {
+        Some(("risk" | "deny" | "warning", name)) => name,
+        _ => word,
+    };
+    let risk = Risk::ALL.into_iter().find(|risk| is_same_keyword(risk.name(), name));
+    let warning = WarningKind::ALL.into_iter().find(|kind| is_same_keyword(kind.name(), name));
+    risk.map(explain_risk).or(warning.map(explain_warning))
+}
+
+fn explain_risk(risk: Risk) -> String {
+    let name = risk.name();
+    let advice = advice(risk);
+    let lines = [
+        format!("{name}  (risk)"),
+        format!("observed: {}", advice.headline),
+        format!("fix: {}", advice.fix),
+        format!("A team may accept this, so it fails a run only with `--deny {name}`."),
+    ];
+    lines.join("\n  ") + "\n"
+}
+
+fn explain_warning(kind: WarningKind) -> String {
+    let meaning = match kind {
+        WarningKind::Crash => "A process of the service crashed without any fault.",
+        WarningKind::RefusedRequest => "A statement or an HTTP request failed without any fault.",
+        WarningKind::UnfinishedWork => {
+            "Without any fault, a valid event went to the DLQ or had no effect."
+        }
+        WarningKind::ChangedBody => {
+            "A request repeated an idempotency key with another body, which real APIs reject."
+        }
+    };
+    format!("{}  (warning)\n  {meaning}\n  It does not change the exit code.\n", kind.name())
+}

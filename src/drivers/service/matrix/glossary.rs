@@ -1,0 +1,239 @@
+//! Explains a scenario name that a user asks about. It needs no run, so it takes the name apart.
+//! Verdicts and reports never do that.
+
+use super::names::name_of;
+use super::{Disruption, Position};
+use crate::names::interaction::{Dependency, Operation};
+use crate::spec::outage::Interruption;
+
+/// Labelled sentences.
+type Explanation = Vec<(&'static str, String)>;
+
+/// The scenarios outside the matrix.
+const WORKLOADS: [(&str, &str); 10] = [
+    ("fault-free", "None. The other scenarios are compared with this one."),
+    ("published-twice", "The latest event of a key is published again, as by a producer's retry."),
+    ("old-event", "An earlier event of a key is published again, after newer ones."),
+    ("replay", "The group or subscription is reset to the start of the topic."),
+    ("tombstone", "A message without a value arrives between good events."),
+    ("malformed", "An unparsable value arrives between good events."),
+    ("broker-restart", "The broker is killed before an ACK reaches it, and is restarted."),
+    ("rebalance-and-back", "The work moves to a second instance and back, while both run."),
+    ("missing-dlq", "The DLQ, or on Pulsar its subscription, is missing for the --poison message."),
+    ("redrive-fault-free", "Valid events are in the DLQ, and --redrive moves them back."),
+];
+
+const FIRST_STATEMENT: &str = "An event's first SQL statement.";
+const FIRST_WRITE: &str = "An event's first SQL write.";
+const COMMIT: &str = "A database commit.";
+const ACK: &str = "The ACK or offset commit.";
+const FIRST_OUTPUT: &str = "The first publish to an output topic.";
+
+/// The ids of `released` that do not have the form of a full name, each with its request.
+const SHORT_IDS: [(&str, Disruption, &str); 24] = [
+    ("killed-at-work", Disruption::KilledBefore, FIRST_STATEMENT),
+    ("sigterm", Disruption::Sigterm, FIRST_STATEMENT),
+    ("statement-timeout", Disruption::Cancelled, FIRST_STATEMENT),
+    ("database-outage", Disruption::Unreachable, FIRST_STATEMENT),
+    ("statement-fails", Disruption::Error, "An SQL statement."),
+    ("read-only", Disruption::Outage, FIRST_WRITE),
+    ("keeps-failing", Disruption::KeepsFailing, FIRST_WRITE),
+    ("failing-then-sigterm", Disruption::FailingThen(Interruption::Terminate), FIRST_WRITE),
+    ("failing-then-killed", Disruption::FailingThen(Interruption::Kill), FIRST_WRITE),
+    ("failing-then-rebalance", Disruption::FailingThen(Interruption::Rebalance), FIRST_WRITE),
+    ("commit-fails", Disruption::Error, COMMIT),
+    ("connection-lost", Disruption::Disconnected, COMMIT),
+    ("commit-unknown", Disruption::ResponseLost, COMMIT),
+    ("slow-commit", Disruption::Slow, "A database commit, while a second instance works on."),
+    ("ack-timeout", Disruption::Takeover, "An event's first database commit."),
+    ("ack-refused", Disruption::Error, ACK),
+    ("dlq-refused", Disruption::Error, "The publish of the --poison message to the DLQ."),
+    ("new-group", Disruption::KilledBefore, "The first one of a group without committed offsets."),
+    ("partitions-killed", Disruption::KilledAfter, "An ACK, with several partitions in one poll."),
+    (
+        "partitions-statement-fails",
+        Disruption::Error,
+        "An SQL statement, with several partitions in one poll.",
+    ),
+    ("output-refused", Disruption::Error, FIRST_OUTPUT),
+    ("output-outage", Disruption::Outage, FIRST_OUTPUT),
+    ("output-killed-before-publish", Disruption::KilledBefore, FIRST_OUTPUT),
+    ("output-killed-after-publish", Disruption::KilledAfter, FIRST_OUTPUT),
+];
+
+const ROLES: [(&str, &str); 5] = [
+    ("relay", "The outbox relay (--relay)."),
+    ("producer", "Your producer (--producer)."),
+    ("redrive", "The redriver (--redrive)."),
+    ("dlq", "The consumer, while it handles the --poison message."),
+    ("recovery", "The service, while it recovers from an earlier error or handles a duplicate."),
+];
+
+/// The names that need no table, topic or endpoint.
+pub(crate) fn fixed_names() -> Vec<&'static str> {
+    let mut names = vec![
+        "killed-before-commit",
+        "killed-after-commit",
+        "killed-before-ack",
+        "killed-after-ack",
+    ];
+    names.extend(WORKLOADS.map(|(name, _)| name));
+    names.extend(SHORT_IDS.map(|(id, ..)| id));
+    names
+}
+
+/// `None` if no service can have a scenario whose name starts with these whole words.
+pub(crate) fn explain(name: &str) -> Option<Explanation> {
+    let (stem, number) = split_number(name);
+    if let Some(number) = number
+        && let Some(original) = stem.strip_suffix("-topic")
+    {
+        let mut lines = explain_for_first_topic(original)?;
+        lines.push(("input", format!("The event is on input topic {number}.")));
+        return Some(lines);
+    }
+    explain_for_first_topic(name)
+}
+
+fn explain_for_first_topic(name: &str) -> Option<Explanation> {
+    match WORKLOADS.iter().find(|(workload, _)| *workload == name) {
+        Some((_, fault)) => Some(vec![("fault", String::from(*fault))]),
+        None => explain_short_id(name).or_else(|| explain_full_name(name)),
+    }
+}
+
+fn explain_short_id(id: &str) -> Option<Explanation> {
+    let (stem, number) = split_number(id);
+    let (disruption, request) = match SHORT_IDS.iter().find(|(known, ..)| *known == stem) {
+        Some((_, disruption, request)) => (*disruption, String::from(*request)),
+        None => {
+            let rest = after(stem, "http")?;
+            let aliases =
+                [("fails", Disruption::Error), ("request-lost", Disruption::Disconnected)];
+            let mut endings =
+                aliases.into_iter().chain(Disruption::ALL.map(|one| (one.name(), one)));
+            endings.find_map(|(ending, disruption)| {
+                let endpoint = before(rest, ending).filter(|name| !name.is_empty())?;
+                Some((disruption, format!("A request to the HTTP endpoint `{endpoint}`.")))
+            })?
+        }
+    };
+    Some(request_and_fault(request, number, disruption))
+}
+
+fn explain_full_name(name: &str) -> Option<Explanation> {
+    let role = ROLES.iter().find_map(|(role, sender)| Some((*sender, after(name, role)?)));
+    let rest = role.map_or(name, |(_, rest)| rest);
+    let mut lines = Vec::from_iter(role.map(|(sender, _)| ("sender", sender.to_owned())));
+    let (disruption, rest) =
+        Disruption::ALL.into_iter().find_map(|one| Some((one, after(rest, one.name())?)))?;
+    if rest.is_empty() {
+        let request = String::from("The one that the rest of the scenario's name gives.");
+        lines.extend(request_and_fault(request, None, disruption));
+        return Some(lines);
+    }
+    let dependencies = [Dependency::Broker, Dependency::Database, Dependency::Http];
+    let mut operations = dependencies.into_iter().flat_map(Dependency::operations);
+    let (operation, rest) = operations.find_map(|one| Some((*one, after(rest, name_of(*one))?)))?;
+    let (usual, others) = disruption.positions().split_first()?;
+    let named = others.iter().find_map(|one| Some((*one, before(rest, one.name())?)));
+    let (position, rest) = named.unwrap_or((*usual, rest));
+    let (object, number) = split_number(rest);
+    lines.extend(request_and_fault(describe_request(operation, object), number, disruption));
+    // A role has a workload of its own.
+    if role.is_none() || named.is_some() {
+        lines.push(("event", describe_position(position).to_owned()));
+    }
+    Some(lines)
+}
+
+fn request_and_fault(
+    mut request: String,
+    number: Option<u8>,
+    disruption: Disruption,
+) -> Explanation {
+    request
+        .extend(number.map(|number| format!(" It is number {number} of its kind for the event.")));
+    vec![("request", request), ("fault", describe_fault(disruption).to_owned())]
+}
+
+/// The words of `name` after these first ones.
+fn after<'a>(name: &'a str, words: &str) -> Option<&'a str> {
+    let rest = name.strip_prefix(words)?;
+    if rest.is_empty() { Some(rest) } else { rest.strip_prefix('-') }
+}
+
+/// The words of `name` before these last ones.
+fn before<'a>(name: &'a str, words: &str) -> Option<&'a str> {
+    let rest = name.strip_suffix(words)?;
+    if rest.is_empty() { Some(rest) } else { rest.strip_suffix('-') }
+}
+
+fn split_number(name: &str) -> (&str, Option<u8>) {
+    let (stem, last_word) = name.rsplit_once('-').unwrap_or(("", name));
+    last_word.parse().map_or((name, None), |number| (stem, Some(number)))
+}
+
+/// The object of a write or a call ends with its command or method.
+fn describe_request(operation: Operation, object: &str) -> String {
+    let (kind, relation, methods): (_, _, &[&str]) = match operation {
+        Operation::Deliver => ("The delivery of the event", "from", &[]),
+        Operation::Acknowledge => ("The ACK or offset commit", "on", &[]),
+        Operation::Publish => ("A publish", "to the topic", &[]),
+        Operation::Read => ("A read", "of the table or HTTP endpoint", &[]),
+        Operation::Write => {
+            ("An SQL write", "to the table", &["insert", "update", "delete", "merge", "copy"])
+        }
+        Operation::Commit if object == "transaction" => {
+            return String::from("The commit of a Kafka transaction.");
+        }
+        Operation::Commit => ("A database commit", "whose first write is to", &[]),
+        Operation::Call => {
+            ("An HTTP call", "to the endpoint", &["post", "put", "patch", "delete", "get"])
+        }
+    };
+    match object.rsplit_once('-').filter(|(_, method)| methods.contains(method)) {
+        Some((name, method)) => format!("{kind} ({}) {relation} `{name}`.", method.to_uppercase()),
+        None if object.is_empty() => format!("{kind}."),
+        None => format!("{kind} {relation} `{object}`."),
+    }
+}
+
+fn describe_fault(disruption: Disruption) -> &'static str {
+    match disruption {
+        Disruption::KilledBefore => "It hangs without any effect, and the process gets SIGKILL.",
+        Disruption::KilledAfter => "It takes effect, and SIGKILL replaces the response.",
+        Disruption::Error => "It fails once, as with a deadlock, status 503 or a broker's refusal.",
+        Disruption::Disconnected => "Its connection closes before it takes effect.",
+        Disruption::Cancelled => "It fails once with a statement timeout.",
+        Disruption::RateLimited => "It gets status 429 once.",
+        Disruption::ResponseLost => {
+            "It takes effect, but its connection closes without a response."
+        }
+        Disruption::Sigterm => "The process gets SIGTERM while it waits for the response.",
+        Disruption::KeepsFailing => "It fails for one event, for --outage seconds.",
+        Disruption::Outage => {
+            "It fails for all events, for --outage seconds. A database is read-only."
+        }
+        Disruption::Unreachable => "Its server refuses connections for --outage seconds.",
+        Disruption::Slow => "It is delayed, while other work goes on.",
+        Disruption::NoResponse => "It has no effect, and gets no response for --outage seconds.",
+        Disruption::Timeout => "It takes effect, but gets no response for --outage seconds.",
+        Disruption::Rebalance => "A second instance joins, while the first has queued work.",
+        Disruption::Takeover => "It waits until a second instance has received the same event.",
+        Disruption::FailingThen(interruption) => match interruption {
+            Interruption::Terminate => "It keeps failing for one event, and then SIGTERM arrives.",
+            Interruption::Kill => "It keeps failing for one event, and then SIGKILL arrives.",
+            Interruption::Rebalance => "It keeps failing for one event, and an instance joins.",
+        },
+    }
+}
+
+fn describe_position(position: Position) -> &'static str {
+    match position {
+        Position::LastOfKey => "The last of its key, so that no later update hides its loss.",
+        Position::WithSuccessors => "An early one, which later events of its key can overtake.",
+        Position::Backlog => "One of a backlog, with several partitions in one poll.",
+        Position::NewGroup => "The first of a group without committed offsets.",
+    }
+}
