@@ -2,19 +2,32 @@
 
 use std::fmt;
 
+pub(crate) const CLAUSE_START: &str = "; caveat: ";
+
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Caveat {
-    UntargetedStore { probe: String },
+    UntargetedStore {
+        probe: String,
+    },
     UntargetedDatabase,
-    UnprovenSource { source: String, withheld: String },
-    AssumedDlq { topic: String },
-    UncomparedTopic { topic: String },
+    UnprovenSource {
+        source: String,
+        withheld: String,
+    },
+    AssumedDlq {
+        topic: String,
+    },
+    UncomparedTopic {
+        topic: String,
+    },
+    /// Any of those, from a report that has only its text.
+    Rendered(String),
 }
 
 impl Caveat {
     /// To append to an observation or a reason.
     pub(crate) fn to_clause(&self) -> String {
-        format!("; caveat: {self}")
+        format!("{CLAUSE_START}{self}")
     }
 }
 
@@ -37,6 +50,7 @@ impl fmt::Display for Caveat {
             Self::UncomparedTopic { topic } => {
                 write!(f, "the messages of {topic} were not compared")
             }
+            Self::Rendered(text) => f.write_str(text),
         }
     }
 }

@@ -8,7 +8,7 @@ use super::metrics::EventCounters;
 use super::timeline::Timeline;
 use super::unit::JudgedUnit;
 use super::validity::EvidenceProblem;
-use super::{CellReport, EventAnomalies, FaultReport};
+use super::{EventAnomalies, FaultReport};
 use crate::checks::fault_windows::{FaultWindow, fault_windows};
 use crate::checks::format_ids;
 use crate::evidence::History;
@@ -21,29 +21,19 @@ use crate::plan::Unit;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct NearestFault {
     pub(crate) fault: FaultReport,
-    event: String,
-    distance: Distance,
+    pub(super) clause: String,
 }
 
-/// Where a fault lies, relative to the decisive moment of an event.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Distance {
-    AtTheEvent,
-    After { ms: u64, moment: &'static str },
-    Before { ms: u64, moment: &'static str },
-    During { moment: &'static str },
+impl NearestFault {
+    pub(super) fn heading(event: &str, fault: &FaultReport) -> String {
+        let FaultReport { id, kind, target, .. } = fault;
+        format!("nearest fault to {event}: {id} ({kind} of {target}), ")
+    }
 }
 
 impl fmt::Display for NearestFault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let FaultReport { id, kind, target, .. } = &self.fault;
-        write!(f, "nearest fault to {}: {id} ({kind} of {target}), ", self.event)?;
-        match self.distance {
-            Distance::AtTheEvent => f.write_str("injected at that event"),
-            Distance::After { ms, moment } => write!(f, "which began {ms} ms after {moment}"),
-            Distance::Before { ms, moment } => write!(f, "which ended {ms} ms before {moment}"),
-            Distance::During { moment } => write!(f, "which was active at {moment}"),
-        }
+        f.write_str(&self.clause)
     }
 }
 
@@ -140,12 +130,13 @@ pub(super) fn nearest_fault(
         (!at_the_event.contains(&fault.id), distance_us, moment_us.abs_diff(window.from_us))
     });
     let Some((fault, window)) = nearest else { return Ok(None) };
-    let distance = if at_the_event.contains(&fault.id) {
-        Distance::AtTheEvent
+    let relation = if at_the_event.contains(&fault.id) {
+        String::from("injected at that event")
     } else {
-        distance_of(window, moment_us, moment)
+        describe_distance(window, moment_us, moment)
     };
-    Ok(Some(NearestFault { fault: fault.clone(), event: event.clone(), distance }))
+    let clause = NearestFault::heading(event, fault) + &relation;
+    Ok(Some(NearestFault { fault: fault.clone(), clause }))
 }
 
 /// When things went wrong for an event, with a name for that moment. A duplicate has its cause
@@ -196,24 +187,12 @@ fn faults_at_event<'a>(history: &'a History, event: &String) -> BTreeSet<&'a Str
     faults.collect()
 }
 
-fn distance_of(window: &FaultWindow, moment_us: u64, moment: &'static str) -> Distance {
+fn describe_distance(window: &FaultWindow, moment_us: u64, moment: &str) -> String {
     if moment_us < window.from_us {
-        Distance::After { ms: (window.from_us - moment_us) / 1000, moment }
+        format!("which began {} ms after {moment}", (window.from_us - moment_us) / 1000)
     } else if moment_us > window.to_us {
-        Distance::Before { ms: (moment_us - window.to_us) / 1000, moment }
+        format!("which ended {} ms before {moment}", (moment_us - window.to_us) / 1000)
     } else {
-        Distance::During { moment }
-    }
-}
-
-impl CellReport {
-    /// The clause with which a failed chaos cell leads, and its fault. They are read back from the
-    /// reason, because this type is released and cannot gain a field.
-    pub(crate) fn nearest_fault(&self) -> Option<(&str, &FaultReport)> {
-        let (clause, _) = self.reason.split_once("; ")?;
-        let (_, description) = clause.strip_prefix("nearest fault to ")?.split_once(": ")?;
-        let (id, _) = description.split_once(" (")?;
-        let fault = self.faults.iter().find(|fault| fault.id == id)?;
-        Some((clause, fault))
+        format!("which was active at {moment}")
     }
 }

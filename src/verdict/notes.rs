@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 pub(crate) use super::chaos::NearestFault;
 use super::pass_rate::Repetitions;
 use super::unit::JudgedUnits;
+use super::{CellReport, FaultReport, RunReport};
+use crate::checks::caveat::CLAUSE_START;
 pub(crate) use crate::checks::caveat::Caveat;
 use crate::names::Outcome;
 use crate::plan::Cell;
@@ -32,4 +34,26 @@ impl CellNotes {
             caveats: caveats.cloned().collect(),
         }
     }
+}
+
+/// For the released library functions that get only a report. This is the one place that reads
+/// notes back from sentences. The commands use those of [`super::judge_with_notes`].
+pub(crate) fn recover(report: &RunReport) -> NotesByCell {
+    let mut notes = NotesByCell::new();
+    for cell in &report.cells {
+        let of_controls = cell.controls.iter().filter_map(|control| control.finding.as_ref());
+        let findings = cell.findings.iter().chain(of_controls);
+        let texts = findings.flat_map(|finding| finding.observed.split(CLAUSE_START).skip(1));
+        let caveats = texts.map(|text| Caveat::Rendered(text.to_owned())).collect();
+        notes.insert(cell.id.clone(), CellNotes { nearest_fault: recover_nearest(cell), caveats });
+    }
+    notes
+}
+
+fn recover_nearest(cell: &CellReport) -> Option<NearestFault> {
+    let (clause, _) = cell.reason.split_once("; ")?;
+    let event = cell.course.told.first()?;
+    let is_named = |fault: &&FaultReport| clause.starts_with(&NearestFault::heading(event, fault));
+    let fault = cell.faults.iter().find(is_named)?.clone();
+    Some(NearestFault { fault, clause: clause.to_owned() })
 }

@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use super::{ControlReport, Counts, EventAnomalies, SourcedCount};
+use super::{Counts, EventAnomalies, SourcedCount};
 use crate::checks::caveat::Caveat;
 use crate::checks::state::order::{breaks_key_order, spans_topics};
 use crate::checks::state::sources::uses_database;
@@ -114,16 +114,6 @@ fn reports_standstill(finding: &Finding) -> bool {
         FindingResult::Violated => check == "drained" || check == AlwaysOn::HotLoop.name(),
         FindingResult::Indeterminate => check == AlwaysOn::Settled.name(),
     }
-}
-
-/// The limits of the evidence, in the findings of a cell's subject and of its negative controls.
-pub(crate) fn caveats<'a>(findings: &'a [Finding], controls: &'a [ControlReport]) -> Vec<&'a str> {
-    let of_controls = controls.iter().filter_map(|control| control.finding.as_ref());
-    findings
-        .iter()
-        .chain(of_controls)
-        .flat_map(|one| one.observed.split("; caveat: ").skip(1))
-        .collect()
 }
 
 /// Whether the broker's freedom to reorder cannot excuse a difference: it has none, or the service
