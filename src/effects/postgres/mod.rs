@@ -11,6 +11,7 @@ pub(crate) mod handler_tables;
 pub(crate) mod migrations;
 pub mod outbox;
 mod project;
+pub(crate) mod replication;
 mod restore;
 pub mod services;
 mod snapshot;

@@ -97,7 +97,7 @@ fn new_owner(sql: &str) -> Option<&str> {
 }
 
 /// The server catches the error, so that it does not abort a surrounding transaction.
-fn ignoring_errors(sql: &str, conditions: &str) -> String {
+pub(super) fn ignoring_errors(sql: &str, conditions: &str) -> String {
     format!(
         "DO $ackproof$ BEGIN EXECUTE $ackproof_sql${sql}$ackproof_sql$; \
          EXCEPTION WHEN {conditions} THEN NULL; END $ackproof$"

@@ -361,8 +361,31 @@ fn error_with_line(file: &str, statement: &Statement, error: &sqlx::Error) -> En
         _ => 0,
     };
     let line = statement.line + statement.sql.chars().take(offset).filter(|c| *c == '\n').count();
-    let message = pg_error.map_or_else(|| error.to_string(), |e| e.message().to_owned());
+    let mut message = pg_error.map_or_else(|| error.to_string(), |e| e.message().to_owned());
+    message.extend(pg_error.and_then(remedy).map(|remedy| format!("; {remedy}")));
     EnvError::new(format!("{file}:{line}"), message)
+}
+
+/// The advice for a schema that relies on something outside its files.
+fn remedy(error: &PgDatabaseError) -> Option<&'static str> {
+    match error.code() {
+        // An unknown function, type, operator class, role or schema.
+        "42883" | "42704" | "3F000" => Some(
+            "if it exists before your migrations run, create it or its extension in a first file, \
+             such as `0_setup.sql`",
+        ),
+        // An unknown table.
+        "42P01" => Some(
+            "if your migration tool creates it, run that tool with `--migrate COMMAND` (`migrate` \
+             in a suite)",
+        ),
+        // An extension that is not installed, or a server setting.
+        "0A000" | "58P01" | "55000" => Some(
+            "if your own server has an extension or a setting for this, use that server with \
+             `--compose FILE`, or its image with `--pin postgres=IMAGE:VERSION`",
+        ),
+        _ => None,
+    }
 }
 
 pub(super) fn effect_entries(prefix: &str, services: &[EffectTables<'_>]) -> Vec<EffectEntry> {

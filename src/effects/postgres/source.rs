@@ -117,5 +117,11 @@ pub(crate) async fn create_for_unit(
         return Ok(database);
     }
     let name = unit.programs().find_map(|program| program.database_name.as_deref());
-    server.create_unit_database(name.unwrap_or(schema), schema, prefix, &outboxes).await
+    let database =
+        server.create_unit_database(name.unwrap_or(schema), schema, prefix, &outboxes).await?;
+    if super::replication::logical_server(unit).is_some() {
+        database.create_owner().await?;
+        database.make_audit_unlogged().await?;
+    }
+    Ok(database)
 }

@@ -26,6 +26,17 @@ async fn migrations_and_dumps_give_the_same_database_as_their_tools() {
     server.effects_db.create_worker_role().await.unwrap();
     compare_folders(&server).await;
     compare_dumps(&server).await;
+    load_with_prerequisites(&server).await;
+}
+
+async fn load_with_prerequisites(server: &DatabaseServer) {
+    let folder = tempfile::tempdir().unwrap();
+    fs::create_dir(folder.path().join("1_init")).unwrap();
+    let sql = "CREATE TABLE users (id uuid DEFAULT extensions.uuid_generate_v4(), email citext);
+               CREATE VIEW applied AS SELECT run_on FROM __diesel_schema_migrations;";
+    fs::write(folder.path().join("1_init/up.sql"), sql).unwrap();
+    let dump = load(server, "prerequisites", folder.path()).await;
+    assert!(dump.contains("citext") && dump.contains("applied"), "{dump}");
 }
 
 async fn compare_folders(server: &DatabaseServer) {

@@ -6,9 +6,11 @@
 mod extras;
 mod files;
 mod flyway;
+mod history_tables;
 mod liquibase;
 mod manifests;
 mod order;
+mod prerequisites;
 mod sections;
 #[cfg(test)]
 mod tests;
@@ -99,6 +101,7 @@ impl Schema {
                 Err(problem) => return Err(problem),
             }
         }
+        schema.warnings.extend(prerequisites::add(tool, &mut schema.scripts));
         schema.note_skipped(folder);
         if !extra_paths.is_empty() {
             schema.warnings.insert(0, Warning::Added { paths: extra_paths });

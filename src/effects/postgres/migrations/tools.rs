@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use super::files::{Folder, comments, file_name, parent};
+use super::history_tables::{self, HistoryTable};
 use super::{Selection, flyway, liquibase, manifests, order, pattern};
 use crate::effects::postgres::restore;
 
@@ -40,6 +41,7 @@ pub(super) struct Tool {
     pub(super) placeholder: Option<&'static str>,
     /// Whether unknown tools, with down sections of their own, may use the same layout.
     pub(super) is_generic: bool,
+    pub(super) history_tables: &'static [HistoryTable],
 }
 
 const DEFAULTS: Tool = Tool {
@@ -54,10 +56,17 @@ const DEFAULTS: Tool = Tool {
     unsupported: None,
     placeholder: None,
     is_generic: false,
+    history_tables: &[],
 };
 
 /// Includes sqlx, Supabase, Postgrator, db-migrate and `docker-entrypoint-initdb.d`.
-static PLAIN: Tool = Tool { name: "plain SQL", select: order::plain, is_generic: true, ..DEFAULTS };
+static PLAIN: Tool = Tool {
+    name: "plain SQL",
+    history_tables: &[history_tables::SQLX],
+    select: order::plain,
+    is_generic: true,
+    ..DEFAULTS
+};
 static DUMP: Tool = Tool { name: "pg_dump", ..DEFAULTS };
 
 /// The first match wins, so the tools with the most specific signs come first.
@@ -100,6 +109,7 @@ pub(super) static TOOLS: &[Tool] = &[
     },
     Tool {
         name: "goose",
+        history_tables: &[history_tables::GOOSE],
         comment: Some(r"(?i)^--\s*\+goose\s"),
         up: Some(r"(?i)^--\s*\+goose\s+up\b"),
         down: Some(r"(?i)^--\s*\+goose\s+down\b"),
@@ -115,6 +125,7 @@ pub(super) static TOOLS: &[Tool] = &[
     },
     Tool {
         name: "dbmate",
+        history_tables: &[history_tables::DBMATE],
         comment: Some(r"^--\s*migrate:(?:up|down)\b"),
         select: order::numbered_by_name,
         up: Some(r"^--\s*migrate:up\b"),
@@ -166,6 +177,7 @@ pub(super) static TOOLS: &[Tool] = &[
     },
     Tool {
         name: "Flyway",
+        history_tables: &[history_tables::FLYWAY],
         path: Some(r"(?:^|/)[VBU][0-9][0-9._]*__[^/]*\.(?i:sql)$"),
         select: flyway::select,
         check_settings: flyway::check_settings,
@@ -174,6 +186,7 @@ pub(super) static TOOLS: &[Tool] = &[
     },
     Tool {
         name: "Prisma or Drizzle",
+        history_tables: &[history_tables::PRISMA],
         path: Some(r"(?:^|/)migration_lock\.toml$|(?:^|/)[0-9][^/]*/migration\.sql$"),
         select: order::prisma,
         ..DEFAULTS
@@ -187,6 +200,7 @@ pub(super) static TOOLS: &[Tool] = &[
     },
     Tool {
         name: "Diesel",
+        history_tables: &[history_tables::DIESEL],
         path: Some(r"(?:^|/)[0-9][^/]*/up\.sql$"),
         select: order::diesel,
         ..DEFAULTS
@@ -200,6 +214,7 @@ pub(super) static TOOLS: &[Tool] = &[
     },
     Tool {
         name: "golang-migrate or sqlx",
+        history_tables: &[history_tables::GOLANG_MIGRATE, history_tables::SQLX],
         path: Some(r"(?:^|/)[0-9][^/]*\.up\.sql$"),
         select: order::up_files,
         is_generic: true,

@@ -12,6 +12,8 @@ pub(super) enum Warning {
     Inexact { problem: String, fallback: Fallback },
     #[error("applied besides the migrations: {}", format_paths(.paths))]
     Added { paths: Vec<String> },
+    #[error("{place} uses the {kind} `{name}`, which no file creates; it is added if possible")]
+    Assumed { place: String, kind: &'static str, name: String },
     #[error("left out: {}", format_paths(.paths))]
     LeftOut { paths: Vec<String> },
 }
