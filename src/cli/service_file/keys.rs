@@ -12,10 +12,14 @@ use crate::suite::notation::is_same_keyword;
 pub(super) const SUBCOMMANDS: [&str; 2] = ["try", "chaos"];
 /// These select the file, or make the subcommand test no service.
 const ONLY_FLAGS: [&str; 6] = ["file", "no-file", "list", "print", "help", "version"];
+/// In `try`, these describe one invocation.
+const LOOP_FLAGS: [&str; 3] = ["last-failed", "watch", "shard"];
 /// In `chaos`, these belong to `--vary`, which reads no service file.
 const VARY_FLAGS: [&str; 6] = ["vary", "budget", "for", "against", "client-config", "fail-fast"];
 /// clap sees one value, which the option splits at commas itself.
 const COMMA_SEPARATED: [&str; 2] = ["effects", "seed"];
+/// In these `NAME=VALUE` options, a second value of a name would silently replace the first.
+const ONE_VALUE_PER_NAME: [&str; 4] = ["env", "header", "option", "producer-option"];
 
 /// How an option is written in YAML.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -48,8 +52,8 @@ pub(super) fn keys_of<'a>(parser: &'a Command, subcommand: &str) -> Vec<Key<'a>>
         Key { name, argument }
     };
     let keys = arguments.filter(|argument| !argument.is_hide_set()).map(to_key);
-    let is_for_vary = |name| subcommand == "chaos" && VARY_FLAGS.contains(&name);
-    keys.filter(|key| !ONLY_FLAGS.contains(&key.name) && !is_for_vary(key.name)).collect()
+    let own_flags: &[&str] = if subcommand == "chaos" { &VARY_FLAGS } else { &LOOP_FLAGS };
+    keys.filter(|key| !ONLY_FLAGS.contains(&key.name) && !own_flags.contains(&key.name)).collect()
 }
 
 impl<'a> Key<'a> {
@@ -84,6 +88,10 @@ impl<'a> Key<'a> {
     /// Whether the value is a command line, which can also be written as a list of words.
     pub(super) fn takes_command(self) -> bool {
         self.value_name().ends_with("COMMAND")
+    }
+
+    pub(super) fn has_one_value_per_name(self) -> bool {
+        ONE_VALUE_PER_NAME.contains(&self.name)
     }
 
     /// Whether a name needs no value, as in `NAME[=URL]`.

@@ -44,7 +44,11 @@ fn property(key: Key) -> Value {
         Form::Single | Form::Trailing => value,
         Form::CommaSeparated | Form::List => json!({"anyOf": [value, list]}),
         Form::Pairs => {
-            let mut entry_forms = vec![value.clone(), list.clone()];
+            let mut values = list.clone();
+            if key.has_one_value_per_name() {
+                values["maxItems"] = json!(1);
+            }
+            let mut entry_forms = vec![value.clone(), values];
             if key.allows_name_alone() {
                 entry_forms.push(json!({"type": "null"}));
             }

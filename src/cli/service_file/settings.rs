@@ -162,6 +162,12 @@ impl<'a> Reader<'a, '_> {
         let prefix = format!("{name}=");
         match value {
             YamlValue::Null if key.allows_name_alone() => self.check(key, path, name),
+            YamlValue::List(items) if items.len() > 1 && key.has_one_value_per_name() => {
+                let message = format!("`{name}` takes a single value, found a list");
+                let help = "write one string in the form that its reader expects, such as 'a,b'";
+                self.report(Rule::WrongType, path, message, Some(help.to_owned()));
+                Vec::new()
+            }
             YamlValue::List(items) if !key.takes_command() && !items.is_empty() => {
                 let mut values = Vec::new();
                 for (index, item) in items.iter().enumerate() {

@@ -138,6 +138,9 @@ fn the_schema_agrees_with_the_reader() {
     let validator = jsonschema::draft202012::new(&schema::schema(&definition())).expect("a schema");
     for (keys, is_valid) in [
         ("env: {A: 1}\ntopic: a\ntimeout: 60\nchaos: {duration: 2m, faults: [kill]}", true),
+        ("env: {A: [b]}\nhttp-read: {pay: [GET /a, GET /b]}", true),
+        ("env: {A: [b, c]}", false),
+        ("header: {A: [b, c]}", false),
         ("timeout: soon", false),
         ("seed: 1", false),
         ("list: true", false),
