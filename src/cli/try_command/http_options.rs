@@ -1,17 +1,26 @@
 //! The options of `try` and `chaos` that replace the HTTP APIs of a service with recording
 //! endpoints.
 
+use std::fs::File;
+use std::io::Read as _;
+use std::path::Path;
+
 use clap::Args;
 
+use crate::names::encoding;
 use crate::suite::endpoint::{EndpointSpec, RouteResponse};
 use crate::suite::program::ProgramSpec;
+
+/// A body is saved in the generated suite, whose size is limited.
+const MAX_BODY_KIB: u64 = 64;
 
 #[derive(Debug, Default, PartialEq, Eq, Args)]
 pub(crate) struct HttpOptions {
     /// Start a recording HTTP endpoint at `{http:NAME}`, and compare its effects (repeatable).
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
     http: Vec<String>,
-    /// Respond to a route, as in `pay=POST /charges 201 {"id":"{id}"}` (repeatable).
+    /// Respond to a route, as in `pay=POST /charges 201 {"id":"{id}"}` (repeatable). A body
+    /// `@FILE` is read from that text file, of up to 64 KiB. Write `@@` for a leading `@`.
     #[arg(long, value_name = "NAME=ROUTE STATUS [BODY]")]
     http_response: Vec<String>,
     /// Forward an endpoint's other requests to your own mock server (repeatable).
@@ -95,8 +104,33 @@ fn parse_response(text: &str) -> Result<RouteResponse, String> {
         "invalid --http-response: expected NAME=METHOD PATH STATUS [BODY], as in \
          `pay=POST /charges 201 {}`",
     )?;
-    let body = words.next().map(str::to_owned);
+    let body = words.next().map(resolve_body).transpose()?;
     Ok(RouteResponse { route: format!("{method} {path}"), status, body })
+}
+
+fn resolve_body(text: &str) -> Result<String, String> {
+    match text.trim_start().strip_prefix('@') {
+        None => Ok(text.to_owned()),
+        Some(literal) if literal.starts_with('@') => Ok(literal.to_owned()),
+        Some(path) => read_body(Path::new(path)).map_err(|problem| {
+            format!("cannot read the body `{}` of --http-response: {problem}", path.escape_debug())
+        }),
+    }
+}
+
+fn read_body(path: &Path) -> Result<String, String> {
+    if !path.is_file() {
+        return Err(String::from("no such file; write `@@` if the body itself starts with `@`"));
+    }
+    let max_bytes = MAX_BODY_KIB << 10;
+    let mut bytes = Vec::new();
+    let read = File::open(path).and_then(|file| file.take(max_bytes + 1).read_to_end(&mut bytes));
+    let length = read.map_err(|error| error.to_string())?;
+    let advice = "serve it from a mock with --http-forward";
+    if length as u64 > max_bytes {
+        return Err(format!("it is larger than {MAX_BODY_KIB} KiB; {advice}"));
+    }
+    encoding::decode(&bytes).map_err(|problem| format!("{problem}; or {advice}"))
 }
 
 #[cfg(test)]
@@ -124,9 +158,21 @@ mod tests {
     }
 
     #[test]
+    fn a_body_is_read_from_a_file_of_limited_size() {
+        let file = tempfile::NamedTempFile::new().expect("a file");
+        let body = format!("@{}", file.path().display());
+        std::fs::write(&file, "{}\n").expect("written");
+        assert_eq!(resolve_body(&body).as_deref(), Ok("{}\n"));
+        std::fs::write(&file, "a".repeat(65 << 10)).expect("written");
+        assert!(resolve_body(&body).expect_err("too large").contains("64 KiB"));
+        assert_eq!(resolve_body("@@a").as_deref(), Ok("@a"));
+    }
+
+    #[test]
     fn a_mistake_names_its_option() {
         for (response, expected) in [
             ("POST /charges 200 a=b", "invalid --http-response: start it with"),
+            ("pay=POST /charges 200 @gone.json", "`gone.json` of --http-response: no such file"),
             ("sms=POST /send 200", "add `--http sms`"),
             ("pay=POST /charges {}", "expected NAME=METHOD PATH STATUS"),
         ] {
