@@ -47,6 +47,8 @@ pub(crate) enum RowChange {
         events: BTreeSet<String>,
         expected: usize,
         actual: usize,
+        /// For an unexpected row, how it differs from the most similar expected one.
+        differing: Vec<FieldChange>,
     },
     /// One column of the row with this key has another value.
     Value {
@@ -57,6 +59,13 @@ pub(crate) enum RowChange {
         /// The event whose amount equals the difference between the two numbers.
         off_by_event: Option<String>,
     },
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct FieldChange {
+    pub(crate) column: String,
+    pub(crate) expected: String,
+    pub(crate) actual: String,
 }
 
 impl StateSpec {

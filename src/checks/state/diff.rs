@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::EventAttribution;
-use super::changes::RowChange;
+use super::changes::{FieldChange, RowChange};
 use super::metadata::is_delivery_metadata;
 use crate::checks::format_count;
 use crate::evidence::History;
@@ -11,6 +11,8 @@ use crate::evidence::event::table::{EVENT_COLUMN, Row, Table, TableKind, is_with
 
 /// Stands for an ignored value that must still be present.
 const ANY: &str = "(any value)";
+/// Bounds the search for the expected row that is most like an unexpected one.
+const MAX_COUNTERPARTS: usize = 20;
 
 /// A row's values by column, after masking.
 type MaskedRow<'a> = BTreeMap<&'a str, &'a str>;
@@ -224,11 +226,48 @@ impl ColumnMask {
                 rows(first).iter().flat_map(|row| &row.events).collect();
             extra.retain(|_, group| group[0].events.iter().any(|id| expected_events.contains(id)));
         }
-        for (values, group) in extra {
-            differences.push(wrong_count(first, values, group, &[]));
-        }
+        differences.extend(unexpected_rows(first, extra, [&actual, &expected]));
         Ok(differences)
     }
+}
+
+/// Compares each row with the expected ones of its events, or else with the missing ones.
+fn unexpected_rows<'a>(
+    table: &Table,
+    extra: BTreeMap<&MaskedRow<'a>, &Vec<&'a Row>>,
+    [actual, expected]: [&RowGroups<'a>; 2],
+) -> Vec<Difference> {
+    if extra.is_empty() {
+        return Vec::new();
+    }
+    let mut counterparts: BTreeMap<&BTreeSet<String>, Vec<&MaskedRow<'a>>> = BTreeMap::new();
+    for (values, group) in expected {
+        if !group[0].events.is_empty() || !actual.contains_key(values) {
+            counterparts.entry(&group[0].events).or_default().push(values);
+        }
+    }
+    let mut differences = Vec::new();
+    for (values, group) in extra {
+        let mut difference = wrong_count(table, values, group, &[]);
+        if let RowChange::Count { differing, .. } = &mut difference.change {
+            let candidates = counterparts.get(&group[0].events).into_iter().flatten();
+            let changes = candidates.take(MAX_COUNTERPARTS).map(|row| changed_fields(values, row));
+            *differing = changes.min_by_key(Vec::len).unwrap_or_default();
+        }
+        differences.push(difference);
+    }
+    differences
+}
+
+fn changed_fields(actual: &MaskedRow<'_>, expected: &MaskedRow<'_>) -> Vec<FieldChange> {
+    let columns: BTreeSet<&str> = actual.keys().chain(expected.keys()).copied().collect();
+    let changed = columns.into_iter().filter(|column| actual.get(column) != expected.get(column));
+    let change = |column: &str| FieldChange {
+        column: column.to_owned(),
+        expected: expected.get(column).copied().unwrap_or("NULL").to_owned(),
+        actual: actual.get(column).copied().unwrap_or("NULL").to_owned(),
+    };
+    changed.map(change).collect()
 }
 
 /// The text that identifies a row in every run: its primary key, or else its events.
@@ -275,6 +314,7 @@ fn wrong_count(
         events: actual.iter().chain(expected).flat_map(|row| row.events.iter().cloned()).collect(),
         expected: expected.len(),
         actual: actual.len(),
+        differing: Vec::new(),
     };
     Difference { text, events, change }
 }
@@ -287,11 +327,9 @@ fn changed_columns(
     group: &[&Row],
     history: &History,
 ) -> Vec<Difference> {
-    let columns: BTreeSet<&str> = actual.keys().chain(expected.keys()).copied().collect();
     let mut differences = Vec::new();
-    for column in columns.into_iter().filter(|column| actual.get(column) != expected.get(column)) {
-        let actual_value = actual.get(column).copied().unwrap_or("NULL");
-        let expected_value = expected.get(column).copied().unwrap_or("NULL");
+    for field in changed_fields(actual, expected) {
+        let FieldChange { column, expected: expected_value, actual: actual_value } = field;
         let mut text =
             format!("{label}.{column} for {key} is {actual_value}, expected {expected_value}");
         let mut events = EventAttribution::default();
@@ -306,9 +344,9 @@ fn changed_columns(
         text += &writers_suffix(group);
         let change = RowChange::Value {
             key: key.to_owned(),
-            column: column.to_owned(),
-            expected: expected_value.to_owned(),
-            actual: actual_value.to_owned(),
+            column,
+            expected: expected_value,
+            actual: actual_value,
             off_by_event: events.off_by_amount.first().cloned(),
         };
         differences.push(Difference { text, events, change });

@@ -136,7 +136,12 @@ impl Disclosure<'_> {
         if !self.is_control {
             // The order of digests is random, but a report should list the same rows in every run.
             differences.sort_by_cached_key(|difference| self.with_originals(&difference.text));
-            texts.extend(differences.into_iter().take(MAX_LISTED).map(|listed| listed.text));
+            for listed in differences.into_iter().take(MAX_LISTED) {
+                if let RowChange::Count { differing, .. } = listed.change {
+                    texts.extend(differing.into_iter().map(|field| field.expected));
+                }
+                texts.push(listed.text);
+            }
         }
         texts
     }

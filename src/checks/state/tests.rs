@@ -111,6 +111,7 @@ fn changes_list_the_differing_rows_of_each_table() {
     let copies = |expected, actual| RowChange::Count {
         fields: vec![String::from("o=e-1")],
         events: BTreeSet::from([String::from("e-1")]),
+        differing: Vec::new(),
         expected,
         actual,
     };
