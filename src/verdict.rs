@@ -23,11 +23,13 @@ mod control;
 #[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) mod corrections;
 pub mod crash_map;
+pub(crate) mod diagnosis;
 mod facts;
 mod hang;
 mod known_issues;
 pub(crate) mod liveness;
 mod metrics;
+pub(crate) mod notes;
 pub(crate) mod notices;
 mod pass_rate;
 mod pending_publishes;
@@ -48,7 +50,7 @@ mod validity;
 pub use run_report::{cell_has_failed, judge};
 #[cfg(feature = "servers")]
 pub(crate) use run_report::{cell_has_failed_from, cell_outcome, judge_cell, lacks_only_its_fault};
-pub(crate) use run_report::{count_outcomes, judge_from};
+pub(crate) use run_report::{count_outcomes, judge_with_notes};
 
 /// Version of the report document.
 pub const REPORT_VERSION: u32 = 2;

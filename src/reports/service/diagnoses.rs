@@ -1,273 +1,249 @@
-//! The likely causes of failures and their usual fixes. One bug fails many scenarios, so a cause is
-//! recognised by its symptom and by which scenarios show it.
+//! The sentences for a diagnosis: its headline, its cause and the usual fix.
 
-use self::Classes::{All, Only};
-use super::FaultClass::{
-    self, BadMessage, BrokerOutage, Call, DeadLetter, Duplicate, FailedAck, InterruptedRetry,
-    KilledAtAck, KilledAtCommit, KilledAtWork, LastingSqlError, NewGroup, Partitions, Publish,
-    Rebalance, Replay, SecondInstance, Sigterm, SlowCommit, SqlError,
-};
-use super::symptom::Symptom;
+mod evidence;
 
-/// A set of scenarios.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Classes {
-    All,
-    Only(&'static [FaultClass]),
+pub(crate) use self::evidence::stall_lines;
+use crate::verdict::diagnosis::{CauseKind, Diagnosis, Symptom};
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Advice {
+    pub(crate) cause: String,
+    /// What the history of the affected event shows.
+    pub(crate) evidence: String,
+    pub(crate) fix: String,
 }
 
-pub(super) struct Diagnosis {
-    pub(super) headline: &'static str,
-    pub(super) symptoms: &'static [Symptom],
-    /// The diagnosis applies if one of these scenarios has one of the symptoms.
-    pub(super) shown_by: Classes,
-    /// It then also accounts for the same symptoms in these.
-    pub(super) also_explains: Classes,
-    /// A scenario that must have passed, to rule out a simpler cause.
-    pub(super) needs_pass: Option<FaultClass>,
-    pub(super) cause: &'static str,
-    pub(super) fix: &'static str,
+pub(crate) fn headline(diagnosis: &Diagnosis) -> &'static str {
+    let kind = diagnosis.cause.as_ref().map(|cause| cause.kind);
+    let is_repeated = kind.is_some_and(|kind| kind != CauseKind::OldEventApplied);
+    match diagnosis.symptom {
+        Symptom::Stuck => "the service stalls or is in a crash loop",
+        Symptom::Lost => "events are lost",
+        Symptom::Duplicated => "events are processed twice",
+        Symptom::Overwritten if is_repeated => "events are processed twice",
+        Symptom::Overwritten | Symptom::WrongValue => "rows have stale or wrong values",
+        Symptom::WrongMessage => "published messages say something else",
+        Symptom::AttemptsOnly => "only a log or a counter differs",
+        Symptom::Other => "a check failed",
+    }
 }
 
-/// A recent event is delivered or retried again, with no second instance.
-const REDELIVERY: Classes = Only(&[
-    Duplicate,
-    KilledAtWork,
-    KilledAtCommit,
-    KilledAtAck,
-    Sigterm,
-    SqlError,
-    BrokerOutage,
-    Partitions,
-]);
-const OLD_EVENTS: Classes = Only(&[Replay]);
-const TWO_INSTANCES: Classes = Only(&[SecondInstance, SlowCommit, InterruptedRetry]);
-const LASTING_ERRORS: Classes = Only(&[LastingSqlError]);
-/// Scenarios that include a database error, and so also fail if errors are handled wrongly.
-const WITH_ERRORS: Classes = Only(&[LastingSqlError, InterruptedRetry, Partitions]);
+/// `None` if the history shows no cause.
+pub(crate) fn advice(diagnosis: &Diagnosis) -> Option<Advice> {
+    let likely = diagnosis.cause.as_ref()?;
+    let Sentences { cause, fix } = sentences(likely.kind);
+    let evidence = evidence::describe(likely, diagnosis.symptom);
+    Some(Advice { cause: cause.to_owned(), evidence, fix: fix.to_owned() })
+}
 
-const OTHER: Diagnosis = Diagnosis {
-    headline: "a check failed",
-    symptoms: &[Symptom::Other],
-    shown_by: All,
-    also_explains: Only(&[]),
-    needs_pass: None,
-    cause: "",
-    fix: "",
+struct Sentences {
+    cause: &'static str,
+    fix: &'static str,
+}
+
+fn sentences(kind: CauseKind) -> Sentences {
+    match kind {
+        CauseKind::AckBeforeWork => ACK_BEFORE_WORK,
+        CauseKind::SplitCommit => SPLIT_COMMIT,
+        CauseKind::DualWrite => DUAL_WRITE,
+        CauseKind::MarkedBeforeWork => MARKED_BEFORE_WORK,
+        CauseKind::SkippedOnRedelivery => SKIPPED_ON_REDELIVERY,
+        CauseKind::AckAfterError => ACK_AFTER_ERROR,
+        CauseKind::DroppedAfterRetries => DROPPED_AFTER_RETRIES,
+        CauseKind::UnconfirmedPublish => UNCONFIRMED_PUBLISH,
+        CauseKind::DeadLetterNotStored => DEAD_LETTER_NOT_STORED,
+        CauseKind::AckCoversUnstarted => ACK_COVERS_UNSTARTED,
+        CauseKind::AckAtShutdown => ACK_AT_SHUTDOWN,
+        CauseKind::SkippedWithDuplicates => SKIPPED_WITH_DUPLICATES,
+        CauseKind::StartsAtEnd => STARTS_AT_END,
+        CauseKind::CursorSkipsRow => CURSOR_SKIPS_ROW,
+        CauseKind::WriteUndone => WRITE_UNDONE,
+        CauseKind::Overtaken => OVERTAKEN,
+        CauseKind::WriteOutsideDeduplication => WRITE_OUTSIDE_DEDUPLICATION,
+        CauseKind::OldEventApplied => OLD_EVENT_APPLIED,
+        CauseKind::NotIdempotent => NOT_IDEMPOTENT,
+        CauseKind::RepeatedCall => REPEATED_CALL,
+        CauseKind::RetryRepeatsWrite => RETRY_REPEATS_WRITE,
+        CauseKind::ConcurrentDuplicate => CONCURRENT_DUPLICATE,
+        CauseKind::QueueSurvivesRebalance => QUEUE_SURVIVES_REBALANCE,
+        CauseKind::StaleState => STALE_STATE,
+        CauseKind::RetryChangesMessage => RETRY_CHANGES_MESSAGE,
+        CauseKind::DuplicateFails => DUPLICATE_FAILS,
+        CauseKind::MissingRollback => MISSING_ROLLBACK,
+        CauseKind::NoRetry => NO_RETRY,
+    }
+}
+
+const ACK_BEFORE_WORK: Sentences = Sentences {
+    cause: "The event is acknowledged before its work is finished.",
+    fix: "Acknowledge an event, or store its offset, only after its last write has succeeded. That \
+        also applies to work in another thread or in a retry queue.",
 };
 
-const DUPLICATED: Diagnosis = Diagnosis {
-    headline: "events are processed twice",
-    symptoms: &[Symptom::Duplicated, Symptom::Overwritten],
-    cause: "The handler is not idempotent, and delivery is at-least-once.",
-    fix: "Record the event id atomically with the writes, and skip an id that is already there: in \
-        SQL, with a unique constraint. In an HTTP call, send the id as the idempotency key.",
-    ..OTHER
+const SPLIT_COMMIT: Sentences = Sentences {
+    cause: "The event's writes are split over several transactions, and a retry skips the rest \
+        once the first is committed.",
+    fix: "Record the event id and make all of its writes in one transaction, with one commit at \
+        the end.",
 };
 
-const REPEATED_CALL: Diagnosis = Diagnosis {
-    shown_by: Only(&[Call]),
-    cause: "Work is repeated when the outcome of an HTTP call is unknown or a failure.",
-    fix: "Send an idempotency key that is the same in every attempt, such as the event id. If your \
-        API takes it elsewhere than in `Idempotency-Key`, pass --http-key. Make the writes before \
-        the call idempotent too.",
-    ..DUPLICATED
+const DUAL_WRITE: Sentences = Sentences {
+    cause: "A dual write: the database commit marks the event as done, so a retry skips its effect \
+        outside the database.",
+    fix: "Write an outbox row in the same transaction, and send it from there. Or repeat the other \
+        effect for a duplicate too, with the event id as its idempotency key.",
 };
 
-const LOST: Diagnosis = Diagnosis {
-    headline: "events are lost",
-    symptoms: &[Symptom::Lost],
-    cause: "The event was acknowledged or skipped although its work was not done.",
-    fix: "Acknowledge an event, or commit its offset, only after all of its writes are committed.",
-    ..OTHER
+const MARKED_BEFORE_WORK: Sentences = Sentences {
+    cause: "The event's row is marked or deleted before its work is done, and is not picked up \
+        again.",
+    fix: "Mark or delete the row only after the work has succeeded, or in the same transaction.",
 };
 
-const WRONG_VALUE: Diagnosis = Diagnosis {
-    headline: "rows have stale or wrong values",
-    symptoms: &[Symptom::WrongValue],
-    cause: "The result depends on state in memory, or on the order in which events are retried.",
-    fix: "Compute each value from the database, inside the transaction that writes it. Process \
-        the events of one key in order.",
-    ..OTHER
+const SKIPPED_ON_REDELIVERY: Sentences = Sentences {
+    cause: "The redelivered event is skipped without a query, although its first attempt did not \
+        finish.",
+    fix: "Mark an event as seen only when its work has succeeded, ideally in the same transaction. \
+        A mark in memory or in another store is not rolled back.",
 };
 
-const STUCK: Diagnosis = Diagnosis {
-    headline: "the service stalls or is in a crash loop",
-    symptoms: &[Symptom::Stuck],
-    cause: "The service does not recover from the fault, or cannot process a redelivered event.",
-    fix: "After an error, roll back, reconnect and retry, or exit. Treat an event that is already \
-        processed as a success, and acknowledge it.",
-    ..OTHER
+const ACK_AFTER_ERROR: Sentences = Sentences {
+    cause: "The event is acknowledged after an error, although the failed work never succeeded.",
+    fix: "After an error, roll back and retry, nack the event or exit. Do not mark it as seen, \
+        acknowledge it or commit a later offset until it has succeeded.",
 };
 
-/// In order of precedence. The last diagnosis of each symptom is shown by all scenarios.
-pub(super) const DIAGNOSES: &[Diagnosis] = &[
-    Diagnosis {
-        shown_by: Only(&[KilledAtCommit]),
-        also_explains: All,
-        needs_pass: Some(KilledAtWork),
-        cause: "The event counts as done before all of its writes are committed.",
-        fix: "Record the event id and make all writes in one transaction, and acknowledge after \
-            its commit. Publish through an outbox table in that transaction.",
-        ..LOST
-    },
-    Diagnosis {
-        shown_by: Only(&[KilledAtWork, KilledAtCommit, KilledAtAck]),
-        also_explains: All,
-        cause: "The event is acknowledged, or marked as seen in another store, before its writes \
-            are committed.",
-        fix: "Do both only after the database commit. Turn auto-commit off, or store an \
-            offset only when its handler has finished, also if handlers run in the background.",
-        ..LOST
-    },
-    Diagnosis {
-        shown_by: Only(&[SqlError]),
-        also_explains: WITH_ERRORS,
-        cause: "A database error is swallowed, and the event is acknowledged or skipped anyway.",
-        fix: "After an error, roll back and retry the whole transaction, nack the event or exit. \
-            Do not mark it as seen, or commit a later offset, until it has succeeded.",
-        ..LOST
-    },
-    Diagnosis {
-        shown_by: Only(&[Call]),
-        also_explains: Only(&[InterruptedRetry, Partitions]),
-        cause: "The event counts as done although its HTTP call has failed or was never made.",
-        fix: "Check the status of each response, and retry with the same idempotency key or exit. \
-            Record the event as done, and acknowledge it, only after the call has succeeded.",
-        ..LOST
-    },
-    Diagnosis {
-        shown_by: LASTING_ERRORS,
-        also_explains: WITH_ERRORS,
-        cause: "The retries run out while the error lasts, or later events are committed past it.",
-        fix: "Retry with a backoff until the database is back, or exit. If the service gives up, \
-            it must dead-letter the event before it acknowledges it or commits a later offset.",
-        ..LOST
-    },
-    Diagnosis {
-        shown_by: Only(&[Publish]),
-        also_explains: Only(&[BrokerOutage, InterruptedRetry, Partitions, Sigterm]),
-        cause: "A message counts as published before the broker has acknowledged it.",
-        fix: "Wait for the result of each publish, and check it, before you acknowledge the input \
-            or mark the outbox row as sent. A retry must publish again. After an aborted \
-              transaction, seek back to the committed offsets.",
-        ..LOST
-    },
-    Diagnosis {
-        shown_by: Only(&[Sigterm, InterruptedRetry, SecondInstance, Rebalance]),
-        cause: "An unfinished event is acknowledged at a shutdown or rebalance, or during a retry.",
-        fix: "Commit only the offsets of finished events, also on close and when partitions are \
-            revoked. An interrupted retry must leave its event unacknowledged.",
-        ..LOST
-    },
-    Diagnosis {
-        shown_by: Only(&[NewGroup]),
-        cause: "A group without committed offsets starts at the end of the topic.",
-        fix: "Set auto.offset.reset=earliest, or on Pulsar the initial position Earliest.",
-        ..LOST
-    },
-    Diagnosis {
-        shown_by: Only(&[Partitions]),
-        cause: "A commit includes fetched records of other partitions that were not processed.",
-        fix: "Commit explicit offsets for each partition, or commit only after the whole poll.",
-        ..LOST
-    },
-    Diagnosis {
-        shown_by: Only(&[DeadLetter]),
-        cause: "The event is acknowledged although its dead letter was not stored.",
-        fix: "Wait for the broker to acknowledge the dead letter, and retry or exit if it does \
-            not. On Pulsar, give the DLQ a subscription (initialSubscriptionName).",
-        ..LOST
-    },
-    Diagnosis {
-        shown_by: Only(&[SlowCommit]),
-        cause: "A reader assumes that rows become visible in the order of their ids or timestamps.",
-        fix: "Mark or delete each row when it is done, instead of keeping the highest id as a \
-            cursor. An earlier transaction can commit after a later one.",
-        ..LOST
-    },
-    Diagnosis {
-        shown_by: Only(&[BadMessage]),
-        cause: "One bad message makes the service drop the good events of its batch.",
-        fix: "Catch the error for each message, set only that one aside, and process the others.",
-        ..LOST
-    },
-    LOST,
-    Diagnosis { also_explains: All, needs_pass: Some(Duplicate), ..REPEATED_CALL },
-    Diagnosis {
-        shown_by: REDELIVERY,
-        also_explains: All,
-        needs_pass: Some(Duplicate),
-        cause: "The check for duplicates is in memory, or is committed apart from the writes.",
-        ..DUPLICATED
-    },
-    Diagnosis { shown_by: REDELIVERY, also_explains: All, ..DUPLICATED },
-    REPEATED_CALL,
-    Diagnosis {
-        symptoms: &[Symptom::Overwritten, Symptom::WrongValue],
-        shown_by: OLD_EVENTS,
-        also_explains: All,
-        cause: "An old event is applied again after newer ones.",
-        fix: "Store the event's version in the row, and update only if the new one is higher. For \
-            a sum, record every event id under a unique constraint in the same transaction.",
-        ..WRONG_VALUE
-    },
-    Diagnosis {
-        shown_by: TWO_INSTANCES,
-        also_explains: Only(&[Rebalance]),
-        cause: "A check-then-insert race: two instances both find that the event is new.",
-        fix: "Let a unique constraint on the event id decide, instead of a SELECT: insert the id \
-            first, in the same transaction, and skip the writes if it is already there.",
-        ..DUPLICATED
-    },
-    Diagnosis {
-        shown_by: Only(&[Rebalance]),
-        cause: "Events stay queued in memory after their partition is revoked, and arrive again.",
-        fix: "Drop or finish the queued events of a partition when it is revoked.",
-        ..DUPLICATED
-    },
-    Diagnosis {
-        shown_by: Only(&[FailedAck]),
-        cause: "A failed ACK, or the rebalance after it, makes the service repeat finished work.",
-        ..DUPLICATED
-    },
-    Diagnosis {
-        shown_by: OLD_EVENTS,
-        cause: "The handler recognises only recent events as duplicates, or none.",
-        ..DUPLICATED
-    },
-    DUPLICATED,
-    Diagnosis {
-        shown_by: Only(&[SecondInstance, SlowCommit, InterruptedRetry, Rebalance]),
-        cause: "An instance writes from a cache or an earlier read, after another changed the row.",
-        fix: "Clear cached state when partitions are assigned or revoked. Update rows in place \
-            (SET total = total + …), or lock them before you read them.",
-        ..WRONG_VALUE
-    },
-    WRONG_VALUE,
-    Diagnosis {
-        headline: "published messages say something else",
-        symptoms: &[Symptom::WrongMessage],
-        cause: "A redelivered or retried event gets another message than its first attempt.",
-        fix: "Store the message with the event's writes, and publish the stored one for a \
-            duplicate. If a retry may change a field, pass `--ignore TOPIC.value.FIELD`.",
-        ..OTHER
-    },
-    Diagnosis {
-        shown_by: Only(&[Duplicate, Replay]),
-        also_explains: All,
-        cause: "A duplicate makes the handler fail every time, often on a unique constraint.",
-        fix: "Treat an event that is already processed as a success, and acknowledge it.",
-        ..STUCK
-    },
-    STUCK,
-    Diagnosis {
-        headline: "only a log or a counter differs",
-        symptoms: &[Symptom::AttemptsOnly],
-        cause: "The service records each attempt. All other tables and columns are right.",
-        fix: "If each event must count only once, write this in the transaction that checks for \
-            duplicates.",
-        ..OTHER
-    },
-    OTHER,
-];
+const DROPPED_AFTER_RETRIES: Sentences = Sentences {
+    cause: "The event is dropped: any retries end while the error lasts, and it is acknowledged \
+        anyway.",
+    fix: "Retry with a backoff until the server is back, or exit. If the service gives up, it must \
+        dead-letter the event before it acknowledges it or commits a later offset.",
+};
+
+const UNCONFIRMED_PUBLISH: Sentences = Sentences {
+    cause: "The event counts as done although the broker has not confirmed its publish.",
+    fix: "Wait for the result of each publish and check it, before you acknowledge the input or \
+        mark the row as sent. A flush alone may not report a failure. After a failure, publish \
+        again or exit.",
+};
+
+const DEAD_LETTER_NOT_STORED: Sentences = Sentences {
+    cause: "The event is acknowledged although its dead letter was not stored.",
+    fix: "Wait for the broker to acknowledge the dead letter, and retry or exit if it does not. On \
+        Pulsar, give the DLQ a subscription (initialSubscriptionName).",
+};
+
+const ACK_COVERS_UNSTARTED: Sentences = Sentences {
+    cause: "An ACK or offset commit covers events that were fetched but not yet started.",
+    fix: "Acknowledge only finished events: name the message, or the offset of each partition. A \
+        commit without arguments covers everything that the client has returned.",
+};
+
+const ACK_AT_SHUTDOWN: Sentences = Sentences {
+    cause: "The service acknowledges a failed event just before it exits.",
+    fix: "Acknowledge only finished events, also when the consumer closes. An error or an \
+        interrupted retry must leave its event unacknowledged.",
+};
+
+const SKIPPED_WITH_DUPLICATES: Sentences = Sentences {
+    cause: "A new event is skipped together with the duplicates in its batch.",
+    fix: "Detect duplicates for each event, by its id or offset. A redelivered batch can contain \
+        other events than the first time.",
+};
+
+const STARTS_AT_END: Sentences = Sentences {
+    cause: "A group or subscription without a saved position starts at the end of the topic.",
+    fix: "Set auto.offset.reset=earliest, or on Pulsar the initial position Earliest.",
+};
+
+const CURSOR_SKIPS_ROW: Sentences = Sentences {
+    cause: "The relay passes over a row that was committed after a later one.",
+    fix: "Mark or delete each row when it is done, instead of keeping the highest id or timestamp \
+        as a cursor.",
+};
+
+const WRITE_UNDONE: Sentences = Sentences {
+    cause: "The service deletes what it had written for the event, and never writes it again.",
+    fix: "Keep committed work, and skip the duplicate if one arrives. A failed ACK does not \
+        guarantee a redelivery.",
+};
+
+const OVERTAKEN: Sentences = Sentences {
+    cause: "A newer event of the same key is applied while the failed event waits for its retry.",
+    fix: "Retry in place, or hold back the later events of the key. Otherwise the result must not \
+        depend on their order: detect duplicates by id and not by version.",
+};
+
+const WRITE_OUTSIDE_DEDUPLICATION: Sentences = Sentences {
+    cause: "The check for duplicates does not cover all writes: one happens once, and another is \
+        repeated.",
+    fix: "Insert the event id first, under a unique constraint. Make all other writes in the same \
+        transaction, and only if the id was new.",
+};
+
+const OLD_EVENT_APPLIED: Sentences = Sentences {
+    cause: "An old event is applied again after a newer one, and overwrites its value.",
+    fix: "Store the event's version in the row, and update only if the new one is higher. Or \
+        record every event id under a unique constraint in the same transaction.",
+};
+
+const NOT_IDEMPOTENT: Sentences = Sentences {
+    cause: "The handler is not idempotent: a redelivered event is applied again.",
+    fix: "Record every event id atomically with the writes, and skip an id that is already there: \
+        in SQL, with a unique constraint. Ids in memory do not survive a restart or a rebalance.",
+};
+
+const REPEATED_CALL: Sentences = Sentences {
+    cause: "An HTTP call is repeated, and the API cannot recognise it as the same request.",
+    fix: "Use the same URL and idempotency key in every attempt, such as the event id. If your API \
+        takes the key elsewhere than in `Idempotency-Key`, pass --http-key.",
+};
+
+const RETRY_REPEATS_WRITE: Sentences = Sentences {
+    cause: "A retry repeats a write that was already committed.",
+    fix: "Record the event id under a unique constraint in the transaction of the writes, and \
+        check it in every attempt. A commit can succeed although its response is lost.",
+};
+
+const CONCURRENT_DUPLICATE: Sentences = Sentences {
+    cause: "A race: two instances process the event at the same time, and both treat it as new.",
+    fix: "Let a unique constraint on the event id decide, because a SELECT cannot: insert the id \
+        first, in the same transaction, and skip the writes if it is already there.",
+};
+
+const QUEUE_SURVIVES_REBALANCE: Sentences = Sentences {
+    cause: "A fetched event stays queued through a rebalance and is fetched again, and both copies \
+        are applied.",
+    fix: "Drop or finish the queued events of a partition when it is revoked, or skip duplicates \
+        with a unique constraint on the event id.",
+};
+
+const STALE_STATE: Sentences = Sentences {
+    cause: "An instance writes from stale state, such as a cache, after another instance has \
+        changed the row.",
+    fix: "Clear cached state when partitions are assigned or revoked. Update rows in place (SET \
+        total = total + …), or lock them before you read them.",
+};
+
+const RETRY_CHANGES_MESSAGE: Sentences = Sentences {
+    cause: "A retry or redelivery sends other content than a first attempt does.",
+    fix: "Build the same message or request in every attempt, or store it with the event's writes \
+        and send the stored one. If a retry may change a field, name it in `--ignore`.",
+};
+
+const DUPLICATE_FAILS: Sentences = Sentences {
+    cause: "The event is already stored, and its redelivery fails on that conflict.",
+    fix: "Treat an event that is already processed as a success, and acknowledge it: in SQL, with \
+        ON CONFLICT DO NOTHING.",
+};
+
+const MISSING_ROLLBACK: Sentences = Sentences {
+    cause: "The service keeps using a transaction that an error has aborted.",
+    fix: "Roll back after every error, and then retry the whole transaction.",
+};
+
+const NO_RETRY: Sentences = Sentences {
+    cause: "After a failed request the service keeps running, but no retry reaches the server.",
+    fix: "After an error, reconnect and retry, or exit. Check that the error does not end only the \
+        consumer's thread.",
+};

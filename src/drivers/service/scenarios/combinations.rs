@@ -10,10 +10,9 @@ use crate::drivers::service::matrix::{
 };
 use crate::names::BrokerKind;
 use crate::names::interaction::{Dependency, Operation};
-use crate::reports::service::FaultClass;
 use crate::spec::FaultSpec;
 use crate::spec::duration::DurationSpec;
-use crate::spec::interaction::{Action, InteractionFault};
+use crate::spec::interaction::InteractionFault;
 use crate::spec::outage::Interruption;
 use crate::spec::withhold::WithheldResource;
 
@@ -48,7 +47,7 @@ impl Scenarios<'_> {
                 released_id: released.map(|id| id.text),
                 is_default: status == Status::Runs,
                 is_prelude: builder.is_prelude(),
-                ..Candidate::new(builder.scenario(), builder.class())
+                ..Candidate::new(builder.scenario())
             };
             candidates.push((combination, candidate));
         }
@@ -241,33 +240,5 @@ impl Builder<'_> {
             && position == disruption.positions()[0]
             && matches!(self.matrix.flow.setting, Setting::Normal)
             && !self.matrix.can_lose_ack(self.combination)
-    }
-
-    fn class(&self) -> FaultClass {
-        let flow = &self.matrix.flow;
-        let Combination { step, disruption, position } = self.combination;
-        let interaction = &flow.steps[step].interaction;
-        let is_kill = matches!(disruption.action(), Action::KillBefore | Action::KillAfter);
-        match (disruption, interaction.dependency, interaction.operation) {
-            _ if position == Position::NewGroup => FaultClass::NewGroup,
-            (Disruption::FailingThen(_), ..) => FaultClass::InterruptedRetry,
-            (Disruption::Rebalance, ..) => FaultClass::Rebalance,
-            (Disruption::Takeover, ..) => FaultClass::SecondInstance,
-            (Disruption::Slow, ..) if position == Position::Backlog => FaultClass::SlowCommit,
-            _ if position == Position::Backlog => FaultClass::Partitions,
-            (Disruption::Sigterm, ..) => FaultClass::Sigterm,
-            (Disruption::Slow, ..) => FaultClass::Delay,
-            (_, Dependency::Http, _) => FaultClass::Call,
-            (_, _, Operation::Publish) if flow.is_detour() => FaultClass::DeadLetter,
-            (_, Dependency::Broker, Operation::Publish) => FaultClass::Publish,
-            (_, _, Operation::Commit) if is_kill => FaultClass::KilledAtCommit,
-            (_, Dependency::Database, _) if is_kill => FaultClass::KilledAtWork,
-            _ if is_kill => FaultClass::KilledAtAck,
-            (_, Dependency::Broker, Operation::Commit) => FaultClass::Publish,
-            (_, Dependency::Broker, Operation::Acknowledge) => FaultClass::FailedAck,
-            (_, Dependency::Broker, _) => FaultClass::BrokerOutage,
-            _ if disruption.action().keeps_failing() => FaultClass::LastingSqlError,
-            _ => FaultClass::SqlError,
-        }
     }
 }

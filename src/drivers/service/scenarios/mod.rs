@@ -15,7 +15,6 @@ use super::description::Service;
 use super::matrix::Matrix;
 use super::traffic::Traffic;
 use crate::drivers::generated::scenario::Scenario;
-use crate::reports::service::FaultClass;
 
 pub(super) struct Scenarios<'a> {
     pub service: &'a Service,
@@ -29,7 +28,7 @@ pub(super) struct Candidate {
     pub released_id: Option<String>,
     /// Whether it is shown under its released id even if `--only` does not ask for that.
     pub keeps_released_id: bool,
-    pub class: FaultClass,
+    pub has_bad_message: bool,
     /// False if it is equivalent to another scenario.
     pub is_default: bool,
     /// Whether the interactions that first appear in it get faults of their own.
@@ -38,40 +37,49 @@ pub(super) struct Candidate {
 
 /// Some scenarios, or why this service has none of them.
 type Planned = Result<Vec<Scenario>, &'static str>;
+type ToCandidate = fn(Scenario) -> Candidate;
 
 impl Candidate {
-    fn new(scenario: Scenario, class: FaultClass) -> Self {
+    fn new(scenario: Scenario) -> Self {
         Self {
             name: scenario.id.clone(),
             scenario,
             released_id: None,
             keeps_released_id: false,
-            class,
+            has_bad_message: false,
             is_default: true,
-            is_prelude: class == FaultClass::Duplicate,
+            is_prelude: false,
         }
+    }
+
+    fn prelude(scenario: Scenario) -> Self {
+        Self { is_prelude: true, ..Self::new(scenario) }
+    }
+
+    fn with_bad_message(scenario: Scenario) -> Self {
+        Self { has_bad_message: true, ..Self::new(scenario) }
     }
 }
 
 impl Scenarios<'_> {
     /// The scenarios outside the matrix, each group with its subject.
-    fn workloads(&self) -> [(&'static str, FaultClass, Planned); 7] {
+    fn workloads(&self) -> [(&'static str, ToCandidate, Planned); 7] {
         // The saved suite writes all scenarios as changes to the first, which must have no fault.
         [
-            ("a duplicate", FaultClass::Duplicate, Ok(vec![self.published_twice()])),
-            ("replays", FaultClass::Replay, Ok(self.replays())),
-            ("bad messages", FaultClass::BadMessage, self.bad_messages()),
-            ("a broker restart", FaultClass::BrokerOutage, Ok(vec![self.broker_restart()])),
-            ("a second instance", FaultClass::SecondInstance, self.rebalance_and_back()),
-            ("a failing DLQ", FaultClass::DeadLetter, self.missing_dlq()),
-            ("an interrupted redrive", FaultClass::Publish, self.plain_redrive()),
+            ("a duplicate", Candidate::prelude, Ok(vec![self.published_twice()])),
+            ("replays", Candidate::new, Ok(self.replays())),
+            ("bad messages", Candidate::with_bad_message, self.bad_messages()),
+            ("a broker restart", Candidate::new, Ok(vec![self.broker_restart()])),
+            ("a second instance", Candidate::new, self.rebalance_and_back()),
+            ("a failing DLQ", Candidate::new, self.missing_dlq()),
+            ("an interrupted redrive", Candidate::new, self.plain_redrive()),
         ]
     }
 
     pub(super) fn candidates(&self) -> Vec<Candidate> {
         let mut candidates = Vec::new();
-        for (_, class, planned) in self.workloads() {
-            candidates.extend(planned.into_iter().flatten().map(|one| Candidate::new(one, class)));
+        for (_, to_candidate, planned) in self.workloads() {
+            candidates.extend(planned.into_iter().flatten().map(to_candidate));
         }
         for matrix in Matrix::all(self.service, self.traffic) {
             candidates.extend(self.candidates_of(&matrix).into_iter().map(|(_, one)| one));

@@ -3,7 +3,6 @@
 
 use super::{Candidate, Scenarios};
 use crate::drivers::service::matrix::{Disruption, Matrix, Position};
-use crate::reports::service::FaultClass;
 
 /// The disruptions that depend most on the handler. The others mainly test the consumer loop, which
 /// the topics share.
@@ -32,7 +31,7 @@ impl Scenarios<'_> {
     }
 
     fn of_handler(&self) -> Vec<Candidate> {
-        let mut candidates = vec![Candidate::new(self.published_twice(), FaultClass::Duplicate)];
+        let mut candidates = vec![Candidate::prelude(self.published_twice())];
         let matrices = Matrix::all(self.service, self.traffic);
         for matrix in matrices.iter().filter(|matrix| matrix.flow.is_main()) {
             for (combination, candidate) in self.candidates_of(matrix) {

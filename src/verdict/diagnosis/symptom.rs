@@ -2,15 +2,21 @@
 
 use std::cmp::Ordering;
 
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
 use super::hints::ignore_selectors;
 use crate::checks::state::changes::{RowChange, TableChanges};
 use crate::checks::{AlwaysOn, FindingResult};
 use crate::evidence::event::table::TableKind;
-use crate::verdict::CellReport;
+use crate::verdict::{CellReport, EventAnomalies};
 
 /// How a scenario failed. If its tables show several symptoms, the first in this list counts.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Symptom {
+#[derive(
+    Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
+)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Symptom {
     /// A stall, a crash loop or endless redelivery.
     Stuck,
     /// Rows or writes are missing.
@@ -30,7 +36,7 @@ pub(super) enum Symptom {
 }
 
 impl Symptom {
-    pub(super) fn of_cell(cell: &CellReport, tables: &[TableChanges]) -> Self {
+    pub(crate) fn of_cell(cell: &CellReport, tables: &[TableChanges]) -> Self {
         let failed =
             cell.findings.iter().filter(|finding| finding.result == FindingResult::Violated);
         let failed_checks: Vec<&str> = failed.map(|finding| finding.check.as_str()).collect();
@@ -42,13 +48,27 @@ impl Symptom {
             return Self::Stuck;
         }
         if !failed_checks.contains(&"state") {
-            return Self::Other;
+            return Self::of_marks(&cell.marks);
         }
         let changed = changed_tables(tables);
         changed.first().map_or(Self::Other, |table| Self::of_table(table, tables))
     }
 
-    fn of_table(table: &TableChanges, all_tables: &[TableChanges]) -> Self {
+    fn of_marks(marks: &EventAnomalies) -> Self {
+        match (marks.lost.is_empty(), marks.doubled.is_empty()) {
+            (false, _) => Self::Lost,
+            (true, false) => Self::Duplicated,
+            (true, true) => Self::Other,
+        }
+    }
+
+    /// A repeated write adds a row to one table, and changes a value in another.
+    pub(super) fn resembles(self, other: Self) -> bool {
+        let is_repetition = |symptom| matches!(symptom, Self::Duplicated | Self::Overwritten);
+        self == other || is_repetition(self) && is_repetition(other)
+    }
+
+    pub(super) fn of_table(table: &TableChanges, all_tables: &[TableChanges]) -> Self {
         if ignore_selectors(table, all_tables).is_some() {
             return Self::AttemptsOnly;
         }
@@ -79,7 +99,7 @@ impl Symptom {
     }
 
     /// Whether the changed rows show the failure. The others have no final state to compare.
-    pub(super) fn is_about_rows(self) -> bool {
+    pub(crate) fn is_about_rows(self) -> bool {
         !matches!(self, Self::Stuck | Self::Other)
     }
 }
@@ -96,7 +116,7 @@ fn direction_of_sums(table: &TableChanges) -> Ordering {
 }
 
 /// The judged tables that have changes, in the order of their symptoms.
-pub(super) fn changed_tables(tables: &[TableChanges]) -> Vec<&TableChanges> {
+pub(crate) fn changed_tables(tables: &[TableChanges]) -> Vec<&TableChanges> {
     let mut changed: Vec<&TableChanges> =
         tables.iter().filter(|table| table.is_judged && !table.rows.is_empty()).collect();
     changed.sort_by_cached_key(|table| Symptom::of_table(table, tables));

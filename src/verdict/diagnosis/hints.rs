@@ -15,7 +15,7 @@ const COUNTER_WORDS: &str = "attempt deliveries delivery failure offset receive 
 
 /// The `--ignore` values that cover a table's changes, if those are only extra rows in a log or
 /// higher counters of attempts.
-pub(super) fn ignore_selectors(
+pub(crate) fn ignore_selectors(
     table: &TableChanges,
     all_tables: &[TableChanges],
 ) -> Option<BTreeSet<String>> {
@@ -68,7 +68,7 @@ fn has_word(name: &str, words: &str) -> bool {
 
 /// A table that fault-free runs never write, and that has a lost event. The event behind a wrong
 /// sum may be unknown, so without `lost_events` any event counts.
-pub(super) fn dead_letter_table<'a>(
+pub(crate) fn dead_letter_table<'a>(
     tables: &'a [TableChanges],
     lost_events: &BTreeSet<String>,
 ) -> Option<&'a str> {

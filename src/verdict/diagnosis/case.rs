@@ -1,0 +1,132 @@
+//! Chooses the events that may be behind a failure, and collects what the rules need about each.
+
+use std::collections::BTreeSet;
+
+use super::cause::{CauseKind, LikelyCause};
+use super::step::{Step, count_effects};
+use super::symptom::Symptom;
+use super::trace::{Trace, is_newer};
+use crate::checks::state::changes::{RowChange, TableChanges};
+use crate::evidence::event::table::TableKind;
+use crate::names::interaction::Operation;
+
+/// One suspected event.
+pub(super) struct Case<'a> {
+    pub trace: &'a Trace<'a>,
+    pub event: &'a str,
+    pub steps: &'a [Step],
+    /// Its steps without faults, or those of an unaffected event.
+    pub usual: &'a [Step],
+    /// The wrong rows that may be its own.
+    pub rows: Vec<&'a RowChange>,
+    /// The tables, topics and endpoints of those rows.
+    pub targets: Vec<(TableKind, &'a str)>,
+}
+
+impl<'a> Case<'a> {
+    pub(super) fn new(
+        trace: &'a Trace<'a>,
+        event: &'a str,
+        usual: &'a [Step],
+        tables: &[&'a TableChanges],
+    ) -> Self {
+        let steps = trace.steps(event);
+        let mut case = Self { trace, event, steps, usual, rows: Vec::new(), targets: Vec::new() };
+        for table in tables {
+            let rows: Vec<_> = table.rows.iter().filter(|row| case.may_own(row)).collect();
+            if !rows.is_empty() {
+                case.rows.extend(rows);
+                case.targets.push((table.kind, table.name.as_str()));
+            }
+        }
+        // A suite that counts effects compares no tables.
+        if tables.is_empty() {
+            let changes = usual.iter().filter(|step| step.uses_store()).flat_map(Step::changes);
+            let mut names: BTreeSet<&str> = changes.map(|change| change.target.as_str()).collect();
+            names.retain(|name| count_effects(steps, name) != count_effects(usual, name));
+            case.targets.extend(names.into_iter().map(|name| (TableKind::Database, name)));
+        }
+        case
+    }
+
+    fn may_own(&self, row: &RowChange) -> bool {
+        match row {
+            RowChange::Count { events, .. } => events.is_empty() || events.contains(self.event),
+            RowChange::Value { .. } => true,
+        }
+    }
+
+    pub(super) fn cause(&self, kind: CauseKind) -> LikelyCause {
+        let targets = self.targets.iter().map(|(_, name)| (*name).to_owned()).collect();
+        LikelyCause { targets, ..LikelyCause::new(kind, self.trace, self.event) }
+    }
+
+    pub(super) fn has_target(&self, kind: TableKind) -> bool {
+        self.targets.iter().any(|(other, _)| *other == kind)
+    }
+
+    pub(super) fn has_topic_target(&self) -> bool {
+        self.targets.iter().any(|(kind, _)| kind.is_topic())
+    }
+
+    pub(super) fn changes_a_target(&self, step: &Step) -> bool {
+        self.targets.iter().any(|(_, name)| step.changes_target(name))
+    }
+
+    pub(super) fn deliveries(&self) -> Vec<&'a Step> {
+        self.steps.iter().filter(|step| step.is(Operation::Deliver)).collect()
+    }
+
+    /// The steps of the other events with its key.
+    pub(super) fn steps_of_key(&self) -> impl Iterator<Item = &Step> {
+        let others = self.trace.all_steps().filter(|step| step.event != self.event);
+        others.filter(|step| self.trace.have_same_key(self.event, &step.event))
+    }
+
+    /// A newer event of its key took effect between its failure and its successful retry.
+    pub(super) fn overtaken(&self) -> Option<LikelyCause> {
+        let failure = self.steps.iter().find(|step| step.is_failure())?;
+        let commit = self.steps.iter().find(|step| step.is(Operation::Commit))?;
+        let overtaker = self.steps_of_key().find(|step| {
+            is_newer(&step.event, self.event)
+                && self.changes_a_target(step)
+                && (failure.first_us..commit.first_us).contains(&step.first_us)
+        })?;
+        Some(self.cause(CauseKind::Overtaken).related_to(overtaker))
+    }
+}
+
+/// The events that the wrong rows point to. Those that met a fault are first.
+pub(super) fn suspects<'a>(
+    symptom: Symptom,
+    trace: &'a Trace<'_>,
+    tables: &[&TableChanges],
+    marked: &BTreeSet<String>,
+) -> Vec<&'a str> {
+    let mut named: BTreeSet<&str> = marked.iter().map(String::as_str).collect();
+    let mut row_keys: BTreeSet<&str> = BTreeSet::new();
+    for row in tables.iter().flat_map(|table| &table.rows) {
+        match row {
+            RowChange::Count { events, .. } => named.extend(events.iter().map(String::as_str)),
+            RowChange::Value { key, off_by_event, .. } => {
+                named.extend(off_by_event.as_deref());
+                row_keys.extend(key.split(", "));
+            }
+        }
+    }
+    named.extend(trace.events().filter(|event| row_keys.contains(event)));
+    let affected = trace.history.affected_events();
+    let has_row = |event: &str| {
+        trace.planned(event).is_some_and(|planned| row_keys.contains(planned.key.as_str()))
+    };
+    let is_anonymous = named.is_empty() && !trace.events().any(has_row);
+    let is_suspect = |event: &&str| match symptom {
+        _ if named.contains(event) => true,
+        // The rules for a loss take it as given, whereas the others find their own evidence.
+        Symptom::Lost => named.is_empty() && affected.len() == 1 && affected.contains_key(*event),
+        _ => is_anonymous || has_row(event),
+    };
+    let mut suspects: Vec<&str> = trace.events().filter(is_suspect).collect();
+    suspects.sort_by_key(|event| (!affected.contains_key(*event), !named.contains(event)));
+    suspects
+}

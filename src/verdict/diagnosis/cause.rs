@@ -1,0 +1,96 @@
+//! The causes that a history can show, and their evidence.
+
+use std::collections::BTreeMap;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::step::Step;
+use super::trace::Trace;
+use crate::evidence::event::{Exit, Process};
+
+/// A mistake that the history of an event shows.
+#[derive(
+    Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
+)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum CauseKind {
+    // A cause is listed before those that it explains.
+    AckBeforeWork,
+    SplitCommit,
+    DualWrite,
+    MarkedBeforeWork,
+    SkippedOnRedelivery,
+    AckAfterError,
+    DroppedAfterRetries,
+    UnconfirmedPublish,
+    DeadLetterNotStored,
+    AckCoversUnstarted,
+    AckAtShutdown,
+    SkippedWithDuplicates,
+    StartsAtEnd,
+    CursorSkipsRow,
+    WriteUndone,
+    Overtaken,
+    WriteOutsideDeduplication,
+    OldEventApplied,
+    NotIdempotent,
+    RepeatedCall,
+    RetryRepeatsWrite,
+    ConcurrentDuplicate,
+    QueueSurvivesRebalance,
+    StaleState,
+    RetryChangesMessage,
+    DuplicateFails,
+    MissingRollback,
+    NoRetry,
+}
+
+impl CauseKind {
+    /// Whether this mistake also looks like `other` under some faults, so that one fix covers both.
+    pub(super) fn explains(self, other: Self) -> bool {
+        let consequences: &[Self] = match self {
+            Self::AckBeforeWork => &[Self::AckCoversUnstarted, Self::AckAtShutdown],
+            Self::DualWrite => &[Self::MarkedBeforeWork],
+            Self::AckAfterError => &[Self::DroppedAfterRetries, Self::AckAtShutdown],
+            Self::DroppedAfterRetries => &[Self::AckAtShutdown],
+            Self::UnconfirmedPublish => &[Self::DeadLetterNotStored],
+            Self::WriteOutsideDeduplication | Self::OldEventApplied | Self::NotIdempotent => &[
+                Self::NotIdempotent,
+                Self::RetryRepeatsWrite,
+                Self::ConcurrentDuplicate,
+                Self::QueueSurvivesRebalance,
+            ],
+            _ => &[],
+        };
+        self == other || consequences.contains(&other)
+    }
+}
+
+/// A cause, with the part of the history that shows it.
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) struct LikelyCause {
+    pub(crate) kind: CauseKind,
+    pub(crate) event: String,
+    /// Everything that the services did with the event.
+    pub(crate) steps: Vec<Step>,
+    /// The processes of those steps that ended before the scenario did.
+    pub(crate) exits: BTreeMap<Process, Exit>,
+    /// The tables, topics and endpoints that are wrong.
+    pub(crate) targets: Vec<String>,
+    /// For a cause that involves two events: the other one, and the process that had it.
+    pub(crate) related: Option<(String, Process)>,
+}
+
+impl LikelyCause {
+    pub(super) fn new(kind: CauseKind, trace: &Trace<'_>, event: &str) -> Self {
+        let steps = trace.steps(event).to_vec();
+        let exit_of = |step: &Step| Some((step.process.clone(), trace.exit(&step.process)?));
+        let exits = steps.iter().filter_map(exit_of).collect();
+        Self { kind, event: event.to_owned(), steps, exits, targets: Vec::new(), related: None }
+    }
+
+    pub(super) fn related_to(self, step: &Step) -> Self {
+        Self { related: Some((step.event.clone(), step.process.clone())), ..self }
+    }
+}

@@ -1,0 +1,305 @@
+//! The causes of missing work. Most rules ask what preceded the step that ended the event for good:
+//! its last ACK, or the update of its outbox row.
+
+use super::case::Case;
+use super::cause::{CauseKind, LikelyCause};
+use super::step::{ChangeKind, ErrorKind, Status, Step, count_effects};
+use crate::evidence::event::table::TableKind;
+use crate::evidence::event::{Exit, Process};
+use crate::names::interaction::Operation::{Acknowledge, Commit, Deliver, Publish, Write};
+use crate::spec::withhold::WithheldResource;
+
+pub(super) fn cause(case: &Case<'_>) -> Option<LikelyCause> {
+    if is_undone(case) {
+        return Some(case.cause(CauseKind::WriteUndone));
+    }
+    let is_done = |name: &str| {
+        (1..=count_effects(case.steps, name)).contains(&count_effects(case.usual, name))
+    };
+    if case.targets.iter().all(|(_, name)| is_done(name)) {
+        return None;
+    }
+    if let Some(cause) = queued_work(case).or_else(|| case.overtaken()) {
+        return Some(cause);
+    }
+    let Some(attempt) = Attempt::last(case) else { return starts_at_end(case) };
+    let kind = attempt
+        .early_ack()
+        .or_else(|| attempt.partial_commit())
+        .or_else(|| attempt.ignored_failure());
+    kind.map(|kind| case.cause(kind)).or_else(|| attempt.skipped())
+}
+
+fn is_undone(case: &Case<'_>) -> bool {
+    let ends_deleted = |steps: &[Step], name: &str| {
+        let last = steps.iter().flat_map(Step::changes).rfind(|change| change.target == name);
+        last.is_some_and(|change| change.kind == ChangeKind::Delete)
+    };
+    case.targets.iter().any(|(_, name)| {
+        count_effects(case.steps, name) > count_effects(case.usual, name)
+            && ends_deleted(case.steps, name)
+            && !ends_deleted(case.usual, name)
+    })
+}
+
+/// A new group got a later event of the partition, but not this one, before anything was ACKed.
+fn starts_at_end(case: &Case<'_>) -> Option<LikelyCause> {
+    let trace = case.trace;
+    if !trace.absent.contains(&WithheldResource::Subscription) {
+        return None;
+    }
+    let acks = trace.all_steps().filter(|step| step.is(Acknowledge));
+    let first_ack_us = acks.map(|step| step.first_us).min()?;
+    let deliveries = case.deliveries();
+    let later = trace.all_steps().find(|step| {
+        step.is(Deliver)
+            && step.first_us < first_ack_us
+            && trace.is_behind(&step.event, case.event)
+            && deliveries.iter().all(|delivery| delivery.process != step.process)
+    })?;
+    Some(case.cause(CauseKind::StartsAtEnd).related_to(later))
+}
+
+/// The commit that updates or deletes a row which the event has queued, as in an outbox.
+fn dequeue(steps: &[Step]) -> Option<&Step> {
+    let enqueue = steps.iter().find(|step| step.uses_store() && step.has_effect())?;
+    let created = enqueue.changes().iter().filter(|change| change.kind == ChangeKind::Create);
+    let queues: Vec<&str> = created.map(|change| change.target.as_str()).collect();
+    steps.iter().filter(|step| step.first_us > enqueue.first_us).rfind(|step| {
+        let mut changes = step.changes().iter().filter(|change| change.kind != ChangeKind::Create);
+        changes.any(|change| queues.contains(&change.target.as_str()))
+    })
+}
+
+/// The causes in a relay or a background job, which gets its work from the store.
+fn queued_work(case: &Case<'_>) -> Option<LikelyCause> {
+    let Some(mark) = dequeue(case.steps) else { return skipped_by_cursor(case) };
+    let work: Vec<&Step> = case.steps.iter().filter(|step| step.is_work()).collect();
+    let last_publish = work.iter().rfind(|step| step.operation == Publish);
+    if case.has_topic_target()
+        && last_publish.is_some_and(|step| is_blocked(step) && step.first_us < mark.first_us)
+    {
+        return Some(case.cause(CauseKind::UnconfirmedPublish));
+    }
+    let usual_mark = dequeue(case.usual)?;
+    let usually_works_later = case.usual.iter().any(|step| {
+        let is_missing = case.changes_a_target(step) || step.is(Publish) && case.has_topic_target();
+        is_missing && step.first_us > usual_mark.first_us
+    });
+    usually_works_later.then(|| case.cause(CauseKind::MarkedBeforeWork))
+}
+
+/// A relay never published this event, but one that began later and committed earlier.
+fn skipped_by_cursor(case: &Case<'_>) -> Option<LikelyCause> {
+    let period = |steps: &[Step]| {
+        let write = steps.iter().find(|step| step.is(Write))?;
+        Some((write.first_us, steps.iter().find(|step| step.has_effect())?.first_us))
+    };
+    let (begin_us, commit_us) = period(case.steps).filter(|_| case.has_topic_target())?;
+    let publish = case.trace.all_steps().find(|step| {
+        let steps = case.trace.steps(&step.event);
+        step.is(Publish)
+            && step.first_us < commit_us
+            && period(steps).is_some_and(|(other_begin_us, _)| other_begin_us > begin_us)
+            && !steps.iter().any(|other| other.is(Deliver) && other.process == step.process)
+            && case.steps.iter().all(|own| own.process != step.process)
+            && case.trace.exit(&step.process).is_none()
+    })?;
+    Some(case.cause(CauseKind::CursorSkipsRow).related_to(publish))
+}
+
+fn is_blocked(step: &Step) -> bool {
+    step.is_failure() || step.status == Status::Held
+}
+
+/// What one process did with the event, from its delivery on.
+struct Attempt<'a> {
+    case: &'a Case<'a>,
+    process: &'a Process,
+    delivery: &'a Step,
+    ack: &'a Step,
+    work: Vec<&'a Step>,
+}
+
+impl<'a> Attempt<'a> {
+    /// The last one that has an ACK. An offset commit also covers events that were never fetched.
+    fn last(case: &'a Case<'a>) -> Option<Self> {
+        case.deliveries().into_iter().rev().find_map(|delivery| {
+            let process = &delivery.process;
+            let is_own =
+                |step: &&Step| step.process == *process && step.last_us >= delivery.first_us;
+            let ack = case.steps.iter().filter(is_own).find(|step| step.is(Acknowledge))?;
+            let work = case.steps.iter().filter(is_own).filter(|step| step.is_work()).collect();
+            Some(Self { case, process, delivery, ack, work })
+        })
+    }
+
+    /// Whether the missing work is that of this process, and not of a relay or a background job.
+    fn is_responsible(&self) -> bool {
+        let case = self.case;
+        let receivers = case.usual.iter().filter(|step| step.is(Deliver));
+        let receivers: Vec<&Process> = receivers.map(|step| &step.process).collect();
+        let is_relayed = |step: &Step| step.is_work() && !receivers.contains(&&step.process);
+        let has_queue = dequeue(case.usual).is_some() || case.usual.iter().any(is_relayed);
+        !has_queue || !case.steps.iter().any(|step| step.uses_store() && step.has_effect())
+    }
+
+    fn early_ack(&self) -> Option<CauseKind> {
+        if !self.is_responsible() {
+            return None;
+        }
+        let ack_us = self.ack.first_us;
+        let latest = self.work.iter().rfind(|step| step.first_us < ack_us);
+        let is_pending = latest.is_some_and(|step| step.status == Status::Held)
+            && self.case.trace.exit(self.process).is_some();
+        let is_late = |step: &&Step| step.last_us > ack_us;
+        let blocked_later = self.work.iter().find(|step| is_late(step) && is_blocked(step));
+        if let Some(unfinished) = blocked_later.or(latest.filter(|_| is_pending)) {
+            // A client sends from its buffer, so a publish may have been requested before the ACK.
+            return Some(match unfinished.operation {
+                Publish => CauseKind::UnconfirmedPublish,
+                _ => CauseKind::AckBeforeWork,
+            });
+        }
+        let usual = self.case.usual;
+        let first_usual = usual.iter().find(|step| step.operation != Deliver);
+        let usually_acks_first =
+            first_usual.is_some_and(|step| step.is(Acknowledge)) && usual.iter().any(Step::is_work);
+        let starts_later = latest.is_none() && (usually_acks_first || !self.work.is_empty());
+        starts_later.then_some(CauseKind::AckBeforeWork)
+    }
+
+    /// One transaction was committed, and a later attempt asked the store and did nothing more.
+    fn partial_commit(&self) -> Option<CauseKind> {
+        let case = self.case;
+        let last_failure = self.work.iter().rfind(|step| step.is_unconfirmed());
+        let retry_us = last_failure.map_or(self.delivery.first_us, |step| step.last_us);
+        let mut retry = self.work.iter().filter(|step| step.first_us > retry_us);
+        let asks_store = retry.clone().any(|step| step.is(Write));
+        if !asks_store || retry.any(|step| step.has_effect()) || !self.is_responsible() {
+            return None;
+        }
+        // Without faults too, it must be committed apart from the missing work.
+        let is_separate = |name: &str| {
+            case.usual.iter().any(|step| step.changes_target(name) && !case.changes_a_target(step))
+        };
+        let commits = case.steps.iter().filter(|step| step.uses_store());
+        let earlier = commits.filter(|step| step.first_us <= retry_us);
+        earlier.flat_map(Step::changes).find(|change| is_separate(&change.target))?;
+        let is_one_store = case.has_target(TableKind::Database);
+        Some(if is_one_store { CauseKind::SplitCommit } else { CauseKind::DualWrite })
+    }
+
+    fn ignored_failure(&self) -> Option<CauseKind> {
+        let case = self.case;
+        let ack_us = self.ack.first_us;
+        let failure = self.work.iter().rfind(|step| step.is_failure() && step.first_us < ack_us);
+        let is_topic_absent = case.trace.absent.iter().any(|resource| {
+            *resource != WithheldResource::Subscription && case.has_target(TableKind::Dlq)
+        });
+        if is_topic_absent {
+            return Some(CauseKind::DeadLetterNotStored);
+        }
+        let Some(failure) = failure else {
+            let is_dropped = self.gives_up_in_outage() && !case.steps.iter().any(Step::has_effect);
+            return is_dropped.then_some(CauseKind::DroppedAfterRetries);
+        };
+        if failure.operation == Publish {
+            return self.is_responsible().then_some(CauseKind::UnconfirmedPublish);
+        }
+        // The retry has succeeded, or the event was passed on to a retry topic or a DLQ.
+        let is_handled =
+            self.work.iter().filter(|step| step.first_us > failure.last_us).any(|step| {
+                let is_same_server = step.uses_store() == failure.uses_store();
+                let is_diverted =
+                    step.is(Publish) && !case.usual.iter().any(|step| step.is(Publish));
+                is_diverted || is_same_server && step.has_effect()
+            });
+        if is_handled || !self.is_responsible() {
+            return None;
+        }
+        Some(if self.is_shutting_down() {
+            CauseKind::AckAtShutdown
+        } else if self.failed_attempts() > 1 || self.gives_up_in_outage() {
+            CauseKind::DroppedAfterRetries
+        } else {
+            CauseKind::AckAfterError
+        })
+    }
+
+    /// A failure can be recorded twice: as the fault's receipt, and as the server's error.
+    fn failed_attempts(&self) -> u64 {
+        let count = |is_receipt: bool| -> u64 {
+            let failures = self.work.iter().filter(|step| step.is_failure());
+            let chosen =
+                failures.filter(|step| (step.status == Status::Failed(None)) == is_receipt);
+            chosen.map(|step| step.count).sum()
+        };
+        count(true).max(count(false))
+    }
+
+    /// The ACK came while the store was unreachable, and the process outlived that.
+    fn gives_up_in_outage(&self) -> bool {
+        let trace = self.case.trace;
+        trace.store_outages.iter().any(|outage| {
+            outage.contains(&self.ack.first_us)
+                && self.case.has_target(TableKind::Database)
+                && (trace.exit(self.process).is_none() || self.has_moved_on())
+        })
+    }
+
+    fn has_moved_on(&self) -> bool {
+        let Case { trace, event, .. } = self.case;
+        trace.all_steps().any(|step| {
+            step.process == *self.process && step.is_work() && trace.is_behind(&step.event, event)
+        })
+    }
+
+    /// The ACK is the last request of a process that then ended, but was not killed.
+    fn is_shutting_down(&self) -> bool {
+        let trace = self.case.trace;
+        let mut own = trace.all_steps().filter(|step| step.process == *self.process);
+        let goes_on = own.any(|step| step.operation != Deliver && step.first_us > self.ack.last_us);
+        !goes_on && matches!(trace.exit(self.process), Some(Exit::Code(_)))
+    }
+
+    /// The causes of an ACK without any work.
+    fn skipped(&self) -> Option<LikelyCause> {
+        let case = self.case;
+        // The absence of work shows nothing if the service's requests have no event ids.
+        let is_visible = |step: &Step| step.is_work() && step.operation != Commit;
+        if !case.usual.iter().any(is_visible) || !self.is_responsible() {
+            return None;
+        }
+        let exit = case.trace.exit(self.process);
+        if self.work.is_empty() && exit.is_some() && !self.has_moved_on() {
+            return Some(case.cause(CauseKind::AckCoversUnstarted));
+        }
+        let has_conflict =
+            self.work.iter().any(|step| step.error_kind() == Some(ErrorKind::Conflict));
+        if case.deliveries().len() == 1 && (self.work.is_empty() || has_conflict) {
+            let duplicate = self.duplicate_in_batch()?;
+            return Some(case.cause(CauseKind::SkippedWithDuplicates).related_to(duplicate));
+        }
+        let is_earlier = |step: &Step| step.first_us < self.delivery.first_us;
+        let was_begun = case.steps.iter().any(|step| step.is_work() && is_earlier(step));
+        let was_acknowledged =
+            case.steps.iter().any(|step| step.is(Acknowledge) && is_earlier(step));
+        let is_skipped = was_begun && !was_acknowledged && self.work.is_empty();
+        is_skipped.then(|| case.cause(CauseKind::SkippedOnRedelivery))
+    }
+
+    /// The same ACK, for an event that had been processed before and was delivered again.
+    fn duplicate_in_batch(&self) -> Option<&'a Step> {
+        let trace = self.case.trace;
+        let is_repeated = |event: &str| {
+            let steps = trace.steps(event);
+            let delivery = steps.iter().rfind(|step| step.is(Deliver));
+            let work = steps.iter().find(|step| step.has_effect() || step.is(Publish));
+            work.zip(delivery).is_some_and(|(work, delivery)| work.first_us < delivery.first_us)
+        };
+        trace.all_steps().find(|step| {
+            step.is(Acknowledge) && step.last_us == self.ack.first_us && is_repeated(&step.event)
+        })
+    }
+}

@@ -1,0 +1,119 @@
+//! Finds the likely cause of a service's failure in the history of an affected event. A wrong cause
+//! is worse than none, so each rule needs positive evidence. No diagnosis changes a verdict.
+
+mod case;
+mod cause;
+mod grouping;
+mod hints;
+mod injections;
+mod loss;
+mod repetition;
+mod stall;
+mod step;
+mod symptom;
+#[cfg(test)]
+mod tests;
+mod trace;
+mod wrong_value;
+
+use std::collections::BTreeSet;
+
+use self::case::Case;
+pub(crate) use self::cause::{CauseKind, LikelyCause};
+pub(crate) use self::grouping::group;
+pub(crate) use self::hints::{dead_letter_table, ignore_selectors};
+pub(crate) use self::stall::Stall;
+pub(crate) use self::step::{Status, Step};
+pub(crate) use self::symptom::{Symptom, changed_tables};
+use self::trace::Trace;
+use super::CellReport;
+use crate::checks::state::changes::{StateChanges, TableChanges};
+use crate::evidence::source::HistorySource;
+use crate::plan::Plan;
+
+/// Bounds the work for a failure that affects a whole workload.
+const MAX_SUSPECTS: usize = 50;
+
+/// How one scenario failed, and why.
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) struct Diagnosis {
+    pub(crate) symptom: Symptom,
+    pub(crate) cause: Option<LikelyCause>,
+    pub(crate) stall: Option<Stall>,
+    /// The number of faults, and then of changed rows.
+    complexity: (usize, usize),
+}
+
+impl Diagnosis {
+    pub(crate) fn without_history(cell: &CellReport, tables: &[TableChanges]) -> Self {
+        let changed_rows = tables.iter().map(|table| table.rows.len()).sum();
+        Self {
+            symptom: Symptom::of_cell(cell, tables),
+            cause: None,
+            stall: None,
+            complexity: (cell.faults.len(), changed_rows),
+        }
+    }
+}
+
+/// Diagnoses a failed cell. If its history cannot be read, it has only a symptom.
+pub(crate) fn diagnose(
+    plan: &Plan,
+    cell: &CellReport,
+    changes: Option<&StateChanges>,
+    source: HistorySource<'_>,
+) -> Diagnosis {
+    let tables = changes.map(|changes| changes.tables.as_slice()).unwrap_or_default();
+    let mut diagnosis = Diagnosis::without_history(cell, tables);
+    let planned = plan.cells.iter().find(|planned| planned.id == cell.id);
+    let unit = planned.and_then(|cell| plan.units.iter().find(|unit| unit.id == cell.subject));
+    let Some(unit) = unit else { return diagnosis };
+    // Such a history is judged in slices, and may not fit in memory.
+    if unit.state_check().is_none() && source.compressed_file(&unit.id).is_some() {
+        return diagnosis;
+    }
+    let Some(Ok(history)) = source.load_whole(&unit.id) else { return diagnosis };
+    let services = unit.workers.iter().filter(|(_, worker)| worker.program.is_some());
+    let services: Vec<&str> = services.map(|(name, _)| name.as_str()).collect();
+    let trace = Trace::new(&history, &services, &unit.faults);
+    if diagnosis.symptom == Symptom::Stuck {
+        let stall = Stall::find(&trace, &cell.findings);
+        diagnosis.cause = stall.cause(&trace);
+        diagnosis.stall = Some(stall);
+        return diagnosis;
+    }
+    let reference_id = unit.state_check().and_then(|check| check.references.first());
+    let reference = reference_id.and_then(|id| source.load_whole(id)?.ok());
+    let fault_free = reference.as_deref().map(|history| Trace::new(history, &services, &[]));
+    let marks = &cell.marks;
+    let marked = if diagnosis.symptom == Symptom::Lost { &marks.lost } else { &marks.doubled };
+    diagnosis.cause = find_cause(diagnosis.symptom, &trace, fault_free.as_ref(), tables, marked);
+    diagnosis
+}
+
+/// The cause for the first affected event that shows one. `marked` are the events that checks name.
+fn find_cause(
+    symptom: Symptom,
+    trace: &Trace<'_>,
+    fault_free: Option<&Trace<'_>>,
+    all_tables: &[TableChanges],
+    marked: &BTreeSet<String>,
+) -> Option<LikelyCause> {
+    let rule: fn(&Case<'_>) -> Option<LikelyCause> = match symptom {
+        Symptom::Lost => loss::cause,
+        Symptom::Duplicated | Symptom::Overwritten => repetition::cause,
+        Symptom::WrongValue | Symptom::WrongMessage => wrong_value::cause,
+        Symptom::Stuck | Symptom::AttemptsOnly | Symptom::Other => return None,
+    };
+    let mut tables = changed_tables(all_tables);
+    tables.retain(|table| Symptom::of_table(table, all_tables).resembles(symptom));
+    let suspects = case::suspects(symptom, trace, &tables, marked);
+    let unaffected = trace.events().find(|event| !suspects.contains(event));
+    suspects.iter().take(MAX_SUSPECTS).find_map(|event| {
+        let usual = match fault_free {
+            Some(fault_free) => fault_free.steps(event),
+            None => trace.steps(unaffected?),
+        };
+        rule(&Case::new(trace, event, usual, &tables))
+    })
+}

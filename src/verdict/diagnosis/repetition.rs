@@ -1,0 +1,113 @@
+//! The causes of work that was done more often than without faults.
+
+use super::case::Case;
+use super::cause::{CauseKind, LikelyCause};
+use super::step::{ChangeKind, Step, count_effects};
+use super::trace::is_newer;
+use crate::checks::queries::source_positions;
+use crate::checks::state::changes::RowChange;
+use crate::evidence::event::Event;
+use crate::evidence::event::table::TableKind;
+use crate::names::interaction::Operation;
+
+pub(super) fn cause(case: &Case<'_>) -> Option<LikelyCause> {
+    if let Some(cause) = old_event(case) {
+        return Some(cause);
+    }
+    let repeated = case.targets.iter().find(|(_, name)| {
+        (1..count_effects(case.steps, name)).contains(&count_effects(case.usual, name))
+    });
+    let Some(&(table_kind, name)) = repeated else { return unobserved_repetition(case) };
+    let first = case.steps.iter().find(|step| step.changes_target(name))?;
+    let last = case.steps.iter().rfind(|step| step.changes_target(name))?;
+    let is_redelivered = case.deliveries().len() > 1;
+    let is_retried = case.steps.iter().any(Step::is_unconfirmed);
+    let kind = if table_kind == TableKind::Http {
+        CauseKind::RepeatedCall
+    } else if is_queued_across_rebalance(case, first, last) {
+        CauseKind::QueueSurvivesRebalance
+    } else if are_concurrent(case, first, last) {
+        CauseKind::ConcurrentDuplicate
+    } else if has_deduplicated_write(case) {
+        CauseKind::WriteOutsideDeduplication
+    } else if is_redelivered {
+        CauseKind::NotIdempotent
+    } else if is_retried {
+        CauseKind::RetryRepeatsWrite
+    } else {
+        return None;
+    };
+    Some(case.cause(kind))
+}
+
+/// For writes that cannot be traced to an event: the surplus is that of a redelivered one.
+fn unobserved_repetition(case: &Case<'_>) -> Option<LikelyCause> {
+    let is_own = |row: &&RowChange| match row {
+        RowChange::Count { events, expected, actual, .. } => {
+            events.contains(case.event) && (1..*actual).contains(expected)
+        }
+        RowChange::Value { off_by_event, .. } => off_by_event.as_deref() == Some(case.event),
+    };
+    let is_shown = case.deliveries().len() > 1 && case.rows.iter().any(is_own);
+    is_shown.then(|| case.cause(CauseKind::NotIdempotent))
+}
+
+/// The event came again after a newer one of its key, and a row has its value instead of a sum.
+pub(super) fn old_event(case: &Case<'_>) -> Option<LikelyCause> {
+    let planned = case.trace.planned(case.event)?;
+    let deliveries = case.deliveries();
+    let [_, .., redelivery] = deliveries.as_slice() else { return None };
+    let has_old_value = case.rows.iter().any(|row| {
+        let RowChange::Value { key, expected, actual, .. } = row else { return false };
+        let is_word = |value: &str| value.chars().all(|one| one.is_alphabetic() || one == '_');
+        let is_replaced = is_word(actual) && is_word(expected) && !actual.contains(expected);
+        actual == case.event
+            || planned.amount.is_some_and(|amount| *actual == amount.to_string())
+            || *key == planned.key && is_replaced
+    });
+    let last_effect = case.steps.iter().rfind(|step| case.changes_a_target(step));
+    let newer = case.steps_of_key().filter(|step| is_newer(&step.event, case.event));
+    let newest = match last_effect {
+        Some(_) => newer.filter(|step| case.changes_a_target(step)).last()?,
+        None => newer.filter(|step| step.is(Operation::Deliver)).last()?,
+    };
+    let is_last = newest.first_us <= last_effect.unwrap_or(redelivery).first_us;
+    (has_old_value && is_last).then(|| case.cause(CauseKind::OldEventApplied).related_to(newest))
+}
+
+/// Each process had begun before either committed.
+fn are_concurrent(case: &Case<'_>, first: &Step, last: &Step) -> bool {
+    let has_begun = |step: &Step| {
+        step.process == last.process && step.is_work() && step.first_us < first.first_us
+    };
+    first.process != last.process && case.steps.iter().any(has_begun)
+}
+
+/// One message was fetched before a rebalance and again after it, and both copies were applied.
+fn is_queued_across_rebalance(case: &Case<'_>, first: &Step, last: &Step) -> bool {
+    let history = case.trace.history;
+    let messages = history.cached(source_positions).get(case.event).map(|found| found.len());
+    let deliveries = case.deliveries();
+    let [delivery, .., redelivery] = deliveries.as_slice() else { return false };
+    let owner = &delivery.process;
+    let start = case.steps.iter().find(|step| step.is_work() && step.process == *owner);
+    let Some(start) = start else { return false };
+    let has_rebalanced = history.global_records().any(|record| {
+        let Event::Joined { process } = &record.event else { return false };
+        process != owner && (delivery.first_us..start.first_us).contains(&record.at_us)
+    });
+    messages == Some(1)
+        && has_rebalanced
+        && [first, last].iter().any(|effect| effect.process == *owner)
+        && redelivery.first_us < last.first_us
+}
+
+/// Whether the event created another row only once, so that the service does detect duplicates.
+fn has_deduplicated_write(case: &Case<'_>) -> bool {
+    let commits = case.steps.iter().filter(|step| step.uses_store());
+    commits.flat_map(Step::changes).any(|change| {
+        change.kind == ChangeKind::Create
+            && count_effects(case.steps, &change.target) == 1
+            && count_effects(case.usual, &change.target) == 1
+    })
+}

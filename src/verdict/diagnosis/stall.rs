@@ -1,0 +1,115 @@
+//! Finds the event at which a service is stuck, and the service's last error.
+
+use std::collections::BTreeSet;
+
+use super::cause::{CauseKind, LikelyCause};
+use super::step::{ErrorKind, Step};
+use super::trace::Trace;
+use crate::checks::{AlwaysOn, Finding, FindingResult};
+use crate::evidence::event::{Event, Process};
+use crate::names::interaction::Operation;
+
+const ERROR_WORDS: [&str; 6] = ["error", "exception", "fail", "fatal", "panic", "refused"];
+const MAX_LINE_CHARS: usize = 300;
+
+#[derive(Debug, Clone, Default, PartialEq)]
+pub(crate) struct Stall {
+    /// The first event that is not done.
+    pub(crate) event: Option<String>,
+    /// The process that had it last, or else the last one that had any.
+    pub(crate) process: Option<Process>,
+    pub(crate) deliveries: usize,
+    /// The last request for the event that failed.
+    pub(crate) failure: Option<Step>,
+    /// The last line of the service's output that looks like an error.
+    pub(crate) last_error: Option<String>,
+}
+
+impl Stall {
+    pub(super) fn find(trace: &Trace<'_>, findings: &[Finding]) -> Self {
+        let event = first_stuck_event(trace, findings);
+        let steps = event.map(|event| trace.steps(event)).unwrap_or_default();
+        let last_step = steps.last().or_else(|| trace.all_steps().max_by_key(|step| step.last_us));
+        let last_output = trace.history.global_events().rev().find_map(|event| match event {
+            Event::ProgramExited { process, output, .. } => {
+                let had_event = steps.iter().any(|step| step.process == *process);
+                (had_event || steps.is_empty()).then_some(output)
+            }
+            _ => None,
+        });
+        let last_error =
+            last_output.and_then(|output| error_line(output).or(output.lines().next_back()));
+        let failures = steps.iter().filter(|step| step.error_kind().is_some());
+        Self {
+            event: event.map(str::to_owned),
+            process: last_step.map(|step| step.process.clone()),
+            deliveries: steps.iter().filter(|step| step.is(Operation::Deliver)).count(),
+            failure: failures.max_by_key(|step| step.last_us).cloned(),
+            last_error: last_error.map(shorten),
+        }
+    }
+
+    /// Takes the last error from the log of `process`. A history has output only after an exit.
+    pub(crate) fn read_log(&mut self, log: &str) {
+        if let Some(line) = error_line(log) {
+            self.last_error = Some(shorten(line));
+        }
+    }
+
+    pub(super) fn cause(&self, trace: &Trace<'_>) -> Option<LikelyCause> {
+        let failure = self.failure.as_ref().filter(|step| step.is_work())?;
+        let steps = trace.steps(&failure.event);
+        let mut later = steps.iter().filter(|step| step.first_us > failure.last_us);
+        if later.clone().any(|step| step.has_effect() || step.is(Operation::Acknowledge)) {
+            return None;
+        }
+        let is_running = trace.exit(&failure.process).is_none();
+        let kind = match failure.error_kind()? {
+            ErrorKind::Conflict if steps.iter().any(Step::has_effect) => CauseKind::DuplicateFails,
+            ErrorKind::Aborted => CauseKind::MissingRollback,
+            ErrorKind::Other if is_running && failure.count == 1 && !later.any(Step::is_work) => {
+                CauseKind::NoRetry
+            }
+            ErrorKind::Conflict | ErrorKind::Other => return None,
+        };
+        Some(LikelyCause::new(kind, trace, &failure.event))
+    }
+}
+
+/// An event that failed or was begun comes before those that only wait in the same backlog.
+fn first_stuck_event<'a>(trace: &'a Trace<'_>, findings: &[Finding]) -> Option<&'a str> {
+    let failed = findings.iter().filter(|finding| {
+        let is_about_progress = ["drained", AlwaysOn::HotLoop.name()].contains(&&*finding.check);
+        is_about_progress && finding.result == FindingResult::Violated
+    });
+    let named: BTreeSet<&str> =
+        failed.flat_map(|finding| &finding.events).map(String::as_str).collect();
+    let has_requests = trace.all_steps().any(|step| step.operation != Operation::Deliver);
+    let is_stuck = |event: &&str| {
+        if !named.is_empty() || !has_requests {
+            return named.contains(event);
+        }
+        let last = trace.steps(event).iter().rfind(|step| !step.is_work());
+        last.is_none_or(|step| !step.is(Operation::Acknowledge))
+    };
+    trace.events().filter(is_stuck).min_by_key(|event| {
+        let steps = trace.steps(event);
+        let has_failed = steps.iter().any(|step| step.error_kind().is_some());
+        let last_work = steps.iter().rfind(|step| step.is_work());
+        let is_committed = last_work.is_some_and(|step| step.operation == Operation::Commit);
+        (!has_failed, is_committed)
+    })
+}
+
+/// Leaves out indented lines, which are the frames of a stack trace.
+fn error_line(output: &str) -> Option<&str> {
+    output.lines().rfind(|line| {
+        let lower_case = line.to_lowercase();
+        !line.starts_with(char::is_whitespace)
+            && ERROR_WORDS.iter().any(|word| lower_case.contains(word))
+    })
+}
+
+fn shorten(line: &str) -> String {
+    line.chars().take(MAX_LINE_CHARS).collect()
+}

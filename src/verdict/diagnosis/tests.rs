@@ -1,0 +1,207 @@
+//! Diagnoses of short histories. The affected event is e-0002.
+
+mod notation;
+
+use std::cmp::Ordering;
+
+use self::notation::{WORKERS, faults, history};
+use super::CauseKind::*;
+use super::*;
+use crate::checks::state::changes::RowChange;
+use crate::evidence::event::table::TableKind;
+
+const EVENT: &str = "e-0002";
+const ONE_COMMIT: &str = "a write 2, a commit 2 payments, a ack 2";
+
+/// A table in which the row of the event occurs `actual` times instead of once.
+fn copies(kind: TableKind, name: &str, actual: usize) -> TableChanges {
+    let events = BTreeSet::from([EVENT.to_owned()]);
+    let row =
+        RowChange::Count { fields: Vec::new(), events, expected: 1, actual, differing: Vec::new() };
+    TableChanges {
+        name: name.to_owned(),
+        kind,
+        is_judged: true,
+        is_written_without_faults: true,
+        writes: actual.cmp(&1),
+        rows: vec![row],
+    }
+}
+
+fn payments(actual: usize) -> TableChanges {
+    copies(TableKind::Database, "payments", actual)
+}
+
+fn value(key: &str, actual: &str, writes: Ordering) -> TableChanges {
+    let [key, column, expected, actual] = [key, "cents", "60", actual].map(str::to_owned);
+    let rows = vec![RowChange::Value { key, column, expected, actual, off_by_event: None }];
+    TableChanges { writes, rows, ..payments(1) }
+}
+
+/// Both histories begin with the delivery of the event to `a`.
+#[track_caller]
+fn assert_causes(table: TableChanges, usual: &str, cases: &[(&str, Option<CauseKind>)]) {
+    let reference = history(&format!("a deliver 2, {usual}"));
+    let fault_free = Trace::new(&reference, &WORKERS, &[]);
+    let tables = [table];
+    let symptom = Symptom::of_table(&tables[0], &tables);
+    for (items, expected) in cases {
+        let history = history(&format!("a deliver 2, {items}"));
+        let trace = Trace::new(&history, &WORKERS, &faults());
+        let cause = find_cause(symptom, &trace, Some(&fault_free), &tables, &BTreeSet::new());
+        assert_eq!(cause.map(|cause| cause.kind), *expected, "{items}");
+    }
+}
+
+#[test]
+fn the_steps_around_the_ack_decide_the_cause_of_a_loss() {
+    let cases = [
+        ("a ack 2, a write 2, a error 2 40P01", Some(AckBeforeWork)),
+        ("a write 2, a kill_before-write 2, a ack 2, a killed", Some(AckBeforeWork)),
+        ("a write 2, a error-write 2, a error 2 40P01, a ack 2", Some(AckAfterError)),
+        ("a error 2 40P01, a write 2, a error 2 40P01, a ack 2", Some(DroppedAfterRetries)),
+        ("a write 2, a error 2 40P01, a ack 2, a exit", Some(AckAtShutdown)),
+        ("a write 1, a commit 1 payments, a ack 123, a killed", Some(AckCoversUnstarted)),
+        ("a write 2, a killed, b deliver 2, b ack 2", Some(SkippedOnRedelivery)),
+        ("b commit 1 payments, b killed, a deliver 1, a ack 12", Some(SkippedWithDuplicates)),
+        ("a commit 2 payments, a ack 2, a write 2, a delete 2 payments", Some(WriteUndone)),
+        ("a error 2 40P01, a commit 3 payments, a write 2, a commit 2, a ack 2", Some(Overtaken)),
+    ];
+    assert_causes(payments(0), ONE_COMMIT, &cases);
+}
+
+#[test]
+fn a_loss_without_evidence_has_no_cause() {
+    let histories = [
+        "a killed",
+        "a ack 2",
+        "a write 2, a commit 2, a ack 2",
+        "a ack 2, a write 3, a killed",
+        "a error 2 23505, a ack 2",
+        "a error 2 40P01, a write 2, a commit 2 payments, a ack 2",
+        "a error 2 40P01, a publish 2, a ack 2",
+        "a write 2, a killed, b deliver 3, b ack 23",
+    ];
+    assert_causes(payments(0), ONE_COMMIT, &histories.map(|items| (items, None)));
+}
+
+#[test]
+fn a_new_group_is_not_blamed_for_an_early_ack() {
+    let cases = [
+        ("a new-group, a write 2, a killed, b deliver 3, b ack 23", Some(StartsAtEnd)),
+        ("a new-group, a ack 2, a write 2, a killed, b deliver 3, b ack 3", Some(AckBeforeWork)),
+    ];
+    assert_causes(payments(0), ONE_COMMIT, &cases);
+}
+
+#[test]
+fn a_retry_that_finds_the_first_commit_shows_a_split_commit_or_a_dual_write() {
+    let redelivered = "a commit 2 inbox, a killed, b deliver 2, b write 2, b commit 2, b ack 2";
+    let cases = [
+        (redelivered, Some(SplitCommit)),
+        ("a commit 2 inbox, a error 2 40P01, a write 2, a commit 2, a ack 2", Some(SplitCommit)),
+        ("a commit 2 inbox, a error 2 40P01, a ack 2", Some(AckAfterError)),
+    ];
+    assert_causes(payments(0), "a commit 2 inbox, a write 2, a commit 2 payments, a ack 2", &cases);
+    assert_causes(payments(0), "a commit 2 inbox payments, a ack 2", &[(redelivered, None)]);
+
+    let refused = "a commit 2 inbox, a publish 2, a error-publish 2, a ack 2";
+    let cases = [(redelivered, Some(DualWrite)), (refused, Some(UnconfirmedPublish))];
+    let output = copies(TableKind::Output, "out", 0);
+    assert_causes(output, "a commit 2 inbox, a publish 2, a ack 2", &cases);
+}
+
+#[test]
+fn the_consumer_is_not_blamed_for_its_relay() {
+    let output = || copies(TableKind::Output, "out", 0);
+    let refused = "a commit 2 outbox, a ack 2, relay error-publish 2, relay delete 2 outbox";
+    let passed_over = "a write 2, b write 3, b commit 3 outbox, relay publish 3, a commit 2 outbox";
+    let cases = [
+        (refused, Some(UnconfirmedPublish)),
+        (passed_over, Some(CursorSkipsRow)),
+        ("a commit 2 outbox, a killed, b deliver 2, b write 2, b commit 2, b ack 2", None),
+    ];
+    assert_causes(output(), "a commit 2 outbox, relay publish 2, relay delete 2 outbox", &cases);
+
+    let cases =
+        [("a commit 2 outbox, relay delete 2 outbox, relay killed", Some(MarkedBeforeWork))];
+    assert_causes(output(), "a commit 2 outbox, relay delete 2 outbox, relay publish 2", &cases);
+}
+
+#[test]
+fn the_steps_between_two_effects_decide_the_cause_of_a_duplicate() {
+    for (items, cause) in [
+        ("a commit 2 payments, a deliver 2", Some(NotIdempotent)),
+        ("a commit 2 payments inbox, a deliver 2", Some(WriteOutsideDeduplication)),
+        ("a commit 2 payments, a lose_response-write 2", Some(RetryRepeatsWrite)),
+        ("a write 2, b join, b deliver 2, b commit 2 payments", Some(ConcurrentDuplicate)),
+        ("b join, a deliver 2, a commit 2 payments", Some(QueueSurvivesRebalance)),
+        ("a commit 2 payments", None),
+    ] {
+        let items = format!("{items}, a write 2, a commit 2 payments");
+        assert_causes(payments(2), "a commit 2 payments inbox", &[(&items, cause)]);
+    }
+    let cases = [("a call 2, a killed, b deliver 2, b call 2", Some(RepeatedCall))];
+    assert_causes(copies(TableKind::Http, "http.pay", 2), "a call 2", &cases);
+}
+
+#[test]
+fn an_old_value_differs_from_a_repeated_addition_even_without_event_ids() {
+    let usual = "a commit 0 payments, a ack 2";
+    let items = format!("{usual}, a deliver 3, a commit 0 payments, a ack 3, a deliver 2, {usual}");
+    for (actual, cause) in [("20", OldEventApplied), ("80", NotIdempotent)] {
+        assert_causes(value("k-1", actual, Ordering::Greater), usual, &[(&items, Some(cause))]);
+    }
+}
+
+#[test]
+fn state_is_stale_only_in_a_process_that_knew_the_key() {
+    let cases = [
+        ("a commit 1 payments, b commit 2 payments, a commit 3 payments", Some(StaleState)),
+        ("a commit 1 payments, a commit 2 payments, b commit 3 payments", None),
+    ];
+    assert_causes(value("k-1", "40", Ordering::Equal), ONE_COMMIT, &cases);
+}
+
+#[test]
+fn a_retry_explains_only_a_message_that_was_attempted_before() {
+    let output = TableChanges { kind: TableKind::Output, ..value(EVENT, "0", Ordering::Equal) };
+    let cases = [
+        ("a publish 2, a killed, b deliver 2, b publish 2", Some(RetryChangesMessage)),
+        ("a killed, b deliver 2, b publish 2", None),
+    ];
+    assert_causes(output, "a publish 2", &cases);
+}
+
+#[test]
+fn a_stall_names_its_first_event_and_the_last_error() {
+    for (items, expected) in [
+        ("a commit 2 payments, a killed, b deliver 23, b error 2 23505", Some(DuplicateFails)),
+        ("a error 2 40P01, a write 2, a error 2 25P02", Some(MissingRollback)),
+        ("a error-write 2", Some(NoRetry)),
+        ("a write 2", None),
+    ] {
+        let history = history(&format!("a deliver 123, a ack 1, {items}"));
+        let trace = Trace::new(&history, &WORKERS, &faults());
+        let stall = Stall::find(&trace, &[]);
+        assert_eq!(stall.event.as_deref(), Some(EVENT), "{items}");
+        assert_eq!(stall.cause(&trace).map(|cause| cause.kind), expected, "{items}");
+    }
+    let mut stall = Stall::default();
+    stall.read_log("ERROR old\nSQLException: closed\n\tat ErrorHandler.run\npolling\n");
+    assert_eq!(stall.last_error.as_deref(), Some("SQLException: closed"));
+}
+
+#[test]
+fn a_cause_takes_in_its_consequences_but_no_unexplained_failure() {
+    let history = history("a deliver 2");
+    let trace = Trace::new(&history, &WORKERS, &[]);
+    let kinds = [Some(DroppedAfterRetries), None, Some(StartsAtEnd), Some(AckAfterError), None];
+    let diagnoses = kinds.map(|kind| Diagnosis {
+        symptom: Symptom::Lost,
+        cause: kind.map(|kind| LikelyCause::new(kind, &trace, EVENT)),
+        stall: None,
+        complexity: (1, 1),
+    });
+    assert_eq!(group(&diagnoses.each_ref()), [vec![3, 0], vec![2], vec![1, 4]]);
+}

@@ -1,0 +1,81 @@
+//! Builds histories from a short notation, such as `a deliver 1, a write 1, a commit 1 payments`.
+//! Each item has a worker, an action, the digits of its events (0 for none), and any arguments.
+
+use serde_json::{Value, json};
+
+use crate::evidence::History;
+use crate::spec::FaultSpec;
+
+pub(super) const WORKERS: [&str; 3] = ["a", "b", "relay"];
+
+/// The action `error-publish` is the receipt of the fault with that id.
+pub(super) fn faults() -> Vec<FaultSpec> {
+    let mut faults = vec![json!({"withhold": {"id": "new-group", "piece": "subscription"}})];
+    for (dependency, operation) in [("database", "write"), ("broker", "publish")] {
+        for action in ["error", "kill_before", "lose_response"] {
+            let at = json!({"worker": "a", "dependency": dependency, "operation": operation});
+            let id = format!("{action}-{operation}");
+            faults.push(json!({"interaction": {"id": id, "at": at, "action": action}}));
+        }
+    }
+    serde_json::from_value(Value::Array(faults)).expect("faults")
+}
+
+/// It has three events with one key, in one partition. The amount of event N is 10 times N.
+pub(super) fn history(items: &str) -> History {
+    let mut records =
+        vec![(0, json!({"unit": {"version": 1, "unit": "u", "run": "r", "seed": 1}}))];
+    for ordinal in 1..=3 {
+        let event = format!("e-000{ordinal}");
+        let planned = json!({"event": event, "key": "k-1", "payload_sha256": "", "properties": {},
+            "poison": false, "amount": 10 * ordinal});
+        let entry = json!({"topic": "source", "why": "final", "position": format!("t/0@{ordinal}"),
+            "event": event, "payload_sha256": "", "payload_bytes": 1, "properties": {}});
+        records.extend([(0, json!({"planned": planned})), (0, json!({"log_entry": entry}))]);
+    }
+    for (at_us, item) in (1_u64..).zip(items.split(',')) {
+        let words: Vec<&str> = item.split_whitespace().collect();
+        for digit in words.get(2).unwrap_or(&"0").chars() {
+            let event = if digit == '0' { String::new() } else { format!("e-000{digit}") };
+            records.extend(contents(&words, &event, at_us).into_iter().map(|one| (at_us, one)));
+        }
+    }
+    let lines = records.iter().enumerate().map(|(seq, (at_us, event))| {
+        json!({"seq": seq, "at_us": at_us, "event": event}).to_string()
+    });
+    History::parse(&Vec::from_iter(lines).join("\n")).expect("a history")
+}
+
+fn contents(words: &[&str], event: &str, at_us: u64) -> Vec<Value> {
+    let process = json!({"worker": words[0], "incarnation": 1});
+    let arguments = words.get(3..).unwrap_or_default();
+    let traced = |action: Value| {
+        json!({"traced": {"event": event, "process": process, "action": action, "count": 1,
+            "first_us": at_us, "last_us": at_us}})
+    };
+    let exited = |exit: Value| json!({"worker_exited": {"process": process, "exit": exit}});
+    let fault = |stage: Value| json!({"fault": {"fault": words[1], "stage": stage}});
+    let committed = |command: &str| {
+        let changes = Vec::from_iter(arguments.iter().map(|table| format!("{command} {table}")));
+        let write = json!({"committed": {"event": event, "process": process,
+            "committed_us": at_us, "changes": changes}});
+        let confirmation = (!event.is_empty()).then(|| traced(json!("commit")));
+        confirmation.into_iter().chain((!changes.is_empty()).then_some(write)).collect()
+    };
+    vec![match words[1] {
+        "commit" => return committed("INSERT"),
+        "delete" => return committed("DELETE"),
+        "deliver" => json!({"delivered": {"process": process, "event": event}}),
+        "write" => traced(json!("statement")),
+        "error" => traced(json!({"sql_error": arguments[0]})),
+        "ack" | "publish" => traced(json!(words[1])),
+        "call" => json!({"http_call": {"process": process, "endpoint": "pay", "method": "POST",
+            "events": [event], "is_write": true, "status": 200, "is_effect": true}}),
+        "join" => json!({"joined": {"process": process}}),
+        "killed" => exited(json!({"signal": 9})),
+        "exit" => exited(json!({"code": 0})),
+        "new-group" => fault(json!({"withheld": {"piece": "", "proof": "", "absent": true}})),
+        _ => fault(json!({"frame_struck": {"process": process, "frame": "", "bytes": 1,
+            "events": [event], "passed": 0}})),
+    }]
+}

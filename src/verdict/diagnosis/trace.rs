@@ -1,0 +1,240 @@
+//! Translates the records of a history into the steps of each event. The rules read only those, so
+//! another store needs no more than its translation.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+
+use super::injections::Injections;
+use super::step::{Change, ChangeKind, ErrorKind, ServerError, Status, Step};
+use crate::checks::queries::source_positions;
+use crate::evidence::History;
+use crate::evidence::event::http::HttpCall;
+use crate::evidence::event::trace::TracedAction;
+use crate::evidence::event::{Event, Exit, PlannedEvent, Process, Record, SettleStep};
+use crate::names::LogCoordinates;
+use crate::names::interaction::Operation;
+use crate::spec::FaultSpec;
+use crate::spec::withhold::WithheldResource;
+
+/// What the services of one unit did.
+pub(super) struct Trace<'a> {
+    pub history: &'a History,
+    pub store_outages: Vec<Range<u64>>,
+    pub absent: Vec<WithheldResource>,
+    planned: BTreeMap<&'a str, &'a PlannedEvent>,
+    steps_by_event: BTreeMap<String, Vec<Step>>,
+    exits: BTreeMap<&'a Process, Exit>,
+}
+
+impl<'a> Trace<'a> {
+    pub(super) fn new(history: &'a History, services: &[&str], faults: &[FaultSpec]) -> Self {
+        let Injections { steps: injected, store_outages, absent } =
+            Injections::read(history, faults);
+        let mut steps: Vec<Step> = history.records().iter().filter_map(request).collect();
+        steps.extend(injected);
+        steps.retain(|step| services.iter().any(|name| step.process.belongs_to(name)));
+        let neighbours = Neighbours::of(&steps);
+        let mut trace = Self {
+            history,
+            store_outages,
+            absent,
+            planned: history.planned_events().map(|event| (event.event.as_str(), event)).collect(),
+            steps_by_event: BTreeMap::new(),
+            exits: early_exits(history),
+        };
+        trace.add(steps.clone(), &neighbours);
+        let effects = history.records().iter().flat_map(|record| trace.effects(record)).collect();
+        trace.add(effects, &neighbours);
+        trace
+    }
+
+    fn add(&mut self, steps: Vec<Step>, neighbours: &Neighbours<'_>) {
+        for mut step in steps {
+            if step.event.is_empty() {
+                let Some(event) = neighbours.event_in_progress(&step) else { continue };
+                step.event = event.to_owned();
+            }
+            self.steps_by_event.entry(step.event.clone()).or_default().push(step);
+        }
+        for steps in self.steps_by_event.values_mut() {
+            steps.sort_by_key(|step| step.first_us);
+        }
+    }
+
+    /// The steps for what a store or an endpoint has recorded.
+    fn effects(&self, record: &Record) -> Vec<Step> {
+        let (events, process, action, at_us) = match &record.event {
+            Event::Committed(write) => {
+                let changes = write.changes.iter().filter_map(|text| sql_change(text)).collect();
+                let action = (Operation::Commit, Status::Applied(changes));
+                (std::slice::from_ref(&write.event), &write.process, action, write.committed_us)
+            }
+            Event::HttpCall(call) => {
+                let action = (Operation::Call, call_status(call));
+                (call.events.as_slice(), &call.process, action, record.at_us)
+            }
+            _ => return Vec::new(),
+        };
+        let step_for = |event: &String| {
+            let previous = self.steps(event).iter().rfind(|step| step.first_us <= at_us);
+            let process = process.as_ref().or(previous.map(|step| &step.process))?;
+            let step = Step::new(event, process, action.clone(), at_us);
+            let at_us = self.confirmation_time(&step).unwrap_or(at_us);
+            Some(Step { first_us: at_us, last_us: at_us, ..step })
+        };
+        events.iter().filter_map(step_for).collect()
+    }
+
+    /// The store's clock can place a commit after its own confirmation, and even after the ACK.
+    fn confirmation_time(&self, effect: &Step) -> Option<u64> {
+        let previous = self.steps(&effect.event).iter().rfind(|step| {
+            step.process == effect.process && step.uses_store() && step.first_us <= effect.first_us
+        })?;
+        (effect.uses_store() && previous.is(Operation::Commit)).then_some(previous.first_us)
+    }
+
+    /// In the order of the workload.
+    pub(super) fn events(&self) -> impl Iterator<Item = &str> {
+        self.history.planned_events().map(|planned| planned.event.as_str())
+    }
+
+    pub(super) fn planned(&self, event: &str) -> Option<&PlannedEvent> {
+        self.planned.get(event).copied()
+    }
+
+    /// In the order in which they began.
+    pub(super) fn steps(&self, event: &str) -> &[Step] {
+        self.steps_by_event.get(event).map(Vec::as_slice).unwrap_or_default()
+    }
+
+    pub(super) fn all_steps(&self) -> impl Iterator<Item = &Step> {
+        self.steps_by_event.values().flatten()
+    }
+
+    /// `None` if the process ran until the end of the scenario.
+    pub(super) fn exit(&self, process: &Process) -> Option<Exit> {
+        self.exits.get(process).copied()
+    }
+
+    pub(super) fn have_same_key(&self, event: &str, other: &str) -> bool {
+        let key = |event: &str| self.planned(event).map(|planned| planned.key.as_str());
+        key(event).is_some_and(|key| !key.is_empty()) && key(event) == key(other)
+    }
+
+    /// Whether `later` is behind `event` in the same partition.
+    pub(super) fn is_behind(&self, later: &str, event: &str) -> bool {
+        let positions = self.history.cached(source_positions);
+        let partition = |event: &str| {
+            let position = positions.get(event)?.first()?;
+            Some(match position.place {
+                LogCoordinates::Offset { partition, .. } => {
+                    (&position.topic, i128::from(partition))
+                }
+                // A position has no Pulsar partition, but partitions never share a ledger.
+                LogCoordinates::Entry { ledger, .. } => (&position.topic, i128::from(ledger)),
+            })
+        };
+        is_newer(later, event) && partition(event).is_some() && partition(event) == partition(later)
+    }
+}
+
+/// Compares ids in the order of the workload, also beyond `e-9999`.
+pub(super) fn is_newer(event: &str, other: &str) -> bool {
+    (event.len(), event) > (other.len(), other)
+}
+
+/// The requests that have an event id, by process and time.
+struct Neighbours<'a>(BTreeMap<&'a Process, BTreeMap<u64, Vec<&'a Step>>>);
+
+impl<'a> Neighbours<'a> {
+    fn of(steps: &'a [Step]) -> Self {
+        let mut requests: BTreeMap<_, BTreeMap<u64, Vec<&Step>>> = BTreeMap::new();
+        for step in steps {
+            if step.event.is_empty() || step.operation == Operation::Deliver {
+                continue;
+            }
+            for at_us in BTreeSet::from([step.first_us, step.last_us]) {
+                requests.entry(&step.process).or_default().entry(at_us).or_default().push(step);
+            }
+        }
+        Self(requests)
+    }
+
+    /// The event of a step without an id: the only one that its process then finishes or continues.
+    fn event_in_progress(&self, step: &Step) -> Option<&'a str> {
+        let requests = self.0.get(&step.process).filter(|_| step.is_work())?;
+        let (_, following) = requests.range(step.first_us..).next()?;
+        let &[next] = following.as_slice() else { return None };
+        let preceding = requests.range(..step.first_us).next_back();
+        let previous = preceding.and_then(|(_, steps)| steps.first());
+        let continues = previous.is_some_and(|previous| previous.event == next.event);
+        // After other work, the ACK of a new event does not finish that event.
+        let finishes = !next.is_work() && previous.is_none_or(|previous| !previous.is_work());
+        (continues || finishes).then_some(next.event.as_str())
+    }
+}
+
+fn early_exits(history: &History) -> BTreeMap<&Process, Exit> {
+    let mut exits = BTreeMap::new();
+    for record in history.global_records() {
+        match &record.event {
+            Event::Settle { step: SettleStep::Expected, .. } => break,
+            Event::WorkerExited { process, exit, .. } => {
+                exits.insert(process, *exit);
+            }
+            _ => {}
+        }
+    }
+    exits
+}
+
+/// The step for something that the proxy saw.
+fn request(record: &Record) -> Option<Step> {
+    if let Event::Delivered { process, event } = &record.event {
+        return Some(Step::new(event, process, (Operation::Deliver, Status::Seen), record.at_us));
+    }
+    let Event::Traced(traced) = &record.event else { return None };
+    let action = match &traced.action {
+        TracedAction::Statement => (Operation::Write, Status::Seen),
+        TracedAction::Commit => (Operation::Commit, Status::Seen),
+        TracedAction::SqlError(code) => (Operation::Write, Status::Failed(Some(sql_error(code)))),
+        TracedAction::Publish => (Operation::Publish, Status::Seen),
+        TracedAction::OffsetCommit | TracedAction::Ack => (Operation::Acknowledge, Status::Seen),
+        TracedAction::Rollback | TracedAction::Nack => return None,
+    };
+    let step = Step::new(&traced.event, &traced.process, action, traced.first_us);
+    Some(Step { count: traced.count, last_us: traced.last_us, ..step })
+}
+
+fn sql_error(code: &str) -> ServerError {
+    let kind = match code {
+        "23505" => ErrorKind::Conflict,
+        "25P02" => ErrorKind::Aborted,
+        _ => ErrorKind::Other,
+    };
+    ServerError { kind, code: format!("SQLSTATE {code}") }
+}
+
+/// Reads the stored form of a change, such as `INSERT payments`.
+fn sql_change(stored: &str) -> Option<Change> {
+    let (command, table) = stored.split_once(' ')?;
+    let kind = match command {
+        "INSERT" => ChangeKind::Create,
+        "DELETE" => ChangeKind::Delete,
+        _ => ChangeKind::Update,
+    };
+    Some(Change { kind, target: table.to_owned() })
+}
+
+fn call_status(call: &HttpCall) -> Status {
+    if call.is_effect {
+        let target = format!("http.{}", call.endpoint);
+        return Status::Applied(vec![Change { kind: ChangeKind::Create, target }]);
+    }
+    let kind = match call.status {
+        409 => ErrorKind::Conflict,
+        408 | 429 | 500.. => ErrorKind::Other,
+        _ => return Status::Seen,
+    };
+    Status::Failed(Some(ServerError { kind, code: format!("status {}", call.status) }))
+}
