@@ -165,6 +165,10 @@ pub enum Event {
     ProgramExited { process: Process, exit: Exit, output: String },
     /// What the proxy saw a process do with an event, in a unit with a service.
     Traced(TracedStep),
+    /// When a service sent one statement, published to one topic or called one route.
+    Requested(trace::TracedRequest),
+    /// When a service printed its log lines.
+    Printed(trace::PrintedOutput),
     /// One kind of request that a service sent.
     Interacted(interaction::ObservedInteraction),
     /// The topics and groups that a service used.

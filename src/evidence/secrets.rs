@@ -31,7 +31,7 @@ pub(crate) use self::references::{
     unresolved_references,
 };
 pub(crate) use self::user_text::{
-    redact_log, redact_stored, register_sample, register_variable, show_column,
+    is_user_word, redact_log, redact_stored, register_sample, register_variable, show_column,
 };
 
 const MASK: &str = "***";

@@ -5,6 +5,7 @@
 
 mod activity;
 pub(crate) mod admission;
+mod capacity;
 mod conditions;
 pub mod context;
 mod event_trace;
@@ -21,7 +22,9 @@ mod outbox;
 pub mod progress;
 pub mod proxies;
 pub mod reads;
+mod references;
 mod request_log;
+mod request_trace;
 pub mod runtime;
 mod script;
 mod server_control;

@@ -13,6 +13,7 @@ use super::context::UnitContext;
 use super::event_trace::{self, EventTrace};
 use super::frame_buffer::FrameBuffer;
 use super::request_log::RequestLog;
+use super::request_trace::{self, RequestTrace};
 use super::subjects::service::compose::ComposeUnit;
 use super::subjects::service::redriver;
 use super::subjects::{self, service};
@@ -41,6 +42,7 @@ pub struct UnitProxies {
     frames: FrameBuffer,
     trace: EventTrace,
     pub(super) requests: RequestLog,
+    pub(super) request_trace: RequestTrace,
     /// The network from which a Compose service reaches the proxies.
     pub(super) compose: OnceLock<ComposeUnit>,
 }
@@ -68,7 +70,10 @@ impl UnitProxies {
             let requests = RequestLog::default();
             let (frames, trace) = (FrameBuffer::default(), EventTrace::default());
             let compose = OnceLock::new();
-            let _ = context.lanes.set(Self { broker, database, frames, trace, requests, compose });
+            let request_trace = RequestTrace::default();
+            let proxies =
+                Self { broker, database, frames, trace, requests, request_trace, compose };
+            let _ = context.lanes.set(proxies);
         }
     }
 
@@ -169,6 +174,7 @@ impl UnitHooks {
             subjects::of_process(&context, process).observe_frame(process, frame);
             return None;
         }
+        request_trace::note_frame(&context, server, process, meaning);
         feature_evidence::record(&context, process, frame);
         if let Some(injection) = chaos::frames::on_frame(&context, server, process, frame, meaning)
         {

@@ -11,7 +11,8 @@ use super::subjects::service::provision::is_new_group;
 use super::triggers::interaction::later_events;
 use super::triggers::{chaos, http};
 use super::{
-    ProgressSender, conditions, feed, monitor, reads, shutdown, subjects, user_data, workload,
+    ProgressSender, conditions, feed, monitor, reads, references, request_trace, shutdown,
+    subjects, user_data, workload,
 };
 use crate::env::EnvError;
 use crate::evidence::event::Event;
@@ -147,6 +148,7 @@ impl Runtime for LiveRuntime<'_> {
         if let Some(proxies) = self.context.proxies() {
             proxies.record_frames(&self.context.recorder);
         }
+        request_trace::record(self.context);
     }
 
     async fn wait_for_connections_to_close(&self) -> Result<String, EnvError> {
@@ -154,6 +156,8 @@ impl Runtime for LiveRuntime<'_> {
     }
 
     async fn read_handler_state(&self) -> Result<(), EnvError> {
+        // The tables come next, and the fault-free runs decide which of their values are kept.
+        references::wait_for_end(self.context).await;
         reads::record_handler_state(self.context).await
     }
 

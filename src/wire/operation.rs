@@ -2,6 +2,7 @@
 //! operations, so that triggers need not know a protocol.
 
 use super::name_use::NameUse;
+use super::postgres::text::SqlText;
 use super::{Frame, SqlError, is_acknowledgment, is_delivery};
 use crate::names::ServerKind;
 use crate::names::interaction::Operation;
@@ -56,6 +57,8 @@ pub(crate) struct Meaning {
     /// Whether it only sets, releases or rolls back to a savepoint.
     pub is_savepoint: bool,
     pub names: Vec<NameUse>,
+    /// The query that it runs.
+    pub sql: Option<SqlText>,
 }
 
 /// A frame that waits for the proxy's decision.

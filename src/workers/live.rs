@@ -3,6 +3,7 @@
 
 mod credit;
 mod log_file;
+mod log_times;
 
 use std::borrow::Cow;
 use std::collections::{BTreeSet, VecDeque};
@@ -17,9 +18,11 @@ use tokio::sync::oneshot;
 pub use self::credit::Credit;
 use self::credit::CreditPool;
 use self::log_file::LogFile;
+use self::log_times::LogTimes;
 use super::calls::{Reply, parse_reply};
 use super::protocol::{FromWorker, LINE_BYTES_MAX, ToWorker, parse_message};
 use crate::env::EnvError;
+use crate::evidence::event::trace::Stream;
 use crate::evidence::event::{Exit, Process};
 use crate::evidence::secrets::redact_log;
 use crate::process::container::processes;
@@ -78,6 +81,7 @@ pub struct LiveWorker {
     /// Lines for the thread that writes to stdin. `None` once the input is closed.
     stdin: Option<std::sync::mpsc::Sender<String>>,
     tail: Arc<Mutex<VecDeque<String>>>,
+    pub(crate) log_times: Vec<(Stream, LogTimes)>,
 }
 
 impl LiveWorker {
@@ -98,6 +102,8 @@ impl LiveWorker {
             None => Some(LogFile::create(&log.with_extension("stdout")).map_err(|e| error(&e))?),
         };
         let stderr_log = LogFile::create(log).map_err(|e| error(&e))?;
+        let mut log_times = vec![(Stream::Stderr, stderr_log.times.clone())];
+        log_times.extend(stdout_log.iter().map(|file| (Stream::Stdout, file.times.clone())));
         let tag = format!("{tag_prefix}/{process}");
         program.env.insert(tree::TAG_VARIABLE.to_owned(), tag.clone());
         let started = spawner.spawn(program).await?;
@@ -138,7 +144,8 @@ impl LiveWorker {
             let _ = sender.send(WorkerMessage::Ended(child_id, exit));
         });
         let peak_memory_kib = OnceLock::new();
-        Ok(Self { process, pid, signals, peak_memory_kib, tag, _group, stdin: Some(stdin), tail })
+        let stdin = Some(stdin);
+        Ok(Self { process, pid, signals, peak_memory_kib, tag, _group, stdin, tail, log_times })
     }
 
     /// Sends a message. It is not an error if the worker is gone, because its exit is reported.
@@ -222,7 +229,7 @@ impl LiveWorker {
 
     /// Whether SIGTERM is known to have no effect on it.
     pub(crate) fn discards_sigterm(&self) -> bool {
-        processes::discards_sigterm(&self.tag)
+        self.pids().into_iter().all(processes::discards_sigterm)
     }
 
     /// Its peak resident memory in KiB, if it was alive when it was killed or terminated.

@@ -10,7 +10,7 @@ use tokio::sync::oneshot;
 
 use super::content::Content;
 use super::server::{Exchange, FullResponse};
-use super::{Endpoint, Handled, MAX_BODY_BYTES, Semantics, error_response};
+use super::{Endpoint, Handled, MAX_BODY_BYTES, Semantics, error_response, is_on_route, route};
 use crate::env::EnvError;
 use crate::evidence::Recorder;
 use crate::evidence::event::http::HttpCall;
@@ -70,6 +70,22 @@ impl Call {
     /// Names the call in a receipt. A path can hold a credential, so it is left out.
     pub fn label(&self) -> String {
         format!("HTTP {} to {}", self.method(), self.endpoint.name())
+    }
+
+    /// The method and the path without values, as in `POST /orders/*`.
+    pub fn route(&self) -> String {
+        let spec = &self.endpoint.spec;
+        let mut declared = spec.writes.iter().chain(&spec.reads);
+        match declared.find(|route| is_on_route(&self.request, route)) {
+            Some(route) => route.clone(),
+            None => {
+                format!("{} {}", self.method(), route::without_values(self.request.uri().path()))
+            }
+        }
+    }
+
+    pub fn has_idempotency_key(&self) -> bool {
+        self.content.idempotency_key.is_some()
     }
 
     pub fn body_bytes(&self) -> u64 {

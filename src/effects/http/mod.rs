@@ -6,6 +6,7 @@ mod call;
 mod content;
 mod forward;
 mod query;
+mod route;
 mod server;
 #[cfg(test)]
 mod tests;

@@ -1,6 +1,8 @@
 //! Records of what a service did with an event. Timelines and risks come from them.
 //! They are written at the end of a unit, so they have their own times.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 
 use super::Process;
@@ -50,4 +52,48 @@ pub struct CommittedWrite {
     pub(crate) committed_us: u64,
     /// Such as `INSERT payments`, including the transaction's rows without an event id.
     pub(crate) changes: Vec<String>,
+}
+
+/// When a process sent one kind of request. A fault may have kept it from arriving. Of many
+/// repetitions, only the first and the last are listed.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct TracedRequest {
+    pub(crate) process: Process,
+    pub(crate) target: RequestTarget,
+    /// On the clock of `Record::at_us`.
+    pub(crate) times_by_event: BTreeMap<String, Vec<u64>>,
+    pub(crate) times_without_id: Vec<u64>,
+}
+
+/// What a request asks for, without its values.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case", deny_unknown_fields)]
+pub(crate) enum RequestTarget {
+    /// SQL with `?` for each literal.
+    Statement(String),
+    /// A publish. The name is the same in every unit, as in `{topic}-out`.
+    Topic(String),
+    /// The commit of a Kafka transaction.
+    BrokerCommit,
+    /// An HTTP request on a route such as `POST /orders/*`.
+    Route { endpoint: String, route: String, has_idempotency_key: bool },
+}
+
+/// When a service printed the lines of one log file. Their text is only in that file.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct PrintedOutput {
+    pub(crate) process: Process,
+    pub(crate) stream: Stream,
+    /// Times on the clock of `Record::at_us`, each with the file's length in bytes at that time.
+    pub(crate) lengths: Vec<(u64, u64)>,
+}
+
+/// Its serialized name is the extension of the log file.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Stream {
+    Stdout,
+    Stderr,
 }

@@ -25,6 +25,8 @@ const CODE_WORDS: &str = "pin cvv cvc otp ssn iban salt";
 
 static VARIABLE_VALUES: RwLock<PrivateValues> = RwLock::new(PrivateValues::new());
 static SAMPLE_VALUES: RwLock<PrivateValues> = RwLock::new(PrivateValues::new());
+/// The values of both kinds that are too ordinary to search for, in lower case.
+static PLAIN_VALUES: RwLock<BTreeSet<String>> = RwLock::new(BTreeSet::new());
 
 /// There can be thousands of them, so they are searched for in one pass.
 struct PrivateValues {
@@ -48,7 +50,15 @@ fn add(list: &RwLock<PrivateValues>, value: &str) {
             list.bytes += value.len();
             list.search = OnceLock::new();
         }
+    } else {
+        PLAIN_VALUES.write().unwrap_or_else(PoisonError::into_inner).insert(value.to_lowercase());
     }
+}
+
+/// Whether a word in lower case is a value from a variable or a sample, however ordinary.
+pub(crate) fn is_user_word(word: &str) -> bool {
+    let is_plain = PLAIN_VALUES.read().unwrap_or_else(PoisonError::into_inner).contains(word);
+    is_plain || redact_log(word) != word
 }
 
 fn find(list: &RwLock<PrivateValues>, text: &str) -> Vec<Range<usize>> {

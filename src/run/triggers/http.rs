@@ -23,9 +23,9 @@ use crate::names::event_id::event_id;
 use crate::process::sockets::SocketOwner;
 use crate::proxy::incoming::Incoming;
 use crate::run::context::{UnitContext, abort};
-use crate::run::event_trace;
 use crate::run::subjects::service::compose::clients::{self, container_address};
 use crate::run::subjects::service::requests;
+use crate::run::{event_trace, request_trace};
 use crate::spec::FaultSpec;
 use crate::spec::http::HttpFaultSpec;
 use crate::suite::endpoint::{EndpointSpec, url_placeholder};
@@ -171,6 +171,7 @@ async fn handle(
             None => find_caller(context, addresses, &call.events()),
         };
     }
+    request_trace::note_call(context, &call);
     let _pending = requests::begin_call(context, call.process.as_ref(), &call.events());
     let Some(call) = interaction::calls::offer(context, call).await? else { return Ok(()) };
     if let Some(process) = call.process.clone()

@@ -7,6 +7,7 @@ mod event_ids;
 mod session;
 mod sql;
 pub(crate) mod startup;
+pub(crate) mod text;
 
 use self::error::PendingError;
 pub use self::error::SqlError;

@@ -6,6 +6,7 @@ use std::mem::take;
 
 use super::access::{Access, Transaction};
 use super::sql::{self, Statement, StatementKind, classify};
+use super::text::SqlText;
 use super::{CLIENT_MESSAGES, SERVER_MESSAGES, event_ids, message_name};
 use crate::names::interaction::Operation;
 use crate::wire::ParsedFrame;
@@ -58,6 +59,7 @@ pub(super) struct Session {
 
 #[derive(Debug, Clone, Default)]
 struct Prepared {
+    text: Option<SqlText>,
     statements: Vec<Statement>,
     events: Vec<String>,
 }
@@ -86,7 +88,8 @@ impl Session {
                 let name = take_c_string(&mut body)?;
                 let sql = take_c_string(&mut body)?;
                 let events = event_ids::find_events(sql).take(EVENTS_MAX).collect();
-                let prepared = Prepared { statements: sql::parse(sql), events };
+                let text = Some(SqlText::new(sql));
+                let prepared = Prepared { text, statements: sql::parse(sql), events };
                 insert_bounded(&mut self.prepared, name, prepared);
                 ParsedFrame::of_kind(kind)
             }
@@ -172,6 +175,7 @@ impl Session {
     fn query(&mut self, sql: &[u8]) -> ParsedFrame {
         let own_events: Vec<String> = event_ids::find_events(sql).take(EVENTS_MAX).collect();
         self.add_events(&own_events);
+        self.meaning.sql = Some(SqlText::new(sql));
         let statements = self.apply(b'Q', &sql::parse(sql), &own_events);
         if self.copy_started_by.is_some() {
             return with_events("Query", &self.events);
@@ -191,6 +195,7 @@ impl Session {
 
     fn execute(&mut self, portal: &[u8]) -> ParsedFrame {
         let bound = self.portals.get(portal).cloned().unwrap_or_default();
+        self.meaning.sql = bound.text;
         let statements = self.apply(b'E', &bound.statements, &bound.events);
         let events = self.events.clone();
         let parsed = with_events(transaction_control(&statements).unwrap_or("Execute"), &events);

@@ -77,28 +77,49 @@ fn classify_statement(tokens: &[&[u8]]) -> StatementKind {
 }
 
 /// Words, quoted strings, `;` and `(`, without comments.
-fn tokenize(mut sql: &[u8]) -> Vec<&[u8]> {
+fn tokenize(sql: &[u8]) -> Vec<&[u8]> {
+    let tokens = lexemes(sql).filter(|(lexeme, bytes)| match lexeme {
+        Lexeme::Comment => false,
+        Lexeme::Symbol => matches!(*bytes, b";" | b"("),
+        Lexeme::String | Lexeme::QuotedName | Lexeme::Word => true,
+    });
+    tokens.map(|(_, bytes)| bytes).collect()
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Lexeme {
+    Comment,
+    String,
+    QuotedName,
+    /// A keyword, name, number or parameter.
+    Word,
+    /// Any other byte, including whitespace.
+    Symbol,
+}
+
+/// Splits the whole text into non-empty pieces.
+pub(super) fn lexemes(mut sql: &[u8]) -> impl Iterator<Item = (Lexeme, &[u8])> {
     let in_word =
         |byte: &&u8| byte.is_ascii_alphanumeric() || b"_.$".contains(byte) || **byte > 127;
-    let mut tokens = Vec::new();
-    while let Some(first) = sql.first() {
-        let (length, is_token) = match sql {
-            [b'-', b'-', ..] => (index_after(sql, 2, b"\n"), false),
-            [b'/', b'*', ..] => (comment_length(sql), false),
-            [b'E', b'\'', ..] => (escape_string_length(sql), true),
-            [b'\'' | b'"', ..] => (index_after(sql, 1, &[*first]), true),
+    std::iter::from_fn(move || {
+        let first = sql.first()?;
+        let (length, lexeme) = match sql {
+            [b'-', b'-', ..] => (index_after(sql, 2, b"\n"), Lexeme::Comment),
+            [b'/', b'*', ..] => (comment_length(sql), Lexeme::Comment),
+            [b'E' | b'e', b'\'', ..] => (escape_string_length(sql), Lexeme::String),
+            [b'\'', ..] => (index_after(sql, 1, b"'"), Lexeme::String),
+            [b'"', ..] => (index_after(sql, 1, b"\""), Lexeme::QuotedName),
             [b'$', next, ..] if !next.is_ascii_digit() => {
                 let tag = &sql[..index_after(sql, 1, b"$")];
-                (index_after(sql, tag.len(), tag), true)
+                (index_after(sql, tag.len(), tag), Lexeme::String)
             }
-            _ if in_word(&first) => (sql.iter().take_while(in_word).count(), true),
-            _ => (1, b";(".contains(first)),
+            _ if in_word(&first) => (sql.iter().take_while(in_word).count(), Lexeme::Word),
+            _ => (1, Lexeme::Symbol),
         };
-        let (token, rest) = sql.split_at(length);
-        tokens.extend(is_token.then_some(token));
+        let (bytes, rest) = sql.split_at(length);
         sql = rest;
-    }
-    tokens
+        Some((lexeme, bytes))
+    })
 }
 
 /// The index after the next `delimiter`, or the end of the text.

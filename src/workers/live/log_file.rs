@@ -5,6 +5,9 @@ use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
+use std::time::Instant;
+
+use super::log_times::LogTimes;
 
 const MIB: u64 = 1024 * 1024;
 /// A longer file loses its middle.
@@ -20,12 +23,14 @@ pub(super) struct LogFile {
     start_length: u64,
     /// Bytes of output so far, including those in the gap.
     total_bytes: u64,
+    /// Only for the lines before the gap, because the others move.
+    pub(super) times: LogTimes,
 }
 
 impl LogFile {
     pub(super) fn create(path: &Path) -> io::Result<Self> {
         let file = File::options().read(true).write(true).create(true).truncate(true).open(path)?;
-        Ok(Self { file, length: 0, start_length: 0, total_bytes: 0 })
+        Ok(Self { file, length: 0, start_length: 0, total_bytes: 0, times: LogTimes::default() })
     }
 
     /// Appends a line, or a part of a long one.
@@ -35,6 +40,7 @@ impl LogFile {
         self.total_bytes += line.len() as u64;
         if self.total_bytes <= START_BYTES {
             self.start_length = self.length;
+            self.times.note(Instant::now(), self.length);
         }
         if self.length > MAX_BYTES { self.remove_middle() } else { Ok(()) }
     }

@@ -63,7 +63,7 @@ fn to_request<'a>(
 }
 
 /// The name of a topic in a form that is the same in every unit, such as `{topic}-out`.
-fn topic_template(names: &UnitNames, topic: &str) -> String {
+pub(in crate::run) fn topic_template(names: &UnitNames, topic: &str) -> String {
     let topic = local_name(topic);
     if topic == local_name(&names.dead_letter) {
         return String::from("{dlq}");
