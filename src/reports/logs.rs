@@ -43,11 +43,15 @@ pub(super) fn shard_prefix(cell: &CellReport) -> &str {
     }
 }
 
-/// The folder with the worker logs of the unit that a cell shows, relative to the output directory.
-pub(super) fn unit_folder(cell: &CellReport) -> Option<String> {
+/// The id of the unit that a cell shows.
+pub(super) fn shown_unit(cell: &CellReport) -> Option<&str> {
     let repetition = cell.rate.as_ref().map(|rate| rate.shown.as_str());
-    let unit = repetition.or_else(|| cell.histories.first().map(|history| history.unit.as_str()));
-    let unit = unit.filter(|unit| is_plain_file_name(unit))?;
+    repetition.or_else(|| cell.histories.first().map(|history| history.unit.as_str()))
+}
+
+/// The folder with the worker logs of that unit, relative to the output directory.
+pub(super) fn unit_folder(cell: &CellReport) -> Option<String> {
+    let unit = shown_unit(cell).filter(|unit| is_plain_file_name(unit))?;
     Some(format!("{}logs/{unit}", shard_prefix(cell)))
 }
 

@@ -105,7 +105,7 @@ fn without_directory(word: &str) -> &str {
 fn read_output(dir: &Path, cell: &CellReport, unit: &Unit) -> Vec<ProcessOutput> {
     let Some(folder) = logs::unit_folder(cell) else { return Vec::new() };
     let mut output = Vec::new();
-    for process in processes_in_timeline(cell, unit) {
+    for process in processes_with_logs(&dir.join(&folder), unit) {
         for stream in ["stdout", "stderr"] {
             let path = format!("{folder}/{}-{}.{stream}", process.worker, process.incarnation);
             if let Some(tail) = logs::read_tail(dir, path, TAIL_BYTES) {
@@ -117,18 +117,16 @@ fn read_output(dir: &Path, cell: &CellReport, unit: &Unit) -> Vec<ProcessOutput>
     output
 }
 
-/// The processes of services that the timeline names, in the order of their first entries.
-fn processes_in_timeline(cell: &CellReport, unit: &Unit) -> Vec<Process> {
+/// The processes of services that have a log in this folder, by worker and then by age.
+fn processes_with_logs(folder: &Path, unit: &Unit) -> Vec<Process> {
     let is_service = |process: &Process| {
         unit.workers.iter().any(|(name, spec)| spec.program.is_some() && process.belongs_to(name))
     };
-    let words = cell.course.moments.iter().flat_map(|entry| entry.words.split([' ', ',', ';']));
-    let mut processes = Vec::new();
-    for process in words.filter_map(parse_process) {
-        if is_service(&process) && !processes.contains(&process) {
-            processes.push(process);
-        }
-    }
+    let file_names = logs::sorted_file_names(folder);
+    let mut processes: Vec<Process> =
+        file_names.iter().filter_map(|name| process_of_log(name)).filter(is_service).collect();
+    processes.sort();
+    processes.dedup();
     let count = processes.len();
     if count > MAX_PROCESSES {
         processes.drain(MAX_PROCESSES / 2..count - MAX_PROCESSES / 2);
@@ -136,19 +134,27 @@ fn processes_in_timeline(cell: &CellReport, unit: &Unit) -> Vec<Process> {
     processes
 }
 
-fn parse_process(word: &str) -> Option<Process> {
-    let (worker, incarnation) = word.split_once('/')?;
+fn process_of_log(file_name: &str) -> Option<Process> {
+    let (stem, _) = file_name.rsplit_once('.')?;
+    let (worker, incarnation) = stem.rsplit_once('-')?;
     Some(Process { worker: worker.to_owned(), incarnation: incarnation.parse().ok()? })
 }
 
 /// The last lines, without the frames of a stack trace, which would displace its message.
 fn last_lines(text: &str) -> Vec<String> {
-    let is_stack_frame =
-        |line: &str| line.starts_with([' ', '\t']) && line.trim_start().starts_with("at ");
     let lines: Vec<&str> =
         text.lines().filter(|line| !line.trim().is_empty() && !is_stack_frame(line)).collect();
     let last = &lines[lines.len().saturating_sub(LINES_PER_STREAM)..];
-    last.iter().map(|line| escape_line(&without_middle(&line.replace('\t', "    ")))).collect()
+    last.iter().map(|line| shown_line(line)).collect()
+}
+
+pub(super) fn is_stack_frame(line: &str) -> bool {
+    line.starts_with([' ', '\t']) && line.trim_start().starts_with("at ")
+}
+
+/// A log line, escaped and shortened.
+pub(super) fn shown_line(line: &str) -> String {
+    escape_line(&without_middle(&line.replace('\t', "    ")))
 }
 
 /// Shortens a long line. Its end can be the last output before a crash.

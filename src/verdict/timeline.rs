@@ -20,9 +20,10 @@ use crate::evidence::source::LoadedHistory;
 use crate::names::{EvidenceSource, Operation, serialized_name};
 use crate::plan::Unit;
 
+pub(crate) mod comparison;
 mod entries;
 pub(super) mod script;
-mod service;
+pub(crate) mod service;
 
 const MAX_EVENTS: usize = 32;
 /// Events that are shown as examples if none is notable.
@@ -221,7 +222,8 @@ fn fit_events(
     loop {
         let (lanes, mut entries) = lanes_and_entries(history, events, accounts);
         if unit.chaos().is_some() && entries.len() > MAX_ENTRIES {
-            entries = keep_near_events(events, entries);
+            entries =
+                keep_near(&entries, |entry| entry.events.iter().any(|id| events.contains(id)));
         }
         if entries.len() <= MAX_ENTRIES || events.len() <= 1 {
             return (lanes, entries);
@@ -230,13 +232,13 @@ fn fit_events(
     }
 }
 
-/// Keeps the entries of these events and their neighbours, which hundreds of faults would displace.
-fn keep_near_events(events: &[String], entries: Vec<TimelineEntry>) -> Vec<TimelineEntry> {
+/// Keeps the entries of the events and their neighbours, which hundreds of faults would displace.
+fn keep_near<T: Clone>(entries: &[T], has_event: impl Fn(&T) -> bool) -> Vec<T> {
     const NEIGHBOURS: usize = 4;
     let is_near = |index: &usize| {
         let end = entries.len().min(index + NEIGHBOURS + 1);
         let nearby = &entries[index.saturating_sub(NEIGHBOURS)..end];
-        nearby.iter().flat_map(|entry| &entry.events).any(|event| events.contains(event))
+        nearby.iter().any(&has_event)
     };
     (0..entries.len()).filter(is_near).map(|index| entries[index].clone()).collect()
 }
@@ -336,7 +338,8 @@ mod tests {
             events: vec![at_us.to_string()],
             words: String::new(),
         };
-        let kept = keep_near_events(&[String::from("500")], (0..1000).map(fault_entry).collect());
+        let entries = Vec::from_iter((0..1000).map(fault_entry));
+        let kept = keep_near(&entries, |entry| entry.events == ["500"]);
         assert!(kept.iter().map(|entry| entry.at_us).eq(496..=504));
     }
 }

@@ -356,7 +356,7 @@ fn describe_stage(stage: &FaultStage) -> String {
     }
 }
 
-fn describe_exit(exit: Exit) -> String {
+pub(super) fn describe_exit(exit: Exit) -> String {
     match exit {
         Exit::Code(code) => format!("exits with code {code}"),
         Exit::Signal(signal) => format!("is killed by signal {signal}"),

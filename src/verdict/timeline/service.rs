@@ -2,13 +2,16 @@
 //! when they happened, because several kinds of record are written later.
 
 mod faults;
+mod requests;
+mod step;
 mod steps;
 
 use std::collections::BTreeSet;
 
-use super::TimelineEntryKind::{End, Seen};
-use super::entries::TimelineBuilder;
-use super::{TimelineEntry, keep_near_events};
+pub(crate) use self::step::Step;
+use super::TimelineEntryKind::{End, Phase, Seen};
+use super::entries::{TimelineBuilder, describe_exit};
+use super::{TimelineEntry, keep_near};
 use crate::checks::disposition::EventAccounts;
 use crate::checks::{Finding, FindingResult, format_count, format_ids};
 use crate::evidence::History;
@@ -20,6 +23,9 @@ use crate::names::Operation;
 use crate::names::event_id::event_id;
 use crate::plan::Unit;
 use crate::verdict::EventAnomalies;
+
+/// Steps are compared in quadratic time, and a crash loop only repeats them.
+const MAX_STEPS: usize = 60;
 
 /// The event to follow: a lost or duplicated one, else one that a check names, else one that a
 /// fault affected. Among those, it prefers the event that a fault was aimed at.
@@ -43,7 +49,7 @@ pub(super) fn featured_event(
     candidates.into_iter().min_by_key(rank).cloned()
 }
 
-pub(super) struct ServiceTimeline<'a> {
+pub(crate) struct ServiceTimeline<'a> {
     pub unit: &'a Unit,
     pub history: &'a History,
     pub event: &'a String,
@@ -57,20 +63,39 @@ impl<'a> ServiceTimeline<'a> {
         &self,
         accounts: &EventAccounts,
     ) -> (Vec<String>, Vec<TimelineEntry>) {
-        let events = std::slice::from_ref(self.event);
-        let mut builder = TimelineBuilder::new(self.history, events);
-        let fault_entries = faults::entries(self.unit, self.history, &mut builder);
-        let mut entries = steps::entries(self, &builder, &fault_entries);
-        entries.extend(self.record_entries(&mut builder, accounts));
-        entries.extend(fault_entries);
-        entries.sort_by_key(|entry| entry.at_us);
-        let final_states: Vec<_> = entries.extract_if(.., |entry| entry.kind == End).collect();
-        let mut entries = fold_repeats(&entries);
-        if self.unit.chaos().is_some() {
-            entries = keep_near_events(events, entries);
+        let mut builder = TimelineBuilder::new(self.history, std::slice::from_ref(self.event));
+        let steps = self.all_steps(&mut builder, accounts);
+        (builder.lanes(), steps.into_iter().map(Step::into_entry).collect())
+    }
+
+    /// The steps in the order of their times, without the middle of a long list.
+    pub(crate) fn steps(&self) -> Vec<Step> {
+        let mut builder = TimelineBuilder::new(self.history, std::slice::from_ref(self.event));
+        let mut steps = self.all_steps(&mut builder, &EventAccounts::new());
+        if steps.len() > MAX_STEPS {
+            let middle = MAX_STEPS * 2 / 3..steps.len() - MAX_STEPS / 3;
+            let words = format!("{} omitted", format_count(middle.len() as u64, "step"));
+            let placeholder = Step::note(steps[middle.start].entry.at_us, Phase, words);
+            steps.splice(middle, [placeholder]);
         }
-        entries.extend(final_states);
-        (builder.lanes(), entries)
+        steps
+    }
+
+    fn all_steps(&self, builder: &mut TimelineBuilder<'a>, accounts: &EventAccounts) -> Vec<Step> {
+        let fault_entries = faults::entries(self.unit, self.history, builder);
+        let mut steps = requests::steps(self.history, self.event, builder);
+        steps.extend(steps::traced(self, builder, &fault_entries));
+        steps.extend(steps::overtakers(self, builder));
+        steps.extend(self.record_steps(builder, accounts));
+        steps.extend(fault_entries.into_iter().map(Step::from));
+        steps.sort_by_key(|step| step.entry.at_us);
+        let final_states: Vec<_> = steps.extract_if(.., |step| step.entry.kind == End).collect();
+        let mut steps = step::fold_repeats(&steps);
+        if self.unit.chaos().is_some() {
+            steps = keep_near(&steps, |step| step.entry.events.contains(self.event));
+        }
+        steps.extend(final_states);
+        steps
     }
 
     fn is_service(&self, process: &Process) -> bool {
@@ -78,55 +103,65 @@ impl<'a> ServiceTimeline<'a> {
         workers.any(|(name, spec)| spec.program.is_some() && process.belongs_to(name))
     }
 
-    /// The entries for everything except faults and the steps of the services.
-    fn record_entries(
+    /// The steps for everything except faults and the traced requests of the services.
+    fn record_steps(
         &self,
         builder: &mut TimelineBuilder<'a>,
         accounts: &EventAccounts,
-    ) -> Vec<TimelineEntry> {
+    ) -> Vec<Step> {
         let killed = killed_processes(self.history);
         let mut is_cleaning_up = false;
         let mut is_published = false;
-        let mut entries = Vec::new();
+        let mut deliveries = 0;
+        let mut steps = Vec::new();
         for record in self.history.records() {
-            let mut at_us = record.at_us;
+            let at_us = record.at_us;
+            let mut add_entries = |at_us: u64| {
+                let entries = builder.entries_for(at_us, &record.event, accounts);
+                steps.extend(entries.into_iter().map(Step::from));
+            };
             match &record.event {
-                Event::Fault(_) | Event::Settle { step: SettleStep::Heal, .. } => continue,
+                Event::Fault(_) | Event::Settle { step: SettleStep::Heal, .. } => {}
                 Event::Settle { step: SettleStep::Expected, .. } => is_cleaning_up = true,
-                Event::Phase { .. } if self.unit.phases.len() == 1 => continue,
-                Event::WorkerStarted { process, .. } if !self.is_service(process) => continue,
-                Event::WorkerExited { process, .. }
-                    if is_cleaning_up || killed.contains(process) || !self.is_service(process) =>
+                Event::Phase { .. } if self.unit.phases.len() == 1 => {}
+                Event::WorkerStarted { process, .. } if self.is_service(process) => {
+                    steps.push(process_step(at_us, process, String::from("starts"), builder));
+                }
+                Event::WorkerExited { process, exit, .. }
+                    if !is_cleaning_up && !killed.contains(process) && self.is_service(process) =>
                 {
-                    continue;
+                    steps.push(process_step(at_us, process, describe_exit(*exit), builder));
+                }
+                Event::WorkerStarted { .. } | Event::WorkerExited { .. } => {}
+                Event::Delivered { process, event } if event == self.event => {
+                    deliveries += 1;
+                    let lanes = (Some(builder.broker_lane()), builder.worker_lane(process));
+                    let step = Step::work(at_us, Some(process), "receives it", event, lanes);
+                    steps.push(Step { remark: format!(", attempt {deliveries}"), ..step });
                 }
                 Event::Probe(probe)
-                    if probe.when == ProbeTiming::Before || probe.event != *self.event =>
-                {
-                    continue;
-                }
+                    if probe.when == ProbeTiming::Before || probe.event != *self.event => {}
                 Event::ClaimResult(result)
                     if result.operation == Operation::Publish && result.event == *self.event =>
                 {
-                    at_us = self.publish_time(&result.process, at_us, is_published);
+                    add_entries(self.publish_time(&result.process, at_us, is_published));
                     is_published = true;
                 }
                 Event::HttpCall(call) if call.events.contains(self.event) => {
-                    entries.push(steps::call_entry(call, self.event, at_us, builder));
+                    steps.push(steps::call_step(self, call, at_us, builder));
                 }
                 Event::Evicted { .. } if !is_cleaning_up => {
-                    entries.push(eviction_entry(at_us, builder));
+                    steps.push(eviction_entry(at_us, builder).into());
                 }
                 Event::Settle { step: SettleStep::FinalReads, done: true, .. }
                     if accounts.is_empty() =>
                 {
-                    entries.extend(self.final_state(record));
+                    steps.extend(self.final_state(record).map(Step::from));
                 }
-                _ => {}
+                _ => add_entries(at_us),
             }
-            entries.extend(builder.entries_for(at_us, &record.event, accounts));
         }
-        entries
+        steps
     }
 
     /// When the reference producer sent a message. Its report can arrive after the delivery.
@@ -185,22 +220,13 @@ fn eviction_entry(at_us: u64, builder: &TimelineBuilder<'_>) -> TimelineEntry {
     }
 }
 
-/// Replaces three or more equal entries in a row with the first one and a count.
-fn fold_repeats(entries: &[TimelineEntry]) -> Vec<TimelineEntry> {
-    let mut folded = Vec::new();
-    for run in entries.chunk_by(|left, right| without_attempt(left) == without_attempt(right)) {
-        let [first, _, .., last] = run else {
-            folded.extend_from_slice(run);
-            continue;
-        };
-        let repeats = format_count(run.len() as u64 - 1, "more time");
-        let words = format!("{} ({repeats})", without_attempt(last));
-        folded.extend([first.clone(), TimelineEntry { words, ..last.clone() }]);
-    }
-    folded
-}
-
-/// An entry's description, without the number that makes each delivery different.
-fn without_attempt(entry: &TimelineEntry) -> &str {
-    entry.words.split_once(", attempt ").map_or(entry.words.as_str(), |(start, _)| start)
+fn process_step(
+    at_us: u64,
+    process: &Process,
+    change: String,
+    builder: &TimelineBuilder<'_>,
+) -> Step {
+    let mut step = Step::note(at_us, Seen, change);
+    step.entry.lane = builder.worker_lane(process);
+    Step { process: Some(process.clone()), ..step }
 }

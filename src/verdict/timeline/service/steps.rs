@@ -3,16 +3,17 @@
 
 use std::collections::BTreeMap;
 
-use super::ServiceTimeline;
+use super::{ServiceTimeline, Step, requests};
 use crate::checks::format_count;
 use crate::evidence::History;
 use crate::evidence::event::http::HttpCall;
+use crate::evidence::event::trace::RequestTarget;
 use crate::evidence::event::trace::TracedAction::{
     Ack, Commit, Nack, OffsetCommit, Publish, Rollback, SqlError, Statement,
 };
 use crate::evidence::event::{CommittedWrite, Event, Process, TracedStep};
+use crate::verdict::timeline::TimelineEntry;
 use crate::verdict::timeline::entries::TimelineBuilder;
-use crate::verdict::timeline::{TimelineEntry, TimelineEntryKind};
 
 /// How late the time of a write can be on a busy machine.
 const CLOCK_ERROR_US: u64 = 100_000;
@@ -35,11 +36,11 @@ fn writes_of<'a>(history: &'a History, event: &str) -> Vec<&'a CommittedWrite> {
     writes.collect()
 }
 
-pub(super) fn entries(
+pub(super) fn traced(
     timeline: &ServiceTimeline<'_>,
     builder: &TimelineBuilder<'_>,
     faults: &[TimelineEntry],
-) -> Vec<TimelineEntry> {
+) -> Vec<Step> {
     let (history, event) = (timeline.history, timeline.event);
     let all_steps: Vec<&TracedStep> = history.events().filter_map(as_step).collect();
     let mut steps = of_event(history, event);
@@ -53,18 +54,61 @@ pub(super) fn entries(
                 write_by_step.insert(index, write);
             }
             _ if write.event == *event || may_belong_to(event, write, history, &all_steps) => {
-                entries.push(write_entry(write, builder));
+                entries.push(write_step(write, builder));
             }
             _ => {}
         }
     }
-    for (index, step) in steps.iter().enumerate() {
+    for (index, step) in steps.iter().enumerate().filter(|(_, step)| !has_details(step, history)) {
         let write = write_by_step.get(&index).copied();
+        let lanes = lanes_of(step, builder);
         for (at_us, text) in describe_step(step, write, faults) {
-            entries.push(step_entry(step, at_us, &text, builder));
+            let entry = Step::work(at_us, Some(&step.process), &text, event, lanes);
+            // The number of repetitions varies between any two runs.
+            entries.push(Step { is_work: at_us == step.first_us, ..entry });
         }
     }
     entries
+}
+
+/// Whether the history also has the step's statements or topics, which are then shown instead.
+fn has_details(step: &TracedStep, history: &History) -> bool {
+    requests::all(history).any(|request| {
+        let is_same_kind = matches!(
+            (&step.action, &request.target),
+            (Statement, RequestTarget::Statement(_)) | (Publish, RequestTarget::Topic(_))
+        );
+        is_same_kind
+            && request.process == step.process
+            && request.times_by_event.contains_key(&step.event)
+    })
+}
+
+/// The first commit and the first publish for a later event of the same key, if the event has its
+/// own after that. Nothing else in the timeline of one event shows a reordering.
+pub(super) fn overtakers(
+    timeline: &ServiceTimeline<'_>,
+    builder: &TimelineBuilder<'_>,
+) -> Vec<Step> {
+    let history = timeline.history;
+    let mut planned = history.planned_events();
+    let Some(own) = planned.find(|one| one.event == *timeline.event) else { return Vec::new() };
+    let successors = planned.filter(|later| later.key == own.key);
+    let later_steps = Vec::from_iter(successors.flat_map(|later| of_event(history, &later.event)));
+    let own_steps = of_event(history, timeline.event);
+    let overtakers = [(Commit, "commits"), (Publish, "publishes")].map(|(action, verb)| {
+        let has_action =
+            |step: &&&TracedStep| step.action == action && timeline.is_service(&step.process);
+        let own_us = own_steps.iter().filter(has_action).map(|step| step.last_us).max()?;
+        let first = later_steps.iter().filter(has_action).min_by_key(|step| step.first_us)?;
+        let text = format!("{verb} {}, a later event of the same key", first.event);
+        let lanes = lanes_of(first, builder);
+        let step = Step::work(first.first_us, Some(&first.process), &text, &first.event, lanes);
+        // Before a mere repetition, the later event is in its right place.
+        let is_work = own_steps.iter().filter(has_action).all(|own| own.first_us > first.first_us);
+        (first.first_us < own_us).then_some(Step { is_work, ..step })
+    });
+    overtakers.into_iter().flatten().collect()
 }
 
 fn is_writer(process: &Process, write: &CommittedWrite) -> bool {
@@ -117,44 +161,33 @@ fn may_belong_to(
     previous_us.into_iter().chain(next_us).any(|at_us| event_times.contains(&at_us))
 }
 
-/// The entry for a write whose commit was not traced.
-fn write_entry(write: &CommittedWrite, builder: &TimelineBuilder<'_>) -> TimelineEntry {
+/// The step for a write whose commit was not traced.
+fn write_step(write: &CommittedWrite, builder: &TimelineBuilder<'_>) -> Step {
     let writer = write.process.as_ref();
-    let name = writer.map_or_else(|| String::from("the service"), Process::to_string);
-    let mut words = format!("{name} {}", describe_write(write));
-    let mut events = Vec::new();
-    if write.event.is_empty() {
-        words.push_str(", without an event id");
-    } else {
-        events.push(write.event.clone());
-    }
-    TimelineEntry {
-        at_us: write.committed_us,
-        kind: TimelineEntryKind::Frame,
-        lane: writer.and_then(|process| builder.worker_lane(process)),
-        to: Some(builder.database_lane()),
-        events,
-        words,
-    }
+    let lane = writer.and_then(|process| builder.worker_lane(process));
+    let lanes = (lane, Some(builder.database_lane()));
+    let step = Step::work(write.committed_us, writer, &describe_write(write), &write.event, lanes);
+    if write.event.is_empty() { step.without_id() } else { step }
 }
 
-pub(super) fn call_entry(
+pub(super) fn call_step(
+    timeline: &ServiceTimeline<'_>,
     call: &HttpCall,
-    event: &str,
     at_us: u64,
     builder: &TimelineBuilder<'_>,
-) -> TimelineEntry {
+) -> Step {
     let HttpCall { process, endpoint, method, status, .. } = call;
-    let name = process.as_ref().map_or_else(|| String::from("the service"), Process::to_string);
     let effect = if call.is_effect { "an effect" } else { "no new effect" };
-    TimelineEntry {
-        at_us,
-        kind: TimelineEntryKind::Frame,
-        lane: process.as_ref().and_then(|process| builder.worker_lane(process)),
-        to: None,
-        events: vec![event.to_owned()],
-        words: format!("{name} sends HTTP {method} to {endpoint}: status {status}, {effect}"),
+    let text = format!("sends HTTP {method} to {endpoint}: status {status}, {effect}");
+    let lane = process.as_ref().and_then(|process| builder.worker_lane(process));
+    let mut step = Step::work(at_us, process.as_ref(), &text, timeline.event, (lane, None));
+    let has_request_step =
+        requests::all(timeline.history).any(|request| Some(&request.process) == process.as_ref());
+    if has_request_step {
+        step.process = None;
+        step.entry.words = format!("{endpoint} handles the {method}: status {status}, {effect}");
     }
+    step
 }
 
 fn describe_write(write: &CommittedWrite) -> String {
@@ -211,25 +244,12 @@ fn error_name(code: &str) -> &'static str {
     }
 }
 
-fn step_entry(
-    step: &TracedStep,
-    at_us: u64,
-    text: &str,
-    builder: &TimelineBuilder<'_>,
-) -> TimelineEntry {
+fn lanes_of(step: &TracedStep, builder: &TimelineBuilder<'_>) -> (Option<usize>, Option<usize>) {
     let worker = builder.worker_lane(&step.process);
     let database = Some(builder.database_lane());
-    let (lane, to) = match step.action {
+    match step.action {
         Statement | Commit | Rollback => (worker, database),
         SqlError(_) => (database, worker),
         Publish | OffsetCommit | Ack | Nack => (worker, Some(builder.broker_lane())),
-    };
-    TimelineEntry {
-        at_us,
-        kind: TimelineEntryKind::Frame,
-        lane,
-        to,
-        events: vec![step.event.clone()],
-        words: format!("{} {text}", step.process),
     }
 }

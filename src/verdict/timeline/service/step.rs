@@ -1,0 +1,92 @@
+//! One step in the timeline of a service. Its parts stay apart, so that reports can compare steps
+//! and lay them out.
+
+use crate::checks::format_count;
+use crate::evidence::event::Process;
+use crate::verdict::timeline::{TimelineEntry, TimelineEntryKind};
+
+/// A history lists at least this many repetitions of a request before it leaves some out.
+const LISTED_REQUESTS: usize = 12;
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Step {
+    /// Its words are only the action, such as `receives it`.
+    pub entry: TimelineEntry,
+    /// The subject of the action, unless the action names it.
+    pub process: Option<Process>,
+    /// The statement, topic or route that follows the action. Can be empty.
+    pub target: String,
+    /// The end of the sentence, which two equal steps need not share.
+    pub remark: String,
+    /// Whether the service did this with the event, so that another run should have it too.
+    pub is_work: bool,
+}
+
+impl From<TimelineEntry> for Step {
+    fn from(entry: TimelineEntry) -> Self {
+        Self { entry, process: None, target: String::new(), remark: String::new(), is_work: false }
+    }
+}
+
+impl Step {
+    /// Something that the runner notes about the whole unit.
+    pub(super) fn note(at_us: u64, kind: TimelineEntryKind, words: String) -> Self {
+        TimelineEntry { at_us, kind, lane: None, to: None, events: Vec::new(), words }.into()
+    }
+
+    /// Something that a service did with an event, from one lane to another.
+    pub(super) fn work(
+        at_us: u64,
+        process: Option<&Process>,
+        action: &str,
+        event: &str,
+        (lane, to): (Option<usize>, Option<usize>),
+    ) -> Self {
+        let subject = if process.is_some() { "" } else { "the service " };
+        let words = format!("{subject}{action}");
+        let events = vec![event.to_owned()];
+        let entry =
+            TimelineEntry { at_us, kind: TimelineEntryKind::Frame, lane, to, events, words };
+        Self { process: process.cloned(), is_work: true, ..entry.into() }
+    }
+
+    /// For a step that only its time connects with the event.
+    pub(super) fn without_id(mut self) -> Self {
+        self.entry.events.clear();
+        self.remark.push_str(", without an event id");
+        Self { is_work: false, ..self }
+    }
+
+    /// Whether both do the same, in whichever process.
+    pub(crate) fn is_like(&self, other: &Self) -> bool {
+        self.entry.words == other.entry.words && self.target == other.target
+    }
+
+    pub(crate) fn sentence(&self) -> String {
+        let subject = self.process.as_ref().map(|process| format!("{process} "));
+        let space = if self.target.is_empty() { "" } else { " " };
+        let Self { entry, target, remark, .. } = self;
+        format!("{}{}{space}{target}{remark}", subject.unwrap_or_default(), entry.words)
+    }
+
+    pub(super) fn into_entry(self) -> TimelineEntry {
+        let words = self.sentence();
+        TimelineEntry { words, ..self.entry }
+    }
+}
+
+/// Replaces three or more equal steps in a row with the first one and a count.
+pub(super) fn fold_repeats(steps: &[Step]) -> Vec<Step> {
+    let mut folded = Vec::new();
+    for run in steps.chunk_by(|left, right| left.is_like(right) && left.process == right.process) {
+        let [first, _, .., last] = run else {
+            folded.extend_from_slice(run);
+            continue;
+        };
+        let is_exact = first.target.is_empty() || first.is_work && run.len() < LISTED_REQUESTS;
+        let bound = if is_exact { "" } else { "at least " };
+        let remark = format!(" ({bound}{})", format_count(run.len() as u64 - 1, "more time"));
+        folded.extend([first.clone(), Step { remark, ..last.clone() }]);
+    }
+    folded
+}
