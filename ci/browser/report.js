@@ -8,6 +8,8 @@ import { pathToFileURL } from "node:url";
 
 import { launch } from "puppeteer-core";
 
+import { checkServicePage, isServicePage } from "./service.js";
+
 const axe = readFileSync(createRequire(import.meta.url).resolve("axe-core/axe.min.js"), "utf8");
 const LOOKS = [
   { name: "wide-light", width: 1280, scheme: "light" },
@@ -47,6 +49,9 @@ async function accessible(page, look) {
 /** From the grid to the cell, and from its finding to the event in the timeline. */
 async function follow(page, script) {
   const how = script ? "with JavaScript" : "without JavaScript";
+  if (await isServicePage(page)) {
+    return checkServicePage(page, (holds, problem) => expect(holds, `${page.url()} ${how}: ${problem}`));
+  }
   const failure = await page.$(".grid a:has(.fail)");
   if (!failure) return false;
   const section = await failure.evaluate((link) => link.hash);
@@ -110,7 +115,7 @@ for (const folder of process.argv.slice(2)) {
     const page = await visit(browser, address, look, true);
     const name = `${basename(folder)}-${look.name}`;
     if (SHOTS) await page.screenshot({ path: `${SHOTS}/${name}.png`, fullPage: true });
-    if (look.width > 1000) await filter(page);
+    if (look.width > 1000 && !(await isServicePage(page))) await filter(page);
     if (await follow(page, true)) failures += 1;
     await accessible(page, name);
     await plots(page, name);

@@ -3,6 +3,7 @@
 
 mod diff;
 mod html;
+mod service_page;
 mod text_escaping;
 mod wording;
 

@@ -14,15 +14,17 @@ use crate::reports::service_details::Service;
 use crate::reports::text::{self, escape_line};
 use crate::reports::wording::{self, format_seconds};
 use crate::reports::{Diagnostics, control_kinds, long_runs};
+use crate::verdict::notes::NearestFault;
 use crate::verdict::{CellReport, SourcedCount};
 
 /// Further findings are collapsed, because one failure often causes others.
 const MAX_VISIBLE_FINDINGS: usize = 3;
-const MAX_RECEIPTS: usize = 200;
+pub(super) const MAX_RECEIPTS: usize = 200;
 
 /// The section of a failed or inconclusive cell starts expanded.
 pub(super) fn full_section(index: usize, cell: &CellReport, diagnostics: &Diagnostics) -> Markup {
     let findings = wording::problem_findings(cell);
+    let nearest = wording::nearest_fault(cell, &diagnostics.notes);
     let service = diagnostics.services.get(&cell.id);
     html! {
         details.cell open[wording::is_problem(cell)] {
@@ -35,12 +37,12 @@ pub(super) fn full_section(index: usize, cell: &CellReport, diagnostics: &Diagno
                     p { (escape_line(wording::reason(cell))) }
                 }
                 (inconclusive_notes(cell))
-                (nearest_fault(cell))
+                (nearest_fault(nearest))
                 (finding_cards(index, cell, &findings))
                 @if let Some(series) = diagnostics.series.get(&cell.id) {
                     (plots::render(cell, series))
                 }
-                (receipts(cell))
+                (receipts(cell, nearest))
                 (diagram::timeline(index, &cell.course))
                 @if let Some(service) = service { (service_output(service)) }
                 (diagram::broker_traffic(&cell.course))
@@ -85,12 +87,12 @@ fn inconclusive_notes(cell: &CellReport) -> Markup {
     }
 }
 
-fn nearest_fault(cell: &CellReport) -> Markup {
+fn nearest_fault(nearest: Option<&NearestFault>) -> Markup {
     html! {
-        @if let Some((clause, fault)) = cell.nearest_fault() {
+        @if let Some(nearest) = nearest {
             div.card {
-                h4 { (escape_line(clause)) }
-                p { (wording::receipt(fault)) }
+                h4 { (escape_line(&nearest.to_string())) }
+                p { (wording::receipt(&nearest.fault)) }
             }
         }
     }
@@ -145,10 +147,10 @@ fn event_links(index: usize, cell: &CellReport, events: &BTreeSet<String>) -> Ma
     }
 }
 
-fn receipts(cell: &CellReport) -> Markup {
+fn receipts(cell: &CellReport, nearest: Option<&NearestFault>) -> Markup {
     let faults = long_runs::select_faults(&cell.faults, MAX_RECEIPTS);
     // After the nearest fault, the others are collapsed however few they are.
-    let totals = match cell.nearest_fault() {
+    let totals = match nearest {
         Some(_) => Some(long_runs::count_faults(&cell.faults)),
         None => long_runs::fault_totals(&cell.faults),
     };
@@ -172,7 +174,7 @@ fn receipts(cell: &CellReport) -> Markup {
     }
 }
 
-fn service_output(service: &Service) -> Markup {
+pub(super) fn service_output(service: &Service) -> Markup {
     html! {
         @if !service.output.is_empty() {
             h4 { "Last log lines of the service" }
@@ -310,7 +312,7 @@ fn metrics(cell: &CellReport) -> Markup {
     }
 }
 
-fn values_and_deviations(cell: &CellReport) -> Markup {
+pub(super) fn values_and_deviations(cell: &CellReport) -> Markup {
     html! {
         @if let Some(values) = wording::variable_values(cell) { p { b { "Values: " } (values) } }
         @for issue in &cell.known {
@@ -337,7 +339,7 @@ fn versions(cell: &CellReport, service: Option<&Service>) -> Markup {
     }
 }
 
-fn log_tails(tails: Option<&Vec<LogTail>>) -> Markup {
+pub(super) fn log_tails(tails: Option<&Vec<LogTail>>) -> Markup {
     html! {
         @for tail in tails.into_iter().flatten() {
             details {

@@ -17,15 +17,16 @@ use super::{Diagnostics, JSON_FILE, control_kinds, crash_map, notices};
 use crate::checks::FindingResult;
 use crate::names::Outcome;
 use crate::verdict::command::shell_line;
-use crate::verdict::{CellReport, RunReport};
+use crate::verdict::{CellReport, RunReport, WorkerRun};
 
 mod cell;
 mod diagram;
 mod grid;
 mod plots;
+mod service;
 
 const STYLE: &str = include_str!("style.css");
-const SCRIPT: &str = include_str!("page.js");
+const SCRIPT: &str = concat!(include_str!("links.js"), include_str!("page.js"));
 /// The most failed and inconclusive cells that are listed at the top. The grid has all of them.
 const MAX_PROBLEMS: usize = 20;
 /// The size limit for all cells together, which keeps the page under 5 MB.
@@ -40,43 +41,50 @@ pub type Logs = BTreeMap<String, Vec<LogTail>>;
 type IndexedCell<'a> = (usize, &'a CellReport);
 
 pub fn render(report: &RunReport, logs: &Logs) -> String {
-    render_with(report, &Diagnostics { logs: logs.clone(), ..Diagnostics::default() })
+    render_with(report, &Diagnostics { logs: logs.clone(), ..Diagnostics::from_report(report) })
 }
 
 pub(super) fn render_with(report: &RunReport, diagnostics: &Diagnostics) -> String {
+    if let Some(result) = &diagnostics.service {
+        return service::render(report, result, diagnostics);
+    }
     let mut cells: Vec<IndexedCell<'_>> = report.cells.iter().enumerate().collect();
     cells.sort_by_key(|(_, cell)| cell.outcome);
     let headline = wording::headline(report);
     let service = tested_service(report, diagnostics);
+    let body = html! {
+        (page_header(report, service.as_deref(), headline))
+        main {
+            (problem_list(&cells, diagnostics))
+            (risks_and_warnings(report))
+            (crash_points(report))
+            (grid::render(report, diagnostics))
+            section aria-labelledby="cells" {
+                h2 id="cells" { "Cells by severity" }
+                (cell_sections(&cells, diagnostics))
+            }
+            (broker_errors(diagnostics))
+            (run_details(report, &report.run.workers))
+        }
+    };
+    let subject = service.map(|name| format!("{name}: ")).unwrap_or_default();
+    document(&format!("{subject}{headline}"), STYLE, SCRIPT, &body)
+}
+
+fn document(title: &str, style: &str, script: &str, body: &Markup) -> String {
+    let policy = content_security_policy(style, script);
     let page = html! {
         (DOCTYPE)
         html lang="en" {
             head {
                 meta charset="utf-8";
-                meta http-equiv="Content-Security-Policy" content=(content_security_policy());
+                meta http-equiv="Content-Security-Policy" content=(policy);
                 meta name="viewport" content="width=device-width, initial-scale=1";
                 meta name="color-scheme" content="light dark";
-                title {
-                    "ackproof: " @if let Some(service) = &service { (service) ": " } (headline)
-                }
-                style { (PreEscaped(STYLE)) }
+                title { "ackproof: " (title) }
+                style { (PreEscaped(style)) }
             }
-            body {
-                (page_header(report, service.as_deref(), headline))
-                main {
-                    (problem_list(&cells))
-                    (risks_and_warnings(report))
-                    (crash_points(report))
-                    (grid::render(report, diagnostics))
-                    section aria-labelledby="cells" {
-                        h2 id="cells" { "Cells by severity" }
-                        (cell_sections(&cells, diagnostics))
-                    }
-                    (broker_errors(diagnostics))
-                    (run_details(report))
-                }
-                script { (PreEscaped(SCRIPT)) }
-            }
+            body { (body) script { (PreEscaped(script)) } }
         }
     };
     page.into_string() + "\n"
@@ -135,15 +143,19 @@ fn broker_errors(diagnostics: &Diagnostics) -> Markup {
 
 /// Forbids loading anything, and allows only the page's own script and style, in case a payload
 /// injects markup.
-fn content_security_policy() -> String {
+fn content_security_policy(style: &str, script: &str) -> String {
     let hash = |text: &str| format!("'sha256-{}'", STANDARD.encode(Sha256::digest(text)));
-    format!("default-src 'none'; style-src {}; script-src {}", hash(STYLE), hash(SCRIPT))
+    format!("default-src 'none'; style-src {}; script-src {}", hash(style), hash(script))
 }
 
-fn page_header(report: &RunReport, service: Option<&str>, headline: &str) -> Markup {
-    let RunReport { run, summary, .. } = report;
-    let profile = escape_line(&run.profile);
-    let started = run.started.split(['.', 'Z']).next().unwrap_or_default().replace('T', " ");
+fn start_time(report: &RunReport) -> String {
+    let to_the_second = report.run.started.split(['.', 'Z']).next().unwrap_or_default();
+    escape_line(&to_the_second.replace('T', " "))
+}
+
+/// The outcomes that occur, worst first.
+fn outcome_counts(report: &RunReport) -> impl Iterator<Item = (Outcome, u64)> {
+    let summary = &report.summary;
     let counts = [
         (Outcome::Fail, summary.fail),
         (Outcome::Inconclusive, summary.inconclusive),
@@ -151,6 +163,12 @@ fn page_header(report: &RunReport, service: Option<&str>, headline: &str) -> Mar
         (Outcome::Unsupported, summary.unsupported),
         (Outcome::Pass, summary.pass),
     ];
+    counts.into_iter().filter(|(_, count)| *count > 0)
+}
+
+fn page_header(report: &RunReport, service: Option<&str>, headline: &str) -> Markup {
+    let run = &report.run;
+    let profile = escape_line(&run.profile);
     html! {
         header {
             p.brand { "ackproof" }
@@ -160,7 +178,7 @@ fn page_header(report: &RunReport, service: Option<&str>, headline: &str) -> Mar
                 h1 { (headline) }
             }
             ul.sum aria-label="Cells by outcome" {
-                @for (outcome, count) in counts.into_iter().filter(|(_, count)| *count > 0) {
+                @for (outcome, count) in outcome_counts(report) {
                     li { (badge(outcome, &count.to_string())) }
                 }
                 li {
@@ -175,7 +193,7 @@ fn page_header(report: &RunReport, service: Option<&str>, headline: &str) -> Mar
                 p.note { "The profile " (profile) " is partial: " (skipped) }
             }
             p.soft {
-                "Profile " (profile) ", started " (escape_line(&started))
+                "Profile " (profile) ", started " (start_time(report))
                 " UTC, took " (format_duration(run.duration_ms)) ", seed " (run.seed)
             }
         }
@@ -209,7 +227,7 @@ fn badge(outcome: Outcome, count: &str) -> Markup {
 }
 
 /// The failed and inconclusive cells, with one sentence each.
-fn problem_list(cells: &[IndexedCell<'_>]) -> Markup {
+fn problem_list(cells: &[IndexedCell<'_>], diagnostics: &Diagnostics) -> Markup {
     let problems: Vec<_> = cells.iter().filter(|(_, cell)| wording::is_problem(cell)).collect();
     html! {
         @if !problems.is_empty() {
@@ -221,8 +239,8 @@ fn problem_list(cells: &[IndexedCell<'_>]) -> Markup {
                             (badge(cell.outcome, "")) " "
                             a href={ "#c" (index) } { (escape_line(&cell.id)) }
                             p { (escape_line(&cell.title)) ": " b { (problem_summary(cell)) } }
-                            @if let Some((clause, _)) = cell.nearest_fault() {
-                                p { (escape_line(clause)) }
+                            @if let Some(fault) = wording::nearest_fault(cell, &diagnostics.notes) {
+                                p { (escape_line(&fault.to_string())) }
                             }
                         }
                     }
@@ -289,7 +307,7 @@ fn crash_points(report: &RunReport) -> Markup {
     }
 }
 
-fn run_details(report: &RunReport) -> Markup {
+fn run_details(report: &RunReport, workers: &[WorkerRun]) -> Markup {
     let run = &report.run;
     html! {
         section aria-labelledby="run" {
@@ -314,7 +332,7 @@ fn run_details(report: &RunReport) -> Markup {
                         code { (escape_line(&server.digest)) }
                     }
                 }
-                @for worker in &run.workers {
+                @for worker in workers {
                     dt { "worker " (escape_line(&worker.name)) }
                     dd { "ready after " (format_seconds(worker.build_ms)) }
                 }

@@ -1,13 +1,5 @@
-// Opens what a link leads to, and filters; the page is whole without it.
+// Filters the grid and the sections by the words in the search field.
 "use strict";
-const open = () => {
-  const target = document.getElementById(decodeURIComponent(location.hash.slice(1)));
-  for (let at = target; at; at = at.parentElement) if (at.tagName === "DETAILS") at.open = true;
-  if (target) target.scrollIntoView();
-};
-addEventListener("hashchange", open);
-open();
-
 const tools = document.getElementById("tools");
 const find = document.getElementById("find");
 tools.hidden = false;

@@ -1,0 +1,122 @@
+//! Renders a section for each scenario: its result, its faults, its timeline and its logs.
+
+use maud::{Markup, PreEscaped, html};
+
+use super::findings::{failure_fields, rerun_field};
+use super::{Page, field, list, prose, timeline};
+use crate::names::Outcome;
+use crate::reports::html::{MAX_CELLS_BYTES, RESERVED_BYTES_PER_CELL, cell, plots};
+use crate::reports::service::result::Scenario;
+use crate::reports::text::{escape_line, escape_short};
+use crate::reports::{logs, long_runs, wording};
+use crate::verdict::{CellReport, FaultReport};
+
+impl Page<'_> {
+    /// The example of each finding comes first, and is expanded. The last sections are shortened
+    /// once the page is full.
+    pub(super) fn scenarios(&self, used_bytes: usize) -> Markup {
+        let is_example = |scenario: &Scenario| {
+            self.result.findings.iter().any(|finding| finding.example.scenario == *scenario)
+        };
+        let pairs = self.result.scenarios.iter().zip(&self.report.cells);
+        let mut scenarios = Vec::from_iter(pairs.enumerate());
+        scenarios.sort_by_key(|(_, (scenario, _))| (!is_example(scenario), scenario.outcome));
+        let reserved = (scenarios.len() * RESERVED_BYTES_PER_CELL).min(MAX_CELLS_BYTES / 2);
+        let mut bytes_left = MAX_CELLS_BYTES.checked_sub(used_bytes + reserved);
+        let sections = scenarios.into_iter().map(|(index, (scenario, cell))| {
+            let content = self.content(cell);
+            bytes_left = bytes_left.and_then(|bytes| bytes.checked_sub(content.0.len()));
+            let section = html! {
+                details.cell open[is_example(scenario)] {
+                    summary {
+                        (self.badge(scenario)) " " h3 { (escape_short(&scenario.name)) } " "
+                        span.soft { (escape_short(&scenario.title)) }
+                    }
+                    div id={ "c" (index) } {
+                        @if bytes_left.is_some() { (content) } @else {
+                            p.soft { "Left out to limit the page size. See report.json." }
+                        }
+                    }
+                }
+            };
+            section.into_string()
+        });
+        let sections: String = sections.collect();
+        html! {
+            section aria-labelledby="scenarios" {
+                h2 id="scenarios" { "Scenarios" }
+                (PreEscaped(sections))
+            }
+        }
+    }
+
+    fn content(&self, cell: &CellReport) -> Markup {
+        let timeline = self.result.timelines.get(&cell.id);
+        html! {
+            dl { (self.result_fields(cell)) }
+            @if let Some(timeline) = timeline { (timeline::render(timeline)) }
+            @if let Some(series) = self.diagnostics.series.get(&cell.id) {
+                (plots::render(cell, series))
+            }
+            @if let Some(service) = self.diagnostics.services.get(&cell.id) {
+                (cell::service_output(service))
+            }
+            // The reason can then lie with a server, a migration or a dependency.
+            @if cell.outcome == Outcome::Inconclusive {
+                (cell::log_tails(self.diagnostics.logs.get(&cell.id)))
+            }
+            (cell::values_and_deviations(cell))
+            @if let Some(folder) = logs::unit_folder(cell) {
+                p.soft {
+                    "Ran for " (wording::format_seconds(cell.duration_ms)) " on "
+                    (wording::broker_version(cell)) ". The full logs are in "
+                    code { (escape_line(&folder)) } "."
+                }
+            }
+        }
+    }
+
+    fn result_fields(&self, cell: &CellReport) -> Markup {
+        let finding = self.result.finding_of(&cell.id);
+        let mut failures = finding.into_iter().flat_map(|finding| finding.failures());
+        let failure = failures.find(|failure| failure.scenario.cell == cell.id);
+        let next_step = wording::next_step_for_cell(cell).filter(|_| finding.is_none());
+        html! {
+            @if let Some(finding) = finding {
+                dt { "Finding" }
+                dd { a href="#findings" { (escape_line(&finding.headline)) } }
+            }
+            @for risk in self.risks_of(&cell.id) {
+                dt { "Risk" }
+                dd { a href="#findings" { (escape_line(&risk.headline)) } }
+            }
+            (field("Fault", faults(&cell.faults)))
+            @if let Some(failure) = failure {
+                (failure_fields(failure))
+                (rerun_field(&failure.rerun))
+            } @else {
+                (field("Result", prose(wording::reason(cell))))
+                (field("Next", prose(next_step.unwrap_or_default())))
+            }
+        }
+    }
+}
+
+fn faults(faults: &[FaultReport]) -> Markup {
+    let describe = |fault: &FaultReport| {
+        let id = if faults.len() > 1 { format!("`{}`: ", fault.id) } else { String::new() };
+        let status = if fault.landed { "" } else { "Not confirmed: " };
+        let healing = if fault.healed == Some(false) { " (not healed)" } else { "" };
+        format!("{id}{status}{}{healing}", fault.receipt)
+    };
+    let selected = long_runs::select_faults(faults, cell::MAX_RECEIPTS);
+    let receipts = list(&Vec::from_iter(selected.into_iter().map(describe)));
+    let confirmed = faults.iter().filter(|fault| fault.landed).count();
+    html! {
+        @if faults.len() > 2 {
+            details { summary { (confirmed) " of " (faults.len()) " confirmed" } (receipts) }
+        } @else {
+            (receipts)
+        }
+    }
+}
