@@ -21,6 +21,8 @@ pub(crate) struct StateChanges {
     pub(crate) timed: Vec<String>,
     /// The events that are in the DLQ only in this run.
     pub(crate) dead_lettered: BTreeSet<String>,
+    /// The judged tables that differ in a way that another legal delivery order explains.
+    pub(crate) order_dependent: Vec<String>,
     /// Writes were missing, and the service still queried its database at the end.
     pub(crate) was_still_polling: bool,
 }
@@ -101,6 +103,7 @@ impl StateSpec {
             }
             let mut differences = comparison.differences.unwrap_or_default();
             if !is_ordered && self.may_be_reordering(table, first, &differences) {
+                changes.order_dependent.extend(is_judged.then(|| first.label()));
                 differences.clear();
             }
             changes.tables.push(TableChanges {

@@ -3,10 +3,11 @@
 use std::path::Path;
 
 use super::diagnoses::stall_lines;
+use super::folding::left_nothing_to_take_over;
 use crate::checks::state::changes::StateChanges;
 use crate::evidence::source::HistorySource;
 use crate::names::setting_names::SettingNames;
-use crate::names::{Outcome, Role};
+use crate::names::{Cause, Outcome, Role};
 use crate::plan::{Cell, Plan, Unit};
 use crate::reports::timeline::{self, EventTimeline};
 use crate::reports::{logs, wording};
@@ -25,6 +26,7 @@ pub(crate) struct ScenarioEvidence<'a> {
     /// Such a cell stands for a `try` that ended after its first stage.
     pub(super) is_fault_free_run: bool,
     pub(super) has_dlq: bool,
+    pub(super) left_nothing_to_take_over: bool,
     /// Empty if a history cannot be read. The verdict reports that.
     pub(super) changes: StateChanges,
     /// Set if the cell failed, or finished without a verdict.
@@ -78,11 +80,18 @@ impl<'a> ScenarioEvidence<'a> {
         } else {
             None
         };
+        let unconfirmed =
+            unit.filter(|_| changes.is_some() && cell.cause == Some(Cause::FaultNotLanded));
+        let left_nothing_to_take_over = unconfirmed.is_some_and(|unit| {
+            let history = source.load_whole(&unit.id).and_then(Result::ok);
+            history.is_some_and(|history| left_nothing_to_take_over(unit, &history))
+        });
         Self {
             cell,
             unit,
             is_fault_free_run: planned.is_some_and(|planned| planned.subject == planned.baseline),
             has_dlq: unit.is_some_and(has_dlq),
+            left_nothing_to_take_over,
             changes: changes.unwrap_or_default(),
             diagnosis,
             stall: stall.map(|stall| describe_stall(dir, cell, stall)).unwrap_or_default(),

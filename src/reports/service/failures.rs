@@ -9,8 +9,8 @@ use super::result::{CauseAndFix, Failure, ServiceFinding};
 use super::risks::fails_only_by_risks;
 use super::rows::diff_lines;
 use crate::checks::format_ids;
+use crate::names::Outcome;
 use crate::names::setting_names::SettingNames;
-use crate::names::{Cause, Outcome};
 use crate::reports::wording;
 use crate::verdict::command::shell_quote;
 use crate::verdict::diagnosis::{
@@ -27,22 +27,24 @@ struct Diagnosed<'a> {
 
 impl ServiceRun<'_> {
     pub(super) fn findings(&self) -> Vec<ServiceFinding> {
-        let mut failed = self.diagnosed(Outcome::Fail);
+        let mut failed = self.diagnosed_failures();
         failed.retain(|one| !fails_only_by_risks(one.scenario.cell));
-        let mut undecided = self.diagnosed(Outcome::Inconclusive);
+        let mut undecided = self.with_outcome(Outcome::Inconclusive);
         let mut findings = Vec::new();
         for indexes in group(&Vec::from_iter(failed.iter().map(|one| one.diagnosis))) {
             let failures = Vec::from_iter(indexes.into_iter().map(|index| failed[index]));
             let Some(mut finding) = self.finding(&failures) else { continue };
-            let explained = undecided.extract_if(.., |one| one.is_explained_by(&failures));
-            finding.explains = explained.map(|one| self.scenario(one.scenario.cell)).collect();
+            let explained = undecided.extract_if(.., |one| {
+                failures.iter().any(|failed| one.is_explained_by(failed.scenario))
+            });
+            finding.explains = explained.map(|one| self.scenario(one.cell)).collect();
             findings.push(finding);
         }
         findings
     }
 
-    fn diagnosed(&self, outcome: Outcome) -> Vec<Diagnosed<'_>> {
-        let scenarios = self.with_outcome(outcome).into_iter();
+    fn diagnosed_failures(&self) -> Vec<Diagnosed<'_>> {
+        let scenarios = self.with_outcome(Outcome::Fail).into_iter();
         scenarios
             .filter_map(|scenario| {
                 Some(Diagnosed { scenario, diagnosis: scenario.diagnosis.as_ref()? })
@@ -80,11 +82,10 @@ impl ServiceRun<'_> {
 
     fn failure(&self, failed: &Diagnosed<'_>) -> Failure {
         let ScenarioEvidence { cell, changes, stall, .. } = failed.scenario;
-        let (result, diff) = if failed.diagnosis.symptom.is_about_rows() {
-            (failed.describe_rows(), diff_lines(&changed_tables(&changes.tables)))
-        } else {
-            (cell.reason.clone(), Vec::new())
-        };
+        let is_about_rows = failed.diagnosis.symptom.is_about_rows();
+        let diff =
+            if is_about_rows { diff_lines(&changed_tables(&changes.tables)) } else { Vec::new() };
+        let result = if diff.is_empty() { cell.reason.clone() } else { failed.describe_rows() };
         Failure {
             scenario: self.scenario(cell),
             nearest_fault: wording::nearest_fault(cell, self.notes).map(ToString::to_string),
@@ -97,19 +98,6 @@ impl ServiceRun<'_> {
 }
 
 impl Diagnosed<'_> {
-    /// Whether this inconclusive scenario shows the same cause as these failures. A problem of the
-    /// environment or the evidence is never put down to the service.
-    fn is_explained_by(&self, failures: &[Diagnosed<'_>]) -> bool {
-        let may_follow_from_bug = matches!(
-            self.scenario.cell.cause,
-            Some(Cause::FaultNotLanded | Cause::Deadline | Cause::NothingExamined)
-        );
-        let kind = |one: &Diagnosed<'_>| one.diagnosis.cause.as_ref().map(|cause| cause.kind);
-        may_follow_from_bug
-            && kind(self).is_some()
-            && failures.iter().any(|failed| kind(failed) == kind(self))
-    }
-
     /// `e-0007 lost`. The event behind a wrong value is not known.
     fn describe_rows(&self) -> String {
         let marks = &self.scenario.cell.marks;

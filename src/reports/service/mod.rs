@@ -10,6 +10,7 @@ mod discovered;
 pub(crate) mod evidence;
 pub(crate) mod facts;
 mod failures;
+mod folding;
 mod groups;
 pub(crate) mod matrix;
 pub(crate) mod page;

@@ -21,6 +21,7 @@ const MAX_RESULT_LINES: usize = 10;
 /// Enough for the names of 30 scenarios.
 const MAX_LIST_LINES: usize = 6;
 const MAX_BRIEF_TIMELINE_LINES: usize = 12;
+const MAX_FULL_TIMELINE_LINES: usize = 80;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::reports) enum Detail {
@@ -137,12 +138,13 @@ impl ServiceResult {
         for hint in &finding.hints {
             section.text("Hint", hint);
         }
-        if detail == Detail::Full {
-            section.preformatted("Timeline", finding.timeline.clone());
-        } else if finding.cause.is_none()
-            && let Some(timeline) = self.timelines.get(&finding.example.scenario.cell)
-        {
-            section.preformatted("Timeline", timeline.lines(MAX_BRIEF_TIMELINE_LINES));
+        if let Some(timeline) = self.timelines.get(&finding.example.scenario.cell) {
+            if detail == Detail::Full {
+                section.preformatted("Timeline", timeline.lines_with_logs(MAX_FULL_TIMELINE_LINES));
+            } else if finding.cause.is_none() {
+                section
+                    .preformatted("Timeline", timeline.lines_with_logs(MAX_BRIEF_TIMELINE_LINES));
+            }
         }
         section.rerun(&finding.example.rerun, detail);
         section

@@ -124,6 +124,7 @@ impl Run {
             unit: None,
             is_fault_free_run: false,
             has_dlq: self.has_dlq,
+            left_nothing_to_take_over: false,
             diagnosis: Some(Diagnosis::without_history(cell, &changes.tables)),
             changes,
             stall: Vec::new(),
@@ -173,7 +174,8 @@ fn table(name: &str, writes: Ordering, rows: Vec<RowChange>) -> TableChanges {
 fn copies(name: &str, actual: usize, expected: usize) -> TableChanges {
     let fields = vec![String::from("cents=57"), String::from("order_id=e-0007")];
     let events = BTreeSet::from([String::from("e-0007")]);
-    table(name, actual.cmp(&expected), vec![RowChange::Count { fields, events, expected, actual }])
+    let row = RowChange::Count { fields, events, expected, actual, differing: Vec::new() };
+    table(name, actual.cmp(&expected), vec![row])
 }
 
 /// A table in which a column is `actual` instead of 100.
@@ -350,6 +352,27 @@ fn an_inconclusive_reason_is_shown_once_and_in_full() {
     );
     assert!(text.starts_with(&expected), "{text}");
     assert!(text.contains("28 passed, 2 inconclusive"), "{text}");
+}
+
+#[test]
+fn an_inconclusive_scenario_is_folded_only_into_a_bug_that_it_shows() {
+    let stale = value("price", "7", Ordering::Equal);
+    for (failure, cause, table, is_folded) in [
+        (&stale, Cause::NothingExamined, "accounts", true),
+        (&stale, Cause::NothingExamined, "stock", false),
+        (&stale, Cause::Environment, "accounts", false),
+        (&stale, Cause::Deadline, "accounts", false),
+        (&copies("accounts", 0, 1), Cause::NothingExamined, "accounts", false),
+    ] {
+        let mut run = Run::new().fail("old-event", std::slice::from_ref(failure));
+        run.cell("replay").outcome = Outcome::Inconclusive;
+        run.cell("replay").cause = Some(cause);
+        run.state("replay").order_dependent.push(table.to_owned());
+        let text = run.prose();
+        assert_eq!(text.contains("Explains: replay (inconclusive)"), is_folded, "{text}");
+        assert_eq!(text.contains("INCONCLUSIVE:"), !is_folded, "{text}");
+        assert!(text.contains("replay (no verdict)") && text.contains("1 inconclusive"), "{text}");
+    }
 }
 
 #[test]
