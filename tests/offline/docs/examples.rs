@@ -114,7 +114,7 @@ fn a_mistake_in_each_kind_of_example_is_reported() {
         ("docs/selecting.md", "levels:", "tiers:", "tiers"),
         ("docs/writing-suites.md", "before_ack", "before_lunch", "before_lunch"),
         ("docs/faults.md", "worker: consumer", "worker: stranger", "stranger"),
-        ("docs/conformance.md", "contact:", "phone:", "phone"),
+        ("docs/publishing-conformance.md", "contact:", "phone:", "phone"),
         ("docs/ci.md", "\n  with:", "\nwith:", "these lines are not in"),
         ("docs/checks.md", "yaml scenario", "yaml skip", "unknown tag `skip`"),
     ] {

@@ -5,7 +5,7 @@ use std::path::Path;
 use regex::Regex;
 
 use super::markdown::Page;
-use super::{PAGES, check_pages, page};
+use super::{PAGES, check_pages, find_files, page};
 
 fn targets(page: &Page) -> Vec<&str> {
     // Code spans match first, without a capture, so that links inside them are skipped.
@@ -54,9 +54,24 @@ fn missing_files_and_headings_are_reported() {
 }
 
 #[test]
-fn the_index_lists_every_page() {
-    let listed = targets(page("docs/README.md"));
+fn the_contents_list_every_page() {
+    let listed = targets(page("docs/SUMMARY.md"));
     for name in PAGES.iter().filter_map(|page| page.path.strip_prefix("docs/")) {
-        assert!(name == "README.md" || listed.contains(&name), "add {name} to docs/README.md");
+        assert!(name == "SUMMARY.md" || listed.contains(&name), "add {name} to docs/SUMMARY.md");
     }
+}
+
+/// Messages and comments cite pages by their path in the repository.
+#[test]
+fn pages_that_the_source_cites_exist() {
+    let citation = Regex::new(r"docs/[a-z-]+\.md(#[a-z0-9_-]+)?").unwrap();
+    let mut citations = 0;
+    for path in find_files(Path::new("src"), "rs") {
+        let source = std::fs::read_to_string(&path).unwrap();
+        for target in citation.find_iter(&source).map(|found| found.as_str()) {
+            assert!(resolves(page("README.md"), target), "{}: {target}", path.display());
+            citations += 1;
+        }
+    }
+    assert!(citations > 0);
 }
