@@ -60,3 +60,20 @@ provide_nextest() {
   folder=$(cached cargo install_nextest /dev/null) || return
   export PATH=$PATH:$folder/bin
 }
+
+mdbook_version=0.5.2
+
+install_mdbook() {
+  if have micromamba; then
+    micromamba create --yes --quiet --prefix "$1" -c conda-forge "mdbook=$mdbook_version" && return
+  fi
+  cargo install --locked --root "$1" "mdbook@$mdbook_version"
+}
+
+# Put the pinned mdBook on the PATH. Other versions differ in their preprocessor protocol.
+provide_mdbook() {
+  local folder
+  if [ "$(mdbook --version 2>/dev/null)" = "mdbook v$mdbook_version" ]; then return; fi
+  folder=$(cached cargo install_mdbook - <<<"mdbook $mdbook_version") || return
+  export PATH=$folder/bin:$PATH
+}
