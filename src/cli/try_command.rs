@@ -3,6 +3,7 @@
 mod compose_options;
 mod export;
 mod http_options;
+mod loop_arguments;
 mod messages;
 mod probe_options;
 #[cfg(test)]
@@ -19,6 +20,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use clap::{ArgMatches, Args, FromArgMatches};
 
+pub(super) use self::loop_arguments::LoopArguments;
 pub(super) use self::service_options::ServiceOptions;
 use super::arguments::{WORKERS_VARIABLE, path_or_built_in};
 use super::{exit, output};
@@ -26,6 +28,7 @@ use crate::containers::image::ImageChoice;
 use crate::drivers::Error;
 use crate::drivers::generated::Workspace;
 use crate::drivers::pipeline::options::{OnFailure, ProgressOutput, RunOptions};
+use crate::drivers::pipeline::server_keeper::ServerKeeper;
 use crate::drivers::planning::worker_dirs;
 use crate::drivers::service::ServiceTest;
 use crate::drivers::service::selection::Selection;
@@ -113,6 +116,7 @@ impl TryArguments {
             selection: Selection {
                 only: service_options.only.clone(),
                 is_thorough: service_options.thorough,
+                ..Selection::default()
             },
             workspace: self.workspace(service_options),
         })
@@ -121,16 +125,22 @@ impl TryArguments {
 
 /// Crash-tests a service, prints the results and returns the exit code.
 pub async fn run(arguments: &TryArguments) -> u8 {
-    run_with(arguments, &ServiceOptions::default()).await.unwrap_or_else(output::report_error)
+    run_with(arguments, &ServiceOptions::default(), &LoopArguments::default(), None)
+        .await
+        .unwrap_or_else(output::report_error)
 }
 
 pub(super) async fn run_with(
     arguments: &TryArguments,
     service_options: &ServiceOptions,
+    looping: &LoopArguments,
+    keeper: Option<&ServerKeeper>,
 ) -> Result<u8, Error> {
     // An invalid `--workers` is reported before any file is written.
     worker_dirs::manifests(&arguments.workers, "--workers")?;
-    let test = arguments.to_test(service_options).map_err(Error::Usage)?;
+    let mut test = arguments.to_test(service_options).map_err(Error::Usage)?;
+    test.selection.is_last_failed = looping.last_failed;
+    test.selection.shard = looping.shard;
     if service_options.list {
         let scenarios = test.list().map_err(Error::Usage)?;
         if scenarios.is_empty() {
@@ -141,7 +151,7 @@ pub(super) async fn run_with(
         }
         return Ok(output::print_result(&format_scenarios(&scenarios), exit::OK));
     }
-    Ok(output::print_run(&test.run().await?))
+    Ok(output::print_run(&test.run(keeper).await?))
 }
 
 /// Finds what `try` would refuse with these options, but writes and starts nothing.

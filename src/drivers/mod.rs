@@ -13,6 +13,7 @@ pub(crate) mod service;
 pub(crate) mod stderr;
 pub(crate) mod sweep;
 pub(crate) mod vary;
+pub(crate) mod watch;
 
 use crate::checks::format_count;
 use crate::suite::Problem;

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 use std::io::{self, Write};
-use std::sync::{Mutex, PoisonError};
 
+use crate::env::round::PerRound;
 use crate::evidence::secrets::redact;
 use crate::suite::Problem;
 
@@ -14,8 +14,8 @@ pub fn message(text: &str) {
 
 /// For input that is checked again for each stage or round of a command.
 pub(super) fn warn_once(text: &str) {
-    static PRINTED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
-    let mut printed = PRINTED.lock().unwrap_or_else(PoisonError::into_inner);
+    static PRINTED: PerRound<BTreeSet<String>> = PerRound::new(BTreeSet::new());
+    let mut printed = PRINTED.lock();
     if printed.insert(text.to_owned()) {
         message(&format!("warning: {text}"));
     }

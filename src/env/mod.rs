@@ -10,6 +10,8 @@ pub mod health;
 #[cfg(feature = "servers")]
 pub mod ports;
 #[cfg(feature = "servers")]
+pub(crate) mod round;
+#[cfg(feature = "servers")]
 pub mod run_lock;
 #[cfg(feature = "servers")]
 pub mod settings;

@@ -4,6 +4,7 @@
 mod changes;
 pub(super) mod custom_image;
 mod description;
+pub(crate) mod kept;
 pub(super) mod private_copies;
 pub(super) mod seeds;
 
@@ -30,7 +31,6 @@ use crate::env::run_lock::Keep;
 use crate::env::settings::ServerSettings;
 use crate::names::{BrokerKind, Cause, ServerKind};
 use crate::plan::external::cluster_file_of;
-use crate::plan::images::{image_of, is_image_setting};
 use crate::plan::{LeaseKind, ServerKey, Unit};
 use crate::proxy::{ProxyHooks, UnitConnections};
 use crate::reports::progress::ProgressEvent;
@@ -98,6 +98,7 @@ struct Launcher {
     logs: ServerLogs,
     /// Replaces the image of the pin.
     seed: Option<Arc<seeds::Seed>>,
+    kept: Option<kept::KeptServers>,
 }
 
 /// An error, with the cause that the history records for it.
@@ -145,8 +146,8 @@ impl ServerPool {
         progress: &ProgressSender,
         logs: ServerLogs,
     ) -> Self {
-        let launcher =
-            Launcher { setup: setup.clone(), progress: progress.clone(), logs, seed: None };
+        let progress = progress.clone();
+        let launcher = Launcher { setup: setup.clone(), progress, logs, seed: None, kept: None };
 
         let pool = Self {
             boots: Arc::default(),
@@ -296,8 +297,11 @@ impl Launcher {
         let (sender, outcome) = watch::channel(None);
         let launcher = self.clone();
         tokio::spawn(async move {
-            let booted = launcher.boot_and_report(key, &suffix).await;
-            let _ = sender.send(Some(booted.map(Arc::new)));
+            let booted = match launcher.reuse(&key).await {
+                Some(server) => Ok(server),
+                None => launcher.boot_and_report(key, &suffix).await.map(Arc::new),
+            };
+            let _ = sender.send(Some(booted));
         });
         BootTask { outcome, exclusive_use: Arc::default() }
     }
@@ -443,15 +447,14 @@ pub const NO_ADDRESSES: ServerAddresses =
 
 /// The container spec for any kind of server. Fails if a setting cannot be passed to the server.
 pub fn server_spec(key: &ServerKey, addresses: ServerAddresses) -> Result<ServerSpec, EnvError> {
-    let mut settings = key.settings.clone();
-    settings.retain(|name, _| !is_image_setting(name));
+    let settings = key.native_settings();
     let spec = match broker_kind(key.kind) {
         Some(kind) => brokers::server_spec(kind, &key.pin, &settings, addresses)
             .map_err(|error| EnvError::new("server settings", error))?,
         None => postgres::server_spec(&key.pin, &settings, addresses),
     };
     let context = format!("image of {} {}", key.kind, key.pin);
-    match image_of(key).map_err(|error| EnvError::new(&context, error))? {
+    match key.custom_image().map_err(|error| EnvError::new(&context, error))? {
         Some(image) => {
             custom_image::adapt(spec, &image).map_err(|error| EnvError::new(&context, error))
         }

@@ -11,7 +11,7 @@ use super::project::{Build, Service};
 use super::stack::Stack;
 use crate::containers::engine::DockerEngine;
 use crate::containers::image::{resolve_for_worker, unique_tag};
-use crate::env::EnvError;
+use crate::env::{EnvError, round};
 use crate::evidence::secrets::redact_log;
 use crate::process::tool;
 
@@ -35,22 +35,23 @@ pub(crate) async fn obtain(engine: &DockerEngine, stack: &Stack) -> Result<Image
     Ok(images)
 }
 
-/// Each image is obtained once by this process, and so is a failure.
+/// Each image is obtained once in a round, and so is a failure.
 pub(crate) async fn obtain_for(
     engine: &DockerEngine,
     service: &Service,
 ) -> Result<Image, EnvError> {
-    static OBTAINED: Mutex<BTreeMap<String, Result<Image, EnvError>>> =
+    static OBTAINED: Mutex<BTreeMap<(u64, String), Result<Image, EnvError>>> =
         Mutex::const_new(BTreeMap::new());
     let name = match &service.build {
         Some(build) => build.image_name(),
         None => service.image.clone().unwrap_or_default(),
     };
+    let key = (round::current(), name.clone());
     let mut obtained = OBTAINED.lock().await;
-    if !obtained.contains_key(&name) {
-        obtained.insert(name.clone(), build_or_pull(engine, service, &name).await);
+    if !obtained.contains_key(&key) {
+        obtained.insert(key.clone(), build_or_pull(engine, service, &name).await);
     }
-    obtained[&name].clone()
+    obtained[&key].clone()
 }
 
 async fn build_or_pull(

@@ -2,7 +2,7 @@
 //! servers that the runner replaces.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use super::broker::BrokerSettings;
 use super::database::DatabaseSettings;
@@ -15,6 +15,7 @@ use super::project::{Build, Condition, FileSource, Project, Service};
 use super::purpose::Purpose;
 use super::sources::read_small;
 use super::support::refuse_missing_dockerfile;
+use crate::env::round::PerRound;
 use crate::evidence::secrets::{register_process, register_variable};
 use crate::names::BrokerKind;
 
@@ -96,8 +97,8 @@ pub(crate) struct Gateway {
 
 /// The files are read once, so that all units have the same project.
 pub(crate) fn load_project(files: &[String]) -> Result<Arc<Project>, String> {
-    static PROJECTS: Mutex<BTreeMap<Vec<String>, Arc<Project>>> = Mutex::new(BTreeMap::new());
-    let mut projects = PROJECTS.lock().unwrap_or_else(PoisonError::into_inner);
+    static PROJECTS: PerRound<BTreeMap<Vec<String>, Arc<Project>>> = PerRound::new(BTreeMap::new());
+    let mut projects = PROJECTS.lock();
     if !projects.contains_key(files) {
         projects.insert(files.to_vec(), Arc::new(Project::read(files)?));
     }
@@ -206,12 +207,13 @@ impl Stack {
     /// Whether the test can go on after a dependency has exited. An optional job may fail, as under
     /// `docker compose up`, but only in all units alike, because their states are compared.
     pub(crate) fn accepts_exit(&self, dependency: &Service, code: i64) -> bool {
-        static FIRST_CODES: Mutex<BTreeMap<(String, String), i64>> = Mutex::new(BTreeMap::new());
+        static FIRST_CODES: PerRound<BTreeMap<(String, String), i64>> =
+            PerRound::new(BTreeMap::new());
         let name = &dependency.name;
         if !self.optional_jobs.contains(name) {
             return code == 0 && self.condition_of(dependency) != Condition::Healthy;
         }
-        let mut first_codes = FIRST_CODES.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut first_codes = FIRST_CODES.lock();
         let key = (self.project.name.clone(), name.clone());
         if code != 0 && !first_codes.contains_key(&key) {
             tracing::warn!("Compose job `{name}` exited with code {code}: see compose-{name}.log");

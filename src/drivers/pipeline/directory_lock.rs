@@ -9,7 +9,7 @@ use nix::fcntl::{Flock, FlockArg};
 use crate::saved::{EvidenceError, evidence_error};
 
 /// An output directory also has this file, because NFS cannot lock a directory.
-pub(super) const LOCK_FILE: &str = ".ackproof.lock";
+pub(in crate::drivers) const LOCK_FILE: &str = ".ackproof.lock";
 
 /// Locks a directory until it is dropped or the process ends. Locking changes no file.
 #[derive(Debug)]

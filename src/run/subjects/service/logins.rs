@@ -9,6 +9,7 @@ use super::compose;
 use crate::effects::postgres::WORKER;
 use crate::effects::postgres::databases::Client;
 use crate::env::EnvError;
+use crate::env::round::PerRound;
 use crate::evidence::event::{Event, Process};
 use crate::names::{Cause, Role};
 use crate::proxy::UnitConnections;
@@ -110,14 +111,14 @@ impl Logins {
 /// is its real name. All units follow the first one, because their tables are compared by name,
 /// and a service may open its connections in any order.
 fn claim_main_database(context: &UnitContext, alias: Option<&str>) -> bool {
-    static CLAIMS: Mutex<BTreeMap<String, Option<String>>> = Mutex::new(BTreeMap::new());
+    static CLAIMS: PerRound<BTreeMap<String, Option<String>>> = PerRound::new(BTreeMap::new());
     let mut workers = context.unit.workers.values();
     let consumer = workers.find(|worker| worker.role == Role::Consumer && worker.program.is_some());
     let program = consumer.and_then(|worker| worker.program.as_ref());
     let program = program.or_else(|| context.unit.programs().next());
     // Arguments can have values that differ between units, such as the port of a registry.
     let service = program.map(|own| (&own.compose, &own.image, own.command.first(), &own.schema));
-    let mut claims = CLAIMS.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut claims = CLAIMS.lock();
     let first = claims.entry(format!("{service:?}")).or_insert(alias.map(str::to_owned));
     first.as_deref() == alias
 }

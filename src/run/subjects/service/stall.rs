@@ -6,6 +6,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use super::{consumption, find_starting, quiescence, requests};
+use crate::env::round::PerRound;
 use crate::evidence::event::Event;
 use crate::plan::UnitKind;
 use crate::run::activity::Stopwatch;
@@ -21,7 +22,7 @@ const MARGIN_MS: u64 = 2000;
 const PROVING_EXITS: usize = 6;
 
 /// The services that have stalled or crashed in a loop, by [`service_key`].
-static STALLED_SERVICES: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
+static STALLED_SERVICES: PerRound<BTreeSet<String>> = PerRound::new(BTreeSet::new());
 
 #[derive(Debug, Default)]
 pub(in crate::run) struct StallWatch(Mutex<State>);
@@ -124,7 +125,7 @@ pub(super) fn halt_if_stalled(context: &UnitContext, destination: &str) {
     }
     let key = service_key(context);
     let is_subject = !matches!(unit.kind, UnitKind::Control(_) | UnitKind::Baseline);
-    let mut stalled_services = STALLED_SERVICES.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut stalled_services = STALLED_SERVICES.lock();
     let is_known = is_subject && stalled_services.contains(&key);
     let needs_proof = !is_expected && !is_known;
     let Some(ending) = symptoms.ending(unit.limits.deadline_s, needs_proof) else { return };

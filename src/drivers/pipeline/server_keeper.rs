@@ -1,0 +1,29 @@
+//! Owns servers that outlive a run. They have a run lock and a reaper of their own, so they are
+//! removed even if the runner is killed between two runs.
+
+use std::path::Path;
+
+use super::reaper::Reaper;
+use crate::drivers::Error;
+use crate::env::run_lock::{Keep, RunLock};
+use crate::run::servers::kept::KeptServers;
+
+pub(crate) struct ServerKeeper {
+    pub(in crate::drivers) servers: KeptServers,
+    _run_lock: RunLock,
+    _reaper: Option<Reaper>,
+}
+
+impl ServerKeeper {
+    pub(crate) fn new(out: &Path) -> Result<Self, Error> {
+        let run_lock = RunLock::acquire(Keep::Nothing)
+            .map_err(|error| Error::Inconclusive(error.to_string()))?;
+        let reaper = Reaper::start(run_lock.id(), out);
+        let servers = KeptServers::new(run_lock.labels());
+        Ok(Self { servers, _run_lock: run_lock, _reaper: reaper })
+    }
+
+    pub(crate) async fn shut_down(self) {
+        self.servers.remove_all().await;
+    }
+}
