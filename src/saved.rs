@@ -6,6 +6,7 @@ mod details;
 pub(crate) mod limit;
 #[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) mod parts;
+mod shards;
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;

@@ -111,7 +111,8 @@ fn copy_part(part: &RunPart, out: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// A cell may appear again only as the rerun of a failed or inconclusive result.
+/// A cell may appear again only as the rerun of a failed or inconclusive result, or in another
+/// shard of `try`.
 fn reject_duplicate_cells(parts: &[RunPart]) -> Result<(), String> {
     let mut first_seen: BTreeMap<&str, (&RunPart, &Cell, Outcome)> = BTreeMap::new();
     let mut duplicates = Vec::new();
@@ -124,7 +125,8 @@ fn reject_duplicate_cells(parts: &[RunPart]) -> Result<(), String> {
                 continue;
             };
             let can_rerun = matches!(outcome, Outcome::Fail | Outcome::Inconclusive);
-            if !can_rerun || first_cell != cell || is_repeated_part {
+            let is_rerun = can_rerun && first_cell == cell;
+            if is_repeated_part || !(is_rerun || combine::may_overlap(first_part, part)) {
                 let first = first_part.dir.display();
                 let second = part.dir.display();
                 duplicates.push(format!("{} is in both {first} and {second}", cell.id));

@@ -31,7 +31,7 @@ mod script;
 mod selection;
 mod server_features;
 pub(crate) mod server_steps;
-mod shard;
+pub(crate) mod shard;
 mod unit;
 
 #[cfg(test)]

@@ -1,5 +1,6 @@
 //! Parses `--shard I/N` and assigns cells to shards, so that a plan can run on several machines.
 
+use std::fmt;
 use std::ops::Range;
 
 use sha2::{Digest, Sha256};
@@ -11,14 +12,14 @@ use crate::suite::rule::Rule;
 pub(super) const FLAG: &str = "--shard";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Shard {
+pub(crate) struct Shard {
     /// 1-based.
     index: u64,
     count: u64,
 }
 
 impl Shard {
-    pub(super) fn parse(text: &str) -> Result<Self, Problem> {
+    pub(crate) fn parse(text: &str) -> Result<Self, Problem> {
         let problem = |span: Range<usize>, message: &str| {
             let help = "use `1/5` for the first of five shards, `2/5` for the second".to_owned();
             Problem::at(Rule::BadOption, FLAG, text, span, ProblemDetails::new(message).help(help))
@@ -40,7 +41,7 @@ impl Shard {
     }
 
     /// Depends only on the cell's id, so that a new scenario moves no other cell to another shard.
-    pub(super) fn contains(self, cell_id: &str) -> bool {
+    pub(crate) fn contains(self, cell_id: &str) -> bool {
         // A hash would spread a few seeds unevenly and leave some shards empty.
         let seed = cell_id.strip_prefix("chaos/seed-").and_then(|rest| rest.split_once('@'));
         if let Some(seed) = seed.and_then(|(seed, _)| seed.parse::<u64>().ok()) {
@@ -49,6 +50,12 @@ impl Shard {
         let digest = Sha256::digest(cell_id);
         let hash = digest.iter().take(8).fold(0_u64, |hash, byte| hash << 8 | u64::from(*byte));
         hash % self.count == self.index - 1
+    }
+}
+
+impl fmt::Display for Shard {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}/{}", self.index, self.count)
     }
 }
 

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::parts::RunPart;
+use super::shards;
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::names::Outcome;
@@ -124,7 +125,11 @@ pub(crate) fn require_same_run(parts: &[RunPart]) -> Result<(), String> {
         let left = &previous.report.run;
         let right = &part.report.run;
         for (setting, left_value, right_value) in [
-            ("suites", &left.suite_hash, &right.suite_hash),
+            (
+                "suites",
+                shards::suite_identity(previous, parts),
+                shards::suite_identity(part, parts),
+            ),
             ("profile", &left.profile, &right.profile),
             ("ackproof", &left.ackproof, &right.ackproof),
             ("seed", &left.seed.to_string(), &right.seed.to_string()),
@@ -145,10 +150,11 @@ pub(crate) fn require_same_run(parts: &[RunPart]) -> Result<(), String> {
 fn original_commands(parts: &[RunPart]) -> Vec<&[String]> {
     let mut cell_ids: BTreeSet<&String> = BTreeSet::new();
     let mut commands = Vec::new();
-    for RunPart { report, .. } in parts {
+    for part in parts {
+        let report = &part.report;
         let count_before = cell_ids.len();
         cell_ids.extend(report.cells.iter().map(|cell| &cell.id));
-        if cell_ids.len() > count_before {
+        if cell_ids.len() > count_before || shards::options_hash(part).is_some() {
             commands.push(report.run.command.as_slice());
         }
     }
@@ -200,13 +206,26 @@ fn shard_of(command: &[String]) -> Option<(u32, u32)> {
     Some((index.trim().parse().ok()?, count.trim().parse().ok()?))
 }
 
-/// The shards that are absent, according to the shard counts of those that are present.
+/// Whether both parts may have the same scenario, because they are different shards of `try`.
+#[cfg(feature = "servers")]
+pub(crate) fn may_overlap(first: &RunPart, second: &RunPart) -> bool {
+    [first, second].iter().all(|part| shards::options_hash(part).is_some())
+        && shard_of(&first.report.run.command) != shard_of(&second.report.run.command)
+}
+
+/// The shards that are absent, according to the shard counts of those that are present. If there is
+/// none, the scenarios that no shard has run.
 pub(crate) fn missing_shards(parts: &[RunPart]) -> Vec<String> {
     let present: BTreeSet<_> = original_commands(parts).into_iter().filter_map(shard_of).collect();
     let counts: BTreeSet<u32> = present.iter().map(|(_, count)| *count).collect();
     let shards = counts.into_iter().flat_map(|count| (1..=count).map(move |index| (index, count)));
     let absent = shards.filter(|shard| !present.contains(shard));
-    absent.map(|(index, count)| format!("shard {index}/{count}")).collect()
+    let missing: Vec<String> =
+        absent.map(|(index, count)| format!("shard {index}/{count}")).collect();
+    if !missing.is_empty() {
+        return missing;
+    }
+    shards::lost_scenarios(parts).into_iter().map(|id| format!("`try --only {id}`")).collect()
 }
 
 fn add_run_info(run: &mut RunInfo, part: &RunInfo) {

@@ -21,6 +21,8 @@ pub(crate) struct ServiceFacts {
     pub discovered: Discovered,
     /// Set if `try` got beyond its fault-free runs.
     pub exploration: Option<Explored>,
+    /// The same in all shards of `try`, whose suites can differ.
+    pub options_sha256: Option<String>,
 }
 
 impl Default for ServiceFacts {
@@ -31,6 +33,7 @@ impl Default for ServiceFacts {
             suite_variables: Vec::new(),
             discovered: Discovered::default(),
             exploration: None,
+            options_sha256: None,
         }
     }
 }
