@@ -18,6 +18,7 @@ mod discovery;
 mod error_handling;
 mod extended;
 mod fault_space;
+mod fix_loop;
 mod http;
 mod inputs;
 mod probes;

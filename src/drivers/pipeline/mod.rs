@@ -4,6 +4,7 @@
 pub(crate) mod baseline;
 pub(crate) mod directory_lock;
 pub mod fail_fast;
+pub(crate) mod guide;
 pub(crate) mod interrupt;
 mod live_verdicts;
 pub(crate) mod options;
@@ -15,6 +16,7 @@ pub mod programs;
 pub(crate) mod progress;
 pub(crate) mod reaper;
 pub(crate) mod record;
+pub(crate) mod server_keeper;
 pub(crate) mod session;
 pub(crate) mod stages;
 mod worker_builds;
@@ -27,6 +29,7 @@ use std::time::{Duration, Instant};
 use tokio::sync::watch;
 
 use self::fail_fast::FirstFailure;
+use self::guide::Guide;
 use self::live_verdicts::LiveVerdicts;
 use self::options::{OnFailure, RunOptions};
 use self::reaper::Reaper;
@@ -48,7 +51,9 @@ use crate::reports::service::evidence::tests_only_services;
 use crate::reports::service::facts::ServiceFacts;
 use crate::run::ProgressSender;
 use crate::run::execute::checkpoint::Checkpoint;
-use crate::run::execute::{RunSetup, StagePlanner, StartOrder, execute_with_checkpoints};
+use crate::run::execute::{
+    RunSetup, Shortcuts, StagePlanner, StartOrder, execute_with_checkpoints,
+};
 use crate::run::servers::BootSetup;
 use crate::run::subjects::service::compose;
 use crate::saved;
@@ -67,6 +72,8 @@ pub(crate) struct Pipeline<'a> {
     pub(crate) staging: Staging,
     /// Cancels the run after this long.
     pub(crate) time_limit: Option<Duration>,
+    pub(crate) guide: Option<&'a dyn Guide>,
+    pub(crate) shortcuts: Shortcuts<'a>,
     pub(crate) service_facts: Option<Box<dyn FnOnce() -> ServiceFacts + Send + Sync>>,
 }
 
@@ -91,6 +98,8 @@ impl<'a> Pipeline<'a> {
             extend_plan: None,
             staging,
             time_limit: None,
+            guide: None,
+            shortcuts: Shortcuts::default(),
             service_facts: None,
         }
     }
@@ -125,7 +134,14 @@ impl<'a> Pipeline<'a> {
         let out = output_dir::claim(&self.options.out)
             .and_then(|out| out.check_writable(plan))
             .map_err(|error| Error::Usage(format!("cannot use --out: {error}")))?;
-        self.execute_and_judge(settings, &out.path, epoch).await.map_err(Error::Inconclusive)
+        let result = self.execute_and_judge(settings, &out.path, epoch).await;
+        result.map_err(|error| match previous_run::restore(&out.path) {
+            Ok(dir) if dir != out.path => {
+                Error::Inconclusive(format!("{error}\n{}", describe_attempt(&out.path, &dir)))
+            }
+            // Dropping `out` reports a failure to restore.
+            _ => Error::Inconclusive(error),
+        })
     }
 
     async fn execute_and_judge(
@@ -134,7 +150,7 @@ impl<'a> Pipeline<'a> {
         out: &Path,
         epoch: Instant,
     ) -> Result<FinishedRun, String> {
-        let Self { runnable, options, .. } = self;
+        let Self { runnable, options, guide, .. } = self;
         let plan = &runnable.plan;
         let run_lock = RunLock::acquire(options.keep).map_err(|e| e.to_string())?;
         let _reaper = Reaper::start(run_lock.id(), out);
@@ -148,7 +164,7 @@ impl<'a> Pipeline<'a> {
             let engine = engine.as_ref().map_err(ToString::to_string)?;
             pins_lock::verify(engine, runnable, options.images, &run_lock.labels(), path).await?;
         }
-        let boot_setup = || BootSetup {
+        let boot = BootSetup {
             engine: engine.clone(),
             images: options.images,
             recipes: recipes_folder(),
@@ -156,11 +172,10 @@ impl<'a> Pipeline<'a> {
             labels: run_lock.labels(),
             keep: options.keep,
             ports: PortAllocator::new(settings.ports.clone()),
-            settings: settings.clone(),
+            settings,
             cancel: cancel.clone(),
         };
-        let cluster_access = boot_setup();
-        crate::run::external::check_access(plan, &cluster_access).await?;
+        crate::run::external::check_access(plan, &boot).await?;
 
         previous_run::set_aside(out)
             .map_err(|e| format!("cannot set the previous run aside: {e}"))?;
@@ -168,12 +183,15 @@ impl<'a> Pipeline<'a> {
         record.host = record::host(engine.as_ref().ok());
         let first_failure = Arc::new(FirstFailure::new(plan, out, record.clone()));
         let record_writer = RecordWriter::new(out, record, epoch);
-        let save = |checkpoint| record_writer.save_checkpoint(checkpoint);
+        let save = |mut checkpoint: Checkpoint| {
+            checkpoint.has_result &= guide.is_none_or(|guide| guide.has_scenarios());
+            record_writer.save_checkpoint(checkpoint);
+        };
         save(Checkpoint::default());
         let stages = self.stage_planner(&record_writer, &first_failure, verdicts, notices.clone());
 
         let setup = RunSetup {
-            boot: boot_setup(),
+            boot,
             out: out.to_owned(),
             jobs: options.jobs.unwrap_or_else(|| record::cpu_count() * 4),
             // Without an engine nothing can run, and a build would only delay that error.
@@ -187,9 +205,8 @@ impl<'a> Pipeline<'a> {
             epoch,
         };
         let first_stage = Plan { units: self.staging.next_units(&plan.units), ..plan.clone() };
-        let order = start_order(options);
         let execution =
-            execute_with_checkpoints(&first_stage, setup, notices, stages, order, &save);
+            execute_with_checkpoints(&first_stage, setup, notices, stages, &self.shortcuts, &save);
         let executed = execution.await.map_err(|e| e.to_string())?;
         progress_task.await.map_err(|e| e.to_string())?;
         record_writer.save_final(executed, first_failure.failed_cell(), self.take_facts())?;
@@ -205,9 +222,14 @@ impl<'a> Pipeline<'a> {
         first_failure: &'run FirstFailure,
         verdicts: Arc<LiveVerdicts>,
         notices: ProgressSender,
-    ) -> Option<StagePlanner<'run>> {
+    ) -> Option<StagePlanner<'run>>
+    where
+        'a: 'run,
+    {
         let mut extend_plan = self.extend_plan.take()?;
         let on_failure = self.options.on_failure;
+        let order = start_order(self.options);
+        let guide = self.guide;
         let out = record_writer.out;
         let mut known_cells = self.runnable.plan.cells.clone();
         let mut shows_verdicts = self.staging == Staging::ReferencesFirst;
@@ -216,8 +238,12 @@ impl<'a> Pipeline<'a> {
             if let Some(sha256) = stage.plan_sha256 {
                 record_writer.set_plan_sha256(sha256);
             }
+            let mut units = order.sort(stage.units);
             // An unreadable plan is reported when the run is judged.
             if let Ok(plan) = saved::read_plan(out) {
+                if let Some(guide) = guide {
+                    guide::start_first(&guide.first_scenarios(), &plan, &mut units);
+                }
                 // A stage without new cells only records traffic, and has no verdicts to show.
                 let ids = plan.cells.iter().map(|cell| &cell.id);
                 shows_verdicts |= ids.ne(known_cells.iter().map(|cell| &cell.id));
@@ -229,7 +255,7 @@ impl<'a> Pipeline<'a> {
                     first_failure.follow(plan, out);
                 }
             }
-            Ok(first_failure.failed_cell().is_none().then_some(stage.units))
+            Ok(first_failure.failed_cell().is_none().then_some(units))
         }))
     }
 
@@ -312,16 +338,17 @@ fn describe_user_data(plan: &Plan) {
     });
 }
 
+fn describe_attempt(out: &Path, attempt: &Path) -> String {
+    let attempt = attempt.display();
+    format!("no result: {} keeps the previous run; this run is in {attempt}", out.display())
+}
+
 /// Judges only the evidence on disk, so that `ackproof judge` later gives the same verdicts.
 fn judge_and_report(out: &Path) -> Result<FinishedRun, String> {
     let dir =
         previous_run::restore(out).map_err(|e| format!("cannot restore the previous run: {e}"))?;
     if dir != out {
-        stderr::message(&format!(
-            "no result: {} keeps the previous run; this run is in {}",
-            out.display(),
-            dir.display()
-        ));
+        stderr::message(&describe_attempt(out, &dir));
     }
     let run = SavedRun::load(&dir).map_err(|e| format!("cannot judge: {e}"))?;
     let details = run.details(&dir);

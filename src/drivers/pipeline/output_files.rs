@@ -121,7 +121,8 @@ fn histories_and_logs(dir: &Path, plan: &Value, run: &Value) -> Vec<PathBuf> {
     for unit in units {
         files.extend(list_files(dir, &format!("logs/{unit}"), |name| {
             let stem = name.strip_suffix(".stderr").or_else(|| name.strip_suffix(".stdout"));
-            stem.and_then(without_number).is_some()
+            let is_of_dependency = name.starts_with("compose-") && name.ends_with(".log");
+            stem.and_then(without_number).is_some() || is_of_dependency
         }));
     }
     files

@@ -24,13 +24,17 @@ impl Exploration {
         let test = &self.test;
         let exploration = self.traffic.as_ref().map(|traffic| {
             let entries = test.entries(traffic);
-            Coverage { scenarios: test.scenarios(traffic), entries: &entries }.explored()
+            let mut explored =
+                Coverage { scenarios: test.scenarios(traffic), entries: &entries }.explored();
+            explored.gaps.splice(..0, test.selection.unmatched.iter().map(ToString::to_string));
+            explored
         });
         ServiceFacts {
             suite: Some(test.workspace.dir.join("try.yaml").display().to_string()),
             suite_variables: test.service.secrets.clone(),
             discovered: self.discovery.summary(),
             exploration,
+            options_sha256: Some(self.options_sha256.clone()),
             ..ServiceFacts::default()
         }
     }

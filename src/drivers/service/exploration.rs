@@ -1,18 +1,22 @@
 //! Plans each stage of `try` from the histories of the stages before it.
 
 use std::collections::BTreeSet;
+use std::sync::{Mutex, PoisonError};
 
 use super::ServiceTest;
 use super::discovery::{Discovery, Repeat};
+use super::last_failed::LastFailed;
 use super::matrix::Prelude;
-use super::matrix::names::{POISON_PREFIX, RECOVERY_PREFIX, REDRIVE_PREFIX};
+use super::matrix::names::{self, POISON_PREFIX, RECOVERY_PREFIX, REDRIVE_PREFIX};
 use super::scenarios::{MISSING_DLQ, PLAIN_REDRIVE};
 use super::selection::{Choice, Entry};
 use super::traffic::Traffic;
+use crate::drivers::pipeline::guide::Guide;
 use crate::drivers::pipeline::stages::FinishedStages;
+use crate::drivers::stderr;
 use crate::evidence::History;
 use crate::plan::{Cell, Plan, Unit};
-use crate::reports::service::FaultClass;
+use crate::verdict::RunReport;
 
 /// The stages, in order. One without units takes no time. One that shows new names is repeated.
 #[derive(Debug, Clone, Copy)]
@@ -36,6 +40,23 @@ pub(super) struct Exploration {
     redrive_unit: Option<Unit>,
     /// `None` until the fault-free runs have agreed.
     pub traffic: Option<Traffic>,
+    pub last_failed: LastFailed,
+    /// Of the options as they were given, before any discovery.
+    pub options_sha256: String,
+}
+
+impl Guide for Mutex<Exploration> {
+    fn has_scenarios(&self) -> bool {
+        self.lock().unwrap_or_else(PoisonError::into_inner).has_scenarios()
+    }
+
+    fn first_scenarios(&self) -> BTreeSet<String> {
+        let exploration = self.lock().unwrap_or_else(PoisonError::into_inner);
+        let Exploration { test, traffic, last_failed, .. } = &*exploration;
+        let entries = traffic.iter().flat_map(|traffic| test.entries(traffic));
+        let failed = entries.filter(|entry| last_failed.contains(&entry.candidate.name));
+        failed.map(|entry| entry.planned_id()).collect()
+    }
 }
 
 fn cell_of<'a>(plan: &'a Plan, scenario_id: &str) -> Option<&'a Cell> {
@@ -62,7 +83,29 @@ impl Exploration {
     pub(super) fn new(test: ServiceTest, draft: &Plan) -> Self {
         let discovery = Discovery::new(&test.service, test.workspace.options.progress);
         let [poison_unit, redrive_unit] = role_units(&test, draft);
-        Self { test, discovery, stage: Stage::FaultFree, poison_unit, redrive_unit, traffic: None }
+        Self {
+            options_sha256: test.options_sha256(),
+            test,
+            discovery,
+            stage: Stage::FaultFree,
+            poison_unit,
+            redrive_unit,
+            traffic: None,
+            last_failed: LastFailed::default(),
+        }
+    }
+
+    fn has_scenarios(&self) -> bool {
+        !matches!(self.stage, Stage::FaultFree | Stage::Roles)
+    }
+
+    pub(super) fn remember_failures(&mut self, report: &RunReport) {
+        let Some(traffic) = self.traffic.as_ref().filter(|_| self.has_scenarios()) else { return };
+        let test = &self.test;
+        self.last_failed.update(report, &test.entries(traffic), &test.selection);
+        if let Err(error) = self.last_failed.write(&test.workspace.dir) {
+            stderr::message(&format!("cannot save the failures for --last-failed: {error}"));
+        }
     }
 
     /// The plan of the whole run with its next stage, or `None` at its end.
@@ -115,24 +158,24 @@ impl Exploration {
     }
 
     fn plan_matrix(&mut self, finished: &FinishedStages) -> Result<Option<Plan>, String> {
-        let entries = self.observe_roles(|unit| finished.history(unit));
-        let plan = entries.map(|entries| plan_selected(&self.test, &entries)).transpose()?;
-        Ok(plan.map(|plan| self.discovery.with_free_ids(plan, finished)))
+        self.observe_roles(|unit| finished.history(unit));
+        let Some(traffic) = &self.traffic else { return Ok(None) };
+        let test = &mut self.test;
+        resolve_selectors(test, traffic, |selector| !is_of_recovery(selector));
+        let observed = test.scenarios(traffic).candidates();
+        test.selection.divide(observed);
+        let plan = plan_selected(test, &test.entries(traffic))?;
+        Ok(Some(self.discovery.with_free_ids(plan, finished)))
     }
 
-    /// Returns the scenarios of all roles.
-    pub(super) fn observe_roles(
-        &mut self,
-        history_of: impl Fn(&Unit) -> Option<History>,
-    ) -> Option<Vec<Entry>> {
-        let traffic = self.traffic.as_mut()?;
+    pub(super) fn observe_roles(&mut self, history_of: impl Fn(&Unit) -> Option<History>) {
+        let Some(traffic) = &mut self.traffic else { return };
         if let Some(history) = self.poison_unit.as_ref().and_then(&history_of) {
             traffic.observe_poison(&history, self.test.service.poison_event());
         }
         if let Some(history) = self.redrive_unit.as_ref().and_then(&history_of) {
             traffic.observe_redrive(&history);
         }
-        Some(self.test.entries(traffic))
     }
 
     fn plan_recoveries(&mut self, finished: &FinishedStages) -> Result<Option<Plan>, String> {
@@ -140,7 +183,7 @@ impl Exploration {
         let entries = self.test.entries(traffic);
         let candidates = entries.iter().map(|entry| &entry.candidate);
         // What a service does with a bad message is not judged.
-        for candidate in candidates.filter(|one| one.class != FaultClass::BadMessage) {
+        for candidate in candidates.filter(|one| !one.has_bad_message) {
             let Some(cell) = cell_of(&finished.plan, &candidate.scenario.id) else { continue };
             let unit = unit_of(&finished.plan, &cell.subject);
             let Some(history) = unit.and_then(|unit| finished.history(unit)) else { continue };
@@ -149,6 +192,7 @@ impl Exploration {
             let prelude = is_prelude.then(|| Prelude(candidate.scenario.clone()));
             traffic.observe_recovery(&history, prelude.as_ref());
         }
+        resolve_selectors(&mut self.test, traffic, is_of_recovery);
         let extended = self.test.entries(traffic);
         if extended.len() == entries.len() || !self.test.selection.may_select(RECOVERY_PREFIX) {
             return Ok(Some(finished.plan.clone()));
@@ -157,15 +201,26 @@ impl Exploration {
     }
 }
 
+fn is_of_recovery(selector: &str) -> bool {
+    names::overlaps(selector, RECOVERY_PREFIX)
+}
+
+fn resolve_selectors(test: &mut ServiceTest, traffic: &Traffic, is_due: fn(&str) -> bool) {
+    let observed = test.scenarios(traffic).candidates();
+    for unmatched in test.selection.resolve(observed, is_due) {
+        stderr::message(&format!("warning: {unmatched}"));
+    }
+}
+
 fn plan_selected(test: &ServiceTest, entries: &[Entry]) -> Result<Plan, String> {
     let plan = test.save_and_plan(&super::saved_scenarios(entries))?.plan;
     let selected = entries.iter().filter(|entry| entry.choice == Choice::Selected);
-    let scenarios: BTreeSet<String> =
-        selected.map(|entry| format!("try/{}", entry.candidate.scenario.id)).collect();
+    let scenarios: BTreeSet<String> = selected.map(Entry::planned_id).collect();
     let cells = plan.cells.iter().filter(|cell| scenarios.contains(&cell.scenario));
     let ids: BTreeSet<String> = cells.map(|cell| cell.id.clone()).collect();
     if ids.is_empty() {
-        return Err(String::from("--only matches no scenario of this service"));
+        let option = if test.selection.is_last_failed { "--last-failed" } else { "--only" };
+        return Err(format!("{option} matches no scenario of this service"));
     }
     Ok(plan.keep_cells(&ids))
 }

@@ -5,11 +5,14 @@ mod coverage;
 pub(crate) mod description;
 pub(super) mod discovery;
 mod exploration;
+mod forecast;
+mod last_failed;
 mod matrix;
 pub(crate) mod samples;
 mod scenarios;
 pub(crate) mod selection;
 mod steps;
+mod successors;
 mod traffic;
 
 use std::collections::BTreeSet;
@@ -18,6 +21,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use self::coverage::save_matrix;
 use self::description::Service;
 use self::exploration::Exploration;
+use self::last_failed::LastFailed;
 pub(crate) use self::matrix::glossary;
 use self::scenarios::Scenarios;
 use self::selection::{Choice, Entry, Selection};
@@ -25,14 +29,17 @@ use self::traffic::Traffic;
 use super::Error;
 use super::generated::scenario::Scenario;
 use super::generated::{self, Workspace, yaml};
+use super::pipeline::server_keeper::ServerKeeper;
 use super::pipeline::{FinishedRun, Pipeline};
 use super::planning::{self, RunnablePlan};
 use super::run_command::RunCommand;
 use super::stderr;
 use crate::checks::FindingResult;
 use crate::evidence::History;
+use crate::evidence::hashing::sha256_of;
 use crate::names::setting_names::SettingNames;
 use crate::plan::{Cell, Plan};
+use crate::run::execute::Shortcuts;
 use crate::run::subjects::service::compose;
 use crate::suite::Problem;
 
@@ -46,16 +53,22 @@ pub(crate) struct ServiceTest {
 }
 
 impl ServiceTest {
-    pub(crate) async fn run(&self) -> Result<FinishedRun, Error> {
+    pub(crate) async fn run(mut self, keeper: Option<&ServerKeeper>) -> Result<FinishedRun, Error> {
         let _lock = self.workspace.lock()?;
+        let last_failed = self.recall_failures()?;
         let draft = self.plan_draft().map_err(Error::Usage)?;
-        let exploration = Arc::new(Mutex::new(Exploration::new(self.clone(), &draft.plan)));
+        let mut exploration = Exploration::new(self.clone(), &draft.plan);
+        exploration.last_failed = last_failed;
+        let exploration = Arc::new(Mutex::new(exploration));
+        let kept_servers = keeper.map(|keeper| &keeper.servers);
+        let shortcuts = Shortcuts { forecast: self.forecast(&draft.plan), kept_servers };
         let plan = fault_free_stage(draft.plan).map_err(Error::Usage)?;
         let fault_free = RunnablePlan { plan, manifests: draft.manifests };
 
         let shared = Arc::clone(&exploration);
         let explored = Arc::clone(&exploration);
-        let run = Pipeline::new(&fault_free, &self.workspace.options, self.run_command())
+        let pipeline = Pipeline::new(&fault_free, &self.workspace.options, self.run_command());
+        let run = Pipeline { guide: Some(&*exploration), shortcuts, ..pipeline }
             .with_service_facts(move || {
                 explored.lock().unwrap_or_else(PoisonError::into_inner).facts()
             })
@@ -66,7 +79,39 @@ impl ServiceTest {
             .await?;
 
         save_matrix(&self.workspace.dir, &run);
+        exploration.lock().unwrap_or_else(PoisonError::into_inner).remember_failures(&run.report);
         Ok(run)
+    }
+
+    /// Selects them under `--last-failed`. Otherwise they only set the order, and need not be read.
+    fn recall_failures(&mut self) -> Result<LastFailed, Error> {
+        let saved = LastFailed::read(&self.workspace.dir);
+        if !self.selection.is_last_failed {
+            return Ok(saved.unwrap_or_default());
+        }
+        let last_failed = saved.map_err(|error| {
+            Error::Usage(format!("cannot use --last-failed: {error}; run once without it"))
+        })?;
+        self.selection.only = last_failed.names();
+        if self.selection.only.is_empty() {
+            let dir = self.workspace.dir.display();
+            stderr::message(&format!("no failure is recorded in {dir}; running all scenarios"));
+        }
+        Ok(last_failed)
+    }
+
+    /// Identifies the service's options and the pins, whatever the selection and `--dir` are.
+    fn options_sha256(&self) -> String {
+        let Workspace { dir, pins, .. } = &self.workspace;
+        let mut service = self.service.clone();
+        // The name of the file is a hash of the samples.
+        let samples_file = service.consumer.samples_file.take().unwrap_or_default();
+        let samples = samples_file.rsplit('/').next().unwrap_or_default();
+        let typical = Scenarios { service: &service, traffic: &Traffic::typical(&service) };
+        let entries = Selection::default().apply(typical.candidates());
+        let suite = yaml::suite_with_merges("try", &saved_scenarios(&entries));
+        let saved_pins = std::fs::read_to_string(dir.join("pins.yaml")).unwrap_or_default();
+        sha256_of(format!("{suite}\n{samples}\n{saved_pins}\n{}", pins.join(",")).as_bytes())
     }
 
     /// Finds what [`Self::run`] would refuse, but writes and starts nothing.
@@ -126,7 +171,7 @@ impl ServiceTest {
                 .steps
                 .extend(steps.iter().map(|step| steps::Step { nth, ..step.clone() }));
         }
-        let thorough = Selection { only: Vec::new(), is_thorough: true };
+        let thorough = Selection { is_thorough: true, ..Selection::default() };
         self.save_and_plan(&saved_scenarios(&thorough.apply(self.scenarios(&traffic).candidates())))
     }
 
@@ -142,7 +187,8 @@ impl ServiceTest {
         let histories: Vec<History> = plan.units[..2].iter().filter_map(history_of).collect();
         let mut exploration = Exploration::new(self.clone(), &self.plan_draft().ok()?.plan);
         exploration.traffic = self.observe_traffic(&histories);
-        let entries = exploration.observe_roles(history_of)?;
+        exploration.observe_roles(history_of);
+        let entries = self.entries(&exploration.traffic?);
         Some(yaml::suite_with_merges("try", &saved_scenarios(&entries)))
     }
 
@@ -182,6 +228,7 @@ impl ServiceTest {
         RunCommand::new(std::slice::from_ref(dir), Some(workers.as_path()))
             .images(options.images)
             .option("--pin", pins)
+            .option("--shard", self.selection.shard)
             .into_words()
     }
 }
@@ -191,9 +238,11 @@ fn first_error(problems: &[Problem]) -> String {
     error.map(|problem| problem.rendered.to_string()).unwrap_or_default()
 }
 
-/// The saved suite also has the scenarios that `--only` leaves out.
+/// The saved suite also has the scenarios that `--only` and `--shard` leave out.
 fn saved_scenarios(entries: &[Entry]) -> Vec<Scenario> {
-    let is_saved = |entry: &&Entry| matches!(entry.choice, Choice::Selected | Choice::NotSelected);
+    let is_saved = |entry: &&Entry| {
+        matches!(entry.choice, Choice::Selected | Choice::NotSelected | Choice::OtherShard)
+    };
     entries.iter().filter(is_saved).map(|entry| entry.candidate.scenario.clone()).collect()
 }
 

@@ -1,11 +1,14 @@
-//! Applies `--only` and `--thorough` to the candidates, and gives each scenario its id.
+//! Applies `--only`, `--thorough` and `--shard` to the candidates, and gives each scenario its id.
 
 use std::collections::BTreeSet;
+use std::fmt;
 
 use super::description::Service;
 use super::matrix::names::{self, RECOVERY_PREFIX};
 use super::scenarios::{Candidate, without_topic};
+use super::successors::{is_misspelled, nearest, successors, without_number};
 use crate::evidence::hashing::sha256_of;
+use crate::plan::shard::Shard;
 
 const MAX_ID_LENGTH: usize = 60;
 const HASH_LENGTH: usize = 6;
@@ -17,6 +20,32 @@ pub(crate) struct Selection {
     /// Prefixes of the scenarios to run. Empty runs all of them.
     pub(crate) only: Vec<String>,
     pub(crate) is_thorough: bool,
+    /// `--last-failed`: the run fills `only` with whole names.
+    pub(crate) is_last_failed: bool,
+    pub(crate) shard: Option<Shard>,
+    /// The names that [`Self::divide`] has left to other shards.
+    pub(crate) of_other_shards: BTreeSet<String>,
+    pub(crate) unmatched: Vec<Unmatched>,
+}
+
+/// A selector that matches no scenario of the observed service.
+#[derive(Debug, Clone)]
+pub(crate) struct Unmatched {
+    selector: String,
+    /// The names of the scenarios that run in its place.
+    successors: Vec<String>,
+    nearest: Vec<String>,
+}
+
+impl fmt::Display for Unmatched {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "`{}` matches no scenario of this service", self.selector)?;
+        if self.successors.is_empty() {
+            write!(f, " (nearest: {})", self.nearest.join(", "))
+        } else {
+            write!(f, " (replaced by the nearest: {})", self.successors.join(", "))
+        }
+    }
 }
 
 /// Whether a scenario runs.
@@ -25,6 +54,8 @@ pub(super) enum Choice {
     Selected,
     /// It is in the saved suite.
     NotSelected,
+    /// It is in the saved suite too.
+    OtherShard,
     Equivalent,
     BeyondLimit,
 }
@@ -34,14 +65,17 @@ pub(super) struct Entry {
     pub choice: Choice,
 }
 
+impl Entry {
+    /// The `scenario` of its cells.
+    pub(super) fn planned_id(&self) -> String {
+        format!("try/{}", self.candidate.scenario.id)
+    }
+}
+
 fn matches(selector: &str, candidate: &Candidate) -> bool {
     let mut spellings =
         [&candidate.name, &candidate.scenario.id].into_iter().chain(&candidate.released_id);
     spellings.any(|spelling| spelling.starts_with(selector))
-}
-
-fn without_number(id: &str) -> &str {
-    id.trim_end_matches(|character: char| character.is_ascii_digit() || character == '-')
 }
 
 /// The indexes of the candidates that a selector matches. A released id matches what it always did,
@@ -64,8 +98,16 @@ impl Selection {
         self.only.is_empty() || self.only.iter().any(|selector| names::overlaps(selector, prefix))
     }
 
+    /// Whether this scenario runs, or else those that take its place.
+    pub(super) fn asks_for(&self, name: &str) -> bool {
+        self.only.is_empty() || self.only.iter().any(|selector| selector == name)
+    }
+
     /// Fails if `--only` has a name that no traffic would lead to.
     pub(super) fn validate(&self, typical: &[Candidate], service: &Service) -> Result<(), String> {
+        if self.is_last_failed {
+            return Ok(());
+        }
         for selector in &self.only {
             // The real traffic can add the number of a statement or commit to a released id.
             let stem = without_number(without_topic(selector));
@@ -74,12 +116,59 @@ impl Selection {
             {
                 let advice = match names::missing_option(stem, service) {
                     Some(option) => format!("add `{option}`"),
-                    None => String::from("`--list` shows the scenarios"),
+                    None => format!(
+                        "the nearest are {}; `--list` shows the scenarios",
+                        nearest(selector, typical).join(", ")
+                    ),
                 };
                 return Err(format!("unknown scenario `{selector}`: {advice}"));
             }
         }
         Ok(())
+    }
+
+    /// Takes note of the selectors that match nothing, among those whose scenarios are all known by
+    /// now. Returns them.
+    pub(super) fn resolve(
+        &mut self,
+        mut observed: Vec<Candidate>,
+        is_due: impl Fn(&str) -> bool,
+    ) -> &[Unmatched] {
+        self.assign_ids(&mut observed);
+        let mut lost = self.only.clone();
+        lost.retain(|selector| is_due(selector) && self.matched(selector, &observed).is_empty());
+        // A command that selects something must keep its exit code, so it gains no scenario.
+        let selects_nothing = lost.len() == self.only.len();
+        let first_new = self.unmatched.len();
+        for selector in lost {
+            let mut names = Vec::new();
+            if self.is_last_failed || selects_nothing && !is_misspelled(&selector, &observed) {
+                names.extend(successors(&selector, &observed).iter().map(|one| one.name.clone()));
+            }
+            let nearest = nearest(&selector, &observed);
+            self.unmatched.push(Unmatched { selector, successors: names, nearest });
+        }
+        &self.unmatched[first_new..]
+    }
+
+    /// Divides the scenarios that every shard derives. One that appears later, after a fault, runs
+    /// in each shard that finds it, because no other may know it.
+    pub(super) fn divide(&mut self, observed: Vec<Candidate>) {
+        let Some(shard) = self.shard else { return };
+        let mut selected = self.apply(observed);
+        selected.retain(|entry| entry.choice == Choice::Selected);
+        let names = selected.into_iter().map(|entry| entry.candidate.name);
+        let (own, others): (Vec<String>, Vec<String>) = names.partition(|one| shard.contains(one));
+        // A shard without scenarios repeats one, so that it neither fails nor passes on nothing.
+        let repeated = usize::from(own.is_empty());
+        self.of_other_shards = others.into_iter().skip(repeated).collect();
+    }
+
+    fn matched(&self, selector: &str, candidates: &[Candidate]) -> Vec<usize> {
+        if self.is_last_failed {
+            return Vec::from_iter(candidates.iter().position(|one| one.name == selector));
+        }
+        matched_by(selector, candidates)
     }
 
     pub(super) fn apply(&self, mut candidates: Vec<Candidate>) -> Vec<Entry> {
@@ -94,21 +183,29 @@ impl Selection {
         for index in saved.into_iter().skip(MAX_SCENARIOS) {
             choices[index] = Choice::BeyondLimit;
         }
+        for (candidate, choice) in candidates.iter().zip(&mut choices) {
+            if *choice == Choice::Selected && self.of_other_shards.contains(&candidate.name) {
+                *choice = Choice::OtherShard;
+            }
+        }
         let entries = candidates.into_iter().zip(choices);
         entries.map(|(candidate, choice)| Entry { candidate, choice }).collect()
     }
 
     fn choose(&self, candidates: &[Candidate]) -> Vec<Choice> {
         let runs_unasked = |candidate: &Candidate| candidate.is_default || self.is_thorough;
+        let is_successor =
+            |name: &String| self.unmatched.iter().any(|lost| lost.successors.contains(name));
         let without_selectors = |candidate: &Candidate| match candidate.is_default {
             _ if self.only.is_empty() && runs_unasked(candidate) => Choice::Selected,
+            _ if is_successor(&candidate.name) => Choice::Selected,
             true if candidate.is_prelude && self.may_select(RECOVERY_PREFIX) => Choice::Selected,
             true => Choice::NotSelected,
             false => Choice::Equivalent,
         };
         let mut choices: Vec<Choice> = candidates.iter().map(without_selectors).collect();
         for selector in &self.only {
-            let matched = matched_by(selector, candidates);
+            let matched = self.matched(selector, candidates);
             let has_default = matched.iter().any(|index| candidates[*index].is_default);
             for index in matched {
                 // An equivalent runs if its selector names it, or would otherwise select nothing.

@@ -6,12 +6,13 @@ use super::*;
 use crate::checks::state::StateSpec;
 use crate::drivers::service::coverage::Coverage;
 use crate::drivers::service::samples::Samples;
-use crate::drivers::service::scenarios::Scenarios;
+use crate::drivers::service::scenarios::{Candidate, Scenarios};
 use crate::drivers::service::selection::{Choice, Selection};
 use crate::names::BrokerKind;
 use crate::names::interaction::Dependency::{self, Broker, Database, Http};
 use crate::names::interaction::Interaction;
 use crate::names::interaction::Operation::{self, Acknowledge, Commit, Deliver, Read, Write};
+use crate::plan::shard::Shard;
 use crate::spec::chaos::schedule::SplitMix64;
 use crate::spec::interaction::Action;
 use crate::suite::program::ProgramSpec;
@@ -111,17 +112,29 @@ fn every_action_but_late_delivery_is_in_the_matrix() {
     assert_eq!(actions.len(), variants.len());
 }
 
-/// The selected ids of a consumer with these database requests.
-fn selected(requests: &[(Operation, &str)], only: &str) -> Vec<String> {
+/// The scenarios of a consumer with these database requests.
+fn candidates(requests: &[(Operation, &str)]) -> Vec<Candidate> {
     let service = service(false);
     let mut traffic = Traffic::typical(&service);
     let steps = &mut traffic.normal.steps;
     *steps = vec![step("consumer", Broker, Deliver, "")];
     steps.extend(requests.iter().map(|(kind, table)| step("consumer", Database, *kind, table)));
     steps.push(step("consumer", Broker, Acknowledge, ""));
-    let selection = Selection { only: vec![only.to_owned()], is_thorough: false };
-    let mut entries =
-        selection.apply(Scenarios { service: &service, traffic: &traffic }.candidates());
+    Scenarios { service: &service, traffic: &traffic }.candidates()
+}
+
+fn only(selectors: &str) -> Selection {
+    Selection { only: selectors.split(',').map(String::from).collect(), ..Selection::default() }
+}
+
+fn selected(requests: &[(Operation, &str)], selectors: &str) -> Vec<String> {
+    selected_by(&mut only(selectors), requests)
+}
+
+fn selected_by(selection: &mut Selection, requests: &[(Operation, &str)]) -> Vec<String> {
+    selection.resolve(candidates(requests), |_| true);
+    selection.divide(candidates(requests));
+    let mut entries = selection.apply(candidates(requests));
     entries.retain(|entry| entry.choice == Choice::Selected);
     entries.into_iter().map(|entry| entry.candidate.scenario.id).collect()
 }
@@ -165,4 +178,61 @@ fn every_name_is_explained_and_its_short_id_has_the_same_fault() {
             }
         }
     }
+}
+
+const ONE_COMMIT: [(Operation, &str); 3] = [(Write, "pay"), (Write, "sum"), (Commit, "pay")];
+
+#[test]
+fn every_name_selects_something_after_a_fix() {
+    let faulty =
+        [(Read, "inbox"), (Write, "inbox"), (Commit, "inbox"), (Write, "sum"), (Commit, "sum")];
+    for id in selected_by(&mut Selection::default(), &faulty) {
+        assert!(!selected(&ONE_COMMIT, &id).is_empty(), "{id}");
+    }
+    for lost in ["killed-after-commit-1", "killed-after-commit-sum"] {
+        assert_eq!(selected(&ONE_COMMIT, lost), ["killed-after-commit"]);
+    }
+    let errors = selected(&ONE_COMMIT, "error-read-inbox");
+    for id in ["error-write-pay", "error-write-sum", "commit-fails"] {
+        assert!(errors.iter().any(|other| other == id), "{errors:?}");
+    }
+}
+
+#[test]
+fn an_unmatched_name_is_reported_and_adds_nothing_to_other_names() {
+    let mut misspelled = only("error-write-pya");
+    assert!(selected_by(&mut misspelled, &ONE_COMMIT).is_empty());
+    assert!(misspelled.unmatched[0].to_string().contains("(nearest: error-write-pay, "));
+
+    let mut mixed = only("published-twice,error-write-inbox");
+    assert_eq!(selected_by(&mut mixed, &ONE_COMMIT), ["published-twice"]);
+    assert_eq!(mixed.unmatched.len(), 1);
+}
+
+#[test]
+fn the_last_failures_are_whole_names_and_each_lost_one_is_replaced() {
+    let mut selection = only("killed-after-ack,killed-after-commit-sum");
+    selection.is_last_failed = true;
+    selection.is_thorough = true;
+    assert_eq!(
+        selected_by(&mut selection, &ONE_COMMIT),
+        ["killed-after-commit", "killed-after-ack"]
+    );
+}
+
+#[test]
+fn shards_divide_the_scenarios_and_none_is_empty() {
+    let in_shards = |whole: Selection| {
+        let ids = ["1/3", "2/3", "3/3"].map(|text| {
+            let shard = Shard::parse(text).ok();
+            selected_by(&mut Selection { shard, ..whole.clone() }, &ONE_COMMIT)
+        });
+        ids.concat()
+    };
+    let mut divided = in_shards(Selection::default());
+    let mut all = selected_by(&mut Selection::default(), &ONE_COMMIT);
+    divided.sort();
+    all.sort();
+    assert_eq!(divided, all);
+    assert_eq!(in_shards(only("published-twice")), ["published-twice"; 3]);
 }
