@@ -1,169 +1,34 @@
-//! Converts a service's messages between JSON and Avro or Protobuf, with the user's schema files.
-//!
-//! An error names fields but quotes no value, because a message may hold personal data.
+//! The Avro and Protobuf schemas of a service's topics, from the user's schema files.
 
-mod avro;
-mod protobuf;
+mod codec;
 pub(crate) mod registry;
 #[cfg(test)]
 mod tests;
 
 use std::collections::BTreeMap;
-use std::path::Path;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
-use serde_json::Value;
-
-use self::avro::AvroSchema;
-use self::protobuf::ProtobufSchema;
-pub(crate) use self::protobuf::compile_protobuf;
-use self::registry::SchemaFile;
+pub(crate) use self::codec::MessageSchema;
+pub(crate) use self::codec::annotation::Annotation;
+pub(crate) use self::codec::avro::{Author, DecimalEncoding, DecimalString, linked_schema};
+pub(crate) use self::codec::json::quote_long_numbers;
+pub(crate) use self::codec::protobuf::compile as compile_protobuf;
+use crate::env::round::PerRound;
 use crate::plan::Unit;
 
-/// Starts a message in the Confluent wire format. The schema id follows, in four bytes.
-const MAGIC_BYTE: u8 = 0;
-const SCHEMA_ID_BYTES: usize = 4;
-
-#[derive(Debug)]
-pub(crate) struct MessageSchema {
-    /// `FILE[#MESSAGE]`, as the user wrote it.
-    source: String,
-    format: Format,
-}
-
-#[derive(Debug)]
-enum Format {
-    Avro(Box<AvroSchema>),
-    Protobuf(ProtobufSchema),
-}
-
-/// Where and why a JSON value does not fit its schema.
-struct Mismatch {
-    /// Field names and item numbers, outermost first.
-    path: Vec<String>,
-    problem: String,
-}
-
-impl Mismatch {
-    fn new(problem: impl Into<String>) -> Self {
-        Self { path: Vec::new(), problem: problem.into() }
+/// Each file is read once, so all units of a run use the same schema.
+fn load_schema(source: &str, folders: &[PathBuf]) -> Result<Arc<MessageSchema>, String> {
+    type Loaded = BTreeMap<(String, Vec<PathBuf>), Arc<MessageSchema>>;
+    static LOADED: PerRound<Loaded> = PerRound::new(BTreeMap::new());
+    let mut loaded = LOADED.lock();
+    let key = (source.to_owned(), folders.to_vec());
+    if let Some(schema) = loaded.get(&key) {
+        return Ok(Arc::clone(schema));
     }
-
-    fn inside(mut self, name: &str) -> Self {
-        self.path.insert(0, name.escape_debug().to_string());
-        self
-    }
-}
-
-impl MessageSchema {
-    /// Each file is read once, so all units of a run use the same schema.
-    fn load(source: &str) -> Result<Arc<Self>, String> {
-        static LOADED: Mutex<BTreeMap<String, Arc<MessageSchema>>> = Mutex::new(BTreeMap::new());
-        let mut loaded = LOADED.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(schema) = loaded.get(source) {
-            return Ok(Arc::clone(schema));
-        }
-        let format = read_format(source)
-            .map_err(|problem| format!("message schema `{source}`: {problem}"))?;
-        let schema = Arc::new(Self { source: source.to_owned(), format });
-        loaded.insert(source.to_owned(), Arc::clone(&schema));
-        Ok(schema)
-    }
-
-    /// Encodes a JSON text. The same text always gives the same bytes. With a `schema_id`, they are
-    /// in the Confluent wire format.
-    pub(crate) fn encode(&self, json: &[u8], schema_id: Option<u32>) -> Result<Vec<u8>, String> {
-        let source = &self.source;
-        let value: Value = serde_json::from_slice(json)
-            .map_err(|error| format!("does not fit {source}: it must be JSON: {error}"))?;
-        let body = match &self.format {
-            Format::Avro(schema) => schema.encode(&value),
-            Format::Protobuf(schema) => schema.encode(&value),
-        };
-        let body = body.map_err(|Mismatch { path, problem }| {
-            let place =
-                if path.is_empty() { String::from("it") } else { format!("`{}`", path.join(".")) };
-            format!("does not fit {source}: {place} {problem}")
-        })?;
-        let Some(schema_id) = schema_id else { return Ok(body) };
-        let mut bytes = vec![MAGIC_BYTE];
-        bytes.extend(schema_id.to_be_bytes());
-        bytes.extend(self.message_indexes());
-        bytes.extend(body);
-        Ok(bytes)
-    }
-
-    /// The JSON text of a message with or without the Confluent header, or `None` if it does not
-    /// fit. Some Avro data can be read in both ways, and then `prefers_header` decides.
-    pub(crate) fn decode(&self, bytes: &[u8], prefers_header: bool) -> Option<String> {
-        let mut candidates = [self.without_header(bytes), Some(bytes)];
-        if !prefers_header {
-            candidates.reverse();
-        }
-        let decode = |body: &[u8]| match &self.format {
-            Format::Avro(schema) => schema.decode(body),
-            Format::Protobuf(schema) => schema.decode(body),
-        };
-        candidates.into_iter().flatten().find_map(decode).map(|value| value.to_string())
-    }
-
-    /// Tells which message of a `.proto` file follows.
-    fn message_indexes(&self) -> Vec<u8> {
-        match &self.format {
-            Format::Avro(_) => Vec::new(),
-            Format::Protobuf(schema) => schema.message_indexes(),
-        }
-    }
-
-    /// The schema id is not read: it differs between registries.
-    fn without_header<'a>(&self, bytes: &'a [u8]) -> Option<&'a [u8]> {
-        let after_id = bytes.strip_prefix(&[MAGIC_BYTE])?.get(SCHEMA_ID_BYTES..)?;
-        after_id.strip_prefix(self.message_indexes().as_slice())
-    }
-
-    /// What a registry needs. Each file follows those that it imports.
-    fn files(&self) -> Vec<SchemaFile> {
-        match &self.format {
-            Format::Avro(schema) => vec![SchemaFile {
-                name: self.source.clone(),
-                kind: "AVRO",
-                text: schema.text.clone(),
-                imports: Vec::new(),
-            }],
-            Format::Protobuf(schema) => schema.files(),
-        }
-    }
-
-    /// The type and the definition of the equivalent Pulsar schema.
-    pub(crate) fn for_pulsar(&self) -> (&'static str, String) {
-        match &self.format {
-            Format::Avro(schema) => ("AVRO", schema.text.clone()),
-            Format::Protobuf(schema) => ("PROTOBUF_NATIVE", schema.pulsar_definition()),
-        }
-    }
-}
-
-fn read_format(source: &str) -> Result<Format, String> {
-    let (file, message) = match source.rsplit_once('#') {
-        Some((file, message)) => (Path::new(file), Some(message)),
-        None => (Path::new(source), None),
-    };
-    match (file.extension().and_then(|extension| extension.to_str()), message) {
-        (Some("avsc"), None) => Ok(Format::Avro(Box::new(AvroSchema::read(file)?))),
-        (Some("avsc"), Some(_)) => Err(String::from("only a .proto file takes #MESSAGE")),
-        (Some("proto"), _) => ProtobufSchema::read(file, message).map(Format::Protobuf),
-        _ => Err(String::from("expected [TOPIC=]FILE[#MESSAGE], with an .avsc or .proto file")),
-    }
-}
-
-/// Avro's encoding of a number. The Confluent wire format uses it for Protobuf too.
-fn write_long(number: i64, bytes: &mut Vec<u8>) {
-    let mut zigzag = ((number << 1) ^ (number >> 63)).cast_unsigned();
-    while zigzag >= 0x80 {
-        bytes.push((zigzag & 0x7f) as u8 | 0x80);
-        zigzag >>= 7;
-    }
-    bytes.push(zigzag as u8);
+    let schema = Arc::new(MessageSchema::read(source, folders)?);
+    loaded.insert(key, Arc::clone(&schema));
+    Ok(schema)
 }
 
 /// The schemas of a service's topics, under the names that its settings have for them.
@@ -175,18 +40,27 @@ pub(crate) struct TopicSchemas {
 }
 
 impl TopicSchemas {
-    /// Each of the `entries` is `[TOPIC=]FILE[#MESSAGE]`.
+    /// Each of the `entries` is `[TOPIC=]FILE[#MESSAGE]`, or a folder of imports and named types.
     pub(crate) fn load(entries: &[String], input_topics: &[String]) -> Result<Self, String> {
+        let (folders, files): (Vec<&String>, Vec<&String>) =
+            entries.iter().partition(|entry| Path::new(entry).is_dir());
+        if let Some(folder) = folders.first().filter(|_| files.is_empty()) {
+            return Err(format!(
+                "message schema `{folder}`: a folder only supplies imports: also pass the file of \
+                 the message"
+            ));
+        }
+        let folders: Vec<PathBuf> = folders.into_iter().map(PathBuf::from).collect();
         let mut by_topic = BTreeMap::new();
-        for entry in entries {
+        for entry in files {
             let (topic, source) = match entry.rsplit_once('=') {
                 Some((topic, source)) => (Some(topic.to_owned()), source),
                 None => (None, entry.as_str()),
             };
-            if by_topic.insert(topic, MessageSchema::load(source)?).is_some() {
+            if by_topic.insert(topic, load_schema(source, &folders)?).is_some() {
                 return Err(format!(
                     "message schema `{entry}`: its topic already has one: write TOPIC=FILE, once \
-                     for each topic"
+                     for each topic, and pass imports as their folder"
                 ));
             }
         }
@@ -234,13 +108,13 @@ pub(crate) fn decode_published(
         _ if value.is_empty() => None,
         Some(topic) => {
             let Some(schema) = schemas.named(topic) else { return Ok(()) };
-            let misfit = || format!("a message of topic {topic} does not fit {}", schema.source);
-            Some(decode(schema).ok_or_else(misfit)?)
+            let misfit = |problem: String| format!("a message of topic {topic} {problem}");
+            Some(decode(schema).map_err(misfit)?)
         }
         None => {
             let dlq = unit.programs().find_map(|program| schemas.named(program.dlq.as_ref()?));
             let likely = dlq.into_iter().chain(schemas.of_input(None));
-            likely.chain(schemas.by_topic.values()).find_map(decode)
+            likely.chain(schemas.by_topic.values()).find_map(|schema| decode(schema).ok())
         }
     };
     if let Some(json) = json {

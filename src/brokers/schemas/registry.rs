@@ -6,7 +6,8 @@ use std::time::{Duration, Instant};
 use reqwest::{Client, StatusCode, Url, redirect};
 use serde_json::{Value, json};
 
-use super::MessageSchema;
+use super::codec::MessageSchema;
+use super::codec::files::SchemaFile;
 use crate::wait::{self, PollOutcome};
 
 /// A registry that a unit starts accepts connections before it can respond.
@@ -15,16 +16,6 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 const MAX_REASON_CHARS: usize = 200;
-
-#[derive(Debug)]
-pub(super) struct SchemaFile {
-    /// The name by which other files import it.
-    pub name: String,
-    /// The registry's `schemaType`.
-    pub kind: &'static str,
-    pub text: String,
-    pub imports: Vec<String>,
-}
 
 /// Errors do not show the URL, which can have a password.
 pub(crate) struct Registry {

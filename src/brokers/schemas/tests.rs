@@ -1,7 +1,11 @@
 //! Compares encodings with the bytes of Confluent's own serialisers, which
 //! `fixtures/message-schemas/confluent.py` prints.
 
-use serde_json::json;
+mod files;
+mod libraries;
+mod values;
+
+use serde_json::{Value, json};
 
 use super::*;
 
@@ -10,7 +14,7 @@ const ORDER: &str = "shop/order.proto#Order";
 const LINE: &str = "shop/order.proto#shop.Refund.Line";
 
 fn load(source: &str) -> Result<Arc<MessageSchema>, String> {
-    MessageSchema::load(&format!("fixtures/message-schemas/{source}"))
+    load_schema(&format!("fixtures/message-schemas/{source}"), &[])
 }
 
 fn encode(source: &str, value: &Value, schema_id: Option<u32>) -> Result<Vec<u8>, String> {
@@ -18,8 +22,21 @@ fn encode(source: &str, value: &Value, schema_id: Option<u32>) -> Result<Vec<u8>
 }
 
 fn decode(source: &str, bytes: &[u8]) -> Option<Value> {
-    let text = load(source).expect("a schema").decode(bytes, true)?;
+    let text = load(source).expect("a schema").decode(bytes, true).ok()?;
     Some(serde_json::from_str(&text).expect("JSON"))
+}
+
+/// Writes the files to a new folder, and loads the entries, which are relative to it.
+fn load_files(files: &[(&str, &str)], entries: &[&str]) -> Result<Arc<MessageSchema>, String> {
+    let dir = tempfile::tempdir().expect("a directory");
+    for (name, text) in files {
+        let path = dir.path().join(name);
+        std::fs::create_dir_all(path.parent().expect("a parent")).expect("a folder");
+        std::fs::write(path, text).expect("a file");
+    }
+    let entries: Vec<String> =
+        entries.iter().map(|entry| dir.path().join(entry).display().to_string()).collect();
+    Ok(Arc::clone(TopicSchemas::load(&entries, &[])?.of_input(None).expect("a schema")))
 }
 
 fn from_hex(hex: &str) -> Vec<u8> {

@@ -5,6 +5,7 @@ pub(super) mod inputs;
 mod spelling;
 #[cfg(test)]
 mod tests;
+mod values;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
@@ -80,6 +81,7 @@ impl MessageOptions<'_> {
         if !self.headers.contains_key(EVENT_ID_HEADER) {
             replace_id_headers(&mut messages, &mut notes);
         }
+        self.annotate_template(&mut messages, &mut notes)?;
         let sample_count = messages.len();
         messages.extend(self.read_setup(&mut notes)?);
         self.adapt_tombstones(&mut messages, &mut notes)?;
@@ -127,6 +129,7 @@ impl MessageOptions<'_> {
         let Export { format, mut messages, is_transcoded } =
             export::read(&read_file(file)?, forced)?;
         self.assign_topics(&mut messages, format, notes)?;
+        self.annotate_decimals(option, &mut messages, notes)?;
         self.decode_values(&mut messages, format)?;
         if let Some(index) = messages.iter().position(|message| size(message) > MAX_MESSAGE_BYTES) {
             let number = index + 1;
@@ -359,7 +362,10 @@ fn to_sample(message: Message) -> SampleMessage {
     match message.value {
         Content::Missing => {}
         Content::Null => sample.null_value = true,
-        Content::Text(text) => sample.value = Some(text),
+        Content::Text(text) => {
+            let (before, after) = message.wrapper.unwrap_or_default();
+            sample.value = Some(format!("{before}{text}{after}"));
+        }
         Content::Binary(bytes) => sample.base64 = Some(STANDARD.encode(bytes)),
     }
     // Raw headers are published first, so a name's last value can stay a template.

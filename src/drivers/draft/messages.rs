@@ -60,7 +60,7 @@ fn add_encoding(draft: &mut Draft, subject: &Subject, message_type: Option<&Mess
     };
     let source = message_type.source(&subject.repository.relative(&message_type.file));
     if !message_type.can_be_loaded() {
-        draft.add_task("put the schema and all of its types into one .avsc file");
+        draft.add_task("correct the schema, or add the folder of its types to message-schema");
         draft.suggest("message-schema", "order.avsc");
         return;
     }

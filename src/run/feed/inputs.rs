@@ -7,7 +7,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
 use crate::brokers::schemas::registry::Registry;
-use crate::brokers::schemas::{MessageSchema, TopicSchemas};
+use crate::brokers::schemas::{Author, DecimalEncoding, MessageSchema, TopicSchemas};
 use crate::brokers::{UnitNames, input_topics};
 use crate::effects::topics;
 use crate::evidence::event::PlannedEvent;
@@ -262,10 +262,32 @@ pub(crate) fn check(program: &ProgramSpec, samples: &[SampleMessage]) -> Result<
         events.push(&only_template);
     }
     for (noun, list) in [("message", events), ("set-up message", setup)] {
+        check_decimals(&list, &schemas)?;
         for (index, sample) in list.into_iter().enumerate() {
             check_fit(program, sample, &schemas)
                 .map_err(|problem| format!("{noun} {} {problem}", index + 1))?;
         }
+    }
+    Ok(())
+}
+
+/// Each message is encoded by itself, so one of an export could be mistaken for digits.
+fn check_decimals(samples: &[&SampleMessage], schemas: &TopicSchemas) -> Result<(), String> {
+    let mut has_bytes = false;
+    let mut is_unclear = false;
+    for sample in samples {
+        let schema = schemas.of_input(sample.topic.as_deref());
+        let Some((schema, text)) = schema.zip(sample.value.as_ref()) else { continue };
+        let strings = schema.decimal_strings(with_typical_values(text).as_bytes());
+        let encoding = DecimalEncoding::detect(&strings, Author::Unknown).ok();
+        has_bytes |= encoding == Some(DecimalEncoding::Bytes);
+        is_unclear |= encoding.is_none();
+    }
+    if has_bytes && is_unclear {
+        return Err(String::from(
+            "some samples have Avro decimals as bytes, and others may have digits: write each \
+             value as {\"$decimals\": \"bytes\", \"$value\": VALUE}, or with \"digits\"",
+        ));
     }
     Ok(())
 }
@@ -282,8 +304,12 @@ fn check_fit(
     }
     let text = sample.value.as_ref().or(program.message.as_ref());
     let text = text.ok_or("has a schema but no value: give a message template or samples")?;
+    schema.encode(with_typical_values(text).as_bytes(), None).map(drop)
+}
+
+pub(crate) fn with_typical_values(text: &str) -> String {
     let [id, integer, uuid] = IdScope(0).ids(1);
     let values = [id.as_str(), &integer, &uuid, "k-1", "114"];
     let values: Vec<_> = MESSAGE_PLACEHOLDERS.into_iter().zip(values).collect();
-    schema.encode(template::fill(text, &values).as_bytes(), None).map(drop)
+    template::fill(text, &values)
 }

@@ -142,6 +142,11 @@ const TRY: &[Row] = &[
         "--message {integer}",
         "--message {integer} --message-schema {inputs}/id.avsc",
     ),
+    (
+        "avro_decimals",
+        "--key {event} --message \"12\" --message-schema {inputs}/total.avsc",
+        "--key {event} --message \"12\" --message-schema {inputs}/total.avsc --avro-decimals bytes",
+    ),
     ("registry", "", "--registry http://127.0.0.1:8081"),
     ("image", "", "--image billing"),
     ("http", "", "--http pay"),

@@ -53,6 +53,7 @@ impl Inputs {
             ("schema.sql", "CREATE TABLE payments (order_id text PRIMARY KEY)"),
             ("samples.jsonl", r#"{"value": {"order_id": 1}}"#),
             ("id.avsc", r#""long""#),
+            ("total.avsc", r#"{"type": "bytes", "logicalType": "decimal", "precision": 9}"#),
             ("service.yaml", "kind: service\ngroup: billing"),
             ("c.properties", "linger.ms=77"),
             ("worker.yaml", STUB_MANIFEST),

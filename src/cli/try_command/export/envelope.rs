@@ -138,7 +138,7 @@ impl Reader {
             None => Vec::new(),
         };
         let topic = fields.get("topic").copied().and_then(topic_name);
-        Ok(Message { topic, key, headers, value, id_of: None })
+        Ok(Message { topic, key, headers, value, ..Message::default() })
     }
 
     fn wrapped_value(&self, envelope: &Fields<'_>) -> Result<Content, String> {

@@ -6,11 +6,10 @@ use std::path::PathBuf;
 use clap::Args;
 
 use super::MessageOptions;
-use crate::brokers::schemas::TopicSchemas;
+use crate::brokers::schemas::{DecimalEncoding, TopicSchemas};
 use crate::cli::try_command::export::{Content, Format, Message};
 use crate::names::BrokerKind;
 use crate::suite::program::SampleMessage;
-use crate::suite::template;
 use crate::workers::protocol::TOPICS_AND_SCHEMAS;
 
 #[derive(Debug, Default, PartialEq, Eq, Args)]
@@ -22,10 +21,15 @@ pub(in crate::cli::try_command) struct InputOptions {
     /// Read the set-up messages in this format, instead of detecting it.
     #[arg(long, value_name = "FORMAT", value_enum, requires = "setup")]
     pub setup_format: Option<Format>,
-    /// Encode JSON messages with this .avsc or .proto file. For an output topic, decode its
-    /// messages for the comparison (repeatable).
+    /// Encode JSON messages with this .avsc file, .proto file or descriptor set. For an output
+    /// topic, decode its messages for the comparison. A folder is searched for imports and named
+    /// types (repeatable).
     #[arg(long, value_name = "[TOPIC=]FILE[#MESSAGE]")]
     pub message_schema: Vec<String>,
+    /// Read a string for an Avro decimal as its digits, or as its bytes in Avro's JSON encoding,
+    /// instead of detecting which it is.
+    #[arg(long, value_name = "ENCODING", value_enum, requires = "message_schema")]
+    pub avro_decimals: Option<DecimalEncoding>,
     /// Register the schemas at this URL, and use the Confluent wire format. The service gets the
     /// URL as `{registry}`.
     #[arg(long, value_name = "URL")]
@@ -105,37 +109,6 @@ impl MessageOptions<'_> {
             return Err(String::from("--message-schema on Pulsar needs `--workers rust`"));
         }
         TopicSchemas::load(entries, self.topics)
-    }
-
-    /// Turns encoded values into JSON. They have the schema ids of another registry, and
-    /// `--event-id` needs their fields.
-    pub(super) fn decode_values(
-        &self,
-        messages: &mut [Message],
-        format: Format,
-    ) -> Result<(), String> {
-        let schemas = self.schemas()?;
-        let is_json = |text: &str| serde_json::from_str::<serde_json::Value>(text).is_ok();
-        for (index, message) in messages.iter_mut().enumerate() {
-            let Some(schema) = schemas.of_input(message.topic.as_deref()) else { continue };
-            let json = match &message.value {
-                Content::Binary(bytes) => Some(schema.decode(bytes, true).ok_or_else(|| {
-                    format!("message {} is binary, and does not fit its schema", index + 1)
-                })?),
-                // Encoded data can also be valid UTF-8.
-                Content::Text(text) if format == Format::Kcat && !text.is_empty() => {
-                    schema.decode(text.as_bytes(), true).filter(|_| !is_json(text))
-                }
-                _ => None,
-            };
-            if let Some(json) = json {
-                // The texts of the other formats are escaped later.
-                let is_template = format == Format::Ackproof;
-                message.value =
-                    Content::Text(if is_template { template::escape(&json) } else { json });
-            }
-        }
-        Ok(())
     }
 
     /// Refuses the options that cannot be used with events in further topics.

@@ -5,6 +5,7 @@ use std::path::Path;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
+use crate::brokers::schemas::MessageSchema;
 use crate::cli::try_command::tests::parse;
 use crate::plan::{Plan, Unit};
 use crate::run::feed::inputs::setup_items;
@@ -91,6 +92,32 @@ fn an_encoded_sample_is_decoded_and_gets_a_traceable_id() {
     let payload = STANDARD.decode(&workload::work_items(&unit, None)[1].payload).expect("Base64");
     let value: serde_json::Value = serde_json::from_slice(&payload).expect("JSON");
     assert_eq!((value["id"].as_str(), value["cents"].as_i64()), (Some("e-0002"), Some(1)));
+}
+
+/// The price that the service gets for the first of these samples.
+fn first_price(prices: &[&str], options: &str) -> Result<String, String> {
+    let dir = tempfile::tempdir().expect("a directory");
+    let line = |(id, price)| format!(r#"{{"id": "a{id}", "cents": 1, "price": "{price}"}}"#);
+    let lines: Vec<String> = prices.iter().enumerate().map(line).collect();
+    let options = format!("--samples DIR/s --event-id id --message-schema {AVRO} {options}");
+    let unit = loaded(&plan(dir.path(), &[("s", lines.join("\n").as_str())], &options)?.units[0]);
+    let payload = STANDARD.decode(&workload::work_items(&unit, None)[0].payload).expect("Base64");
+    let schema = MessageSchema::read(AVRO, &[])?;
+    let json = schema.decode(&schema.encode(&payload, None)?, false)?;
+    let value: serde_json::Value = serde_json::from_str(&json).expect("JSON");
+    Ok(value["price"].as_str().expect("a price").to_owned())
+}
+
+#[test]
+fn the_encoding_of_decimals_is_decided_once_for_a_file() {
+    assert_eq!(first_price(&["12", "N%"], "").as_deref(), Ok("125.94"));
+    assert_eq!(first_price(&["12", "7.25"], "").as_deref(), Ok("12.00"));
+    assert_eq!(first_price(&["09"], "--avro-decimals bytes").as_deref(), Ok("123.45"));
+    assert_eq!(first_price(&["09"], "--avro-decimals digits").as_deref(), Ok("9.00"));
+    for prices in [["12", "13"], ["7.25", "N%"], ["7,25", "N/A"]] {
+        let error = first_price(&prices, "").expect_err("a question");
+        assert!(error.contains("`price` may be") && error.contains("--avro-decimals"), "{error}");
+    }
 }
 
 #[test]

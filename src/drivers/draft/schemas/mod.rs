@@ -10,12 +10,12 @@ mod shape;
 use std::cmp::Reverse;
 use std::path::{Path, PathBuf};
 
-use self::documents::Documents;
+use self::documents::{Documents, Node};
 use self::shape::Shape;
 use super::Subject;
 use super::names::{has_word, words};
 use super::repository::{has_extension, read, stem};
-use crate::brokers::schemas::TopicSchemas;
+use crate::brokers::schemas::{TopicSchemas, linked_schema};
 
 /// Bounds the time that a repository full of schemas takes.
 const MAX_FILES: usize = 500;
@@ -95,7 +95,10 @@ pub(super) fn find(subject: &Subject) -> Vec<MessageType> {
         if has_extension(file, &["proto"]) {
             found.extend(protobuf::message_types(file));
         } else if words(stem(file)).last().is_some_and(|word| word != "key") {
-            found.extend(documents.open(file).as_ref().and_then(avro::message_type));
+            let linked = linked_schema(file).map(|value| Node { file: file.to_path_buf(), value });
+            // Without one of its types, a schema still shows the other fields.
+            let schema = linked.ok().or_else(|| documents.open(file));
+            found.extend(schema.as_ref().and_then(avro::message_type));
         }
     }
     for file in subject.files(&["json", "yaml", "yml"]).into_iter().take(MAX_FILES) {

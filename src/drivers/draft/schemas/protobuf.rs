@@ -18,7 +18,7 @@ pub(super) fn is_decoded_by(code: &str) -> bool {
 }
 
 pub(super) fn message_types(file: &Path) -> Vec<MessageType> {
-    let Ok(descriptor) = compile_protobuf(file) else { return Vec::new() };
+    let Ok(descriptor) = compile_protobuf(file, &[]) else { return Vec::new() };
     let describe = |message: MessageDescriptor| {
         let kind = Kind::Message(message.clone());
         let mut others = descriptor.messages().filter(|other| *other != message);

@@ -1,0 +1,186 @@
+//! Converts messages between JSON and Avro or Protobuf. A value is converted exactly or refused.
+//!
+//! `ci/fuzz/schemas.rs` includes this module, so it uses little of the crate.
+
+pub(crate) mod annotation;
+pub(crate) mod avro;
+pub(crate) mod files;
+pub(crate) mod json;
+mod mismatch;
+mod number;
+pub(crate) mod protobuf;
+
+use std::path::{Path, PathBuf};
+
+use serde_json::Value;
+
+use self::annotation::Annotation;
+use self::avro::{AvroSchema, DecimalString};
+use self::files::{SchemaFile, extension_of};
+use self::mismatch::Mismatch;
+use self::protobuf::{ProtobufSchema, Purpose};
+
+/// Starts a message in the Confluent wire format. The schema id follows, in four bytes.
+const MAGIC_BYTE: u8 = 0;
+const SCHEMA_ID_BYTES: usize = 4;
+
+#[derive(Debug)]
+pub(crate) struct MessageSchema {
+    /// `FILE[#MESSAGE]`, as the user wrote it.
+    pub source: String,
+    format: Format,
+}
+
+#[derive(Debug)]
+enum Format {
+    Avro(Box<AvroSchema>),
+    Protobuf(ProtobufSchema),
+}
+
+impl MessageSchema {
+    /// The `folders` are searched first for imports and named types.
+    pub(crate) fn read(source: &str, folders: &[PathBuf]) -> Result<Self, String> {
+        let format = read_format(source, folders)
+            .map_err(|problem| format!("message schema `{source}`: {problem}"))?;
+        Ok(Self { source: source.to_owned(), format })
+    }
+
+    /// Encodes a JSON text. The same text always gives the same bytes. With a `schema_id`, they are
+    /// in the Confluent wire format.
+    pub(crate) fn encode(&self, text: &[u8], schema_id: Option<u32>) -> Result<Vec<u8>, String> {
+        let body = self.encode_body(text).map_err(|mismatch| self.describe(&mismatch))?;
+        let Some(schema_id) = schema_id else { return Ok(body) };
+        let mut bytes = vec![MAGIC_BYTE];
+        bytes.extend(schema_id.to_be_bytes());
+        bytes.extend(self.message_indexes());
+        bytes.extend(body);
+        Ok(bytes)
+    }
+
+    fn encode_body(&self, text: &[u8]) -> Result<Vec<u8>, Mismatch> {
+        let document = json::parse_message(text)?;
+        let (annotation, value) = Annotation::split(&document)?;
+        match (&self.format, annotation) {
+            (Format::Avro(schema), None) => schema.encode(value, None),
+            (Format::Avro(schema), Some(Annotation::Decimals(encoding))) => {
+                schema.encode(value, Some(encoding))
+            }
+            (Format::Avro(schema), Some(Annotation::Original(bytes))) => {
+                schema.patch(&bytes, value)
+            }
+            (Format::Protobuf(schema), Some(Annotation::Original(bytes))) => {
+                schema.patch(&bytes, value)
+            }
+            (Format::Protobuf(schema), _) => schema.encode(value),
+        }
+    }
+
+    /// The strings that a message without an annotation gives for Avro decimals.
+    pub(crate) fn decimal_strings(&self, text: &[u8]) -> Vec<DecimalString> {
+        match (&self.format, json::parse_message(text)) {
+            (Format::Avro(schema), Ok(value)) => schema.decimal_strings(&value).unwrap_or_default(),
+            _ => Vec::new(),
+        }
+    }
+
+    /// The JSON text of a message with or without the Confluent header. Some Avro data can be read
+    /// in both ways, and then `prefers_header` decides.
+    pub(crate) fn decode(&self, bytes: &[u8], prefers_header: bool) -> Result<String, String> {
+        let (value, _) = self.decode_for(Purpose::Comparison, bytes, prefers_header)?;
+        Ok(value.to_string())
+    }
+
+    /// The JSON text of a message that will be published, and an annotation if that text alone
+    /// would be encoded to other bytes.
+    pub(crate) fn decode_sample(
+        &self,
+        bytes: &[u8],
+    ) -> Result<(String, Option<Annotation>), String> {
+        let (value, body) = self.decode_for(Purpose::Sample, bytes, true)?;
+        let text = value.to_string();
+        let is_reproduced = self.encode_body(text.as_bytes()).is_ok_and(|encoded| encoded == body);
+        Ok((text, (!is_reproduced).then(|| Annotation::Original(body.to_vec()))))
+    }
+
+    /// The message, and its bytes without a header.
+    fn decode_for<'a>(
+        &self,
+        purpose: Purpose,
+        bytes: &'a [u8],
+        prefers_header: bool,
+    ) -> Result<(Value, &'a [u8]), String> {
+        let decode = |body: &'a [u8]| {
+            let decoded = match &self.format {
+                Format::Avro(schema) => schema.decode(body),
+                Format::Protobuf(schema) => schema.decode(body, purpose),
+            };
+            decoded.map(|value| (value, body)).map_err(|mismatch| self.describe(&mismatch))
+        };
+        let Some(body) = self.without_header(bytes) else { return decode(bytes) };
+        let (likely, other) = if prefers_header { (body, bytes) } else { (bytes, body) };
+        decode(likely).or_else(|problem| decode(other).map_err(|_| problem))
+    }
+
+    fn describe(&self, mismatch: &Mismatch) -> String {
+        format!("does not fit {}: {mismatch}", self.source)
+    }
+
+    /// Tells which message of a `.proto` file follows. The numbers have Avro's encoding.
+    fn message_indexes(&self) -> Vec<u8> {
+        let Format::Protobuf(schema) = &self.format else { return Vec::new() };
+        let indexes = schema.message_indexes();
+        if indexes == [0] {
+            return vec![0];
+        }
+        let mut bytes = Vec::new();
+        avro::write_long(indexes.len() as i64, &mut bytes);
+        indexes.into_iter().for_each(|index| avro::write_long(index.into(), &mut bytes));
+        bytes
+    }
+
+    /// The schema id is not read: it differs between registries.
+    fn without_header<'a>(&self, bytes: &'a [u8]) -> Option<&'a [u8]> {
+        let after_id = bytes.strip_prefix(&[MAGIC_BYTE])?.get(SCHEMA_ID_BYTES..)?;
+        after_id.strip_prefix(self.message_indexes().as_slice())
+    }
+
+    /// What a registry needs. Each file follows those that it imports.
+    pub(crate) fn files(&self) -> Vec<SchemaFile> {
+        match &self.format {
+            Format::Avro(schema) => vec![SchemaFile {
+                name: self.source.clone(),
+                kind: "AVRO",
+                text: schema.text.clone(),
+                imports: Vec::new(),
+            }],
+            Format::Protobuf(schema) => schema.files(),
+        }
+    }
+
+    /// The type and the definition of the equivalent Pulsar schema.
+    pub(crate) fn for_pulsar(&self) -> (&'static str, String) {
+        match &self.format {
+            Format::Avro(schema) => ("AVRO", schema.text.clone()),
+            Format::Protobuf(schema) => ("PROTOBUF_NATIVE", schema.pulsar_definition()),
+        }
+    }
+}
+
+fn read_format(source: &str, folders: &[PathBuf]) -> Result<Format, String> {
+    let (file, message) = match source.rsplit_once('#') {
+        Some((file, message)) if !message.contains('/') => (Path::new(file), Some(message)),
+        _ => (Path::new(source), None),
+    };
+    match extension_of(file).as_str() {
+        "avsc" => Ok(Format::Avro(Box::new(AvroSchema::read(file, message, folders)?))),
+        "proto" => ProtobufSchema::from_source(file, message, folders).map(Format::Protobuf),
+        "binpb" | "desc" | "protoset" | "pb" | "bin" | "dsc" | "fds" => {
+            ProtobufSchema::from_descriptor_set(file, message).map(Format::Protobuf)
+        }
+        "avdl" => Err(String::from("convert it to .avsc files with `avro-tools idl2schemata`")),
+        _ => Err(String::from(
+            "expected [TOPIC=]FILE[#MESSAGE], with an .avsc or .proto file or a descriptor set \
+             (.binpb, .desc), or else an existing folder of imports",
+        )),
+    }
+}
