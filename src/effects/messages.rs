@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::formats::to_document;
+use super::formats::{parse_exactly, to_document};
 use super::rows;
 use crate::brokers::StoredMessage;
 use crate::checks::state::StateSpec;
@@ -43,7 +43,7 @@ pub(super) fn to_row(spec: &StateSpec, message: &StoredMessage) -> Row {
 fn json_after_schema_id(bytes: &[u8]) -> Option<Value> {
     let json = bytes.strip_prefix(b"\0")?.get(SCHEMA_ID_BYTES..)?;
     // The last bytes of a binary integer can be digits.
-    serde_json::from_slice::<Value>(json).ok().filter(|document| !document.is_number())
+    parse_exactly(json).filter(|document| !document.is_number())
 }
 
 #[cfg(test)]

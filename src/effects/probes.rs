@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use async_trait::async_trait;
 use serde_json::Value;
 
+use super::formats::parse_exactly;
 use super::{EffectSource, rows};
 use crate::checks::state::StateSpec;
 use crate::env::EnvError;
@@ -169,7 +170,7 @@ fn parse_table(name: &str, output: &[u8], check: &StateSpec) -> Result<Table, St
         if parsed.len() == MAX_ROWS {
             return Err(format!("printed more than {MAX_ROWS} rows: print only the effects"));
         }
-        let Ok(Value::Object(fields)) = serde_json::from_slice::<Value>(line) else {
+        let Some(Value::Object(fields)) = parse_exactly(line) else {
             return Err(format!(
                 "printed something else than a JSON object in line {}: print one object on each \
                  line, and other text on stderr",
@@ -226,6 +227,12 @@ mod tests {
         assert_eq!(table.primary_key, ["customer"]);
         assert_eq!(table.rows.expect("rows")[0].values["tags.1"], "a");
         assert_eq!(parse("").expect("a table").writes, 0);
+    }
+
+    #[test]
+    fn a_long_number_is_not_rounded() {
+        let table = parse(r#"{"wei": 100000000000000000001}"#).expect("a table");
+        assert_eq!(table.rows.expect("rows")[0].values["wei"], "100000000000000000001");
     }
 
     #[test]

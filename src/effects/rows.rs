@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use jiff::civil::Date;
 use serde_json::Value;
 
+use super::formats::parse_exactly;
 use crate::checks::state::StateSpec;
 use crate::evidence::event::table::Row;
 use crate::evidence::secrets::{keep_distinct, redact, redact_stored};
@@ -50,7 +51,7 @@ fn parse_document(text: &str) -> Option<Value> {
     if !text.trim_start().starts_with(['{', '[']) {
         return None;
     }
-    serde_json::from_str(text).ok()
+    parse_exactly(text.as_bytes())
 }
 
 pub(crate) fn normalize_row(
@@ -106,7 +107,7 @@ pub(super) fn is_near_time(value: &str) -> bool {
     // Both a date and a number of seconds have ten characters.
     let Some((start, fraction)) = value.split_at_checked(10) else { return false };
     let seconds = match start.parse::<i64>() {
-        Ok(seconds) => (fraction.len() < 10).then_some(seconds),
+        Ok(seconds) => (fraction.trim_start_matches('.').len() < 10).then_some(seconds),
         Err(_) => {
             let midnight = format!("{start}T00:00:00Z").parse::<jiff::Timestamp>();
             midnight.ok().map(jiff::Timestamp::as_second)
@@ -129,6 +130,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::effects::formats::to_document;
     use crate::names::id_scope::IdScope;
 
     fn row(document: Value) -> Row {
@@ -148,6 +150,24 @@ mod tests {
         });
         assert_eq!(json!(row.values), expected);
         assert_eq!(json!(row.events), json!(["e-0007"]));
+    }
+
+    #[test]
+    fn numbers_keep_every_digit_in_bodies_and_embedded_documents() {
+        for (written, shown) in [
+            ("1.234567890123456789", "1.234567890123456789"),
+            ("12.3456789012345678900e-1", "1.234567890123456789"),
+            ("-18446744073709551617", "-18446744073709551617"),
+            ("0.9999999999999999", "0.9999999999999999"),
+            ("1.50000000000000000000", "1.5"),
+            ("1e9999", "1e9999"),
+            ("NaN", "NaN"),
+        ] {
+            let text = format!(r#"{{"total": {written}, "note": "\" {written}"}}"#);
+            let expected = json!({"v.total": shown, "v.note": format!("\" {written}")});
+            assert_eq!(json!(row(to_document(text.as_bytes())).values), expected);
+            assert_eq!(json!(row(Value::from(text)).values), expected);
+        }
     }
 
     #[test]

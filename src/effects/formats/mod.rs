@@ -11,6 +11,7 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 
 pub(super) use self::xml::parse_xml;
+use crate::brokers::schemas::quote_long_numbers;
 use crate::wire::compression::{Codec, decompress};
 
 /// Removes one layer of compression. These codecs are recognised by their own headers.
@@ -38,11 +39,17 @@ pub(super) fn to_document(bytes: &[u8]) -> Value {
 
 /// A JSON object or array. Several of them in a row, as in NDJSON, become an array.
 pub(super) fn parse_json(text: &str) -> Option<Value> {
+    let text = quote_long_numbers(without_bom(text));
     let mut documents = Vec::new();
-    for parsed in serde_json::Deserializer::from_str(without_bom(text)).into_iter::<Value>() {
+    for parsed in serde_json::Deserializer::from_str(&text).into_iter::<Value>() {
         documents.push(parsed.ok().filter(|document| document.is_object() || document.is_array())?);
     }
     one_or_array(documents)
+}
+
+/// One JSON value. A number that a double would round becomes a string with all of its digits.
+pub(super) fn parse_exactly(json: &[u8]) -> Option<Value> {
+    serde_json::from_str(&quote_long_numbers(str::from_utf8(json).ok()?)).ok()
 }
 
 /// An object in which the values of a repeated name are an array.
