@@ -61,9 +61,9 @@ fn omission(choice: Choice) -> Omission {
     }
 }
 
-struct Coverage<'a> {
-    scenarios: Scenarios<'a>,
-    entries: &'a [Entry],
+pub(super) struct Coverage<'a> {
+    pub scenarios: Scenarios<'a>,
+    pub entries: &'a [Entry],
 }
 
 impl Coverage<'_> {
@@ -85,7 +85,7 @@ impl Coverage<'_> {
         Matrix::all(self.scenarios.service, self.scenarios.traffic)
     }
 
-    fn gaps(&self) -> Vec<String> {
+    pub(super) fn gaps(&self) -> Vec<String> {
         let mut reasons = self.scenarios.missing_workloads();
         for matrix in self.matrices() {
             for status in matrix.combinations().into_iter().map(|one| matrix.status(one)) {

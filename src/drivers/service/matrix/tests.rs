@@ -76,7 +76,7 @@ fn each_combination_runs_has_an_equivalent_that_runs_cannot_occur_or_is_listed()
         };
         let ids: BTreeSet<_> = entries.iter().map(|entry| &entry.candidate.scenario.id).collect();
         assert_eq!(ids.len(), entries.len(), "seed {seed}");
-        let untested = Coverage { scenarios, entries: &entries, cells: &[] }.untested();
+        let untested = Coverage { scenarios, entries: &entries }.gaps();
         let matrices = Matrix::all(&service, &traffic);
         let normal =
             matrices.iter().filter(|matrix| matches!(matrix.flow.setting, Setting::Normal));
