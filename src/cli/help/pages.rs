@@ -17,7 +17,7 @@ const SERVICE: Group = ("Service", "file no-file compose service broker env imag
 const MESSAGES: Group = (
     "Messages",
     "message key header samples samples-format event-id setup setup-format message-schema \
-     registry",
+     avro-decimals registry",
 );
 const DATABASE: Group = ("Database", "schema migrate database-name database-user database-port");
 const TOPICS: Group = ("Topics", "topic group output retry-topic broker-port");
