@@ -31,7 +31,7 @@ pub mod progress;
 pub(crate) mod service;
 mod service_details;
 pub(crate) mod status;
-mod text;
+pub(crate) mod text;
 mod timeline;
 mod wording;
 

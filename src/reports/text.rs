@@ -10,7 +10,7 @@ pub const MAX_BLOCK_CHARS: usize = 16_000;
 /// About the length of the truncation notice. Cutting fewer characters would save nothing.
 const NOTICE_CHARS: usize = 24;
 
-pub(super) fn escape_line(text: &str) -> String {
+pub(crate) fn escape_line(text: &str) -> String {
     escape_line_max(text, MAX_LINE_CHARS)
 }
 
