@@ -91,23 +91,30 @@ pub(crate) fn folder_of(id: u32) -> PathBuf {
     member(id).map_or_else(|| format!("/proc/{id}").into(), |member| member.folder())
 }
 
-/// Whether the kernel would discard a SIGTERM, as it does for a lone pid 1 that has no handler.
-pub(crate) fn discards_sigterm(tag: &str) -> bool {
-    let Some(container) = with_tag(tag) else { return false };
-    let Ok(threads) = fs::read_dir(container.folder(INIT_PID).join("task")) else { return false };
+/// Whether the kernel would discard a SIGTERM for this process: it ignores the signal, or is the
+/// pid 1 of a container and has no handler.
+pub(crate) fn discards_sigterm(id: u32) -> bool {
+    let is_init = member(id).is_some_and(|member| member.pid == INIT_PID);
+    let Ok(threads) = fs::read_dir(folder_of(id).join("task")) else { return false };
     let mut statuses = threads.map(|thread| fs::read_to_string(thread?.path().join("status")));
-    container.pids() == [INIT_PID]
-        && statuses.all(|status| status.is_ok_and(|status| !awaits_sigterm(&status)))
+    statuses.all(|status| {
+        status.is_ok_and(|status| {
+            let is_ignored = has_sigterm(&status, "SigIgn:") == Some(true);
+            (is_init || is_ignored) && !awaits_sigterm(&status)
+        })
+    })
 }
 
 /// Whether a thread has a handler, or blocks the signal in order to receive it in another way.
 fn awaits_sigterm(status: &str) -> bool {
-    let bit = 1_u64 << (Signal::TERM.as_raw() - 1);
-    ["SigCgt:", "SigBlk:"].into_iter().any(|field| {
-        let digits = status.lines().find_map(|line| line.strip_prefix(field));
-        let mask = digits.and_then(|digits| u64::from_str_radix(digits.trim(), 16).ok());
-        mask.is_none_or(|mask| mask & bit != 0)
-    })
+    ["SigCgt:", "SigBlk:"].into_iter().any(|field| has_sigterm(status, field) != Some(false))
+}
+
+/// Whether a signal mask in a thread's status has SIGTERM.
+fn has_sigterm(status: &str, field: &str) -> Option<bool> {
+    let digits = status.lines().find_map(|line| line.strip_prefix(field))?;
+    let mask = u64::from_str_radix(digits.trim(), 16).ok()?;
+    Some(mask & (1 << (Signal::TERM.as_raw() - 1)) != 0)
 }
 
 /// The kernel's state code of the process with this folder in `/proc`.
@@ -217,6 +224,20 @@ mod tests {
         assert!(!awaits_sigterm("SigBlk:\t0000\nSigCgt:\t0002\n"));
         for status in ["SigBlk:\t0000\nSigCgt:\t4002\n", "SigBlk:\t4000\nSigCgt:\t0000\n", ""] {
             assert!(awaits_sigterm(status), "{status}");
+        }
+    }
+
+    #[test]
+    fn a_process_outside_a_container_discards_only_a_signal_that_it_ignores() {
+        use std::io::Read;
+        use std::process::{Command, Stdio};
+        for (action, is_discarded) in [("''", true), ("true", false), ("-", false)] {
+            let mut shell = Command::new("sh");
+            shell.args(["-c", &format!("trap {action} TERM; echo; read line")]);
+            let mut child = shell.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().expect("sh");
+            child.stdout.as_mut().expect("a pipe").read_exact(&mut [0]).expect("a line");
+            assert_eq!(discards_sigterm(child.id()), is_discarded, "{action}");
+            child.wait().expect("it exits at the end of its input");
         }
     }
 
