@@ -4,6 +4,7 @@
 pub(crate) mod container;
 #[cfg(feature = "servers")]
 pub(crate) mod cpu;
+mod listing;
 #[cfg(feature = "servers")]
 pub(crate) mod relay;
 mod sock_diag;

@@ -10,8 +10,9 @@ use tokio::net::TcpStream;
 
 #[cfg(feature = "servers")]
 use super::container::processes;
+use super::listing::tagged_processes;
 use super::sock_diag::inode_of;
-use super::tag::{all_pids, tag_of, worker_pids};
+use super::tag::{tag_of, worker_pids};
 
 /// In `/proc/PID/net`. They list the sockets in the network namespace of that process.
 const TABLES: [&str; 2] = ["tcp", "tcp6"];
@@ -21,6 +22,8 @@ const INODE_COLUMN: usize = 9;
 /// The states of a socket without a peer.
 const LISTEN: &str = "0A";
 const CLOSED: &str = "07";
+/// No process holds such a socket, and a busy machine has thousands.
+const TIME_WAIT: &str = "06";
 
 /// A connected TCP socket.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -67,10 +70,10 @@ impl SocketOwner {
             return Self { inode, mark: Some(tag) };
         }
         // A process that connects has usually just started, so the highest pids are tried first.
-        let pids = all_pids().into_iter();
+        let pids = tagged_processes().into_iter().map(|(pid, _)| pid);
         #[cfg(feature = "servers")]
         let pids = pids.chain(processes::on_host_network());
-        let tag = pids.rev().find_map(|pid| tag_of(pid).filter(|_| has_socket(pid, inode)));
+        let tag = pids.rev().filter(|pid| has_socket(*pid, inode)).find_map(tag_of);
         Self { inode, mark: tag }
     }
 
@@ -134,7 +137,8 @@ fn read_tables(process: &Path) -> impl Iterator<Item = String> {
 /// The connected sockets, with their inodes, whose line in the tables contains `filter`.
 fn connected_sockets(process: &Path, filter: &str) -> impl Iterator<Item = (u64, Socket)> {
     read_tables(process).flat_map(move |table| {
-        let lines = table.lines().filter(|line| line.contains(filter));
+        let lines =
+            table.lines().filter(|line| !has_state(line, TIME_WAIT) && line.contains(filter));
         lines.filter_map(parse_line).collect::<Vec<_>>()
     })
 }
@@ -157,13 +161,13 @@ pub(crate) fn listening_ports(pid: u32) -> BTreeSet<u16> {
     let listening_port = |line: &str| {
         let fields: Vec<&str> = line.split_whitespace().collect();
         let inode: u64 = fields.get(INODE_COLUMN)?.parse().ok()?;
-        if !inodes.contains(&inode) || fields[3] != LISTEN {
+        if !inodes.contains(&inode) {
             return None;
         }
         parse_address(fields[1]).map(|local| local.port())
     };
     let text: String = read_tables(Path::new(RUNNER)).collect();
-    text.lines().filter_map(listening_port).collect()
+    text.lines().filter(|line| has_state(line, LISTEN)).filter_map(listening_port).collect()
 }
 
 fn has_socket(pid: u32, inode: u64) -> bool {
@@ -189,9 +193,19 @@ fn socket_inode(target: &str) -> Option<u64> {
     target.strip_prefix("socket:[")?.strip_suffix(']')?.parse().ok()
 }
 
+/// Avoids splitting the line. The state follows its number and two addresses of a fixed width.
+fn has_state(line: &str, state: &str) -> bool {
+    const IPV4_DIGITS: usize = 8;
+    const IPV6_DIGITS: usize = 32;
+    let Some((_, columns)) = line.split_once(':') else { return false };
+    let is_ipv4 = columns.as_bytes().get(1 + IPV4_DIGITS) == Some(&b':');
+    let address_width = if is_ipv4 { IPV4_DIGITS } else { IPV6_DIGITS } + ":PORT ".len();
+    columns.get(1 + 2 * address_width..).is_some_and(|rest| rest.starts_with(state))
+}
+
 /// The inode and addresses in a line of `/proc/net/tcp`, if the socket is connected.
 fn parse_line(line: &str) -> Option<(u64, Socket)> {
-    let fields: Vec<&str> = line.split_whitespace().collect();
+    let fields: Vec<&str> = line.split_ascii_whitespace().take(INODE_COLUMN + 1).collect();
     let [local, remote, state] = fields.get(1..4)? else { return None };
     if *state == LISTEN || *state == CLOSED {
         return None;
@@ -248,6 +262,14 @@ mod tests {
         );
         let elsewhere = SocketAddr::new(address.ip(), address.port().wrapping_add(1));
         assert_eq!(SocketOwner::find(local, elsewhere), None);
+    }
+
+    #[test]
+    fn the_state_is_found_in_both_tables() {
+        for host in ["0100007F", "0000000000000000FFFF00000100007F"] {
+            let line = format!("  12: {host}:1F90 {host}:0000 0A 00000000:00000000 06:00000000");
+            assert!(has_state(&line, LISTEN) && !has_state(&line, TIME_WAIT), "{line}");
+        }
     }
 
     #[test]

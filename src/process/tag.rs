@@ -3,6 +3,7 @@
 //! identified by its process group.
 
 use std::collections::BTreeMap;
+use std::ffi::CStr;
 use std::fs;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -67,7 +68,7 @@ pub fn tag_of(pid: u32) -> Option<String> {
     tag_in_environment(pid).or_else(|| tag_of_group(pid))
 }
 
-fn tag_of_group(pid: u32) -> Option<String> {
+pub(super) fn tag_of_group(pid: u32) -> Option<String> {
     let leader = getpgid(Some(Pid::from_raw(pid.cast_signed()))).ok()?.as_raw().cast_unsigned();
     let group = groups().get(&leader)?.clone();
     let start_time = stat_field(leader, START_TIME);
@@ -77,13 +78,16 @@ fn tag_of_group(pid: u32) -> Option<String> {
 }
 
 fn tag_in_environment(pid: u32) -> Option<String> {
-    environment(pid)?.split(|byte| *byte == 0).find_map(|entry| {
-        std::str::from_utf8(entry)
-            .ok()?
-            .strip_prefix(TAG_VARIABLE)?
-            .strip_prefix('=')
-            .map(str::to_owned)
-    })
+    let bytes = environment(pid)?;
+    let mut rest = bytes.as_slice();
+    // This is much quicker than a byte-wise split.
+    while let Ok(entry) = CStr::from_bytes_until_nul(rest).map(CStr::to_bytes) {
+        if let Some([b'=', tag @ ..]) = entry.strip_prefix(TAG_VARIABLE.as_bytes()) {
+            return String::from_utf8(tag.to_vec()).ok();
+        }
+        rest = &rest[entry.len() + 1..];
+    }
+    None
 }
 
 /// During `execve`, the environment reads as empty or cut short.

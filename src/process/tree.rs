@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use rustix::process::{Pid, PidfdFlags, Signal, pidfd_open, pidfd_send_signal};
 
 use super::container::processes::{self, folder_of, state_in};
+use super::listing::tagged_processes;
 pub use super::tag::TAG_VARIABLE;
 use super::tag::{all_pids, tag_of};
 
@@ -18,7 +19,7 @@ pub fn members(tag: &str) -> Vec<u32> {
     if let Some(container) = processes::with_tag(tag) {
         return container.members();
     }
-    all_pids().into_iter().filter(|pid| has_tag(*pid, tag)).collect()
+    tagged_processes().into_iter().filter(|(_, own)| own == tag).map(|(pid, _)| pid).collect()
 }
 
 /// The tags of all live processes.
