@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
+use std::sync::Arc;
 
 use super::cursor::Cursor;
 use super::event::{
@@ -10,6 +11,7 @@ use super::event::{
     Process, ReadKind, Record, TopicCounts,
 };
 use super::index::Index;
+use super::parse_cache::ParseCache;
 use super::slices::SliceInfo;
 use super::store::{for_each_line, scan_records};
 use crate::names::{CallOutcome, EventSet, Failpoint, Operation, Position, TopicRole};
@@ -17,7 +19,7 @@ use crate::names::{CallOutcome, EventSet, Failpoint, Operation, Position, TopicR
 /// The records of one unit, in order.
 #[derive(Debug, Clone, Default)]
 pub struct History {
-    records: Vec<Record>,
+    records: Arc<Vec<Record>>,
     pub(super) index: Index,
     /// Set if this is a slice of a larger history.
     pub(super) slice: Option<SliceInfo>,
@@ -87,12 +89,17 @@ pub(super) fn parse_record(text: &str, line: usize) -> Result<Record, HistoryErr
 
 impl History {
     pub(super) fn from_records(records: Vec<Record>) -> Self {
-        Self { records, ..Self::default() }
+        Self { records: Arc::new(records), ..Self::default() }
     }
 
     /// Reads only the global records of a sealed history: those that do not belong to one event.
     /// They are few, however large the history is.
     pub(crate) fn read_global(path: &Path) -> Result<Self, HistoryError> {
+        static CACHE: ParseCache = ParseCache::new();
+        CACHE.read(path, Self::parse_global_records)
+    }
+
+    fn parse_global_records(path: &Path) -> Result<Self, HistoryError> {
         let mut records = Vec::new();
         scan_records::<HistoryError>(path, |line| {
             if line.event.is_none() {
@@ -105,6 +112,11 @@ impl History {
 
     /// Reads a sealed history from disk. A file that ends in `.zst` is decompressed.
     pub fn read(path: &Path) -> Result<Self, HistoryError> {
+        static CACHE: ParseCache = ParseCache::new();
+        CACHE.read(path, Self::parse_file)
+    }
+
+    fn parse_file(path: &Path) -> Result<Self, HistoryError> {
         let mut records = Vec::new();
         let mut validator = OrderValidator::default();
         for_each_line::<HistoryError>(path, |text| {

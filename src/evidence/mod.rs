@@ -7,6 +7,7 @@ pub mod hashing;
 pub mod history;
 mod index;
 pub(crate) mod limits;
+mod parse_cache;
 pub mod recorder;
 pub mod secrets;
 mod slices;
