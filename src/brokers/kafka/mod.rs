@@ -219,6 +219,7 @@ impl Broker for KafkaObserver {
     }
 
     async fn probe_ready(&self) -> Result<(), BrokerError> {
+        self.wait_for_first_response().await?;
         // The broker may have restarted.
         self.clients.reset();
         let topic = probe::unique_topic();

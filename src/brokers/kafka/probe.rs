@@ -2,21 +2,28 @@
 //! coordinator. It uses no topic or group of a unit.
 
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
+use kafka_protocol::messages::FindCoordinatorRequest;
 use rdkafka::producer::{FutureProducer, FutureRecord};
 use rdkafka::util::Timeout;
 
 use super::client::{self, ObserverConsumer, REQUEST_TIMEOUT};
 use super::failure::{RequestFailure, retry};
+use super::request::send_request;
 use super::{KafkaObserver, broker_error};
 use crate::brokers::BrokerError;
 use crate::evidence::event::LogEntry;
 use crate::names::TopicRole;
+use crate::wait;
 
 const PAYLOAD: &[u8] = b"ackproof probe";
 /// How long a fresh cluster may take to create its offsets topic and elect a group coordinator.
 const COORDINATOR_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// After this long without a connection, the caller checks whether the container has exited.
+const CONNECT_PERIOD: Duration = Duration::from_secs(1);
+const CONNECT_INTERVAL: Duration = Duration::from_millis(100);
 
 /// A topic name that is unique across probes and processes.
 pub(super) fn unique_topic() -> String {
@@ -27,6 +34,25 @@ pub(super) fn unique_topic() -> String {
 }
 
 impl KafkaObserver {
+    /// librdkafka pauses for up to a second after a failed request, so it is used only once the
+    /// broker responds. This request also begins the creation of the offsets topic.
+    pub(super) async fn wait_for_first_response(&self) -> Result<(), BrokerError> {
+        if self.external_cluster.is_some() {
+            return Ok(());
+        }
+        let request = FindCoordinatorRequest::default().with_key(self.reader_group.clone().into());
+        let give_up_at = Instant::now() + CONNECT_PERIOD;
+        loop {
+            match send_request(&self.bootstrap, request.clone(), 3, REQUEST_TIMEOUT).await {
+                Ok(_) => return Ok(()),
+                Err(error) if Instant::now() > give_up_at => {
+                    return Err(broker_error("probe", &error));
+                }
+                Err(_) => wait::sleep_until(Instant::now() + CONNECT_INTERVAL).await,
+            }
+        }
+    }
+
     pub(super) async fn probe(&self, topic: &str) -> Result<(), BrokerError> {
         if self.external_cluster.is_none()
             && !self.query_topic("check the replicas", topic, client::is_fully_replicated).await?
