@@ -142,6 +142,13 @@ impl UnitContext {
         self.server.broker_url(self.unit.broker)
     }
 
+    /// The address for the runner's own Kafka requests. The proxy would search every process for
+    /// the owner of each connection, so it is used only where there is no other way.
+    pub(super) fn kafka_observer_url(&self) -> String {
+        let leadership = self.server.first_node().leadership();
+        leadership.map_or_else(|| self.broker_url(), |leadership| leadership.bootstrap)
+    }
+
     /// The file with the redacted stderr of a process.
     pub(super) fn stderr_path(&self, process: &Process) -> PathBuf {
         self.logs.join(format!("{}-{}.stderr", process.worker, process.incarnation))

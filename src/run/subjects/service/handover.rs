@@ -45,7 +45,7 @@ pub(in crate::run) async fn evict_group(context: &UnitContext, group: String) {
     if context.unit.broker != BrokerKind::Kafka {
         return;
     }
-    match members::evict(&context.broker_url(), &group).await {
+    match members::evict(&context.kafka_observer_url(), &group).await {
         Ok(0) => {}
         Ok(members) => context.recorder.record(Event::Evicted { group, members }),
         Err(error) => tracing::debug!(%error, group, "cannot remove group members"),

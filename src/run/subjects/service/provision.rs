@@ -160,7 +160,7 @@ pub(super) async fn commit_initial_offsets(context: &UnitContext) -> Result<(), 
     if context.unit.broker != BrokerKind::Kafka || is_new_group(&context.unit) {
         return Ok(());
     }
-    let bootstrap = context.broker_url();
+    let bootstrap = context.kafka_observer_url();
     let topics = Inputs::of(&context.unit, &context.names).topics;
     for topic in topics.iter().skip(1) {
         let names = UnitNames { source: topic.clone(), ..context.names.clone() };
