@@ -94,6 +94,11 @@ pub(in crate::run) fn accept_as_idle(context: &UnitContext) {
     context.recorder.record(Event::BusyWhenIdle { cpu_percent, transactions });
 }
 
+pub(in crate::run) fn is_busy_when_idle(context: &UnitContext) -> bool {
+    let state = state_of(context);
+    !state.idle_cpu_percent.is_empty() || state.idle_transactions > 0
+}
+
 /// Uses the result of the fault-free runs, because after a fault any activity may be recovery.
 pub(in crate::run) fn inherit_idle_level(context: &UnitContext, references: &[History]) {
     for event in references.iter().flat_map(History::events) {

@@ -11,6 +11,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use futures_util::future::select_all;
 use tokio::sync::{OwnedRwLockReadGuard, OwnedRwLockWriteGuard, RwLock, watch};
 
+use super::capacity::Machine;
+use super::workload;
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::evidence::store::history_path;
@@ -18,10 +20,6 @@ use crate::names::Role;
 use crate::plan::external::cluster_file_of;
 use crate::plan::{LeaseKind, Unit, UnitKind};
 use crate::suite::program::ProgramSpec;
-
-/// Each extra broker must serve about this many units, to be worth its start-up.
-const UNITS_PER_EXTRA_BROKER: usize = 8;
-const MAX_EXTRA_BROKERS: usize = 3;
 
 #[derive(Default)]
 pub(super) struct Admission {
@@ -60,7 +58,7 @@ impl AdmissionGuard<'_> {
 impl Drop for AdmissionGuard<'_> {
     fn drop(&mut self) {
         self.note_started();
-        self.admission.pending.send_if_modified(|pending| pending.remove(&self.unit));
+        self.admission.note_ended(&self.unit);
     }
 }
 
@@ -70,9 +68,14 @@ impl Admission {
         let ids = units.iter().map(|unit| unit.id.clone());
         self.pending.send_modify(|pending| pending.extend(ids));
         let claimants = units.iter().filter(|unit| self.claims_broker(unit)).count();
-        let worthwhile = (units.len() / UNITS_PER_EXTRA_BROKER).min(claimants);
-        let extra_brokers = worthwhile.min(MAX_EXTRA_BROKERS).min(jobs.saturating_sub(1));
-        self.extra_brokers.store(extra_brokers, Ordering::Relaxed);
+        let worthwhile = Machine::now().extra_brokers(units.len()).min(claimants);
+        // The copies of an earlier stage are still running.
+        self.extra_brokers.fetch_max(worthwhile.min(jobs.saturating_sub(1)), Ordering::Relaxed);
+    }
+
+    /// Lets the units start that wait for this one.
+    pub(super) fn note_ended(&self, unit: &str) {
+        self.pending.send_if_modified(|pending| pending.remove(unit));
     }
 
     /// All workloads of a service have the same ports, so one pair of fault-free runs is enough.
@@ -106,9 +109,8 @@ impl Admission {
             shared: Vec::new(),
         };
         self.wait_for_predecessors(unit).await;
-        let runs_alone = fixed_port(&fault_free_runs(unit, out)).is_some()
-            || unit.programs().any(declares_fixed_resources)
-            || unit.programs().any(shares_outside_store);
+        let runs_alone =
+            fixed_port(&fault_free_runs(unit, out)).is_some() || is_declared_to_run_alone(unit);
         // Every unit takes its locks in this order, which prevents deadlocks.
         guard.exclusive.extend(self.lock_unknown_redriver(unit).await);
         if let Some(command) = command_of(unit) {
@@ -156,6 +158,11 @@ impl Admission {
             return None;
         }
         Some(self.broker_lock(unit).write_owned().await)
+    }
+
+    /// `None` if another unit has the shared broker to itself, or is waiting for that.
+    pub(super) fn try_share_broker(&self, unit: &Unit) -> Option<OwnedRwLockReadGuard<()>> {
+        self.broker_lock(unit).try_read_owned().ok()
     }
 
     fn broker_lock(&self, unit: &Unit) -> Arc<RwLock<()>> {
@@ -257,12 +264,33 @@ fn identify(program: &ProgramSpec) -> String {
     format!("{:?} {:?}", program.image, program.command)
 }
 
-fn declares_fixed_resources(program: &ProgramSpec) -> bool {
-    let has_fixed_database = program.database_name.is_some() || program.database_user.is_some();
-    program.single_instance
-        || program.broker_port.or(program.database_port).is_some()
-        // A Compose service has a PostgreSQL server to itself.
-        || has_fixed_database && program.compose.is_none()
+/// Whether a unit of a plain service needs only a job slot and a share of the servers.
+pub(super) fn can_start_early(unit: &Unit) -> bool {
+    let is_short = unit.chaos().is_none() && !workload::is_large(unit);
+    let shares_servers = [unit.lease, unit.database_lease] == [LeaseKind::Shared; 2]
+        && cluster_file_of(&unit.server).is_none()
+        && !needs_broker_to_itself(unit)
+        && redrive_command(unit).is_none();
+    is_short
+        && shares_servers
+        && !is_declared_to_run_alone(unit)
+        && unit.programs().all(|program| program.compose.is_none())
+}
+
+/// Whether the unit would collide with another on the shared server, over a database or user name.
+pub(super) fn needs_database_server(unit: &Unit) -> bool {
+    let has_fixed_name =
+        |program: &ProgramSpec| program.database_name.is_some() || program.database_user.is_some();
+    unit.database_lease == LeaseKind::Shared
+        && unit.programs().any(has_fixed_name)
+        && !is_declared_to_run_alone(unit)
+}
+
+fn is_declared_to_run_alone(unit: &Unit) -> bool {
+    unit.programs().any(|program| {
+        let has_fixed_port = program.broker_port.or(program.database_port).is_some();
+        program.single_instance || has_fixed_port || shares_outside_store(program)
+    })
 }
 
 /// Whether all units of this service use the same store, so that one would reset or read the

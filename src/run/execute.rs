@@ -3,11 +3,14 @@
 
 pub(crate) mod checkpoint;
 mod cohorts;
+mod head_start;
+mod planned_unit;
 pub(crate) mod session;
 mod unit_task;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
@@ -16,9 +19,12 @@ use tokio::task::JoinSet;
 
 use self::checkpoint::{Checkpoint, server_run};
 use self::cohorts::Cohorts;
+use self::head_start::HeadStarts;
 use super::ProgressSender;
 use super::admission::Admission;
+use super::references::{References, Status};
 use super::script::pool::WorkerPool;
+use super::servers::kept::KeptServers;
 use super::servers::{BootSetup, Lease, ServerPool};
 use crate::containers::compose::pool::SandboxPool;
 use crate::containers::server_logs::ServerLogs;
@@ -45,7 +51,8 @@ pub type UnitEndedHook = Box<dyn Fn(&str) -> NextAction + Send + Sync>;
 /// histories and run on the same servers.
 pub type NextStageHook = Box<dyn FnOnce() -> Result<Vec<Unit>, EnvError> + Send + Sync>;
 
-/// Called whenever every unit has ended. Returns the next stage's units, or `None` to end the run.
+/// Called whenever every unit has ended. Returns the next stage's units in the order of their
+/// start, or `None` to end the run.
 pub(crate) type StagePlanner<'a> =
     Box<dyn FnMut() -> Result<Option<Vec<Unit>>, EnvError> + Send + 'a>;
 
@@ -54,6 +61,23 @@ pub(crate) type StagePlanner<'a> =
 pub(crate) enum StartOrder {
     LongestFirst,
     FirstFailureSoonest,
+}
+
+impl StartOrder {
+    pub(crate) fn sort(self, units: Vec<Unit>) -> Vec<Unit> {
+        match self {
+            Self::LongestFirst => longest_first(&units),
+            Self::FirstFailureSoonest => first_failure_soonest(units),
+        }
+    }
+}
+
+/// What lets a run save time.
+#[derive(Default)]
+pub(crate) struct Shortcuts<'a> {
+    /// Units that a later stage is likely to have.
+    pub forecast: Vec<Unit>,
+    pub kept_servers: Option<&'a KeptServers>,
 }
 
 /// The inputs of a run, apart from its plan.
@@ -95,6 +119,8 @@ pub struct ExecutedRun {
 struct SharedState {
     servers: ServerPool,
     admission: Admission,
+    references: References,
+    head_starts: HeadStarts,
     cohorts: Cohorts,
     sandboxes: Arc<SandboxPool>,
     spawner: Spawner,
@@ -111,6 +137,8 @@ struct SharedState {
     start_no_more: watch::Sender<bool>,
     /// The units of such a run test one subject, so after a failure the running ones are cancelled.
     has_stages: bool,
+    /// Whether a unit has ended without its clean-up, so that no later run may use the servers.
+    has_leftovers: AtomicBool,
 }
 
 impl SharedState {
@@ -124,6 +152,8 @@ impl SharedState {
         Ok(Self {
             servers,
             admission: Admission::default(),
+            references: References::default(),
+            head_starts: HeadStarts::default(),
             cohorts: Cohorts::default(),
             sandboxes: Arc::default(),
             call_workers: WorkerPool::new(spawner.clone(), &setup.boot.run, setup.out.join("logs")),
@@ -137,6 +167,7 @@ impl SharedState {
             peak_kib: Mutex::default(),
             start_no_more: watch::Sender::new(false),
             has_stages,
+            has_leftovers: AtomicBool::new(false),
         })
     }
 
@@ -177,12 +208,15 @@ pub async fn execute(
     progress: ProgressSender,
 ) -> Result<ExecutedRun, EnvError> {
     let stages = setup.next.take().map(one_more_stage);
-    execute_with_checkpoints(plan, setup, progress, stages, StartOrder::LongestFirst, &|_| {}).await
+    execute_with_checkpoints(plan, setup, progress, stages, &Shortcuts::default(), &|_| {}).await
 }
 
 fn one_more_stage(hook: NextStageHook) -> StagePlanner<'static> {
     let mut remaining = Some(hook);
-    Box::new(move || remaining.take().map(|plan_stage| plan_stage()).transpose())
+    Box::new(move || {
+        let units = remaining.take().map(|plan_stage| plan_stage()).transpose()?;
+        Ok(units.as_deref().map(longest_first))
+    })
 }
 
 /// Like [`execute`], with `stages` in place of `setup.next`. Calls `save` whenever units have ended
@@ -192,24 +226,36 @@ pub(crate) async fn execute_with_checkpoints(
     setup: RunSetup,
     progress: ProgressSender,
     stages: Option<StagePlanner<'_>>,
-    order: StartOrder,
+    shortcuts: &Shortcuts<'_>,
     save: &impl Fn(Checkpoint),
 ) -> Result<ExecutedRun, EnvError> {
     create_folder(&setup.out.join("histories"))?;
     create_folder(&setup.out.join("logs"))?;
     let leases = distinct_leases(plan);
     let logs = ServerLogs::in_folder(setup.out.join("logs"));
-    let servers = ServerPool::boot_with_logs(leases, &setup.boot, &progress, logs.clone());
+    let servers = match shortcuts.kept_servers {
+        Some(kept) => kept.pool(&setup.boot, &progress, logs.clone()),
+        None => ServerPool::boot_with_logs([], &setup.boot, &progress, logs.clone()),
+    };
+    leases.iter().for_each(|lease| servers.add(lease));
     let shared = Arc::new(SharedState::new(setup, servers.clone(), progress, stages.is_some())?);
 
     let mut units = longest_first(&plan.units);
+    announce(&shared, &units, 0);
+    head_start::offer(&shared, &shortcuts.forecast);
     run_in_parallel(&shared, &units, 0, save).await;
     let planned = match stages {
-        Some(plan_stage) => run_later_stages(&shared, &mut units, plan_stage, order, save).await,
+        Some(plan_stage) => run_later_stages(&shared, &mut units, plan_stage, save).await,
         None => Ok(()),
     };
 
+    head_start::discard_unclaimed(&shared).await;
     shared.call_workers.shut_down().await;
+    if let Some(kept) = shortcuts.kept_servers
+        && !shared.has_leftovers.load(Ordering::SeqCst)
+    {
+        kept.take_back(&servers).await;
+    }
     let (server_runs, ()) = tokio::join!(shut_down(&servers, &logs), shared.sandboxes.shut_down());
     let unit_runs = std::mem::take(&mut shared.checkpoint().units);
     let workers = worker_runs(&shared, &units, &unit_runs);
@@ -224,7 +270,6 @@ async fn run_later_stages(
     shared: &Arc<SharedState>,
     units: &mut Vec<Unit>,
     mut plan_stage: StagePlanner<'_>,
-    order: StartOrder,
     save: &impl Fn(Checkpoint),
 ) -> Result<(), EnvError> {
     while !shared.is_ending() {
@@ -236,10 +281,8 @@ async fn run_later_stages(
             shared.servers.add(&(server.clone(), kind));
         }
         let first = units.len();
-        units.extend(match order {
-            StartOrder::LongestFirst => longest_first(&added_units),
-            StartOrder::FirstFailureSoonest => first_failure_soonest(added_units),
-        });
+        units.extend(added_units);
+        announce(shared, units, first);
         run_in_parallel(shared, units, first, save).await;
     }
     Ok(())
@@ -302,6 +345,17 @@ fn expected_wait_ms(unit: &Unit) -> u64 {
     planned_ms.max(faults_ms) + starts * PROCESS_START_MS
 }
 
+/// Makes `units[first..]` known to each other, before any of them starts.
+fn announce(shared: &Arc<SharedState>, units: &[Unit], first: usize) {
+    let (finished, added) = units.split_at(first);
+    shared.admission.learn_ports(finished, &shared.setup.out);
+    shared.admission.add_pending(added, shared.setup.jobs);
+    for unit in added {
+        shared.references.set(unit, Status::Pending);
+    }
+    head_start::offer(shared, added);
+}
+
 /// Runs `units[first..]`, and returns when all of them have ended.
 async fn run_in_parallel(
     shared: &Arc<SharedState>,
@@ -309,11 +363,9 @@ async fn run_in_parallel(
     first: usize,
     save: &impl Fn(Checkpoint),
 ) {
-    shared.admission.learn_ports(&units[..first], &shared.setup.out);
-    shared.admission.add_pending(&units[first..], shared.setup.jobs);
     let mut tasks = JoinSet::new();
     for (index, unit) in units.iter().enumerate().skip(first) {
-        tasks.spawn(unit_task::run(Arc::clone(shared), unit.clone(), index, units.len()));
+        tasks.spawn(planned_unit::run(Arc::clone(shared), unit.clone(), index, units.len()));
     }
     while let Some(ended) = tasks.join_next().await {
         let also_ended = std::iter::from_fn(|| tasks.try_join_next());
@@ -336,7 +388,9 @@ async fn shut_down(servers: &ServerPool, logs: &ServerLogs) -> Vec<ServerRun> {
         for node in &server.nodes {
             logs.save(&node.containers()).await;
         }
-        removals.spawn(async move { server.remove().await });
+        if !servers.keeps(&server) {
+            removals.spawn(async move { server.remove().await });
+        }
     }
     while removals.join_next().await.is_some() {}
     servers.remove_seeds().await;

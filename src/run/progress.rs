@@ -39,6 +39,7 @@ pub struct UnitProgress {
     pub(super) has_ended: tokio::sync::watch::Sender<bool>,
     pub(super) supervisor: super::supervisor_state::SupervisorState,
     pub(super) activity: super::activity::UnitActivity,
+    pub(super) reference_link: super::references::ReferenceLink,
     pub(super) chaos: super::triggers::chaos::ChaosState,
     pub(super) http: super::triggers::http::HttpState,
     pub(super) store_commands: super::subjects::service::store_commands::BuiltCommands,

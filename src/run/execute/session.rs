@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use tokio::sync::{RwLock, Semaphore};
 
 use super::checkpoint::Checkpoint;
-use super::{RunSetup, SharedState, create_folder, shut_down, unit_task};
+use super::{RunSetup, SharedState, create_folder, planned_unit, shut_down};
 use crate::containers::server_logs::ServerLogs;
 use crate::env::EnvError;
 use crate::plan::{LeaseKind, Unit};
@@ -75,7 +75,7 @@ impl Executor {
             self.shared.servers.add(lease);
         }
         let index = self.next_index.fetch_add(1, Ordering::Relaxed);
-        let task = unit_task::run(Arc::clone(&self.shared), unit.clone(), index, index + 1);
+        let task = planned_unit::run(Arc::clone(&self.shared), unit.clone(), index, index + 1);
         tokio::join!(Box::pin(task), self.remove_idle());
         for lease in &leases {
             self.with_use(lease, |server| server.last_used = Some(Instant::now()));

@@ -1,20 +1,26 @@
-//! The task of one unit: waits until the unit may start, leases its servers, builds its context,
-//! runs the scenario, cleans up and seals the history.
+//! Records one unit: leases its servers, builds its context, runs the scenario, cleans up and seals
+//! the history.
+
+mod resources;
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, OnceLock, PoisonError};
+use std::sync::atomic::Ordering;
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
-use tokio::sync::SemaphorePermit;
 use tokio::sync::mpsc::{self, UnboundedSender};
 use tokio::task::JoinSet;
 
+use self::resources::{
+    KillOnDrop, note_peak_memory, remove_topics_and_schema, start_provider, worker_builds,
+};
 use super::checkpoint::longest_waits;
 use super::cohorts::Membership;
-use super::{NextAction, RunSetup, SharedState, create_folder};
+use super::head_start::HeadStart;
+use super::{SharedState, create_folder};
 use crate::brokers::{Broker, UnitNames};
 use crate::containers::compose::sandbox::Sandbox;
-use crate::effects::payment_provider::{FirstChargeFaults, PaymentProvider};
+use crate::effects::postgres::replication::logical_server;
 use crate::effects::postgres::source;
 use crate::env::{EnvError, health};
 use crate::evidence::Recorder;
@@ -24,74 +30,73 @@ use crate::evidence::store::history_path;
 use crate::names::Cause;
 use crate::plan::{LeaseKind, Unit};
 use crate::reports::progress::{ProgressEvent, UnitEnding};
-use crate::run::admission::AdmissionGuard;
 use crate::run::context::{UnitContext, WorkerBuild};
 use crate::run::proxies::UnitProxies;
 use crate::run::script::ScriptUnit;
 use crate::run::script::pool::WorkerKey;
 use crate::run::script::servers::ScriptServers;
 use crate::run::script::servers::cohort::Member;
-use crate::run::servers::{ClassifiedError, Server, ServerReservation};
+use crate::run::servers::{ClassifiedError, Server};
 use crate::run::subjects::service::compose::ComposeUnit;
 use crate::run::subjects::service::{provision, redriver};
 use crate::run::subjects::worker::messages;
 use crate::run::triggers::chaos;
-use crate::run::{feed, reads, runtime, user_data, workload};
-use crate::spec::kill::SIGKILL;
+use crate::run::{
+    ProgressSender, admission, feed, reads, references, runtime, user_data, workload,
+};
 use crate::spec::script::Script;
-use crate::suite::handler::EventSelector;
 use crate::verdict::UnitRun;
 use crate::wait::{Deadline, micros, millis};
 use crate::workers::live::WorkerMessage;
 
-/// Runs the unit that is at `index` among the `total` units planned so far.
-pub(super) async fn run(shared: Arc<SharedState>, mut unit: Unit, index: usize, total: usize) {
-    provision::assign_id_scope(&mut unit, &shared.setup.boot.run, index);
-    let (membership, driver) = shared.cohorts.join(&unit, index, shared.setup.jobs);
-    let own_run = Box::pin(run_and_seal(&shared, unit, index, total, membership));
-    match driver {
-        Some(driver) => tokio::join!(own_run, Box::pin(driver.run(&shared))).0,
-        None => own_run.await,
-    }
+/// How a unit came to start.
+pub(super) enum Start {
+    Admitted {
+        /// Its place in the run.
+        index: usize,
+        /// See `AdmissionGuard::broker_copy`.
+        broker_copy: usize,
+        /// The event that announces it.
+        started: ProgressEvent,
+    },
+    Early(HeadStart),
 }
 
-async fn run_and_seal(
+/// A unit whose history is complete.
+pub(super) struct Recorded {
+    pub unit_run: UnitRun,
+    pub ending: UnitEnding,
+    /// False if it lacked a server or a worker.
+    pub has_started: bool,
+    /// Whether it is a fault-free run of a plain service.
+    pub is_plain: bool,
+}
+
+/// Runs a unit that has a job slot. Fails if its history cannot be created.
+pub(super) async fn record(
     shared: &SharedState,
     mut unit: Unit,
-    index: usize,
-    total: usize,
+    start: Start,
     membership: Option<Membership>,
-) {
-    let (admission, _reservation, _job_slot) = tokio::select! {
-        permits = wait_for_start(shared, &unit, index, membership.as_ref()) => permits,
-        () = shared.wait_for_cancellation() => return,
-        () = shared.wait_for_fail_fast() => return,
+) -> Result<Recorded, UnitEnding> {
+    let id_scope = match &start {
+        Start::Admitted { index, .. } => *index,
+        // These count down, so that they never meet the others.
+        Start::Early(head_start) => usize::MAX - head_start.number,
     };
-    if shared.is_ending() {
-        return;
-    }
-
-    let id = unit.id.clone();
-    let history = history_path(&id, unit.workload.events);
+    provision::assign_id_scope(&mut unit, &shared.setup.boot.run, id_scope);
+    let history = history_path(&unit.id, unit.workload.events);
     let path = shared.setup.out.join(&history);
     let write_failed = |error: std::io::Error| {
         UnitEnding::Trouble(format!("cannot write {}: {error}", path.display()))
     };
-    let recorder = match Recorder::create(&path, shared.setup.epoch) {
-        Ok(recorder) => recorder,
-        Err(error) => {
-            let ending = write_failed(error);
-            let _ = shared.progress.send(ProgressEvent::UnitEnded { unit: id, ending, took_ms: 0 });
-            return;
-        }
-    };
+    let recorder = Recorder::create(&path, shared.setup.epoch).map_err(write_failed)?;
     let samples = workload::load_samples(&mut unit);
     if let Some(filter) = user_data::record_filter(&unit) {
         recorder.set_filter(filter);
     }
-    let broker_copy = admission.broker_copy;
-    let started = OnceLock::new();
-    let task = UnitTask { shared, index, total, broker_copy, recorder, started };
+    let task =
+        UnitTask { shared, start, recorder, started: OnceLock::new(), is_plain: OnceLock::new() };
     task.record_header(&unit);
     let admitted = Instant::now();
     let steal_ticks_before = health::steal_ticks();
@@ -100,6 +105,7 @@ async fn run_and_seal(
     let duration_ms = millis(started.map_or(Duration::ZERO, Instant::elapsed));
 
     if let Err(ClassifiedError { cause, error }) = &outcome {
+        shared.has_leftovers.fetch_or(started.is_some(), Ordering::SeqCst);
         let place = error.what.clone();
         task.recorder.record(Event::Trouble { cause: *cause, place, detail: error.detail.clone() });
     }
@@ -117,52 +123,18 @@ async fn run_and_seal(
         duration_ms,
         waits: longest_waits(&path),
     };
-    note_ended(shared, &id, unit_run, &ending);
-    // A unit that lacks a server or a worker never started. That error was already reported once.
-    if started.is_some() {
-        let event = ProgressEvent::UnitEnded { unit: id, ending, took_ms: duration_ms };
-        let _ = shared.progress.send(event);
-    }
-}
-
-fn note_ended(shared: &SharedState, id: &str, unit_run: UnitRun, ending: &UnitEnding) {
-    shared.checkpoint().units.insert(id.to_owned(), unit_run);
-    shared.checkpoint().has_result |= matches!(ending, UnitEnding::Recorded);
-    if (shared.setup.after_unit)(id) == NextAction::StartNoMore {
-        shared.start_no_more.send_replace(true);
-    }
-}
-
-async fn wait_for_start<'a>(
-    shared: &'a SharedState,
-    unit: &Unit,
-    index: usize,
-    membership: Option<&Membership>,
-) -> (AdmissionGuard<'a>, Option<ServerReservation>, Option<SemaphorePermit<'a>>) {
-    let admission = shared.admission.admit(unit, index, &shared.setup.out).await;
-    if let Some(membership) = membership {
-        // Its cohort holds the server and the job slot. An error is recorded once it has a history.
-        let _ = membership.server().await;
-        return (admission, None, None);
-    }
-    // This comes before the job slot, so that a unit that waits for a server blocks no other unit.
-    let reservation = shared.servers.reserve(unit).await;
-    // The semaphore is never closed.
-    let job_slot = shared.slots_for(unit).acquire().await.ok();
-    admission.note_started();
-    (admission, Some(reservation), job_slot)
+    let is_plain = task.is_plain.get() == Some(&true);
+    Ok(Recorded { unit_run, ending, has_started: started.is_some(), is_plain })
 }
 
 /// A unit that has a job slot and an open history.
 struct UnitTask<'a> {
     shared: &'a SharedState,
-    index: usize,
-    total: usize,
-    /// See `AdmissionGuard::broker_copy`.
-    broker_copy: usize,
+    start: Start,
     recorder: Recorder,
     /// When it had its servers and workers. The wait for them is not part of the unit's duration.
     started: OnceLock<Instant>,
+    is_plain: OnceLock<bool>,
 }
 
 impl UnitTask<'_> {
@@ -237,20 +209,30 @@ impl UnitTask<'_> {
         let mut compose = ComposeUnit::prepare(&mut unit, &shared.setup.boot).await?;
         let [broker_lease, database_lease] = unit.leases();
         let acquire_broker = async {
-            match self.broker_copy {
-                0 => shared.servers.acquire(&broker_lease).await,
-                copy => shared.servers.acquire_copy(&unit.server, copy).await,
+            match self.start {
+                Start::Admitted { broker_copy: copy @ 1.., .. } => {
+                    shared.servers.acquire_copy(&unit.server, copy).await
+                }
+                _ => shared.servers.acquire(&broker_lease).await,
             }
         };
         // The database comes first, because the number of its copies limits that of the networks.
-        let acquire_for_compose = Box::pin(async {
-            let Some(compose) = &mut compose else { return Ok(None) };
+        let acquire_private_database = Box::pin(async {
+            let Some(compose) = &mut compose else {
+                if let Some(key) = logical_server(&unit) {
+                    return shared.servers.acquire_copy_for_host(&key).await.map(Some);
+                }
+                if !admission::needs_database_server(&unit) {
+                    return Ok(None);
+                }
+                return shared.servers.acquire_copy_for_host(&unit.database).await.map(Some);
+            };
             let database = compose.database.acquire(&shared.servers, &unit).await?;
             compose.take_sandbox(&shared.sandboxes, &shared.setup.boot, unit.broker).await?;
             sandbox.clone_from(&compose.sandbox);
             Ok::<_, ClassifiedError>(Some(database))
         });
-        let (server, private_database) = tokio::join!(acquire_broker, acquire_for_compose);
+        let (server, private_database) = tokio::join!(acquire_broker, acquire_private_database);
         let server = server?;
         if unit.lease == LeaseKind::Own {
             dedicated.push(Arc::clone(&server));
@@ -269,7 +251,10 @@ impl UnitTask<'_> {
         let builds = worker_builds(&shared.setup, &unit)
             .map_err(|error| ClassifiedError { cause: Cause::Toolchain, error })?;
 
-        self.note_started(&unit);
+        if let Start::Early(_) = self.start {
+            HeadStart::begin(shared, &unit).await;
+        }
+        self.note_started();
         let (sender, receiver) = mpsc::unbounded_channel();
         let context = Arc::new(self.create_context(unit, server, database, builds, sender).await?);
         UnitProxies::open(&context);
@@ -281,15 +266,33 @@ impl UnitTask<'_> {
         // It holds the context, so its channel never closes. Dropping the `JoinSet` aborts it.
         let mut dispatcher = JoinSet::new();
         dispatcher.spawn(messages::dispatch(Arc::clone(&context), receiver));
-        let scenario = runtime::run_unit(&context, &shared.progress);
+        let scenario = self.run_scenario(&context);
         context.server.run_until_gateway_fails(scenario).await?;
         drop(dispatcher);
         note_peak_memory(shared, &context);
         if let Some(is_fixed) = redriver::has_fixed_group(&context) {
             shared.admission.note_redrive_group(&context.unit, is_fixed);
         }
-        remove_topics_and_schema(&context).await;
+        remove_topics_and_schema(shared, &context).await;
         Ok(())
+    }
+
+    async fn run_scenario(&self, context: &Arc<UnitContext>) {
+        let _ = context.progress().reference_link.references.set(self.shared.references.clone());
+        // A halted unit still removes its topics and database, unlike a cancelled one.
+        let halt_if_void = async {
+            if let Start::Early(head_start) = &self.start {
+                head_start.wait_until_void(self.shared, &context.unit).await;
+                context.progress().halt("its head start is void");
+            }
+            std::future::pending::<()>().await;
+        };
+        tokio::select! {
+            biased;
+            () = halt_if_void => {}
+            () = Box::pin(runtime::run_unit(context, self.progress())) => {}
+        }
+        let _ = self.is_plain.set(references::has_ended_plainly(context));
     }
 
     async fn run_script(
@@ -303,7 +306,7 @@ impl UnitTask<'_> {
         shared.checkpoint().add_servers([server]);
         let builds = worker_builds(&shared.setup, unit)
             .map_err(|error| ClassifiedError { cause: Cause::Toolchain, error })?;
-        self.note_started(unit);
+        self.note_started();
         let key = WorkerKey {
             manifest: unit.worker_manifest.clone(),
             broker: unit.broker,
@@ -328,15 +331,25 @@ impl UnitTask<'_> {
         server.run_until_gateway_fails(scenario).await?
     }
 
-    fn note_started(&self, unit: &Unit) {
+    fn progress(&self) -> &ProgressSender {
+        match &self.start {
+            Start::Admitted { .. } => &self.shared.progress,
+            Start::Early(head_start) => &head_start.progress,
+        }
+    }
+
+    fn note_started(&self) {
         let _ = self.started.set(Instant::now());
-        let ordinal = self.index + 1;
-        let event = ProgressEvent::UnitStarted { unit: unit.id.clone(), ordinal, of: self.total };
-        let _ = self.shared.progress.send(event);
+        if let Start::Admitted { started, .. } = &self.start {
+            let _ = self.shared.progress.send(started.clone());
+        }
     }
 
     fn short_id(&self) -> String {
-        format!("u{:03}", self.index)
+        match &self.start {
+            Start::Admitted { index, .. } => format!("u{index:03}"),
+            Start::Early(head_start) => format!("h{:03}", head_start.number),
+        }
     }
 
     /// Identifies the unit's processes and topics.
@@ -391,7 +404,7 @@ impl UnitTask<'_> {
             spawner: self.shared.spawner.clone(),
             board: Default::default(),
             logs,
-            notices: self.shared.progress.clone(),
+            notices: self.progress().clone(),
             said: message_sender,
             live: Default::default(),
             lanes: Default::default(),
@@ -413,74 +426,5 @@ impl UnitTask<'_> {
             load_1m: health::load_1m(),
             steal_ticks: health::steal_ticks().saturating_sub(steal_ticks_before),
         });
-    }
-}
-
-/// The built workers that a unit needs, by manifest name.
-fn worker_builds(setup: &RunSetup, unit: &Unit) -> Result<BTreeMap<String, WorkerBuild>, EnvError> {
-    let mut builds = BTreeMap::new();
-    for name in unit.manifest_names() {
-        let unknown = || EnvError::new(name, "this worker is not in the plan");
-        let worker = setup.workers.get(name).ok_or_else(unknown)?.clone()?;
-        let capabilities = worker.capabilities.get(&unit.broker).cloned().unwrap_or_default();
-        builds.insert(name.clone(), WorkerBuild { program: worker.program, capabilities });
-    }
-    Ok(builds)
-}
-
-async fn start_provider(
-    unit: &Unit,
-    recorder: &Recorder,
-) -> Result<Option<PaymentProvider>, EnvError> {
-    let Some(spec) = &unit.topology.provider else { return Ok(None) };
-    let workload = &unit.workload;
-    let event_ids = |selector: &Option<EventSelector>| {
-        let ordinals =
-            selector.iter().flat_map(|events| events.ordinals(workload, workload.events));
-        ordinals.map(workload::event_id).collect()
-    };
-    let faults = FirstChargeFaults { silent: event_ids(&spec.silent), late: event_ids(&spec.late) };
-    PaymentProvider::start(recorder.clone(), faults).await.map(Some)
-}
-
-fn note_peak_memory(shared: &SharedState, context: &UnitContext) {
-    let mut peak_kib = shared.peak_kib.lock().unwrap_or_else(PoisonError::into_inner);
-    for worker in context.started_processes() {
-        let Some(kib) = worker.peak_rss_kib() else { continue };
-        let Some(spec) = context.worker_spec(&worker.process) else { continue };
-        let peak = peak_kib.entry(context.unit.manifest_name_for(spec).clone()).or_default();
-        *peak = kib.max(*peak);
-    }
-}
-
-/// Cleans up the servers that other units still use.
-async fn remove_topics_and_schema(context: &UnitContext) {
-    let unit = &context.unit;
-    if unit.lease != LeaseKind::Own
-        && let Err(error) = context.broker.remove(&context.names).await
-    {
-        tracing::warn!(%error, unit = unit.id, "topic cleanup failed; deferred to server removal");
-    }
-    if unit.database_lease != LeaseKind::Own
-        && let Err(error) = context.postgres().remove().await
-    {
-        tracing::warn!(%error, unit = unit.id, "schema cleanup failed; deferred to server removal");
-    }
-}
-
-/// Aborts a unit's background tasks and kills its workers, however the unit ends.
-struct KillOnDrop(Arc<UnitContext>);
-
-impl Drop for KillOnDrop {
-    fn drop(&mut self) {
-        let context = &self.0;
-        context.abort_tasks();
-        for worker in context.running_processes() {
-            context.progress().note_signalled(worker.process.clone(), SIGKILL);
-            let _ = worker.kill();
-        }
-        for worker in context.started_processes() {
-            worker.kill_process_tree();
-        }
     }
 }

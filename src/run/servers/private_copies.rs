@@ -11,16 +11,26 @@ use super::seeds::{Seed, SeedRequest};
 use super::{BootResult, BootTask, Launcher, Server, ServerPool};
 use crate::containers::compose::database::{DatabaseSettings, seed};
 use crate::env::EnvError;
+use crate::env::health::cpu_count;
 use crate::plan::ServerKey;
 use crate::wait::{self, PollOutcome};
 
 /// This also limits the networks of Compose units. Docker's default pools hold about 30.
-const MAX_COPIES: usize = 12;
+const MAX_COMPOSE_COPIES: usize = 12;
+/// A service on the host needs no network. Its units mostly wait, so a core serves several.
+const HOST_COPIES_PER_CORE: usize = 4;
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// One lock for each copy.
-#[derive(Clone, Default)]
-pub(super) struct Locks([Arc<Mutex<()>>; MAX_COPIES]);
+#[derive(Clone)]
+pub(super) struct Locks(Vec<Arc<Mutex<()>>>);
+
+impl Default for Locks {
+    fn default() -> Self {
+        let count = MAX_COMPOSE_COPIES.max(cpu_count() * HOST_COPIES_PER_CORE);
+        Self(std::iter::repeat_with(Arc::default).take(count).collect())
+    }
+}
 
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct CopyId {
@@ -47,7 +57,16 @@ impl ServerPool {
         &self,
         key: &ServerKey,
     ) -> BootResult<PrivateCopy> {
-        let (number, guard) = self.claim_copy().await;
+        let (number, guard) = self.claim_copy(MAX_COMPOSE_COPIES).await;
+        Ok((self.acquire_copy(key, number).await?, guard))
+    }
+
+    /// Like [`Self::acquire_private_copy`], for a unit without a Compose project.
+    pub(in crate::run) async fn acquire_copy_for_host(
+        &self,
+        key: &ServerKey,
+    ) -> BootResult<PrivateCopy> {
+        let (number, guard) = self.claim_copy(usize::MAX).await;
         Ok((self.acquire_copy(key, number).await?, guard))
     }
 
@@ -58,7 +77,7 @@ impl ServerPool {
         database: &DatabaseSettings,
     ) -> BootResult<PrivateCopy> {
         let seed = self.seed(request, database).await?;
-        let (number, guard) = self.claim_copy().await;
+        let (number, guard) = self.claim_copy(MAX_COMPOSE_COPIES).await;
         let (task, is_new) = self.boot_copy(&seed.key, Some(Arc::clone(&seed)), number);
         let server = task.wait().await?;
         if !is_new {
@@ -68,10 +87,16 @@ impl ServerPool {
         Ok((server, guard))
     }
 
+    pub(super) fn unseeded_copies(&self) -> Vec<BootTask> {
+        let copies = self.copies.lock().unwrap_or_else(PoisonError::into_inner);
+        let unseeded = copies.iter().filter(|(id, _)| id.seed_image.is_none());
+        unseeded.map(|(_, task)| task.clone()).collect()
+    }
+
     /// Takes the first free copy, so that no more of them boot than run at once.
-    async fn claim_copy(&self) -> (usize, OwnedMutexGuard<()>) {
+    async fn claim_copy(&self, limit: usize) -> (usize, OwnedMutexGuard<()>) {
         let mut claims = Vec::new();
-        for lock in &self.private_copies.0 {
+        for lock in self.private_copies.0.iter().take(limit) {
             claims.push(Box::pin(Arc::clone(lock).lock_owned()));
         }
         let (guard, index, _) = select_all(claims).await;

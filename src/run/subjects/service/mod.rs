@@ -9,6 +9,7 @@ mod diagnosis;
 mod error_log;
 pub(in crate::run) mod handover;
 pub(in crate::run) mod logins;
+mod plain;
 pub(in crate::run) mod provision;
 pub(in crate::run) mod quiescence;
 mod redrive;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use super::{find_starting, requests};
+use super::{find_starting, plain, requests};
 use crate::checks::state::{StateSpec, recorded_tables};
 use crate::effects;
 use crate::env::EnvError;
@@ -13,11 +13,10 @@ use crate::evidence::event::Event;
 use crate::evidence::event::table::{Table, TableKind};
 use crate::names::Cause;
 use crate::plan::UnitKind;
-use crate::process::sockets;
 use crate::run::activity::{self, Stopwatch};
 use crate::run::context::{UnitContext, abort};
 use crate::run::triggers::interaction;
-use crate::run::user_data;
+use crate::run::{references, user_data};
 use crate::spec::FaultSpec;
 use crate::spec::admin::AdminAction;
 use crate::wait::{self, PollOutcome};
@@ -50,6 +49,29 @@ fn count_writes<'a>(spec: &StateSpec, tables: impl Iterator<Item = &'a Table>) -
         _ => table.writes.to_string(),
     };
     judged.map(|table| (table.label(), version(table))).collect()
+}
+
+/// The writes of a service that has finished, if its fault-free run implies them.
+fn expected_writes(context: &UnitContext, spec: &StateSpec, reference: &History) -> Option<Writes> {
+    let tables = recorded_tables(reference);
+    if spec.withheld.is_none() {
+        return Some(count_writes(spec, tables));
+    }
+    if reference.events().any(|event| matches!(event, Event::SetUp { .. })) {
+        return None;
+    }
+    let events = context.unit.workload.events.into();
+    let mut writes = Writes::new();
+    for table in tables.filter(|table| table.writes > 0 && spec.judges(table)) {
+        let count = without_one_event(table.writes, events);
+        writes.insert(table.label(), count.filter(|_| table.kind != TableKind::Probe)?.to_string());
+    }
+    Some(writes).filter(|writes| !writes.is_empty())
+}
+
+/// `None` unless the writes divide evenly among several events.
+fn without_one_event(writes: u64, events: u64) -> Option<u64> {
+    (events > 1 && writes.is_multiple_of(events)).then(|| writes - writes / events)
 }
 
 async fn current_writes(context: &UnitContext, spec: &StateSpec) -> Result<Writes, EnvError> {
@@ -131,6 +153,23 @@ impl QuietPeriod {
         }
     }
 
+    fn is_interrupted(&self, context: &UnitContext, writes: &Writes) -> bool {
+        *writes != self.writes || find_starting(context).is_some() || has_active_fault(context)
+    }
+
+    /// Keeps the period up to date until this is cancelled.
+    async fn follow(&mut self, context: &UnitContext, spec: &StateSpec) {
+        loop {
+            if let Ok(writes) = current_writes(context, spec).await
+                && self.is_interrupted(context, &writes)
+            {
+                *self = Self::from_now(context, writes);
+            }
+            wait::sleep_until(Instant::now() + POLL_INTERVAL).await;
+            interaction::wait_for_traffic(context).await;
+        }
+    }
+
     /// Whether the service has sent SQL statements during the period.
     fn has_polled(&self, context: &UnitContext) -> bool {
         count_statements(context) > self.statements_before
@@ -155,9 +194,18 @@ fn count_statements(context: &UnitContext) -> u64 {
 /// Waits until the service has finished. It may acknowledge a message long before that.
 pub(super) async fn wait_until_finished(context: &UnitContext) -> Result<(), EnvError> {
     let Some(spec) = context.unit.state_check() else { return Ok(()) };
+    if plain::is_plain(context) {
+        references::note_settling_plainly(context);
+    }
+    let mut quiet = QuietPeriod::from_now(context, Writes::new());
+    tokio::select! {
+        biased;
+        () = references::wait_for_end(context) => {}
+        () = quiet.follow(context, spec) => {}
+    }
     let references = context.fault_free_runs();
     loop {
-        let quiet = wait_until_quiet(context, spec, &references).await?;
+        quiet = wait_until_quiet(context, spec, &references, quiet).await?;
         let Some(pause) = allowed_pause(context, spec, &references, &quiet).await? else {
             break;
         };
@@ -171,10 +219,12 @@ pub(super) async fn wait_until_finished(context: &UnitContext) -> Result<(), Env
         if Instant::now() > context.deadline.at() {
             return Err(EnvError::new("settle", "the service was still writing at the deadline"));
         }
+        quiet = QuietPeriod::from_now(context, Writes::new());
     }
-    let pids = context.running_processes().into_iter().flat_map(|worker| worker.pids());
-    let ports = pids.flat_map(sockets::listening_ports).collect();
-    context.recorder.record(Event::Listening { ports });
+    context.recorder.record(Event::Listening { ports: plain::listening_ports(context) });
+    if plain::is_plain(context) {
+        references::note_settled_plainly(context);
+    }
     Ok(())
 }
 
@@ -182,6 +232,7 @@ async fn wait_until_quiet(
     context: &UnitContext,
     spec: &StateSpec,
     references: &[History],
+    so_far: QuietPeriod,
 ) -> Result<QuietPeriod, EnvError> {
     // A duplicate that is processed in the background comes after all the expected writes.
     let has_duplicates = !context.unit.workload.again.is_empty()
@@ -189,8 +240,8 @@ async fn wait_until_quiet(
         || context.progress().feed.has_sent_duplicates();
     let may_shorten = spec.settle_s.is_none() && !has_duplicates;
     let reference = references.first().filter(|_| may_shorten);
-    let expected = reference.map(|history| count_writes(spec, recorded_tables(history)));
-    let quiet = Mutex::new(QuietPeriod::from_now(context, Writes::new()));
+    let expected = reference.and_then(|history| expected_writes(context, spec, history));
+    let quiet = Mutex::new(so_far);
     let lock_quiet = || quiet.lock().unwrap_or_else(PoisonError::into_inner);
     let earliest_end = Instant::now() + settle_time(spec) * 3 + IDLE_ACTIVITY_AFTER;
     let deadline = context.deadline.timer(context.deadline.at().max(earliest_end));
@@ -205,7 +256,8 @@ async fn wait_until_quiet(
         if is_due || is_overdue {
             activity::sample_transactions(context).await;
         } else if !lock_quiet().writes.is_empty() && !is_complete {
-            interaction::wait_for_traffic(context).await;
+            let until_due = settle_time(spec).saturating_sub(since.rested(context) + POLL_INTERVAL);
+            let _ = tokio::time::timeout(until_due, interaction::wait_for_traffic(context)).await;
         }
         let work = Work::find(context);
         let writes = match current_writes(context, spec).await {
@@ -214,8 +266,7 @@ async fn wait_until_quiet(
             Err(error) => return PollOutcome::NotYet(error.to_string()),
         };
         let observation = format!("writes by table: {writes:?}");
-        let has_written = writes != lock_quiet().writes;
-        if has_written || find_starting(context).is_some() || has_active_fault(context) {
+        if lock_quiet().is_interrupted(context, &writes) {
             *lock_quiet() = QuietPeriod::from_now(context, writes);
             return PollOutcome::NotYet(observation);
         }
@@ -315,4 +366,16 @@ async fn writes_again(
         context.deadline.note_progress();
     }
     Ok(has_resumed)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_writes_of_a_control_are_known_only_if_each_event_has_the_same_share() {
+        assert_eq!(without_one_event(20, 10), Some(18));
+        assert_eq!(without_one_event(21, 10), None);
+        assert_eq!(without_one_event(3, 1), None);
+    }
 }

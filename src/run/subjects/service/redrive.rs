@@ -10,6 +10,7 @@ use crate::faults::target::Target;
 use crate::names::Role;
 use crate::names::event_id::ordinal_of;
 use crate::run::context::UnitContext;
+use crate::run::references;
 use crate::run::subjects::{self, Subject};
 use crate::suite::model::{WorkerSpec, WorkloadSubset};
 use crate::wait::{self, PollOutcome};
@@ -31,6 +32,7 @@ pub(super) async fn republish_dead_letters(
     let Some((name, spec)) = producer.filter(|_| has_dlq && !unit.faults.is_empty()) else {
         return Ok(());
     };
+    references::wait_for_end(context).await;
     let references = context.fault_free_runs();
     let Some(reference) = references.first() else { return Ok(()) };
     let tables = effects::snapshot(&context.effect_sources(), check).await?;

@@ -25,6 +25,19 @@ fn is_covered(context: &UnitContext, topic: &str) -> bool {
         || find_setting(context, topic, |program| &program.outputs).is_some()
 }
 
+/// Whether the scenario covers each topic of the service, and no other unit would share a group.
+pub(in crate::run) fn uses_only_own_names(context: &UnitContext) -> bool {
+    let is_own_group = |group: &String| context.names.destinations.values().any(|own| own == group);
+    let reads_own = reads(context).iter().all(|read| {
+        is_covered(context, &read.topic) && read.group.as_ref().is_none_or(is_own_group)
+    });
+    // These get initial offsets, for the groups that the fault-free runs show.
+    let mut further_topics = context.unit.programs().flat_map(|own| own.topics.iter().skip(1));
+    reads_own
+        && writes(context).iter().all(|write| is_covered(context, &write.topic))
+        && !further_topics.any(|topic| purpose_of(topic) == Some(Purpose::Retries))
+}
+
 fn is_written_only_after_errors(context: &UnitContext, topic: &str) -> bool {
     let setting = topic_setting(context, topic);
     state_of(context).usual_writes.as_ref().is_some_and(|usual| !usual.contains(&setting))
@@ -105,7 +118,7 @@ pub(super) async fn commit_initial_offsets(
     for (topic, group) in retry_subscriptions(context, references) {
         let created = context.broker.provision(&address_of(context, &topic), &topology).await;
         created.map_err(|error| EnvError::new("provision", error))?;
-        let bootstrap = context.broker_url();
+        let bootstrap = context.kafka_observer_url();
         let committed = offsets::commit_initial(&bootstrap, &group, &topic, topology.partitions);
         let problem = format!("cannot commit the initial offsets of group {group}");
         committed.await.map_err(|error| EnvError::new(problem, error))?;

@@ -1,0 +1,172 @@
+//! Uses free job slots while a fault-free run waits out its settle time: units that are compared
+//! with it start early, even if only a forecast has them.
+//!
+//! Such an attempt becomes the unit's run if an identical unit is planned, and the fault-free runs
+//! confirm what it assumed (see `run::references`). Otherwise it leaves no trace. Its own result
+//! has no part in that decision.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+use futures_util::future::join_all;
+use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
+use tokio::sync::{RwLock, watch};
+use tokio::task::JoinHandle;
+
+use super::SharedState;
+use super::unit_task::{self, Recorded, Start};
+use crate::evidence::store::history_path;
+use crate::plan::Unit;
+use crate::reports::progress::ProgressEvent;
+use crate::run::references::{self, Status};
+use crate::run::{ProgressSender, admission};
+use crate::wait;
+
+/// A value that comes from the clock, in whole seconds, must differ between the fault-free runs.
+const SECOND_RUN_DELAY: Duration = Duration::from_secs(2);
+
+#[derive(Default)]
+pub(super) struct HeadStarts {
+    /// The attempts that no planned unit has claimed, by unit id.
+    unclaimed: Mutex<BTreeMap<String, Attempt>>,
+    /// By the id of a first fault-free run. The attempts beside it share the lock.
+    running: Mutex<BTreeMap<String, Arc<RwLock<()>>>>,
+}
+
+struct Attempt {
+    unit: Unit,
+    is_withdrawn: watch::Sender<bool>,
+    /// They are shown only if the attempt counts.
+    progress_events: UnboundedReceiver<ProgressEvent>,
+    task: JoinHandle<Option<Recorded>>,
+}
+
+/// What a running attempt knows of itself.
+pub(super) struct HeadStart {
+    /// Unique in the process.
+    pub number: usize,
+    pub progress: ProgressSender,
+    is_withdrawn: watch::Receiver<bool>,
+}
+
+impl HeadStart {
+    /// Call it once the unit has its servers.
+    pub(super) async fn begin(shared: &SharedState, unit: &Unit) {
+        if unit.is_reference() {
+            shared.references.set(unit, Status::Ahead);
+            wait::sleep_until(Instant::now() + SECOND_RUN_DELAY).await;
+        }
+    }
+
+    /// Returns only if the attempt will not count.
+    pub(super) async fn wait_until_void(&self, shared: &SharedState, unit: &Unit) {
+        tokio::select! {
+            false = shared.references.wait_for_confirmation(unit) => {}
+            () = self.wait_for_withdrawal() => {}
+        }
+    }
+
+    async fn wait_for_withdrawal(&self) {
+        let _ = self.is_withdrawn.clone().wait_for(|is_withdrawn| *is_withdrawn).await;
+    }
+}
+
+impl HeadStarts {
+    fn unclaimed(&self) -> MutexGuard<'_, BTreeMap<String, Attempt>> {
+        self.unclaimed.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn running_beside(&self, unit: &Unit) -> Option<Arc<RwLock<()>>> {
+        let first_run = references::ids_of(unit).first()?;
+        let mut running = self.running.lock().unwrap_or_else(PoisonError::into_inner);
+        Some(Arc::clone(running.entry(first_run.clone()).or_default()))
+    }
+}
+
+/// Offers a head start to each of these units that can have one.
+pub(super) fn offer(shared: &Arc<SharedState>, units: &[Unit]) {
+    let mut unclaimed = shared.head_starts.unclaimed();
+    for unit in units {
+        if shared.references.are_undecided(unit) && admission::can_start_early(unit) {
+            unclaimed.entry(unit.id.clone()).or_insert_with(|| Attempt::spawn(shared, unit));
+        }
+    }
+}
+
+pub(super) async fn discard_unclaimed(shared: &SharedState) {
+    let attempts = std::mem::take(&mut *shared.head_starts.unclaimed());
+    join_all(attempts.into_values().map(|attempt| attempt.discard(shared))).await;
+}
+
+/// The result of the unit's head start. `None` if it has to run in the usual way. `started` is the
+/// event that announces the unit.
+pub(super) async fn claim(
+    shared: &SharedState,
+    unit: &Unit,
+    started: ProgressEvent,
+) -> Option<Recorded> {
+    let mut attempt = shared.head_starts.unclaimed().remove(&unit.id);
+    let is_confirmed = shared.references.wait_for_confirmation(unit).await;
+    if let Some(void) = attempt.take_if(|attempt| !is_confirmed || attempt.unit != *unit) {
+        void.discard(shared).await;
+    }
+    if !is_confirmed {
+        // Another void attempt may still hold a port or a group that this unit needs.
+        drop(shared.head_starts.running_beside(unit)?.write_owned().await);
+        return None;
+    }
+    let mut attempt = attempt?;
+    let mut announcement = Some(started);
+    while let Some(event) = attempt.progress_events.recv().await {
+        for event in announcement.take().into_iter().chain([event]) {
+            let _ = shared.progress.send(event);
+        }
+    }
+    match attempt.task.await {
+        Ok(recorded) => recorded,
+        Err(error) => std::panic::resume_unwind(Box::new(error)),
+    }
+}
+
+impl Attempt {
+    fn spawn(shared: &Arc<SharedState>, unit: &Unit) -> Self {
+        let (is_withdrawn, withdrawal) = watch::channel(false);
+        let (progress, progress_events) = unbounded_channel();
+        let task = tokio::spawn(run_early(Arc::clone(shared), unit.clone(), progress, withdrawal));
+        Self { unit: unit.clone(), is_withdrawn, progress_events, task }
+    }
+
+    async fn discard(self, shared: &SharedState) {
+        self.is_withdrawn.send_replace(true);
+        if matches!(self.task.await, Ok(None)) {
+            return;
+        }
+        let out = &shared.setup.out;
+        let history = history_path(&self.unit.id, self.unit.workload.events);
+        // The attempt may have ended before it had these.
+        let _ = std::fs::remove_file(out.join(history));
+        let _ = std::fs::remove_dir_all(out.join("logs").join(&self.unit.id));
+    }
+}
+
+/// `None` if the unit did not start.
+async fn run_early(
+    shared: Arc<SharedState>,
+    unit: Unit,
+    progress: ProgressSender,
+    is_withdrawn: watch::Receiver<bool>,
+) -> Option<Recorded> {
+    static COUNT: AtomicUsize = AtomicUsize::new(0);
+    let _running = shared.head_starts.running_beside(&unit)?.try_read_owned().ok()?;
+    if !shared.references.wait_for_head_start(&unit).await || shared.is_ending() {
+        return None;
+    }
+    // It queues for nothing, so that it delays no unit that is ready to run.
+    let _broker = shared.admission.try_share_broker(&unit)?;
+    let _job_slot = shared.job_slots.try_acquire().ok()?;
+    let number = COUNT.fetch_add(1, Ordering::Relaxed);
+    let start = Start::Early(HeadStart { number, progress, is_withdrawn });
+    Box::pin(unit_task::record(&shared, unit, start, None)).await.ok()
+}

@@ -1,0 +1,29 @@
+//! Decides whether a fault-free run shows a plain service, beside which other units may start
+//! early (see `run::references`). Whatever a unit takes from those runs at its start belongs here.
+
+use super::topics;
+use crate::process::sockets;
+use crate::run::context::UnitContext;
+use crate::run::{activity, workload};
+
+pub(super) fn is_plain(context: &UnitContext) -> bool {
+    let progress = context.progress();
+    let consumption = &progress.supervisor.consumption;
+    let mut destinations = context.names.destinations.keys();
+    let has_restarted =
+        context.started_processes().iter().any(|worker| worker.process.incarnation > 1);
+    context.unit.is_reference()
+        && progress.halt_reason().is_none()
+        && !has_restarted
+        && !destinations.any(|destination| consumption.is_self_managed(destination))
+        && !activity::is_busy_when_idle(context)
+        && workload::samples_and_setup(&context.unit).1.is_empty()
+        && topics::error_paths::uses_only_own_names(context)
+        // Only two runs, one after the other, show whether a port is fixed.
+        && listening_ports(context).is_empty()
+}
+
+pub(super) fn listening_ports(context: &UnitContext) -> Vec<u16> {
+    let pids = context.running_processes().into_iter().flat_map(|worker| worker.pids());
+    pids.flat_map(sockets::listening_ports).collect()
+}
