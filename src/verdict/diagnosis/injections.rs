@@ -47,9 +47,11 @@ impl Injections {
         let mut intercepted_us = BTreeMap::new();
         let mut started_us = BTreeMap::new();
         for record in history.global_records() {
-            if let Event::Intercepted { fault } = &record.event {
+            if let Event::Intercepted { fault } = &record.event
+                && !started_us.contains_key(fault)
+            {
                 intercepted_us.insert(fault, record.at_us);
-                started_us.entry(fault).or_insert(record.at_us);
+                started_us.insert(fault, record.at_us);
             }
             let Event::Fault(step) = &record.event else { continue };
             let Some(handling) = handlings.get(&step.fault) else { continue };
