@@ -14,6 +14,7 @@ use crate::effects::http::Call;
 use crate::evidence::event::trace::{PrintedOutput, RequestTarget, TracedRequest};
 use crate::evidence::event::{Event, Process};
 use crate::evidence::secrets::redact_log;
+use crate::faults::target::Progress;
 use crate::names::ServerKind;
 use crate::names::interaction::Operation;
 use crate::wire::operation::{Meaning, Side};

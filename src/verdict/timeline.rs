@@ -222,14 +222,17 @@ fn fit_events(
     loop {
         let (lanes, mut entries) = lanes_and_entries(history, events, accounts);
         if unit.chaos().is_some() && entries.len() > MAX_ENTRIES {
-            entries =
-                keep_near(&entries, |entry| entry.events.iter().any(|id| events.contains(id)));
+            entries = keep_near_events(events, entries);
         }
         if entries.len() <= MAX_ENTRIES || events.len() <= 1 {
             return (lanes, entries);
         }
         events.truncate(events.len().div_ceil(2));
     }
+}
+
+fn keep_near_events(events: &[String], entries: Vec<TimelineEntry>) -> Vec<TimelineEntry> {
+    keep_near(&entries, |entry| entry.events.iter().any(|id| events.contains(id)))
 }
 
 /// Keeps the entries of the events and their neighbours, which hundreds of faults would displace.

@@ -93,7 +93,10 @@ fn try_passes_a_correct_service_on_pulsar() {
 #[ignore = "needs a container engine"]
 fn try_fails_a_faulty_service_on_kafka_only_after_its_commit() {
     let options = "--broker kafka --only killed-before-commit,killed-after-commit";
-    let cells = run_and_verify(&format!("try {options} {}", service_arguments("no-dedup")), 1);
+    let output = run_line(&format!("try {options} {}", service_arguments("no-dedup")), &[]);
+    let cells = verified_cells(&output, 1);
+    let page = std::fs::read_to_string(output.path("out/index.html")).expect("a page");
+    assert!(page.contains("INSERT INTO payments (order_id, customer, cents) VALUES ($1, $2, $3)"));
     assert_eq!(cells.len(), 2);
     expect_cell(&cells, "try/killed-before-commit", "pass", &["interaction"]);
     let cell = expect_cell(&cells, "try/killed-after-commit", "fail", &["interaction"]);
