@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use super::binary::CliOutput;
+use super::binary::{CliOutput, run};
 use super::try_and_chaos::{expect_cell, run_line, service_arguments, verified_cells};
 
 fn run_service(options: &str, mode: &str) -> CliOutput {
@@ -19,6 +19,8 @@ fn try_compares_a_discovered_output_and_redrives_a_discovered_dlq() {
     expect_cell(&cells, "try/keeps-failing", "pass", &["interaction"]);
     let summary = "Discovered: topic orders; group billing; output receipts; DLQ set-aside";
     assert!(output.stdout.contains(summary), "{}", output.stdout);
+    let out = output.path("out").canonicalize().expect("an output directory");
+    assert_eq!(run(&["judge", out.to_str().expect("UTF-8")]).stdout, output.stdout);
     let suite = fs::read_to_string(output.path("try.yaml")).expect("a suite");
     for name in ["orders", "billing", "receipts", "set-aside"] {
         assert!(suite.contains(name), "{name}: {suite}");

@@ -78,7 +78,7 @@ fn the_runs_of_the_third_release_verify_and_keep_their_verdicts() {
         ("merged", 0, "11 pass"),
         ("try-pass/out", 0, "2 pass"),
         ("compose-pass/out", 0, "1 pass"),
-        ("try-fail/out", 1, "accounts.balance for k-2 is 130"),
+        ("try-fail/out", 1, "+ accounts[k-2]: balance=130"),
         ("http-fail/out", 1, "http.mail has 2 rows"),
     ] {
         let dir = saved.path(name);
