@@ -19,6 +19,7 @@ mod error_handling;
 mod extended;
 mod fault_space;
 mod fix_loop;
+mod head_start;
 mod http;
 mod inputs;
 mod probes;

@@ -1,0 +1,40 @@
+//! Units that start beside the first fault-free run count only if that run confirms them.
+
+use std::fs;
+
+use serde_json::Value;
+
+use super::binary::{ackproof_command, run};
+use super::consumers::path_with_python;
+
+const FIXTURE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/services/python");
+
+#[test]
+#[ignore = "needs a container engine"]
+fn a_port_that_opens_late_voids_every_head_start() {
+    let starts = tempfile::tempdir().expect("a folder");
+    let (mut command, project) =
+        ackproof_command(&["try", "--broker", "kafka", "--only", "killed-before-ack"]);
+    command.current_dir(project.path()).env("PATH", path_with_python());
+    command.args(["--schema", &format!("{FIXTURE}/schema.sql")]);
+    command.args(["--message", r#"{"id":"{event}","customer":"{key}","cents":{amount}}"#]);
+    command.args(["--env", &format!("STARTS={}", starts.path().display())]);
+    command.args(["--", "python3", &format!("{FIXTURE}/late_listener.py"), "inbox"]);
+    let output = command.output().expect("ackproof runs");
+    assert!(output.status.success(), "{output:?}");
+
+    let out = project.path().join("ackproof-try/out");
+    let record = fs::read(out.join("run.json")).expect("a run record");
+    let record: Value = serde_json::from_slice(&record).expect("JSON");
+    let mut periods_ms = Vec::new();
+    for unit in record["units"].as_object().expect("units").values() {
+        let start_ms = unit["started_ms"].as_u64().expect("a number");
+        periods_ms.push(start_ms..start_ms + unit["duration_ms"].as_u64().expect("a number"));
+    }
+    periods_ms.sort_by_key(|period| period.start);
+    assert!(periods_ms[0].end <= periods_ms[1].start, "{periods_ms:?}");
+    // The scenario starts the service twice. Any further start was a head start.
+    assert!(fs::read_dir(starts.path()).expect("a folder").count() > periods_ms.len() + 1);
+    assert_eq!(fs::read_dir(out.join("histories")).expect("a folder").count(), periods_ms.len());
+    run(&["verify", out.to_str().expect("UTF-8")]).expect_exit_code(0);
+}
