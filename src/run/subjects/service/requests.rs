@@ -58,6 +58,11 @@ pub(super) fn has_reached(context: &UnitContext, process: &Process, event: &str)
     state_of(context).reached.get(process).is_some_and(|events| events.contains(event))
 }
 
+/// The most events that any one process has reached.
+pub(super) fn farthest_reach(context: &UnitContext) -> usize {
+    state_of(context).reached.values().map(BTreeSet::len).max().unwrap_or(0)
+}
+
 pub(super) fn is_retrying(context: &UnitContext) -> bool {
     state_of(context).repetitions >= RETRY_LOOP
 }

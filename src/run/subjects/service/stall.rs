@@ -20,6 +20,8 @@ const SHORT_PAUSE_MS: u64 = 15_000;
 const MARGIN_MS: u64 = 2000;
 /// A service may count its attempts, and set an event aside after the fifth.
 const PROVING_EXITS: usize = 6;
+/// The same if it writes before each exit: that may be its count, or the same work once more.
+const PROVING_EXITS_WITH_WRITES: usize = 12;
 
 /// The services that have stalled or crashed in a loop, by [`service_key`].
 static STALLED_SERVICES: PerRound<BTreeSet<String>> = PerRound::new(BTreeSet::new());
@@ -35,6 +37,16 @@ struct State {
     slowest_step: Duration,
     /// How many faults had been triggered, plus how many had finished.
     fault_steps: usize,
+    position: Position,
+    exits_before_position: usize,
+}
+
+/// How far a service has got. Unlike its effects, this does not grow when it repeats its work.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+struct Position {
+    acknowledged: u64,
+    received: u64,
+    reached: usize,
 }
 
 fn state_of(context: &UnitContext) -> MutexGuard<'_, State> {
@@ -47,7 +59,17 @@ pub(in crate::run) fn note_sample(context: &UnitContext, has_progressed: bool) {
     let ids = context.unit.faults.iter().map(|fault| fault.id());
     let steps = ids.flat_map(|id| [progress.is_triggered(id), progress.is_fault_finished(id)]);
     let fault_steps = steps.filter(|has_happened| *has_happened).count();
+    let counts = progress.event_counts();
+    let position = Position {
+        acknowledged: counts.acknowledged,
+        received: counts.received,
+        reached: requests::farthest_reach(context),
+    };
     let mut state = state_of(context);
+    if position != state.position || fault_steps != state.fault_steps {
+        state.position = position;
+        state.exits_before_position = count_exits(context);
+    }
     if has_progressed && let Some(stopwatch) = state.since_change {
         let step = stopwatch.unstarved(context).min(progress.supervisor.idle_for());
         state.slowest_step = state.slowest_step.max(step);
@@ -75,6 +97,8 @@ fn count_exits(context: &UnitContext) -> usize {
 #[derive(Debug, Clone, Copy, Default)]
 struct Symptoms {
     exits: usize,
+    /// Since its [`Position`] last changed.
+    exits_in_place: usize,
     unchanged_ms: u64,
     standstill_ms: u64,
     slowest_step_ms: u64,
@@ -83,6 +107,7 @@ struct Symptoms {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Ending {
     CrashLoop,
+    RepeatingCrashLoop,
     Stall,
     UnprovenStall,
 }
@@ -92,6 +117,9 @@ impl Symptoms {
         let is_lasting_loop = self.exits >= PROVING_EXITS && self.unchanged_ms >= SHORT_PAUSE_MS;
         if is_lasting_loop || !needs_proof && self.exits >= CRASH_LOOP_EXITS {
             return Some(Ending::CrashLoop);
+        }
+        if self.exits_in_place >= PROVING_EXITS_WITH_WRITES {
+            return Some(Ending::RepeatingCrashLoop);
         }
         let handler_ms = self.slowest_step_ms * SLOWEST_STEP_FACTOR;
         let proof_ms = UNKNOWN_DELAY_MS.max(handler_ms).max(u64::from(deadline_s) * 1000 / 3);
@@ -117,9 +145,13 @@ pub(super) fn halt_if_stalled(context: &UnitContext, destination: &str) {
     }
     let is_expected = unit.has_bad_message();
     // These have their own limits, after which a pause means something else.
-    let may_pause = consumption::is_first_reference(context)
-        || progress.supervisor.consumption.is_self_managed(destination);
+    let is_self_managed = progress.supervisor.consumption.is_self_managed(destination);
+    let may_pause = consumption::is_first_reference(context) || is_self_managed;
     let mut symptoms = symptoms_of(context);
+    // Without ACKs its position is unknown, and a fault without a known end may explain the exits.
+    if is_self_managed || unit.faults.iter().any(|fault| !progress.is_fault_finished(fault.id())) {
+        symptoms.exits_in_place = 0;
+    }
     if find_starting(context).is_some() || may_pause && !is_expected {
         symptoms.standstill_ms = 0;
     }
@@ -129,7 +161,7 @@ pub(super) fn halt_if_stalled(context: &UnitContext, destination: &str) {
     let is_known = is_subject && stalled_services.contains(&key);
     let needs_proof = !is_expected && !is_known;
     let Some(ending) = symptoms.ending(unit.limits.deadline_s, needs_proof) else { return };
-    if needs_proof && is_subject {
+    if needs_proof && is_subject && ending != Ending::RepeatingCrashLoop {
         stalled_services.insert(key);
     }
     if ending == Ending::UnprovenStall {
@@ -138,6 +170,9 @@ pub(super) fn halt_if_stalled(context: &UnitContext, destination: &str) {
     progress.halt(match ending {
         Ending::CrashLoop => {
             format!("the service exited {} times without progress", symptoms.exits)
+        }
+        Ending::RepeatingCrashLoop => {
+            format!("the service exited {} times at the same position", symptoms.exits_in_place)
         }
         Ending::Stall | Ending::UnprovenStall => {
             format!("the service left its backlog for {} s", symptoms.standstill_ms / 1000)
@@ -152,6 +187,7 @@ fn symptoms_of(context: &UnitContext) -> Symptoms {
     let unchanged = state.since_change.map_or(Duration::ZERO, |since| since.unstarved(context));
     Symptoms {
         exits: count_exits(context).saturating_sub(state.exits_before),
+        exits_in_place: count_exits(context).saturating_sub(state.exits_before_position),
         unchanged_ms: millis(unchanged),
         standstill_ms: millis(requests::standstill(context).min(unchanged)),
         slowest_step_ms: millis(state.slowest_step),
@@ -175,6 +211,14 @@ mod tests {
     fn paused(seconds: u64) -> Symptoms {
         let pause_ms = seconds * 1000;
         Symptoms { unchanged_ms: pause_ms, standstill_ms: pause_ms, ..Symptoms::default() }
+    }
+
+    #[test]
+    fn writes_excuse_only_so_many_crashes_at_one_position() {
+        let crashing =
+            |exits_in_place| Symptoms { exits: 1, exits_in_place, ..Symptoms::default() };
+        assert_eq!(crashing(11).ending(60, false), None);
+        assert_eq!(crashing(12).ending(60, true), Some(Ending::RepeatingCrashLoop));
     }
 
     #[test]
