@@ -251,6 +251,17 @@ impl UnitTask<'_> {
         let builds = worker_builds(&shared.setup, &unit)
             .map_err(|error| ClassifiedError { cause: Cause::Toolchain, error })?;
 
+        self.run_with_workers(unit, [server, database], builds, compose).await
+    }
+
+    async fn run_with_workers(
+        &self,
+        unit: Unit,
+        [server, database]: [Arc<Server>; 2],
+        builds: BTreeMap<String, WorkerBuild>,
+        compose: Option<ComposeUnit>,
+    ) -> Result<(), ClassifiedError> {
+        let shared = self.shared;
         if let Start::Early(_) = self.start {
             HeadStart::begin(shared, &unit).await;
         }
