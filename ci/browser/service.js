@@ -6,7 +6,7 @@
 /** @typedef {import("puppeteer-core").Page} Page */
 /** @typedef {(holds: boolean, problem: string) => void} Expect */
 
-const INTERNAL_TERMS = /die_before|die_after|system-breaking|rdkafka \d|worker rust|\bcells?\b/;
+const INTERNAL_TERMS = /die_before|die_after|system-breaking|\+rdkafka|rdkafka \d|attested|worker rust|\bcells?\b/;
 
 /**
  * @param {Page} page
@@ -46,6 +46,8 @@ async function checkContent(page, expect) {
  */
 async function follow(page, link, expect) {
   const section = await page.$eval(link, (element) => element.hash);
+  // The first column of a matrix stays in place, and can cover the link.
+  await page.$eval(link, (element) => element.scrollIntoView({ inline: "end" }));
   await page.click(link);
   const isShown = await page.$eval(section, (element) => {
     const { top } = element.getBoundingClientRect();

@@ -26,7 +26,7 @@ pub(crate) enum Change {
 pub(crate) fn align(fault_free: &[Step], scenario: &[Step]) -> Vec<Row> {
     // The weight of the best common subsequence from each pair of positions.
     let mut best = vec![vec![0_usize; scenario.len() + 1]; fault_free.len() + 1];
-    let weight = |step: &Step| if step.is_work { scenario.len() } else { 1 };
+    let weight = |step: &Step| if step.is_work && step.has_id() { scenario.len() } else { 1 };
     for (left, expected) in fault_free.iter().enumerate().rev() {
         for (right, actual) in scenario.iter().enumerate().rev() {
             let gain = if expected.is_like(actual) { weight(expected) } else { 0 };
@@ -79,13 +79,18 @@ fn mark_moves(rows: &mut [Row]) {
     }
 }
 
-/// The fault itself is no difference. Batches and the order of concurrent steps also vary without
-/// faults, so a change before the fault, or a moved step, counts only if there is no other.
+/// The fault itself is no difference. Batches, polls and the order of concurrent steps also vary
+/// without faults, so a change before the fault, a step without an event id or a moved step counts
+/// only if there is no other.
 pub(crate) fn first_difference(rows: &[Row]) -> Option<usize> {
     let is_fault = |row: &Row| row.scenario.as_ref().is_some_and(|step| step.entry.kind == Fault);
     let fault_index = rows.iter().position(is_fault).unwrap_or(0);
     let changed = (0..rows.len()).filter(|index| rows[*index].change.is_some());
-    changed.min_by_key(|index| (rows[*index].change == Some(Change::Moved), *index < fault_index))
+    changed.min_by_key(|index| {
+        let row = &rows[*index];
+        let has_id = row.scenario.iter().chain(&row.fault_free).any(Step::has_id);
+        (row.change == Some(Change::Moved), !has_id, *index < fault_index)
+    })
 }
 
 #[cfg(test)]

@@ -123,7 +123,9 @@ impl<'a> ServiceTimeline<'a> {
             match &record.event {
                 Event::Fault(_) | Event::Settle { step: SettleStep::Heal, .. } => {}
                 Event::Settle { step: SettleStep::Expected, .. } => is_cleaning_up = true,
-                Event::Phase { .. } if self.unit.phases.len() == 1 => {}
+                // The phases of a generated scenario mean nothing to its reader.
+                Event::Phase { .. }
+                    if self.unit.phases.len() == 1 || self.unit.state_check().is_some() => {}
                 Event::WorkerStarted { process, .. } if self.is_service(process) => {
                     steps.push(process_step(at_us, process, String::from("starts"), builder));
                 }
@@ -182,7 +184,8 @@ impl<'a> ServiceTimeline<'a> {
     fn final_state(&self, final_reads: &Record) -> Option<TimelineEntry> {
         let finding = self.findings.iter().find(|finding| finding.check == "state")?;
         let state = match finding.result {
-            FindingResult::Holds => "as without faults",
+            // The check also accepts an event that is still pending, or in the DLQ.
+            FindingResult::Holds => "no wrong effect",
             FindingResult::Indeterminate => "undecided",
             FindingResult::Violated if self.marks.lost.contains(self.event) => "lost",
             FindingResult::Violated if self.marks.doubled.contains(self.event) => "processed twice",

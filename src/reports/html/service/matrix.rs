@@ -37,7 +37,7 @@ impl Page<'_> {
                 p.soft {
                     "Each row is a fault, and each column a request of the service. "
                     b { "=" } " links to an equivalent scenario that ran instead. "
-                    "An empty place cannot occur."
+                    "A place is empty if it has no scenario."
                 }
                 @for (index, columns) in interactions.chunks(width).take(MAX_TABLES).enumerate() {
                     @let label = format!("Fault matrix, part {}", index + 1);
@@ -68,6 +68,12 @@ impl Page<'_> {
             self.place(&own)
         };
         let actions = distinct(entries.iter().map(|entry| &entry.combination.action));
+        let (actions, unused): (Vec<&String>, Vec<&String>) =
+            actions.into_iter().partition(|action| {
+                let mut row = entries.iter().filter(|one| one.combination.action == **action);
+                row.any(|one| one.scenario.is_some() || self.equivalent_of(one).is_some())
+            });
+        let unused = Vec::from_iter(unused.into_iter().map(|action| escape_short(action)));
         html! {
             table.matrix {
                 thead {
@@ -81,6 +87,12 @@ impl Page<'_> {
                         tr {
                             th scope="row" { (escape_short(action)) }
                             @for interaction in columns { td { (place(action, interaction)) } }
+                        }
+                    }
+                    @if !unused.is_empty() {
+                        tr.soft {
+                            th scope="row" { "not run" }
+                            td colspan=(columns.len()) { (unused.join(" · ")) }
                         }
                     }
                 }

@@ -7,8 +7,8 @@ use super::{Page, field, list, prose, timeline};
 use crate::names::Outcome;
 use crate::reports::html::{MAX_CELLS_BYTES, RESERVED_BYTES_PER_CELL, cell, plots};
 use crate::reports::service::result::Scenario;
-use crate::reports::text::{escape_line, escape_short};
-use crate::reports::{logs, long_runs, wording};
+use crate::reports::text::{MAX_BLOCK_CHARS, escape_block, escape_line, escape_short};
+use crate::reports::{long_runs, wording};
 use crate::verdict::{CellReport, FaultReport};
 
 impl Page<'_> {
@@ -63,14 +63,20 @@ impl Page<'_> {
             }
             // The reason can then lie with a server, a migration or a dependency.
             @if cell.outcome == Outcome::Inconclusive {
-                (cell::log_tails(self.diagnostics.logs.get(&cell.id)))
+                (self.log_tails(cell))
             }
             (cell::values_and_deviations(cell))
-            @if let Some(folder) = logs::unit_folder(cell) {
-                p.soft {
-                    "Ran for " (wording::format_seconds(cell.duration_ms)) " on "
-                    (wording::broker_version(cell)) ". The full logs are in "
-                    code { (escape_line(&folder)) } "."
+            p.soft { "Took " (wording::format_seconds(cell.duration_ms)) " on " (servers(cell)) }
+        }
+    }
+
+    fn log_tails(&self, cell: &CellReport) -> Markup {
+        html! {
+            @for tail in self.diagnostics.logs.get(&cell.id).into_iter().flatten() {
+                @let file_name = tail.path.rsplit('/').next().unwrap_or_default();
+                details {
+                    summary { "The end of " (escape_line(file_name)) }
+                    pre { (escape_block(&tail.text, MAX_BLOCK_CHARS)) }
                 }
             }
         }
@@ -95,11 +101,27 @@ impl Page<'_> {
                 (failure_fields(failure))
                 (rerun_field(&failure.rerun))
             } @else {
-                (field("Result", prose(wording::reason(cell))))
+                (field("Result", prose(reason(cell))))
                 (field("Next", prose(next_step.unwrap_or_default())))
             }
         }
     }
+}
+
+/// The reason of an ordinary pass only counts checks and negative controls.
+fn reason(cell: &CellReport) -> &str {
+    let is_ordinary = cell.rate.is_none() && cell.hazard_shown.is_none();
+    if cell.outcome == Outcome::Pass && is_ordinary {
+        "Every check passed."
+    } else {
+        wording::reason(cell)
+    }
+}
+
+fn servers(cell: &CellReport) -> String {
+    let broker = cell.server_attested.as_ref().unwrap_or(&cell.server_pin);
+    let database = cell.database_attested.as_ref().unwrap_or(&cell.database_pin);
+    escape_line(&format!("{} {broker} and postgres {database}", cell.broker))
 }
 
 fn faults(faults: &[FaultReport]) -> Markup {

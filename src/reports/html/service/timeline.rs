@@ -5,7 +5,7 @@ use maud::{Markup, html};
 use super::prose;
 use crate::reports::text::{escape_line, escape_short};
 use crate::reports::timeline::{EventTimeline, change_label};
-use crate::verdict::timeline::TimelineEntryKind::{End, Fault, Heal};
+use crate::verdict::timeline::TimelineEntryKind::{End, Fault};
 use crate::verdict::timeline::comparison::Row;
 use crate::verdict::timeline::service::Step;
 
@@ -14,7 +14,7 @@ pub(super) fn render(timeline: &EventTimeline) -> Markup {
     html! {
         h4 { "Timeline of " (escape_short(&timeline.event)) }
         p.soft {
-            "The number after a slash counts the starts of a process. Requests have no values here."
+            "A process that is restarted gets the next number. Requests are shown without values."
             @if is_compared && timeline.first_difference.is_none() {
                 " The service took the same steps for this event as without faults."
             }
@@ -41,7 +41,7 @@ fn table_row(timeline: &EventTimeline, index: usize, row: &Row) -> Markup {
     let log = &timeline.logs[index];
     let kind = row.scenario.as_ref().map(|step| step.entry.kind);
     let class = match kind {
-        Some(Fault | Heal) => "fault",
+        Some(Fault) => "fault",
         Some(End) => "end",
         _ if row.change.is_some() => "changed",
         None => "absent",

@@ -52,6 +52,9 @@ pub(super) fn entries<'a>(
                 };
                 entry.words = format!("{}: {verb} {request}", fault_label(id));
             }
+            if let FaultStage::Healed { proof, verified: true } = stage {
+                entry.words = format!("{} ends: {proof}", fault_label(id));
+            }
             let position = if is_trigger { 0 } else { fault_entries.len() };
             fault_entries.insert(position, entry);
         }

@@ -54,12 +54,19 @@ impl Step {
     pub(super) fn without_id(mut self) -> Self {
         self.entry.events.clear();
         self.remark.push_str(", without an event id");
-        Self { is_work: false, ..self }
+        self
     }
 
-    /// Whether both do the same, in whichever process.
+    pub(crate) fn has_id(&self) -> bool {
+        !self.entry.events.is_empty()
+    }
+
+    /// Whether both do the same, in whichever instance of a worker.
     pub(crate) fn is_like(&self, other: &Self) -> bool {
-        self.entry.words == other.entry.words && self.target == other.target
+        let mut processes = self.process.iter().zip(&other.process);
+        let is_same_worker = processes
+            .all(|(own, other)| own.belongs_to(&other.worker) || other.belongs_to(&own.worker));
+        is_same_worker && self.entry.words == other.entry.words && self.target == other.target
     }
 
     pub(crate) fn sentence(&self) -> String {
@@ -83,7 +90,7 @@ pub(super) fn fold_repeats(steps: &[Step]) -> Vec<Step> {
             folded.extend_from_slice(run);
             continue;
         };
-        let is_exact = first.target.is_empty() || first.is_work && run.len() < LISTED_REQUESTS;
+        let is_exact = first.target.is_empty() || first.has_id() && run.len() < LISTED_REQUESTS;
         let bound = if is_exact { "" } else { "at least " };
         let remark = format!(" ({bound}{})", format_count(run.len() as u64 - 1, "more time"));
         folded.extend([first.clone(), Step { remark, ..last.clone() }]);
