@@ -27,7 +27,7 @@ impl SavedRun {
 
     /// A `try` with the facts of version 1. Its service commits the inbox row before the payment.
     fn with_facts() -> Self {
-        Self::unpack("saved-runs-service", "out")
+        Self::unpack("saved-runs-service", "split/out")
     }
 
     fn run(&self, subcommand: &str, code: i32) -> CliOutput {
@@ -68,7 +68,7 @@ fn every_format_has_the_cause_the_fix_the_diff_and_the_gaps() {
         &result["ignored_columns"][0],
     ];
     parts.extend(result["not_tested"].as_array().unwrap());
-    assert!(terminal.contains("that --only leaves out"), "{terminal}");
+    assert!(terminal.contains("42 scenarios that --only"), "{terminal}");
     let files = ["junit.xml", "summary.md", "index.html"].map(|name| saved.read(name));
     for text in files.iter().chain([&terminal]) {
         for part in &parts {
@@ -91,6 +91,17 @@ fn each_junit_failure_has_its_whole_finding() {
             assert!(case.contains(part), "{part}: {case}");
         }
     }
+}
+
+#[test]
+fn an_early_ack_explains_a_takeover_that_could_not_happen() {
+    let saved = SavedRun::unpack("saved-runs-service", "early-ack/out");
+    let terminal = saved.run("judge", 1).stdout;
+    assert!(terminal.contains("Explains: ack-timeout (inconclusive)"), "{terminal}");
+    assert!(terminal.contains("1 failed, 1 inconclusive"), "{terminal}");
+    assert_eq!(saved.result()["inconclusive"], json!([]));
+    let junit = saved.read("junit.xml");
+    assert!(junit.contains("<error message=\"explained by the failure of killed-at-work"));
 }
 
 #[test]
