@@ -93,7 +93,7 @@ impl ServiceRun<'_> {
         for (omission, noun, reason) in [
             (Omission::EarlyEnd, "scenario", "(the run ended early)"),
             (Omission::OtherShard, "scenario", "of other shards"),
-            (Omission::NotSelected, "scenario", "that --only leaves out"),
+            (Omission::NotSelected, "scenario", "that --only or --last-failed leaves out"),
             (
                 Omission::BeyondLimit,
                 "scenario",

@@ -72,8 +72,10 @@ impl Section {
         }
     }
 
-    fn scenario(&mut self, scenario: &Scenario) {
-        self.text("Scenario", &format!("{}: {}", scenario.name, scenario.title));
+    /// The title of a chaos seed is its name.
+    fn scenario(&mut self, Scenario { name, title, .. }: &Scenario) {
+        let text = if name == title { name.clone() } else { format!("{name}: {title}") };
+        self.text("Scenario", &text);
     }
 
     fn failure(&mut self, failure: &Failure) {
