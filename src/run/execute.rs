@@ -14,6 +14,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
+use futures_util::future::join_all;
 use tokio::sync::{Semaphore, watch};
 use tokio::task::JoinSet;
 
@@ -28,6 +29,7 @@ use super::servers::kept::KeptServers;
 use super::servers::{BootSetup, Lease, ServerPool};
 use crate::containers::compose::pool::SandboxPool;
 use crate::containers::server_logs::ServerLogs;
+use crate::effects::postgres::UnitDatabase;
 use crate::env::EnvError;
 use crate::env::health::HealthMonitor;
 use crate::names::BrokerKind;
@@ -121,6 +123,8 @@ struct SharedState {
     admission: Admission,
     references: References,
     head_starts: HeadStarts,
+    /// The databases of ended units, which are in no other unit's way.
+    spent_databases: Mutex<Vec<UnitDatabase>>,
     cohorts: Cohorts,
     sandboxes: Arc<SandboxPool>,
     spawner: Spawner,
@@ -154,6 +158,7 @@ impl SharedState {
             admission: Admission::default(),
             references: References::default(),
             head_starts: HeadStarts::default(),
+            spent_databases: Mutex::default(),
             cohorts: Cohorts::default(),
             sandboxes: Arc::default(),
             call_workers: WorkerPool::new(spawner.clone(), &setup.boot.run, setup.out.join("logs")),
@@ -177,6 +182,23 @@ impl SharedState {
 
     fn checkpoint(&self) -> MutexGuard<'_, Checkpoint> {
         self.checkpoint.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn spent_databases(&self) -> MutexGuard<'_, Vec<UnitDatabase>> {
+        self.spent_databases.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    async fn drop_spent_databases(&self) {
+        let databases = std::mem::take(&mut *self.spent_databases());
+        let mut removals = Vec::new();
+        for database in &databases {
+            removals.push(database.remove());
+        }
+        for outcome in join_all(removals).await {
+            if let Err(error) = outcome {
+                tracing::warn!(%error, "database cleanup failed; deferred to server removal");
+            }
+        }
     }
 
     fn snapshot(&self) -> Checkpoint {
@@ -254,6 +276,7 @@ pub(crate) async fn execute_with_checkpoints(
     if let Some(kept) = shortcuts.kept_servers
         && !shared.has_leftovers.load(Ordering::SeqCst)
     {
+        shared.drop_spent_databases().await;
         kept.take_back(&servers).await;
     }
     let (server_runs, ()) = tokio::join!(shut_down(&servers, &logs), shared.sandboxes.shut_down());

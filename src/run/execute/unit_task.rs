@@ -267,7 +267,9 @@ impl UnitTask<'_> {
         }
         self.note_started();
         let (sender, receiver) = mpsc::unbounded_channel();
-        let context = Arc::new(self.create_context(unit, server, database, builds, sender).await?);
+        let creation = Box::pin(self.create_context(unit, server, database, builds, sender));
+        let (context, ()) = tokio::join!(creation, Box::pin(shared.drop_spent_databases()));
+        let context = Arc::new(context?);
         UnitProxies::open(&context);
         if let Some(compose) = compose {
             compose.attach(&context);

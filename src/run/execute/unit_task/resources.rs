@@ -62,18 +62,13 @@ pub(super) async fn remove_topics_and_schema(shared: &SharedState, context: &Uni
     {
         tracing::warn!(%error, unit = unit.id, "topic cleanup failed; deferred to server removal");
     }
-    // Dropping a database waits for a checkpoint. Units that can run beside this one need not.
+    // Dropping a database waits for a checkpoint. The next unit does it, if there is one.
     let runs_beside_others = shared.setup.jobs > 1
         && admission::can_start_early(unit)
         && !admission::needs_database_server(unit)
         && logical_server(unit).is_none();
     if shared.has_stages && unit.state_check().is_some() && runs_beside_others {
-        let database = context.postgres().clone();
-        tokio::spawn(async move {
-            if let Err(error) = database.remove().await {
-                tracing::debug!(%error, "cannot drop a database; its server may be gone");
-            }
-        });
+        shared.spent_databases().push(context.postgres().clone());
     } else if unit.database_lease != LeaseKind::Own
         && let Err(error) = context.postgres().remove().await
     {
