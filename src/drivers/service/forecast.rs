@@ -57,10 +57,5 @@ fn has_same_setup(unit: &Unit, reference: &Unit) -> bool {
 /// The draft cannot know the tables, topics and routes of the other requests.
 fn names_no_object(unit: &Unit) -> bool {
     let mut faults = unit.faults.iter().filter_map(FaultSpec::as_interaction);
-    faults.all(|fault| {
-        matches!(
-            fault.at.operation,
-            Operation::Deliver | Operation::Commit | Operation::Acknowledge
-        )
-    })
+    faults.all(|fault| matches!(fault.at.operation, Operation::Deliver | Operation::Acknowledge))
 }
