@@ -29,6 +29,7 @@ fn avro_values_have_exact_bytes() {
     for (field_type, value, hex) in [
         (MONEY, "1.234567890123456789", "10112210f47de98115"),
         (MONEY, "-1e-18", "02ff"),
+        (r#"{"type": "enum", "name": "my-db.Größe", "symbols": ["S", "X-L"]}"#, r#""X-L""#, "02"),
         (big_decimal, r#""1.50""#, "0804009604"),
         (r#""double""#, "0.9999999999999999", "ffffffffffffef3f"),
         (r#""double""#, "0.10000000000000001", "9a9999999999b93f"),
@@ -63,6 +64,7 @@ fn a_value_that_would_change_is_refused_with_its_field() {
         (avro(MONEY), "1e20", "too many digits before the point"),
         (avro(MONEY), "1e999999999", "limit of 2000 digits"),
         (avro(MONEY), r#""09""#, "--avro-decimals"),
+        (avro(MONEY), r#""NA""#, "--avro-decimals"),
         (avro(huge), "1", "the limit is 900000"),
         (avro(r#""float""#), "16777217", "than a float holds"),
         (avro(r#""double""#), "1e-400", "than a double holds"),

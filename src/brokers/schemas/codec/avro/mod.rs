@@ -7,6 +7,7 @@ mod binary;
 mod catalog;
 mod decimal;
 mod link;
+mod names;
 mod patch;
 mod read;
 mod spelling;

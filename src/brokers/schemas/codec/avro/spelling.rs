@@ -65,7 +65,10 @@ impl DecimalString {
 /// Whether it could be an amount with a currency or separators, a word such as `N/A`, or Base64.
 fn may_be_typed(text: &str) -> bool {
     let has_control = text.contains(|c: char| c.is_control() && !c.is_ascii_whitespace());
-    let is_word = text.is_ascii() && text.len() > 2;
+    let is_word = match text.as_bytes() {
+        [first, second] => first == second || text.bytes().all(|byte| byte.is_ascii_alphabetic()),
+        _ => text.is_ascii(),
+    };
     !has_control && (is_word || text.contains(|c: char| c.is_ascii_digit()))
 }
 

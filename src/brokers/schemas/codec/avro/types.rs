@@ -6,6 +6,8 @@ use apache_avro::Schema;
 use apache_avro::schema::{DecimalSchema, InnerDecimalSchema, RecordField};
 use serde_json::Value;
 
+use super::names;
+
 /// Bounds the work for one message. Null takes no bytes, so a few bytes can claim any number.
 pub(super) const MAX_VALUES: usize = 2_000_000;
 /// Hides a default from the parser, so that an invalid one matters only where it is needed.
@@ -21,6 +23,7 @@ pub(super) struct Types {
 
 impl Types {
     pub(super) fn parse(mut json: Value) -> Result<Self, String> {
+        names::accept_all();
         simplify(&mut json);
         let root = Schema::parse_str(&json.to_string())
             .map_err(|error| format!("invalid Avro schema: {error}"))?;
@@ -51,6 +54,9 @@ fn simplify(json: &mut Value) {
                 "aliases" | "doc" | "order" => false,
                 _ => true,
             });
+            if object.contains_key("fields") && object.get("type") == Some(&Value::from("error")) {
+                object.insert(String::from("type"), Value::from("record"));
+            }
             let default = object.remove("default");
             object.values_mut().for_each(simplify);
             object.extend(default.map(|value| (UNCHECKED_DEFAULT.to_owned(), value)));
