@@ -1,14 +1,15 @@
 //! Adds what migrations use but do not create: their tool's history table, and the extensions
 //! that an administrator or a hosting service installs beforehand.
 
-use std::borrow::Cow;
 use std::collections::BTreeSet;
+
+use regex::Regex;
 
 use super::pattern;
 use super::tools::Tool;
 use super::warning::Warning;
 use crate::effects::postgres::restore::ignoring_errors;
-use crate::effects::postgres::sql_script::{SqlScript, Statement, without_literals};
+use crate::effects::postgres::sql_script::{SqlScript, Statement, regex, without_literals};
 
 /// The functions of each extension, and then its types, operator classes and views.
 const EXTENSIONS: [(&str, &str, &str); 13] = [
@@ -42,9 +43,6 @@ const NAMED_EXTENSION: &str = r"^(?:alter|comment\s+on)\s+extension\s+([\w-]+)";
 const GIST_EQUALITY: &str = r"(?s)exclude\s+using\s+gist\s*\(.*\swith\s*=";
 /// The body of these is code, although it is a literal.
 const HAS_BODY: &str = r"(?i)^(?:DO|CREATE\s+(?:OR\s+REPLACE\s+)?(?:FUNCTION|PROCEDURE))\s";
-/// A seed can have millions of these.
-const PLAIN_ROWS: &str = r"(?is)^INSERT\s+INTO\s+[^']*?\sVALUES\s*\(";
-const CALL: &str = r"[A-Za-z0-9]\(";
 
 struct Prerequisite {
     kind: &'static str,
@@ -78,7 +76,10 @@ impl Prerequisite {
 
 /// Creates each before its first use, and returns one warning for it.
 pub(super) fn add(tool: &Tool, scripts: &mut [SqlScript]) -> Vec<Warning> {
-    let code_of = |script: &SqlScript| Vec::from_iter(script.statements.iter().map(code));
+    let relevant = relevant_words(tool);
+    let code_of = |script: &SqlScript| {
+        Vec::from_iter(script.statements.iter().map(|one| code(&one.sql, &relevant)))
+    };
     let code_by_script: Vec<Vec<String>> = scripts.iter().map(code_of).collect();
     let mut defined = BTreeSet::new();
     for code in code_by_script.iter().flatten() {
@@ -86,10 +87,8 @@ pub(super) fn add(tool: &Tool, scripts: &mut [SqlScript]) -> Vec<Warning> {
     }
     let mut warnings = Vec::new();
     for (script, codes) in scripts.iter_mut().zip(code_by_script) {
-        let mut previous = String::new();
         for (statement, code) in std::mem::take(&mut script.statements).into_iter().zip(codes) {
-            let needed = if code == previous { Vec::new() } else { used_by(&code, tool, &defined) };
-            for prerequisite in needed {
+            for prerequisite in used_by(&code, tool, &defined) {
                 if defined.insert(prerequisite.name.clone()) {
                     script.statements.push(prerequisite.to_statement(statement.line));
                     let Prerequisite { kind, name, .. } = prerequisite;
@@ -98,26 +97,38 @@ pub(super) fn add(tool: &Tool, scripts: &mut [SqlScript]) -> Vec<Warning> {
                 }
             }
             script.statements.push(statement);
-            previous = code;
         }
     }
     warnings
 }
 
-/// In lower case, and without the quotes of identifiers.
-fn code(statement: &Statement) -> String {
-    let sql = statement.sql.as_str();
-    let code = match pattern(PLAIN_ROWS).find(sql) {
-        Some(start) if !pattern(CALL).is_match(&sql[start.end()..]) => Cow::from(start.as_str()),
-        _ if pattern(HAS_BODY).is_match(sql) => pattern(r"--[^\n]*").replace_all(sql, ""),
-        _ => Cow::from(without_literals(sql)),
+/// Matches every statement that may define or use a prerequisite.
+fn relevant_words(tool: &Tool) -> Regex {
+    let mut words = vec!["extension", "exclude"];
+    for (_, functions, others) in EXTENSIONS {
+        words.extend(functions.split_whitespace().chain(others.split_whitespace()));
+    }
+    words.extend(tool.history_tables.iter().map(|(name, _)| *name));
+    regex(&format!(r"(?i-u)\b(?:{})\b", words.join("|")))
+}
+
+/// In lower case, and without the quotes of identifiers. It is empty for an irrelevant statement,
+/// of which a seed can have millions.
+fn code(sql: &str, relevant: &Regex) -> String {
+    if !relevant.is_match(sql) {
+        return String::new();
+    }
+    let code = if pattern(HAS_BODY).is_match(sql) {
+        pattern(r"--[^\n]*").replace_all(sql, "").into_owned()
+    } else {
+        without_literals(sql)
     };
     code.to_ascii_lowercase().replace('"', "")
 }
 
 fn used_by(code: &str, tool: &Tool, defined: &BTreeSet<String>) -> Vec<Prerequisite> {
     let mut used = Vec::new();
-    if code.starts_with("drop") {
+    if code.is_empty() || code.starts_with("drop") {
         return used;
     }
     if let Some(found) =
@@ -132,7 +143,7 @@ fn used_by(code: &str, tool: &Tool, defined: &BTreeSet<String>) -> Vec<Prerequis
         let schema = found.get(1).map(|schema| schema.as_str());
         let name = &found[2];
         let is_call = found.get(3).is_some();
-        let is_in = |names: &str| names.contains(name) && names.split(' ').any(|one| one == name);
+        let is_in = |names: &str| names.split(' ').any(|one| one == name);
         for (extension, functions, others) in EXTENSIONS {
             if is_call && is_in(functions) || is_in(others) {
                 used.push(Prerequisite::extension(extension, schema));
