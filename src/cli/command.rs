@@ -115,6 +115,10 @@ enum Command {
     ///
     /// Exit codes: 0 found; 2 invalid command line or suite; 3 an end was not confirmed, or
     /// skipped versions leave a range.
+    #[command(
+        override_usage = "ackproof bisect [OPTIONS] --good <VERSION> --bad <VERSION>\n       \
+        <NAME> [PATHS]..."
+    )]
     Bisect {
         #[command(flatten)]
         arguments: Box<bisect::BisectArguments>,

@@ -99,13 +99,15 @@ impl Page {
 
     /// clap orders the headings by their first option, and `mut_arg` moves an option to the end.
     fn group_options(&self, mut command: Command) -> Command {
+        let mut position = 0;
         for (heading, options) in self.groups {
-            for (position, long) in options.split(' ').enumerate() {
+            for long in options.split(' ') {
                 // Commands share groups, of which they may lack some options.
                 let Some(option) = find_option(&command, long) else { continue };
                 let id = option.get_id().clone();
                 command = command
                     .mut_arg(id, |option| option.help_heading(*heading).display_order(position));
+                position += 1;
             }
         }
         command
