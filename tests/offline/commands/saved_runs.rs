@@ -79,7 +79,7 @@ fn the_runs_of_the_third_release_verify_and_keep_their_verdicts() {
         ("try-pass/out", 0, "2 pass"),
         ("compose-pass/out", 0, "1 pass"),
         ("try-fail/out", 1, "+ accounts[k-2]: balance=130"),
-        ("http-fail/out", 1, "http.mail has 2 rows"),
+        ("http-fail/out", 1, "method=POST, path=/ (2 rows, expected 1)"),
     ] {
         let dir = saved.path(name);
         run(&["verify", &dir]).expect_exit_code(0);
