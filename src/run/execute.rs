@@ -14,8 +14,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
+use futures_util::FutureExt as _;
+use futures_util::future::join;
 use futures_util::future::join_all;
-use tokio::sync::{Semaphore, watch};
+use tokio::sync::{Semaphore, oneshot, watch};
 use tokio::task::JoinSet;
 
 use self::checkpoint::{Checkpoint, server_run};
@@ -388,7 +390,13 @@ async fn run_in_parallel(
 ) {
     let mut tasks = JoinSet::new();
     for (index, unit) in units.iter().enumerate().skip(first) {
-        tasks.spawn(planned_unit::run(Arc::clone(shared), unit.clone(), index, units.len()));
+        let task = planned_unit::run(Arc::clone(shared), unit.clone(), index, units.len());
+        let (sender, is_queued) = oneshot::channel();
+        tasks.spawn(join(Box::pin(task), async move { sender.send(()) }).map(drop));
+        // Tasks start in any order, so each unit of a service queues before the next is spawned.
+        if unit.state_check().is_some() {
+            let _ = is_queued.await;
+        }
     }
     while let Some(ended) = tasks.join_next().await {
         let also_ended = std::iter::from_fn(|| tasks.try_join_next());

@@ -57,11 +57,12 @@ impl ServiceTest {
         let _lock = self.workspace.lock()?;
         let last_failed = self.recall_failures()?;
         let draft = self.plan_draft().map_err(Error::Usage)?;
+        let forecast = self.first_part(&last_failed).forecast(&draft.plan);
         let mut exploration = Exploration::new(self.clone(), &draft.plan);
         exploration.last_failed = last_failed;
         let exploration = Arc::new(Mutex::new(exploration));
         let kept_servers = keeper.map(|keeper| &keeper.servers);
-        let shortcuts = Shortcuts { forecast: self.forecast(&draft.plan), kept_servers };
+        let shortcuts = Shortcuts { forecast, kept_servers };
         let plan = fault_free_stage(draft.plan).map_err(Error::Usage)?;
         let fault_free = RunnablePlan { plan, manifests: draft.manifests };
 
@@ -98,6 +99,16 @@ impl ServiceTest {
             stderr::message(&format!("no failure is recorded in {dir}; running all scenarios"));
         }
         Ok(last_failed)
+    }
+
+    /// A full run starts with the last failures, so no other scenario gets a head start on them.
+    fn first_part(&self, last_failed: &LastFailed) -> Self {
+        let mut part = self.clone();
+        if part.selection.only.is_empty() {
+            part.selection.only = last_failed.names();
+            part.selection.is_last_failed = true;
+        }
+        part
     }
 
     /// Identifies the service's options and the pins, whatever the selection and `--dir` are.
