@@ -66,8 +66,9 @@ fn a_fix_is_confirmed_on_the_same_servers() {
 
     edit("two-commits", "one-commit");
     let fixed = next_report();
-    assert_eq!(fixed["cells"][0]["scenario"], "try/killed-after-commit", "{fixed:#}");
-    assert_eq!(fixed["cells"][0]["outcome"], "pass", "{fixed:#}");
+    let cells = fixed["cells"].as_array().expect("a list");
+    assert!(cells.iter().any(|cell| cell["scenario"] == "try/killed-after-commit"), "{fixed:#}");
+    assert!(cells.iter().all(|cell| cell["outcome"] == "pass"), "{fixed:#}");
     assert_eq!(last_failed(), json!({}));
     assert_eq!(containers(), servers);
     run(&["verify", path("ackproof-try/out").to_str().expect("UTF-8")]).expect_exit_code(0);

@@ -190,7 +190,10 @@ fn every_name_selects_something_after_a_fix() {
         assert!(!selected(&ONE_COMMIT, &id).is_empty(), "{id}");
     }
     for lost in ["killed-after-commit-1", "killed-after-commit-sum"] {
-        assert_eq!(selected(&ONE_COMMIT, lost), ["killed-after-commit"]);
+        assert_eq!(
+            selected(&ONE_COMMIT, lost),
+            ["killed-after-commit", "killed-after-commit-pay-early"]
+        );
     }
     let errors = selected(&ONE_COMMIT, "error-read-inbox");
     for id in ["error-write-pay", "error-write-sum", "commit-fails"] {
@@ -216,7 +219,7 @@ fn the_last_failures_are_whole_names_and_each_lost_one_is_replaced() {
     selection.is_thorough = true;
     assert_eq!(
         selected_by(&mut selection, &ONE_COMMIT),
-        ["killed-after-commit", "killed-after-ack"]
+        ["killed-after-commit", "killed-after-ack", "killed-after-commit-pay-early"]
     );
 }
 
