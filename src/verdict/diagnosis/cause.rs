@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::step::Step;
 use super::trace::Trace;
 use crate::evidence::event::{Exit, Process};
+use crate::names::interaction::Operation;
 
 /// A mistake that the history of an event shows.
 #[derive(
@@ -84,7 +85,14 @@ pub(crate) struct LikelyCause {
 
 impl LikelyCause {
     pub(super) fn new(kind: CauseKind, trace: &Trace<'_>, event: &str) -> Self {
-        let steps = trace.steps(event).to_vec();
+        let all_steps = trace.steps(event);
+        // An offset commit also covers the events that its process never fetched.
+        let had_event = |process: &Process| {
+            let mut own = all_steps.iter().filter(|step| step.process == *process);
+            own.any(|step| step.operation != Operation::Acknowledge)
+        };
+        let mut steps = all_steps.to_vec();
+        steps.retain(|step| had_event(&step.process));
         let exit_of = |step: &Step| Some((step.process.clone(), trace.exit(&step.process)?));
         let exits = steps.iter().filter_map(exit_of).collect();
         Self { kind, event: event.to_owned(), steps, exits, targets: Vec::new(), related: None }

@@ -1,6 +1,6 @@
 //! Reads from the receipts of faults what happened to the requests of a service.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use super::step::{Status, Step};
@@ -9,7 +9,7 @@ use crate::evidence::event::{Event, FaultStage};
 use crate::names::interaction::{Dependency, Operation};
 use crate::names::{ACK, SQL, STATEMENT, kind_matches};
 use crate::spec::FaultSpec;
-use crate::spec::chaos::StepKind;
+use crate::spec::chaos::{ChaosSpec, StepFrame, StepKind};
 use crate::spec::cut::{NetworkFault, ServerRole};
 use crate::spec::frame::FrameAction;
 use crate::spec::http::HttpAction;
@@ -44,6 +44,7 @@ impl Injections {
             }
         }
         let handlings: BTreeMap<String, Handling> = faults.iter().flat_map(handlings).collect();
+        let mut pending_triggers = harmless_triggers(faults);
         let mut intercepted_us = BTreeMap::new();
         let mut started_us = BTreeMap::new();
         for record in history.global_records() {
@@ -58,6 +59,9 @@ impl Injections {
             let start_us = *started_us.entry(&step.fault).or_insert(record.at_us);
             match &step.stage {
                 FaultStage::FrameStruck { process, frame, events, .. } => {
+                    if pending_triggers.remove(&step.fault) {
+                        continue;
+                    }
                     // The receipt of a held frame is recorded when it is released.
                     let at_us = intercepted_us.remove(&step.fault).unwrap_or(record.at_us);
                     let Some(action) = handling.of_frame(frame) else { continue };
@@ -101,6 +105,17 @@ impl Handling {
         let status = Some(status(!action.kills(), action.applies_request()));
         Self { operation: Some(Operation::Call), status, unreachable: None }
     }
+}
+
+/// The chaos steps whose first receipt is for a frame that only starts them, and is then forwarded.
+fn harmless_triggers(faults: &[FaultSpec]) -> BTreeSet<String> {
+    let steps = ChaosSpec::find(faults).into_iter().flat_map(|spec| spec.named_steps());
+    let harmless = steps.filter(|(_, step)| match step.at {
+        None => false,
+        Some(StepFrame::AfterAck) => true,
+        Some(_) => !matches!(step.fault, StepKind::Kill | StepKind::DropFrame),
+    });
+    harmless.map(|(id, _)| id).collect()
 }
 
 fn status(fails: bool, is_applied: bool) -> Status {

@@ -150,6 +150,9 @@ impl<'a> Attempt<'a> {
         }
         let ack_us = self.ack.first_us;
         let latest = self.work.iter().rfind(|step| step.first_us < ack_us);
+        if latest.is_none() && self.follows_other_partition() {
+            return Some(CauseKind::AckCoversUnstarted);
+        }
         let is_pending = latest.is_some_and(|step| step.status == Status::Held)
             && self.case.trace.exit(self.process).is_some();
         let is_late = |step: &&Step| step.last_us > ack_us;
@@ -167,6 +170,24 @@ impl<'a> Attempt<'a> {
             first_usual.is_some_and(|step| step.is(Acknowledge)) && usual.iter().any(Step::is_work);
         let starts_later = latest.is_none() && (usually_acks_first || !self.work.is_empty());
         starts_later.then_some(CauseKind::AckBeforeWork)
+    }
+
+    /// The ACK was sent for the finished work of another partition, before this one had its turn.
+    fn follows_other_partition(&self) -> bool {
+        let Case { trace, event, .. } = self.case;
+        let period = self.delivery.first_us..self.ack.first_us;
+        let work = trace.all_steps().filter(|step| {
+            step.process == *self.process && step.is_work() && period.contains(&step.first_us)
+        });
+        let begun: Vec<&str> = work.map(|step| step.event.as_str()).collect();
+        let is_covered = |other: &&str| {
+            let mut steps = trace.steps(other).iter();
+            steps.any(|step| step.is(Acknowledge) && step.first_us == self.ack.first_us)
+        };
+        let is_neighbour =
+            |other: &&str| trace.is_behind(other, event) || trace.is_behind(event, other);
+        let is_cut_short = trace.exit(self.process).is_some() && !self.has_moved_on();
+        is_cut_short && begun.iter().any(is_covered) && !begun.iter().any(is_neighbour)
     }
 
     /// One transaction was committed, and a later attempt asked the store and did nothing more.

@@ -61,9 +61,9 @@ pub(super) fn old_event(case: &Case<'_>) -> Option<LikelyCause> {
         let RowChange::Value { key, expected, actual, .. } = row else { return false };
         let is_word = |value: &str| value.chars().all(|one| one.is_alphabetic() || one == '_');
         let is_replaced = is_word(actual) && is_word(expected) && !actual.contains(expected);
-        actual == case.event
-            || planned.amount.is_some_and(|amount| *actual == amount.to_string())
-            || *key == planned.key && is_replaced
+        let is_amount = planned.amount.is_some_and(|amount| *actual == amount.to_string());
+        let is_own_row = key.split(", ").any(|part| part == planned.key);
+        actual == case.event || is_own_row && (is_amount || is_replaced)
     });
     let last_effect = case.steps.iter().rfind(|step| case.changes_a_target(step));
     let newer = case.steps_of_key().filter(|step| is_newer(&step.event, case.event));
@@ -83,23 +83,29 @@ fn are_concurrent(case: &Case<'_>, first: &Step, last: &Step) -> bool {
     first.process != last.process && case.steps.iter().any(has_begun)
 }
 
-/// One message was fetched before a rebalance and again after it, and both copies were applied.
+/// One process fetched a message before a rebalance and again after it, and applied both copies.
 fn is_queued_across_rebalance(case: &Case<'_>, first: &Step, last: &Step) -> bool {
     let history = case.trace.history;
     let messages = history.cached(source_positions).get(case.event).map(|found| found.len());
     let deliveries = case.deliveries();
-    let [delivery, .., redelivery] = deliveries.as_slice() else { return false };
+    let [delivery, redelivery] = deliveries.as_slice() else { return false };
     let owner = &delivery.process;
     let start = case.steps.iter().find(|step| step.is_work() && step.process == *owner);
     let Some(start) = start else { return false };
-    let has_rebalanced = history.global_records().any(|record| {
+    let joins = history.global_records().filter(|record| {
         let Event::Joined { process } = &record.event else { return false };
-        process != owner && (delivery.first_us..start.first_us).contains(&record.at_us)
+        process != owner && record.at_us < start.first_us.max(redelivery.first_us)
+    });
+    let last_join_us = joins.map(|record| record.at_us).max();
+    // A failure or a lost ACK would explain the redelivery without any queue.
+    let has_other_reason = case.steps.iter().any(|step| {
+        step.is_unconfirmed()
+            || step.operation == Operation::Acknowledge && step.first_us < redelivery.first_us
     });
     messages == Some(1)
-        && has_rebalanced
-        && [first, last].iter().any(|effect| effect.process == *owner)
-        && redelivery.first_us < last.first_us
+        && last_join_us.is_some_and(|at_us| (delivery.first_us..start.first_us).contains(&at_us))
+        && [first, last, *redelivery].iter().all(|step| step.process == *owner)
+        && !has_other_reason
 }
 
 /// Whether the event created another row only once, so that the service does detect duplicates.

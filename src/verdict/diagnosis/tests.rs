@@ -86,6 +86,15 @@ fn a_loss_without_evidence_has_no_cause() {
 }
 
 #[test]
+fn an_ack_for_another_partition_is_not_taken_for_acknowledging_first() {
+    let cases = [
+        ("a commit 4 payments, a ack 24, a killed", Some(AckCoversUnstarted)),
+        ("a ack 4, a commit 4 payments, a ack 2, a killed", Some(AckBeforeWork)),
+    ];
+    assert_causes(payments(0), "a ack 2, a write 2, a commit 2 payments", &cases);
+}
+
+#[test]
 fn a_new_group_is_not_blamed_for_an_early_ack() {
     let cases = [
         ("a new-group, a write 2, a killed, b deliver 3, b ack 23", Some(StartsAtEnd)),
@@ -136,6 +145,8 @@ fn the_steps_between_two_effects_decide_the_cause_of_a_duplicate() {
         ("a commit 2 payments, a lose_response-write 2", Some(RetryRepeatsWrite)),
         ("a write 2, b join, b deliver 2, b commit 2 payments", Some(ConcurrentDuplicate)),
         ("b join, a deliver 2, a commit 2 payments", Some(QueueSurvivesRebalance)),
+        ("b join, b deliver 2, b commit 2 payments, b killed, a deliver 2", Some(NotIdempotent)),
+        ("b join, a commit 2 payments, a ack 2, a deliver 2", Some(NotIdempotent)),
         ("a commit 2 payments", None),
     ] {
         let items = format!("{items}, a write 2, a commit 2 payments");

@@ -62,6 +62,8 @@ fn phrases(steps: &[Step]) -> Vec<String> {
                     && matches!(next.status, Status::Failed(_) | Status::Held)
             }),
             (Status::Failed(None), _) => has_error && is_store_request,
+            // Its receipt can precede the endpoint's record of the same call.
+            (Status::Unanswered, Operation::Call) => next.is_some_and(is_applied),
             _ => false,
         };
         if !is_implied {
@@ -92,7 +94,7 @@ fn phrase(step: &Step) -> String {
             let mut targets: Vec<&str> = changes.iter().map(|one| one.target.as_str()).collect();
             targets.dedup();
             let verb = if step.operation == Operation::Call { "calls" } else { "commits to" };
-            format!("{verb} {}", targets.join(" and "))
+            format!("{verb} {}", targets.join(" + "))
         }
         Status::Failed(Some(error)) => format!("gets {}", error.code),
         Status::Failed(None) => format!("sends {request} that fails"),

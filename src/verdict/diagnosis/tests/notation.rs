@@ -21,15 +21,18 @@ pub(super) fn faults() -> Vec<FaultSpec> {
     serde_json::from_value(Value::Array(faults)).expect("faults")
 }
 
-/// It has three events with one key, in one partition. The amount of event N is 10 times N.
+/// Events 1 to 3 share a key and a partition, and 4 has its own. Event N has the amount 10 * N.
 pub(super) fn history(items: &str) -> History {
     let mut records =
         vec![(0, json!({"unit": {"version": 1, "unit": "u", "run": "r", "seed": 1}}))];
-    for ordinal in 1..=3 {
+    for ordinal in 1..=4 {
+        let partition = ordinal / 4;
+        let key = format!("k-{}", partition + 1);
+        let position = format!("t/{partition}@{ordinal}");
         let event = format!("e-000{ordinal}");
-        let planned = json!({"event": event, "key": "k-1", "payload_sha256": "", "properties": {},
+        let planned = json!({"event": event, "key": key, "payload_sha256": "", "properties": {},
             "poison": false, "amount": 10 * ordinal});
-        let entry = json!({"topic": "source", "why": "final", "position": format!("t/0@{ordinal}"),
+        let entry = json!({"topic": "source", "why": "final", "position": position,
             "event": event, "payload_sha256": "", "payload_bytes": 1, "properties": {}});
         records.extend([(0, json!({"planned": planned})), (0, json!({"log_entry": entry}))]);
     }
