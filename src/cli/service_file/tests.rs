@@ -152,3 +152,13 @@ fn the_schema_agrees_with_the_reader() {
         assert_eq!(expand_with(&definition(), &text, "try").is_ok(), is_valid, "{keys}");
     }
 }
+
+#[test]
+fn a_service_whose_suite_has_several_documents_is_valid() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let path = dir.path().join("ackproof.yaml");
+    let text = "kind: service\nbroker: kafka\ncommand: ['true']\nhttp: pay\nthorough: true\n";
+    std::fs::write(&path, text).expect("written");
+    let problems = Vec::from_iter(super::refusal(&definition(), &path));
+    assert!(problems.is_empty(), "{problems:?}");
+}

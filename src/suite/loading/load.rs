@@ -119,7 +119,10 @@ pub(crate) fn load_texts(files: &[(&str, &str)]) -> LoadedFiles {
     let mut loader = Loader { loaded, ..Loader::default() };
     for &(name, text) in files {
         let file = FoundPath { path: name.into(), relative: name.into(), folder: None };
-        loader.add(&file, Document::new(name, text, text));
+        match split_documents(name, text) {
+            Ok(documents) => documents.into_iter().for_each(|one| loader.add(&file, one)),
+            Err(problem) => loader.loaded.problems.push(problem),
+        }
     }
     let Loader { mut loaded, pending_suites, .. } = loader;
     add_suites(pending_suites.into_iter().map(deserialize_suite).collect(), &mut loaded);
@@ -135,15 +138,18 @@ impl Document {
 
 fn read_documents(file: &FoundPath) -> Result<Vec<Document>, Problem> {
     let name = display_path(&file.path);
-    let file_text = read_text(&file.path, &name)?;
-    let Some(texts) = documents::split(&file_text) else {
+    split_documents(&name, &read_text(&file.path, &name)?)
+}
+
+fn split_documents(name: &str, file_text: &str) -> Result<Vec<Document>, Problem> {
+    let Some(texts) = documents::split(file_text) else {
         let help = format!("split the file: their first line numbers may add up to {MAX_PADDING}");
         let details = ProblemDetails::new("too many YAML documents").help(help);
-        return Err(Problem::in_file(Rule::TooLarge, &name, details));
+        return Err(Problem::in_file(Rule::TooLarge, name, details));
     };
     Ok(match texts.as_slice() {
-        [text] => vec![Document::new(&name, text, &file_text)],
-        _ => texts.iter().map(|text| Document::new(&name, text, text)).collect(),
+        [text] => vec![Document::new(name, text, file_text)],
+        _ => texts.iter().map(|text| Document::new(name, text, text)).collect(),
     })
 }
 
