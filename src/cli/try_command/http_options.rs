@@ -11,8 +11,8 @@ use crate::names::encoding;
 use crate::suite::endpoint::{EndpointSpec, RouteResponse};
 use crate::suite::program::ProgramSpec;
 
-/// A body is saved in the generated suite, whose size is limited.
-const MAX_BODY_KIB: u64 = 64;
+/// The generated suite repeats a body for many scenarios, and its size is limited.
+const MAX_BODY_KIB: u64 = 16;
 
 #[derive(Debug, Default, PartialEq, Eq, Args)]
 pub(crate) struct HttpOptions {
@@ -20,7 +20,7 @@ pub(crate) struct HttpOptions {
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
     http: Vec<String>,
     /// Respond to a route, as in `pay=POST /charges 201 {"id":"{id}"}` (repeatable). A body
-    /// `@FILE` is read from that text file, of up to 64 KiB. Write `@@` for a leading `@`.
+    /// `@FILE` is read from that text file, of up to 16 KiB. Write `@@` for a leading `@`.
     #[arg(long, value_name = "NAME=ROUTE STATUS [BODY]")]
     http_response: Vec<String>,
     /// Forward an endpoint's other requests to your own mock server (repeatable).
@@ -163,8 +163,8 @@ mod tests {
         let body = format!("@{}", file.path().display());
         std::fs::write(&file, "{}\n").expect("written");
         assert_eq!(resolve_body(&body).as_deref(), Ok("{}\n"));
-        std::fs::write(&file, "a".repeat(65 << 10)).expect("written");
-        assert!(resolve_body(&body).expect_err("too large").contains("64 KiB"));
+        std::fs::write(&file, "a".repeat(17 << 10)).expect("written");
+        assert!(resolve_body(&body).expect_err("too large").contains("16 KiB"));
         assert_eq!(resolve_body("@@a").as_deref(), Ok("@a"));
     }
 
