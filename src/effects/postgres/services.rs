@@ -372,7 +372,8 @@ fn remedy(error: &PgDatabaseError) -> Option<&'static str> {
         // An unknown function, type, operator class, role or schema.
         "42883" | "42704" | "3F000" => Some(
             "if it exists before your migrations run, create it or its extension in a first file, \
-             such as `0_setup.sql`",
+             such as `0_setup.sql`. An extension that PostgreSQL does not ship, such as pgvector, \
+             also needs its image: `--pin postgres=IMAGE:VERSION`",
         ),
         // An unknown table.
         "42P01" => Some(
