@@ -30,7 +30,9 @@ impl Page<'_> {
                 details.cell open[is_example(scenario)] {
                     summary {
                         (self.badge(scenario)) " " h3 { (escape_short(&scenario.name)) } " "
-                        span.soft { (escape_short(&scenario.title)) }
+                        @if scenario.title != scenario.name {
+                            span.soft { (escape_short(&scenario.title)) }
+                        }
                     }
                     div id={ "c" (index) } {
                         @if bytes_left.is_some() { (content) } @else {

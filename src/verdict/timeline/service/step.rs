@@ -63,10 +63,9 @@ impl Step {
 
     /// Whether both do the same, in whichever instance of a worker.
     pub(crate) fn is_like(&self, other: &Self) -> bool {
-        let mut processes = self.process.iter().zip(&other.process);
-        let is_same_worker = processes
-            .all(|(own, other)| own.belongs_to(&other.worker) || other.belongs_to(&own.worker));
-        is_same_worker && self.entry.words == other.entry.words && self.target == other.target
+        self.process.as_ref().map(worker_name) == other.process.as_ref().map(worker_name)
+            && self.entry.words == other.entry.words
+            && self.target == other.target
     }
 
     pub(crate) fn sentence(&self) -> String {
@@ -79,6 +78,14 @@ impl Step {
     pub(super) fn into_entry(self) -> TimelineEntry {
         let words = self.sentence();
         TimelineEntry { words, ..self.entry }
+    }
+}
+
+/// The instances of a worker `name` are called `name-1`, `name-2` and so on.
+fn worker_name(process: &Process) -> &str {
+    match process.worker.rsplit_once('-') {
+        Some((name, _)) if process.belongs_to(name) => name,
+        _ => process.worker.as_str(),
     }
 }
 
@@ -96,4 +103,18 @@ pub(super) fn fold_repeats(steps: &[Step]) -> Vec<Step> {
         folded.extend([first.clone(), Step { remark, ..last.clone() }]);
     }
     folded
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_instances_of_one_worker_take_like_steps() {
+        let [first, second, other] = ["consumer-1", "consumer-2", "redriver"].map(|worker| {
+            let process = Process { worker: worker.to_owned(), incarnation: 1 };
+            Step::work(0, Some(&process), "receives it", "e-0001", (None, None))
+        });
+        assert!(first.is_like(&second) && !first.is_like(&other));
+    }
 }
