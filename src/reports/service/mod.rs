@@ -100,13 +100,15 @@ impl ServiceRun<'_> {
     }
 
     fn rerun(&self, cell: &CellReport) -> Rerun {
-        if self.facts.exploration.is_none() {
+        let id = scenario_id(cell);
+        if self.cells_of(id).len() > 1 {
             return Rerun { try_command: None, run_command: cell.reproduce.clone() };
         }
         let arguments = shell_line(&without_selection_options(&self.report.run.command));
         let filter = shell_quote(&format!("id({})", cell.scenario));
+        let is_try = self.facts.exploration.is_some();
         Rerun {
-            try_command: Some(format!("ackproof try --only {}", shell_quote(scenario_id(cell)))),
+            try_command: is_try.then(|| format!("ackproof try --only {}", shell_quote(id))),
             run_command: format!("ackproof {arguments} --filter {filter}"),
         }
     }

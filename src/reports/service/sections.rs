@@ -97,7 +97,8 @@ impl Section {
             return;
         };
         self.text("Rerun", &format!("`{try_command}` with your other options"));
-        let alternative = format!("or `{run_command}`");
+        // A fix can remove the step at which the saved scenario injects its fault.
+        let alternative = format!("or, before a fix, `{run_command}`");
         if detail == Detail::Full || alternative.chars().count() <= TEXT_COLUMNS {
             self.fields.push(("", Content::Unwrapped(alternative)));
         }

@@ -226,7 +226,7 @@ FAIL: events are processed twice (2 scenarios)
               + accounts[k-2]: balance=157
      Also in: killed-before-ack
        Rerun: `ackproof try --only published-twice` with your other options
-              or `ackproof run suites --filter 'id(try/published-twice)'`
+              or, before a fix, `ackproof run suites --filter 'id(try/published-twice)'`
 
      Ignored: payments.id (they vary without faults, or are in `--ignore`)
   Not tested: a redrive
