@@ -112,7 +112,7 @@ pub(super) fn load_found(search: Search) -> (LoadedFiles, Vec<String>) {
     (loaded, notes)
 }
 
-/// Reads generated files, given as name and text. Each is one document without includes.
+/// Reads generated files, given as name and text. They have no includes.
 #[cfg(feature = "servers")]
 pub(crate) fn load_texts(files: &[(&str, &str)]) -> LoadedFiles {
     let loaded = LoadedFiles { files: files.len(), ..LoadedFiles::default() };
