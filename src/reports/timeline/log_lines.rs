@@ -96,11 +96,17 @@ pub(super) fn by_row(lines: &[LogLine<'_>], rows: &[Row], event: &str) -> Vec<Ve
 
 fn events_in(text: &str) -> BTreeSet<String> {
     let is_separator = |character: char| !character.is_ascii_alphanumeric() && character != '-';
-    let ids = text.split(is_separator).filter_map(|word| match ordinal_of(word) {
-        Some(_) => Some(word.to_owned()),
-        None => decode_event_id(word.as_bytes()),
-    });
-    ids.collect()
+    let words = text.split(is_separator);
+    let mut ids = BTreeSet::from_iter(words.filter_map(|word| decode_event_id(word.as_bytes())));
+    // A text id can be part of a word, as in `e-0007-u2e0cef5`.
+    for (start, prefix) in text.match_indices("e-") {
+        let digits = text[start + prefix.len()..].bytes().take_while(u8::is_ascii_digit).count();
+        let id = &text[start..start + prefix.len() + digits];
+        if ordinal_of(id).is_some() && !text[..start].ends_with(char::is_alphanumeric) {
+            ids.insert(id.to_owned());
+        }
+    }
+    ids
 }
 
 fn excerpt(mut lines: Vec<&LogLine<'_>>) -> Vec<String> {
@@ -149,7 +155,7 @@ mod tests {
         let printed = [
             (5, "starting"),
             (11, "deadlock\u{1b}"),
-            (12, "done: e-0006"),
+            (12, "done: e-0006-u2e0cef5"),
             (21, "token=abc123xyz"),
             (5_000_000, "idle"),
             (6_000_000, "giving up on e-0007."),

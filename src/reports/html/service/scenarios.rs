@@ -17,6 +17,7 @@ impl Page<'_> {
     pub(super) fn scenarios(&self, used_bytes: usize) -> Markup {
         let is_example = |scenario: &Scenario| {
             self.result.findings.iter().any(|finding| finding.example.scenario == *scenario)
+                || self.result.risks.iter().any(|risk| risk.is_denied && risk.scenario == *scenario)
         };
         let pairs = self.result.scenarios.iter().zip(&self.report.cells);
         let mut scenarios = Vec::from_iter(pairs.enumerate());
