@@ -98,6 +98,10 @@ fn an_edition_is_read_from_a_descriptor_set() {
         "name": "sale.proto", "syntax": "editions", "edition": "EDITION_2023",
         "options": {"features": {"fieldPresence": "IMPLICIT"}},
         "messageType": [{"name": "Sale", "field": fields}],
+    }, {
+        "name": "state.proto", "syntax": "editions", "edition": "EDITION_2023",
+        "enumType": [{"name": "State", "value": [{"name": "PAID", "number": 1}],
+            "options": {"features": {"enumType": "CLOSED"}}}],
     }]});
     let set = DynamicMessage::deserialize(FileDescriptorSet::default().descriptor(), &set);
     let dir = tempfile::tempdir().expect("a directory");

@@ -20,6 +20,7 @@ pub(super) const BUILD_ADVICE: &str = "pass a descriptor set, from `buf build -o
 type Feature = (&'static str, i32);
 const IMPLICIT: Feature = ("field_presence", 2);
 const LEGACY_REQUIRED: Feature = ("field_presence", 3);
+const CLOSED: Feature = ("enum_type", 2);
 const EXPANDED: Feature = ("repeated_field_encoding", 2);
 const DELIMITED: Feature = ("message_encoding", 2);
 /// Editions 2023 and 2024. A later one may have other defaults.
@@ -48,7 +49,9 @@ pub(super) fn read(path: &Path) -> Result<DescriptorSet, String> {
                 originals.insert(name, file.encode_to_vec());
                 let features = features_of(file);
                 convert_scope(file, features.as_ref());
-                file.set_field_by_name("syntax", Value::String(String::from("proto3")));
+                // Only proto2 has closed enums. It also writes zeros, which changes no value.
+                let syntax = if has_closed_enums(file) { "proto2" } else { "proto3" };
+                file.set_field_by_name("syntax", Value::String(String::from(syntax)));
             }
             _ => return Err(format!("{name} must use proto2, proto3, or edition 2023 or 2024")),
         }
@@ -116,6 +119,15 @@ fn convert_field(field: &mut DynamicMessage, file_features: Option<&DynamicMessa
     } else if let Some(Value::Message(options)) = field.get_field_by_name_mut("options") {
         options.set_field_by_name("packed", Value::Bool(!has(EXPANDED)));
     }
+}
+
+fn has_closed_enums(scope: &mut DynamicMessage) -> bool {
+    let (name, value) = CLOSED;
+    if features_of(scope).is_some_and(|features| number_of(&features, name) == value) {
+        return true;
+    }
+    let lists = ["enum_type", "message_type", "nested_type"];
+    lists.into_iter().any(|list| children(scope, list).any(has_closed_enums))
 }
 
 fn option_of(descriptor: &DynamicMessage, name: &str) -> Option<Value> {
