@@ -13,6 +13,8 @@ use crate::workers::live::LiveWorker;
 
 /// The time after SIGTERM in which a worker must exit.
 const GRACE: Duration = Duration::from_secs(5);
+/// A process that took SIGTERM with `sigwait` shows by then that it blocks the signal.
+const WAKE_UP_TIME: Duration = Duration::from_millis(250);
 /// A protocol worker that is still running this long after SIGTERM hangs, and is not just slow.
 const HANG_TIMEOUT: Duration = Duration::from_secs(30);
 /// The time for handling the remaining messages of a worker that has exited.
@@ -49,7 +51,10 @@ pub async fn stop_workers(context: &UnitContext, only: Option<&str>) -> Result<S
     let mut late = Vec::new();
     for worker in &workers {
         let process = &worker.process;
-        let grace_end = if without_grace.contains(&process) { Instant::now() } else { grace_end };
+        let is_unaware = without_grace.contains(&process)
+            && context.wait_for_exit(process, Instant::now() + WAKE_UP_TIME).await.is_err()
+            && worker.discards_sigterm();
+        let grace_end = if is_unaware { Instant::now() } else { grace_end };
         let mut has_exited = context.wait_for_exit(process, grace_end).await.is_ok();
         if !has_exited && worker.process_states().is_empty() {
             let deadline = Instant::now() + OUTPUT_TIMEOUT;

@@ -95,14 +95,13 @@ pub(crate) fn folder_of(id: u32) -> PathBuf {
 /// pid 1 of a container and has no handler.
 pub(crate) fn discards_sigterm(id: u32) -> bool {
     let is_init = member(id).is_some_and(|member| member.pid == INIT_PID);
-    let Ok(threads) = fs::read_dir(folder_of(id).join("task")) else { return false };
-    let mut statuses = threads.map(|thread| fs::read_to_string(thread?.path().join("status")));
-    statuses.all(|status| {
-        status.is_ok_and(|status| {
-            let is_ignored = has_sigterm(&status, "SigIgn:") == Some(true);
-            (is_init || is_ignored) && !awaits_sigterm(&status)
-        })
-    })
+    // Only the main thread's mask counts. The threads of librdkafka block every signal.
+    let read = |name: &str| fs::read_to_string(folder_of(id).join(name));
+    let Ok(status) = read("status") else { return false };
+    let is_ignored = has_sigterm(&status, "SigIgn:") == Some(true);
+    // During `sigwait`, the mask lacks the awaited signals.
+    let is_in_sigwait = read("wchan").is_ok_and(|function| function.contains("sigtimedwait"));
+    (is_init || is_ignored) && !awaits_sigterm(&status) && !is_in_sigwait
 }
 
 /// Whether a thread has a handler, or blocks the signal in order to receive it in another way.
