@@ -166,7 +166,10 @@ fn by_subcommand(lists: &[(&'static str, &[Row])]) -> Vec<(&'static str, Row)> {
 fn every_argument_has_a_row_or_needs_servers() {
     let mut defined = BTreeSet::new();
     for subcommand in definition().get_subcommands() {
-        for argument in subcommand.get_arguments() {
+        // clap handles these. A command with groups declares them only to give them a heading.
+        let is_built_in = |id: &str| ["help", "version"].contains(&id);
+        let arguments = subcommand.get_arguments();
+        for argument in arguments.filter(|argument| !is_built_in(argument.get_id().as_str())) {
             defined.insert(format!("{} {}", subcommand.get_name(), argument.get_id()));
         }
     }
