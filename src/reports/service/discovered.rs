@@ -74,7 +74,7 @@ impl Discovered {
         }
         if !self.uncompared.is_empty() {
             let topics = format_ids(&self.uncompared);
-            gaps.push(format!("messages to {topics} (not caused by the events; add --output)"));
+            gaps.push(format!("messages to {topics} (not tied to an event; add --output)"));
         }
         gaps
     }

@@ -68,7 +68,15 @@ impl Discovery {
             ));
         }
         self.ordinary_usage = usage.clone();
-        self.update(service)
+        Ok(self.update(service)? || self.ignore_batch_outputs(service))
+    }
+
+    /// They stay outputs, so that units do not share them. Returns whether any is newly ignored.
+    fn ignore_batch_outputs(&self, service: &mut Service) -> bool {
+        let mut topics = self.rules.batch_outputs(&self.ordinary_usage);
+        topics.retain(|topic| !service.state.ignore.contains(topic));
+        service.state.ignore.extend(topics.iter().cloned());
+        !topics.is_empty()
     }
 
     /// Learns from the units of the latest stage. Returns whether `service` has new settings.
@@ -131,6 +139,8 @@ impl Discovery {
         };
         let subscribed = self.ordinary_usage.read.iter().map(|read| &read.topic);
         let idle_inputs = subscribed.filter(is_idle).cloned().collect();
+        let mut uncompared = self.rules.batch_outputs(&self.ordinary_usage);
+        uncompared.extend(ordinary_topics.iter().filter(is_unexplained).cloned());
         Discovered {
             source: names.topics.first().filter(is_new).cloned(),
             group: names.group.clone().filter(|_| given.group.is_none()),
@@ -140,7 +150,7 @@ impl Discovery {
             databases: self.ordinary_usage.databases.clone(),
             logins: self.ordinary_usage.logins.clone(),
             idle_inputs,
-            uncompared: ordinary_topics.iter().filter(is_unexplained).cloned().collect(),
+            uncompared,
         }
     }
 }

@@ -129,6 +129,16 @@ impl Rules {
         }
     }
 
+    /// The learned outputs whose messages belong to no event or key, such as checkpoints. They
+    /// follow the batches, which any fault may change.
+    pub(super) fn batch_outputs(&self, usage: &Usage) -> BTreeSet<String> {
+        let has_events =
+            |topic: &String| usage.written.iter().any(|one| one.topic == *topic && one.has_events);
+        let learned = self.names.outputs.iter().filter(|topic| !self.given.explains_write(topic));
+        let sparse = learned.filter(|topic| usage.sparse_outputs.contains(*topic));
+        sparse.filter(|topic| !has_events(topic)).cloned().collect()
+    }
+
     /// Takes a fault-free run of another workload, in which only a poison message is an error.
     pub(super) fn note_ordinary_topics(&mut self, usage: &Usage) {
         let is_ordinary =

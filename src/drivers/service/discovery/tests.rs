@@ -93,6 +93,15 @@ fn every_topic_that_the_events_cause_is_an_output() {
 }
 
 #[test]
+fn a_learned_output_with_few_messages_and_no_event_follows_the_batches() {
+    let mut traffic = usage("{topic}:{group}", "alerts checkpoints totals digests");
+    traffic.written[1..].iter_mut().for_each(|written| written.has_events = false);
+    traffic.sparse_outputs = words("alerts checkpoints digests").into_iter().collect();
+    let rules = learned(Names { outputs: words("digests"), ..Names::default() }, &traffic);
+    assert_eq!(Vec::from_iter(rules.batch_outputs(&traffic)), ["checkpoints"]);
+}
+
+#[test]
 fn a_topic_that_is_written_only_after_an_error_is_a_dlq_or_a_retry_topic() {
     let read = "in:g later:g in-retry:other in-dlt:other";
     let mut rules = learned(Names::default(), &usage(read, "out"));

@@ -27,6 +27,8 @@ pub(super) struct Usage {
     pub is_rejected: bool,
     /// Whether any compared effect source was written.
     pub has_effect: bool,
+    /// The compared topics with fewer messages than the workload has keys.
+    pub sparse_outputs: BTreeSet<String>,
 }
 
 impl Usage {
@@ -34,6 +36,7 @@ impl Usage {
     pub(super) fn of(unit: &Unit, finished: &FinishedStages) -> Self {
         let mut usage = Self::default();
         let Some(history) = finished.global_history(unit) else { return usage };
+        let keys = unit.workload.keys.min(unit.workload.events);
         for event in history.events() {
             match event {
                 Event::UsedNames(used) => usage.add(used.clone(), unit.broker),
@@ -44,6 +47,9 @@ impl Usage {
                 Event::MessageRejected { .. } => usage.is_rejected = true,
                 Event::Table(table) if table.kind != TableKind::Dlq => {
                     usage.has_effect |= table.writes > 0;
+                    if table.kind == TableKind::Output && table.writes < u64::from(keys) {
+                        usage.sparse_outputs.extend(table.aliases.iter().cloned());
+                    }
                 }
                 _ => {}
             }
