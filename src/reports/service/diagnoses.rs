@@ -46,10 +46,12 @@ fn sentences(kind: CauseKind) -> Sentences {
         CauseKind::AckBeforeWork => ACK_BEFORE_WORK,
         CauseKind::SplitCommit => SPLIT_COMMIT,
         CauseKind::DualWrite => DUAL_WRITE,
+        CauseKind::MarkedDespiteError => MARKED_DESPITE_ERROR,
         CauseKind::MarkedBeforeWork => MARKED_BEFORE_WORK,
         CauseKind::SkippedOnRedelivery => SKIPPED_ON_REDELIVERY,
         CauseKind::AckAfterError => ACK_AFTER_ERROR,
         CauseKind::DroppedAfterRetries => DROPPED_AFTER_RETRIES,
+        CauseKind::CoveredByLaterAck => COVERED_BY_LATER_ACK,
         CauseKind::UnconfirmedPublish => UNCONFIRMED_PUBLISH,
         CauseKind::DeadLetterNotStored => DEAD_LETTER_NOT_STORED,
         CauseKind::AckCoversUnstarted => ACK_COVERS_UNSTARTED,
@@ -94,6 +96,13 @@ const DUAL_WRITE: Sentences = Sentences {
         effect for a duplicate too, with the event id as its idempotency key.",
 };
 
+const MARKED_DESPITE_ERROR: Sentences = Sentences {
+    cause: "The deduplication row is committed although the event's work failed, so the retry is \
+        skipped as a duplicate.",
+    fix: "Roll back the transaction, including the event id, when any of the work fails. Catching \
+        the error inside a transaction block lets that block commit.",
+};
+
 const MARKED_BEFORE_WORK: Sentences = Sentences {
     cause: "The event's row is marked or deleted before its work is done, and is not picked up \
         again.",
@@ -118,6 +127,14 @@ const DROPPED_AFTER_RETRIES: Sentences = Sentences {
         anyway.",
     fix: "Retry with a backoff until the server is back, or exit. If the service gives up, it must \
         dead-letter the event before it acknowledges it or commits a later offset.",
+};
+
+const COVERED_BY_LATER_ACK: Sentences = Sentences {
+    cause: "The ACK or offset commit of a later event also covers this one, which has failed or is \
+        still in progress.",
+    fix: "In each partition, acknowledge only the events before the lowest unfinished one. On \
+        Pulsar, you can instead acknowledge each finished message individually. A failed event is \
+        unfinished until a retry succeeds, even after a nack.",
 };
 
 const UNCONFIRMED_PUBLISH: Sentences = Sentences {

@@ -20,10 +20,12 @@ pub(crate) enum CauseKind {
     AckBeforeWork,
     SplitCommit,
     DualWrite,
+    MarkedDespiteError,
     MarkedBeforeWork,
     SkippedOnRedelivery,
     AckAfterError,
     DroppedAfterRetries,
+    CoveredByLaterAck,
     UnconfirmedPublish,
     DeadLetterNotStored,
     AckCoversUnstarted,
@@ -51,10 +53,14 @@ impl CauseKind {
     /// Whether this mistake also looks like `other` under some faults, so that one fix covers both.
     pub(super) fn explains(self, other: Self) -> bool {
         let consequences: &[Self] = match self {
-            Self::AckBeforeWork => &[Self::AckCoversUnstarted, Self::AckAtShutdown],
+            Self::AckBeforeWork => {
+                &[Self::CoveredByLaterAck, Self::AckCoversUnstarted, Self::AckAtShutdown]
+            }
             Self::DualWrite => &[Self::MarkedBeforeWork],
-            Self::AckAfterError => &[Self::DroppedAfterRetries, Self::AckAtShutdown],
-            Self::DroppedAfterRetries => &[Self::AckAtShutdown],
+            Self::AckAfterError => {
+                &[Self::DroppedAfterRetries, Self::CoveredByLaterAck, Self::AckAtShutdown]
+            }
+            Self::DroppedAfterRetries => &[Self::CoveredByLaterAck, Self::AckAtShutdown],
             Self::UnconfirmedPublish => &[Self::DeadLetterNotStored],
             Self::WriteOutsideDeduplication | Self::OldEventApplied | Self::NotIdempotent => &[
                 Self::NotIdempotent,

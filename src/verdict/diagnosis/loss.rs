@@ -4,6 +4,7 @@
 use super::case::Case;
 use super::cause::{CauseKind, LikelyCause};
 use super::step::{ChangeKind, ErrorKind, Status, Step, count_effects};
+use super::trace::is_newer;
 use crate::evidence::event::table::TableKind;
 use crate::evidence::event::{Exit, Process};
 use crate::names::interaction::Operation::{Acknowledge, Commit, Deliver, Publish, Write};
@@ -26,8 +27,10 @@ pub(super) fn cause(case: &Case<'_>) -> Option<LikelyCause> {
     let kind = attempt
         .early_ack()
         .or_else(|| attempt.partial_commit())
+        .or_else(|| attempt.marked_despite_error())
         .or_else(|| attempt.ignored_failure());
-    kind.map(|kind| case.cause(kind)).or_else(|| attempt.skipped())
+    let Some(kind) = kind else { return attempt.skipped() };
+    Some(attempt.covered_by_later_ack(kind).unwrap_or_else(|| case.cause(kind)))
 }
 
 fn is_undone(case: &Case<'_>) -> bool {
@@ -164,12 +167,46 @@ impl<'a> Attempt<'a> {
                 _ => CauseKind::AckBeforeWork,
             });
         }
+        let starts_later = latest.is_none() && (self.usually_acks_first() || !self.work.is_empty());
+        starts_later.then_some(CauseKind::AckBeforeWork)
+    }
+
+    fn usually_acks_first(&self) -> bool {
         let usual = self.case.usual;
         let first_usual = usual.iter().find(|step| step.operation != Deliver);
-        let usually_acks_first =
-            first_usual.is_some_and(|step| step.is(Acknowledge)) && usual.iter().any(Step::is_work);
-        let starts_later = latest.is_none() && (usually_acks_first || !self.work.is_empty());
-        starts_later.then_some(CauseKind::AckBeforeWork)
+        first_usual.is_some_and(|step| step.is(Acknowledge)) && usual.iter().any(Step::is_work)
+    }
+
+    /// Refines `kind` if the ACK ends at a later event of the partition, which was finished. A nack
+    /// is not required, because a Pulsar client delays it and may never send it.
+    fn covered_by_later_ack(&self, kind: CauseKind) -> Option<LikelyCause> {
+        let case = self.case;
+        let ack_us = self.ack.first_us;
+        let covered = case.trace.all_steps().filter(|step| {
+            step.is(Acknowledge)
+                && step.process == *self.process
+                && step.first_us == ack_us
+                && case.trace.is_behind(&step.event, case.event)
+        });
+        let newest =
+            covered.reduce(
+                |newest, step| if is_newer(&step.event, &newest.event) { step } else { newest },
+            )?;
+        let period = self.delivery.first_us..ack_us;
+        let finish = case
+            .trace
+            .steps(&newest.event)
+            .iter()
+            .find(|step| case.changes_a_target(step) && period.contains(&step.first_us))?;
+        let is_passed_over = match kind {
+            CauseKind::AckBeforeWork | CauseKind::AckAfterError => !self.usually_acks_first(),
+            // Otherwise the service had given up before it went on.
+            CauseKind::DroppedAfterRetries => {
+                self.work.iter().any(|step| step.is_failure() && step.last_us > finish.first_us)
+            }
+            _ => false,
+        };
+        is_passed_over.then(|| case.cause(CauseKind::CoveredByLaterAck).related_to(finish))
     }
 
     /// The ACK was sent for the finished work of another partition, before this one had its turn.
@@ -209,6 +246,25 @@ impl<'a> Attempt<'a> {
         earlier.flat_map(Step::changes).find(|change| is_separate(&change.target))?;
         let is_one_store = case.has_target(TableKind::Database);
         Some(if is_one_store { CauseKind::SplitCommit } else { CauseKind::DualWrite })
+    }
+
+    /// A failed attempt committed a part of the usual rows, and a retry only asked the store.
+    fn marked_despite_error(&self) -> Option<CauseKind> {
+        let case = self.case;
+        let mark = case.steps.iter().rfind(|step| step.has_effect())?;
+        let is_mark = mark.uses_store()
+            && !case.changes_a_target(mark)
+            && mark.changes().iter().any(|change| count_effects(case.usual, &change.target) > 0);
+        let previous = case.steps.iter().rfind(|step| {
+            step.process == mark.process
+                && step.first_us < mark.first_us
+                && (step.is_failure() || step.is(Deliver) || step.has_effect())
+        })?;
+        let mut retry = self.work.iter().filter(|step| step.first_us > mark.first_us);
+        let asks_store = retry.clone().any(|step| step.is(Write));
+        let is_skipped = asks_store && retry.all(|step| step.uses_store() && !is_blocked(step));
+        let is_shown = is_mark && previous.is_failure() && is_skipped && self.is_responsible();
+        is_shown.then_some(CauseKind::MarkedDespiteError)
     }
 
     fn ignored_failure(&self) -> Option<CauseKind> {

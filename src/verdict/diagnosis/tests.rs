@@ -95,6 +95,38 @@ fn an_ack_for_another_partition_is_not_taken_for_acknowledging_first() {
 }
 
 #[test]
+fn an_ack_is_put_down_to_a_later_event_only_if_that_one_was_finished() {
+    let cases = [
+        ("a error-write 2, a commit 3 payments, a ack 23", Some(CoveredByLaterAck)),
+        ("a kill_before-write 2, a commit 3 payments, a ack 23, a killed", Some(CoveredByLaterAck)),
+        (
+            "a error-write 2, a commit 3 payments, a error-write 2, a ack 23",
+            Some(CoveredByLaterAck),
+        ),
+        (
+            "a error-write 2, a error-write 2, a commit 3 payments, a ack 23",
+            Some(DroppedAfterRetries),
+        ),
+        ("a error-write 2, a commit 3 payments, a ack 2, a ack 3", Some(AckAfterError)),
+        ("a error-write 2, a commit 4 payments, a ack 24", Some(AckAfterError)),
+        ("a kill_before-write 2, a ack 23, a commit 3 payments, a killed", Some(AckBeforeWork)),
+    ];
+    assert_causes(payments(0), ONE_COMMIT, &cases);
+}
+
+#[test]
+fn a_failed_attempt_that_commits_its_inbox_row_explains_a_skipped_retry() {
+    for (attempt, cause) in [
+        ("a error-write 2, a commit 2 inbox", Some(MarkedDespiteError)),
+        ("a error-write 2, a commit 2 errors", None),
+        ("a error-write 2, a deliver 2, a commit 2 inbox", None),
+    ] {
+        let items = format!("{attempt}, a deliver 2, a write 2, a commit 2, a ack 2");
+        assert_causes(payments(0), "a commit 2 inbox payments, a ack 2", &[(&items, cause)]);
+    }
+}
+
+#[test]
 fn a_new_group_is_not_blamed_for_an_early_ack() {
     let cases = [
         ("a new-group, a write 2, a killed, b deliver 3, b ack 23", Some(StartsAtEnd)),

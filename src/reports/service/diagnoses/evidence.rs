@@ -15,7 +15,7 @@ pub(super) fn describe(cause: &LikelyCause, symptom: Symptom) -> String {
     let mut sentences = Vec::new();
     for (index, steps) in turns.iter().enumerate() {
         let process = &steps[0].process;
-        let mut phrases = phrases(steps);
+        let mut phrases = phrases(steps, cause.kind);
         let is_last_turn = turns[index + 1..].iter().all(|later| later[0].process != *process);
         match cause.exits.get(process).filter(|_| is_last_turn) {
             Some(Exit::Signal(_)) => phrases.push(String::from("is killed")),
@@ -45,7 +45,7 @@ fn abridge(mut items: Vec<String>, limit: usize) -> Vec<String> {
 }
 
 /// Leaves out a step that another implies, such as the statements of a commit.
-fn phrases(steps: &[Step]) -> Vec<String> {
+fn phrases(steps: &[Step], kind: CauseKind) -> Vec<String> {
     let has_error = steps.iter().any(|step| matches!(step.status, Status::Failed(Some(_))));
     let is_applied = |step: &Step| matches!(step.status, Status::Applied(_));
     let mut phrases = Vec::new();
@@ -68,7 +68,15 @@ fn phrases(steps: &[Step]) -> Vec<String> {
         };
         if !is_implied {
             let is_counted = matches!(step.status, Status::Failed(_));
-            phrases.push((phrase(step), if is_counted { step.count } else { 1 }));
+            let is_indirect = kind == CauseKind::CoveredByLaterAck
+                && step.operation == Operation::Acknowledge
+                && step.status == Status::Seen;
+            let text = if is_indirect {
+                String::from("sends an ACK that covers it")
+            } else {
+                phrase(step)
+            };
+            phrases.push((text, if is_counted { step.count } else { 1 }));
         }
     }
     let runs = phrases.chunk_by(|(text, _), (next, _)| text == next);
@@ -108,6 +116,9 @@ fn related_event(cause: &LikelyCause) -> Option<String> {
     Some(match cause.kind {
         CauseKind::StartsAtEnd => format!("{process} never receives it, and starts at {event}."),
         CauseKind::SkippedWithDuplicates => format!("That ACK also covers the duplicate {event}."),
+        CauseKind::CoveredByLaterAck => {
+            format!("That ACK is for {event}, a later event that {process} had finished.")
+        }
         CauseKind::CursorSkipsRow => {
             format!("{process} publishes {event}, which began later and committed earlier.")
         }
