@@ -89,6 +89,11 @@ impl Step {
         Some(error.as_ref().map_or(ErrorKind::Other, |error| error.kind))
     }
 
+    /// An aborted transaction collects events, and each of its errors is counted for all of them.
+    pub(crate) fn has_shared_count(&self) -> bool {
+        self.error_kind() == Some(ErrorKind::Aborted)
+    }
+
     /// Whether work failed in a way that calls for a retry.
     pub(super) fn is_failure(&self) -> bool {
         self.is_work() && self.error_kind() == Some(ErrorKind::Other)

@@ -229,6 +229,8 @@ fn a_stall_names_its_first_event_and_the_last_error() {
         let stall = Stall::find(&trace, &[]);
         assert_eq!(stall.event.as_deref(), Some(EVENT), "{items}");
         assert_eq!(stall.cause(&trace).map(|cause| cause.kind), expected, "{items}");
+        let has_shared_count = stall.failure.as_ref().is_some_and(Step::has_shared_count);
+        assert_eq!(has_shared_count, expected == Some(MissingRollback), "{items}");
     }
     let mut stall = Stall::default();
     stall.read_log("ERROR old\nSQLException: closed\n\tat ErrorHandler.run\npolling\n");

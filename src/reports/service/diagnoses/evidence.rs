@@ -66,7 +66,9 @@ fn phrases(steps: &[Step], kind: CauseKind) -> Vec<String> {
             (Status::Unanswered, Operation::Call) => next.is_some_and(is_applied),
             _ => false,
         };
-        if !is_implied {
+        if step.has_shared_count() && step.count > 1 {
+            phrases.push((format!("{} repeatedly", phrase(step)), 1));
+        } else if !is_implied {
             let is_counted = matches!(step.status, Status::Failed(_));
             let is_indirect = kind == CauseKind::CoveredByLaterAck
                 && step.operation == Operation::Acknowledge
