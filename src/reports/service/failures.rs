@@ -86,12 +86,15 @@ impl ServiceRun<'_> {
         let diff =
             if is_about_rows { diff_lines(&changed_tables(&changes.tables)) } else { Vec::new() };
         let result = if diff.is_empty() { cell.reason.clone() } else { failed.describe_rows() };
+        let stall_cause =
+            failed.diagnosis.cause.as_ref().filter(|_| failed.diagnosis.symptom == Symptom::Stuck);
         Failure {
             scenario: self.scenario(cell),
             nearest_fault: wording::nearest_fault(cell, self.notes).map(ToString::to_string),
             result,
             diff,
             stall: stall.clone(),
+            stuck_event: stall_cause.map(|cause| cause.event.clone()),
             rerun: self.rerun(cell),
         }
     }

@@ -92,6 +92,9 @@ pub(crate) struct Failure {
     /// omits them.
     #[serde(skip)]
     pub stall: Vec<String>,
+    /// The event of a stall whose cause is known.
+    #[serde(skip)]
+    pub stuck_event: Option<String>,
     pub rerun: Rerun,
 }
 
@@ -156,6 +159,17 @@ impl ServiceResult {
             let failed = finding.failures().map(|failure| &failure.scenario);
             failed.chain(&finding.explains).any(|scenario| scenario.cell == cell_id)
         })
+    }
+}
+
+impl Failure {
+    /// The full result of a stall lists the backlog and suggests a longer timeout, which only helps
+    /// while the cause is unknown.
+    pub(crate) fn short_result(&self) -> String {
+        match &self.stuck_event {
+            Some(event) => format!("The service does not finish {event}."),
+            None => self.result.clone(),
+        }
     }
 }
 

@@ -81,12 +81,14 @@ impl Section {
     fn failure(&mut self, failure: &Failure) {
         self.scenario(&failure.scenario);
         self.limited_text("Stall", &failure.stall.join("\n"), MAX_RESULT_LINES);
+        // Otherwise the result is the cell's reason, which starts with the nearest fault.
+        if !failure.diff.is_empty() || failure.stuck_event.is_some() {
+            self.text("Fault", failure.nearest_fault.as_deref().unwrap_or_default());
+        }
         if failure.diff.is_empty() {
-            // This is the cell's reason, which starts with the nearest fault.
-            self.limited_text("Result", &failure.result, MAX_RESULT_LINES);
+            self.limited_text("Result", &failure.short_result(), MAX_RESULT_LINES);
             return;
         }
-        self.text("Fault", failure.nearest_fault.as_deref().unwrap_or_default());
         self.text("Result", &format!("{} (- without faults, + in this scenario)", failure.result));
         self.fields.push(("", Content::Diff(failure.diff.clone())));
     }

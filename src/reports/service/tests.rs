@@ -11,7 +11,7 @@ use crate::checks::{Finding, FindingResult};
 use crate::evidence::event::table::TableKind;
 use crate::names::{Cause, EvidenceSource};
 use crate::reports::console::Style;
-use crate::verdict::diagnosis::Diagnosis;
+use crate::verdict::diagnosis::{CauseKind, Diagnosis, LikelyCause};
 use crate::verdict::{FaultReport, Summary};
 
 const SCENARIOS: &[&str] = &[
@@ -192,6 +192,36 @@ fn value(column: &str, actual: &str, writes: Ordering) -> TableChanges {
 
 fn unchanged(name: &str) -> TableChanges {
     table(name, Ordering::Equal, Vec::new())
+}
+
+#[test]
+fn only_a_stall_with_a_cause_has_a_short_result() {
+    let mut run = Run::new();
+    run.fail_check("sigterm", "drained");
+    let cell = run.cell("sigterm").clone();
+    let cause = LikelyCause {
+        kind: CauseKind::MissingRollback,
+        event: String::from("e-0007"),
+        steps: Vec::new(),
+        exits: BTreeMap::new(),
+        targets: Vec::new(),
+        related: None,
+    };
+    let cases =
+        [(Some(cause), "The service does not finish e-0007."), (None, cell.reason.as_str())];
+    for (cause, expected) in cases {
+        let mut evidence = run.evidence(&cell);
+        evidence.diagnosis.as_mut().expect("a diagnosis").cause = cause;
+        let result = ServiceResult::new(&ServiceRun {
+            report: &run.report,
+            notes: &NotesByCell::new(),
+            facts: &run.facts,
+            scenarios: &[evidence],
+        });
+        let failure = &result.findings[0].example;
+        assert_eq!(failure.short_result(), expected);
+        assert_eq!(failure.result, cell.reason);
+    }
 }
 
 #[test]
