@@ -116,7 +116,7 @@ fn heading(badge: &Markup, headline: &str, other_scenarios: usize) -> Markup {
 
 pub(super) fn failure_fields(failure: &Failure) -> Markup {
     let result = html! {
-        (prose(&failure.result))
+        (prose(&failure.short_result()))
         @if !failure.diff.is_empty() {
             " " small { "(- without faults, + in this scenario)" }
             pre.diff {
