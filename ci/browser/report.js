@@ -8,7 +8,7 @@ import { pathToFileURL } from "node:url";
 
 import { launch } from "puppeteer-core";
 
-import { checkServicePage, isServicePage } from "./service.js";
+import { checkServicePage, isServicePage } from "./service.test.js";
 
 const axe = readFileSync(createRequire(import.meta.url).resolve("axe-core/axe.min.js"), "utf8");
 const LOOKS = [

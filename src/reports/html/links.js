@@ -1,10 +1,12 @@
 // Opens the section that a link leads to. The page also works without scripts.
-/* global addEventListener, document, location */
+/* global addEventListener, document, HTMLDetailsElement, location */
 "use strict";
-const open = () => {
+const openTarget = () => {
   const target = document.getElementById(decodeURIComponent(location.hash.slice(1)));
-  for (let at = target; at; at = at.parentElement) if (at.tagName === "DETAILS") at.open = true;
+  for (let element = target; element; element = element.parentElement) {
+    if (element instanceof HTMLDetailsElement) element.open = true;
+  }
   if (target) target.scrollIntoView();
 };
-addEventListener("hashchange", open);
-open();
+addEventListener("hashchange", openTarget);
+openTarget();
