@@ -140,6 +140,13 @@ fn still_applies(context: &UnitContext, fault: &InteractionFault, request: &Requ
             let is_spared = fault.then == Some(Interruption::Rebalance) && !is_same_process;
             is_held && is_same_kind && is_retry && !is_spared
         }
+        // A client can time out before the kill, and its retry would then complete the work. Other
+        // events may overtake the request, except on a producer's one connection.
+        Action::KillBefore => {
+            let is_any_publish = fault.at.operation == Operation::Publish
+                && (fault.without_id || fault.event.is_none());
+            is_held && is_same_kind && is_same_process && (names_event || is_any_publish)
+        }
         Action::Outage => is_held && shares_outage(&fault.at, &request.interaction),
         Action::Join => {
             let keeps_busy = is_same_kind && is_same_process && !is_held;
