@@ -73,10 +73,11 @@ impl Discovery {
 
     /// They stay outputs, so that units do not share them. Returns whether any is newly ignored.
     fn ignore_batch_outputs(&self, service: &mut Service) -> bool {
-        let mut topics = self.rules.batch_outputs(&self.ordinary_usage);
-        topics.retain(|topic| !service.state.ignore.contains(topic));
-        service.state.ignore.extend(topics.iter().cloned());
-        !topics.is_empty()
+        let topics = self.rules.batch_outputs(&self.ordinary_usage);
+        let mut selectors = Vec::from_iter(topics.iter().map(|topic| format!("topic {topic}")));
+        selectors.retain(|selector| !service.state.ignore.contains(selector));
+        service.state.ignore.extend(selectors.iter().cloned());
+        !selectors.is_empty()
     }
 
     /// Learns from the units of the latest stage. Returns whether `service` has new settings.
