@@ -21,6 +21,7 @@ pub(super) mod sections;
 #[cfg(test)]
 mod tests;
 
+#[cfg(feature = "servers")]
 pub(crate) use self::discovered::Discovered;
 use self::evidence::ScenarioEvidence;
 use self::facts::ServiceFacts;
