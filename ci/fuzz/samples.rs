@@ -7,6 +7,7 @@ mod encoding;
 #[allow(dead_code)]
 #[path = "../../src/cli/try_command/export/mod.rs"]
 mod export;
+mod harness;
 #[allow(dead_code)]
 #[path = "../../src/suite/definition/template.rs"]
 mod template;
@@ -20,13 +21,10 @@ mod suite {
 }
 
 use std::process::ExitCode;
-use std::time::{Duration, Instant};
 
-use chance::{Rng, peak_rss_kb};
+use chance::Rng;
 use export::Format;
 use export::event_id::{IdLocation, replace_ids};
-
-const MAX_RSS_KB: u64 = 200 * 1024;
 
 const FILES: [&[u8]; 8] = [
     b"----- got message -----\nkey:[k], properties:[id=1, b=2], content:{\"id\":1}\n",
@@ -55,25 +53,7 @@ const FORMATS: [Format; 11] = [
 const LOCATIONS: [&str; 5] = ["id", "a.1.id", "key", "key:id", "header:id"];
 
 fn main() -> ExitCode {
-    let numbers: Result<Vec<u64>, _> = std::env::args().skip(1).map(|text| text.parse()).collect();
-    let Ok(&[seed, inputs, seconds]) = numbers.as_deref() else {
-        eprintln!("usage: samples SEED INPUTS SECONDS");
-        return ExitCode::from(2);
-    };
-    let started = Instant::now();
-    let mut tried = 0_u64;
-    let mut failures = 0_u64;
-    while tried < inputs && started.elapsed() < Duration::from_secs(seconds) {
-        if std::panic::catch_unwind(|| check_input(&mut Rng::new(seed, tried))).is_err() {
-            eprintln!("input {tried} of seed {seed}: a panic, see above");
-            failures += 1;
-        }
-        tried += 1;
-    }
-    let peak_kb = peak_rss_kb().unwrap_or(u64::MAX);
-    println!("seed {seed}: {tried} inputs, {failures} failures, peak memory {} MB", peak_kb / 1024);
-    let has_passed = failures == 0 && tried > 0 && peak_kb <= MAX_RSS_KB;
-    if has_passed { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+    harness::run("samples", check_input)
 }
 
 fn check_input(rng: &mut Rng) {

@@ -7,6 +7,7 @@ mod chance;
 mod codec;
 #[path = "../../src/names/encoding.rs"]
 mod encoding;
+mod harness;
 
 /// The paths under which `codec` finds these in the library. `suites.rs` fuzzes the YAML parser.
 mod names {
@@ -23,13 +24,11 @@ mod suite {
 use std::fs;
 use std::path::Path;
 use std::process::ExitCode;
-use std::time::{Duration, Instant};
 
-use chance::{Rng, peak_rss_kb};
+use chance::Rng;
 use codec::MessageSchema;
 use codec::annotation::Annotation;
 
-const MAX_RSS_KB: u64 = 200 * 1024;
 const MESSAGES_PER_INPUT: usize = 30;
 
 const ORDER_AVSC: &str = r#"/* An order. */ {"type": "record", "name": "shop.Order", "fields": [
@@ -71,29 +70,10 @@ impl Project {
 }
 
 fn main() -> ExitCode {
-    let numbers: Result<Vec<u64>, _> = std::env::args().skip(1).map(|text| text.parse()).collect();
-    let Ok(&[seed, inputs, seconds]) = numbers.as_deref() else {
-        eprintln!("usage: schemas SEED INPUTS SECONDS");
-        return ExitCode::from(2);
-    };
     let temporary = tempfile::tempdir().expect("a directory");
     let dir = temporary.path();
     let projects = projects(dir);
-    let started = Instant::now();
-    let mut tried = 0_u64;
-    let mut failures = 0_u64;
-    while tried < inputs && started.elapsed() < Duration::from_secs(seconds) {
-        let check = || check_input(&mut Rng::new(seed, tried), &projects, dir);
-        if std::panic::catch_unwind(check).is_err() {
-            eprintln!("input {tried} of seed {seed}: a panic, see above");
-            failures += 1;
-        }
-        tried += 1;
-    }
-    let peak_kb = peak_rss_kb().unwrap_or(u64::MAX);
-    println!("seed {seed}: {tried} inputs, {failures} failures, peak memory {} MB", peak_kb / 1024);
-    let has_passed = failures == 0 && tried > 0 && peak_kb <= MAX_RSS_KB;
-    if has_passed { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+    harness::run("schemas", |rng| check_input(rng, &projects, dir))
 }
 
 /// Each comes with the bytes of its message.
