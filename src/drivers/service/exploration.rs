@@ -63,7 +63,7 @@ fn cell_of<'a>(plan: &'a Plan, scenario_id: &str) -> Option<&'a Cell> {
     plan.cells.iter().find(|cell| cell.scenario == format!("try/{scenario_id}"))
 }
 
-fn unit_of<'a>(plan: &'a Plan, id: &str) -> Option<&'a Unit> {
+pub(super) fn unit_of<'a>(plan: &'a Plan, id: &str) -> Option<&'a Unit> {
     plan.units.iter().find(|unit| unit.id == id)
 }
 

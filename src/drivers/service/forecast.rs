@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 
 use super::ServiceTest;
+use super::exploration::unit_of;
 use super::selection::{Choice, Entry};
 use crate::names::interaction::Operation;
 use crate::plan::{Cell, Plan, Unit};
@@ -40,10 +41,6 @@ impl ServiceTest {
         units.extend(subjects_in(draft).into_iter().filter(names_no_object));
         units
     }
-}
-
-fn unit_of<'a>(plan: &'a Plan, id: &str) -> Option<&'a Unit> {
-    plan.units.iter().find(|unit| unit.id == id)
 }
 
 fn has_same_setup(unit: &Unit, reference: &Unit) -> bool {
