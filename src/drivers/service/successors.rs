@@ -26,7 +26,7 @@ fn stems(name: &str) -> impl Iterator<Item = &str> {
 pub(super) fn successors<'a>(lost: &str, candidates: &'a [Candidate]) -> Vec<&'a Candidate> {
     let has_stem = |candidate: &Candidate, stem: &str| {
         candidate.released_id.as_deref().is_some_and(|id| without_number(id) == stem)
-            || stems(&candidate.name).any(|own| own == stem) && names::has_disruption(stem)
+            || stems(&candidate.name).any(|prefix| prefix == stem) && names::has_disruption(stem)
     };
     let with_stem = |stem| Vec::from_iter(candidates.iter().filter(|one| has_stem(one, stem)));
     let mut found = stems(lost).map(with_stem).find(|found| !found.is_empty()).unwrap_or_default();

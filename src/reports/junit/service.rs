@@ -32,8 +32,8 @@ pub(super) fn description(diagnostics: &Diagnostics, cell: &CellReport) -> Optio
     let mut sections = Vec::new();
     if let Some(finding) = result.finding_of(&cell.id) {
         sections.push(result.finding_section(finding, Detail::Full));
-        let own = finding.also_in.iter().find(|failure| failure.scenario.cell == cell.id);
-        sections.extend(own.map(|failure| failure.section()));
+        let cell_failure = finding.also_in.iter().find(|failure| failure.scenario.cell == cell.id);
+        sections.extend(cell_failure.map(|failure| failure.section()));
     }
     for risk in &result.risks {
         if risk.also_in.iter().chain([&risk.scenario]).any(|scenario| scenario.cell == cell.id) {

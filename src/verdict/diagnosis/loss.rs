@@ -105,7 +105,7 @@ fn skipped_by_cursor(case: &Case<'_>) -> Option<LikelyCause> {
             && step.first_us < commit_us
             && period(steps).is_some_and(|(other_begin_us, _)| other_begin_us > begin_us)
             && !steps.iter().any(|other| other.is(Deliver) && other.process == step.process)
-            && case.steps.iter().all(|own| own.process != step.process)
+            && case.steps.iter().all(|event_step| event_step.process != step.process)
             && case.trace.exit(&step.process).is_none()
     })?;
     Some(case.cause(CauseKind::CursorSkipsRow).related_to(publish))

@@ -27,12 +27,14 @@ fn is_covered(context: &UnitContext, topic: &str) -> bool {
 
 /// Whether the scenario covers each topic of the service, and no other unit would share a group.
 pub(in crate::run) fn uses_only_own_names(context: &UnitContext) -> bool {
-    let is_own_group = |group: &String| context.names.destinations.values().any(|own| own == group);
+    let is_own_group =
+        |group: &String| context.names.destinations.values().any(|name| name == group);
     let reads_own = reads(context).iter().all(|read| {
         is_covered(context, &read.topic) && read.group.as_ref().is_none_or(is_own_group)
     });
     // These get initial offsets, for the groups that the fault-free runs show.
-    let mut further_topics = context.unit.programs().flat_map(|own| own.topics.iter().skip(1));
+    let mut further_topics =
+        context.unit.programs().flat_map(|program| program.topics.iter().skip(1));
     reads_own
         && writes(context).iter().all(|write| is_covered(context, &write.topic))
         && !further_topics.any(|topic| purpose_of(topic) == Some(Purpose::Retries))
