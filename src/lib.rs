@@ -102,6 +102,9 @@ pub mod workers;
 pub mod effects;
 
 #[doc(hidden)]
+pub mod stores;
+
+#[doc(hidden)]
 pub mod faults;
 
 #[cfg(feature = "servers")]

@@ -10,6 +10,7 @@ mod forwarding;
 pub(crate) mod incoming;
 mod late_delivery;
 pub(crate) mod login;
+pub(crate) mod transport;
 mod unit_connections;
 
 use std::net::{Ipv4Addr, SocketAddr};

@@ -5,6 +5,7 @@
 pub(crate) mod catalog;
 mod classify;
 pub(crate) mod compression;
+mod dissector;
 mod error;
 mod event_filter;
 mod event_index;
@@ -20,11 +21,12 @@ pub(crate) mod publish;
 pub(crate) mod pulsar;
 pub(crate) mod refusal;
 
-use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 pub(crate) use classify::{is_acknowledgment, is_delivery};
 pub use classify::{is_background, response_kind_for};
+pub(crate) use dissector::{Dissector, FrameLength, ParsedFrame, Rewrite, is_tls_handshake};
 pub use error::BrokerError;
 pub(crate) use error::ErrorInjection;
 use error::Failure;
@@ -32,10 +34,11 @@ use error::Failure;
 pub(crate) use error::possible_error;
 pub(crate) use event_filter::EventFrameFilter;
 pub use event_index::EventIndex;
-use operation::{InterceptedFrame, Meaning};
+use operation::InterceptedFrame;
 pub use postgres::SqlError;
 #[cfg(feature = "servers")]
 pub(crate) use postgres::changes_schema;
+pub(crate) use postgres::event_ids::find_events;
 pub use pulsar::batch;
 #[cfg(feature = "servers")]
 pub(crate) use pulsar::protobuf;
@@ -102,98 +105,6 @@ pub struct FrameTooLong {
     pub length: usize,
 }
 
-enum FrameLength {
-    NeedsMoreBytes,
-    /// Includes the length prefix.
-    Bytes(usize),
-    /// There are no more frames, in either direction.
-    Encrypted,
-}
-
-#[derive(Debug, Default)]
-struct ParsedFrame {
-    kind: String,
-    id: Option<u64>,
-    /// A message without an event id is an empty string.
-    events: Vec<String>,
-    resources: Vec<Resource>,
-    meaning: Meaning,
-}
-
-impl ParsedFrame {
-    fn of_kind(kind: &str) -> Self {
-        Self { kind: kind.to_owned(), ..Self::default() }
-    }
-
-    fn into_frame(mut self, bytes: &[u8]) -> InterceptedFrame {
-        self.events.retain(|event| !event.is_empty());
-        // Remove duplicates, except in a delivery: two copies in one fetch are two deliveries.
-        if self.events.len() > 1 && !is_delivery(&self.kind) {
-            let mut seen = HashSet::with_capacity(self.events.len());
-            let is_first: Vec<bool> = self.events.iter().map(|event| seen.insert(event)).collect();
-            let mut is_first = is_first.into_iter();
-            self.events.retain(|_| is_first.next() == Some(true));
-        }
-        let frame =
-            Frame { kind: self.kind, id: self.id, events: self.events, bytes: bytes.to_vec() };
-        InterceptedFrame { frame, meaning: self.meaning }
-    }
-}
-
-/// A change to a server's response, which hides that the proxy has replaced its request.
-enum Rewrite {
-    Replace(Vec<u8>),
-    Hide,
-}
-
-/// Parses one protocol on one connection, in bounded memory.
-trait Dissector: Send {
-    /// The length of the frame that starts at `bytes`. The default reads the four-byte prefix that
-    /// Kafka and Pulsar use.
-    fn frame_length(&self, _direction: Direction, mut bytes: &[u8]) -> FrameLength {
-        if is_tls_handshake(bytes) {
-            return FrameLength::Encrypted;
-        }
-        match primitives::take_length(&mut bytes) {
-            Some(length) => FrameLength::Bytes(length.saturating_add(4)),
-            None => FrameLength::NeedsMoreBytes,
-        }
-    }
-
-    /// The kind that `parse` will return, if the start of the frame is enough to know it.
-    fn peek_kind(&self, _direction: Direction, _frame_start: &[u8]) -> Option<String> {
-        None
-    }
-
-    /// Describes an error response before it is parsed, with the events of the failed request.
-    fn error_summary(&self, _response: &[u8]) -> Option<FrameSummary> {
-        None
-    }
-
-    /// Parses a complete frame. Returns `None` if it is malformed or unknown.
-    fn parse(
-        &mut self,
-        direction: Direction,
-        frame: &[u8],
-        index: &mut EventIndex,
-    ) -> Option<ParsedFrame>;
-
-    /// See `ConnectionParser::success_response`.
-    fn success_response(&self, _request: &[u8]) -> Option<Vec<u8>> {
-        None
-    }
-
-    /// See `ConnectionParser::inject_sql_error`.
-    fn inject_sql_error(&mut self, _request: &Frame, _error: SqlError) -> Option<Vec<u8>> {
-        None
-    }
-
-    /// Sees each complete response before `parse`, and may change it after `inject_sql_error`.
-    fn rewrite_response(&mut self, _response: &[u8]) -> Option<Rewrite> {
-        None
-    }
-}
-
 /// Every frame kind that a suite can name for this server.
 pub fn frame_kinds(server: ServerKind) -> Vec<String> {
     match server {
@@ -221,7 +132,8 @@ enum ParserState {
 
 /// Splits both directions of one connection into frames. Input may be split at any byte.
 pub struct ConnectionParser {
-    server: ServerKind,
+    /// `None` for a store of a Compose project.
+    server: Option<ServerKind>,
     dissector: Box<dyn Dissector>,
     /// Frames of these kinds are not forwarded until the caller has seen them.
     held_kinds: BTreeSet<String>,
@@ -255,10 +167,14 @@ impl ConnectionParser {
             ServerKind::Pulsar => Box::<pulsar::PulsarDissector>::default(),
             ServerKind::Postgres => Box::<postgres::PostgresDissector>::default(),
         };
+        Self { server: Some(server), held_kinds, ..Self::for_store(dissector) }
+    }
+
+    pub(crate) fn for_store(dissector: Box<dyn Dissector>) -> Self {
         Self {
-            server,
+            server: None,
             dissector,
-            held_kinds,
+            held_kinds: BTreeSet::new(),
             buffers: Default::default(),
             summaries: Vec::new(),
             resources: Vec::new(),
@@ -325,7 +241,7 @@ impl ConnectionParser {
             };
             let frame = replacement.as_deref().unwrap_or(frame);
             let mut parsed = self.parse(direction, frame, index);
-            if replacement.is_some() && self.server == ServerKind::Postgres {
+            if replacement.is_some() && self.server == Some(ServerKind::Postgres) {
                 parsed.id = Some(SqlError::RESPONSE_ID);
             }
             self.resources.append(&mut parsed.resources);
@@ -375,7 +291,7 @@ impl ConnectionParser {
     /// Fakes the server's success response to a request that it will never receive. The response is
     /// empty if the client expects none, and `None` if the request is not supported.
     pub fn success_response(&self, request: &Frame) -> Option<Vec<u8>> {
-        if !fakeable_kinds(self.server).contains(&request.kind) {
+        if !fakeable_kinds(self.server?).contains(&request.kind) {
             return None;
         }
         self.dissector.success_response(&request.bytes)
@@ -409,6 +325,10 @@ impl ConnectionParser {
     /// Makes a statement or a commit fail. Returns the request to send in its place.
     pub(crate) fn inject_sql_error(&mut self, request: &Frame, error: SqlError) -> Option<Vec<u8>> {
         self.dissector.inject_sql_error(request, error)
+    }
+
+    pub(crate) fn has_open_work(&self) -> bool {
+        self.state == ParserState::Parsing && self.dissector.has_open_work()
     }
 
     /// From now on, frames of this kind are not forwarded until the caller has seen them.
@@ -457,11 +377,6 @@ impl ConnectionParser {
         };
         parsed.unwrap_or_else(|| ParsedFrame::of_kind(UNKNOWN_KIND))
     }
-}
-
-/// No valid frame length starts with these bytes.
-fn is_tls_handshake(bytes: &[u8]) -> bool {
-    bytes.starts_with(&[0x16, 0x03])
 }
 
 #[cfg(not(test))]

@@ -59,6 +59,18 @@ pub(crate) struct Meaning {
     pub names: Vec<NameUse>,
     /// The query that it runs.
     pub sql: Option<SqlText>,
+    /// A store's request as one line without values, such as `INCRBY units:* ?`.
+    pub statement: Option<String>,
+    /// Set in a store's response, for the events of its frame.
+    pub setback: Option<Setback>,
+}
+
+/// How a store reports that work has not taken effect.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Setback {
+    RolledBack,
+    /// Its code, such as `40001` or `READONLY`. The message could quote values.
+    Error(String),
 }
 
 /// A frame that waits for the proxy's decision.
@@ -69,12 +81,12 @@ pub(crate) struct InterceptedFrame {
 }
 
 impl FrameOperation {
-    pub(super) fn new(operation: Operation, side: Side, events: &[String]) -> Self {
+    pub(crate) fn new(operation: Operation, side: Side, events: &[String]) -> Self {
         let events = events.to_vec();
         Self { operation, side, object: String::new(), method: String::new(), events }
     }
 
-    pub(super) fn into_response(self) -> Self {
+    pub(crate) fn into_response(self) -> Self {
         Self { side: Side::Response, ..self }
     }
 }

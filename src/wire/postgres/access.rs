@@ -25,10 +25,10 @@ const SESSION_FUNCTIONS: [&str; 7] = [
 
 /// A statement that reads or writes a table, or calls a function.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Access {
-    operation: Operation,
-    command: String,
-    table: String,
+pub(crate) struct Access {
+    pub operation: Operation,
+    pub command: String,
+    pub table: String,
 }
 
 impl Access {
@@ -90,7 +90,7 @@ fn name_at(mut tokens: &[&[u8]]) -> Option<String> {
 
 /// The accesses of the open transaction.
 #[derive(Debug, Default)]
-pub(super) struct Transaction {
+pub(crate) struct Transaction {
     first_read: Option<String>,
     first_write: Option<String>,
     /// For each table, the events whose first write went to it. A commit is named by event, so
@@ -101,7 +101,7 @@ pub(super) struct Transaction {
 
 impl Transaction {
     /// Notes a statement for these events, and returns its operation.
-    pub(super) fn run(&mut self, access: &Access, events: &[String]) -> FrameOperation {
+    pub(crate) fn run(&mut self, access: &Access, events: &[String]) -> FrameOperation {
         if access.operation == Operation::Write {
             self.note_write(&access.table, events);
         } else {
@@ -129,7 +129,7 @@ impl Transaction {
     }
 
     /// The operations of its commit. A transaction without a write or an event has no name.
-    pub(super) fn commit(mut self, events: &[String]) -> Vec<FrameOperation> {
+    pub(crate) fn commit(mut self, events: &[String]) -> Vec<FrameOperation> {
         if self.events_by_table.is_empty() {
             // A query can write through a function.
             let read = self.first_read.filter(|_| !events.is_empty());

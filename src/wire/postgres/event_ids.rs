@@ -22,7 +22,7 @@ static ENCODINGS: LazyLock<Regex> = LazyLock::new(|| {
 });
 
 /// The ids of the events that these bytes mention, in order of appearance.
-pub(super) fn find_events(bytes: &[u8]) -> impl Iterator<Item = String> {
+pub(crate) fn find_events(bytes: &[u8]) -> impl Iterator<Item = String> {
     ENCODINGS.captures_iter(bytes).filter_map(|captures| decode(bytes, &captures))
 }
 

@@ -1,9 +1,9 @@
 //! Parses version 3 of PostgreSQL's protocol. A message starts with a type byte and a length,
 //! except during start-up, when the client's messages have no type byte.
 
-mod access;
+pub(crate) mod access;
 mod error;
-mod event_ids;
+pub(super) mod event_ids;
 mod session;
 mod sql;
 pub(crate) mod startup;

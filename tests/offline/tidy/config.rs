@@ -21,6 +21,7 @@ pub const LAYERS: &[&str] = &[
     "brokers",
     "workers",
     "effects",
+    "stores",
     "faults",
     "run",
     "drivers",
@@ -31,8 +32,18 @@ pub const LAYERS: &[&str] = &[
 ];
 
 /// Modules that control servers or processes. No pure module may reach them.
-pub const LIVE: &[&str] =
-    &["env", "process", "containers", "proxy", "brokers", "workers", "effects", "faults", "run"];
+pub const LIVE: &[&str] = &[
+    "env",
+    "process",
+    "containers",
+    "proxy",
+    "brokers",
+    "workers",
+    "effects",
+    "stores",
+    "faults",
+    "run",
+];
 
 /// Modules whose output depends only on their input, so that a saved run can be judged again.
 pub const PURE: &[&str] = &[

@@ -1,0 +1,43 @@
+//! The protocols of a Compose project's own servers, such as MySQL or Redis. Each is one folder,
+//! with a dissector, error responses and a reader of the server's state.
+#![cfg_attr(not(feature = "servers"), allow(dead_code))]
+
+pub(crate) mod opaque;
+#[cfg(feature = "servers")]
+mod server;
+
+#[cfg(feature = "servers")]
+pub(crate) use self::server::{Store, StoreServer};
+use crate::wire::{ConnectionParser, Direction, Dissector};
+
+/// A connection in any other protocol is [`opaque`].
+pub(crate) const PROTOCOLS: &[&dyn StoreProtocol] = &[];
+
+pub(crate) trait StoreProtocol: Sync {
+    /// In lower case, such as `mysql`. The names of its traffic captures start with it.
+    fn name(&self) -> &'static str;
+
+    /// Words in the names of its servers' images, such as `mariadb`.
+    fn images(&self) -> &'static [&'static str];
+
+    fn default_port(&self) -> u16;
+
+    /// Whether a connection has this protocol, from the first read of the side that speaks first.
+    fn recognises(&self, direction: Direction, first_bytes: &[u8]) -> bool;
+
+    /// Parses an unencrypted connection from its first byte.
+    fn dissector(&self) -> Box<dyn Dissector>;
+
+    /// Is called once for each server of a unit, and does not connect yet.
+    #[cfg(feature = "servers")]
+    fn attach(&self, server: StoreServer) -> std::sync::Arc<dyn Store>;
+}
+
+/// The parser for one connection, by the name of its protocol. It is public for the fuzzer.
+pub fn parser(protocol: &str) -> Option<ConnectionParser> {
+    let dissector: Box<dyn Dissector> = match protocol {
+        opaque::NAME => Box::<opaque::OpaqueDissector>::default(),
+        name => PROTOCOLS.iter().find(|known| known.name() == name)?.dissector(),
+    };
+    Some(ConnectionParser::for_store(dissector))
+}
