@@ -11,10 +11,12 @@ use serde_json::Value;
 use super::formats::parse_exactly;
 use super::{EffectSource, rows};
 use crate::checks::state::StateSpec;
+use crate::checks::state::sources::store_alias;
 use crate::env::EnvError;
 use crate::evidence::event::table::{Row, Table, TableKind};
 use crate::evidence::secrets::digest;
 use crate::plan::Unit;
+use crate::suite::compose::containers_in;
 use crate::wait;
 
 /// Where the errors of these commands say that they happened.
@@ -155,7 +157,9 @@ impl<'a> ProbedStores<'a> {
 
     async fn read_once(&self, probe: &Probe<'_>, check: &StateSpec) -> Result<Table, CommandError> {
         let output = self.commands.run_store_command(probe.worker, probe.command).await?;
-        parse_table(probe.name, &output, check).map_err(CommandError::Unusable)
+        let mut table = parse_table(probe.name, &output, check).map_err(CommandError::Unusable)?;
+        table.aliases.extend(containers_in(probe.command).into_iter().map(store_alias));
+        Ok(table)
     }
 }
 

@@ -17,6 +17,9 @@ pub(crate) struct Interaction {
     pub worker: String,
     /// The server that gets the request.
     pub dependency: Dependency,
+    /// The Compose service, for `tcp` and for a `database` other than PostgreSQL.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub server: String,
     /// What the request does.
     pub operation: Operation,
     /// The table, topic or HTTP endpoint. For a database commit, the first table that the
@@ -36,10 +39,21 @@ pub(crate) struct Interaction {
 pub(crate) enum Dependency {
     /// Kafka or Pulsar.
     Broker,
-    /// PostgreSQL.
+    /// PostgreSQL, or the MySQL, MariaDB, Redis or Valkey that `server` names.
     Database,
     /// One of the program's `http` endpoints.
     Http,
+    /// A Compose service with any other protocol.
+    Tcp,
+}
+
+/// The objects and methods of [`Dependency::Tcp`].
+pub(crate) mod tcp {
+    /// The object of a request that contains an event id.
+    pub(crate) const WITH_ID: &str = "event";
+    pub(crate) const WITHOUT_ID: &str = "other";
+    pub(crate) const HTTP: &str = "HTTP";
+    pub(crate) const UNKNOWN_METHOD: &str = "request";
 }
 
 /// What a request does, whatever its protocol.
@@ -61,7 +75,7 @@ pub(crate) enum Operation {
     Write,
     /// The commit of a database or Kafka transaction, including an implicit one.
     Commit,
-    /// An HTTP request with an effect.
+    /// An HTTP request with an effect, or a `tcp` request that may have one.
     Call,
 }
 
@@ -69,7 +83,19 @@ impl Interaction {
     /// Stands for every object and method.
     pub(crate) fn any(worker: &str, dependency: Dependency, operation: Operation) -> Self {
         let worker = worker.to_owned();
-        Self { worker, dependency, operation, object: String::new(), method: String::new() }
+        Self {
+            worker,
+            dependency,
+            server: String::new(),
+            operation,
+            object: String::new(),
+            method: String::new(),
+        }
+    }
+
+    /// Whether it goes to a server that the Compose project runs.
+    pub(crate) fn is_with_store(&self) -> bool {
+        !self.server.is_empty()
     }
 
     /// Whether an observed interaction is this one. An empty object or method matches any.
@@ -77,6 +103,7 @@ impl Interaction {
         let agrees = |wanted: &str, seen: &str| wanted.is_empty() || wanted == seen;
         self.worker == observed.worker
             && self.dependency == observed.dependency
+            && self.server == observed.server
             && self.operation == observed.operation
             && agrees(&self.object, &observed.object)
             && agrees(&self.method, &observed.method)
@@ -86,6 +113,14 @@ impl Interaction {
 /// Names the request without its worker, as in `INSERT payments` or `the publish to orders`.
 impl fmt::Display for Interaction {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.dependency == Dependency::Tcp {
+            let request = match self.method.as_str() {
+                "" | tcp::UNKNOWN_METHOD => String::from("request"),
+                method => format!("{method} request"),
+            };
+            let remark = if self.object == tcp::WITHOUT_ID { " without an event id" } else { "" };
+            return write!(f, "the {request} to {}{remark}", self.server);
+        }
         let (noun, preposition) = match (self.operation, self.dependency) {
             (Operation::Deliver, _) => ("the delivery", "from"),
             (Operation::Acknowledge, _) => ("the ACK", "for"),
@@ -101,7 +136,8 @@ impl fmt::Display for Interaction {
             ("", object) => write!(f, "{noun} {preposition} {object}"),
             (method, "") => f.write_str(method),
             (method, object) => write!(f, "{method} {object}"),
-        }
+        }?;
+        if self.is_with_store() { write!(f, " in {}", self.server) } else { Ok(()) }
     }
 }
 
@@ -111,7 +147,7 @@ impl Dependency {
         match self {
             Self::Broker => &[Deliver, Acknowledge, Publish, Commit],
             Self::Database => &[Read, Write, Commit],
-            Self::Http => &[Read, Call],
+            Self::Http | Self::Tcp => &[Read, Call],
         }
     }
 }

@@ -143,15 +143,14 @@ fn connected_sockets(process: &Path, filter: &str) -> impl Iterator<Item = (u64,
     })
 }
 
-/// Whether any socket in the network namespace of a process listens on this port.
+/// The addresses of the listening sockets in the network namespace of a process.
 #[cfg(feature = "servers")]
-pub(crate) fn is_port_open_beside(process: &Path, port: u16) -> bool {
-    let is_listener = |line: &str| {
+pub(crate) fn listeners_beside(process: &Path) -> Vec<SocketAddr> {
+    let address = |line: &str| {
         let fields: Vec<&str> = line.split_whitespace().collect();
-        fields.get(3) == Some(&LISTEN)
-            && parse_address(fields[1]).is_some_and(|local| local.port() == port)
+        (fields.get(3) == Some(&LISTEN)).then(|| parse_address(fields[1]))?
     };
-    read_tables(process).any(|table| table.lines().any(is_listener))
+    read_tables(process).collect::<String>().lines().filter_map(address).collect()
 }
 
 /// The TCP ports of the runner's network on which a process listens.

@@ -1,14 +1,13 @@
 //! Captures a connection's traffic in a text file, if `ACKPROOF_WIRE` names a directory.
 //! Each read is one line of hexadecimal, prefixed with `>` (to the server) or `<` (to the worker).
 
-use std::fmt::Write as _;
+use std::fmt::{Display, Write as _};
 use std::fs::File;
 use std::io::Write as _;
 use std::path::PathBuf;
 use std::sync::Mutex;
 
 use super::lock;
-use crate::names::ServerKind;
 use crate::wire::Direction;
 
 /// The environment variable that names the directory for traffic captures.
@@ -20,12 +19,12 @@ pub(super) struct TrafficCapture(Mutex<File>);
 
 impl TrafficCapture {
     pub fn create_if_enabled(
-        server: ServerKind,
+        protocol: impl Display,
         proxy_port: u16,
         connection_number: u64,
     ) -> Option<Self> {
         let directory = std::env::var_os(CAPTURE_DIR_VAR).filter(|value| !value.is_empty())?;
-        let file_name = format!("{server}-{proxy_port}-{connection_number:04}.wire");
+        let file_name = format!("{protocol}-{proxy_port}-{connection_number:04}.wire");
         let path = PathBuf::from(directory).join(file_name);
         match File::create(&path) {
             Ok(file) => Some(Self(Mutex::new(file))),

@@ -6,13 +6,13 @@
 use std::collections::BTreeMap;
 use std::future::pending;
 use std::io::{Error, ErrorKind, Result};
-use std::sync::Mutex;
+use std::pin::Pin;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
+use std::task::{Context, Poll, Waker};
 use std::time::{Duration, Instant};
 
-use tokio::io::{AsyncWriteExt, copy, sink};
-use tokio::net::TcpStream;
-use tokio::net::tcp::{ReadHalf, WriteHalf};
+use tokio::io::{AsyncWrite, AsyncWriteExt, copy, sink, split};
 use tokio::sync::Mutex as AsyncMutex;
 
 use super::action::FrameInjection;
@@ -20,6 +20,7 @@ use super::capture::TrafficCapture;
 use super::late_delivery::LateRequest;
 use super::lock;
 use super::login::LoginFilter;
+use super::transport::Transport;
 use super::unit_connections::{ConnectionControl, NetworkCondition, RateLimit};
 use crate::wait;
 use crate::wire::operation::InterceptedFrame;
@@ -27,6 +28,10 @@ use crate::wire::refusal::ClosedProducer;
 use crate::wire::{ConnectionParser, Direction, Frame};
 
 pub(super) const BUFFER_BYTES: usize = 64 * 1024;
+
+type ReadHalf<'a> = tokio::io::ReadHalf<&'a mut Box<dyn Transport>>;
+type WriteHalf<'a> = tokio::io::WriteHalf<&'a mut Box<dyn Transport>>;
+pub(super) type SharedParser = Arc<Mutex<ConnectionParser>>;
 
 /// The state that both directions of a connection share.
 pub(super) struct Connection<'a> {
@@ -36,7 +41,7 @@ pub(super) struct Connection<'a> {
     /// Both directions write here, because a fake response is sent when its request is read.
     to_worker: AsyncMutex<WriteHalf<'a>>,
     /// `None` if the unit needs no frames.
-    pub parser: Option<Mutex<ConnectionParser>>,
+    pub parser: Option<SharedParser>,
     /// Locked while a frame is held, so that an I/O error cannot end the connection meanwhile.
     pub hold_lock: AsyncMutex<()>,
     /// Ensures that a throttled connection counts as affected only once.
@@ -75,16 +80,18 @@ struct ParsedChunk {
 /// Forwards both directions until both reach EOF. Fails if a peer is gone or a fault ends the
 /// connection.
 pub(super) async fn forward_connection(
-    mut worker: TcpStream,
-    mut server: TcpStream,
+    mut worker: Box<dyn Transport>,
+    mut server: Box<dyn Transport>,
     control: Option<ConnectionControl>,
+    parser: Option<SharedParser>,
     capture: Option<TrafficCapture>,
     login: LoginFilter,
 ) -> Result<()> {
     let (outcome, late_request) = {
-        let (from_worker, to_worker) = worker.split();
-        let (from_server, to_server) = server.split();
-        let connection = Connection::new(control.as_ref(), capture.as_ref(), to_server, to_worker);
+        let (from_worker, to_worker) = split(&mut worker);
+        let (from_server, to_server) = split(&mut server);
+        let connection =
+            Connection::new(control.as_ref(), parser, capture.as_ref(), to_server, to_worker);
         let forwarding = async {
             tokio::try_join!(
                 connection.forward(Direction::ToServer, from_worker, login),
@@ -105,7 +112,7 @@ pub(super) async fn forward_connection(
         (outcome, late_request)
     };
     if let (Some(request), Some(control)) = (late_request, &control) {
-        let _ = worker.set_zero_linger();
+        let _ = worker.socket().set_zero_linger();
         drop(worker);
         request.deliver(server, control).await;
         return Ok(());
@@ -115,7 +122,7 @@ pub(super) async fn forward_connection(
     if end_condition == NetworkCondition::Parted {
         close_gracefully(&mut server).await;
     } else {
-        let _ = server.set_zero_linger();
+        let _ = server.socket().set_zero_linger();
     }
     drop(server);
     let worker_notices_late =
@@ -123,27 +130,33 @@ pub(super) async fn forward_connection(
     if worker_notices_late && let Some(control) = &control {
         control.wait_until_healed().await;
     }
-    let _ = worker.set_zero_linger();
+    let _ = worker.socket().set_zero_linger();
     Err(Error::new(ErrorKind::ConnectionAborted, "connection reset by fault injection"))
 }
 
 /// Lets the server read everything that was sent, which a reset could discard.
-pub(super) async fn close_gracefully(server: &mut TcpStream) {
+pub(super) async fn close_gracefully(server: &mut Box<dyn Transport>) {
     if server.shutdown().await.is_ok() {
         let _ = copy(server, &mut sink()).await;
+    }
+}
+
+/// Returns the number of bytes written.
+fn write_without_waiting(writer: &mut WriteHalf<'_>, bytes: &[u8]) -> usize {
+    match Pin::new(writer).poll_write(&mut Context::from_waker(Waker::noop()), bytes) {
+        Poll::Ready(Ok(written)) => written,
+        Poll::Ready(Err(_)) | Poll::Pending => 0,
     }
 }
 
 impl<'a> Connection<'a> {
     fn new(
         control: Option<&'a ConnectionControl>,
+        parser: Option<SharedParser>,
         capture: Option<&'a TrafficCapture>,
         to_server: WriteHalf<'a>,
         to_worker: WriteHalf<'a>,
     ) -> Self {
-        let parser = control.filter(|control| control.needs_parsing()).map(|control| {
-            Mutex::new(ConnectionParser::new(control.server(), control.intercepted_kinds()))
-        });
         Self {
             control,
             capture,
@@ -208,7 +221,7 @@ impl<'a> Connection<'a> {
                         Some(writer) => writer,
                         None => self.writer(direction).lock().await,
                     };
-                    let chunk = self.write_through_and_parse(parser, direction, bytes, &writer);
+                    let chunk = self.write_through_and_parse(parser, direction, bytes, &mut writer);
                     self.send(&mut writer, direction, &chunk.unwritten).await?;
                     locked_writer = chunk.is_mid_frame.then_some(writer);
                     self.forward_frames(direction, chunk.frames).await?;
@@ -238,7 +251,7 @@ impl<'a> Connection<'a> {
         parser: &Mutex<ConnectionParser>,
         direction: Direction,
         bytes: &[u8],
-        writer: &WriteHalf<'_>,
+        writer: &mut WriteHalf<'_>,
     ) -> ParsedChunk {
         let Some(control) = self.control else { return ParsedChunk::default() };
         let mut parser = lock(parser);
@@ -247,7 +260,7 @@ impl<'a> Connection<'a> {
             let forwardable = parser.feed(direction, bytes);
             let can_write = !forwardable.is_empty() && control.is_healthy();
             // The caller writes the remainder, and gets any error then.
-            let written = if can_write { writer.try_write(forwardable).unwrap_or(0) } else { 0 };
+            let written = if can_write { write_without_waiting(writer, forwardable) } else { 0 };
             control.count_forwarded_bytes(direction, written);
             (forwardable[written..].to_vec(), parser.intercept(direction, event_index))
         });
@@ -273,6 +286,7 @@ impl<'a> Connection<'a> {
                 Direction::ToServer => None,
             };
             if let Some(receipt) = receipt {
+                control.report_injected_error(frame, meaning);
                 batch.extend_from_slice(&frame.bytes);
                 self.write(direction, &std::mem::take(&mut batch)).await?;
                 control.report_injection(receipt.injection, &receipt.request, receipt.copies);
@@ -327,6 +341,7 @@ impl<'a> Connection<'a> {
             let max_piece = limit.map_or(usize::MAX, |limit| limit.piece.max(1) as usize);
             let (piece, after_piece) = remaining.split_at(remaining.len().min(max_piece));
             writer.write_all(piece).await?;
+            writer.flush().await?;
             control.count_forwarded_bytes(direction, piece.len());
             if let Some(limit) = limit {
                 self.throttle(control, limit, piece.len()).await;

@@ -5,10 +5,10 @@ use std::future::pending;
 use std::time::Duration;
 
 use tokio::io::{AsyncWriteExt, copy, sink};
-use tokio::net::TcpStream;
 
 use super::action::FrameInjection;
 use super::forwarding::close_gracefully;
+use super::transport::Transport;
 use super::unit_connections::ConnectionControl;
 use crate::names::ServerKind;
 use crate::wire::Frame;
@@ -26,15 +26,15 @@ pub(super) struct LateRequest {
 
 impl LateRequest {
     pub fn new(
-        server: ServerKind,
+        server: Option<ServerKind>,
         injection: &FrameInjection,
         request: &Frame,
         following: &[InterceptedFrame],
     ) -> Self {
         let trailing_bytes = match server {
-            ServerKind::Kafka | ServerKind::Pulsar => Vec::new(),
+            Some(ServerKind::Kafka | ServerKind::Pulsar) => Vec::new(),
             // An `Execute` outside a transaction commits only at its `Sync`.
-            ServerKind::Postgres => {
+            Some(ServerKind::Postgres) | None => {
                 following.iter().flat_map(|next| &next.frame.bytes).copied().collect()
             }
         };
@@ -42,7 +42,7 @@ impl LateRequest {
     }
 
     /// The receipt has no copies if the server has closed its side in the meantime.
-    pub async fn deliver(self, mut server: TcpStream, control: &ConnectionControl) {
+    pub async fn deliver(self, mut server: Box<dyn Transport>, control: &ConnectionControl) {
         let mut is_open = true;
         let discard_responses = async {
             let _ = copy(&mut server, &mut sink()).await;

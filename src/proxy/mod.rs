@@ -10,6 +10,8 @@ mod forwarding;
 pub(crate) mod incoming;
 mod late_delivery;
 pub(crate) mod login;
+#[cfg(feature = "servers")]
+pub(crate) mod store;
 pub(crate) mod transport;
 mod unit_connections;
 
@@ -147,7 +149,7 @@ impl TcpProxy {
     /// Lets a unit control the connections that its workers open from now on, for as long as it
     /// keeps the result.
     pub fn register_unit(&self, hooks: Box<dyn ProxyHooks>) -> Arc<UnitConnections> {
-        let unit = Arc::new(UnitConnections::new(self.shared.server, hooks));
+        let unit = Arc::new(UnitConnections::new(Some(self.shared.server), hooks));
         self.attach_unit(&unit);
         unit
     }
@@ -196,19 +198,30 @@ impl ProxyState {
 }
 
 async fn accept_connections(
-    mut incoming: Incoming,
+    incoming: Incoming,
     shared: Arc<ProxyState>,
     identify: impl Fn(SocketAddr) -> Option<Client>,
+) {
+    let serve = move |worker, address| {
+        let client = identify(address)?;
+        let number = shared.connection_count.fetch_add(1, Ordering::Relaxed);
+        Some(serve_connection(worker, client, Arc::clone(&shared), number))
+    };
+    serve_each(incoming, serve).await;
+}
+
+/// Runs a task for each connection, until this is cancelled. One without a task is closed.
+pub(crate) async fn serve_each<F: Future<Output = ()> + Send + 'static>(
+    mut incoming: Incoming,
+    serve: impl Fn(TcpStream, SocketAddr) -> Option<F>,
 ) {
     let mut connections = JoinSet::new();
     loop {
         tokio::select! {
             accepted = incoming.accept() => match accepted {
                 Ok((worker, address)) => {
-                    let Some(client) = identify(address) else { continue };
-                    let number = shared.connection_count.fetch_add(1, Ordering::Relaxed);
-                    let shared = Arc::clone(&shared);
-                    connections.spawn(serve_connection(worker, client, shared, number));
+                    let Some(task) = serve(worker, address) else { continue };
+                    connections.spawn(task);
                 }
                 Err(error) => {
                     tracing::warn!(%error, "the proxy could not accept a connection");
@@ -248,7 +261,9 @@ async fn serve_connection(
             .await
             .map(drop)
     } else {
-        forwarding::forward_connection(worker, server, control, capture, login).await
+        let parser = control.as_ref().and_then(ConnectionControl::server_parser);
+        let (worker, server) = (Box::new(worker), Box::new(server));
+        forwarding::forward_connection(worker, server, control, parser, capture, login).await
     };
     if let Err(error) = outcome {
         tracing::debug!(%error, "a proxied connection closed");

@@ -12,6 +12,7 @@ use tokio::sync::watch;
 
 use super::action::FrameInjection;
 use super::adapter::RequestAdapter;
+use super::forwarding::SharedParser;
 use super::lock;
 use super::login::{LoginFilter, LoginHook};
 use crate::env::TrafficCounters;
@@ -19,7 +20,7 @@ use crate::evidence::event::Process;
 use crate::names::ServerKind;
 use crate::process::sockets::SocketOwner;
 use crate::wire::operation::Meaning;
-use crate::wire::{Direction, EventIndex, Frame, FrameSummary, Resource};
+use crate::wire::{ConnectionParser, Direction, EventIndex, Frame, FrameSummary, Resource};
 
 /// The proxy's callbacks into a unit.
 #[async_trait]
@@ -59,6 +60,10 @@ pub trait ProxyHooks: Send + Sync {
 /// Like [`ProxyHooks::strike`], with the meaning of the frame, which that public trait cannot take.
 pub(crate) type FrameHook =
     Box<dyn Fn(ServerKind, &Process, &Frame, &Meaning) -> Option<FrameInjection> + Send + Sync>;
+
+/// Sees every frame of a Compose project's store, and returns the fault to inject at it.
+pub(crate) type StoreHook =
+    Box<dyn Fn(&Process, &Frame, &Meaning) -> Option<FrameInjection> + Send + Sync>;
 
 /// Stands for a client that is no worker of the unit.
 const NO_PROCESS: Process = Process { worker: String::new(), incarnation: 0 };
@@ -155,8 +160,10 @@ impl Conditions {
 
 /// One unit's proxied connections to one server or cluster.
 pub struct UnitConnections {
-    server: ServerKind,
+    /// `None` for a store, which has a `store_hook`.
+    server: Option<ServerKind>,
     hooks: Box<dyn ProxyHooks>,
+    pub(super) store_hook: Option<StoreHook>,
     frame_hook: OnceLock<FrameHook>,
     pub(super) login_hook: OnceLock<LoginHook>,
     adapter: OnceLock<Arc<dyn RequestAdapter>>,
@@ -175,10 +182,11 @@ impl std::fmt::Debug for UnitConnections {
 }
 
 impl UnitConnections {
-    pub(super) fn new(server: ServerKind, hooks: Box<dyn ProxyHooks>) -> Self {
+    pub(super) fn new(server: Option<ServerKind>, hooks: Box<dyn ProxyHooks>) -> Self {
         Self {
             server,
             hooks,
+            store_hook: None,
             frame_hook: OnceLock::new(),
             login_hook: OnceLock::new(),
             adapter: OnceLock::new(),
@@ -223,6 +231,11 @@ impl UnitConnections {
         self.conditions.send_modify(|conditions| conditions.set(scope, condition));
     }
 
+    #[cfg(feature = "servers")]
+    pub(crate) fn refuses_all(&self) -> bool {
+        self.conditions.borrow().unit_wide == NetworkCondition::Refused
+    }
+
     pub fn traffic(&self) -> TrafficCounters {
         TrafficCounters {
             met: self.affected_connections.load(Ordering::Relaxed),
@@ -250,6 +263,14 @@ pub(super) struct ConnectionControl {
 }
 
 impl ConnectionControl {
+    /// For a store's client that is not under test.
+    #[cfg(feature = "servers")]
+    pub fn without_faults() -> Self {
+        let unit = Arc::new(UnitConnections::new(None, Box::new(NoFaults)));
+        let conditions = unit.conditions.subscribe();
+        Self { unit, process: NO_PROCESS, conditions }
+    }
+
     fn condition(&self) -> NetworkCondition {
         self.conditions.borrow().get(&self.process)
     }
@@ -305,16 +326,19 @@ impl ConnectionControl {
         reached.map(|current| current.get(&self.process)).unwrap_or_default()
     }
 
-    pub fn server(&self) -> ServerKind {
+    pub fn server(&self) -> Option<ServerKind> {
         self.unit.server
     }
 
-    pub fn intercepted_kinds(&self) -> BTreeSet<String> {
-        let mut kinds = self.unit.hooks.wants(self.unit.server);
+    /// For a broker or PostgreSQL. `None` if the unit needs no frames.
+    pub fn server_parser(&self) -> Option<SharedParser> {
+        let server = self.unit.server?;
+        let mut kinds = self.unit.hooks.wants(server);
         if let Some(adapter) = self.unit.adapter.get() {
             kinds.extend(adapter.kinds().iter().copied().map(String::from));
         }
-        kinds
+        let is_needed = self.unit.hooks.watches(server) || !kinds.is_empty();
+        is_needed.then(|| Arc::new(Mutex::new(ConnectionParser::new(server, kinds))))
     }
 
     /// Returns the response, if the unit's adapter has carried out the request.
@@ -327,18 +351,14 @@ impl ConnectionControl {
         LoginFilter(self.unit.login_hook.get().and_then(|hook| hook(Some(&self.process), None)))
     }
 
-    pub fn needs_parsing(&self) -> bool {
-        self.unit.hooks.watches(self.unit.server) || !self.intercepted_kinds().is_empty()
-    }
-
     /// Locks the unit's event index while `action` runs.
     pub fn with_event_index<T>(&self, action: impl FnOnce(&mut EventIndex) -> T) -> T {
         action(&mut lock(&self.unit.event_index))
     }
 
     pub fn report_frames(&self, direction: Direction, frames: Vec<FrameSummary>) {
-        if !frames.is_empty() {
-            self.unit.hooks.saw(self.unit.server, &self.process, direction, frames);
+        if let Some(server) = self.unit.server.filter(|_| !frames.is_empty()) {
+            self.unit.hooks.saw(server, &self.process, direction, frames);
         }
     }
 
@@ -349,9 +369,20 @@ impl ConnectionControl {
     }
 
     pub fn injection_for(&self, frame: &Frame, meaning: &Meaning) -> Option<FrameInjection> {
+        let Some(server) = self.unit.server else {
+            return self.unit.store_hook.as_ref()?(&self.process, frame, meaning);
+        };
         match self.unit.frame_hook.get() {
-            Some(hook) => hook(self.unit.server, &self.process, frame, meaning),
-            None => self.unit.hooks.strike(self.unit.server, &self.process, frame),
+            Some(hook) => hook(server, &self.process, frame, meaning),
+            None => self.unit.hooks.strike(server, &self.process, frame),
+        }
+    }
+
+    /// Such a response completes no operation, so it gets no further fault.
+    pub fn report_injected_error(&self, response: &Frame, meaning: &Meaning) {
+        if let Some(hook) = &self.unit.store_hook {
+            let failure = Meaning { operations: Vec::new(), ..meaning.clone() };
+            hook(&self.process, response, &failure);
         }
     }
 

@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use tokio::sync::{Semaphore, SemaphorePermit};
 
 use super::context::UnitContext;
+use super::subjects::service::compose::stores;
 use crate::env::health::cpu_count;
 use crate::evidence::History;
 use crate::evidence::event::{Event, Process};
@@ -80,7 +81,8 @@ pub(in crate::run) fn has_open_transaction(context: &UnitContext) -> bool {
 
 pub(in crate::run) async fn sample_transactions(context: &UnitContext) {
     if let Ok(count) = context.postgres().count_working_transactions().await {
-        state_of(context).transactions = count;
+        let in_stores = stores::count_open_work(context);
+        state_of(context).transactions = count + in_stores;
     }
 }
 

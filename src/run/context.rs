@@ -116,6 +116,7 @@ impl UnitContext {
         let unit = &self.unit;
         vec![
             Box::new(PostgresTables { unit, database: self.postgres(), migrator: self }),
+            Box::new(compose::stores::StoreTables(self)),
             Box::new(Endpoints(&self.progress().http)),
             Box::new(self.topic_source()),
             Box::new(ProbedStores::new(unit, self)),

@@ -2,6 +2,7 @@
 //! their frames to the triggers and the subjects.
 
 mod feature_evidence;
+pub(super) mod store_frames;
 
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
@@ -15,6 +16,7 @@ use super::frame_buffer::FrameBuffer;
 use super::request_log::RequestLog;
 use super::request_trace::{self, RequestTrace};
 use super::subjects::service::compose::ComposeUnit;
+use super::subjects::service::compose::stores::ProxiedServer;
 use super::subjects::service::redriver;
 use super::subjects::{self, service};
 use super::triggers::{chaos, frame, interaction};
@@ -98,6 +100,19 @@ impl UnitProxies {
         }
     }
 
+    /// The servers of a Compose project that share a role with the runner's own.
+    fn stores(&self, role: ServerRole) -> Vec<Arc<ProxiedServer>> {
+        let compose = self.compose.get().filter(|_| role == ServerRole::Database);
+        compose.map(|compose| compose.stores.all()).unwrap_or_default()
+    }
+
+    /// Refuses the connections to one store, until those to the database are healed.
+    pub(super) fn refuse_store(&self, name: &str) {
+        if let Some(store) = self.compose.get().and_then(|compose| compose.stores.get(name)) {
+            store.proxy.connections.set_condition(ConnectionScope::All, NetworkCondition::Refused);
+        }
+    }
+
     /// Injects a network fault into the connections of one process, or of all.
     pub fn cut(&self, server: ServerRole, process: Option<&Process>, how: NetworkFault) {
         let condition = match how {
@@ -117,11 +132,16 @@ impl UnitProxies {
     /// Ends a network fault.
     pub fn heal(&self, server: ServerRole, process: Option<&Process>) {
         self.connections_to(server).set_condition(scope_of(process), NetworkCondition::Whole);
+        for store in self.stores(server) {
+            store.proxy.connections.set_condition(scope_of(process), NetworkCondition::Whole);
+        }
     }
 
     /// Closes the server side of all connections of a process, so that it seems to have crashed.
     pub(super) fn disconnect(&self, process: &Process) {
-        for connections in [&self.broker, &self.database] {
+        let stores = self.stores(ServerRole::Database);
+        let to_stores = stores.iter().map(|store| &store.proxy.connections);
+        for connections in to_stores.chain([&self.broker, &self.database]) {
             connections.set_condition(scope_of(Some(process)), NetworkCondition::Parted);
         }
     }
@@ -133,7 +153,11 @@ impl UnitProxies {
     }
 
     pub fn traffic(&self, server: ServerRole) -> TrafficCounters {
-        self.connections_to(server).traffic()
+        // During the outage of a store, the attempts to reach that one count.
+        match self.stores(server).iter().find(|store| store.proxy.connections.refuses_all()) {
+            Some(store) => store.proxy.connections.traffic(),
+            None => self.connections_to(server).traffic(),
+        }
     }
 }
 
@@ -183,8 +207,9 @@ impl UnitHooks {
         if context.unit.records.as_deref() == Some(context.worker_name(process)) {
             record_frame(&context, server, process, frame);
         }
-        let injection = interaction::frames::on_frame(&context, server, process, frame, meaning)
-            .or_else(|| frame::on_frame(&context, server, process, frame, meaning));
+        let injection =
+            interaction::frames::on_frame(&context, server.into(), "", process, frame, meaning)
+                .or_else(|| frame::on_frame(&context, server, process, frame, meaning));
         match &injection {
             Some(injection) => record_interception(&context, &injection.fault),
             None => subjects::of_process(&context, process).observe_frame(process, frame),

@@ -75,6 +75,13 @@ impl RequestLog {
         self.lock().acknowledged.contains(&(worker.to_owned(), event.to_owned()))
     }
 
+    pub(super) fn note_known(&self, interaction: &Interaction) {
+        let entries = &mut self.lock().entries;
+        if entries.len() < MAX_INTERACTIONS {
+            entries.entry(interaction.clone()).or_insert_with_key(Entry::new);
+        }
+    }
+
     /// A request during start-up only makes its interaction known.
     pub(super) fn count(
         &self,

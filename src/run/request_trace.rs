@@ -129,6 +129,23 @@ pub(super) fn note_frame(
     note(context, process, RequestTarget::Statement(text), events);
 }
 
+pub(super) fn note_store_frame(
+    context: &UnitContext,
+    server: &str,
+    process: &Process,
+    meaning: &Meaning,
+) {
+    let mut requests = Vec::from_iter(&meaning.operations);
+    requests.retain(|one| one.side != Side::Response && one.operation != Operation::Commit);
+    let Some(first) = requests.first() else { return };
+    let text = match &meaning.statement {
+        Some(statement) => format!("{server}: {}", redact_log(statement)),
+        None => format!("{server}: {} {}", first.method, first.object),
+    };
+    let events = requests.iter().flat_map(|request| &request.events);
+    note(context, process, RequestTarget::Statement(text), events);
+}
+
 pub(super) fn note_call(context: &UnitContext, call: &Call) {
     if let Some(process) = &call.process
         && is_traced_service(context, process)

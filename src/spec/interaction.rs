@@ -134,7 +134,7 @@ pub(crate) enum RequestError {
     Disconnect,
     /// Status 429 with `Retry-After: 1`.
     RateLimit,
-    /// This PostgreSQL error.
+    /// This PostgreSQL error, or the nearest one of another database.
     Sql(SqlError),
 }
 
@@ -153,11 +153,12 @@ impl InteractionFault {
             || self.then == Some(Interruption::Rebalance)
     }
 
-    /// The server whose connections are refused while the fault lasts, if any.
+    /// The server whose connections are refused while the fault lasts, if any. A store has the
+    /// role of the database.
     pub(crate) fn unreachable_server(&self) -> Option<ServerRole> {
         let server = match self.at.dependency {
             Dependency::Broker => ServerRole::Broker,
-            Dependency::Database => ServerRole::Database,
+            Dependency::Database | Dependency::Tcp => ServerRole::Database,
             Dependency::Http => return None,
         };
         let disconnects = self.request_error() == Some(RequestError::Disconnect);
@@ -167,6 +168,11 @@ impl InteractionFault {
     /// What happens to the request, as the predicate of a sentence.
     pub(crate) fn describe_handling(&self) -> String {
         let text = match self.request_error() {
+            Some(RequestError::Sql(error)) if self.at.is_with_store() => match error {
+                SqlError::Deadlock | SqlError::SerializationFailure => "gets a transient error",
+                SqlError::StatementTimeout => "gets a timeout error",
+                SqlError::ReadOnly => "gets a read-only error",
+            },
             Some(RequestError::Sql(error)) => return format!("gets {error}"),
             Some(RequestError::Refuse) if self.at.dependency == Dependency::Http => {
                 "gets status 503"
@@ -192,7 +198,9 @@ impl InteractionFault {
             (RequestError::Refuse, Dependency::Database, _) => {
                 RequestError::Sql(SqlError::Deadlock)
             }
-            (RequestError::Refuse, _, Operation::Deliver) => RequestError::Disconnect,
+            (RequestError::Refuse, _, Operation::Deliver) | (_, Dependency::Tcp, _) => {
+                RequestError::Disconnect
+            }
             _ => chosen,
         };
         self.action.fails_request().then_some(error)

@@ -34,6 +34,6 @@ pub(crate) struct StoreServer {
 #[async_trait]
 pub(crate) trait Store: EffectSource {
     /// Carries out the part of a connection's start that the proxy cannot just forward, such as a
-    /// TLS handshake. No byte has been read yet. Every client passes here, not only the service.
+    /// TLS handshake. No byte has been read yet. Jobs and other servers do not pass here.
     async fn open(&self, client: TcpStream, server: TcpStream) -> io::Result<OpenConnection>;
 }

@@ -2,6 +2,7 @@
 //! operations, so that triggers need not know a protocol.
 
 use super::name_use::NameUse;
+use super::postgres::access::Access;
 use super::postgres::text::SqlText;
 use super::{Frame, SqlError, is_acknowledgment, is_delivery};
 use crate::names::ServerKind;
@@ -63,6 +64,10 @@ pub(crate) struct Meaning {
     pub statement: Option<String>,
     /// Set in a store's response, for the events of its frame.
     pub setback: Option<Setback>,
+    /// The writes that have changed data, in the response with which a store confirms their commit.
+    pub changes: Vec<Access>,
+    /// Whether it is a store's DDL, which may wait for the transactions of other connections.
+    pub changes_schema: bool,
 }
 
 /// How a store reports that work has not taken effect.

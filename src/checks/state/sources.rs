@@ -11,6 +11,7 @@ use super::diff::{Difference, is_reordering, rows};
 use super::{StateSpec, recorded_tables};
 use crate::checks::caveat::Caveat;
 use crate::evidence::History;
+use crate::evidence::event::Event;
 use crate::evidence::event::table::{Row, Table, TableKind, is_within};
 use crate::evidence::hashing::sha256_of;
 use crate::names::event_id::event_id;
@@ -24,6 +25,22 @@ pub(crate) fn uses_database(history: &History) -> bool {
 /// All PostgreSQL tables are one source, and any other table is a source of its own.
 fn source_of(table: &Table) -> String {
     if table.kind == TableKind::Database { String::from("the database") } else { table.label() }
+}
+
+/// A further name of each probe that reads this Compose service.
+pub(crate) fn store_alias(server: &str) -> String {
+    format!("container:{server}")
+}
+
+/// Whether the commits in a probe's store were interactions, at which faults are injected.
+fn has_seen_commits(history: &History, probe: &Table) -> bool {
+    history.global_events().any(|event| {
+        let Event::Interacted(observed) = event else { return false };
+        let request = &observed.interaction;
+        observed.requests > 0
+            && request.operation.is_durable()
+            && probe.aliases.contains(&store_alias(&request.server))
+    })
 }
 
 impl StateSpec {
@@ -72,7 +89,9 @@ impl StateSpec {
         names: SettingNames,
     ) -> Result<Vec<Caveat>, String> {
         let Some(withheld) = self.withheld.map(event_id) else {
-            let probes = self.judged_probes(references[0]).into_iter().map(Table::label);
+            let mut probes = self.judged_probes(references[0]);
+            probes.retain(|probe| !has_seen_commits(history, probe));
+            let probes = probes.into_iter().map(Table::label);
             return Ok(probes.map(|probe| Caveat::UntargetedStore { probe }).collect());
         };
         let sources = self.sources_to_prove(references[0]);

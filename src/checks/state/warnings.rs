@@ -10,13 +10,13 @@ use super::diff::rows;
 use super::recorded_tables;
 use crate::checks::{format_count, format_ids};
 use crate::evidence::History;
-use crate::evidence::event::trace::TracedAction;
+use crate::evidence::event::trace::{TracedAction, describe_error_code};
 use crate::evidence::event::{Event, Exit, Process};
 use crate::names::EventSet;
 
 /// Correct services provoke these: a unique violation, a serialization failure, a deadlock, a
 /// lock that is taken, and any statement after one of them.
-const ROUTINE_SQL_STATES: [&str; 5] = ["23505", "40001", "40P01", "55P03", "25P02"];
+const ROUTINE_SQL_STATES: [&str; 6] = ["23505", "23000", "40001", "40P01", "55P03", "25P02"];
 /// Likewise "not found" and "already exists".
 const ROUTINE_STATUSES: [u16; 2] = [404, 409];
 
@@ -162,7 +162,7 @@ impl Warning {
 impl fmt::Display for Refusal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Sql { state } => write!(f, "SQLSTATE {state}"),
+            Self::Sql { state } => f.write_str(&describe_error_code(state)),
             Self::Http { endpoint, status } => write!(f, "status {status} from `{endpoint}`"),
         }
     }

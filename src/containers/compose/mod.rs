@@ -19,6 +19,7 @@ mod notes;
 mod owner;
 pub(crate) mod pool;
 pub(crate) mod project;
+mod proxied;
 pub(crate) mod purpose;
 pub(crate) mod relays;
 pub(crate) mod sandbox;

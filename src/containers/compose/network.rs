@@ -15,7 +15,7 @@ use super::owner::Owner;
 use super::relays::Relays;
 use crate::env::docker::queries::inspect;
 use crate::process::relay::{Procfs, Relay};
-use crate::process::sockets::is_port_open_beside;
+use crate::process::sockets::listeners_beside;
 
 /// Without this, the host has an address on an internal network, where its servers are reachable.
 const NO_HOST_ADDRESS: &str = "com.docker.network.bridge.inhibit_ipv4";
@@ -53,12 +53,15 @@ impl InternalNetwork {
         self.anchors.docker().create_network(request).await.map(drop).map_err(io::Error::other)
     }
 
+    /// `extra_hosts` has entries `NAME:ADDRESS` for the `/etc/hosts` of its containers.
     pub async fn start_anchor(
         &self,
         relays: &Relays,
         host_names: &BTreeSet<String>,
+        extra_hosts: Vec<String>,
     ) -> io::Result<Arc<Anchor>> {
-        let (container, relay) = relays.start_isolated(self.anchor_config(host_names)).await?;
+        let config = self.anchor_config(host_names, extra_hosts);
+        let (container, relay) = relays.start_isolated(config).await?;
         let inspected = inspect(self.anchors.docker(), &container).await;
         let address = inspected.map_err(io::Error::other)?.network_settings.and_then(|settings| {
             settings.networks?.remove(&self.anchors.name)?.ip_address?.parse::<IpAddr>().ok()
@@ -68,13 +71,18 @@ impl InternalNetwork {
         Ok(Arc::new(Anchor { address, container, relay, procfs }))
     }
 
-    fn anchor_config(&self, host_names: &BTreeSet<String>) -> ContainerCreateBody {
+    fn anchor_config(
+        &self,
+        host_names: &BTreeSet<String>,
+        extra_hosts: Vec<String>,
+    ) -> ContainerCreateBody {
         let host_config = HostConfig {
             network_mode: Some(self.anchors.name.clone()),
             // Some engines would forward other names to the host's resolver. No server is at this
             // address, and the options shorten the wait for it.
             dns: Some(vec![String::from("127.0.0.1")]),
             dns_options: Some(["timeout:1", "attempts:1"].map(String::from).into()),
+            extra_hosts: Some(extra_hosts),
             sysctls: Some(HashMap::from([(MAX_TIME_WAIT_SOCKETS.to_owned(), String::from("0"))])),
             ..HostConfig::default()
         };
@@ -110,6 +118,17 @@ impl Anchor {
     }
 
     pub(super) fn is_port_open(&self, port: u16) -> bool {
-        is_port_open_beside(&self.procfs.path().join("1"), port)
+        self.listeners().iter().any(|address| address.port() == port)
+    }
+
+    /// The ports that other containers can reach.
+    pub(crate) fn reachable_ports(&self) -> BTreeSet<u16> {
+        let listeners = self.listeners().into_iter();
+        let reachable = listeners.filter(|address| !address.ip().to_canonical().is_loopback());
+        reachable.map(|address| address.port()).collect()
+    }
+
+    fn listeners(&self) -> Vec<SocketAddr> {
+        listeners_beside(&self.procfs.path().join("1"))
     }
 }

@@ -31,11 +31,18 @@ pub(super) struct Layout {
     gateways: Vec<BTreeSet<String>>,
     /// The name and the host names of each started service.
     services: Vec<(String, BTreeSet<String>)>,
+    /// The dependencies that have a proxy, and the services that reach them through it.
+    proxied: BTreeSet<String>,
+    proxy_clients: BTreeSet<String>,
 }
+
+/// The anchor at which each dependency's proxy listens, by the dependency's name.
+type ProxyAnchors = BTreeMap<String, Arc<Anchor>>;
 
 pub(crate) struct Sandbox {
     /// In the order of [`Stack::gateways`].
     pub gateways: Vec<Arc<Anchor>>,
+    pub proxy_anchors: ProxyAnchors,
     pub(super) layout: Layout,
     pub(super) network: InternalNetwork,
     relays: Arc<Relays>,
@@ -52,11 +59,34 @@ pub(crate) struct Sandbox {
 impl Layout {
     pub fn of(stack: &Stack, broker: BrokerKind) -> Self {
         let with_names = |service: &Service| (service.name.clone(), stack.aliases_of(service));
+        let clients = stack.started().filter(|service| stack.uses_proxies(service));
+        let proxy_clients = BTreeSet::from_iter(clients.map(|service| service.name.clone()));
+        // A command on the host reaches the proxies at the published ports.
+        let is_proxied =
+            |service: &&Service| stack.is_proxied(service) && !proxy_clients.is_empty();
+        let proxied = stack.dependencies().filter(is_proxied).map(|service| service.name.clone());
         Self {
+            proxied: proxied.collect(),
+            proxy_clients,
             project: Arc::as_ptr(&stack.project).addr(),
             gateways: stack.gateways(broker).into_iter().map(|gateway| gateway.hosts).collect(),
             services: stack.started().map(with_names).collect(),
         }
+    }
+
+    /// Points a client at the proxies. DNS keeps the real addresses, so that a server can bind and
+    /// advertise its own name.
+    fn extra_hosts(&self, client: &str, proxy_anchors: &ProxyAnchors) -> Vec<String> {
+        let mut entries = Vec::new();
+        for (server, host_names) in &self.services {
+            if let Some(anchor) = proxy_anchors.get(server)
+                && server != client
+                && self.proxy_clients.contains(client)
+            {
+                entries.extend(host_names.iter().map(|name| format!("{name}:{}", anchor.address)));
+            }
+        }
+        entries
     }
 }
 
@@ -68,9 +98,18 @@ impl Sandbox {
         copies: Arc<Copies>,
     ) -> Result<Self, EnvError> {
         network.create().await.map_err(network_error)?;
+        let mut proxy_anchors = ProxyAnchors::new();
+        for name in &layout.proxied {
+            let started = network.start_anchor(&relays, &BTreeSet::new(), Vec::new()).await;
+            proxy_anchors.insert(name.clone(), started.map_err(network_error)?);
+        }
         let mut starts = Vec::new();
-        for names in layout.gateways.iter().chain(layout.services.iter().map(|(_, names)| names)) {
-            starts.push(network.start_anchor(&relays, names));
+        for names in &layout.gateways {
+            starts.push(network.start_anchor(&relays, names, Vec::new()));
+        }
+        for (service, names) in &layout.services {
+            let extra_hosts = layout.extra_hosts(service, &proxy_anchors);
+            starts.push(network.start_anchor(&relays, names, extra_hosts));
         }
         let started: io::Result<Vec<Arc<Anchor>>> = join_all(starts).await.into_iter().collect();
         let mut gateways = started.map_err(network_error)?;
@@ -83,6 +122,7 @@ impl Sandbox {
         let files_on_engine = relays.files_on_engine().await.map_err(network_error)?;
         Ok(Self {
             gateways,
+            proxy_anchors,
             layout,
             network,
             relays,
@@ -105,7 +145,8 @@ impl Sandbox {
         if let Some(anchor) = anchors.get(&key) {
             return Ok(Arc::clone(anchor));
         }
-        let started = self.network.start_anchor(&self.relays, &BTreeSet::new()).await;
+        let extra_hosts = self.layout.extra_hosts(&service.name, &self.proxy_anchors);
+        let started = self.network.start_anchor(&self.relays, &BTreeSet::new(), extra_hosts).await;
         let anchor = started.map_err(network_error)?;
         anchors.insert(key, Arc::clone(&anchor));
         Ok(anchor)

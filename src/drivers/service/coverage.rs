@@ -99,7 +99,21 @@ impl Coverage<'_> {
         reasons.retain(|gap| listed.insert(*gap));
 
         let lines = reasons.iter().map(|(subject, reason)| format!("{subject} ({reason})"));
-        lines.chain(self.untargeted_requests()).collect()
+        lines.chain(self.untargeted_requests()).chain(self.unread_stores()).collect()
+    }
+
+    fn unread_stores(&self) -> BTreeSet<String> {
+        let Scenarios { service, traffic } = self.scenarios;
+        let program = &service.consumer;
+        let is_unread = |request: &&Interaction| {
+            let may_be_probed =
+                program.has_probe_of(&request.server) || program.has_probe_on_host();
+            request.dependency == Dependency::Tcp
+                && request.operation.is_durable()
+                && !may_be_probed
+        };
+        let writes = traffic.normal.steps.iter().map(|step| &step.interaction).filter(is_unread);
+        writes.map(|write| format!("the state of {} (add --probe)", write.server)).collect()
     }
 
     /// What a user may expect to be tested, although the service does not do it or cannot show it.
@@ -108,11 +122,12 @@ impl Coverage<'_> {
         let interactions = || traffic.normal.steps.iter().map(|step| &step.interaction);
         let lacks = |dependency| interactions().all(|one| one.dependency != dependency);
         let lacks_calls = !service.consumer.http.is_empty() && lacks(Dependency::Http);
+        let lacks_store = lacks(Dependency::Database) && lacks(Dependency::Tcp);
         let has_other_topics = !service.for_other_topics().is_empty();
         let has_later_events = service.can_hold_back && service.target_event() < service.events;
         let has_one_message = service.samples.messages.len() <= 1;
         let gaps = [
-            (lacks(Dependency::Database), "faults at the database", "no statement was seen"),
+            (lacks_store, "faults at the database", "no statement was seen"),
             (lacks_calls, "faults at HTTP calls", "no event led to a call"),
             (has_one_message, "code that only other messages reach", "add --samples"),
             (!traffic.acknowledges, "faults at the ACK", "the service acknowledges nothing"),
@@ -135,7 +150,8 @@ impl Coverage<'_> {
         let steps = || traffic.normal.steps.iter();
         let looped = steps().filter(|step| step.nth == MAX_REPETITIONS);
         let unaimed = steps().filter(|step| step.event_near(service.target_event()).is_none());
-        let groups: [(Vec<&Interaction>, &str); 4] = [
+        let groups: [(Vec<&Interaction>, &str); 5] = [
+            (traffic.mock_calls.iter().collect(), "taken for a mock: add --http or a probe"),
             (
                 traffic.normal.irregular.iter().collect(),
                 "only at start-up or shutdown, or not in every run",

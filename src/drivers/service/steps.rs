@@ -7,7 +7,7 @@ use crate::evidence::History;
 use crate::evidence::event::interaction::ObservedInteraction;
 use crate::evidence::event::{Event, SettleStep};
 use crate::names::event_id::ordinal_of;
-use crate::names::interaction::{Interaction, Operation};
+use crate::names::interaction::{Dependency, Interaction, Operation, tcp};
 
 /// A loop can repeat an interaction any number of times for one event.
 pub(super) const MAX_REPETITIONS: u32 = 8;
@@ -104,6 +104,9 @@ impl Observation {
 /// The steps of one interaction, each with its time in the first run.
 fn steps_of(runs: &[&ObservedInteraction], workload_events: u32) -> Vec<(u64, Step)> {
     let Some(first) = runs.first() else { return Vec::new() };
+    if runs.iter().any(|run| may_be_heartbeat(run, workload_events)) {
+        return Vec::new();
+    }
     // A relay's first request can come before its start-up is known to be over.
     let is_per_event = runs
         .iter()
@@ -132,6 +135,13 @@ fn steps_of(runs: &[&ObservedInteraction], workload_events: u32) -> Vec<(u64, St
     steps
 }
 
+/// In an unknown protocol, occasional requests without an id may only keep a session alive.
+fn may_be_heartbeat(run: &ObservedInteraction, workload_events: u32) -> bool {
+    let Interaction { dependency, operation, method, .. } = &run.interaction;
+    let is_write = *operation == Operation::Call && method != tcp::UNKNOWN_METHOD;
+    *dependency == Dependency::Tcp && !run.has_ids && !is_write && run.requests < workload_events
+}
+
 /// A request for a batch counts for all of its events, so only the total shows a repetition that
 /// does not depend on batching.
 fn repetitions_by_id(run: &ObservedInteraction) -> u32 {
@@ -148,7 +158,6 @@ fn repetitions_by_id(run: &ObservedInteraction) -> u32 {
 mod tests {
     use super::*;
     use crate::names::event_id::event_id;
-    use crate::names::interaction::Dependency;
 
     /// The events of each step, from each run's total and its counts for three events.
     fn steps(has_ids: bool, runs: [(u32, [u32; 3]); 2]) -> Vec<Vec<u32>> {

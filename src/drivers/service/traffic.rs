@@ -12,7 +12,7 @@ use crate::names::interaction::Dependency::{Broker, Database, Http};
 use crate::names::interaction::Operation::{
     Acknowledge, Call, Commit, Deliver, Publish, Read, Write,
 };
-use crate::names::interaction::{Dependency, Interaction, Operation};
+use crate::names::interaction::{Dependency, Interaction, Operation, tcp};
 use crate::run::admission::fixed_port;
 use crate::run::subjects::service::consumption::has_group;
 
@@ -27,6 +27,9 @@ pub(super) struct Traffic {
     recoveries: Vec<(Prelude, Vec<Step>)>,
     /// The interactions that appeared only after a fault, and cannot be brought about again.
     pub sporadic: BTreeSet<Interaction>,
+    /// The HTTP requests to Compose services that no probe reads. Those are usually mocks, and a
+    /// correct service may use a fallback when one fails.
+    pub mock_calls: BTreeSet<Interaction>,
     /// The longest time from the first delivery to the first ACK.
     pub ack_delay_ms: u64,
     /// The number of distinct message keys.
@@ -73,6 +76,7 @@ impl Traffic {
             redriver: service.redriver.iter().flat_map(|_| redrive.clone()).collect(),
             recoveries: Vec::new(),
             sporadic: BTreeSet::new(),
+            mock_calls: BTreeSet::new(),
             ack_delay_ms: 0,
             keys: KEYS as usize,
             has_fixed_port: false,
@@ -93,8 +97,15 @@ impl Traffic {
         let mut normal = Observation::of(histories, service.events);
         // A Pulsar reader acknowledges, but the broker keeps nothing of it.
         normal.steps.retain(|step| acknowledges || step.interaction.operation != Acknowledge);
+        let is_mock_call = |step: &mut Step| {
+            let request = &step.interaction;
+            request.method == tcp::HTTP && !service.consumer.has_probe_of(&request.server)
+        };
+        let mock_steps = normal.steps.extract_if(.., is_mock_call);
+        let mock_calls = mock_steps.map(|step| step.interaction).collect();
         Self {
             normal,
+            mock_calls,
             ack_delay_ms: histories.iter().filter_map(ack_delay_ms).max().unwrap_or(0),
             keys: keys.len(),
             has_fixed_port: fixed_port(histories).is_some(),
@@ -152,6 +163,12 @@ impl Traffic {
         let events = history.planned_events().count().max(1) as u32;
         let mut steps = Observation::of(std::slice::from_ref(history), events).steps;
         steps.retain(|step| !self.normal.has_seen(&step.interaction));
+        // In an unknown protocol, a new request without an id may be part of reconnecting.
+        steps.retain(|Step { interaction, has_ids, .. }| {
+            let mut usual = self.normal.steps.iter().map(|step| &step.interaction);
+            interaction.dependency != Dependency::Tcp
+                || *has_ids && usual.any(|other| other.server == interaction.server)
+        });
         steps.retain(|step| {
             step.interaction.worker != CONSUMER || step.interaction.operation != Acknowledge
         });

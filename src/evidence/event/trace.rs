@@ -30,13 +30,19 @@ pub(crate) enum TracedAction {
     Commit,
     /// The database confirmed a rollback.
     Rollback,
-    /// The database responded with this SQLSTATE.
+    /// The database responded with this SQLSTATE, or another store with this code.
     SqlError(String),
     Publish,
     OffsetCommit,
     Ack,
     /// A Pulsar consumer asked for a redelivery.
     Nack,
+}
+
+/// Such as `SQLSTATE 40P01` or `error READONLY`.
+pub(crate) fn describe_error_code(code: &str) -> String {
+    let is_sqlstate = code.len() == 5;
+    format!("{} {code}", if is_sqlstate { "SQLSTATE" } else { "error" })
 }
 
 /// The audited changes that one transaction of a service made for an event.

@@ -44,9 +44,16 @@ impl ProgramSpec {
 
     /// The services that its probes and its reset command name in `{container:NAME}`.
     pub(crate) fn probed_services(&self) -> Vec<&str> {
-        let words = self.store_commands().flatten();
-        let after_starts = words.flat_map(|word| word.split(CONTAINER_PLACEHOLDER_START).skip(1));
-        after_starts.filter_map(|rest| Some(rest.split_once('}')?.0)).collect()
+        self.store_commands().flat_map(|command| containers_in(command)).collect()
+    }
+
+    pub(crate) fn has_probe_of(&self, service: &str) -> bool {
+        self.probes.values().any(|command| containers_in(command).contains(&service))
+    }
+
+    /// Whether a probe names no container, so that it may read any store.
+    pub(crate) fn has_probe_on_host(&self) -> bool {
+        self.probes.values().any(|command| containers_in(command).is_empty())
     }
 
     /// Whether each probe and the reset command address a container, which no other unit shares.
@@ -71,6 +78,13 @@ impl ProgramSpec {
         };
         Some(problem.to_owned())
     }
+}
+
+/// The services that a command names in `{container:NAME}`.
+pub(crate) fn containers_in(command: &[String]) -> Vec<&str> {
+    let words = command.iter();
+    let after_starts = words.flat_map(|word| word.split(CONTAINER_PLACEHOLDER_START).skip(1));
+    after_starts.filter_map(|rest| Some(rest.split_once('}')?.0)).collect()
 }
 
 pub(crate) fn container_placeholder(service: &str) -> String {

@@ -154,7 +154,7 @@ fn handlings(fault: &FaultSpec) -> Vec<(String, Handling)> {
             operation: Some(match (spec.at.dependency, spec.at.operation) {
                 (Dependency::Http, _) => Operation::Call,
                 (Dependency::Broker, Operation::Commit) => Operation::Publish,
-                (_, Operation::Read) => Operation::Write,
+                (Dependency::Tcp, _) | (_, Operation::Read) => Operation::Write,
                 (_, operation) => operation,
             }),
             status: Some(status(

@@ -9,7 +9,7 @@ use super::step::{Change, ChangeKind, ErrorKind, ServerError, Status, Step};
 use crate::checks::queries::source_positions;
 use crate::evidence::History;
 use crate::evidence::event::http::HttpCall;
-use crate::evidence::event::trace::TracedAction;
+use crate::evidence::event::trace::{TracedAction, describe_error_code};
 use crate::evidence::event::{Event, Exit, PlannedEvent, Process, Record, SettleStep};
 use crate::names::LogCoordinates;
 use crate::names::interaction::Operation;
@@ -208,11 +208,11 @@ fn request(record: &Record) -> Option<Step> {
 
 fn sql_error(code: &str) -> ServerError {
     let kind = match code {
-        "23505" => ErrorKind::Conflict,
+        "23505" | "23000" => ErrorKind::Conflict,
         "25P02" => ErrorKind::Aborted,
         _ => ErrorKind::Other,
     };
-    ServerError { kind, code: format!("SQLSTATE {code}") }
+    ServerError { kind, code: describe_error_code(code) }
 }
 
 /// Reads the stored form of a change, such as `INSERT payments`.

@@ -9,7 +9,8 @@ use super::Disruption::{
 use super::Position::{Backlog, NewGroup, WithSuccessors};
 use super::flow::{has_same_server, is_database_commit, is_statement};
 use super::{Combination, Matrix};
-use crate::names::interaction::Dependency::{Broker, Database, Http};
+use crate::names::interaction::Dependency::{Broker, Database, Http, Tcp};
+use crate::names::interaction::Interaction;
 use crate::names::interaction::Operation::{
     Acknowledge, Call, Commit, Deliver, Publish, Read, Write,
 };
@@ -70,6 +71,9 @@ impl Matrix<'_> {
         let at = |other: Option<usize>| Some(Combination::new(other?, disruption));
         let like = |other| Some(Combination::new(step, other));
         let first_change = flow.first_change(step).or_else(|| flow.first_work());
+        let on_its_server = |is_wanted: fn(&Interaction) -> bool| {
+            move |other: &Interaction| is_wanted(other) && has_same_server(other, interaction)
+        };
         // The proxy cannot see what is stored between two requests if there is another store.
         let sees_all_effects = self.service.consumer.probes.is_empty();
         match (disruption, interaction.dependency, interaction.operation) {
@@ -82,6 +86,10 @@ impl Matrix<'_> {
             (KilledAfter, _, Deliver | Read | Write) => like(KilledBefore),
             (KilledBefore | KilledAfter, ..) => None,
 
+            // In an unknown protocol, every error is a lost connection.
+            (Disconnected, Tcp, _) => like(Error),
+            (KeepsFailing | Slow | Sigterm, Tcp, _) => at(first_change),
+
             // The client library, not the service, handles a failed fetch or broker connection.
             (Error | Disconnected | KeepsFailing | Outage | NoResponse, _, Deliver) => {
                 like(Unreachable)
@@ -90,16 +98,20 @@ impl Matrix<'_> {
             // However an ACK fails, the event can only be redelivered.
             (KeepsFailing | Outage | ResponseLost | NoResponse, _, Acknowledge) => like(Error),
             // A transaction is retried, or lost with its connection, as a whole.
-            (KeepsFailing, Database, Commit) => at(flow.previous(step, is_statement)),
-            (Disconnected, Database, Read | Write) => at(flow.next(step, is_database_commit)),
+            (KeepsFailing, Database, Commit) => {
+                at(flow.previous(step, on_its_server(is_statement)))
+            }
+            (Disconnected, Database, Read | Write) => {
+                at(flow.next(step, on_its_server(is_database_commit)))
+            }
             (ResponseLost, _, Read | Write) => like(Disconnected),
             (Error | KeepsFailing | ResponseLost, ..) | (Disconnected, Database, _) => None,
 
             // Each step gets one error, and each other error occurs once for each server.
-            (Cancelled, ..) => at(flow.first(is_statement)),
+            (Cancelled, ..) => at(flow.first(on_its_server(is_statement))),
             (Unreachable, Http, _) => like(Outage),
             (Unreachable, ..) => at(flow.first(|other| has_same_server(other, interaction))),
-            (Timeout, Broker | Database, _) => like(ResponseLost),
+            (Timeout, Broker | Database | Tcp, _) => like(ResponseLost),
             // Each HTTP call can have a timeout of its own.
             (NoResponse, Http, _) => None,
             (Disconnected | RateLimited | Outage | NoResponse | Timeout, ..) => at(first_change),

@@ -78,6 +78,9 @@ impl Matrix<'_> {
             Disruption::RateLimited => {
                 occurs_if(interaction.dependency == Dependency::Http, "only HTTP has status 429")
             }
+            Disruption::Outage if interaction.dependency == Dependency::Tcp => {
+                Err(Obstacle::CannotOccur("in an unknown protocol, an outage is `unreachable`"))
+            }
             Disruption::Outage => occurs_if(!is_query, "a read-only database answers queries"),
             Disruption::ResponseLost | Disruption::Timeout => {
                 occurs_if(interaction.operation != Operation::Deliver, "a delivery has no response")

@@ -45,9 +45,10 @@ pub(super) fn is_effect(interaction: &Interaction) -> bool {
     interaction.operation.is_durable() && interaction.operation != Operation::Acknowledge
 }
 
-/// Each HTTP endpoint is a server of its own.
+/// Each HTTP endpoint and each store is a server of its own.
 pub(super) fn has_same_server(first: &Interaction, second: &Interaction) -> bool {
     first.dependency == second.dependency
+        && first.server == second.server
         && (first.dependency != Dependency::Http || first.object == second.object)
 }
 
@@ -101,16 +102,20 @@ impl Flow<'_> {
             .or_else(|| first(&[Operation::Read]))
     }
 
-    pub(super) fn next(&self, step: usize, is_wanted: fn(&Interaction) -> bool) -> Option<usize> {
-        (step + 1..self.steps.len()).find(|later| self.is_on_same_path(step, *later, is_wanted))
+    pub(super) fn next(
+        &self,
+        step: usize,
+        is_wanted: impl Fn(&Interaction) -> bool,
+    ) -> Option<usize> {
+        (step + 1..self.steps.len()).find(|later| self.is_on_same_path(step, *later, &is_wanted))
     }
 
     pub(super) fn previous(
         &self,
         step: usize,
-        is_wanted: fn(&Interaction) -> bool,
+        is_wanted: impl Fn(&Interaction) -> bool,
     ) -> Option<usize> {
-        (0..step).rfind(|earlier| self.is_on_same_path(step, *earlier, is_wanted))
+        (0..step).rfind(|earlier| self.is_on_same_path(step, *earlier, &is_wanted))
     }
 
     /// The steps of different types of event do not follow each other.
@@ -118,7 +123,7 @@ impl Flow<'_> {
         &self,
         step: usize,
         other: usize,
-        is_wanted: fn(&Interaction) -> bool,
+        is_wanted: impl Fn(&Interaction) -> bool,
     ) -> bool {
         let (step, other) = (self.steps[step], self.steps[other]);
         let are_apart = step.has_ids && other.has_ids && step.events.is_disjoint(&other.events);

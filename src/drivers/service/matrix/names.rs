@@ -1,10 +1,13 @@
 //! The name and the title of a combination. A name has the form
-//! `[ROLE-]DISRUPTION-OPERATION[-OBJECT][-POSITION]`, so it survives an edit of the service.
+//! `[ROLE-]DISRUPTION-OPERATION[-SERVER][-OBJECT][-POSITION]`, so it survives an edit of the
+//! service.
+
+use std::collections::BTreeSet;
 
 use super::{Combination, Disruption, Matrix, Position, Setting};
 use crate::drivers::generated::scenario::CONSUMER;
 use crate::drivers::service::description::Service;
-use crate::names::interaction::{Dependency, Operation};
+use crate::names::interaction::{Dependency, Interaction, Operation};
 use crate::spec::interaction::InteractionFault;
 use crate::spec::outage::Interruption;
 
@@ -128,17 +131,42 @@ impl Matrix<'_> {
             (Dependency::Broker, Operation::Commit) => "transaction",
             _ => interaction.object.trim_start_matches("{topic}"),
         };
-        let method =
-            if interaction.operation == Operation::Read { "" } else { &interaction.method };
+        let server = interaction.server.as_str();
+        // A store can have several commands that read the same object.
+        let is_plain_read = interaction.operation == Operation::Read && server.is_empty();
+        let method = if is_plain_read { "" } else { &interaction.method };
         let number = if step.nth > 1 { step.nth.to_string() } else { String::new() };
         let position =
             if combination.has_usual_position() { "" } else { combination.position.name() };
         let operation = name_of(interaction.operation);
-        let parts =
-            [role, combination.disruption.name(), operation, object, method, &number, position];
-        let is_separator = |character: char| !character.is_ascii_alphanumeric() && character != '_';
-        let words = parts.iter().flat_map(|part| part.split(is_separator));
-        words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join("-").to_ascii_lowercase()
+        let variant = self.variant(interaction);
+        let parts = [
+            role,
+            combination.disruption.name(),
+            operation,
+            server,
+            object,
+            &variant,
+            method,
+            &number,
+            position,
+        ];
+        join_words(&parts)
+    }
+
+    /// Tells apart a store's objects that differ only in punctuation or case, as `a` and `a:*` do.
+    fn variant(&self, interaction: &Interaction) -> String {
+        let others = self.flow.steps.iter().map(|step| &step.interaction);
+        let namesakes = others.filter(|other| {
+            other.is_with_store()
+                && other.server == interaction.server
+                && other.object < interaction.object
+                && join_words(&[&other.object]) == join_words(&[&interaction.object])
+        });
+        match BTreeSet::from_iter(namesakes.map(|other| &other.object)).len() {
+            0 => String::new(),
+            earlier => format!("v{}", earlier + 1),
+        }
     }
 
     pub(in crate::drivers::service) fn title(
@@ -168,13 +196,20 @@ impl Matrix<'_> {
     }
 }
 
+fn join_words(parts: &[&str]) -> String {
+    let is_separator = |character: char| !character.is_ascii_alphanumeric() && character != '_';
+    let words = parts.iter().flat_map(|part| part.split(is_separator));
+    words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join("-").to_ascii_lowercase()
+}
+
 fn describe(disruption: Disruption, fault: &InteractionFault) -> String {
     let number = fault.nth.map(|nth| format!(" (number {nth})")).unwrap_or_default();
     let request = format!("{}{number}", fault.at);
     let seconds = fault.lasts.and_then(|time| time.to_millis(None)).unwrap_or(0) / 1000;
     let server = match fault.at.dependency {
         Dependency::Broker => "The broker",
-        Dependency::Database => "The database",
+        Dependency::Database if !fault.at.is_with_store() => "The database",
+        Dependency::Database | Dependency::Tcp => fault.at.server.as_str(),
         Dependency::Http => "The endpoint",
     };
     match disruption {
@@ -182,13 +217,16 @@ fn describe(disruption: Disruption, fault: &InteractionFault) -> String {
         Disruption::KilledAfter => format!("Killed after {request}"),
         Disruption::Error => format!("One error at {request}"),
         Disruption::Disconnected => format!("The connection is lost before {request}"),
+        Disruption::Cancelled if fault.at.is_with_store() => {
+            format!("A timeout error at {request}")
+        }
         Disruption::Cancelled => format!("A statement timeout at {request}"),
         Disruption::RateLimited => format!("Status 429 for {request}"),
         Disruption::ResponseLost => format!("The response is lost after {request}"),
         Disruption::Sigterm => format!("SIGTERM during {request}"),
         Disruption::KeepsFailing => format!("One event fails for {seconds} s at {request}"),
         Disruption::Outage if fault.at.dependency == Dependency::Database => {
-            format!("The database is read-only for {seconds} s, from {request}")
+            format!("{server} is read-only for {seconds} s, from {request}")
         }
         Disruption::Outage => format!("Every event fails for {seconds} s, from {request}"),
         Disruption::Unreachable => {

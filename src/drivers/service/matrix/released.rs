@@ -8,7 +8,7 @@ use super::Position::{Backlog, LastOfKey, NewGroup, WithSuccessors};
 use super::flow::{has_same_server, is_database_commit, is_statement};
 use super::{Combination, Matrix, Setting};
 use crate::drivers::generated::scenario::PRODUCER;
-use crate::names::interaction::{Dependency, Operation};
+use crate::names::interaction::{Dependency, Interaction, Operation};
 
 #[derive(Debug, Clone)]
 pub(in crate::drivers::service) struct ReleasedId {
@@ -26,6 +26,10 @@ fn id_among(stem: &str, steps: impl IntoIterator<Item = usize>, step: usize) -> 
     Some(ReleasedId { text, is_numbered })
 }
 
+fn is_postgres_statement(interaction: &Interaction) -> bool {
+    is_statement(interaction) && !interaction.is_with_store()
+}
+
 impl Matrix<'_> {
     pub(in crate::drivers::service) fn released_id(
         &self,
@@ -36,6 +40,8 @@ impl Matrix<'_> {
             return id_among("new-group", self.flow.first_work(), combination.step);
         }
         match (interaction.dependency, interaction.operation) {
+            (Dependency::Tcp, _) => None,
+            _ if interaction.is_with_store() => None,
             (Dependency::Http, _) => self.call_id(combination),
             (Dependency::Broker, Operation::Publish) => self.publish_id(combination),
             _ if !self.flow.is_main() => None,
@@ -47,11 +53,11 @@ impl Matrix<'_> {
 
     fn statement_id(&self, combination: Combination) -> Option<ReleasedId> {
         let Combination { step, disruption, position } = combination;
-        let first = self.flow.first(is_statement);
+        let first = self.flow.first(is_postgres_statement);
         let first_write = self.flow.first_change(step);
         let (stem, chosen) = match (disruption, position) {
             (Error, LastOfKey) => {
-                return id_among("statement-fails", self.flow.select(is_statement), step);
+                return id_among("statement-fails", self.flow.select(is_postgres_statement), step);
             }
             (KilledBefore, LastOfKey) => ("killed-at-work", first),
             (Sigterm, LastOfKey) => ("sigterm", first),
@@ -68,7 +74,7 @@ impl Matrix<'_> {
     }
 
     fn commit_id(&self, combination: Combination) -> Option<ReleasedId> {
-        let commits = self.flow.select(is_database_commit);
+        let commits = self.flow.select(|step| is_database_commit(step) && !step.is_with_store());
         let stem = match (combination.disruption, combination.position) {
             (KilledBefore, LastOfKey) => "killed-before-commit",
             (KilledAfter, LastOfKey) => "killed-after-commit",

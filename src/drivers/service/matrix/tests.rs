@@ -9,7 +9,7 @@ use crate::drivers::service::samples::Samples;
 use crate::drivers::service::scenarios::{Candidate, Scenarios};
 use crate::drivers::service::selection::{Choice, Selection};
 use crate::names::BrokerKind;
-use crate::names::interaction::Dependency::{self, Broker, Database, Http};
+use crate::names::interaction::Dependency::{self, Broker, Database, Http, Tcp};
 use crate::names::interaction::Interaction;
 use crate::names::interaction::Operation::{self, Acknowledge, Commit, Deliver, Read, Write};
 use crate::plan::shard::Shard;
@@ -50,9 +50,12 @@ fn random_traffic(service: &Service, seed: u64) -> Traffic {
     traffic.normal.steps.clear();
     for index in 0..=pick(8) {
         let worker = ["consumer", "consumer", "consumer", "relay", "producer"][pick(5)];
-        let dependency = [Broker, Database, Http][pick(3)];
+        let dependency = [Broker, Database, Http, Tcp][pick(4)];
         let operation = dependency.operations()[pick(dependency.operations().len())];
-        let step = step(worker, dependency, operation, "object");
+        let mut step = step(worker, dependency, operation, "object");
+        if dependency == Tcp || dependency == Database && pick(2) == 0 {
+            step.interaction.server = String::from("store");
+        }
         let nth = index as u32 + 1;
         traffic.normal.steps.push(Step {
             nth,
@@ -113,12 +116,18 @@ fn every_action_but_late_delivery_is_in_the_matrix() {
 }
 
 /// The scenarios of a consumer with these database requests.
+/// An object in a store is `SERVER/OBJECT`.
 fn candidates(requests: &[(Operation, &str)]) -> Vec<Candidate> {
     let service = service(false);
     let mut traffic = Traffic::typical(&service);
     let steps = &mut traffic.normal.steps;
     *steps = vec![step("consumer", Broker, Deliver, "")];
-    steps.extend(requests.iter().map(|(kind, table)| step("consumer", Database, *kind, table)));
+    for (operation, target) in requests {
+        let (server, object) = target.split_once('/').unwrap_or(("", target));
+        let mut request = step("consumer", Database, *operation, object);
+        server.clone_into(&mut request.interaction.server);
+        steps.push(request);
+    }
     steps.push(step("consumer", Broker, Acknowledge, ""));
     Scenarios { service: &service, traffic: &traffic }.candidates()
 }
@@ -149,6 +158,17 @@ fn a_name_survives_an_edit_and_a_released_id_still_selects() {
     }
     assert_eq!(selected(&before, "killed-before-commit-inbox"), ["killed-before-commit-inbox"]);
     assert_eq!(selected(&after, "killed-before-commit-inbox"), ["killed-before-commit"]);
+}
+
+#[test]
+fn each_store_gets_its_own_faults_and_released_ids_stay_with_postgres() {
+    let in_cache = [(Write, "cache/a"), (Commit, "cache/a"), (Commit, "cache/a:*")];
+    let requests = [&in_cache[..], &[(Write, "pay"), (Commit, "pay")]].concat();
+    let namesake = "killed-after-commit-cache-a-v2";
+    assert_eq!(selected(&requests, namesake), [namesake]);
+    assert_eq!(selected(&requests, "killed-after-commit-pay"), ["killed-after-commit"]);
+    let outages = ["unreachable-write-cache-a", "database-outage"];
+    assert_eq!(selected(&requests, "unreachable-write"), outages);
 }
 
 #[test]

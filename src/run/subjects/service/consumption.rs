@@ -197,11 +197,20 @@ pub(super) fn observe(context: &UnitContext, process: &Process, frame: &Frame) {
         }
         OFFSET_FETCH => Activity::FetchesOffsets,
         kind if kind_matches(kind, ACK) => Activity::Acknowledges,
-        _ if wire::changes_schema(frame) && context.progress().events_received() == 0 => {
-            Activity::MigratesAtStart
-        }
+        _ if wire::changes_schema(frame) => return note_schema_change(context, process),
         _ => return,
     };
+    note_activity(context, process, activity);
+}
+
+pub(in crate::run) fn note_schema_change(context: &UnitContext, process: &Process) {
+    if context.progress().events_received() == 0 {
+        note_activity(context, process, Activity::MigratesAtStart);
+    }
+}
+
+fn note_activity(context: &UnitContext, process: &Process, activity: Activity) {
+    let consumption = &context.progress().supervisor.consumption;
     let worker = context.worker_name(process).to_owned();
     consumption.lock().activities_by_worker.entry(worker).or_default().insert(activity);
 }

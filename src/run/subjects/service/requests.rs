@@ -30,7 +30,7 @@ fn state_of(context: &UnitContext) -> MutexGuard<'_, State> {
     context.progress().supervisor.requests.0.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-pub(super) fn note_request(context: &UnitContext, process: &Process, events: &[String]) {
+pub(in crate::run) fn note_request(context: &UnitContext, process: &Process, events: &[String]) {
     if events.is_empty() {
         return;
     }

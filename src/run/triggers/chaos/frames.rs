@@ -24,7 +24,7 @@ fn classify(server: ServerKind, meaning: &Meaning) -> Option<ProgressFrame> {
         Dependency::Database => {
             meaning.completes(Operation::Commit).then_some(ProgressFrame::CommitComplete)
         }
-        Dependency::Broker | Dependency::Http => {
+        Dependency::Broker | Dependency::Http | Dependency::Tcp => {
             meaning.requests(Operation::Acknowledge).then_some(ProgressFrame::Ack)
         }
     }

@@ -6,7 +6,6 @@ use super::{Request, is_service, note_failure, on_request};
 use crate::brokers::UnitNames;
 use crate::evidence::event::Process;
 use crate::faults::target::Proxy;
-use crate::names::ServerKind;
 use crate::names::interaction::{Dependency, Interaction, Operation};
 use crate::proxy::{FrameInjection, ProxyAction};
 use crate::run::context::UnitContext;
@@ -16,10 +15,12 @@ use crate::spec::interaction::{Action, InteractionFault, RequestError};
 use crate::wire::operation::{FrameOperation, Meaning, Side};
 use crate::wire::{Frame, refusal};
 
-/// Returns the proxy's action if a fault applies to one of the frame's operations.
+/// Returns the proxy's action if a fault applies to one of the frame's operations. `server` is
+/// empty except for a store.
 pub(in crate::run) fn on_frame(
     context: &Arc<UnitContext>,
-    server: ServerKind,
+    dependency: Dependency,
+    server: &str,
     process: &Process,
     frame: &Frame,
     meaning: &Meaning,
@@ -28,7 +29,8 @@ pub(in crate::run) fn on_frame(
         return None;
     }
     meaning.operations.iter().find_map(|operation| {
-        let request = to_request(context, server.into(), process, frame, operation)?;
+        let mut request = to_request(context, dependency, process, frame, operation)?;
+        server.clone_into(&mut request.interaction.server);
         let fault = on_request(context, &request)?;
         let action = proxy_action(fault, frame, operation.side);
         Some(FrameInjection { fault: fault.id.clone(), does: action })
@@ -104,7 +106,7 @@ pub(in crate::run) fn on_applied(
     frame: &Frame,
     copies: u32,
 ) {
-    if copies > 0 {
+    if copies > 0 && !fault.at.is_with_store() {
         subjects::of_process(context, process).observe_frame(process, frame);
     }
     if fault.action == Action::DeliverLate && copies > 0 {
@@ -119,9 +121,13 @@ pub(in crate::run) fn on_applied(
     // This comes before the connection closes, so that no quick retry gets through.
     let is_first = context.progress().failure_count(&fault.id) == 0;
     if let Some(server) = fault.unreachable_server().filter(|_| is_first) {
-        // The producer keeps its broker.
-        let scope = (server == ServerRole::Broker).then_some(process);
-        context.cut(server, scope, NetworkFault::Refused);
+        if let Some(proxies) = context.proxies().filter(|_| fault.at.is_with_store()) {
+            proxies.refuse_store(&fault.at.server);
+        } else {
+            // The producer keeps its broker.
+            let scope = (server == ServerRole::Broker).then_some(process);
+            context.cut(server, scope, NetworkFault::Refused);
+        }
     }
     let request = Request {
         process,

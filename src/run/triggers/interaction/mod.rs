@@ -82,9 +82,13 @@ fn on_request<'a>(
     if request.interaction.operation.is_durable() {
         log.note_change();
     }
-    if request.side != Side::Response {
+    // An unknown protocol may not respond, and then half of the faults could never begin.
+    let counts_responses = request.interaction.dependency == Dependency::Tcp;
+    if counts_responses == (request.side == Side::Response) {
         let now_us = context.recorder.now_us();
         log.count(request.process, &request.interaction, &request.events, now_us);
+    } else if counts_responses {
+        log.note_known(&request.interaction);
     }
     // Every fault counts the request, even if another one is triggered by it.
     let due: Vec<_> =
@@ -100,7 +104,8 @@ fn on_request<'a>(
 
 /// A relay or producer gets no delivery, and its messages need not contain an event id.
 fn ends_start_up(context: &UnitContext, request: &Request<'_>) -> bool {
-    let is_output = matches!(request.interaction.operation, Operation::Publish | Operation::Call);
+    let is_output = matches!(request.interaction.operation, Operation::Publish | Operation::Call)
+        && !request.interaction.is_with_store();
     let only_sends = matches!(context.role(request.process), Some(Role::Relay | Role::Producer));
     !request.events.is_empty() || is_output && only_sends
 }
@@ -158,8 +163,10 @@ fn still_applies(context: &UnitContext, fault: &InteractionFault, request: &Requ
 /// An endpoint fails as a whole. Other servers fail one operation, on every table or topic.
 fn shares_outage(first: &Interaction, other: &Interaction) -> bool {
     first.dependency == other.dependency
+        && first.server == other.server
         && match first.dependency {
             Dependency::Http => first.object.is_empty() || first.object == other.object,
+            Dependency::Tcp => true,
             Dependency::Broker | Dependency::Database => {
                 first.worker == other.worker && first.operation == other.operation
             }

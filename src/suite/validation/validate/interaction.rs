@@ -43,6 +43,15 @@ pub(super) fn validate(validator: &mut Validator, route: &YamlPath, spec: &Inter
 fn misfits(spec: &InteractionFault) -> Vec<Misfit> {
     let mut misfits = Vec::from_iter(duration_misfit(spec));
     misfits.extend(error_misfit(spec).map(|message| ("error", message)));
+    match (spec.at.dependency, spec.at.is_with_store()) {
+        (Dependency::Tcp, false) => {
+            misfits.push(("at", "`dependency: tcp` requires `server`: name its Compose service"));
+        }
+        (Dependency::Broker | Dependency::Http, true) => {
+            misfits.push(("at", "`server` requires `dependency: database` or `dependency: tcp`"));
+        }
+        _ => {}
+    }
     if spec.nth == Some(0) {
         misfits.push(("nth", "`nth` must be at least 1"));
     }

@@ -7,10 +7,10 @@ use super::{ServiceTimeline, Step, requests};
 use crate::checks::format_count;
 use crate::evidence::History;
 use crate::evidence::event::http::HttpCall;
-use crate::evidence::event::trace::RequestTarget;
 use crate::evidence::event::trace::TracedAction::{
     Ack, Commit, Nack, OffsetCommit, Publish, Rollback, SqlError, Statement,
 };
+use crate::evidence::event::trace::{RequestTarget, describe_error_code};
 use crate::evidence::event::{CommittedWrite, Event, Process, TracedStep};
 use crate::verdict::timeline::TimelineEntry;
 use crate::verdict::timeline::entries::TimelineBuilder;
@@ -212,7 +212,9 @@ fn describe_step(
         (Commit, Some(write)) => describe_write(write),
         (Commit, None) => String::from("commits, with no write recorded for it"),
         (Rollback, _) => String::from("rolls back"),
-        (SqlError(code), _) => format!("fails with SQLSTATE {code}{}", error_name(code)),
+        (SqlError(code), _) => {
+            format!("fails with {}{}", describe_error_code(code), error_name(code))
+        }
         (Publish, _) => String::from("sends a message with it"),
         (OffsetCommit, _) => String::from("sends an offset commit"),
         (Ack, _) => String::from("sends an ACK"),

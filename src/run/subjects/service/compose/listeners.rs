@@ -96,7 +96,7 @@ impl Listeners {
         incoming: Incoming,
         anchor: Option<IpAddr>,
     ) {
-        let context = self.context.get().cloned().unwrap_or_default();
+        let context = self.weak_context();
         let identify = move |peer: SocketAddr| {
             let Some(anchor) = anchor else { return Some(Client::Local) };
             let context = context.upgrade()?;
@@ -116,6 +116,10 @@ impl Listeners {
         if let Some(endpoint) = endpoints.iter().find(|endpoint| endpoint.name() == name) {
             context.spawn(|context| http::serve(context, Arc::clone(endpoint), incoming, anchor));
         }
+    }
+
+    pub(super) fn weak_context(&self) -> Weak<UnitContext> {
+        self.context.get().cloned().unwrap_or_default()
     }
 
     fn context(&self) -> Option<Arc<UnitContext>> {

@@ -9,6 +9,7 @@ mod database;
 mod host;
 mod listeners;
 mod selection;
+pub(in crate::run) mod stores;
 mod tunnel;
 
 use std::collections::BTreeMap;
@@ -26,6 +27,7 @@ pub(crate) use self::host::reserve_host_ports;
 use self::listeners::Listeners;
 use self::selection::stack_of;
 pub(crate) use self::selection::{describe, stacks_of};
+use self::stores::Stores;
 use self::tunnel::Tunnel;
 use crate::containers::compose::dependency::RunningDependency;
 use crate::containers::compose::host_ports::Target;
@@ -56,6 +58,7 @@ pub(in crate::run) struct ComposeUnit {
     pub database: ProjectDatabase,
     /// `None` if the unit starts no container.
     pub sandbox: Option<Arc<Sandbox>>,
+    pub stores: Stores,
     images: Images,
     listeners: Listeners,
     tunnels: Mutex<Vec<Tunnel>>,
@@ -80,7 +83,9 @@ pub(in crate::run) fn of(context: &UnitContext) -> Option<&ComposeUnit> {
 /// Whether a connection to this address goes to a proxy or an endpoint of the runner.
 pub(in crate::run) fn is_gateway(context: &UnitContext, remote: &SocketAddr) -> bool {
     let sandbox = of(context).and_then(|compose| compose.sandbox.as_ref());
-    let mut gateways = sandbox.into_iter().flat_map(|sandbox| &sandbox.gateways);
+    let mut gateways = sandbox
+        .into_iter()
+        .flat_map(|sandbox| sandbox.gateways.iter().chain(sandbox.proxy_anchors.values()));
     gateways.any(|gateway| gateway.address == remote.ip()) || host::is_reserved(remote)
 }
 
@@ -148,6 +153,7 @@ impl ComposeUnit {
             stack,
             database,
             sandbox: None,
+            stores: Stores::default(),
             images,
             listeners: Listeners::default(),
             tunnels: Mutex::new(tunnels),
@@ -199,9 +205,10 @@ impl ComposeUnit {
             let incoming = Incoming::Queue(queue);
             match target {
                 Target::Replaced(server) => self.listeners.serve(context, &server, incoming, None),
-                Target::Dependency { service, port } => {
-                    tunnels.push(Tunnel { incoming, service, port });
-                }
+                Target::Dependency { service, port } => match self.stores.get(&service) {
+                    Some(server) => self.stores.serve_on_host(server, incoming, port),
+                    None => tunnels.push(Tunnel { incoming, service, port }),
+                },
             }
         }
         for tunnel in tunnels {
@@ -235,6 +242,7 @@ impl ComposeUnit {
         // After a timeout this has not run yet, and a crashed dependency may be the cause.
         self.finish(context).await;
         self.listeners.close();
+        self.stores.close().await;
         let mut independent = Vec::new();
         for dependency in self.dependencies() {
             let path = context.logs.join(format!("compose-{}.log", dependency.name));
@@ -305,7 +313,12 @@ impl ComposeUnit {
         let env = registry_settings(service, &context.mark);
         let dependency = Arc::new(sandbox.start_dependency(service, image, env).await?);
         self.add_dependency(Arc::clone(&dependency));
-        dependency.wait_until_ready(&self.stack, image, context.deadline.at()).await
+        dependency.wait_until_ready(&self.stack, image, context.deadline.at()).await?;
+        if self.stack.is_proxied(service) {
+            let context = self.listeners.weak_context();
+            Box::pin(self.stores.add(context, &self.stack.project, dependency, sandbox)).await?;
+        }
+        Ok(())
     }
 
     fn add_dependency(&self, dependency: Arc<RunningDependency>) {

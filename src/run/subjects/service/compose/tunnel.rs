@@ -78,7 +78,7 @@ pub(super) fn replace_urls(unit: &mut Unit, stack: &Stack) -> Result<Vec<Tunnel>
     Ok(tunnels)
 }
 
-fn bind() -> std::io::Result<(TcpListener, SocketAddr)> {
+pub(super) fn bind() -> std::io::Result<(TcpListener, SocketAddr)> {
     let listener = std::net::TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
     listener.set_nonblocking(true)?;
     let address = listener.local_addr()?;
@@ -101,7 +101,11 @@ impl Tunnel {
     }
 }
 
-async fn forward_connections(mut incoming: Incoming, anchor: Arc<Anchor>, target: SocketAddr) {
+pub(super) async fn forward_connections(
+    mut incoming: Incoming,
+    anchor: Arc<Anchor>,
+    target: SocketAddr,
+) {
     let mut connections = JoinSet::new();
     while let Ok((mut client, _)) = incoming.accept().await {
         while connections.try_join_next().is_some() {}

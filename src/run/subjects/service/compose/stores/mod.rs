@@ -1,0 +1,82 @@
+//! Puts a proxy in front of the dependencies of a Compose project, and reads the state of those
+//! whose protocol is known.
+
+mod ports;
+mod server;
+mod source;
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+
+use tokio::task::JoinSet;
+
+use self::ports::{Origin, PortMirror};
+pub(in crate::run) use self::server::ProxiedServer;
+pub(in crate::run) use self::source::StoreTables;
+use crate::containers::compose::dependency::RunningDependency;
+use crate::containers::compose::project::Project;
+use crate::containers::compose::sandbox::Sandbox;
+use crate::env::EnvError;
+use crate::proxy::incoming::Incoming;
+use crate::run::context::UnitContext;
+
+#[derive(Default)]
+pub(in crate::run) struct Stores {
+    servers: Mutex<Vec<Arc<ProxiedServer>>>,
+    listeners: Mutex<JoinSet<()>>,
+}
+
+/// The connections of the unit's services with an open transaction or an unanswered write.
+pub(in crate::run) fn count_open_work(context: &UnitContext) -> u64 {
+    servers_of(context).iter().map(|server| server.proxy.count_open_work()).sum()
+}
+
+fn servers_of(context: &UnitContext) -> Vec<Arc<ProxiedServer>> {
+    super::of(context).map(|compose| compose.stores.all()).unwrap_or_default()
+}
+
+impl Stores {
+    /// In the order of their names.
+    pub(in crate::run) fn all(&self) -> Vec<Arc<ProxiedServer>> {
+        lock(&self.servers).clone()
+    }
+
+    pub(in crate::run) fn get(&self, name: &str) -> Option<Arc<ProxiedServer>> {
+        lock(&self.servers).iter().find(|server| server.name() == name).cloned()
+    }
+
+    /// Returns when the proxy listens on the ports that the dependency has opened so far.
+    pub(super) async fn add(
+        &self,
+        context: Weak<UnitContext>,
+        project: &Arc<Project>,
+        dependency: Arc<RunningDependency>,
+        sandbox: &Sandbox,
+    ) -> Result<(), EnvError> {
+        let server = Arc::new(ProxiedServer::new(context, Arc::clone(project), dependency));
+        ports::wait_for_first(&server).await;
+        if let Some(anchor) = sandbox.proxy_anchors.get(server.name()) {
+            let mut mirror = PortMirror::new(Arc::clone(&server), Arc::clone(anchor));
+            mirror.open_new_ports().await?;
+            lock(&self.listeners).spawn(mirror.follow());
+        }
+        let mut servers = lock(&self.servers);
+        servers.push(server);
+        servers.sort_by(|first, second| first.name().cmp(second.name()));
+        Ok(())
+    }
+
+    /// Serves a published port, which leads to `port` of the container.
+    pub(super) fn serve_on_host(&self, server: Arc<ProxiedServer>, incoming: Incoming, port: u16) {
+        lock(&self.listeners).spawn(ports::serve(server, incoming, port, Origin::Host));
+    }
+
+    /// Also closes the connections through the proxies.
+    pub(super) async fn close(&self) {
+        let mut listeners = std::mem::take(&mut *lock(&self.listeners));
+        listeners.shutdown().await;
+    }
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}

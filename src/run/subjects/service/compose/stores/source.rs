@@ -1,0 +1,96 @@
+//! All stores of a unit's Compose project, as one effect source.
+
+use std::sync::atomic::Ordering;
+
+use async_trait::async_trait;
+
+use super::server::ProxiedServer;
+use super::servers_of;
+use crate::checks::state::StateSpec;
+use crate::effects::EffectSource;
+use crate::env::EnvError;
+use crate::evidence::event::table::Table;
+use crate::names::Cause;
+use crate::run::context::{UnitContext, abort};
+use crate::suite::compose::container_placeholder;
+
+pub(in crate::run) struct StoreTables<'a>(pub &'a UnitContext);
+
+#[async_trait]
+impl EffectSource for StoreTables<'_> {
+    async fn provision(&self) -> Result<(), EnvError> {
+        for server in servers_of(self.0) {
+            server.attach_by_port().map_err(|e| EnvError::new("cannot open a tunnel", e))?;
+            for attached in server.stores() {
+                // An error matters only once a service has written to the store.
+                let _ = server.prepare(&attached).await;
+            }
+        }
+        Ok(())
+    }
+
+    async fn start_recording(&self) -> Result<(), EnvError> {
+        let unit = &self.0.unit;
+        for server in servers_of(self.0) {
+            // A probe states which part of its store counts.
+            let is_probed = unit.programs().any(|program| program.has_probe_of(server.name()));
+            let is_read = unit.state_check().is_some() && !is_probed;
+            server.observer.is_recording.store(is_read, Ordering::SeqCst);
+        }
+        self.provision().await
+    }
+
+    async fn activity(&self) -> Result<Vec<Table>, EnvError> {
+        self.read(None).await
+    }
+
+    async fn snapshot(&self, check: &StateSpec) -> Result<Vec<Table>, EnvError> {
+        self.read(Some(check)).await
+    }
+
+    async fn release(&self) {
+        for server in servers_of(self.0) {
+            for attached in server.stores() {
+                attached.store.release().await;
+            }
+        }
+    }
+}
+
+impl StoreTables<'_> {
+    /// The tables have their rows only if there is a `check`.
+    async fn read(&self, check: Option<&StateSpec>) -> Result<Vec<Table>, EnvError> {
+        let mut servers = servers_of(self.0);
+        servers.retain(|server| server.observer.is_recording.load(Ordering::SeqCst));
+        let mut tables = Vec::new();
+        for server in servers {
+            for attached in server.stores() {
+                let read = match (server.prepare(&attached).await, check) {
+                    (Err(error), _) => self.accept_unreadable(&server, &error).map(|()| Vec::new()),
+                    (Ok(()), Some(check)) => attached.store.snapshot(check).await,
+                    (Ok(()), None) => attached.store.activity().await,
+                };
+                if read.is_ok() || server.observer.is_written() {
+                    tables.extend(read?);
+                }
+            }
+        }
+        Ok(tables)
+    }
+
+    /// Makes the unit inconclusive, unless the store has no effects or a probe may read them.
+    fn accept_unreadable(&self, server: &ProxiedServer, error: &EnvError) -> Result<(), EnvError> {
+        let context = self.0;
+        let may_be_probed = context.unit.programs().any(|program| program.has_probe_on_host());
+        if may_be_probed || !server.observer.is_written() {
+            return Ok(());
+        }
+        let place = format!("Compose service `{}`", server.name());
+        let container = container_placeholder(server.name());
+        let detail = format!("cannot read its state ({error}); add a probe that uses {container}");
+        if context.progress().halt_reason().is_none() {
+            abort(context, Cause::Environment, &place, detail.clone());
+        }
+        Err(EnvError::new(place, detail))
+    }
+}
