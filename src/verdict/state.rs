@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use super::{Counts, EventAnomalies, SourcedCount};
 use crate::checks::caveat::Caveat;
 use crate::checks::state::order::{breaks_key_order, spans_topics};
-use crate::checks::state::sources::uses_database;
+use crate::checks::state::sources::{uses_database, written_stores};
 use crate::checks::state::{EventAttribution, recorded_tables};
 use crate::checks::{AlwaysOn, Examination, Finding, FindingResult};
 use crate::evidence::History;
@@ -66,6 +66,11 @@ pub(super) fn compare(
         spec.compare(history, references, is_order_binding(unit, history), setting_names);
     if unit.chaos_avoids_database() && uses_database(history) {
         comparison.add_caveat(Caveat::UntargetedDatabase);
+    }
+    if unit.chaos().is_some() {
+        for server in written_stores(history) {
+            comparison.add_caveat(Caveat::UntargetedStore { probe: server.to_owned() });
+        }
     }
     for caveat in undeclared_topics(unit, history) {
         comparison.add_caveat(caveat);

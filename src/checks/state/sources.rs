@@ -17,19 +17,34 @@ use crate::evidence::hashing::sha256_of;
 use crate::names::event_id::event_id;
 use crate::names::setting_names::SettingNames;
 
+const STORE_ALIAS_PREFIX: &str = "container:";
+
 /// Whether the service changed any of its PostgreSQL tables.
 pub(crate) fn uses_database(history: &History) -> bool {
-    recorded_tables(history).any(|table| table.kind == TableKind::Database && table.writes > 0)
+    written_databases(history).any(|table| store_of(table).is_none())
 }
 
-/// All PostgreSQL tables are one source, and any other table is a source of its own.
+/// The Compose services whose tables the service changed.
+pub(crate) fn written_stores(history: &History) -> BTreeSet<&str> {
+    written_databases(history).filter_map(store_of).collect()
+}
+
+fn written_databases(history: &History) -> impl Iterator<Item = &Table> {
+    recorded_tables(history).filter(|table| table.kind == TableKind::Database && table.writes > 0)
+}
+
+fn store_of(table: &Table) -> Option<&str> {
+    table.aliases.iter().find_map(|alias| alias.strip_prefix(STORE_ALIAS_PREFIX))
+}
+
+/// All database tables are one source, and any other table is a source of its own.
 fn source_of(table: &Table) -> String {
     if table.kind == TableKind::Database { String::from("the database") } else { table.label() }
 }
 
-/// A further name of each probe that reads this Compose service.
+/// A further name of each table of this Compose service, and of each probe that reads it.
 pub(crate) fn store_alias(server: &str) -> String {
-    format!("container:{server}")
+    format!("{STORE_ALIAS_PREFIX}{server}")
 }
 
 /// Whether the commits in a probe's store were interactions, at which faults are injected.

@@ -27,8 +27,7 @@ pub(super) struct Traffic {
     recoveries: Vec<(Prelude, Vec<Step>)>,
     /// The interactions that appeared only after a fault, and cannot be brought about again.
     pub sporadic: BTreeSet<Interaction>,
-    /// The HTTP requests to Compose services that no probe reads. Those are usually mocks, and a
-    /// correct service may use a fallback when one fails.
+    /// They get no faults, because a correct service may use a fallback when a mock fails.
     pub mock_calls: BTreeSet<Interaction>,
     /// The longest time from the first delivery to the first ACK.
     pub ack_delay_ms: u64,
@@ -97,11 +96,7 @@ impl Traffic {
         let mut normal = Observation::of(histories, service.events);
         // A Pulsar reader acknowledges, but the broker keeps nothing of it.
         normal.steps.retain(|step| acknowledges || step.interaction.operation != Acknowledge);
-        let is_mock_call = |step: &mut Step| {
-            let request = &step.interaction;
-            request.method == tcp::HTTP && !service.consumer.has_probe_of(&request.server)
-        };
-        let mock_steps = normal.steps.extract_if(.., is_mock_call);
+        let mock_steps = normal.steps.extract_if(.., |step| is_mock_call(service, step));
         let mock_calls = mock_steps.map(|step| step.interaction).collect();
         Self {
             normal,
@@ -195,6 +190,14 @@ impl Traffic {
         flows.retain(|flow| !flow.steps.is_empty());
         flows
     }
+}
+
+/// Without a probe, only an event id outside HTTP shows that an unknown server is a store.
+fn is_mock_call(service: &Service, step: &Step) -> bool {
+    let request = &step.interaction;
+    let program = &service.consumer;
+    let may_be_store = request.method != tcp::HTTP && (step.has_ids || program.has_probe_on_host());
+    request.dependency == Dependency::Tcp && !may_be_store && !program.has_probe_of(&request.server)
 }
 
 fn ack_delay_ms(history: &History) -> Option<u64> {

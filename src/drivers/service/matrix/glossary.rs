@@ -3,7 +3,7 @@
 
 use super::names::name_of;
 use super::{Disruption, Position};
-use crate::names::interaction::{Dependency, Operation};
+use crate::names::interaction::{Dependency, Operation, tcp};
 use crate::spec::outage::Interruption;
 
 /// Labelled sentences.
@@ -192,6 +192,14 @@ fn describe_request(operation: Operation, object: &str) -> String {
             ("An HTTP call", "to the endpoint", &["post", "put", "patch", "delete", "get"])
         }
     };
+    let words = Vec::from_iter(object.rsplitn(3, '-'));
+    if let [method, id @ (tcp::WITH_ID | tcp::WITHOUT_ID), server] = words[..]
+        && operation == Operation::Call
+        && !methods.contains(&method)
+    {
+        let relation = if id == tcp::WITH_ID { "with" } else { "without" };
+        return format!("A TCP exchange ({method}) with `{server}`, {relation} the event's id.");
+    }
     match object.rsplit_once('-').filter(|(_, method)| methods.contains(method)) {
         Some((name, method)) => format!("{kind} ({}) {relation} `{name}`.", method.to_uppercase()),
         None if object.is_empty() => format!("{kind}."),

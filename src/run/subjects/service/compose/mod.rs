@@ -145,6 +145,7 @@ impl ComposeUnit {
     ) -> Result<Option<Self>, EnvError> {
         let stack = stack_of(unit).map_err(|problem| EnvError::new("Compose", problem))?;
         let Some(stack) = stack else { return Ok(None) };
+        stores::check_faults(unit, &stack)?;
         let engine = boot.engine.clone()?;
         let images = images::obtain(&engine, &stack).await?;
         let database = ProjectDatabase::take_from(unit, &stack);

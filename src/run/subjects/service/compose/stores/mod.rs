@@ -15,9 +15,12 @@ pub(in crate::run) use self::source::StoreTables;
 use crate::containers::compose::dependency::RunningDependency;
 use crate::containers::compose::project::Project;
 use crate::containers::compose::sandbox::Sandbox;
+use crate::containers::compose::stack::Stack;
 use crate::env::EnvError;
+use crate::plan::Unit;
 use crate::proxy::incoming::Incoming;
 use crate::run::context::UnitContext;
+use crate::spec::FaultSpec;
 
 #[derive(Default)]
 pub(in crate::run) struct Stores {
@@ -28,6 +31,24 @@ pub(in crate::run) struct Stores {
 /// The connections of the unit's services with an open transaction or an unanswered write.
 pub(in crate::run) fn count_open_work(context: &UnitContext) -> u64 {
     servers_of(context).iter().map(|server| server.proxy.count_open_work()).sum()
+}
+
+/// Fails if a fault names a server that has no proxy, because it would never be injected.
+pub(super) fn check_faults(unit: &Unit, stack: &Stack) -> Result<(), EnvError> {
+    let proxied = stack.dependencies().filter(|service| stack.is_proxied(service));
+    let names = Vec::from_iter(proxied.map(|service| service.name.as_str()));
+    for fault in unit.faults.iter().filter_map(FaultSpec::as_interaction) {
+        let server = fault.at.server.as_str();
+        if fault.at.is_with_store() && !names.contains(&server) {
+            let fix = match names.as_slice() {
+                [] => String::from("remove `server`"),
+                _ => format!("use one of {}", names.join(", ")),
+            };
+            let detail = format!("`{server}` is not a store of the Compose project: {fix}");
+            return Err(EnvError::new(format!("fault `{}`", fault.id), detail));
+        }
+    }
+    Ok(())
 }
 
 fn servers_of(context: &UnitContext) -> Vec<Arc<ProxiedServer>> {

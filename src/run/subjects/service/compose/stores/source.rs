@@ -7,6 +7,7 @@ use async_trait::async_trait;
 use super::server::ProxiedServer;
 use super::servers_of;
 use crate::checks::state::StateSpec;
+use crate::checks::state::sources::store_alias;
 use crate::effects::EffectSource;
 use crate::env::EnvError;
 use crate::evidence::event::table::Table;
@@ -71,7 +72,10 @@ impl StoreTables<'_> {
                     (Ok(()), None) => attached.store.activity().await,
                 };
                 if read.is_ok() || server.observer.is_written() {
-                    tables.extend(read?);
+                    for mut table in read? {
+                        table.aliases.push(store_alias(server.name()));
+                        tables.push(table);
+                    }
                 }
             }
         }
