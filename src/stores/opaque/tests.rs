@@ -23,6 +23,23 @@ fn play(parser: &mut ConnectionParser, reads: &[(Direction, &[u8])]) -> Vec<Stri
     lines
 }
 
+/// The capture is of PyMongo, and also has a `ping` and an `endSessions`.
+#[test]
+fn the_commands_of_mongodb_are_exchanges() {
+    let capture = std::fs::read_to_string("fixtures/wire/stores/tcp-mongodb.wire").expect("a file");
+    let mut parser = parser();
+    let mut operations = Vec::new();
+    for line in capture.lines() {
+        let direction = if line.starts_with('>') { ToServer } else { ToWorker };
+        let byte_at = |at: usize| u8::from_str_radix(&line[at..at + 2], 16).expect("hexadecimal");
+        let bytes = Vec::from_iter((1..line.len()).step_by(2).map(byte_at));
+        operations.extend(play(&mut parser, &[(direction, &bytes)]));
+    }
+    let commands = ["Read find e-0007", "Call insert e-0007", "Call update", "Call insert e-0008"];
+    let exchanges = commands.map(|one| [format!("Request {one}"), format!("Response {one}")]);
+    assert_eq!(operations, exchanges.concat());
+}
+
 #[test]
 fn a_response_completes_the_requests_before_it_once() {
     let reads: [(Direction, &[u8]); 6] = [
