@@ -15,6 +15,7 @@ use super::queries::{
 use super::{Examination, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::cursor::Cursor;
+use crate::evidence::event::names::Consumed;
 use crate::evidence::event::{Event, ReadKind};
 use crate::names::{EvidenceSource, TopicRole};
 
@@ -77,8 +78,9 @@ impl Rule for DrainedSpec {
         }
         check_retry_topic(history, &mut tally, &mut backlog);
         check_outbox(history, &mut tally, &mut backlog);
-        let total = positions_by_event.values().map(|positions| positions.len() as u64).sum();
-        let messages = format_count(total, "message");
+        let between_services = check_subscriptions(history, &mut tally, &mut backlog);
+        let total: u64 = positions_by_event.values().map(|positions| positions.len() as u64).sum();
+        let messages = format_count(total + between_services, "message");
         if !backlog.is_empty() {
             tally.finish(format!("{messages}, backlog: {}", format_ids(&backlog)))
         } else if self_managed.is_empty() {
@@ -87,6 +89,21 @@ impl Rule for DrainedSpec {
             tally.finish(format!("{messages} delivered to a service that commits none"))
         }
     }
+}
+
+/// Returns the number of messages in the topics between services.
+fn check_subscriptions(history: &History, tally: &mut Tally, backlog: &mut Vec<String>) -> u64 {
+    let mut total = 0;
+    for consumed in Consumed::all_in(history).filter(|consumed| !consumed.is_self_managed) {
+        let Consumed { worker, topic, messages, .. } = consumed;
+        total += messages;
+        (0..*messages).for_each(|_| tally.count_item());
+        for event in &consumed.backlog {
+            tally.fail_with_reason(event, format!("not acknowledged in {topic} by `{worker}`"));
+            backlog.push(event.clone());
+        }
+    }
+    total
 }
 
 fn check_retry_topic(history: &History, tally: &mut Tally, backlog: &mut Vec<String>) {

@@ -19,7 +19,11 @@ pub(crate) struct Topics<'a> {
     pub broker: &'a dyn Broker,
     pub names: &'a UnitNames,
     pub observed_dlqs: Box<dyn Fn() -> Vec<ObservedDlq> + Send + Sync + 'a>,
+    /// The messages that the runner has appended to an output, which are no effect of a service.
+    pub copies_in: Box<CopiesIn<'a>>,
 }
+
+type CopiesIn<'a> = dyn Fn(&str) -> Vec<StoredMessage> + Send + Sync + 'a;
 
 /// A topic that is not declared as the DLQ, but that the service has used as one.
 pub(crate) struct ObservedDlq {
@@ -65,7 +69,7 @@ impl EffectSource for Topics<'_> {
 
     async fn release(&self) {
         // A Pulsar DLQ can be in another namespace than the source, which is removed with the unit.
-        let dlq = self.unit.programs().find_map(|program| program.dlq.as_ref());
+        let dlq = self.unit.source_dlq();
         let pulsar_dlq = dlq.filter(|_| self.unit.broker == BrokerKind::Pulsar);
         for topic in self.service_topics().into_iter().chain(pulsar_dlq) {
             if let Err(error) = self.broker.remove(&self.as_source(topic)).await {
@@ -83,7 +87,9 @@ impl Topics<'_> {
             topics.extend(program.topics.iter().skip(1));
             topics.extend(&program.outputs);
             topics.extend(&program.retry_topic);
+            topics.extend(program.subscriptions.iter().map(|subscription| &subscription.topic));
         }
+        topics.extend(self.unit.further_dlqs());
         topics
     }
 
@@ -99,7 +105,13 @@ impl Topics<'_> {
         let outputs: BTreeSet<_> =
             self.unit.programs().flat_map(|program| &program.outputs).collect();
         for topic in outputs {
-            let log = self.broker.read_messages(&self.as_source(topic), TopicRole::Source).await?;
+            let mut log =
+                self.broker.read_messages(&self.as_source(topic), TopicRole::Source).await?;
+            for copy in (self.copies_in)(topic) {
+                if let Some(index) = log.iter().rposition(|message| *message == copy) {
+                    log.remove(index);
+                }
+            }
             let name = format!("topic {topic}");
             topics.push((describe(TableKind::Output, name, vec![topic.clone()], &log), log));
         }
@@ -111,9 +123,14 @@ impl Topics<'_> {
                 log.clear();
             }
             let mut aliases = vec![String::from("dlq")];
-            aliases.extend(self.unit.programs().find_map(|program| program.dlq.clone()));
+            aliases.extend(self.unit.source_dlq().cloned());
             let name = String::from("the DLQ backlog");
             topics.push((describe(TableKind::Dlq, name, aliases, &log), log));
+        }
+        for dlq in self.unit.further_dlqs() {
+            let log = self.broker.read_messages(&self.as_source(dlq), TopicRole::Source).await?;
+            let name = format!("topic {dlq}");
+            topics.push((describe(TableKind::Dlq, name, vec![dlq.clone()], &log), log));
         }
         for ObservedDlq { topic, label, events } in (self.observed_dlqs)() {
             let names = self.as_source(&topic);

@@ -173,6 +173,8 @@ pub enum Event {
     Interacted(interaction::ObservedInteraction),
     /// The topics and groups that a service used.
     UsedNames(names::UsedNames),
+    /// How far a service had got with the topic of another one, at the end of the unit.
+    Consumed(names::Consumed),
     /// Without faults, the service did no useful work with its events. A `Trouble` record follows.
     MessageRejected {},
     /// A service asked PostgreSQL for this login. A name that the runner generated is `None`.

@@ -105,6 +105,9 @@ impl Injector for InteractionFault {}
 /// Not implemented. The planner marks its cells as unsupported, so they never run.
 impl Injector for SkewSpec {}
 
+/// Only the subject knows the end of its work, so `run::subjects::service` injects this fault.
+impl Injector for crate::spec::republish::RepublishSpec {}
+
 impl FaultSpec {
     pub(crate) fn injector(&self) -> &dyn Injector {
         match self {
@@ -123,6 +126,7 @@ impl FaultSpec {
             Self::Chaos(spec) => spec,
             Self::Outage(spec) => spec,
             Self::Handover(spec) => spec,
+            Self::Republish(spec) => spec,
             Self::Http(spec) => spec,
             Self::Interaction(spec) => spec,
         }

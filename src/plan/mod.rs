@@ -24,6 +24,7 @@ pub(crate) mod needed_properties;
 #[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) mod official;
 mod optional_capabilities;
+mod pipeline;
 mod reference;
 mod rejected_options;
 mod request;
@@ -367,7 +368,7 @@ impl Unit {
 
     #[cfg_attr(not(feature = "servers"), allow(dead_code))]
     pub(crate) fn has_fixed_names(&self) -> bool {
-        self.programs().any(ProgramSpec::has_fixed_names)
+        self.programs().any(ProgramSpec::has_fixed_names) || self.is_pipeline()
     }
 
     /// Whether one of the unit's checks needs this evidence.

@@ -147,7 +147,10 @@ fn reference_unit(subject: &Unit, baseline_id: &str) -> Option<Unit> {
     unit.database.then = None;
     unit.lease = if unit.topology.nodes > 1 { LeaseKind::Exclusive } else { LeaseKind::Shared };
     unit.database_lease = LeaseKind::Shared;
-    let consumer = unit.workers.iter().find(|(_, worker)| worker.role == Role::Consumer);
+    let consumer = unit
+        .workers
+        .iter()
+        .find(|(_, worker)| worker.role == Role::Consumer && !worker.is_downstream());
     unit.records = consumer.map(|(name, _)| name.clone());
 
     let mut content = json!([unit.topology, unit.workload, unit.workers, unit.checks, unit.limits]);
@@ -184,7 +187,8 @@ fn keep_essential_workers(unit: &mut Unit) {
     unit.workers.retain(|_, worker| {
         worker.count = 1;
         worker.publishes = None;
-        let job = (worker.role, worker.destination.clone());
+        let downstream_program = worker.program.clone().filter(|_| worker.is_downstream());
+        let job = (worker.role, worker.destination.clone(), downstream_program);
         let is_kept = match worker.role {
             Role::Producer => !kept_jobs.contains(&job),
             Role::Consumer => worker.program.is_some() && !kept_jobs.contains(&job),

@@ -97,6 +97,9 @@ pub(super) fn build_unit(
     fixed: &FixedParts,
 ) -> Unit {
     let broker = target.broker;
+    if variant.checks.iter().any(|check| check.name() == "state") {
+        super::pipeline::separate_downstream(&mut variant.workers, &mut variant.topology);
+    }
     for worker in variant.workers.values_mut() {
         let ack_timeout_ms =
             waits::redelivery_timeout_of(&variant.topology, worker, broker).map(|(_, ms)| ms);

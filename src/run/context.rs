@@ -129,6 +129,9 @@ impl UnitContext {
             broker: self.broker.as_ref(),
             names: &self.names,
             observed_dlqs: Box::new(move || error_paths::observed_dlqs(self)),
+            copies_in: Box::new(move |topic: &str| {
+                self.progress().supervisor.copies.in_topic(topic)
+            }),
         }
     }
 

@@ -8,6 +8,7 @@ use async_trait::async_trait;
 use super::activity;
 use super::context::{LOCAL_POLL_INTERVAL, UnitContext};
 use super::subjects::service::handover;
+use super::subjects::service::pipeline::{self, subscriptions};
 use super::subjects::service::redriver;
 use super::triggers::interaction::later_events;
 use super::{outbox, subjects};
@@ -48,6 +49,28 @@ impl UnitContext {
     pub(super) fn destination_or_default(&self, spec: Option<&WorkerSpec>) -> String {
         let declared = spec.and_then(|spec| spec.destination.as_ref());
         declared.or(self.unit.topology.destinations.keys().next()).cloned().unwrap_or_default()
+    }
+
+    /// The position of the message that a process is handling, and whether it is acknowledged.
+    async fn locate(
+        &self,
+        handling: &FailpointHit,
+        destination: &str,
+    ) -> Result<(Option<Position>, Option<bool>), EnvError> {
+        let FailpointHit { process, event, .. } = handling;
+        if pipeline::is_fed_by_services(self, self.worker_name(process)) {
+            return Ok(subscriptions::find_message(self, process, event).await?.unzip());
+        }
+        let role = self.role(process);
+        let position = subjects::of_process(self, process).position(handling).await;
+        let acked = match &position {
+            // A publisher acknowledges nothing.
+            Some(position) if !role.is_some_and(Role::publishes) => {
+                Some(self.is_acknowledged(role, destination, position).await?)
+            }
+            _ => None,
+        };
+        Ok((position, acked))
     }
 
     /// Whether the broker shows the ACK of a position, for a process in this role.
@@ -305,14 +328,7 @@ impl Probes for UnitContext {
             (_, Some(_)) => self.postgres().count_orders(event).await?,
             (_, None) => self.postgres().count_event_effects(event, &destination).await?,
         };
-        let position = subjects::of_process(self, process).position(handling).await;
-        let acked = match &position {
-            // A publisher acknowledges nothing.
-            Some(position) if !role.is_some_and(Role::publishes) => {
-                Some(self.is_acknowledged(role, &destination, position).await?)
-            }
-            _ => None,
-        };
+        let (position, acked) = self.locate(handling, &destination).await?;
         let redriven = match role {
             Some(Role::Redriver) => Some(self.postgres().count_redriven_events().await?),
             _ => None,

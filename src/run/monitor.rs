@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use super::context::UnitContext;
 use super::subjects::service;
+use super::subjects::service::pipeline::subscriptions;
 use super::subjects::service::quiescence::PAUSE_MAX;
 use super::triggers::interaction;
 use super::{activity, feed};
@@ -132,7 +133,8 @@ async fn watch_progress(context: &UnitContext) {
             context.postgres().update_effect_count(&mut effect_counter).await.unwrap_or(0);
         let effects = effects.max(recorded_effects);
         let current_acks = count_acknowledged(context).await;
-        let acknowledged = current_acks.max(recorded_acks);
+        let downstream_acks = subscriptions::count_acknowledged(context);
+        let acknowledged = (current_acks + downstream_acks).max(recorded_acks);
         progress.note_sampled(effects, acknowledged);
         if has_services && progress.supervisor.rested_for() > SAMPLE_TRANSACTIONS_AFTER {
             activity::sample_transactions(context).await;

@@ -71,6 +71,10 @@ impl RequestLog {
         self.lock().events_by_worker.get(worker).is_some_and(|events| events.known.contains(event))
     }
 
+    pub(super) fn has_any_event(&self) -> bool {
+        self.lock().events_by_worker.values().any(|events| !events.known.is_empty())
+    }
+
     pub(super) fn has_acknowledged(&self, worker: &str, event: &str) -> bool {
         self.lock().acknowledged.contains(&(worker.to_owned(), event.to_owned()))
     }

@@ -8,6 +8,8 @@ use std::time::{Duration, Instant};
 use tokio::sync::Mutex as AsyncMutex;
 
 use super::subjects::service::consumption::Consumption;
+use super::subjects::service::pipeline::copies::Copies;
+use super::subjects::service::pipeline::subscriptions::Subscriptions;
 use super::subjects::service::rejection::RejectionWatch;
 use super::subjects::service::requests::Requests;
 use super::subjects::service::stall::StallWatch;
@@ -29,6 +31,8 @@ pub(super) struct SupervisorState {
     pub stall: StallWatch,
     pub rejection: RejectionWatch,
     pub topics: TopicUse,
+    pub subscriptions: Subscriptions,
+    pub copies: Copies,
     state: Mutex<State>,
 }
 

@@ -26,6 +26,8 @@ pub(crate) enum Trigger<'a> {
     InPhase { phase: &'a str, frame: Option<&'a FrameTrigger> },
     /// A phase has ended.
     AfterPhase(&'a str),
+    /// The services have finished their work, after the last phase.
+    EndOfWork,
     /// A chaos schedule, in which each step has its own trigger.
     Schedule,
 }

@@ -16,6 +16,7 @@ pub(crate) mod http;
 pub(crate) mod interaction;
 pub mod kill;
 pub(crate) mod outage;
+pub(crate) mod republish;
 pub mod restart;
 pub(crate) mod scalar;
 #[cfg_attr(not(feature = "servers"), allow(dead_code))]
@@ -76,6 +77,8 @@ pub enum FaultSpec {
     Http(http::HttpFaultSpec),
     /// Disrupt one request of a program, selected by what it does instead of by its frame.
     Interaction(interaction::InteractionFault),
+    /// Publish messages of a program again, for the programs that read its topic.
+    Republish(republish::RepublishSpec),
 }
 
 impl FaultSpec {
@@ -98,6 +101,7 @@ impl FaultSpec {
             Self::Handover(spec) => spec.describe(),
             Self::Http(spec) => spec.describe(),
             Self::Interaction(spec) => spec.describe(),
+            Self::Republish(spec) => spec.describe(),
         }
     }
 
@@ -197,6 +201,7 @@ impl FaultSpec {
     pub(crate) fn target_event(&self) -> Option<u32> {
         match self {
             Self::Interaction(spec) => spec.event,
+            Self::Republish(spec) => spec.event,
             _ => self.triggering_frame()?.1.event(),
         }
     }

@@ -2,6 +2,8 @@
 //! A message that is still in the broker is not lost. It counts against the subject only if a
 //! running worker made no progress on it although it was due.
 
+mod downstream;
+
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
@@ -158,7 +160,7 @@ impl Backlog {
         let accounts = cached_accounts(history, &unit.scope).ok()?;
         let cursors = final_cursors(history, &unit.scope.destinations).ok()?;
         let outbox = outbox_transitions(history);
-        let mut backlog = Self { quiet_ms: activity.quiet_ms, ..Self::default() };
+        let mut backlog = downstream::backlog(history, &activity, unit.limits.deadline_s);
         for (key, account) in accounts.iter() {
             let (event, destination) = key;
             let outbox_row = outbox.get(event.as_str()).and_then(|changes| changes.last());
@@ -374,7 +376,9 @@ impl<'a> Activity<'a> {
     fn classify(&self, unit: &Unit, pending: &PendingEvent<'_>) -> (WorkState, String) {
         let PendingEvent { event, destination, role, .. } = *pending;
         let workers = unit.workers.iter().filter(|(_, spec)| {
-            spec.role == role && spec.destination.as_deref().is_none_or(|name| name == destination)
+            spec.role == role
+                && !spec.is_downstream()
+                && spec.destination.as_deref().is_none_or(|name| name == destination)
         });
         let workers: BTreeMap<&String, &WorkerSpec> = workers.collect();
         if let Some(reason) = workers.keys().find_map(|name| self.crash_loop(name, event)) {

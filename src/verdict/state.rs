@@ -48,7 +48,9 @@ pub(super) fn compare(
     }
     // A service that crashes on a bad message may be stopped before it has connected again. No
     // fault depends on the proxy there.
-    if spec.rests_at_bad_message(history) && unit.faults.is_empty() {
+    let may_be_stopped = spec.rests_at_bad_message(history) && unit.faults.is_empty();
+    // An idle API need not have any connection.
+    if may_be_stopped || unit.is_pipeline() || unit.takes_requests() {
         examinations.retain(|Examination { finding, .. }| {
             finding.check != AlwaysOn::LinksOnly.name()
                 || finding.result != FindingResult::Indeterminate
@@ -94,7 +96,7 @@ fn undeclared_topics(unit: &Unit, history: &History) -> Vec<Caveat> {
     let is_judged = unit.kind == UnitKind::Subject && !unit.has_bad_message();
     let written = UsedNames::all_in(history).filter(|_| is_judged).flat_map(|used| &used.written);
     let caveats = written.map(|write| &write.topic).filter_map(|topic| {
-        if is_observed_dlq(topic) {
+        if is_observed_dlq(topic) && !unit.further_dlqs().contains(&topic) {
             Some(Caveat::AssumedDlq { topic: topic.clone() })
         } else {
             (!is_declared(topic)).then(|| Caveat::UncomparedTopic { topic: topic.clone() })
@@ -134,7 +136,7 @@ pub(crate) fn is_order_binding(unit: &Unit, history: &History) -> bool {
         }
     };
     // Under chaos, a late publish or a failover can also reorder a key.
-    guarantees_order(unit) && !spans_topics(history)
+    guarantees_order(unit) && !spans_topics(history) && !unit.joins_topics()
         || keeps_key_order && unit.chaos().is_none() && breaks_key_order(history)
 }
 

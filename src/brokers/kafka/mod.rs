@@ -6,6 +6,7 @@ mod client;
 mod client_cache;
 mod compaction;
 mod container;
+pub(crate) mod copies;
 pub(crate) mod creation;
 pub(super) mod external;
 mod failure;

@@ -2,20 +2,16 @@
 //! broker stores no cursor for it and removes it when the connection closes.
 
 use std::io::{Error, Result};
-use std::net::Ipv4Addr;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use tokio::io::{AsyncReadExt, AsyncWriteExt, BufReader};
-use tokio::net::TcpStream;
-
 use super::admin::AdminClient;
+use super::connection::{CLOSE_CONSUMER, Connection, malformed, text};
 use super::entry::{EntryMetadata, FIELD_BATCH_SIZE};
 use crate::evidence::cursor::EntryId;
-use crate::wire::FRAME_MAX;
 use crate::wire::protobuf::Value::{self, Bytes, Number};
 use crate::wire::protobuf::{self, bytes_fields, decode_fields, varint_field};
-use crate::wire::pulsar::{PayloadCompression, encode_command, parse_command, split_metadata};
+use crate::wire::pulsar::{PayloadCompression, parse_command, split_metadata};
 
 /// Starts the name of each reader's subscription. A destination's name cannot contain a dot.
 pub(super) const SUBSCRIPTION_PREFIX: &str = "ackproof.reader.";
@@ -28,16 +24,10 @@ const MAX_REDIRECTS: usize = 10;
 const ID: Value<'static> = Number(1);
 
 // Command types and field numbers are those of PulsarApi.proto.
-const CONNECT: u64 = 2;
-const CONNECTED: u64 = 3;
 const SUBSCRIBE: u64 = 4;
 const MESSAGE: u64 = 9;
 const FLOW: u64 = 11;
 const SUCCESS: u64 = 13;
-const ERROR: u64 = 14;
-const CLOSE_CONSUMER: u64 = 16;
-const PING: u64 = 18;
-const PONG: u64 = 19;
 const LOOKUP: u64 = 23;
 const LOOKUP_RESPONSE: u64 = 24;
 
@@ -45,7 +35,7 @@ const LOOKUP_RESPONSE: u64 = 24;
 pub(super) type EntryContent = (EntryMetadata, Vec<u8>);
 
 pub(super) struct Reader {
-    stream: BufReader<TcpStream>,
+    connection: Connection,
     /// Permits for the next `FLOW` command.
     unsent_permits: u64,
 }
@@ -59,7 +49,7 @@ impl Reader {
             Some(cluster) => Self::look_up(cluster.service_port()?, &topic).await?,
             None => admin.service_port.ok_or_else(|| Error::other("no service port is known"))?,
         };
-        let mut reader = Self::connect(port).await?;
+        let mut connection = Connection::open(port, STALL_TIMEOUT).await?;
         let name = format!("{SUBSCRIPTION_PREFIX}{}", READERS.fetch_add(1, Ordering::Relaxed));
         let (ledger, entry) = first;
         let start = protobuf::encode_fields(&[
@@ -76,19 +66,9 @@ impl Reader {
             (9, Bytes(&start)), // start_message_id
             (15, Number(0)),    // force_topic_creation
         ];
-        reader.send(SUBSCRIBE, &subscribe).await?;
-        reader.receive(SUCCESS).await?;
-        Ok(reader)
-    }
-
-    async fn connect(port: u16) -> Result<Self> {
-        let stream = TcpStream::connect((Ipv4Addr::LOCALHOST, port)).await?;
-        stream.set_nodelay(true)?;
-        let stream = BufReader::with_capacity(1 << 16, stream);
-        let mut reader = Self { stream, unsent_permits: PERMITS };
-        reader.send(CONNECT, &[(1, Bytes(b"ackproof-observer")), (4, Number(19))]).await?;
-        reader.receive(CONNECTED).await?;
-        Ok(reader)
+        connection.send(SUBSCRIBE, &subscribe).await?;
+        connection.receive(SUCCESS).await?;
+        Ok(Self { connection, unsent_permits: PERMITS })
     }
 
     /// The gateway's port for the broker that owns the topic.
@@ -96,7 +76,7 @@ impl Reader {
         const IS_OWNER: Option<u64> = Some(1);
         let mut authoritative = 0;
         for _ in 0..MAX_REDIRECTS {
-            let mut connection = Self::connect(port).await?;
+            let mut connection = Connection::open(port, STALL_TIMEOUT).await?;
             let request = [(1, Bytes(topic.as_bytes())), (2, ID), (3, Number(authoritative))];
             connection.send(LOOKUP, &request).await?;
             let frame = connection.receive(LOOKUP_RESPONSE).await?;
@@ -117,46 +97,17 @@ impl Reader {
     pub async fn next_entry(&mut self) -> Result<(EntryId, Option<EntryContent>)> {
         if self.unsent_permits >= PERMITS / 2 {
             let permits = Number(std::mem::take(&mut self.unsent_permits));
-            self.send(FLOW, &[(1, ID), (2, permits)]).await?;
+            self.connection.send(FLOW, &[(1, ID), (2, permits)]).await?;
         }
-        let frame = self.receive(MESSAGE).await?;
+        let frame = self.connection.receive(MESSAGE).await?;
         let (id, message_count, content) = decode(&frame).ok_or_else(malformed)?;
         self.unsent_permits = self.unsent_permits.saturating_add(message_count);
         Ok((id, content))
     }
 
     pub async fn close(mut self) -> Result<()> {
-        self.send(CLOSE_CONSUMER, &[(1, ID), (2, ID)]).await?;
-        self.receive(SUCCESS).await.map(drop)
-    }
-
-    async fn send(&mut self, kind: u64, fields: &[(u64, Value<'_>)]) -> Result<()> {
-        self.stream.write_all(&encode_command(kind, fields)).await
-    }
-
-    /// The next frame of this type.
-    async fn receive(&mut self, expected: u64) -> Result<Vec<u8>> {
-        tokio::time::timeout(STALL_TIMEOUT, self.skip_to(expected)).await?
-    }
-
-    async fn skip_to(&mut self, expected: u64) -> Result<Vec<u8>> {
-        loop {
-            let length = self.stream.read_u32().await?;
-            if length as usize > FRAME_MAX {
-                return Err(malformed());
-            }
-            let mut frame = vec![0_u8; length as usize + 4];
-            frame[..4].copy_from_slice(&length.to_be_bytes());
-            self.stream.read_exact(&mut frame[4..]).await?;
-            let (kind, body, _) = parse_command(&frame).ok_or_else(malformed)?;
-            match kind {
-                PING => self.send(PONG, &[]).await?,
-                ERROR => return Err(Error::other(text(&body, 3))),
-                CLOSE_CONSUMER => return Err(Error::other("the broker closed the reader")),
-                _ if kind == expected => return Ok(frame),
-                _ => {}
-            }
-        }
+        self.connection.send(CLOSE_CONSUMER, &[(1, ID), (2, ID)]).await?;
+        self.connection.receive(SUCCESS).await.map(drop)
     }
 }
 
@@ -179,17 +130,10 @@ fn content(metadata: &[(u64, Value<'_>)], payload: &[u8]) -> Option<EntryContent
     Some((parsed, body.into_owned()))
 }
 
-fn text(fields: &[(u64, Value<'_>)], field: u64) -> String {
-    String::from_utf8_lossy(bytes_fields(fields, field).last().unwrap_or_default()).into_owned()
-}
-
-fn malformed() -> Error {
-    Error::other("the broker sent a malformed frame")
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::wire::pulsar::encode_command;
 
     fn decoded(metadata: &[(u64, Value<'_>)], payload: &[u8]) -> Option<EntryContent> {
         let id = protobuf::encode_fields(&[(1, Number(7)), (2, Number(3))]);

@@ -13,18 +13,37 @@ pub(crate) struct ComposeOptions {
     /// COMMAND runs on the host.
     #[arg(long, value_name = "FILE", conflicts_with = "image")]
     pub(super) compose: Vec<String>,
-    /// Test this service of the Compose file.
-    #[arg(long, value_name = "NAME", requires = "compose")]
+    /// Test these services of the Compose file. Without --request, the first gets the messages.
+    #[arg(long, value_name = "NAME", value_delimiter = ',', requires = "compose")]
     #[arg(conflicts_with_all = ["broker_port", "database_port"])]
-    pub(super) service: Option<String>,
+    pub(super) service: Vec<String>,
 }
 
 impl ComposeOptions {
-    pub(super) fn to_spec(&self) -> Option<ComposeSpec> {
+    /// The services under test. The first gets the workload: the one with this host name, if any.
+    pub(super) fn services(&self, entry_host: Option<&str>) -> Result<Vec<String>, String> {
+        let mut names = self.service.clone();
+        if names.len() < 2 {
+            return Ok(names);
+        }
+        let project = stack::load_project(&self.compose)?;
+        for (index, name) in self.service.iter().enumerate() {
+            if self.service[..index].contains(name) {
+                return Err(format!("--service has `{name}` twice: list each service once"));
+            }
+            let hosts = project.host_names(project.service(name)?);
+            if entry_host.is_some_and(|host| hosts.contains(host)) {
+                names[..=index].rotate_right(1);
+            }
+        }
+        Ok(names)
+    }
+
+    pub(super) fn to_spec(&self, service: Option<&String>) -> Option<ComposeSpec> {
         if self.compose.is_empty() {
             return None;
         }
-        let service = self.service.clone().unwrap_or_default();
+        let service = service.cloned().unwrap_or_default();
         // A file that cannot be read is reported before the run starts.
         let without_postgres = stack::load_project(&self.compose).is_ok_and(|project| {
             project.services.values().all(|other| other.kind() != ServiceKind::Postgres)

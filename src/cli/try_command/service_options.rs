@@ -18,6 +18,7 @@ use super::probe_options::ProbeOptions;
 use crate::checks::state::StateSpec;
 use crate::checks::state::risks::Risk;
 use crate::cli::output;
+use crate::drivers::generated::scenario::CONSUMER;
 use crate::drivers::pipeline::programs;
 use crate::drivers::planning::worker_dirs;
 use crate::drivers::service::description::Service;
@@ -189,6 +190,7 @@ impl ServiceOptions {
         let options = [
             ("--only", !self.only.is_empty()),
             ("--list", self.list),
+            ("a second --service", self.compose.service.len() > 1),
             ("--thorough", self.thorough),
             ("--fail-fast", self.fail_fast),
             ("--redrive", self.redrive.is_some()),
@@ -218,7 +220,8 @@ impl ServiceOptions {
             secrets.extend(externalize(command, &mut env));
         }
         let [command, migrate, other_commands @ ..] = commands;
-        let compose = self.compose.to_spec();
+        let services = self.compose.services(None)?;
+        let compose = self.compose.to_spec(services.first());
         self.require_service(&command)?;
         let shared = ProgramSpec {
             env,
@@ -235,7 +238,7 @@ impl ServiceOptions {
             self.messages(arguments, broker, message.as_ref())?;
         let events = samples.len().max(if is_template { TEMPLATE_EVENTS } else { 1 }) as u32;
         let schema = arguments.schema.clone().unwrap_or_default();
-        let mut program = ProgramSpec { command, migrate, schema, message, ..shared };
+        let mut program = ProgramSpec { command, migrate, schema, message, ..shared.clone() };
         program.http = self.http.endpoints()?;
         let mut samples = Samples::new(samples, events);
         samples.setup = setup;
@@ -251,8 +254,10 @@ impl ServiceOptions {
         let outage_s = self.outage.map_or(DEFAULT_OUTAGE_S, Into::into);
         let deadline_s =
             self.deadline_s([consumer.publish_timeout_s, state.settle_s, Some(outage_s)]);
-        Ok(Service {
+        let service = Service {
             broker,
+            entry: CONSUMER,
+            others: Vec::new(),
             can_hold_back: producer.is_none() && producer_has(arguments, broker, STREAMED_WORKLOAD),
             consumer,
             redriver,
@@ -265,11 +270,18 @@ impl ServiceOptions {
             deadline_s,
             outage_s,
             secrets: secrets.into_iter().collect(),
-        })
+        };
+        Ok(service.with_others(services.get(1..).unwrap_or_default(), &shared))
     }
 
     fn require_service(&self, command: &[String]) -> Result<(), String> {
-        if !command.is_empty() || self.image.is_some() || self.compose.service.is_some() {
+        if self.compose.service.len() > 1 && (!command.is_empty() || self.relay.is_some()) {
+            return Err(String::from(
+                "several services take their commands from the Compose file: remove `-- COMMAND` \
+                 and --relay",
+            ));
+        }
+        if !command.is_empty() || self.image.is_some() || !self.compose.service.is_empty() {
             return Ok(());
         }
         let option =

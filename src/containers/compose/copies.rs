@@ -43,7 +43,7 @@ impl Copies {
         let mut mounts_by_service = BTreeMap::new();
         let mut writable = BTreeSet::new();
         for service in stack.started() {
-            let mounts = mounts::of_service(&stack.project, service, stack.service.as_slice());
+            let mounts = mounts::of_service(&stack.project, service, &stack.services);
             for mount in mounts.iter().filter(|mount| !mount.is_read_only) {
                 if let Source::Stored { path, .. } = &mount.source {
                     writable.insert(path.clone());
@@ -52,7 +52,7 @@ impl Copies {
             mounts_by_service.insert(service.name.clone(), mounts);
         }
         let mut subjects = BTreeMap::new();
-        for service in stack.service.as_slice() {
+        for service in &stack.services {
             let image = images[&service.name].id.clone();
             subjects.insert(service.name.clone(), Subject { image, user: service.user.clone() });
         }

@@ -25,7 +25,7 @@ pub(crate) enum Target {
 /// Empty if the service runs in a container.
 pub(super) fn of(stack: &Stack, selection: &Selection) -> BTreeMap<u16, HostPort> {
     let mut ports: BTreeMap<u16, HostPort> = BTreeMap::new();
-    if stack.service.is_some() {
+    if !stack.services.is_empty() {
         return ports;
     }
     for server in stack.project.services.values() {
@@ -45,7 +45,7 @@ pub(super) fn of(stack: &Stack, selection: &Selection) -> BTreeMap<u16, HostPort
 /// because the command may be one of those applications.
 pub(crate) fn of_applications(stack: &Stack) -> BTreeMap<u16, HostPort> {
     let mut ports = BTreeMap::new();
-    if stack.service.is_some() {
+    if !stack.services.is_empty() {
         return ports;
     }
     for service in stack.project.services.values() {

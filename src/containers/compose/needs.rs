@@ -19,8 +19,8 @@ const PREPARED_THINGS: &str = "topic topics kafka pulsar broker db initdb dbinit
 pub(super) struct Needs<'a> {
     project: &'a Project,
     selection: &'a Selection,
-    /// `None` for a command on the host.
-    service: Option<&'a Service>,
+    /// Empty for a command on the host.
+    services: Vec<&'a Service>,
     /// The services about which nothing is decided yet.
     remaining: Vec<&'a Service>,
     /// The PostgreSQL servers that are replaced and observed.
@@ -34,16 +34,16 @@ pub(super) struct Needs<'a> {
 impl<'a> Needs<'a> {
     pub(super) fn of(
         project: &'a Project,
-        service: Option<&'a Service>,
+        services: &[&'a Service],
         selection: &'a Selection,
     ) -> Result<Self, String> {
         let mut remaining: Vec<&Service> = project.services.values().collect();
-        remaining.retain(|other| other.name != selection.service);
+        remaining.retain(|other| !selection.services.contains(&other.name));
         remaining.retain(|other| other.kind() == ServiceKind::Other);
         let mut needs = Self {
             project,
             selection,
-            service,
+            services: services.to_vec(),
             remaining,
             databases: Vec::new(),
             dependencies: Vec::new(),
@@ -51,7 +51,7 @@ impl<'a> Needs<'a> {
             notes: Vec::new(),
         };
         let for_runner = needs.take(Self::is_for_runner);
-        refuse_unsupported(project, for_runner.iter().copied().chain(service))?;
+        refuse_unsupported(project, for_runner.iter().chain(services).copied())?;
         for dependency in for_runner {
             needs.add(dependency.clone());
         }
@@ -86,7 +86,11 @@ impl<'a> Needs<'a> {
     }
 
     fn any_started(&self, predicate: impl Fn(&Service) -> bool) -> bool {
-        self.service.is_some_and(&predicate) || self.dependencies.iter().any(&predicate)
+        self.services.iter().copied().any(&predicate) || self.dependencies.iter().any(&predicate)
+    }
+
+    fn is_named_in_files(&self, other: &Service) -> bool {
+        self.services.iter().any(|service| self.project.is_named_in_files(service, other))
     }
 
     fn is_for_runner(&self, other: &Service) -> bool {
@@ -96,7 +100,7 @@ impl<'a> Needs<'a> {
 
     /// Whether `docker compose up` starts it together with the service.
     fn is_active(&self, other: &Service) -> bool {
-        let mut profiles = self.service.iter().flat_map(|service| &service.profiles);
+        let mut profiles = self.services.iter().flat_map(|service| &service.profiles);
         !other.is_inactive || profiles.any(|profile| other.profiles.contains(profile))
     }
 
@@ -144,15 +148,14 @@ impl<'a> Needs<'a> {
         if self.any_started(is_declared) {
             return self.project.purpose(other) != Purpose::Console;
         }
-        let may_be_used = match self.service {
-            Some(service) => self.project.is_named_in_files(service, other),
-            None => {
-                // An application of the project may be the very one that the command runs.
-                let is_own = other.build.is_some()
-                    || self.uses_any(other, |used| used.kind() == ServiceKind::Postgres);
-                let is_server = self.project.purpose(other) == Purpose::Server;
-                other.published_ports().next().is_some() && (is_server || !is_own)
-            }
+        let may_be_used = if self.services.is_empty() {
+            // An application of the project may be the very one that the command runs.
+            let is_own = other.build.is_some()
+                || self.uses_any(other, |used| used.kind() == ServiceKind::Postgres);
+            let is_server = self.project.purpose(other) == Purpose::Server;
+            other.published_ports().next().is_some() && (is_server || !is_own)
+        } else {
+            self.is_named_in_files(other)
         };
         may_be_used && self.is_active(other) && self.is_passive(other)
     }
@@ -187,7 +190,7 @@ impl<'a> Needs<'a> {
             && self.uses_any(other, Service::is_broker)
             && !self.uses_any(other, is_store)
             && !self.is_addressed(other)
-            && !self.service.is_some_and(|service| self.project.is_named_in_files(service, other))
+            && !self.is_named_in_files(other)
     }
 
     /// One server cannot stand for two with the same database. Then the weaker evidence yields.
@@ -224,18 +227,19 @@ impl<'a> Needs<'a> {
 
     fn evidence_for(&self, server: &Service) -> Option<Evidence> {
         let is_indirect = self.dependencies.iter().any(|client| self.project.uses(client, server));
-        let Some(service) = self.service else {
+        if self.services.is_empty() {
             let ports: Vec<u16> = server.published_ports().map(|(port, _)| port).collect();
             if self.selection.database_port.is_some_and(|port| ports.contains(&port)) {
                 return Some(Evidence::Address);
             }
             return (!ports.is_empty() && self.is_active(server)).then_some(Evidence::Indirect);
-        };
-        let has_address = self.project.has_address(service, server);
-        match (has_address, service.depends_on.contains_key(&server.name)) {
+        }
+        let has_address = self.services.iter().any(|one| self.project.has_address(one, server));
+        let is_declared = self.services.iter().any(|one| one.depends_on.contains_key(&server.name));
+        match (has_address, is_declared) {
             (true, _) => Some(Evidence::Address),
             (false, true) => Some(Evidence::Declared),
-            _ if self.project.is_named_in_files(service, server) => Some(Evidence::InFiles),
+            _ if self.is_named_in_files(server) => Some(Evidence::InFiles),
             _ => is_indirect.then_some(Evidence::Indirect),
         }
     }
@@ -257,7 +261,7 @@ impl<'a> Needs<'a> {
         let project = self.project;
         let needs_absent_service = job.depends_on.keys().any(|name| {
             let absent = self.remaining.iter().find(|other| other.name == *name);
-            *name == self.selection.service
+            self.selection.services.contains(name)
                 || absent.is_some_and(|other| {
                     project.purpose(other) != Purpose::Job && !self.is_passive(other)
                 })

@@ -28,7 +28,7 @@ const DOCKER_HOST: &str = "host.docker.internal";
 #[derive(Default)]
 pub(crate) struct Selection {
     /// Empty for a command on the host.
-    pub service: String,
+    pub services: Vec<String>,
     /// The names of the recording HTTP endpoints. Each replaces the service of that host name.
     pub endpoints: Vec<String>,
     /// Hosts that the runner itself connects to, such as a schema registry.
@@ -49,8 +49,8 @@ impl Selection {
 
 pub(crate) struct Stack {
     pub project: Arc<Project>,
-    /// `None` for a command on the host.
-    pub service: Option<Service>,
+    /// Those under test. Empty for a command on the host.
+    pub services: Vec<Service>,
     /// The dependencies of one stage start in parallel, once those of earlier stages are ready.
     pub stages: Vec<Vec<Service>>,
     pub replaced: Vec<ReplacedService>,
@@ -115,15 +115,22 @@ impl Stack {
     }
 
     pub(super) fn select(project: Arc<Project>, selection: &Selection) -> Result<Self, String> {
-        let name = &selection.service;
-        let service = if name.is_empty() { None } else { Some(project.service(name)?) };
-        if service.is_some_and(|service| service.kind() != ServiceKind::Other) {
-            return Err(format!("`{name}` is a broker or a database: name the consumer instead"));
+        let mut services = Vec::new();
+        for name in &selection.services {
+            let service = project.service(name)?;
+            if service.kind() != ServiceKind::Other {
+                return Err(format!(
+                    "`{name}` is a broker or a database: name the consumer instead"
+                ));
+            }
+            services.push(service);
         }
         let Needs { databases, dependencies, optional_jobs, mut notes, .. } =
-            Needs::of(&project, service, selection)?;
+            Needs::of(&project, &services, selection)?;
         let mut replaced = Vec::new();
-        for other in project.services.values().filter(|other| other.name != *name) {
+        for other in
+            project.services.values().filter(|other| !selection.services.contains(&other.name))
+        {
             let replacement = match other.kind() {
                 ServiceKind::Broker(kind) => Some(Replacement::Broker(kind)),
                 _ if databases.iter().any(|server| server.name == other.name) => {
@@ -131,7 +138,7 @@ impl Stack {
                 }
                 _ => selection.endpoint_for(&project, other).map(Replacement::Endpoint),
             };
-            replaced.extend(replacement.map(|by| replace(&project, other, by, service)));
+            replaced.extend(replacement.map(|by| replace(&project, other, by, &services)));
         }
         let mut servers =
             replaced.iter().map(|server| &server.replacement).chain(&selection.redirected);
@@ -141,7 +148,7 @@ impl Stack {
         let database = (!databases.is_empty()).then(|| DatabaseSettings::of(&project, &databases));
         let mut stack = Self {
             project: Arc::clone(&project),
-            service: service.cloned(),
+            services: services.iter().copied().cloned().collect(),
             stages: in_stages(&project, dependencies),
             replaced,
             database: database.transpose()?,
@@ -158,9 +165,9 @@ impl Stack {
         self.stages.iter().flatten()
     }
 
-    /// The service and its dependencies.
+    /// The services under test and their dependencies.
     pub(crate) fn started(&self) -> impl Iterator<Item = &Service> {
-        self.service.iter().chain(self.dependencies())
+        self.services.iter().chain(self.dependencies())
     }
 
     /// At least one gateway. Services with different replacements on one port need separate ones.
@@ -260,12 +267,12 @@ fn replace(
     project: &Project,
     server: &Service,
     replacement: Replacement,
-    client: Option<&Service>,
+    clients: &[&Service],
 ) -> ReplacedService {
     let mut hosts = project.host_names(server);
     let mut ports = project.ports_of(server);
     ports.insert(replacement.default_port());
-    if let Some(client) = client {
+    for client in clients {
         ports.extend(project.named_in_files(client).get(&server.name).into_iter().flatten());
         let used_ports = client.addresses(&BTreeSet::from([DOCKER_HOST.to_owned()]));
         for (host_port, _) in server.published_ports() {

@@ -73,7 +73,7 @@ fn stack_of(services: &Value, selection: &Selection) -> Stack {
 }
 
 fn app() -> Selection {
-    Selection { service: String::from("app"), ..Selection::default() }
+    Selection { services: vec![String::from("app")], ..Selection::default() }
 }
 
 fn started(stack: &Stack) -> Vec<&str> {
@@ -251,7 +251,7 @@ fn the_content_of_a_secret_is_redacted_in_logs() {
         "secrets": {"licence": {"file": file}},
     });
     let project = Project::parse(&config.to_string()).expect("a project");
-    let selection = Selection { service: String::from("app"), ..Selection::default() };
+    let selection = Selection { services: vec![String::from("app")], ..Selection::default() };
     Stack::select(Arc::new(project), &selection).expect("a stack").register_secrets();
     assert_eq!(redact_log("loaded file-9Kd4sW7qZp2m"), "loaded ***");
 }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use super::exploration::Exploration;
-use super::matrix::{Combination, Matrix, Obstacle, Setting, Status};
+use super::matrix::{Combination, Matrix, Obstacle, Setting, Status, is_effect};
 use super::scenarios::Scenarios;
 use super::selection::{Choice, Entry};
 use super::steps::MAX_REPETITIONS;
@@ -70,6 +70,10 @@ impl Coverage<'_> {
     fn explored(&self) -> Explored {
         let mut scenarios: BTreeMap<Omission, BTreeSet<String>> = BTreeMap::new();
         for entry in self.entries {
+            // Most of these have no equivalent that runs, so they are one of the gaps.
+            if entry.choice == Choice::Equivalent && self.scenarios.service.is_pipeline() {
+                continue;
+            }
             let id = entry.candidate.scenario.id.clone();
             scenarios.entry(omission(entry.choice)).or_default().insert(id);
         }
@@ -99,7 +103,12 @@ impl Coverage<'_> {
         reasons.retain(|gap| listed.insert(*gap));
 
         let lines = reasons.iter().map(|(subject, reason)| format!("{subject} ({reason})"));
-        lines.chain(self.untargeted_requests()).chain(self.unread_stores()).collect()
+        self.pipeline_gaps()
+            .into_iter()
+            .chain(lines)
+            .chain(self.untargeted_requests())
+            .chain(self.unread_stores())
+            .collect()
     }
 
     fn unread_stores(&self) -> BTreeSet<String> {
@@ -170,6 +179,36 @@ impl Coverage<'_> {
         lines.map(|(interactions, reason)| format!("{} ({reason})", list(&interactions))).collect()
     }
 
+    fn pipeline_gaps(&self) -> Vec<String> {
+        let Scenarios { service, traffic } = self.scenarios;
+        let mut gaps = Vec::new();
+        if !service.is_pipeline() {
+            return gaps;
+        }
+        for (name, _) in service.members() {
+            let mut requests = traffic.normal.steps.iter().map(|step| &step.interaction);
+            if !requests.any(|request| request.worker == name && is_effect(request)) {
+                gaps.push(format!(
+                    "the work of {name} (no commit, publish or call of it was seen)"
+                ));
+            }
+        }
+        let deferred = self.entries.iter().filter(|entry| entry.choice == Choice::Equivalent);
+        if let count @ 1.. = deferred.count() {
+            gaps.push(format!(
+                "{count} more scenarios of the pipeline, such as outages and rebalances (add \
+                 --thorough)"
+            ));
+        }
+        gaps
+    }
+
+    fn is_saved(&self, name: &str) -> bool {
+        self.entries
+            .iter()
+            .any(|entry| entry.candidate.name == name && entry.choice != Choice::Equivalent)
+    }
+
     fn id_of(&self, name: String) -> String {
         let entry = self.entries.iter().rfind(|entry| entry.candidate.name == name);
         entry.map_or(name, |entry| entry.candidate.scenario.id.clone())
@@ -181,6 +220,10 @@ impl Coverage<'_> {
             Status::EquivalentTo(other) => {
                 (facts::Coverage::Equivalent, self.id_of(matrix.name(other)))
             }
+            Status::Deferred if self.is_saved(&matrix.name(combination)) => {
+                (facts::Coverage::Runs, String::new())
+            }
+            Status::Deferred => (facts::Coverage::NotTested, String::from("add --thorough")),
             Status::LeftOut(Obstacle::CannotOccur(reason)) => {
                 (facts::Coverage::CannotOccur, reason.to_owned())
             }

@@ -2,11 +2,12 @@
 //! scenario.
 
 use super::discovery::Names;
+use super::pipeline::Member;
 use super::samples::Samples;
 use crate::checks::CheckSpec;
 use crate::checks::drained::DrainedSpec;
 use crate::checks::state::StateSpec;
-use crate::drivers::generated::scenario::{CONSUMER, FLOW, PRODUCER, Scenario, phase, worker};
+use crate::drivers::generated::scenario::{FLOW, PRODUCER, Scenario, phase, worker};
 use crate::names::{BrokerKind, Role};
 use crate::suite::model::{PhaseEndCondition, ResourcePresence, SubscriptionType, WorkerSpec};
 use crate::suite::program::ProgramSpec;
@@ -17,7 +18,11 @@ pub(super) const REDRIVER: &str = "redriver";
 #[derive(Debug, Clone)]
 pub(crate) struct Service {
     pub broker: BrokerKind,
+    /// The service that gets the workload. Its `outputs` are those of all services.
     pub consumer: ProgramSpec,
+    /// The name of its worker.
+    pub entry: &'static str,
+    pub others: Vec<Member>,
     pub redriver: Option<ProgramSpec>,
     pub relay: Option<ProgramSpec>,
     /// `None` publishes with a reference worker.
@@ -50,7 +55,8 @@ impl Service {
             destination: Some(destination),
             ..worker(Role::Consumer)
         };
-        scenario.workers.insert(CONSUMER, consumer);
+        scenario.workers.insert(self.entry, consumer);
+        scenario.workers.extend(self.others.iter().map(|member| (member.name, member.worker())));
         scenario.workers.insert(PRODUCER, self.producer_worker());
         if self.relay.is_some() {
             let relay = WorkerSpec { program: self.relay.clone(), ..worker(Role::Relay) };
@@ -70,7 +76,7 @@ impl Service {
 
     /// Gives a scenario the topics that were discovered since it was built.
     pub(super) fn update_names(&self, scenario: &mut Scenario) {
-        let consumer = scenario.workers.get_mut(CONSUMER);
+        let consumer = scenario.workers.get_mut(self.entry);
         if let Some(program) = consumer.and_then(|worker| worker.program.as_mut()) {
             Names::of(&self.consumer).apply_to(program);
         }
@@ -85,7 +91,8 @@ impl Service {
 
     /// The workers that make up the running service, followed by one more.
     pub(super) fn workers_and(&self, last: &'static str) -> Vec<&'static str> {
-        if self.relay.is_some() { vec![CONSUMER, RELAY, last] } else { vec![CONSUMER, last] }
+        let relay = self.relay.as_ref().map(|_| RELAY);
+        self.members().map(|(name, _)| name).chain(relay).chain([last]).collect()
     }
 
     /// The suite's name for the service's group. Findings show it, so it is as close to `--group`
@@ -125,7 +132,7 @@ impl Service {
 
     /// The worker that publishes to the output topics.
     pub(super) fn publisher(&self) -> &'static str {
-        if self.relay.is_some() { RELAY } else { CONSUMER }
+        if self.relay.is_some() { RELAY } else { self.entry }
     }
 
     pub(super) fn earlier_event(&self) -> u32 {

@@ -8,6 +8,7 @@ mod exploration;
 mod forecast;
 mod last_failed;
 mod matrix;
+mod pipeline;
 pub(crate) mod samples;
 mod scenarios;
 pub(crate) mod selection;

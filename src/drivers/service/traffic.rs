@@ -2,12 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use super::description::{REDRIVER, RELAY, Service};
+use super::description::{REDRIVER, Service};
 use super::matrix::{Flow, Prelude, Setting};
+use super::pipeline::Intake;
 use super::steps::{self, Observation, Step};
-use crate::drivers::generated::scenario::{CONSUMER, KEYS, PRODUCER};
+use crate::drivers::generated::scenario::{KEYS, PRODUCER};
 use crate::evidence::History;
 use crate::evidence::event::Event;
+use crate::evidence::event::names::Consumed;
 use crate::names::interaction::Dependency::{Broker, Database, Http};
 use crate::names::interaction::Operation::{
     Acknowledge, Call, Commit, Deliver, Publish, Read, Write,
@@ -51,17 +53,23 @@ impl Traffic {
         let step = |worker: &str, dependency: Dependency, operation: Operation| {
             Step::typical(Interaction::any(worker, dependency, operation), events.clone())
         };
-        let mut steps = vec![step(CONSUMER, Broker, Deliver)];
-        steps.extend([Write, Commit].map(|operation| step(CONSUMER, Database, operation)));
+        let mut steps = vec![step(service.entry, Broker, Deliver)];
+        steps.extend([Write, Commit].map(|operation| step(service.entry, Database, operation)));
         for endpoint in &service.consumer.http {
-            let mut call = step(CONSUMER, Http, Call);
+            let mut call = step(service.entry, Http, Call);
             call.interaction.object.clone_from(&endpoint.name);
             steps.push(call);
         }
         if !service.consumer.outputs.is_empty() || service.relay.is_some() {
             steps.push(step(service.publisher(), Broker, Publish));
         }
-        steps.push(step(CONSUMER, Broker, Acknowledge));
+        steps.push(step(service.entry, Broker, Acknowledge));
+        if service.takes_requests() {
+            steps.retain(|step| !matches!(step.interaction.operation, Deliver | Acknowledge));
+        }
+        for member in &service.others {
+            steps.extend([Write, Commit].map(|operation| step(member.name, Database, operation)));
+        }
         steps.extend(service.producer.iter().map(|_| step(PRODUCER, Broker, Publish)));
         let redrive = [Deliver, Publish, Acknowledge].map(|one| step(REDRIVER, Broker, one));
         Self {
@@ -70,7 +78,7 @@ impl Traffic {
                 .consumer
                 .poison
                 .iter()
-                .map(|_| step(CONSUMER, Broker, Publish))
+                .map(|_| step(service.entry, Broker, Publish))
                 .collect(),
             redriver: service.redriver.iter().flat_map(|_| redrive.clone()).collect(),
             recoveries: Vec::new(),
@@ -94,14 +102,26 @@ impl Traffic {
         let is_exclusive =
             |event: &Event| matches!(event, Event::OrderedSubscription { is_exclusive: true, .. });
         let mut normal = Observation::of(histories, service.events);
+        let keeps_position = |worker: &str| match service.intake_of(worker) {
+            Intake::Source | Intake::Other => acknowledges,
+            Intake::Requests | Intake::Subscriptions => histories
+                .iter()
+                .flat_map(Consumed::all_in)
+                .any(|consumed| consumed.worker == worker && !consumed.is_self_managed),
+        };
+        let ack_delays_ms = service.members().flat_map(|(worker, _)| {
+            histories.iter().filter_map(move |history| ack_delay_ms(history, worker))
+        });
         // A Pulsar reader acknowledges, but the broker keeps nothing of it.
-        normal.steps.retain(|step| acknowledges || step.interaction.operation != Acknowledge);
+        normal.steps.retain(|step| {
+            step.interaction.operation != Acknowledge || keeps_position(&step.interaction.worker)
+        });
         let mock_steps = normal.steps.extract_if(.., |step| is_mock_call(service, step));
         let mock_calls = mock_steps.map(|step| step.interaction).collect();
         Self {
             normal,
             mock_calls,
-            ack_delay_ms: histories.iter().filter_map(ack_delay_ms).max().unwrap_or(0),
+            ack_delay_ms: ack_delays_ms.max().unwrap_or(0),
             keys: keys.len(),
             has_fixed_port: fixed_port(histories).is_some(),
             acknowledges,
@@ -165,13 +185,14 @@ impl Traffic {
                 || *has_ids && usual.any(|other| other.server == interaction.server)
         });
         steps.retain(|step| {
-            step.interaction.worker != CONSUMER || step.interaction.operation != Acknowledge
+            step.interaction.worker == REDRIVER || step.interaction.operation != Acknowledge
         });
         steps
     }
 
     /// The steps of each worker in each setting.
-    pub(super) fn flows(&self, target_event: u32) -> Vec<Flow<'_>> {
+    pub(super) fn flows(&self, service: &Service) -> Vec<Flow<'_>> {
+        let target_event = service.target_event();
         let mut settings = vec![
             (Setting::Normal, &self.normal.steps),
             (Setting::Poison, &self.poison),
@@ -182,9 +203,15 @@ impl Traffic {
         );
         let mut flows = Vec::new();
         for (setting, steps) in settings {
-            for worker in [CONSUMER, RELAY, PRODUCER, REDRIVER] {
+            for worker in service.workers_and(PRODUCER).into_iter().chain([REDRIVER]) {
                 let steps = steps.iter().filter(|step| step.interaction.worker == worker).collect();
-                flows.push(Flow { worker, setting, steps, target_event });
+                flows.push(Flow {
+                    worker,
+                    intake: service.intake_of(worker),
+                    setting,
+                    steps,
+                    target_event,
+                });
             }
         }
         flows.retain(|flow| !flow.steps.is_empty());
@@ -200,10 +227,10 @@ fn is_mock_call(service: &Service, step: &Step) -> bool {
     request.dependency == Dependency::Tcp && !may_be_store && !program.has_probe_of(&request.server)
 }
 
-fn ack_delay_ms(history: &History) -> Option<u64> {
+fn ack_delay_ms(history: &History, worker: &str) -> Option<u64> {
     let observed = steps::during_work(history);
     let first_us = |operation| {
-        let wanted = Interaction::any(CONSUMER, Broker, operation);
+        let wanted = Interaction::any(worker, Broker, operation);
         observed.iter().find(|one| one.interaction == wanted)?.first_times_us.first().copied()
     };
     Some(first_us(Acknowledge)?.saturating_sub(first_us(Deliver)?) / 1000)

@@ -51,3 +51,26 @@ pub(crate) struct WrittenTopic {
     pub(crate) before_delivery: bool,
     pub(crate) after_delivery: bool,
 }
+
+/// The final position of a group or subscription in a topic between two services.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Consumed {
+    pub(crate) worker: String,
+    pub(crate) topic: String,
+    pub(crate) group: String,
+    pub(crate) messages: u64,
+    /// The event of each unacknowledged message, or its position if it has no event id.
+    pub(crate) backlog: Vec<String>,
+    /// Whether the service keeps its position elsewhere. It then has no known backlog.
+    pub(crate) is_self_managed: bool,
+}
+
+impl Consumed {
+    pub(crate) fn all_in(history: &History) -> impl Iterator<Item = &Self> {
+        history.global_events().filter_map(|event| match event {
+            Event::Consumed(consumed) => Some(consumed),
+            _ => None,
+        })
+    }
+}

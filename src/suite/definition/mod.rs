@@ -13,6 +13,7 @@ pub mod model;
 pub mod options;
 pub mod outbox;
 pub mod pins;
+pub(crate) mod pipeline;
 pub mod program;
 mod program_inputs;
 mod program_probes;

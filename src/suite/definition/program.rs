@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 
 pub use super::compose::ComposeSpec;
 use super::endpoint::EndpointSpec;
+use super::pipeline::Subscription;
 pub use super::template::EVENT_ID_PLACEHOLDERS;
 use crate::suite::schema::Scalar;
 
@@ -108,6 +109,10 @@ pub struct ProgramSpec {
     /// Topics that the program publishes to. The `state` check compares their messages.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub outputs: Vec<String>,
+    /// Topics of other programs that it reads. They are created, and must be drained. A consumer
+    /// with these and no `destination` does not read the workload. They need the `state` check.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub subscriptions: Vec<Subscription>,
     /// Commands that print the state of other stores as JSON Lines, by name. They run on the host,
     /// and the `state` check compares their rows.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
@@ -284,11 +289,16 @@ pub(crate) fn sample_for_event(
 impl ProgramSpec {
     /// Whether it uses a topic or group whose name is the same in every unit.
     pub(crate) fn has_fixed_names(&self) -> bool {
-        self.group.is_some() || self.topic_names().any(|name| !name.starts_with("{topic}"))
+        let mut groups = self.subscriptions.iter().flat_map(|subscription| &subscription.group);
+        self.group.is_some()
+            || groups.any(|group| !group.contains("{group}"))
+            || self.topic_names().any(|name| !name.starts_with("{topic}"))
     }
 
     pub(crate) fn topic_names(&self) -> impl Iterator<Item = &String> {
-        self.topics.iter().chain(&self.dlq).chain(&self.retry_topic).chain(&self.outputs)
+        let subscribed = self.subscriptions.iter().map(|subscription| &subscription.topic);
+        let written = self.dlq.iter().chain(&self.retry_topic).chain(&self.outputs);
+        self.topics.iter().chain(written).chain(subscribed)
     }
 
     /// Describes the first invalid value. Unknown placeholders count only if `is_strict`.

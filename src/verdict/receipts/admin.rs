@@ -14,6 +14,14 @@ pub(super) fn confirm(spec: &AdminSpec, stages: &Stages<'_>) -> Receipt {
     }
 }
 
+pub(super) fn confirm_republish(stages: &Stages<'_>) -> Receipt {
+    match find_action(stages) {
+        None => Err(String::from("the services did not finish, so nothing was published again")),
+        Some((_, reason, false)) => Err(reason.to_owned()),
+        Some((_, outcome, true)) => Ok(outcome.to_owned()),
+    }
+}
+
 /// The recorded action's name, its response and whether it took effect. A step has at most one.
 pub(super) fn find_action<'a>(stages: &Stages<'a>) -> Option<(&'a str, &'a str, bool)> {
     stages.iter().find_map(|&(_, stage)| {

@@ -79,6 +79,7 @@ fn reports_of(fault: &FaultSpec, history: &History, scope: &Scope) -> Vec<FaultR
         FaultSpec::Outage(spec) => {
             (spec.at.worker.clone(), outage::confirm(spec, &stages, history))
         }
+        FaultSpec::Republish(spec) => (spec.topic.clone(), admin::confirm_republish(&stages)),
         FaultSpec::Handover(spec) => (spec.worker.clone(), handover::confirm(&stages, history)),
         FaultSpec::Http(spec) => (spec.worker.clone(), http::confirm(spec, &stages)),
         FaultSpec::Interaction(spec) => {
@@ -140,6 +141,7 @@ fn healed(fault: &FaultSpec, stages: &Stages<'_>, history: &History) -> Option<b
         }
         FaultSpec::Stall(_)
         | FaultSpec::Handover(_)
+        | FaultSpec::Republish(_)
         | FaultSpec::Barrier(_)
         | FaultSpec::Admin(_)
         | FaultSpec::Chaos(_)

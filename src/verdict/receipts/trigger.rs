@@ -31,6 +31,7 @@ pub(super) fn describe(fault: &Descriptor<'_>) -> String {
         }
         Trigger::InPhase { phase, frame: None } => format!("in phase {phase}"),
         Trigger::AfterPhase(phase) => format!("after phase {phase}"),
+        Trigger::EndOfWork => String::from("when the services have finished"),
         Trigger::Start | Trigger::Schedule => String::from("start"),
     }
 }

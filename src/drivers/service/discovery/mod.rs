@@ -4,6 +4,7 @@
 mod names;
 mod replanning;
 mod rules;
+mod subscriptions;
 #[cfg(test)]
 mod tests;
 mod usage;
@@ -59,16 +60,21 @@ impl Discovery {
         let Some(usage) = cells.find_map(|cell| self.usage_by_unit.get(&cell.baseline)) else {
             return Ok(false);
         };
-        self.rules.learn_without_faults(usage);
+        if service.takes_requests() {
+            self.rules.learn_from_requests(usage);
+        } else {
+            self.rules.learn_without_faults(usage);
+        }
+        let has_new_subscriptions = subscriptions::learn(service, usage, &self.rules.names);
         let group = self.rules.names.source_group();
-        if usage.share_groups.iter().any(|name| name == group) {
+        if usage.share_groups.iter().any(|name| name == group || has_new_subscriptions) {
             return Err(String::from(
                 "the service is a Kafka share consumer: test it in a suite, with `subscription: \
                  share_group`",
             ));
         }
         self.ordinary_usage = usage.clone();
-        self.update(service)
+        self.update(service, has_new_subscriptions)
     }
 
     /// Learns from the units of the latest stage. Returns whether `service` has new settings.
@@ -86,10 +92,14 @@ impl Discovery {
                 self.rules.note_ordinary_topics(usage);
             }
             self.rules.learn_after_errors(usage);
-            let topics = usage.written.iter().map(|written| written.topic.clone());
+            let topics = usage
+                .written
+                .iter()
+                .chain(&usage.written_by_others)
+                .map(|written| written.topic.clone());
             self.written_after_errors.extend(topics);
         }
-        self.update(service)
+        self.update(service, false)
     }
 
     fn read_new_units<'a>(&mut self, finished: &'a FinishedStages) -> Vec<&'a Unit> {
@@ -101,8 +111,12 @@ impl Discovery {
         units
     }
 
-    fn update(&mut self, service: &mut Service) -> Result<bool, String> {
-        if self.rules.names == Names::of(&service.consumer) {
+    fn update(
+        &mut self,
+        service: &mut Service,
+        has_new_subscriptions: bool,
+    ) -> Result<bool, String> {
+        if self.rules.names == Names::of(&service.consumer) && !has_new_subscriptions {
             return Ok(false);
         }
         self.revision += 1;
@@ -114,7 +128,10 @@ impl Discovery {
         }
         self.rules.names.clone().apply_to(&mut service.consumer);
         if self.progress != ProgressOutput::Nothing {
-            stderr::message(&format!("discovered {}; planning again", self.summary().settings()));
+            let mut parts = vec![self.summary().settings()];
+            parts.retain(|settings| !settings.is_empty());
+            parts.extend(subscriptions::describe(service));
+            stderr::message(&format!("discovered {}; planning again", parts.join("; ")));
         }
         Ok(true)
     }
@@ -124,12 +141,13 @@ impl Discovery {
         let is_new = |topic: &&String| !given.explains_write(topic);
         let is_unexplained = |topic: &&String| !names.explains_write(topic);
         let after_errors = self.written_after_errors.difference(ordinary_topics);
-        let (retried, set_aside): (Vec<&String>, Vec<&String>) =
-            after_errors.filter(is_unexplained).partition(|topic| self.ordinary_usage.reads(topic));
+        let (retried, set_aside): (Vec<&String>, Vec<&String>) = after_errors
+            .filter(is_unexplained)
+            .partition(|topic| self.ordinary_usage.all_reads().any(|read| read.topic == **topic));
         let is_idle = |topic: &&String| {
             is_unexplained(topic) && !retried.contains(topic) && !given.topics.contains(topic)
         };
-        let subscribed = self.ordinary_usage.read.iter().map(|read| &read.topic);
+        let subscribed = self.ordinary_usage.all_reads().map(|read| &read.topic);
         let idle_inputs = subscribed.filter(is_idle).cloned().collect();
         Discovered {
             source: names.topics.first().filter(is_new).cloned(),

@@ -1,6 +1,6 @@
 //! The settings of a service that name its topics and its group.
 
-use crate::drivers::generated::scenario::CONSUMER;
+use crate::names::Role;
 use crate::plan::Unit;
 use crate::suite::program::ProgramSpec;
 
@@ -38,7 +38,11 @@ impl Names {
     }
 
     pub(super) fn of_unit(unit: &Unit) -> Self {
-        let program = unit.workers.get(CONSUMER).and_then(|worker| worker.program.as_ref());
+        let mut consumers = unit
+            .workers
+            .values()
+            .filter(|worker| worker.role == Role::Consumer && !worker.is_downstream());
+        let program = consumers.find_map(|worker| worker.program.as_ref());
         program.map(Self::of).unwrap_or_default()
     }
 

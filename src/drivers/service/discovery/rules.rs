@@ -50,6 +50,19 @@ impl Rules {
         }
     }
 
+    /// The source topic gets no message from the runner, so it is an output if a service writes it.
+    pub(super) fn learn_from_requests(&mut self, usage: &Usage) {
+        if usage.is_rejected {
+            return;
+        }
+        self.learn_outputs(usage);
+        let source = self.names.source().to_owned();
+        let mut written = usage.written.iter().chain(&usage.written_by_others);
+        if written.any(|one| one.topic == source) && !self.names.outputs.contains(&source) {
+            self.names.outputs.push(source);
+        }
+    }
+
     fn learn_source(&mut self, usage: &Usage) {
         if !self.names.topics.is_empty() || usage.reads(self.names.source()) {
             return;
@@ -111,6 +124,20 @@ impl Rules {
     }
 
     fn learn_outputs(&mut self, usage: &Usage) {
+        // Each unit recognises the DLQs and retry topics of other services from its own traffic.
+        for written in &usage.written_by_others {
+            let topic = &written.topic;
+            let is_for_errors =
+                matches!(purpose_of(topic), Some(Purpose::DeadLetters | Purpose::Retries));
+            if is_for_errors || self.names.explains_write(topic) {
+                continue;
+            }
+            if is_caused_by_events(written) {
+                self.names.outputs.push(topic.clone());
+            } else {
+                self.ordinary_topics.insert(topic.clone());
+            }
+        }
         for written in &usage.written {
             let topic = &written.topic;
             if self.names.explains_write(topic) {

@@ -132,3 +132,17 @@ fn the_summary_has_only_what_was_not_given() {
     assert_eq!(summary.settings(), expected);
     assert_eq!(summary.gaps(), ["events in refunds (choose the input with --topic)"]);
 }
+
+#[test]
+fn the_outputs_of_every_service_are_compared_but_not_their_dlqs() {
+    let written_by_others = usage("", "labels invoices-dlq").written;
+    let pipeline = Usage { written_by_others, ..usage("orders:billing", "invoices") };
+    let from_topic = learned(names("orders", "billing"), &pipeline).names;
+    assert_eq!((from_topic.outputs, from_topic.dlq), (words("labels invoices"), None));
+    let mut from_requests = Rules::default();
+    from_requests.learn_from_requests(&pipeline);
+    assert_eq!(
+        from_requests.names,
+        Names { outputs: words("labels invoices"), ..Names::default() }
+    );
+}

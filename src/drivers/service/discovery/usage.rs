@@ -1,14 +1,12 @@
 //! Reads from a unit's history which topics, groups and databases its service used.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use crate::drivers::generated::scenario::CONSUMER;
 use crate::drivers::pipeline::stages::FinishedStages;
-use crate::drivers::service::description::{REDRIVER, RELAY};
 use crate::evidence::event::Event;
 use crate::evidence::event::names::{ReadTopic, UsedNames, WrittenTopic};
 use crate::evidence::event::table::TableKind;
-use crate::names::BrokerKind;
+use crate::names::{BrokerKind, Role};
 use crate::plan::Unit;
 use crate::suite::program::{fill_placeholders, is_topic_name};
 
@@ -18,6 +16,9 @@ pub(super) struct Usage {
     pub read: Vec<ReadTopic>,
     /// By the consumer and its relay.
     pub written: Vec<WrittenTopic>,
+    /// By the other services of a pipeline.
+    pub written_by_others: Vec<WrittenTopic>,
+    pub read_by_others: BTreeMap<String, Vec<ReadTopic>>,
     /// The topics that the redriver read.
     pub redriven: Vec<String>,
     pub share_groups: Vec<String>,
@@ -36,7 +37,7 @@ impl Usage {
         let Some(history) = finished.global_history(unit) else { return usage };
         for event in history.events() {
             match event {
-                Event::UsedNames(used) => usage.add(used.clone(), unit.broker),
+                Event::UsedNames(used) => usage.add(used.clone(), unit),
                 Event::LoggedIn { database, user } => {
                     usage.databases.extend(database.clone());
                     usage.logins.extend(user.clone());
@@ -51,19 +52,30 @@ impl Usage {
         usage
     }
 
-    fn add(&mut self, mut used: UsedNames, broker: BrokerKind) {
+    fn add(&mut self, mut used: UsedNames, unit: &Unit) {
+        let Some(worker) = unit.workers.get(&used.worker) else { return };
+        let broker = unit.broker;
         used.read.retain_mut(|read| respell(&mut read.topic, broker));
         used.written.retain_mut(|written| respell(&mut written.topic, broker));
-        match used.worker.as_str() {
-            CONSUMER => {
+        match worker.role {
+            Role::Consumer | Role::Relay if unit.is_pipeline() && worker.destination.is_none() => {
+                self.read_by_others.insert(used.worker, used.read);
+                self.written_by_others.extend(used.written);
+                self.share_groups.extend(used.share_groups);
+            }
+            Role::Consumer => {
                 self.read.extend(used.read);
                 self.written.extend(used.written);
                 self.share_groups.extend(used.share_groups);
             }
-            RELAY => self.written.extend(used.written),
-            REDRIVER => self.redriven.extend(used.read.into_iter().map(|read| read.topic)),
+            Role::Relay => self.written.extend(used.written),
+            Role::Redriver => self.redriven.extend(used.read.into_iter().map(|read| read.topic)),
             _ => {}
         }
+    }
+
+    pub(super) fn all_reads(&self) -> impl Iterator<Item = &ReadTopic> {
+        self.read.iter().chain(self.read_by_others.values().flatten())
     }
 
     pub(super) fn reads(&self, topic: &str) -> bool {

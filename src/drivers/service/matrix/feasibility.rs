@@ -1,9 +1,10 @@
 //! Decides whether a combination cannot occur, or can occur but cannot be tested.
 
 use super::flow::{is_database_commit, is_statement};
-use super::{Combination, Disruption, Matrix, Position};
-use crate::drivers::generated::scenario::CONSUMER;
-use crate::drivers::service::description::{RELAY, Service};
+use super::{Combination, Disruption, Matrix, Position, Setting};
+use crate::drivers::generated::scenario::PRODUCER;
+use crate::drivers::service::description::{REDRIVER, Service};
+use crate::drivers::service::pipeline::Intake;
 use crate::drivers::service::traffic::Traffic;
 use crate::names::interaction::{Dependency, Operation};
 use crate::suite::program::SampleMessage;
@@ -62,7 +63,8 @@ impl Matrix<'_> {
     pub(in crate::drivers::service) fn can_lose_ack(&self, combination: Combination) -> bool {
         let action = combination.disruption.action();
         let operation = self.step(combination).interaction.operation;
-        self.flow.is_main()
+        self.flow.intake != Intake::Other
+            && matches!(self.flow.setting, Setting::Normal)
             && matches!(operation, Operation::Deliver | Operation::Acknowledge)
             && !action.ends_process()
             && !action.completes_request()
@@ -91,14 +93,26 @@ impl Matrix<'_> {
 
     fn check_second_instance(&self, combination: Combination) -> Result<(), Obstacle> {
         let Self { service, traffic, flow } = self;
-        if flow.worker != CONSUMER {
+        tested_if(
+            flow.intake != Intake::Requests,
+            "a second instance of the API",
+            "all requests go to one",
+        )?;
+        if flow.intake == Intake::Other {
             let is_join = combination.disruption == Disruption::Rebalance;
             occurs_if(is_join, "only a consumer's work is reassigned")?;
-            tested_if(flow.worker == RELAY, "a second producer or redriver", "each is one job")?;
+            let is_job = [PRODUCER, REDRIVER].contains(&flow.worker);
+            tested_if(!is_job, "a second producer or redriver", "each is one job")?;
             let can_share = !service.consumer.single_instance && !traffic.has_fixed_port;
             return tested_if(can_share, "a second relay", "the service runs as one instance");
         }
         tested_if(traffic.has_group, "a second instance", NO_GROUP)?;
+        if flow.intake == Intake::Subscriptions {
+            let mut steps = traffic.normal.steps.iter().map(|step| &step.interaction);
+            let acknowledges = steps
+                .any(|one| one.worker == flow.worker && one.operation == Operation::Acknowledge);
+            tested_if(acknowledges, "a second instance", "no ACK of a traceable event was seen")?;
+        }
         match combination.disruption {
             Disruption::Rebalance => self.check_sharing(),
             Disruption::Takeover => {
@@ -126,6 +140,13 @@ impl Matrix<'_> {
         let Self { service, traffic, flow } = self;
         occurs_if(!flow.is_detour(), "only one event has this step")?;
         match combination.position {
+            Position::NewGroup | Position::Backlog if flow.intake == Intake::Subscriptions => {
+                tested_if(
+                    false,
+                    "a new group or a backlog between services",
+                    "test that consumer alone",
+                )
+            }
             Position::LastOfKey | Position::WithSuccessors => {
                 let has_both = service.earlier_event() != service.target_event();
                 tested_if(has_both, "an event with successors", "add a sample")

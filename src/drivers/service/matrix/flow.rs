@@ -1,12 +1,14 @@
 //! The steps of one worker in one setting, and the steps among them that stand for others.
 
-use crate::drivers::generated::scenario::{CONSUMER, Scenario};
+use crate::drivers::generated::scenario::Scenario;
+use crate::drivers::service::pipeline::Intake;
 use crate::drivers::service::steps::Step;
 use crate::names::interaction::{Dependency, Interaction, Operation};
 
 #[derive(Debug)]
 pub(in crate::drivers::service) struct Flow<'a> {
     pub worker: &'static str,
+    pub intake: Intake,
     pub setting: Setting<'a>,
     pub steps: Vec<&'a Step>,
     pub target_event: u32,
@@ -41,7 +43,7 @@ pub(super) fn is_database_commit(interaction: &Interaction) -> bool {
 }
 
 /// A commit, a publish or a call.
-pub(super) fn is_effect(interaction: &Interaction) -> bool {
+pub(in crate::drivers::service) fn is_effect(interaction: &Interaction) -> bool {
     interaction.operation.is_durable() && interaction.operation != Operation::Acknowledge
 }
 
@@ -55,7 +57,7 @@ pub(super) fn has_same_server(first: &Interaction, second: &Interaction) -> bool
 impl Flow<'_> {
     /// Whether this is the consumer's handling of valid events.
     pub fn is_main(&self) -> bool {
-        self.worker == CONSUMER && matches!(self.setting, Setting::Normal)
+        self.intake == Intake::Source && matches!(self.setting, Setting::Normal)
     }
 
     /// Whether it is a detour that one event takes.

@@ -5,6 +5,7 @@
 
 mod disruption;
 mod equivalence;
+mod essentials;
 mod feasibility;
 mod flow;
 pub(crate) mod glossary;
@@ -15,7 +16,7 @@ mod tests;
 
 pub(super) use self::disruption::{Disruption, Position};
 pub(super) use self::feasibility::{Obstacle, can_partition};
-pub(super) use self::flow::{Flow, Prelude, Setting};
+pub(super) use self::flow::{Flow, Prelude, Setting, is_effect};
 use super::description::Service;
 use super::steps::Step;
 use super::traffic::Traffic;
@@ -34,6 +35,8 @@ pub(super) enum Status {
     Runs,
     /// It runs only with `--thorough`.
     EquivalentTo(Combination),
+    /// A pipeline runs it only with `--thorough`, although nothing stands for it.
+    Deferred,
     LeftOut(Obstacle),
 }
 
@@ -57,7 +60,7 @@ impl Combination {
 
 impl<'a> Matrix<'a> {
     pub(super) fn all(service: &'a Service, traffic: &'a Traffic) -> Vec<Self> {
-        let flows = traffic.flows(service.target_event()).into_iter();
+        let flows = traffic.flows(service).into_iter();
         flows.map(|flow| Self { service, traffic, flow }).collect()
     }
 
@@ -78,14 +81,18 @@ impl<'a> Matrix<'a> {
         }
         // A combination is never left out in favour of one that cannot run.
         let mut representative = combination;
+        let is_pipeline = self.service.is_pipeline();
         while self.released_id(representative).is_none()
+            && !(is_pipeline && self.is_essential(representative))
             && let Some(other) = self.equivalent(representative)
             && other != representative
             && self.check(other).is_ok()
         {
             representative = other;
         }
-        if representative == combination {
+        if is_pipeline && !self.is_essential(representative) {
+            Status::Deferred
+        } else if representative == combination {
             Status::Runs
         } else {
             Status::EquivalentTo(representative)

@@ -5,7 +5,6 @@
 use std::collections::BTreeSet;
 
 use super::{Combination, Disruption, Matrix, Position, Setting};
-use crate::drivers::generated::scenario::CONSUMER;
 use crate::drivers::service::description::Service;
 use crate::names::interaction::{Dependency, Interaction, Operation};
 use crate::spec::interaction::InteractionFault;
@@ -14,6 +13,8 @@ use crate::spec::outage::Interruption;
 pub(in crate::drivers::service) const POISON_PREFIX: &str = "dlq-";
 pub(in crate::drivers::service) const REDRIVE_PREFIX: &str = "redrive-";
 pub(in crate::drivers::service) const RECOVERY_PREFIX: &str = "recovery-";
+/// The scenarios that depend on the topics between services, which only a run shows.
+const LATE_STEMS: [&str; 4] = ["published-twice-", "old-event-", "replay-", "broker-restart"];
 
 /// Whether a value of `--only` can select names that start with `prefix`.
 pub(in crate::drivers::service) fn overlaps(selector: &str, prefix: &str) -> bool {
@@ -54,9 +55,21 @@ pub(in crate::drivers::service) fn missing_option(
 
 /// Whether the service could have a scenario whose name starts with this.
 pub(in crate::drivers::service) fn is_possible(selector: &str, service: &Service) -> bool {
-    let mut roles = vec!["", RECOVERY_PREFIX];
+    let has_inner_topics = service.is_pipeline() || service.takes_requests();
+    if has_inner_topics && LATE_STEMS.iter().any(|stem| overlaps(selector, stem)) {
+        return true;
+    }
+    let mut roles = vec![String::new(), RECOVERY_PREFIX.to_owned()];
     let present = optional_roles(service).into_iter().filter(|role| role.is_present);
-    roles.extend(present.map(|role| role.prefix));
+    roles.extend(present.map(|role| role.prefix.to_owned()));
+    if service.is_pipeline() {
+        roles.retain(|role| !role.is_empty());
+        for (name, _) in service.members() {
+            roles.extend(
+                ["", POISON_PREFIX, RECOVERY_PREFIX].map(|start| format!("{start}{name}-")),
+            );
+        }
+    }
     let dependencies = [Dependency::Broker, Dependency::Database, Dependency::Http];
     let mut operations = dependencies.into_iter().flat_map(Dependency::operations);
     operations.any(|operation| {
@@ -116,17 +129,31 @@ pub(super) fn name_of(operation: Operation) -> &'static str {
     }
 }
 
+/// Joins the words of these parts into a name.
+pub(in crate::drivers::service) fn join(parts: &[&str]) -> String {
+    let is_separator = |character: char| !character.is_ascii_alphanumeric() && character != '_';
+    let words = parts.iter().flat_map(|part| part.split(is_separator));
+    words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join("-").to_ascii_lowercase()
+}
+
 impl Matrix<'_> {
+    fn is_only_service(&self) -> bool {
+        self.flow.worker == self.service.entry && !self.service.is_pipeline()
+    }
+
     pub(in crate::drivers::service) fn name(&self, combination: Combination) -> String {
         let step = self.step(combination);
         let interaction = &step.interaction;
         let role = match self.flow.setting {
-            Setting::Normal if self.flow.worker == CONSUMER => "",
+            Setting::Normal if self.is_only_service() => "",
             Setting::Normal => self.flow.worker,
             Setting::Poison => POISON_PREFIX,
             Setting::Redrive => REDRIVE_PREFIX,
             Setting::Recovery(_) => RECOVERY_PREFIX,
         };
+        let is_shared_prefix = self.service.is_pipeline() && self.flow.is_detour();
+        let service = if is_shared_prefix { self.flow.worker } else { "" };
+        let role = format!("{role}{service}");
         let object = match (interaction.dependency, interaction.operation) {
             (Dependency::Broker, Operation::Commit) => "transaction",
             _ => interaction.object.trim_start_matches("{topic}"),
@@ -141,7 +168,7 @@ impl Matrix<'_> {
         let operation = name_of(interaction.operation);
         let variant = self.variant(interaction);
         let parts = [
-            role,
+            role.as_str(),
             combination.disruption.name(),
             operation,
             server,
@@ -189,7 +216,7 @@ impl Matrix<'_> {
         let role = match self.flow.setting {
             Setting::Recovery(prelude) => format!(" (after {})", prelude.0.id),
             Setting::Poison => String::from(" (poison message)"),
-            _ if self.flow.is_main() => String::new(),
+            _ if self.is_only_service() => String::new(),
             _ => format!(" ({})", self.flow.worker),
         };
         format!("{}{position}{role}", describe(combination.disruption, fault))
@@ -197,9 +224,7 @@ impl Matrix<'_> {
 }
 
 fn join_words(parts: &[&str]) -> String {
-    let is_separator = |character: char| !character.is_ascii_alphanumeric() && character != '_';
-    let words = parts.iter().flat_map(|part| part.split(is_separator));
-    words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join("-").to_ascii_lowercase()
+    join(&parts)
 }
 
 fn describe(disruption: Disruption, fault: &InteractionFault) -> String {

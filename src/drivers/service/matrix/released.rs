@@ -36,6 +36,9 @@ impl Matrix<'_> {
         combination: Combination,
     ) -> Option<ReleasedId> {
         let interaction = &self.step(combination).interaction;
+        if self.service.is_pipeline() || self.service.takes_requests() {
+            return None;
+        }
         if combination.position == NewGroup {
             return id_among("new-group", self.flow.first_work(), combination.step);
         }

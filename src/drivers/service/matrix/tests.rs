@@ -22,6 +22,8 @@ fn service(has_roles: bool) -> Service {
     Service {
         broker: BrokerKind::Kafka,
         consumer: ProgramSpec { poison: has_roles.then(String::new), ..ProgramSpec::default() },
+        entry: "consumer",
+        others: Vec::new(),
         redriver: role.clone(),
         relay: role.clone(),
         producer: role,
@@ -94,6 +96,7 @@ fn each_combination_runs_has_an_equivalent_that_runs_cannot_occur_or_is_listed()
                         choice == Some(Choice::Equivalent)
                             && choice_of(matrix.name(other)) == Some(Choice::Selected)
                     }
+                    Status::Deferred => false,
                     Status::LeftOut(Obstacle::CannotOccur(_)) => choice.is_none(),
                     Status::LeftOut(Obstacle::Untested { subject, reason }) => {
                         untested.contains(&format!("{subject} ({reason})"))
@@ -258,4 +261,49 @@ fn shards_divide_the_scenarios_and_none_is_empty() {
     all.sort();
     assert_eq!(divided, all);
     assert_eq!(in_shards(only("published-twice")), ["published-twice"; 3]);
+}
+
+#[test]
+fn a_pipeline_gets_the_essential_faults_of_each_service_and_copies_between_them() {
+    let compose = serde_json::json!({"compose": {"files": ["compose.yaml"], "service": "orders"}});
+    let shared: ProgramSpec = serde_json::from_value(compose).expect("a program");
+    let mut service = service(false).with_others(&["relay", "billing"].map(String::from), &shared);
+    let subscriptions = serde_json::json!([{"topic": "shop.placed", "group": "billing"}]);
+    service.others[1].program.subscriptions =
+        serde_json::from_value(subscriptions).expect("a list");
+    service.consumer.outputs.push(String::from("shop.placed"));
+    let mut traffic = Traffic::typical(&service);
+    traffic.normal.steps = vec![
+        step("relay", Broker, Operation::Publish, "shop.placed"),
+        step("billing", Broker, Operation::Deliver, ""),
+        step("billing", Database, Operation::Commit, "seen"),
+        step("billing", Database, Operation::Commit, "totals"),
+        step("billing", Broker, Operation::Acknowledge, ""),
+    ];
+    let scenarios = Scenarios { service: &service, traffic: &traffic };
+    let entries = Selection::default().apply(scenarios.candidates());
+    let selected = entries.iter().filter(|entry| entry.choice == Choice::Selected);
+    let ids = Vec::from_iter(selected.map(|entry| entry.candidate.scenario.id.as_str()));
+    let expected = [
+        "published-twice",
+        "old-event",
+        "replay",
+        "published-twice-shop-placed",
+        "old-event-shop-placed",
+        "relay-killed-before-publish-shop-placed",
+        "relay-killed-after-publish-shop-placed",
+        "relay-error-publish-shop-placed",
+        "relay-keeps-failing-publish-shop-placed-last",
+        "billing-killed-before-commit-seen",
+        "billing-killed-after-commit-seen",
+        "billing-killed-after-commit-totals",
+    ];
+    assert_eq!(ids, expected);
+    assert!(ids[3..].iter().all(|id| super::names::is_possible(id, &service)));
+    assert!(entries[0].candidate.scenario.workers["billing"].is_downstream());
+    let gaps = Coverage { scenarios, entries: &entries }.gaps();
+    assert!(
+        gaps[0].starts_with("the work of orders") && gaps[1].contains("--thorough"),
+        "{gaps:?}"
+    );
 }

@@ -7,7 +7,7 @@ use base64::engine::general_purpose::STANDARD;
 
 use super::{Planned, Scenarios, require};
 use crate::checks::CheckSpec;
-use crate::drivers::generated::scenario::{CONSUMER, FLOW, PRODUCER, Scenario, phase};
+use crate::drivers::generated::scenario::{FLOW, PRODUCER, Scenario, phase};
 use crate::names::BrokerKind;
 use crate::suite::handler::EventSelector;
 use crate::suite::model::PhaseEndCondition;
@@ -21,6 +21,7 @@ const LATE_INTERVAL_MS: u32 = 1500;
 
 impl Scenarios<'_> {
     pub(super) fn bad_messages(&self) -> Planned {
+        self.require_source()?;
         require(self.service.producer.is_none(), "--producer publishes only valid events")?;
         require(self.service.events > 1, "there is only one event")?;
         let event = self.service.events + 1;
@@ -54,7 +55,7 @@ impl Scenarios<'_> {
             }
         }
         // A backlog puts the bad message and its neighbours into one poll.
-        let consumer = scenario.workers.get_mut(CONSUMER);
+        let consumer = scenario.workers.get_mut(self.service.entry);
         if let Some(program) = consumer.and_then(|consumer| consumer.program.as_mut()) {
             program.backlog = self.traffic.has_group;
         }

@@ -1,7 +1,7 @@
 //! The parts from which the scenarios of `try` are built: workloads, producers and phases.
 
 use super::Scenarios;
-use crate::drivers::generated::scenario::{CONSUMER, FLOW, Limits, PRODUCER, Scenario, phase};
+use crate::drivers::generated::scenario::{FLOW, Limits, PRODUCER, Scenario, phase};
 use crate::names::{EventSet, Level};
 use crate::spec::FaultSpec;
 use crate::spec::withhold::{WithheldResource, WithholdSpec};
@@ -45,7 +45,7 @@ impl Scenarios<'_> {
 
     /// The planner skips such a scenario if a second instance would need the port of the first.
     pub(super) fn with_two_instances(&self, mut scenario: Scenario) -> Scenario {
-        if let Some(program) = consumer_program(&mut scenario) {
+        if let Some(program) = self.consumer_program(&mut scenario) {
             program.single_instance |= self.traffic.has_fixed_port;
         }
         scenario
@@ -78,10 +78,13 @@ impl Scenarios<'_> {
         let publishes = Some(WorkloadSubset::Events(events.into_iter().collect()));
         WorkerSpec { publishes, ..self.service.producer_worker() }
     }
-}
 
-pub(super) fn consumer_program(scenario: &mut Scenario) -> Option<&mut ProgramSpec> {
-    scenario.workers.get_mut(CONSUMER)?.program.as_mut()
+    pub(super) fn consumer_program<'a>(
+        &self,
+        scenario: &'a mut Scenario,
+    ) -> Option<&'a mut ProgramSpec> {
+        scenario.workers.get_mut(self.service.entry)?.program.as_mut()
+    }
 }
 
 pub(super) fn withhold(id: &str, resource: WithheldResource, heal_in: Option<&str>) -> FaultSpec {

@@ -1,10 +1,10 @@
 //! Turns a combination of the fault matrix into a scenario: its workload, its fault and the traffic
 //! that follows the fault.
 
-use super::builders::{FAULT_ID, consumer_program, withhold};
+use super::builders::{FAULT_ID, withhold};
 use super::{Candidate, Scenarios};
 use crate::checks::state::risks::Risk;
-use crate::drivers::generated::scenario::{CONSUMER, KEYS, Scenario};
+use crate::drivers::generated::scenario::{KEYS, Scenario};
 use crate::drivers::service::matrix::{
     Combination, Disruption, Matrix, Position, Setting, Status, can_partition,
 };
@@ -72,7 +72,7 @@ impl Builder<'_> {
 
         let has_two_at_start = (disruption, position) == (Disruption::Slow, Position::Backlog);
         if has_two_at_start {
-            scenario.workers.entry(CONSUMER).and_modify(|consumer| consumer.count = 2);
+            scenario.workers.entry(matrix.flow.worker).and_modify(|consumer| consumer.count = 2);
         }
         if has_two_at_start || disruption.starts_second_instance() {
             scenario = scenarios.with_two_instances(scenario);
@@ -107,7 +107,7 @@ impl Builder<'_> {
             (Setting::Normal, Position::Backlog) if self.has_partitions() => {
                 scenarios.lengthen(&mut scenario, BACKLOG_EVENTS);
                 scenario.topology.partitions = PARTITIONS;
-                if let Some(program) = consumer_program(&mut scenario) {
+                if let Some(program) = scenarios.consumer_program(&mut scenario) {
                     program.backlog = true;
                 }
             }

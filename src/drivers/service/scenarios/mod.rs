@@ -29,7 +29,7 @@ pub(super) struct Candidate {
     /// Whether it is shown under its released id even if `--only` does not ask for that.
     pub keeps_released_id: bool,
     pub has_bad_message: bool,
-    /// False if it is equivalent to another scenario.
+    /// False if it is equivalent to another scenario, or a pipeline leaves it to `--thorough`.
     pub is_default: bool,
     /// Whether the interactions that first appear in it get faults of their own.
     pub is_prelude: bool,
@@ -56,6 +56,10 @@ impl Candidate {
         Self { is_prelude: true, ..Self::new(scenario) }
     }
 
+    fn deferred(scenario: Scenario) -> Self {
+        Self { is_default: false, ..Self::new(scenario) }
+    }
+
     fn with_bad_message(scenario: Scenario) -> Self {
         Self { has_bad_message: true, ..Self::new(scenario) }
     }
@@ -64,13 +68,21 @@ impl Candidate {
 impl Scenarios<'_> {
     /// The scenarios outside the matrix, each group with its subject.
     fn workloads(&self) -> [(&'static str, ToCandidate, Planned); 7] {
-        // The saved suite writes all scenarios as changes to the first, which must have no fault.
+        let (slow, bad_message): (ToCandidate, ToCandidate) = if self.service.is_pipeline() {
+            (Candidate::deferred, |scenario| Candidate {
+                has_bad_message: true,
+                ..Candidate::deferred(scenario)
+            })
+        } else {
+            (Candidate::new, Candidate::with_bad_message)
+        };
+        // The saved suite writes all scenarios as changes to the first.
         [
-            ("a duplicate", Candidate::prelude, Ok(vec![self.published_twice()])),
-            ("replays", Candidate::new, Ok(self.replays())),
-            ("bad messages", Candidate::with_bad_message, self.bad_messages()),
-            ("a broker restart", Candidate::new, Ok(vec![self.broker_restart()])),
-            ("a second instance", Candidate::new, self.rebalance_and_back()),
+            ("a duplicate", Candidate::prelude, self.duplicates()),
+            ("replays", Candidate::new, self.replays()),
+            ("bad messages", bad_message, self.bad_messages()),
+            ("a broker restart", slow, self.broker_restart()),
+            ("a second instance", slow, self.rebalance_and_back()),
             ("a failing DLQ", Candidate::new, self.missing_dlq()),
             ("an interrupted redrive", Candidate::new, self.plain_redrive()),
         ]
@@ -81,6 +93,7 @@ impl Scenarios<'_> {
         for (_, to_candidate, planned) in self.workloads() {
             candidates.extend(planned.into_iter().flatten().map(to_candidate));
         }
+        candidates.extend(self.for_inner_topics());
         for matrix in Matrix::all(self.service, self.traffic) {
             candidates.extend(self.candidates_of(&matrix).into_iter().map(|(_, one)| one));
             if matrix.flow.is_main() {
@@ -94,6 +107,10 @@ impl Scenarios<'_> {
     pub(super) fn missing_workloads(&self) -> Vec<(&'static str, &'static str)> {
         let workloads = self.workloads().into_iter();
         workloads.filter_map(|(subject, _, planned)| Some((subject, planned.err()?))).collect()
+    }
+
+    fn require_source(&self) -> Result<(), &'static str> {
+        require(!self.service.takes_requests(), "the events enter as requests")
     }
 
     pub(super) fn fault_free(&self) -> Scenario {

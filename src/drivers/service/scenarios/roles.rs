@@ -3,7 +3,7 @@
 use super::builders::{FAULT_ID, withhold};
 use super::{Planned, Scenarios, require};
 use crate::drivers::generated::scenario::{
-    CONSUMER, FLOW, PRODUCER, Scenario, failing_consumer, phase, worker,
+    FLOW, PRODUCER, Scenario, failing_consumer, phase, worker,
 };
 use crate::drivers::service::description::REDRIVER;
 use crate::names::Role;
@@ -42,8 +42,8 @@ impl Scenarios<'_> {
         // The restart discards a dead letter that was only buffered in memory.
         let start = self.service.workers_and(PRODUCER);
         scenario.phases = vec![
-            phase(FLOW, &start, PhaseEndCondition::DeadLetterRefused, &[CONSUMER]),
-            phase("heal", &[CONSUMER], PhaseEndCondition::Drained, &[]),
+            phase(FLOW, &start, PhaseEndCondition::DeadLetterRefused, &[self.service.entry]),
+            phase("heal", &[self.service.entry], PhaseEndCondition::Drained, &[]),
         ];
         scenario
     }

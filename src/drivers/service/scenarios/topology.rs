@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use super::builders::FAULT_ID;
 use super::{Planned, Scenarios, require};
-use crate::drivers::generated::scenario::{CONSUMER, FLOW, KEYS, PRODUCER, Scenario, phase};
+use crate::drivers::generated::scenario::{FLOW, KEYS, PRODUCER, Scenario, phase};
+use crate::names::interaction::Operation;
 use crate::names::{ACK, BrokerKind, TopicRole};
 use crate::spec::FaultSpec;
 use crate::spec::cut::ServerRole;
@@ -15,7 +16,20 @@ use crate::spec::restart::{RestartSpec, ShutdownMode};
 use crate::suite::model::PhaseEndCondition;
 
 impl Scenarios<'_> {
-    pub(super) fn broker_restart(&self) -> Scenario {
+    /// The worker whose ACK or delivery can trigger a fault.
+    fn first_consumer(&self) -> Option<&str> {
+        if !self.service.takes_requests() {
+            return Some(self.service.entry);
+        }
+        let ack = self.traffic.normal.steps.iter().find(|step| {
+            step.interaction.operation == Operation::Acknowledge
+                && step.events.contains(&self.undelayed_event())
+        });
+        ack.map(|step| step.interaction.worker.as_str())
+    }
+
+    pub(super) fn broker_restart(&self) -> Planned {
+        let consumer = self.first_consumer().ok_or("no service acknowledges a traceable event")?;
         let broker = self.service.broker;
         let frame = match (self.traffic.acknowledges, broker) {
             (true, _) => ACK,
@@ -23,7 +37,7 @@ impl Scenarios<'_> {
             (false, BrokerKind::Pulsar) => "Message",
         };
         let trigger = FrameTrigger {
-            worker: CONSUMER.to_owned(),
+            worker: consumer.to_owned(),
             frame: BTreeMap::from([(broker.into(), frame.to_owned())]),
             which: FrameSelector::Event(self.undelayed_event()),
         };
@@ -37,11 +51,12 @@ impl Scenarios<'_> {
             alone_for: None,
         });
         let title = "The broker is killed and restarted";
-        self.delay_last_event(self.with_fault("broker-restart", title, restart))
+        Ok(vec![self.delay_last_event(self.with_fault("broker-restart", title, restart))])
     }
 
     /// One key has an event before each handover and after the last.
     pub(super) fn rebalance_and_back(&self) -> Planned {
+        self.require_source()?;
         require(self.traffic.has_group, "the service has no group or subscription")?;
         require(self.service.events >= 3, "moving the work and back needs three samples")?;
         let title = "The work moves to a second instance and back, while both keep running";
@@ -64,7 +79,7 @@ impl Scenarios<'_> {
             phase("returned", &["third-producer"], PhaseEndCondition::Drained, &[]),
         ];
         let handover = |id: &str, after: &str| {
-            let worker = CONSUMER.to_owned();
+            let worker = self.service.entry.to_owned();
             FaultSpec::Handover(HandoverSpec { id: id.to_owned(), worker, after: after.to_owned() })
         };
         scenario.faults =

@@ -71,7 +71,8 @@ async fn wait_until_published(
 
 fn running_consumers(context: &UnitContext) -> Vec<Process> {
     let workers = workers_in_role(context, Role::Consumer);
-    workers.flat_map(|worker| context.running_instances(worker)).collect()
+    let of_source = workers.filter(|worker| !context.unit.workers[*worker].is_downstream());
+    of_source.flat_map(|worker| context.running_instances(worker)).collect()
 }
 
 /// Each instance must have its share of the partitions before the backlog arrives.

@@ -5,18 +5,20 @@ use std::collections::BTreeMap;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 use super::compose;
+use super::pipeline::is_fed_by_services;
 use crate::effects::topics;
 use crate::env::EnvError;
 use crate::env::ports::PortAllocator;
 use crate::evidence::event::Process;
 use crate::evidence::secrets::resolve_references;
-use crate::names::Role;
+use crate::names::{BrokerKind, Role};
 use crate::process::spawner::ProcessSpec;
 use crate::run::context::UnitContext;
 use crate::suite::model::WorkerSpec;
 use crate::suite::program::{COMMAND_PLACEHOLDERS, ProgramSpec, fill_placeholders};
 
 const ESCAPED_IN_URL: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_');
+const NAME_VARIABLES: [&str; 3] = ["TOPIC", "GROUP", "DLQ"];
 const DEFAULT_ENV: [(&str, &str); 12] = [
     ("BROKER", "{broker}"),
     ("TOPIC", "{topic}"),
@@ -54,20 +56,18 @@ pub(super) async fn build(
         format!("127.0.0.1:{database_port}/{}", utf8_percent_encode(database, ESCAPED_IN_URL));
     let user = utf8_percent_encode(&login.user, ESCAPED_IN_URL);
     let password = login.password;
-    let group = match spec.role {
-        Role::Redriver => Some(&context.names.redriver),
-        _ => spec.destination.as_ref().and_then(|name| context.names.destinations.get(name)),
-    };
-    let output = context.unit.programs().find_map(|service| service.outputs.first());
+    let [topic, group, dlq] = input_names(context, spec, program);
+    let any_output = context.unit.programs().find_map(|service| service.outputs.first());
+    let output = program.outputs.first().or(any_output);
     let output = output.map(|topic| topics::resolve(&context.unit, &context.names, topic));
     // In the order of `COMMAND_PLACEHOLDERS`.
     let values: [String; COMMAND_PLACEHOLDERS.len()] = [
         context.broker_url(),
         String::from("127.0.0.1"),
         context.server.first_node().link.port().to_string(),
-        context.names.source.clone(),
-        group.or(context.names.destinations.values().next()).cloned().unwrap_or_default(),
-        context.names.dead_letter.clone(),
+        topic,
+        group,
+        dlq,
         output.unwrap_or_default(),
         process.worker.clone(),
         PortAllocator::new(None).allocate()?.to_string(),
@@ -84,6 +84,11 @@ pub(super) async fn build(
     let endpoints = &context.progress().http;
     let fill = |text: &String| resolve(&fill_placeholders(&endpoints.fill_urls(text), &values));
     let mut env = BTreeMap::from(DEFAULT_ENV.map(|(name, value)| (name.into(), value.into())));
+    // They would override the defaults in the code of every service, and give all the same topic.
+    let has_own_names = context.unit.has_several_compose_services()
+        && is_fed_by_services(context, context.worker_name(process))
+        && program.group.is_none();
+    env.retain(|name: &String, _| !has_own_names || !NAME_VARIABLES.contains(&name.as_str()));
     env.extend(program.database_user.clone().map(|user| (String::from("PGUSER"), user)));
     env.extend(program.env.clone());
     for value in env.values_mut() {
@@ -101,4 +106,26 @@ pub(super) async fn build(
         .map_err(|error| EnvError::new("cannot read the current directory", error))?;
     let image = program.image.clone();
     compose::place(context, program, process, ProcessSpec { command, folder, env, image }).await
+}
+
+/// The values of `{topic}`, `{group}` and `{dlq}`.
+fn input_names(context: &UnitContext, spec: &WorkerSpec, program: &ProgramSpec) -> [String; 3] {
+    let UnitContext { unit, names, .. } = context;
+    let group = match spec.role {
+        Role::Redriver => Some(&names.redriver),
+        _ => spec.destination.as_ref().and_then(|name| names.destinations.get(name)),
+    };
+    let group = group.or(names.destinations.values().next()).cloned().unwrap_or_default();
+    let Some(first) = program.subscriptions.first().filter(|_| spec.is_downstream()) else {
+        return [names.source.clone(), group, names.dead_letter.clone()];
+    };
+    let topic = topics::resolve(unit, names, &first.topic);
+    let own_group = first.group.as_deref().unwrap_or(&group);
+    let group = fill_placeholders(own_group, &[("group", group.as_str())]);
+    let dlq = match (&program.dlq, unit.broker) {
+        (Some(dlq), _) => topics::resolve(unit, names, dlq),
+        (None, BrokerKind::Kafka) => format!("{topic}.DLT"),
+        (None, BrokerKind::Pulsar) => format!("{topic}-{group}-DLQ"),
+    };
+    [topic, group, dlq]
 }

@@ -260,7 +260,9 @@ fn note_self_managed(context: &UnitContext, destination: &str) {
 /// In the first fault-free run, notices a service that has done its work without any ACK.
 pub(super) fn detect_self_managed(context: &UnitContext, destination: &str) {
     let counters = context.progress().event_counts();
-    let has_worked = counters.received > 0 && counters.received >= counters.confirmed;
+    let has_worked = !context.unit.takes_requests()
+        && counters.received > 0
+        && counters.received >= counters.confirmed;
     let idle_for = context.progress().supervisor.idle_for();
     if has_worked && first_ack_timeout(context, destination).is_some_and(|time| idle_for >= time) {
         note_self_managed(context, destination);
@@ -274,7 +276,17 @@ pub(super) fn is_first_reference(context: &UnitContext) -> bool {
 /// How long a service may be idle without an ACK before it counts as self-managed. `None` if it
 /// must acknowledge, or an earlier run has decided that.
 pub(super) fn first_ack_timeout(context: &UnitContext, destination: &str) -> Option<Duration> {
-    let worker = consumers_of(context, destination).next()?;
+    first_ack_timeout_of(context, consumers_of(context, destination).next()?)
+}
+
+/// Whether the first fault-free run has waited long enough for any ACK of this worker.
+pub(super) fn never_acknowledges(context: &UnitContext, worker: &str) -> bool {
+    let idle_for = context.progress().supervisor.idle_for();
+    find_starting(context).is_none()
+        && first_ack_timeout_of(context, worker).is_some_and(|time| idle_for >= time)
+}
+
+fn first_ack_timeout_of(context: &UnitContext, worker: &str) -> Option<Duration> {
     if !is_first_reference(context) {
         return None;
     }

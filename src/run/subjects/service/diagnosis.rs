@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use super::pipeline::{is_fed_by_services, start};
+use super::topics::usage::Usage;
 use super::{compose, rejection, topics, workers_in_role};
 use crate::evidence::History;
 use crate::evidence::event::Event;
@@ -20,6 +22,7 @@ const BUSY_FACTOR: u32 = 5;
 
 /// Call it regularly while the unit's workers run.
 pub(in crate::run) async fn abort_if_unusable(context: &UnitContext) {
+    start::note_listeners(context);
     match end_of_discovery(context).or_else(|| wrong_topic_or_group(context)) {
         Some(detail) => abort(context, Cause::NothingExamined, "program", detail),
         None => rejection::check(context).await,
@@ -32,7 +35,7 @@ fn end_of_discovery(context: &UnitContext) -> Option<String> {
     let has_settled = |time: Duration| {
         since.rested(context) >= time || since.unstarved(context) >= time * BUSY_FACTOR
     };
-    let reads = topics::reads(context);
+    let reads = topics::collect_at_source(context, Usage::reads);
     let knows_source = topics::has_looked_up_source(context);
     let has_other_names = if !topics::seeks_input(context) {
         has_other_group(context) && has_settled(SUBSCRIPTIONS_SETTLE)
@@ -55,7 +58,7 @@ fn end_of_discovery(context: &UnitContext) -> Option<String> {
 /// Whether the service keeps its position in the source topic, but not in the unit's group.
 fn has_other_group(context: &UnitContext) -> bool {
     let names = &context.names;
-    let groups = topics::collect(context, |usage| {
+    let groups = topics::collect_at_source(context, |usage| {
         let mut reads = usage.reads();
         reads.retain(|read| read.topic == names.source && usage.relies_on_group(read));
         reads.into_iter().filter_map(|read| read.group).collect()
@@ -64,7 +67,7 @@ fn has_other_group(context: &UnitContext) -> bool {
 }
 
 fn awaits_match(context: &UnitContext) -> bool {
-    let by_worker = topics::collect(context, |usage| {
+    let by_worker = topics::collect_at_source(context, |usage| {
         let is_consumer = match context.unit.broker {
             // Some Kafka clients list all topics whenever they connect.
             BrokerKind::Kafka => usage.has_looked_up_group,
@@ -99,6 +102,9 @@ pub(super) fn report_unsubscribed(context: &UnitContext, waited: Duration) {
             "it reached the broker but fetched nothing, so it may hang or lack a topic"
         };
         let mut detail = format!("`{name}` never subscribed in {} s: {hint}", waited.as_secs());
+        if context.unit.has_several_compose_services() && !is_fed_by_services(context, name) {
+            detail.push_str("; list first the service that gets the message, or use `--request`");
+        }
         let output = error_output(context, &worker);
         if !output.is_empty() {
             detail.push_str(&format!("; its output ends with: {output}"));
@@ -125,7 +131,8 @@ fn wrong_topic_or_group(context: &UnitContext) -> Option<String> {
 }
 
 fn find_wrong_names(context: &UnitContext, unchanged_for: Duration) -> Option<String> {
-    let mut consumers = workers_in_role(context, Role::Consumer);
+    let consumers = workers_in_role(context, Role::Consumer);
+    let mut consumers = consumers.filter(|name| !is_fed_by_services(context, name));
     consumers.find_map(|name| describe_wrong_names(context, name, unchanged_for))
 }
 

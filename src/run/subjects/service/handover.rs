@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use super::consumption::{Activity, RebalanceStage};
+use super::pipeline::is_peer;
 use super::requests;
 use crate::brokers::kafka::members;
 use crate::env::EnvError;
@@ -318,7 +319,8 @@ async fn wait_for_takeover(
     standbys: &[Process],
 ) -> Outcome {
     let progress = context.progress();
-    let destination = context.worker_spec(slow).and_then(|spec| spec.destination.as_ref());
+    let spec = context.worker_spec(slow);
+    let destination = spec.and_then(|spec| spec.destination.as_ref());
     let group = destination.and_then(|name| context.names.destinations.get(name));
     let group = group.cloned().unwrap_or_default();
     let position = super::position_of_event(context, event).await;
@@ -335,7 +337,8 @@ async fn wait_for_takeover(
                 (Ok(cursor), Some(position)) => cursor.acknowledges(position),
                 _ => false,
             };
-            let receivers = progress.later_receivers(event, slow);
+            let mut receivers = progress.later_receivers(event, slow);
+            receivers.retain(|other| spec.is_some_and(|spec| is_peer(context, spec, other)));
             let is_blocked = context.postgres().has_lock_wait().await.unwrap_or(false);
             let has_reached =
                 receivers.iter().any(|receiver| requests::has_reached(context, receiver, event));

@@ -9,6 +9,7 @@ mod diagnosis;
 mod error_log;
 pub(in crate::run) mod handover;
 pub(in crate::run) mod logins;
+pub(in crate::run) mod pipeline;
 mod plain;
 pub(in crate::run) mod provision;
 pub(in crate::run) mod quiescence;
@@ -16,6 +17,7 @@ mod redrive;
 pub(in crate::run) mod redriver;
 pub(in crate::run) mod rejection;
 pub(in crate::run) mod requests;
+mod sequence;
 pub(in crate::run) mod stall;
 pub(in crate::run) mod store_commands;
 pub(in crate::run) mod topics;
@@ -28,7 +30,8 @@ use base64::engine::general_purpose::STANDARD;
 use tokio::sync::Mutex;
 
 pub(in crate::run) use self::diagnosis::abort_if_unusable;
-use super::{Subject, register, spawn, start_worker};
+use self::pipeline::subscriptions;
+use super::{Subject, register, spawn};
 use crate::effects;
 use crate::env::EnvError;
 use crate::evidence::event::{Event, Exit, FailpointHit, Process};
@@ -37,10 +40,10 @@ use crate::names::{Position, Role, TopicRole};
 use crate::proxy::TcpProxy;
 use crate::run::context::{LOCAL_POLL_INTERVAL, UnitContext, count_delivery};
 use crate::run::triggers::interaction;
-use crate::run::waiting::{self, all_processes_have, backlog_is_empty};
+use crate::run::waiting::{all_processes_have, backlog_is_empty};
 use crate::run::{activity, feed};
 use crate::spec::FaultSpec;
-use crate::suite::model::{PhaseEndCondition, WorkerSpec};
+use crate::suite::model::WorkerSpec;
 use crate::suite::program::DEFAULT_PUBLISH_TIMEOUT_S;
 use crate::wait::{self, PollOutcome};
 use crate::wire::{self, Frame, Resource};
@@ -59,6 +62,7 @@ impl Subject for Service<'_> {
         let references = context.fault_free_runs();
         diagnosis::abort_if_known_unusable(context, &references);
         topics::prepare(context, &references).await?;
+        subscriptions::prepare(context, &references).await?;
         if let Some(compose) = compose::of(context) {
             compose.start(context).await?;
         }
@@ -85,7 +89,7 @@ impl Subject for Service<'_> {
         let has_backlog = context.progress().confirmed_events() > 0
             && !context.unit.workers.values().any(|spec| spec.role == Role::Redriver);
         if !has_backlog {
-            self.start_role(Role::Consumer, phase, workers).await?;
+            self.start_consumers(phase, workers).await?;
             if context.progress().halt_reason().is_some() {
                 workers.clear();
                 return Ok(());
@@ -110,13 +114,10 @@ impl Subject for Service<'_> {
 
     async fn wait_until_finished(&self) -> Result<(), EnvError> {
         let context = self.context;
-        let finished = async {
-            redrive::republish_dead_letters(context, self).await?;
-            quiescence::wait_until_finished(context).await
-        };
-        let outcome = finished.await;
+        let outcome = self.finish_work().await;
         if outcome.is_ok() {
             rejection::note_finished(context);
+            subscriptions::note_finished(context);
         }
         if let Some(compose) = compose::of(context) {
             compose.finish(context).await;
@@ -158,7 +159,7 @@ impl Subject for Service<'_> {
         let is_restart = process.incarnation > 1;
         let is_active_peer = |other: &Process| {
             let is_waiting = is_restart && !supervisor.consumption.has_joined(other);
-            context.role(other) == Some(spec.role) && !supervisor.is_retired(other) && !is_waiting
+            pipeline::is_peer(context, spec, other) && !supervisor.is_retired(other) && !is_waiting
         };
         let running = context.running_processes();
         let is_alone = !running.iter().any(|other| is_active_peer(&other.process));
@@ -250,16 +251,21 @@ impl Subject for Service<'_> {
         let Some(check) = context.unit.state_check() else {
             return backlog_is_empty(context, TopicRole::Source, destination, group).await;
         };
-        let outcome = if context.progress().supervisor.consumption.is_self_managed(destination) {
+        let outcome = if context.unit.takes_requests() {
+            PollOutcome::Done(())
+        } else if context.progress().supervisor.consumption.is_self_managed(destination) {
             consumption::has_caught_up(context, quiescence::settle_time(check))
         } else {
             // The user of `try` knows the group, but not the suite's name for it.
             backlog_is_empty(context, TopicRole::Source, group, group).await
         };
         if matches!(outcome, PollOutcome::Done(())) {
-            return topics::error_paths::are_retries_drained(context).await;
+            return match subscriptions::are_drained(context).await {
+                PollOutcome::Done(()) => topics::error_paths::are_retries_drained(context).await,
+                not_yet => not_yet,
+            };
         }
-        stall::halt_if_stalled(context, destination);
+        stall::halt_if_stalled(context, Some(destination));
         interaction::wait_for_traffic(context).await;
         outcome
     }
@@ -308,33 +314,6 @@ impl<'a> Service<'a> {
         let mut workers = context.unit.workers.iter();
         workers_in_role(context, Role::Consumer).any(will_run)
             && workers.any(|(name, spec)| spec.role.has_workload() && will_run(name))
-    }
-
-    /// Starts the `workers` that have this role, removes them, and waits until they are ready.
-    async fn start_role(
-        &self,
-        role: Role,
-        phase: &str,
-        workers: &mut Vec<String>,
-    ) -> Result<(), EnvError> {
-        let context = self.context;
-        let has_role = |name: &mut String| {
-            context.unit.workers.get(name).is_some_and(|spec| spec.role == role)
-        };
-        let names: Vec<String> = workers.extract_if(.., has_role).collect();
-        for name in &names {
-            start_worker(context, name).await?;
-        }
-        if names.is_empty() && role != Role::Consumer {
-            return Ok(());
-        }
-        if let Some(worker) = find_starting(context) {
-            let condition = PhaseEndCondition::Assigned(worker.clone());
-            let poll = || async { self.is_assigned(worker) };
-            let explain = |waited| self.explain_timeout(waited);
-            waiting::record_wait(context, phase, &condition, poll, explain).await;
-        }
-        Ok(())
     }
 }
 

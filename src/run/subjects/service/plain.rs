@@ -14,7 +14,7 @@ pub(super) fn is_plain(context: &UnitContext) -> bool {
         context.started_processes().iter().any(|worker| worker.process.incarnation > 1);
     context.unit.is_reference()
         && progress.halt_reason().is_none()
-        && !has_restarted
+        && !has_restarted && !context.unit.is_pipeline() && context.unit.subscriptions().is_empty()
         && !destinations.any(|destination| consumption.is_self_managed(destination))
         && !activity::is_busy_when_idle(context)
         && workload::samples_and_setup(&context.unit).1.is_empty()

@@ -61,8 +61,11 @@ pub(in crate::run) fn apply_service_names(unit: &Unit, mut names: UnitNames) -> 
     }
     if let Some(source) = unit.programs().find_map(|program| program.topics.first()) {
         names.source = topics::resolve(unit, &names, source);
+    } else if is_pulsar && unit.takes_requests() && unit.has_fixed_names() {
+        // Interactions name a topic without its namespace, and `orders` may be the service's own.
+        names.source.push_str(".generated");
     }
-    let declared_dlq = unit.programs().find_map(|program| program.dlq.as_deref());
+    let declared_dlq = unit.source_dlq().map(String::as_str);
     let default_dlq = if is_pulsar { "{topic}-{group}-DLQ" } else { "{topic}.DLT" };
     if let Some(dlq) = declared_dlq.or(unit.has_fixed_names().then_some(default_dlq)) {
         names.dead_letter = topics::resolve(unit, &names, dlq);

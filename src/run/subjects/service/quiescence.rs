@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
+use super::pipeline::subscriptions;
 use super::{find_starting, plain, requests};
+use crate::checks::state::dead_letters::diverted_events;
 use crate::checks::state::{StateSpec, recorded_tables};
 use crate::effects;
 use crate::env::EnvError;
@@ -206,6 +208,10 @@ pub(super) async fn wait_until_finished(context: &UnitContext) -> Result<(), Env
     let references = context.fault_free_runs();
     loop {
         quiet = wait_until_quiet(context, spec, &references, quiet).await?;
+        // A relay may have published since the topics between the services were last drained.
+        while subscriptions::wait_until_drained(context).await? {
+            quiet = wait_until_quiet(context, spec, &references, quiet).await?;
+        }
         let Some(pause) = allowed_pause(context, spec, &references, &quiet).await? else {
             break;
         };
@@ -237,6 +243,7 @@ async fn wait_until_quiet(
     // A duplicate that is processed in the background comes after all the expected writes.
     let has_duplicates = !context.unit.workload.again.is_empty()
         || context.unit.faults.iter().any(is_rewind)
+        || !context.progress().supervisor.copies.is_empty()
         || context.progress().feed.has_sent_duplicates();
     let may_shorten = spec.settle_s.is_none() && !has_duplicates;
     let reference = references.first().filter(|_| may_shorten);
@@ -322,6 +329,12 @@ async fn allowed_pause(
     let every_table = StateSpec { ignore: Vec::new(), ..spec.clone() };
     let mut tables = effects::snapshot(&context.effect_sources(), &every_table).await?;
     user_data::conceal_tables(&mut tables);
+    // A dead letter of a later service is redriven only after this wait.
+    let may_be_redriven =
+        !context.unit.subscriptions().is_empty() && context.progress().supervisor.copies.is_empty();
+    if may_be_redriven && !diverted_events(tables.iter(), first).is_empty() {
+        return Ok(None);
+    }
     let Some(missing) = spec.missing_work(&tables, [first, second]) else { return Ok(None) };
     // Without ACKs, nothing shows that the service has finished with a message.
     let consumption = &context.progress().supervisor.consumption;

@@ -1,6 +1,7 @@
 //! Publishes again the events that a fault sent to a service's DLQ, as an operator would. The final
 //! state then shows whether they were set aside whole, or half applied.
 
+use super::pipeline::copies;
 use super::topics::error_paths::observed_dlqs;
 use crate::checks::state::dead_letters::diverted_events;
 use crate::effects;
@@ -15,31 +16,40 @@ use crate::run::subjects::{self, Subject};
 use crate::suite::model::{WorkerSpec, WorkloadSubset};
 use crate::wait::{self, PollOutcome};
 
-/// Returns when the service has acknowledged those events.
+/// Returns whether there were any, once the services have acknowledged them.
 pub(super) async fn republish_dead_letters(
     context: &UnitContext,
     service: &dyn Subject,
-) -> Result<(), EnvError> {
+) -> Result<bool, EnvError> {
     let unit = &context.unit;
-    let Some(check) = unit.state_check() else { return Ok(()) };
+    let Some(check) = unit.state_check() else { return Ok(false) };
     let has_dlq = unit.topology.dead_letter.is_some()
         || !check.dead_letter_tables.is_empty()
+        || !unit.further_dlqs().is_empty()
         || !observed_dlqs(context).is_empty();
     // The user's own producer may refuse to publish an event twice.
     let is_reference_producer =
         |spec: &WorkerSpec| spec.role == Role::Producer && spec.program.is_none();
     let producer = unit.workers.iter().find(|(_, spec)| is_reference_producer(spec));
-    let Some((name, spec)) = producer.filter(|_| has_dlq && !unit.faults.is_empty()) else {
-        return Ok(());
-    };
+    let producer = producer.filter(|_| !unit.takes_requests());
+    if !has_dlq || unit.faults.is_empty() || producer.is_none() && unit.subscriptions().is_empty() {
+        return Ok(false);
+    }
     references::wait_for_end(context).await;
     let references = context.fault_free_runs();
-    let Some(reference) = references.first() else { return Ok(()) };
+    let Some(reference) = references.first() else { return Ok(false) };
     let tables = effects::snapshot(&context.effect_sources(), check).await?;
     let events: Vec<String> = diverted_events(tables.iter(), reference).into_iter().collect();
     if events.is_empty() {
-        return Ok(());
+        return Ok(false);
     }
+    let copied = Vec::from_iter(copies::redrive(context, &events).await?);
+    let Some((name, spec)) = producer else {
+        if !copied.is_empty() {
+            context.recorder.record(Event::Redriven { events: copied });
+        }
+        return Ok(true);
+    };
 
     let ordinals = events.iter().filter_map(|event| ordinal_of(event)).collect();
     let count_publishes = || events.iter().map(|event| context.progress().confirmations(event));
@@ -69,5 +79,5 @@ pub(super) async fn republish_dead_letters(
     context
         .progress()
         .halt_reason()
-        .map_or(Ok(()), |reason| Err(EnvError::new("stopped early", reason)))
+        .map_or(Ok(true), |reason| Err(EnvError::new("stopped early", reason)))
 }

@@ -131,8 +131,8 @@ impl Symptoms {
     }
 }
 
-/// Halts a unit that waits for this destination in vain.
-pub(super) fn halt_if_stalled(context: &UnitContext, destination: &str) {
+/// Halts a unit that waits in vain for this destination, or else for a topic between services.
+pub(super) fn halt_if_stalled(context: &UnitContext, destination: Option<&str>) {
     let progress = context.progress();
     let unit = &context.unit;
     // A later phase or the end of a fault can still help the service.
@@ -145,7 +145,8 @@ pub(super) fn halt_if_stalled(context: &UnitContext, destination: &str) {
     }
     let is_expected = unit.has_bad_message();
     // These have their own limits, after which a pause means something else.
-    let is_self_managed = progress.supervisor.consumption.is_self_managed(destination);
+    let is_self_managed =
+        destination.is_some_and(|name| progress.supervisor.consumption.is_self_managed(name));
     let may_pause = consumption::is_first_reference(context) || is_self_managed;
     let mut symptoms = symptoms_of(context);
     // Without ACKs its position is unknown, and a fault without a known end may explain the exits.

@@ -19,7 +19,7 @@ use crate::names::event_id::event_id;
 use crate::names::interaction::{Dependency, Interaction, Operation};
 use crate::run::context::UnitContext;
 use crate::run::request_log::RequestLog;
-use crate::run::subjects::service::handover;
+use crate::run::subjects::service::{handover, pipeline};
 use crate::spec::FaultSpec;
 use crate::spec::interaction::{Action, InteractionFault};
 use crate::spec::outage::Interruption;
@@ -107,7 +107,11 @@ fn ends_start_up(context: &UnitContext, request: &Request<'_>) -> bool {
     let is_output = matches!(request.interaction.operation, Operation::Publish | Operation::Call)
         && !request.interaction.is_with_store();
     let only_sends = matches!(context.role(request.process), Some(Role::Relay | Role::Producer));
-    !request.events.is_empty() || is_output && only_sends
+    // The messages of another service need not have an id either.
+    let is_fed = pipeline::is_fed_by_services(context, &request.interaction.worker)
+        && context.progress().is_ready(request.process)
+        && pipeline::has_work_begun(context);
+    !request.events.is_empty() || is_output && only_sends || is_fed
 }
 
 /// Counts the request for the fault, and returns whether it is selected.

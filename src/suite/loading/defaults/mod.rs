@@ -33,6 +33,7 @@ pub(in crate::suite) const DEFAULTED_KEYS: &[(&str, &[&str])] = &[
     ("OutageSpec", &["id"]),
     ("InteractionFault", &["id"]),
     ("HandoverSpec", &["id", "worker"]),
+    ("RepublishSpec", &["id"]),
     ("RestartSpec", &["id", "in_phase"]),
     ("ChaosSpec", &["id", "worker", "in_phase"]),
     ("SwapSpec", &["id", "in_phase"]),
@@ -111,7 +112,11 @@ fn complete_topology(scenario: &mut Value) {
         destinations.push(name.clone());
     }
     if let [only] = destinations.as_slice() {
-        merge_into_consumers(scenario, &json!({"destination": only}));
+        for (_, worker) in entries_mut(scenario.get_mut("workers")) {
+            if worker["role"] == "consumer" && worker["program"].get("subscriptions").is_none() {
+                merge(worker, &json!({"destination": only}));
+            }
+        }
     }
 }
 

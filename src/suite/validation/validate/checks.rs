@@ -205,6 +205,7 @@ fn validate_during(validator: &mut Validator, check_route: &YamlPath, id: &str) 
         | FaultSpec::Terminate(_)
         | FaultSpec::Admin(_)
         | FaultSpec::Handover(_)
+        | FaultSpec::Republish(_)
         | FaultSpec::Http(_)
         | FaultSpec::Frame(_) => {
             format!("fault `{id}` is instantaneous, so nothing can happen during it")

@@ -50,6 +50,9 @@ pub(super) fn validate(validator: &mut Validator) {
             FaultSpec::Chaos(spec) => chaos::validate(validator, &route, spec),
             FaultSpec::Http(spec) => http::validate_fault(validator, &route, spec),
             FaultSpec::Interaction(spec) => interaction::validate(validator, &route, spec),
+            FaultSpec::Republish(spec) => {
+                super::program::validate_republish(validator, &route, spec)
+            }
             FaultSpec::Skew(spec) => {
                 validator.require_worker(&route.key("worker"), &spec.worker);
             }

@@ -4,7 +4,9 @@
 use crate::checks::CheckSpec;
 use crate::checks::state::StateSpec;
 use crate::names::Role;
+use crate::spec::republish::RepublishSpec;
 use crate::suite::model::WorkerSpec;
+use crate::suite::pipeline::with_own_topics;
 use crate::suite::program::ProgramSpec;
 use crate::suite::rule::Rule;
 use crate::suite::source::YamlPath;
@@ -52,6 +54,10 @@ pub(super) fn validate(
     if let Some(message) = program.validation_error(has_state_check) {
         validator.report(Rule::OutOfBounds, &route, message);
     }
+    if !has_state_check && reads_other_program(validator, worker, program) {
+        let message = "a program that reads the topics of another requires the `state` check";
+        validator.report(Rule::NothingToExamine, &route, message);
+    }
     let can_probe = has_state_check && worker.role == Role::Consumer;
     if program.has_outside_store() && !can_probe {
         let message = "`probes` and `reset` require a consumer and the `state` check";
@@ -61,6 +67,38 @@ pub(super) fn validate(
         let message = "`effects` lists no tables: list them, or use the `state` check";
         validator.report(Rule::NothingToExamine, &route.key("effects"), message);
     }
+}
+
+fn reads_other_program(validator: &Validator, worker: &WorkerSpec, program: &ProgramSpec) -> bool {
+    let names = with_own_topics(validator.workers());
+    let has_own_topics = names.iter().any(|name| validator.worker(name) == Some(worker));
+    let is_fed = program.topics.first().is_some_and(|topic| is_output(validator, topic));
+    has_own_topics && is_fed || !program.subscriptions.is_empty()
+}
+
+fn is_output(validator: &Validator, topic: &String) -> bool {
+    let mut programs = validator.workers().filter_map(|(_, worker)| worker.program.as_ref());
+    programs.any(|program| program.outputs.contains(topic))
+}
+
+pub(super) fn validate_republish(
+    validator: &mut Validator,
+    route: &YamlPath,
+    spec: &RepublishSpec,
+) {
+    let events = validator.scenario.workload.events;
+    let message = if !is_output(validator, &spec.topic) {
+        format!("`{}` is not among the `outputs` of a program", spec.topic.escape_debug())
+    } else if let Some(event) = spec.event.filter(|event| !(1..=events).contains(event)) {
+        format!("unknown event {event}: the workload has {events}")
+    } else if validator.checks().all(|check| check.name() != "state") {
+        String::from("`republish` requires the `state` check")
+    } else if validator.scenario.topology.partitions > 1 {
+        String::from("`republish` requires `partitions: 1`")
+    } else {
+        return;
+    };
+    validator.report(Rule::OutOfBounds, route, message);
 }
 
 pub(super) fn validate_state_check(validator: &mut Validator, route: &YamlPath, spec: &StateSpec) {

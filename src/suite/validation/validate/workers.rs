@@ -123,7 +123,7 @@ fn validate_role_settings(validator: &mut Validator, route: &YamlPath, spec: &Wo
             let message = format!("role `{role}` does not support `destination`");
             validator.report(Rule::WrongForRole, &route.key("destination"), message);
         }
-        None if needs_destination => {
+        None if needs_destination && !spec.is_downstream() => {
             let message = format!("role `{role}` requires `destination`");
             validator.report(Rule::MissingForRole, &route.key("role"), message);
         }

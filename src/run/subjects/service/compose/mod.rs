@@ -64,8 +64,8 @@ pub(in crate::run) struct ComposeUnit {
     tunnels: Mutex<Vec<Tunnel>>,
     clients: std::sync::Mutex<Clients>,
     dependencies: std::sync::Mutex<Vec<Arc<RunningDependency>>>,
-    /// One for each running process of the service. A restarted process reuses one.
-    instances: Mutex<Vec<Arc<Anchor>>>,
+    /// By service, one for each of its running processes. A restarted process reuses one.
+    instances: Mutex<BTreeMap<String, Vec<Arc<Anchor>>>>,
     has_started: AtomicBool,
     has_finished: AtomicBool,
 }
@@ -108,7 +108,7 @@ pub(super) async fn place(
     let Some(compose) = of(context).filter(|_| program.is_compose_service()) else {
         return Ok(spec);
     };
-    let (Some(service), Some(sandbox)) = (&compose.stack.service, &compose.sandbox) else {
+    let (Some(service), Some(sandbox)) = (compose.service_of(program), &compose.sandbox) else {
         return Ok(spec);
     };
     let is_given = |name: &str| program.env.contains_key(name);
@@ -119,7 +119,8 @@ pub(super) async fn place(
     }
     spec.image = Some(compose.images[&service.name].id.clone());
 
-    let mut instances = compose.instances.lock().await;
+    let mut by_service = compose.instances.lock().await;
+    let instances = by_service.entry(service.name.clone()).or_default();
     let is_free = |anchor: &Arc<Anchor>| {
         let occupant = compose.clients().processes.get(&anchor.address).cloned();
         !occupant.is_some_and(|occupant| is_running_worker(context, &occupant))
@@ -180,6 +181,11 @@ impl ComposeUnit {
             self.sandbox = Some(Box::pin(taken).await?);
         }
         Ok(())
+    }
+
+    pub(in crate::run) fn service_of(&self, program: &ProgramSpec) -> Option<&Service> {
+        let name = &program.compose.as_ref()?.service;
+        self.stack.services.iter().find(|service| service.name == *name)
     }
 
     /// Makes this available through [`of`]. The unit's proxies must be open.

@@ -33,9 +33,11 @@ fn has_same_stack(unit: &Unit, other: &Unit) -> bool {
 pub(super) fn stack_of(unit: &Unit) -> Result<Option<Stack>, String> {
     let mut specs = unit.programs().filter_map(|program| program.compose.as_ref());
     let Some(spec) = specs.next() else { return Ok(None) };
-    if specs.any(|other| other != spec) {
+    if specs.any(|other| {
+        other.files != spec.files || other.service.is_empty() != spec.service.is_empty()
+    }) {
         return Err(String::from(
-            "the programs of a scenario must have the same `compose`: set their `command` instead",
+            "the programs of a scenario must have the same `compose`, except for its `service`",
         ));
     }
     if cluster_file_of(&unit.server).is_some() || unit.database.then.is_some() {
@@ -47,8 +49,13 @@ pub(super) fn stack_of(unit: &Unit) -> Result<Option<Stack>, String> {
     let probed: Vec<&str> = unit.programs().flat_map(ProgramSpec::probed_services).collect();
     let mut runner_hosts = tunnel::runner_hosts(unit);
     runner_hosts.extend(probed.iter().map(|name| (*name).to_owned()));
+    let specs = unit.programs().filter_map(|program| program.compose.as_ref());
+    let mut services: Vec<String> = specs.map(|spec| spec.service.clone()).collect();
+    services.retain(|name| !name.is_empty());
+    services.sort();
+    services.dedup();
     let selection = Selection {
-        service: spec.service.clone(),
+        services,
         endpoints: endpoints.map(|endpoint| endpoint.name.clone()).collect(),
         runner_hosts,
         has_own_schema: unit.programs().any(creates_tables),

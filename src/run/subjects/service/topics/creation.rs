@@ -214,7 +214,11 @@ pub(super) async fn create_requested(context: &UnitContext, frame: &Frame) -> Op
 /// Spring adds partitions at start-up to a topic that has fewer than it declares. Those of the
 /// inputs stay, because the initial offsets and the promised order depend on them.
 pub(super) async fn extend_requested(context: &UnitContext, frame: &Frame) -> Option<Vec<u8>> {
-    let inputs = Inputs::of(&context.unit, &context.names).topics;
+    let UnitContext { unit, names, .. } = context;
+    let mut inputs = Inputs::of(unit, names).topics;
+    for (_, subscription) in unit.subscriptions() {
+        inputs.push(resolve(unit, names, &subscription.topic));
+    }
     add_partitions(&context.broker_url(), &frame.bytes, &inputs).await
 }
 

@@ -15,6 +15,7 @@ use std::time::Duration;
 
 use self::spelling::{group_setting, topic_setting};
 use self::usage::{Usage, Write};
+use super::pipeline::is_fed_by_services;
 use crate::brokers::UnitNames;
 use crate::effects::EffectSource;
 use crate::env::EnvError;
@@ -77,8 +78,11 @@ pub(super) fn is_discovery(context: &UnitContext) -> bool {
 /// Whether no input topic is given, and the service does not read the generated one.
 pub(super) fn seeks_input(context: &UnitContext) -> bool {
     is_discovery(context)
+        && !context.unit.takes_requests()
         && context.unit.programs().all(|program| program.topics.is_empty())
-        && reads(context).iter().all(|read| read.topic != context.names.source)
+        && collect_at_source(context, Usage::reads)
+            .iter()
+            .all(|read| read.topic != context.names.source)
 }
 
 pub(super) fn has_looked_up_source(context: &UnitContext) -> bool {
@@ -121,9 +125,17 @@ pub(super) fn note_delivery(context: &UnitContext, process: &Process) -> bool {
 
 /// Collects something from the usage of each consumer and relay.
 pub(super) fn collect<T>(context: &UnitContext, select: impl Fn(&Usage) -> Vec<T>) -> Vec<T> {
+    collect_among(context, |_| true, select)
+}
+
+fn collect_among<T>(
+    context: &UnitContext,
+    is_wanted: impl Fn(&str) -> bool,
+    select: impl Fn(&Usage) -> Vec<T>,
+) -> Vec<T> {
     let is_handler = |worker: &str| {
         let role = context.unit.workers.get(worker).map(|spec| spec.role);
-        matches!(role, Some(Role::Consumer | Role::Relay))
+        matches!(role, Some(Role::Consumer | Role::Relay)) && is_wanted(worker)
     };
     let state = state_of(context);
     let handlers = state.by_worker.iter().filter(|(worker, _)| is_handler(worker));
@@ -132,6 +144,18 @@ pub(super) fn collect<T>(context: &UnitContext, select: impl Fn(&Usage) -> Vec<T
 
 pub(super) fn reads(context: &UnitContext) -> Vec<ReadTopic> {
     collect(context, Usage::reads)
+}
+
+/// The same as [`collect`], for the service that is to read the workload's topic.
+pub(super) fn collect_at_source<T>(
+    context: &UnitContext,
+    select: impl Fn(&Usage) -> Vec<T>,
+) -> Vec<T> {
+    collect_among(context, |worker| !is_fed_by_services(context, worker), select)
+}
+
+pub(super) fn reads_of(context: &UnitContext, worker: &str) -> Vec<ReadTopic> {
+    collect_among(context, |other| other == worker, Usage::reads)
 }
 
 pub(super) fn writes(context: &UnitContext) -> Vec<Write> {

@@ -6,7 +6,10 @@ use async_trait::async_trait;
 
 use super::spelling::{is_declared, plain};
 use super::usage::MAX_TOPICS;
-use super::{Lookup, creation, has_looked_up_source, is_existing_cluster, seeks_input, state_of};
+use super::{
+    Lookup, creation, has_looked_up_source, is_discovery, is_existing_cluster, seeks_input,
+    state_of,
+};
 use crate::env::EnvError;
 use crate::evidence::event::Process;
 use crate::names::interaction::Operation;
@@ -14,6 +17,7 @@ use crate::names::{BrokerKind, Role};
 use crate::proxy::adapter::RequestAdapter;
 use crate::run::activity::Stopwatch;
 use crate::run::context::UnitContext;
+use crate::run::subjects::service::pipeline::{has_work_begun, is_fed_by_services};
 use crate::wire::Frame;
 use crate::wire::name_use::{self, NameUse};
 use crate::wire::operation::Meaning;
@@ -43,7 +47,13 @@ impl RequestAdapter for UnitAdapter {
             return None;
         }
         let is_consumer = process.and_then(|process| context.role(process)) == Some(Role::Consumer);
-        let may_be_input = is_consumer && seeks_input(&context) && !has_looked_up_source(&context);
+        let is_fed = process
+            .is_some_and(|process| is_fed_by_services(&context, context.worker_name(process)));
+        let may_be_input = if is_fed {
+            is_discovery(&context)
+        } else {
+            is_consumer && seeks_input(&context) && !has_looked_up_source(&context)
+        };
         for name in &meaning.names {
             // The client gets the broker's own error, and asks again.
             if let Err(error) = provide(&context, name, may_be_input).await {
@@ -61,10 +71,11 @@ impl RequestAdapter for UnitAdapter {
 fn observe(context: &UnitContext, process: &Process, meaning: &Meaning) {
     let plain_name = |topic: &str| plain(context.unit.broker, topic);
     let now = Stopwatch::start(context);
-    let has_begun = context.progress().events_received() > 0;
+    let has_begun = has_work_begun(context);
+    let is_fed = is_fed_by_services(context, context.worker_name(process));
     let state = &mut *state_of(context);
     let is_at_work = match context.role(process) {
-        Some(Role::Consumer) => state.receivers.contains(process),
+        Some(Role::Consumer) if !is_fed => state.receivers.contains(process),
         _ => has_begun,
     };
     let usage = state.by_worker.entry(context.worker_name(process).to_owned()).or_default();

@@ -43,7 +43,9 @@ pub(in crate::run) fn find_setting<'a, I: IntoIterator<Item = &'a String>>(
 }
 
 pub(in crate::run) fn is_dlq(context: &UnitContext, topic: &str) -> bool {
-    context.unit.topology.dead_letter.is_some() && topic == context.names.dead_letter
+    let UnitContext { unit, names, .. } = context;
+    unit.topology.dead_letter.is_some() && topic == names.dead_letter
+        || unit.further_dlqs().into_iter().any(|dlq| resolve(unit, names, dlq) == topic)
 }
 
 /// Whether the scenario itself creates, withholds and removes the topic.

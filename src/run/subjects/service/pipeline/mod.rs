@@ -1,0 +1,37 @@
+//! Services that pass events to each other: their start, the topics between them, and the copies
+//! that a fault appends to those topics.
+
+pub(in crate::run) mod copies;
+pub(super) mod start;
+pub(in crate::run) mod subscriptions;
+
+use crate::evidence::event::Process;
+use crate::names::Role;
+use crate::run::context::UnitContext;
+use crate::suite::model::WorkerSpec;
+
+/// Whether the topics that this worker reads are those of other services.
+pub(in crate::run) fn is_fed_by_services(context: &UnitContext, worker: &str) -> bool {
+    let unit = &context.unit;
+    unit.workers.get(worker).is_some_and(|spec| match spec.role {
+        Role::Consumer => spec.is_downstream() || unit.takes_requests(),
+        Role::Relay => unit.is_pipeline(),
+        Role::Producer | Role::Redriver | Role::Application | Role::Reconciler => false,
+    })
+}
+
+/// Whether the first event has reached any service.
+pub(in crate::run) fn has_work_begun(context: &UnitContext) -> bool {
+    let has_request = || {
+        context.progress().confirmed_events() > 0
+            || context.proxies().is_some_and(|proxies| proxies.requests.has_any_event())
+    };
+    context.progress().events_received() > 0 || context.unit.takes_requests() && has_request()
+}
+
+/// Whether a process shares the work of this worker.
+pub(super) fn is_peer(context: &UnitContext, spec: &WorkerSpec, process: &Process) -> bool {
+    context.worker_spec(process).is_some_and(|other| {
+        other.role == spec.role && (!context.unit.is_pipeline() || other.program == spec.program)
+    })
+}

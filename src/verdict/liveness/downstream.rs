@@ -1,0 +1,86 @@
+//! Decides what a backlog in a topic between two services means. Its messages need not have event
+//! ids, so the evidence is about their consumer as a whole.
+
+use std::cmp::Reverse;
+
+use super::{
+    Activity, Backlog, BacklogEntry, CRASH_LOOP_EXITS, SLOWEST_STEP_FACTOR, UNKNOWN_DELAY_MS,
+    WorkState,
+};
+use crate::evidence::History;
+use crate::evidence::event::names::Consumed;
+
+pub(super) fn backlog(history: &History, activity: &Activity<'_>, deadline_s: u32) -> Backlog {
+    let mut backlog = Backlog { quiet_ms: activity.quiet_ms, ..Backlog::default() };
+    for consumed in Consumed::all_in(history) {
+        let Some(head) = consumed.backlog.first() else { continue };
+        let (state, reason) = classify(
+            activity,
+            &consumed.worker,
+            &format!("{head} in {}", consumed.topic),
+            deadline_s,
+        );
+        let position = Reverse((u64::MAX, (head.clone(), consumed.worker.clone())));
+        backlog.events.extend(consumed.backlog.iter().cloned());
+        backlog.worst = backlog.worst.max(Some(BacklogEntry { state, position, reason }));
+    }
+    backlog
+}
+
+fn classify(
+    activity: &Activity<'_>,
+    worker: &str,
+    message: &str,
+    deadline_s: u32,
+) -> (WorkState, String) {
+    let exits = activity.exits.iter().filter(|(process, ..)| process.belongs_to(worker));
+    if let Some((times, (_, exit, output))) = (1_usize..).zip(exits).last()
+        && times >= CRASH_LOOP_EXITS
+    {
+        let reason = format!(
+            "crash loop: `{worker}` exited {times} times in a row with {message} unacknowledged, \
+             last with {exit}; its output ends with: {output}"
+        );
+        return (WorkState::CrashLoop, reason);
+    }
+    let quiet_s = activity.quiet_ms / 1000;
+    let handler_ms = activity.slowest_step_ms.unwrap_or(0) * SLOWEST_STEP_FACTOR;
+    let due_ms = UNKNOWN_DELAY_MS.max(handler_ms).max(u64::from(deadline_s) * 1000 / 3);
+    if activity.quiet_ms <= due_ms {
+        let reason = format!("`{worker}` had left {message} for only {quiet_s} s");
+        return (WorkState::Advancing, reason);
+    }
+    match activity.ready.iter().find(|process| process.belongs_to(worker)) {
+        Some(process) => {
+            (WorkState::Stalled, format!("{process} made no progress on {message} for {quiet_s} s"))
+        }
+        None => (WorkState::NotDue, format!("`{worker}` was not running")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::evidence::event::{Exit, Process};
+
+    #[test]
+    fn only_a_long_pause_or_the_crashes_of_the_consumer_itself_count_against_it() {
+        let shipping = Process { worker: String::from("shipping"), incarnation: 1 };
+        let paused =
+            |quiet_ms| Activity { quiet_ms, ready: [&shipping].into(), ..Activity::default() };
+        let crashing = || Activity { exits: vec![(&shipping, Exit::Code(1), ""); 3], ..paused(0) };
+        let slow = Activity { slowest_step_ms: Some(30_000), ..paused(72_000) };
+        for (activity, worker, state) in [
+            (paused(72_000), "shipping", WorkState::Stalled),
+            (paused(72_000), "archive", WorkState::NotDue),
+            (paused(65_000), "shipping", WorkState::Advancing),
+            (slow, "shipping", WorkState::Advancing),
+            (crashing(), "shipping", WorkState::CrashLoop),
+            (crashing(), "archive", WorkState::Advancing),
+        ] {
+            let (found, reason) = classify(&activity, worker, "e-0007 in invoices", 180);
+            assert_eq!(found, state, "{reason}");
+            assert!(reason.contains(worker), "{reason}");
+        }
+    }
+}
