@@ -1,5 +1,5 @@
-//! Drafts a probe for each Valkey, Redis, MySQL or MongoDB dependency. A probe runs a script from
-//! the repository with the client in the dependency's own container.
+//! Drafts a probe for each MongoDB dependency. A probe runs a script from the repository with the
+//! client in the dependency's own container. The stores of `crate::stores` need none.
 
 use reqwest::Url;
 
@@ -11,13 +11,11 @@ use crate::verdict::command::shell_quote;
 /// The file name and content of a script.
 type Script = (&'static str, &'static str);
 
-const VALKEY: Script =
-    ("ackproof-valkey.lua", include_str!("../../../fixtures/services/stores/valkey.lua"));
-const MYSQL: Script = ("ackproof-mysql.sh", include_str!("../../../fixtures/init/mysql.sh"));
 const MONGODB: Script = ("ackproof-mongodb.sh", include_str!("../../../fixtures/init/mongodb.sh"));
 
-const VALKEY_IMAGES: [&str; 4] = ["valkey", "redis", "redis-stack", "redis-stack-server"];
-const MYSQL_IMAGES: [&str; 3] = ["mysql", "mysql-server", "mariadb"];
+/// Stores that are read without a probe.
+const BUILT_IN_IMAGES: [&str; 7] =
+    ["valkey", "redis", "redis-stack", "redis-stack-server", "mysql", "mysql-server", "mariadb"];
 const MONGODB_IMAGES: [&str; 3] = ["mongo", "mongodb", "mongodb-community-server"];
 /// Stores for which the user must write the probe.
 const OTHER_IMAGES: [&str; 8] = [
@@ -32,8 +30,11 @@ const OTHER_IMAGES: [&str; 8] = [
 ];
 
 pub(super) fn is_store(service: &Service) -> bool {
-    let images: [&[&str]; 4] = [&VALKEY_IMAGES, &MYSQL_IMAGES, &MONGODB_IMAGES, &OTHER_IMAGES];
-    runs(service, &images.concat())
+    runs(service, &BUILT_IN_IMAGES) || needs_probe(service)
+}
+
+fn needs_probe(service: &Service) -> bool {
+    runs(service, &MONGODB_IMAGES) || runs(service, &OTHER_IMAGES)
 }
 
 /// A team's own image often has another name, but its service has the usual one.
@@ -43,7 +44,7 @@ fn runs(service: &Service, images: &[&str]) -> bool {
 
 pub(super) fn add_probes(draft: &mut Draft, subject: &Subject) {
     let mut probes = Vec::new();
-    for store in subject.dependencies().filter(|service| is_store(service)) {
+    for store in subject.dependencies().filter(|service| needs_probe(service)) {
         let name = &store.name;
         let Some((script, client)) = recipe(draft, subject, store) else {
             draft.add_task(&format!(
@@ -66,43 +67,26 @@ pub(super) fn add_probes(draft: &mut Draft, subject: &Subject) {
 
 /// A store's script, and the command that runs it in the store's container.
 fn recipe(draft: &mut Draft, subject: &Subject, store: &Service) -> Option<(Script, String)> {
+    if !runs(store, &MONGODB_IMAGES) {
+        return None;
+    }
     let url = url_of(subject, store);
     let in_url = url.as_ref().map(|url| url.path().trim_matches('/'));
     let database = in_url.filter(|name| !name.is_empty());
-    let content_of = |script: Script| format!("\"$(cat {})\"", script.0);
-    if runs(store, &VALKEY_IMAGES) {
-        let has_password = url.as_ref().is_some_and(|url| url.password().is_some())
-            || store.arguments().any(|argument| argument.contains("requirepass"));
-        if has_password {
-            let name = &store.name;
-            draft.add_task(&format!("add `-e REDISCLI_AUTH=PASSWORD` to the probe `{name}`"));
-        }
-        let is_valkey = store.image_name().contains("valkey") || store.name == "valkey";
-        let client = if is_valkey { "valkey-cli" } else { "redis-cli" };
-        let number = database.and_then(|number| number.parse::<u16>().ok()).unwrap_or(0);
-        Some((VALKEY, format!("{client} -e -n {number} --raw EVAL {} 0", content_of(VALKEY))))
-    } else if runs(store, &MYSQL_IMAGES) {
-        Some((MYSQL, format!("sh -c {}", content_of(MYSQL))))
-    } else if runs(store, &MONGODB_IMAGES) {
-        let database = database.or(store.variable("MONGO_INITDB_DATABASE"));
-        let database = database.or_else(|| names_in(subject, names_database).into_iter().next());
-        let mut collections = names_in(subject, |variable| has_word(variable, &["collection"]));
-        if database.is_none() || collections.is_empty() {
-            let name = &store.name;
-            draft.add_task(&format!(
-                "end the probe `{name}` with your database and its collections"
-            ));
-        }
-        let database = shell_quote(database.unwrap_or("DATABASE"));
-        if collections.is_empty() {
-            collections.push("COLLECTION");
-        }
-        let quoted: Vec<_> = collections.into_iter().map(shell_quote).collect();
-        let collections = quoted.join(" ");
-        Some((MONGODB, format!("sh -c {} sh {database} {collections}", content_of(MONGODB))))
-    } else {
-        None
+    let database = database.or(store.variable("MONGO_INITDB_DATABASE"));
+    let database = database.or_else(|| names_in(subject, names_database).into_iter().next());
+    let mut collections = names_in(subject, |variable| has_word(variable, &["collection"]));
+    if database.is_none() || collections.is_empty() {
+        let name = &store.name;
+        draft.add_task(&format!("end the probe `{name}` with your database and its collections"));
     }
+    let database = shell_quote(database.unwrap_or("DATABASE"));
+    if collections.is_empty() {
+        collections.push("COLLECTION");
+    }
+    let quoted: Vec<_> = collections.into_iter().map(shell_quote).collect();
+    let collections = quoted.join(" ");
+    Some((MONGODB, format!("sh -c \"$(cat {})\" sh {database} {collections}", MONGODB.0)))
 }
 
 /// The distinct values of the selected variables, except addresses and credentials.

@@ -72,8 +72,6 @@ fn a_draft_has_no_topic_group_or_database() {
     }));
     let files = [("schemas/order.avsc", ORDER_SCHEMA), ("db/migrations/001_init.sql", "")];
     let (keys, draft) = drafted(&services, &files);
-    let probe = "docker exec {container:cache} valkey-cli -e -n 2 --raw EVAL \
-                 \"$(cat ackproof-valkey.lua)\" 0";
     let expected = json!({
         "kind": "service",
         "compose": "compose.yaml",
@@ -84,10 +82,9 @@ fn a_draft_has_no_topic_group_or_database() {
         "registry": "http://registry:8081",
         "http": "payment",
         "env": {"PAYMENT_API_URL": "{http:payment}/v1"},
-        "probe": {"cache": ["sh", "-c", probe]},
     });
     assert_eq!(keys, expected);
-    assert_eq!((draft.tasks, draft.scripts.len()), (0, 1), "{}", draft.text);
+    assert_eq!((draft.tasks, draft.scripts.len()), (0, 0), "{}", draft.text);
     for suggestion in ["\n# schema: db/migrations\n", "\n# deny: [tombstone, "] {
         assert!(draft.text.contains(suggestion), "{}", draft.text);
     }
