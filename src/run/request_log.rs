@@ -71,6 +71,14 @@ impl RequestLog {
         self.lock().events_by_worker.get(worker).is_some_and(|events| events.known.contains(event))
     }
 
+    pub(super) fn has_durable_request(&self, worker: &str) -> bool {
+        self.lock().entries.iter().any(|(request, entry)| {
+            request.worker == worker
+                && request.operation.is_durable()
+                && entry.observed.requests > 0
+        })
+    }
+
     pub(super) fn has_any_event(&self) -> bool {
         self.lock().events_by_worker.values().any(|events| !events.known.is_empty())
     }

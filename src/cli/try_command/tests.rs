@@ -112,3 +112,30 @@ fn no_option_needs_a_topic_that_can_be_discovered() {
         }
     }
 }
+
+#[test]
+fn every_scenario_of_a_pipeline_can_be_planned_with_all_its_services() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let compose = serde_json::json!({"files": ["compose.yaml"], "service": "orders"});
+    let subscriptions = serde_json::json!([{"topic": "placed", "group": "billing"}]);
+    for broker in BrokerKind::ALL {
+        let line = format!("--broker {broker} --message {{event}} --env A=b --thorough -- true");
+        let mut test = parse(dir.path(), &line).expect("a test");
+        test.service.consumer.compose = serde_json::from_value(compose.clone()).expect("Compose");
+        let shared = test.service.consumer.clone();
+        test.service = test.service.with_others(&["relay", "billing"].map(String::from), &shared);
+        test.service.consumer.outputs.push(String::from("placed"));
+        let billing = &mut test.service.others[1].program;
+        billing.subscriptions = serde_json::from_value(subscriptions.clone()).expect("a list");
+
+        let plan = test.plan_draft().expect("a plan").plan;
+        for id in ["try/old-event-placed", "try/billing-killed-after-commit"] {
+            assert!(plan.cells.iter().any(|cell| cell.scenario == id), "{id}");
+        }
+        for unit in &plan.units {
+            assert_eq!(unit.programs().filter(|program| program.env["A"] == "b").count(), 3);
+            assert!(unit.workers["billing"].is_downstream(), "{}", unit.id);
+            assert_eq!(unit.scope.destinations.len(), 1);
+        }
+    }
+}

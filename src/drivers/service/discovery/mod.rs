@@ -65,7 +65,7 @@ impl Discovery {
         } else {
             self.rules.learn_without_faults(usage);
         }
-        let has_new_subscriptions = subscriptions::learn(service, usage, &self.rules.names);
+        let has_new_subscriptions = subscriptions::learn(service, usage, &self.rules);
         let group = self.rules.names.source_group();
         if usage.share_groups.iter().any(|name| name == group || has_new_subscriptions) {
             return Err(String::from(

@@ -1,6 +1,6 @@
 //! Learns which service reads which topic, besides the workload's.
 
-use super::names::Names;
+use super::rules::Rules;
 use super::usage::Usage;
 use crate::drivers::service::description::Service;
 use crate::evidence::event::names::ReadTopic;
@@ -8,13 +8,20 @@ use crate::reports::text::escape_line;
 use crate::suite::pipeline::Subscription;
 
 /// Returns whether a service has a new subscription.
-pub(super) fn learn(service: &mut Service, usage: &Usage, names: &Names) -> bool {
-    let without_dlq = |mut reads: Vec<ReadTopic>| {
+pub(super) fn learn(service: &mut Service, usage: &Usage, rules: &Rules) -> bool {
+    let names = &rules.names;
+    let adapt = |mut reads: Vec<ReadTopic>| {
         // A scenario must be able to withhold the DLQ.
         reads.retain(|read| Some(&read.topic) != names.dlq.as_ref());
+        // A topic with heartbeats is never drained for good.
+        for read in &mut reads {
+            if rules.ordinary_topics.contains(&read.topic) && !names.outputs.contains(&read.topic) {
+                read.group = None;
+            }
+        }
         reads
     };
-    let mut entry_reads = without_dlq(usage.read.clone());
+    let mut entry_reads = adapt(usage.read.clone());
     if !service.takes_requests() {
         // Its other topics are inputs, unless they have the replies of a later service.
         entry_reads.retain(|read| service.is_pipeline() && names.outputs.contains(&read.topic));
@@ -22,7 +29,7 @@ pub(super) fn learn(service: &mut Service, usage: &Usage, names: &Names) -> bool
     let mut has_changed = add_new(&mut service.consumer.subscriptions, entry_reads);
     for member in &mut service.others {
         let reads = usage.read_by_others.get(member.name).cloned().unwrap_or_default();
-        has_changed |= add_new(&mut member.program.subscriptions, without_dlq(reads));
+        has_changed |= add_new(&mut member.program.subscriptions, adapt(reads));
     }
     has_changed
 }

@@ -22,7 +22,7 @@ const BUSY_FACTOR: u32 = 5;
 
 /// Call it regularly while the unit's workers run.
 pub(in crate::run) async fn abort_if_unusable(context: &UnitContext) {
-    start::note_listeners(context);
+    start::note_listeners(context).await;
     match end_of_discovery(context).or_else(|| wrong_topic_or_group(context)) {
         Some(detail) => abort(context, Cause::NothingExamined, "program", detail),
         None => rejection::check(context).await,

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use super::pipeline::subscriptions;
+use super::pipeline::{pause_of_unknown_service, subscriptions};
 use super::{find_starting, plain, requests};
 use crate::checks::state::dead_letters::diverted_events;
 use crate::checks::state::{StateSpec, recorded_tables};
@@ -321,7 +321,7 @@ async fn allowed_pause(
     references: &[History],
     quiet: &QuietPeriod,
 ) -> Result<Option<Duration>, EnvError> {
-    let [first, second] = references else { return Ok(None) };
+    let [first, second] = references else { return Ok(pause_of_unknown_service(context)) };
     if spec.withheld.is_some() || has_written_all(context, references).await {
         return Ok(None);
     }

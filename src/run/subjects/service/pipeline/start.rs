@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use crate::names::Role;
-use crate::process::sockets;
 use crate::run::context::UnitContext;
 use crate::run::subjects::service::{compose, note_ready, topics, workers_in_role};
 use crate::wait::{self, PollOutcome};
@@ -46,15 +45,13 @@ fn in_stages(mut remaining: Vec<String>, needs: impl Fn(&str, &str) -> bool) -> 
 }
 
 /// An API may connect to nothing until another service calls it. Call this regularly.
-pub(in crate::run) fn note_listeners(context: &UnitContext) {
-    if !context.unit.is_pipeline() {
-        return;
-    }
+pub(in crate::run) async fn note_listeners(context: &UnitContext) {
+    let Some(compose) = compose::of(context).filter(|_| context.unit.is_pipeline()) else { return };
     for worker in context.running_processes() {
         let process = &worker.process;
         let is_awaited =
             context.role(process) == Some(Role::Relay) && !context.progress().is_ready(process);
-        if is_awaited && worker.pids().into_iter().flat_map(sockets::listening_ports).count() > 0 {
+        if is_awaited && compose.is_listening(process).await {
             note_ready(context, process);
         }
     }

@@ -14,7 +14,7 @@ use crate::evidence::event::{Event, LogEntry, Process};
 use crate::names::event_id::ordinal_of;
 use crate::names::{BrokerKind, Position, TopicRole};
 use crate::run::context::UnitContext;
-use crate::run::subjects::service::{consumption, stall, topics};
+use crate::run::subjects::service::{consumption, handover, stall, topics};
 use crate::run::triggers::interaction;
 use crate::suite::model::Topology;
 use crate::suite::program::fill_placeholders;
@@ -119,6 +119,10 @@ pub(in crate::run) async fn prepare(
         created.map_err(|error| EnvError::new("provision", error))?;
         match context.unit.broker {
             BrokerKind::Kafka if !reader.is_self_managed(context) => {
+                // A unit that did not know the group yet may have left a member in it.
+                if context.unit.has_fixed_names() {
+                    handover::evict_group(context, group.clone()).await;
+                }
                 let bootstrap = context.kafka_observer_url();
                 let committed =
                     offsets::commit_initial(&bootstrap, group, &names.source, topology.partitions);
