@@ -1,6 +1,7 @@
 //! The [`Broker`] trait, through which the runner provisions, reads and administers Kafka and
 //! Pulsar. Its implementations are called observers: they do not publish to a unit's topics, join
 //! a worker's group, commit or leave a durable cursor, because that would disturb the test.
+//! Only their `copies` modules publish, as a fault.
 
 #[cfg(feature = "servers")]
 mod adapters;
