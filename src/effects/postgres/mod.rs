@@ -14,7 +14,7 @@ mod project;
 pub(crate) mod replication;
 mod restore;
 pub mod services;
-mod snapshot;
+pub(crate) mod snapshot;
 pub(crate) mod source;
 pub(crate) mod sql_script;
 
@@ -141,6 +141,7 @@ impl EffectsDatabase {
         let options = PgConnectOptions::new_without_pgpass()
             .host("127.0.0.1")
             .port(port)
+            .ssl_mode(sqlx::postgres::PgSslMode::Disable)
             .username(OWNER)
             .password(OWNER_PASSWORD)
             .database(DATABASE)

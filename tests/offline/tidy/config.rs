@@ -87,7 +87,7 @@ pub const CONFINED_LIBRARIES: &[(&str, &[&str])] = &[
     ("quick_junit", &["src/reports/junit.rs"]),
     ("indicatif", &["src/reports/progress.rs", "src/reports/progress/tests.rs"]),
     ("maud", &["src/reports/html/"]),
-    ("sqlx", &["src/effects/postgres/"]),
+    ("sqlx", &["src/effects/postgres/", "src/stores/mysql/"]),
     ("testcontainers", &["src/containers/"]),
     ("bollard", &["src/containers/", "src/env/docker", "src/process/container"]),
     ("hyper", &["src/effects/http/"]),
