@@ -100,6 +100,11 @@ pub(crate) trait Dissector: Send {
         false
     }
 
+    /// Completes a request that relies on an earlier one, which `inject_sql_error` has replaced.
+    fn rewrite_request(&mut self, _request: &[u8]) -> Option<Vec<u8>> {
+        None
+    }
+
     /// Sees each complete response before `parse`, and may change it after `inject_sql_error`.
     fn rewrite_response(&mut self, _response: &[u8]) -> Option<Rewrite> {
         None

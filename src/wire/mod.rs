@@ -15,7 +15,7 @@ pub(crate) mod name_use;
 #[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) mod operation;
 pub(crate) mod postgres;
-mod primitives;
+pub(crate) mod primitives;
 #[cfg(feature = "servers")]
 pub(crate) mod publish;
 pub(crate) mod pulsar;
@@ -266,7 +266,8 @@ impl ConnectionParser {
 
     fn rewrite(&mut self, direction: Direction, frame: &[u8]) -> Option<Rewrite> {
         if direction == Direction::ToServer {
-            return None;
+            let is_frame = self.state == ParserState::Parsing;
+            return is_frame.then(|| self.dissector.rewrite_request(frame))?.map(Rewrite::Replace);
         }
         let error = kafka::response_id(frame).and_then(|id| self.injected_errors.remove(&id));
         let response = error.and_then(|replacement| replacement.apply_to(frame));

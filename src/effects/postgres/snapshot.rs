@@ -9,7 +9,7 @@ use super::{UnitDatabase, quote_identifier, unsigned};
 use crate::checks::state::StateSpec;
 use crate::effects::rows::{is_today, normalize_row};
 use crate::env::EnvError;
-use crate::evidence::event::table::{Table, TableKind};
+use crate::evidence::event::table::{Row, Table, TableKind};
 
 /// A larger table is recorded without its rows.
 const MAX_ROWS: usize = 100_000;
@@ -97,14 +97,18 @@ impl UnitDatabase {
             let values: Vec<String> = row.get(1);
             rows.push(normalize_row(spec, paths.into_iter().zip(values), writer));
         }
-        // A date or time column is a clock only if it is empty or holds the current time.
-        table.clocks.retain(|column| {
-            let mut values = rows.iter().filter_map(|row| row.values.get(column)).peekable();
-            values.peek().is_none() || values.any(|value| is_today(value))
-        });
+        keep_clocks(table, &rows);
         table.rows = (rows.len() <= max_rows).then_some(rows);
         Ok(())
     }
+}
+
+/// A date or time column is a clock only if it is empty or holds the current time.
+pub(crate) fn keep_clocks(table: &mut Table, rows: &[Row]) {
+    table.clocks.retain(|column| {
+        let mut values = rows.iter().filter_map(|row| row.values.get(column)).peekable();
+        values.peek().is_none() || values.any(|value| is_today(value))
+    });
 }
 
 /// Tables of different databases can have the same name. A selector may leave the database out.
@@ -118,7 +122,7 @@ fn add_database_name(table: &mut Table, database: &str) {
 
 /// Adds a value `COLUMN->event` to each row with a foreign key. A generated key varies between
 /// runs, but the event in the row that it refers to must not.
-fn add_referenced_events(
+pub(crate) fn add_referenced_events(
     spec: &StateSpec,
     tables: &mut [Table],
     [source_name, column]: [&str; 2],

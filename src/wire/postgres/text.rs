@@ -47,7 +47,7 @@ impl fmt::Debug for SqlText {
     }
 }
 
-fn push_once(text: &mut String, character: char) {
+pub(crate) fn push_once(text: &mut String, character: char) {
     if !text.ends_with(character) {
         text.push(character);
     }
@@ -70,7 +70,7 @@ fn has_doubtful_quotes(lexemes: &[(Lexeme, &[u8])]) -> bool {
         || lexemes.windows(2).any(|pair| (pair[0].0, pair[1].0) == (Lexeme::String, Lexeme::Word))
 }
 
-fn without_middle(text: &str) -> String {
+pub(crate) fn without_middle(text: &str) -> String {
     let chars: Vec<char> = text.chars().collect();
     if chars.len() <= START_CHARS + END_CHARS {
         return text.to_owned();
