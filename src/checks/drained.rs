@@ -12,6 +12,7 @@ use super::queries::{
     final_cursors, final_reads_done, outbox_transitions, retry_topic_backlog, source_positions,
     without_batch_index,
 };
+use super::state::failed_requests::sent_requests;
 use super::{Examination, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::cursor::Cursor;
@@ -53,6 +54,10 @@ impl Rule for DrainedSpec {
             let position = without_batch_index(&entry.position);
             let id = position.to_string();
             Arc::make_mut(&mut positions_by_event).entry(id).or_default().insert(position);
+        }
+        // What an API publishes there is an output, whose readers have subscriptions.
+        if sent_requests(history).next().is_some() {
+            positions_by_event = Arc::default();
         }
         let mut backlog = Vec::new();
         let self_managed: Vec<&str> = history.self_managed_destinations().collect();

@@ -8,6 +8,9 @@ mod messages;
 mod probe_options;
 #[cfg(test)]
 mod recording_tests;
+mod request_options;
+#[cfg(test)]
+mod request_tests;
 #[cfg(test)]
 mod sample_tests;
 mod service_options;

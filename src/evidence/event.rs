@@ -14,6 +14,7 @@ pub(crate) mod interaction;
 pub(crate) mod names;
 mod process;
 mod read;
+pub(crate) mod request;
 pub(crate) mod script;
 pub(crate) mod table;
 pub(crate) mod trace;
@@ -157,6 +158,10 @@ pub enum Event {
     WaitShortened { has_bad_message: bool },
     /// The service has handled the set-up messages of one topic, with this many writes so far.
     SetUp { writes: u64 },
+    /// A process of an API listens on its port, and has answered its start requests.
+    Serving { process: Process },
+    /// The runner sent an event to an API.
+    Requested(request::SentRequest),
     /// A fault had sent these events to the service's DLQ, and they were published again.
     Redriven { events: Vec<String> },
     /// The final contents of one of a service's tables or output topics.

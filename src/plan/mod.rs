@@ -34,6 +34,7 @@ mod server_features;
 pub(crate) mod server_steps;
 pub(crate) mod shard;
 mod unit;
+mod unsent;
 
 #[cfg(test)]
 mod deviation_tests;
@@ -118,10 +119,7 @@ impl Plan {
             needed.extend(cell.controls.iter().map(|control| control.unit.clone()));
         }
         let cell_units = self.units.iter().filter(|unit| needed.contains(&unit.id));
-        let references: Vec<String> = cell_units
-            .filter_map(Unit::state_check)
-            .flat_map(|spec| spec.references.clone())
-            .collect();
+        let references: Vec<String> = cell_units.flat_map(Unit::predecessor_ids).collect();
         needed.extend(references);
         self.units.retain(|unit| needed.contains(&unit.id));
         self

@@ -86,6 +86,7 @@ pub(super) fn add_reference_units(mut plan: Plan) -> Plan {
     }
     plan.units.splice(..0, added.into_values());
     plan.units.iter_mut().filter(|unit| unit.state_check().is_some()).for_each(adapt_service_unit);
+    plan.add_units_without_endangered_requests();
     plan.without_unused_units()
 }
 
@@ -104,7 +105,8 @@ fn adapt_service_unit(unit: &mut Unit) {
     if unit.lease == LeaseKind::Exclusive && unit.topology.nodes == 1 {
         unit.lease = LeaseKind::Shared;
     }
-    if unit.programs().count() == unit.workers.len() {
+    let is_replaced = |role: Role| role == Role::Producer && unit.takes_requests();
+    if unit.workers.values().all(|worker| worker.program.is_some() || is_replaced(worker.role)) {
         unit.scope.pins.retain(|pin| matches!(pin.subject, PinSubject::Server(_)));
     }
 }

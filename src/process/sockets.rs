@@ -156,17 +156,22 @@ pub(crate) fn listeners_beside(process: &Path) -> Vec<SocketAddr> {
 /// The TCP ports of the runner's network on which a process listens.
 #[cfg(feature = "servers")]
 pub(crate) fn listening_ports(pid: u32) -> BTreeSet<u16> {
+    listening_addresses(pid).iter().map(SocketAddr::port).collect()
+}
+
+#[cfg(feature = "servers")]
+pub(crate) fn listening_addresses(pid: u32) -> BTreeSet<SocketAddr> {
     let inodes = socket_inodes(pid);
-    let listening_port = |line: &str| {
+    let own_address = |line: &str| {
         let fields: Vec<&str> = line.split_whitespace().collect();
         let inode: u64 = fields.get(INODE_COLUMN)?.parse().ok()?;
         if !inodes.contains(&inode) {
             return None;
         }
-        parse_address(fields[1]).map(|local| local.port())
+        parse_address(fields[1])
     };
     let text: String = read_tables(Path::new(RUNNER)).collect();
-    text.lines().filter(|line| has_state(line, LISTEN)).filter_map(listening_port).collect()
+    text.lines().filter(|line| has_state(line, LISTEN)).filter_map(own_address).collect()
 }
 
 fn has_socket(pid: u32, inode: u64) -> bool {

@@ -193,7 +193,7 @@ impl Admission {
     }
 
     async fn wait_for_predecessors(&self, unit: &Unit) {
-        for id in unit.state_check().into_iter().flat_map(|check| &check.references) {
+        for id in &unit.predecessor_ids() {
             // This cannot fail, because the sender lives as long as `self`.
             let _ = self.pending.subscribe().wait_for(|pending| !pending.contains(id)).await;
         }
@@ -301,9 +301,12 @@ fn shares_outside_store(program: &ProgramSpec) -> bool {
 
 /// The global records of the fault-free runs that a unit is compared with.
 pub(super) fn fault_free_runs(unit: &Unit, out: &Path) -> Vec<History> {
-    let ids = unit.state_check().into_iter().flat_map(|check| &check.references);
+    finished_runs(unit, super::references::ids_of(unit), out)
+}
+
+pub(super) fn finished_runs(unit: &Unit, ids: &[String], out: &Path) -> Vec<History> {
     // They have the same workload as the unit.
-    let paths = ids.map(|id| out.join(history_path(id, unit.workload.events)));
+    let paths = ids.iter().map(|id| out.join(history_path(id, unit.workload.events)));
     paths.filter_map(|path| History::read_global(&path).ok()).collect()
 }
 

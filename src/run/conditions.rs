@@ -3,6 +3,7 @@
 use std::time::Instant;
 
 use super::context::UnitContext;
+use super::subjects::service::api::sender;
 use super::waiting::{self, backlog_is_empty, has_exited};
 use super::{outbox, subjects};
 use crate::env::EnvError;
@@ -38,7 +39,9 @@ async fn evaluate(
         }
         PhaseEndCondition::Forgotten(destination) => forgotten(context, destination).await,
         PhaseEndCondition::Exited(worker) => {
-            both(has_restarted(context, worker), has_exited(context, worker))
+            let has_ended =
+                both(has_exited(context, worker), sender::has_finished(context, Some(worker)));
+            both(has_restarted(context, worker), has_ended)
         }
         PhaseEndCondition::Relayed(application) => {
             both(has_restarted(context, application), relayed(context, application).await)
@@ -149,6 +152,9 @@ async fn drained(context: &UnitContext) -> PollOutcome<()> {
 async fn published(context: &UnitContext) -> PollOutcome<()> {
     if applications(&context.unit.workers).next().is_some() {
         return outbox::all_published(context).await;
+    }
+    if context.unit.takes_requests() {
+        return sender::has_finished(context, None);
     }
     subjects::of_role(context, Role::Producer).has_published()
 }

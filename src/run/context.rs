@@ -137,8 +137,13 @@ impl UnitContext {
 
     /// The global records of the fault-free runs that the unit is compared with.
     pub(super) fn fault_free_runs(&self) -> Vec<History> {
+        self.finished_runs(super::references::ids_of(&self.unit))
+    }
+
+    /// The global records of those of these units that have ended.
+    pub(super) fn finished_runs(&self, ids: &[String]) -> Vec<History> {
         let out = self.logs.ancestors().nth(2).unwrap_or(&self.logs);
-        admission::fault_free_runs(&self.unit, out)
+        admission::finished_runs(&self.unit, ids, out)
     }
 
     /// The address of the broker's proxy.

@@ -124,7 +124,7 @@ impl WorkloadFeed {
         Some(ordinal)
     }
 
-    fn holds_back(&self, ordinal: u32) -> bool {
+    pub(super) fn holds_back(&self, ordinal: u32) -> bool {
         let state = self.lock();
         !state.ended_early && state.allowed_up_to.is_some_and(|allowed| ordinal > allowed)
     }
@@ -168,6 +168,7 @@ pub(super) fn streams_to(context: &UnitContext, spec: &WorkerSpec) -> bool {
 fn plans_lazily(unit: &Unit) -> bool {
     let mut publishers = unit.workers.values().filter(|spec| spec.role.has_workload());
     is_streamed(unit)
+        && !unit.takes_requests()
         && unit.script().is_none()
         && unit.workload.again.is_empty()
         && publishers.all(|spec| spec.publishes.is_none())

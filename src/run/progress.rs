@@ -41,6 +41,7 @@ pub struct UnitProgress {
     pub(super) activity: super::activity::UnitActivity,
     pub(super) reference_link: super::references::ReferenceLink,
     pub(super) chaos: super::triggers::chaos::ChaosState,
+    pub(super) api: super::subjects::service::api::ApiState,
     pub(super) http: super::triggers::http::HttpState,
     pub(super) store_commands: super::subjects::service::store_commands::BuiltCommands,
 }

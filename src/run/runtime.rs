@@ -7,6 +7,7 @@ use tokio::sync::MutexGuard;
 
 use super::context::{UnitContext, abort};
 use super::lifecycle::{LifeCycle, Runtime};
+use super::subjects::service::api;
 use super::subjects::service::provision::is_new_group;
 use super::triggers::interaction::later_events;
 use super::triggers::{chaos, http};
@@ -32,6 +33,7 @@ pub async fn run_unit(context: &Arc<UnitContext>, progress: &ProgressSender) {
     http::prepare(context);
     later_events::prepare(context);
     feed::start(context);
+    api::start(context);
     LiveRuntime::new(context, progress).life_cycle().run().await;
 }
 
@@ -72,7 +74,8 @@ impl Runtime for LiveRuntime<'_> {
         self.context.recorder.record(event);
     }
 
-    fn record_tables(&self, tables: Vec<Table>) {
+    fn record_tables(&self, mut tables: Vec<Table>) {
+        api::attribution::add_to_rows(self.context, &mut tables);
         user_data::record_tables(self.context, tables, self.start_ms);
     }
 

@@ -6,6 +6,7 @@ use std::sync::{LazyLock, PoisonError, RwLock};
 use serde_json::Value;
 
 use super::context::UnitContext;
+use super::subjects::service::api::attribution::likely_references;
 use crate::checks::state::disclosure::{self, Disclosure, Originals};
 use crate::evidence::event::Event;
 use crate::evidence::event::table::Table;
@@ -61,7 +62,7 @@ pub(super) fn record_tables(context: &UnitContext, mut tables: Vec<Table>, start
     if context.unit.is_reference() {
         FAULT_FREE_ORIGINALS.write().unwrap_or_else(PoisonError::into_inner).extend(originals);
     } else if let Some(spec) = context.unit.state_check()
-        && let [first, second] = context.fault_free_runs().as_slice()
+        && let [first, second] = likely_references(context, &tables).as_slice()
     {
         let fault_free = FAULT_FREE_ORIGINALS.read().unwrap_or_else(PoisonError::into_inner);
         let disclosure = Disclosure {

@@ -103,9 +103,11 @@ pub(super) fn publishes<'a>(
     subset: Option<&'a WorkloadSubset>,
 ) -> Box<dyn Iterator<Item = Publish> + Send + 'a> {
     let withheld = unit.state_check().and_then(|check| check.withheld);
+    let unsent = unit.state_check().map(|check| &check.unsent);
     let originals = publish_order(unit)
         .filter(move |ordinal| includes_first_publish(subset, *ordinal, &unit.workload))
         .filter(move |ordinal| withheld != Some(*ordinal))
+        .filter(move |ordinal| unsent.is_none_or(|unsent| !unsent.contains(ordinal)))
         .map(move |ordinal| (ordinal, generate(unit, ordinal)));
     let repeats = unit.workload.again.iter().map(|repeat| repeat.event).zip(repeat_publishes(unit));
     let messages = originals.chain(repeats.take_while(move |_| includes_repeat_publishes(subset)));
@@ -182,7 +184,7 @@ pub(super) fn generate(unit: &Unit, ordinal: u32) -> (PlannedEvent, WorkItem) {
     let workload = &unit.workload;
     let id = event_id(ordinal);
     let is_bad = successor_of_bad_message(unit, ordinal).is_some();
-    let key = nth_key(if is_bad { ordinal } else { (ordinal - 1) % workload.keys.max(1) + 1 });
+    let key = if is_bad { nth_key(ordinal) } else { key_of(unit, ordinal) };
     let amount = amount(unit, ordinal);
     let raw_payload = workload.bytes.iter().find(|raw| raw.event == ordinal);
     let sample = sample(unit, ordinal);
@@ -289,6 +291,11 @@ fn generate_conflicting(unit: &Unit, ordinal: u32) -> (PlannedEvent, WorkItem) {
     (planned, item)
 }
 
+/// The value of `{key}` in the n-th event.
+pub(super) fn key_of(unit: &Unit, ordinal: u32) -> String {
+    nth_key((ordinal - 1) % unit.workload.keys.max(1) + 1)
+}
+
 pub(super) fn nth_key(ordinal: u32) -> String {
     format!("k-{ordinal}")
 }
@@ -381,7 +388,7 @@ pub(super) fn event_topics(unit: &Unit) -> BTreeSet<Option<&str>> {
 }
 
 /// A bad message has the topic and headers of its successor, so that it reaches the same handler.
-fn sample(unit: &Unit, ordinal: u32) -> Option<&SampleMessage> {
+pub(super) fn sample(unit: &Unit, ordinal: u32) -> Option<&SampleMessage> {
     let ordinal = successor_of_bad_message(unit, ordinal).unwrap_or(ordinal);
     sample_for_event(samples(unit), ordinal).map(|(sample, _)| sample)
 }
@@ -393,6 +400,12 @@ fn id_ordinal(unit: &Unit, ordinal: u32) -> u32 {
         Some((_, id_ordinal)) if poison_template(unit, ordinal).is_none() => id_ordinal,
         _ => ordinal,
     }
+}
+
+/// Fills a template with the values that the n-th event's message has.
+pub(super) fn fill_for_event(unit: &Unit, template: &str, ordinal: u32) -> String {
+    let key = key_of(unit, ordinal);
+    fill_template(unit, template, id_ordinal(unit, ordinal), &key, amount(unit, ordinal))
 }
 
 fn fill_template(unit: &Unit, template: &str, ordinal: u32, key: &str, amount: i64) -> String {

@@ -254,7 +254,7 @@ fn responsible_role(unit: &Unit, account: &EventAccount) -> Option<Role> {
     } else {
         let is_unsent =
             account.fate == EventFate::MayExist && account.publication == PublishStatus::Unknown;
-        is_unsent.then_some(Role::Producer)
+        (is_unsent && !unit.takes_requests()).then_some(Role::Producer)
     }
 }
 

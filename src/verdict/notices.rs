@@ -99,9 +99,7 @@ fn assess(
     history: &History,
     source: HistorySource<'_>,
 ) -> Option<[Assessment; 6]> {
-    let [first_id, second_id] = spec.references.as_slice() else { return None };
-    let first = source.load_whole(first_id)?.ok()?;
-    let second = source.load_whole(second_id)?.ok()?;
+    let [first, second] = super::state::references(unit, history, source)?;
     let mut raw_payloads = unit.workload.bytes.iter().filter(|raw| !raw.base64.is_empty());
     let has_value = raw_payloads.any(|raw| raw.event == unit.workload.events);
     let bad_message = if has_value { Risk::Malformed } else { Risk::Tombstone };

@@ -4,10 +4,11 @@ use std::borrow::Cow;
 
 use super::{Counts, EventAnomalies, SourcedCount};
 use crate::checks::caveat::Caveat;
+use crate::checks::state::failed_requests::{Outcome, RequestRun};
 use crate::checks::state::order::{breaks_key_order, spans_topics};
 use crate::checks::state::sources::{uses_database, written_stores};
 use crate::checks::state::{EventAttribution, recorded_tables};
-use crate::checks::{AlwaysOn, Examination, Finding, FindingResult};
+use crate::checks::{AlwaysOn, Examination, Extent, Finding, FindingResult};
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::evidence::event::names::UsedNames;
@@ -32,6 +33,7 @@ pub(super) fn compare(
     let mut workers = unit.workers.values();
     let is_producer = workers.any(|spec| spec.program.is_some() && spec.role == Role::Producer);
     if is_producer
+        || unit.takes_requests()
         || unit.topology.dead_letter.is_some()
         || !spec.dead_letter_tables.is_empty()
         || unit.retry_topic_destination().is_some()
@@ -56,16 +58,13 @@ pub(super) fn compare(
                 || finding.result != FindingResult::Indeterminate
         });
     }
-    let reference = |index: usize| match spec.references.get(index) {
-        Some(id) => source.load_whole(id)?.ok(),
-        None => (unit.kind == UnitKind::Baseline).then_some(Cow::Borrowed(history)),
-    };
-    let (Some(first), Some(second)) = (reference(0), reference(1)) else {
+    if unit.takes_requests() {
+        examinations.retain(|examination| !lacks_only_consumers(examination));
+    }
+    let Some((mut comparison, attribution)) = compare_state(unit, history, source, setting_names)
+    else {
         return Some(EventAttribution::default());
     };
-    let references = [first.as_ref(), second.as_ref()];
-    let (mut comparison, attribution) =
-        spec.compare(history, references, is_order_binding(unit, history), setting_names);
     if unit.chaos_avoids_database() && uses_database(history) {
         comparison.add_caveat(Caveat::UntargetedDatabase);
     }
@@ -79,6 +78,56 @@ pub(super) fn compare(
     }
     *examinations.iter_mut().find(|other| other.finding.check == "state")? = comparison;
     Some(attribution)
+}
+
+/// An API can be tested without any service that reads its messages.
+fn lacks_only_consumers(Examination { finding, extent, .. }: &Examination) -> bool {
+    (finding.check == "drained" || finding.check == AlwaysOn::HotLoop.name())
+        && *extent == Extent::NoItems
+}
+
+/// `None` without the fault-free runs.
+fn compare_state(
+    unit: &Unit,
+    history: &History,
+    source: HistorySource<'_>,
+    setting_names: SettingNames,
+) -> Option<(Examination, EventAttribution)> {
+    if let Some(outcome) = judge_failed_requests(unit, history, source, setting_names) {
+        return Some((outcome.examination, outcome.attribution));
+    }
+    let spec = unit.state_check()?;
+    let reference = |index: usize| match spec.references.get(index) {
+        Some(id) => source.load_whole(id)?.ok(),
+        None => (unit.kind == UnitKind::Baseline).then_some(Cow::Borrowed(history)),
+    };
+    let [first, second] = [reference(0)?, reference(1)?];
+    let references = [first.as_ref(), second.as_ref()];
+    Some(spec.compare(history, references, is_order_binding(unit, history), setting_names))
+}
+
+/// `None` unless a request of the unit got no 2xx response.
+pub(crate) fn judge_failed_requests<'a>(
+    unit: &Unit,
+    history: &History,
+    source: HistorySource<'a>,
+    names: SettingNames,
+) -> Option<Outcome<'a>> {
+    let spec = unit.state_check().filter(|_| unit.takes_requests())?;
+    RequestRun { spec, history, source, is_ordered: is_order_binding(unit, history), names }.judge()
+}
+
+/// The two fault-free runs on which the `state` finding of a subject or control rests.
+pub(crate) fn references<'a>(
+    unit: &Unit,
+    history: &History,
+    source: HistorySource<'a>,
+) -> Option<[Cow<'a, History>; 2]> {
+    if let Some(outcome) = judge_failed_requests(unit, history, source, SettingNames::KEYS) {
+        return Some(outcome.references);
+    }
+    let [first, second] = unit.state_check()?.references.as_slice() else { return None };
+    Some([source.load_whole(first)?.ok()?, source.load_whole(second)?.ok()?])
 }
 
 /// Says what became of each written topic that is no declared output, DLQ or input.

@@ -158,7 +158,8 @@ impl<'a> JudgedUnit<'a> {
         judged.look_for_hang(history, run.host.cpus, quiet_ms, &facts.counters);
 
         let mut counts = metrics::reported_counts(history, &facts.counters, &judged.findings);
-        let unpublished = facts.counters.unpublished_note();
+        let unpublished =
+            if unit.takes_requests() { String::new() } else { facts.counters.unpublished_note() };
         let mut marks = facts.counters.marks;
         if let Some(attribution) = &judged.state {
             state::replace_counts(attribution, &mut marks, &mut counts);

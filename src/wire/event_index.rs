@@ -2,6 +2,9 @@
 //! names only positions, can be mapped to its events. Old positions are evicted to bound memory.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+
+use super::generated_ids::GeneratedIds;
 
 /// More than clients prefetch by default.
 const EVENTS_MAX: usize = 1 << 18;
@@ -36,9 +39,20 @@ pub struct EventIndex {
     /// The last offset that the broker accepted, by group and partition.
     committed: BTreeMap<(String, TopicPartition), i64>,
     transactions: BTreeMap<String, Vec<OffsetCommit>>,
+    generated_ids: Option<Arc<GeneratedIds>>,
 }
 
 impl EventIndex {
+    /// Also recognises messages by the ids that an API has generated.
+    #[cfg(feature = "servers")]
+    pub(crate) fn follow(&mut self, ids: Arc<GeneratedIds>) {
+        self.generated_ids = Some(ids);
+    }
+
+    pub(super) fn generated_ids(&self) -> Option<&GeneratedIds> {
+        self.generated_ids.as_deref()
+    }
+
     pub(super) fn insert_entry(&mut self, entry: EntryId, events: Vec<String>) {
         self.event_count += events.len().max(1);
         match self.entries.insert(entry, events) {

@@ -9,6 +9,8 @@ mod dissector;
 mod error;
 mod event_filter;
 mod event_index;
+#[cfg_attr(not(feature = "servers"), allow(dead_code))]
+pub(crate) mod generated_ids;
 mod kafka;
 #[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) mod name_use;

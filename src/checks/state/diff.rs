@@ -309,6 +309,10 @@ fn wrong_count(
     let mut events = EventAttribution::default();
     let ids = if actual.len() < expected.len() { &mut events.lost } else { &mut events.duplicated };
     ids.extend(expected.iter().flat_map(|row| row.events.iter().cloned()));
+    // Rows that differ only in a generated id belong to several events.
+    let count =
+        |group: &[&Row], id: &String| group.iter().filter(|row| row.events.contains(id)).count();
+    ids.retain(|id| count(actual, id) != count(expected, id));
     let change = RowChange::Count {
         fields,
         events: actual.iter().chain(expected).flat_map(|row| row.events.iter().cloned()).collect(),

@@ -12,11 +12,14 @@ pub(crate) mod disclosure;
 mod disclosure_tests;
 #[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) mod error_topics;
+pub(crate) mod failed_requests;
 #[cfg(test)]
 mod message_tests;
 mod metadata;
 pub(crate) mod order;
 pub(crate) mod pending;
+#[cfg(test)]
+mod request_tests;
 pub(crate) mod risks;
 #[cfg(test)]
 mod source_tests;
@@ -78,6 +81,10 @@ pub struct StateSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(skip)]
     pub(crate) withheld: Option<u32>,
+    /// Set by the planner: the requests that a fault-free unit leaves out.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    #[schemars(skip)]
+    pub(crate) unsent: BTreeSet<u32>,
     /// Set when the unit starts.
     #[serde(skip)]
     pub(crate) ids: Option<IdScope>,

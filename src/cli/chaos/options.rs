@@ -283,6 +283,8 @@ fn adapt_try_option(argument: Arg) -> Arg {
         "timeout" => argument.help("Allow this long for each seed. The default grows with the run"),
         "outage" => argument.help("Keep the database unreachable this long [default: 10]"),
         "fail_fast" => argument.help("With --vary, end the search at the first new violation"),
+        // The key of a hidden option is skipped, and the messages would then be published.
+        "request" | "retry_requests" => argument.help("Only `try` supports this option"),
         "only" | "list" | "thorough" | "redrive" | "producer" | "publish_timeout" => {
             argument.hide(true)
         }

@@ -19,6 +19,8 @@ const MESSAGES: Group = (
     "message key header samples samples-format event-id setup setup-format message-schema \
      avro-decimals registry",
 );
+const REQUESTS: Group =
+    ("HTTP requests", "request request-header retry-requests setup-request start-request");
 const DATABASE: Group = ("Database", "schema migrate database-name database-user database-port");
 const TOPICS: Group = ("Topics", "topic group output retry-topic broker-port");
 const DLQ: Group = ("DLQ and redrive", "dlq dlq-table poison publish-timeout redrive");
@@ -50,6 +52,7 @@ pub(super) const PAGES: &[Page] = &[
         groups: &[
             SERVICE,
             MESSAGES,
+            REQUESTS,
             DATABASE,
             TOPICS,
             DLQ,
@@ -94,6 +97,7 @@ pub(super) const PAGES: &[Page] = &[
             ),
             SERVICE,
             MESSAGES,
+            REQUESTS,
             DATABASE,
             TOPICS,
             DLQ,

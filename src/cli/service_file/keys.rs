@@ -19,7 +19,8 @@ const VARY_FLAGS: [&str; 6] = ["vary", "budget", "for", "against", "client-confi
 /// clap sees one value, which the option splits at commas itself.
 const COMMA_SEPARATED: [&str; 2] = ["effects", "seed"];
 /// In these `NAME=VALUE` options, a second value of a name would silently replace the first.
-const ONE_VALUE_PER_NAME: [&str; 4] = ["env", "header", "option", "producer-option"];
+const ONE_VALUE_PER_NAME: [&str; 5] =
+    ["env", "header", "request-header", "option", "producer-option"];
 
 /// How an option is written in YAML.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -41,6 +41,8 @@ pub(super) struct MessageOptions<'a> {
     pub inputs: &'a InputOptions,
     pub has_own_producer: bool,
     pub has_redriver: bool,
+    /// An API can generate the ids, so that its message needs none.
+    pub are_requests: bool,
     /// Whether the reference producer has this capability.
     pub has_capability: &'a dyn Fn(&str) -> bool,
 }
@@ -65,14 +67,15 @@ impl MessageOptions<'_> {
             None => vec![Message::default()],
         };
         messages.iter_mut().for_each(|message| self.apply_key_and_headers(message));
-        let is_template = self.is_template(&mut messages);
+        let is_template =
+            self.is_template(&mut messages) || self.are_requests && self.file.is_none();
         if !is_template && self.file.is_none() {
             return Err(String::from(
                 "--message has no event id placeholder: add {event}, {integer} or {uuid} to it, \
                  to --key or to a --header",
             ));
         }
-        if !is_template {
+        if !is_template && !self.are_requests {
             notes.push(String::from(
                 "not every sample has an event id, so faults cannot be aimed at its SQL and \
                  findings cannot name it: pass --event-id FIELD, header:NAME or key",

@@ -15,6 +15,7 @@ use super::http_options::{self, HttpOptions};
 use super::messages::inputs::InputOptions;
 use super::messages::{MessageOptions, Messages};
 use super::probe_options::ProbeOptions;
+use super::request_options::RequestOptions;
 use crate::checks::state::StateSpec;
 use crate::checks::state::risks::Risk;
 use crate::cli::output;
@@ -83,6 +84,8 @@ pub(crate) struct ServiceOptions {
     event_id: Vec<IdLocation>,
     #[command(flatten)]
     inputs: InputOptions,
+    #[command(flatten)]
+    requests: RequestOptions,
     /// Run the service from this container image. Commands become arguments of its entrypoint.
     #[arg(long, value_name = "IMAGE")]
     image: Option<String>,
@@ -195,6 +198,7 @@ impl ServiceOptions {
             ("--fail-fast", self.fail_fast),
             ("--redrive", self.redrive.is_some()),
             ("--producer", self.producer.is_some()),
+            ("--request", self.requests.request.is_some()),
             ("--publish-timeout", self.publish_timeout.is_some()),
         ];
         options.into_iter().find_map(|(option, is_given)| is_given.then_some(option))
@@ -208,19 +212,13 @@ impl ServiceOptions {
         message: Option<String>,
     ) -> Result<Service, String> {
         let mut env = parse_pairs("--env", &arguments.env)?;
-        let mut commands = [
-            arguments.command.clone(),
-            split_command("--migrate", self.migrate.as_deref())?,
-            split_command("--redrive", self.redrive.as_deref())?,
-            split_command("--relay", self.relay.as_deref())?,
-            split_command("--producer", self.producer.as_deref())?,
-        ];
+        let mut commands = self.commands(arguments)?;
         let mut secrets = BTreeSet::new();
         for command in &mut commands {
             secrets.extend(externalize(command, &mut env));
         }
         let [command, migrate, other_commands @ ..] = commands;
-        let services = self.compose.services(None)?;
+        let services = self.compose.services(self.requests.host()?)?;
         let compose = self.compose.to_spec(services.first());
         self.require_service(&command)?;
         let shared = ProgramSpec {
@@ -244,6 +242,7 @@ impl ServiceOptions {
         samples.setup = setup;
         samples.attach_to(&mut program, &arguments.dir);
         self.probes.attach_to(&mut program, &mut secrets)?;
+        self.requests.attach_to(&mut program, &services, &self.header, &mut secrets)?;
         let consumer = self.with_consumer_settings(program);
         inputs::check(&consumer, &samples.with_setup())?;
         let state = self.state_check(arguments);
@@ -258,7 +257,8 @@ impl ServiceOptions {
             broker,
             entry: CONSUMER,
             others: Vec::new(),
-            can_hold_back: producer.is_none() && producer_has(arguments, broker, STREAMED_WORKLOAD),
+            can_hold_back: consumer.request.is_some()
+                || producer.is_none() && producer_has(arguments, broker, STREAMED_WORKLOAD),
             consumer,
             redriver,
             relay,
@@ -272,6 +272,17 @@ impl ServiceOptions {
             secrets: secrets.into_iter().collect(),
         };
         Ok(service.with_others(services.get(1..).unwrap_or_default(), &shared))
+    }
+
+    /// Those of the service, its migration, redriver, relay and producer.
+    fn commands(&self, arguments: &TryArguments) -> Result<[Vec<String>; 5], String> {
+        Ok([
+            arguments.command.clone(),
+            split_command("--migrate", self.migrate.as_deref())?,
+            split_command("--redrive", self.redrive.as_deref())?,
+            split_command("--relay", self.relay.as_deref())?,
+            split_command("--producer", self.producer.as_deref())?,
+        ])
     }
 
     fn require_service(&self, command: &[String]) -> Result<(), String> {
@@ -303,6 +314,7 @@ impl ServiceOptions {
         message: Option<&String>,
     ) -> Result<Messages, String> {
         let has_capability = |capability: &str| producer_has(arguments, broker, capability);
+        let are_requests = self.requests.request.is_some();
         let options = MessageOptions {
             file: self.samples.as_deref(),
             format: self.samples_format,
@@ -310,7 +322,12 @@ impl ServiceOptions {
             message,
             key: self.key.as_ref(),
             poison: self.poison.as_ref(),
-            headers: parse_pairs("--header", &self.header)?,
+            headers: if are_requests {
+                BTreeMap::new()
+            } else {
+                parse_pairs("--header", &self.header)?
+            },
+            are_requests,
             broker,
             topics: &self.topic,
             inputs: &self.inputs,

@@ -10,6 +10,7 @@ use crate::evidence::secrets;
 use crate::plan::Plan;
 use crate::suite::LoadedFiles;
 use crate::suite::program::{ProgramSpec, read_samples_file};
+use crate::suite::request::RequestLine;
 
 /// The environment variable that names a file of redaction patterns, one regex per line.
 pub const REDACTION_VARIABLE: &str = "ACKPROOF_HIDE";
@@ -23,6 +24,10 @@ fn for_each_process(
         if let Some(program) = &mut worker.program {
             visit(&mut program.command, &mut program.env);
             visit(&mut program.migrate, &mut BTreeMap::new());
+            visit(&mut [], &mut program.request_headers);
+            for line in program.request_lines_mut() {
+                visit(std::slice::from_mut(line), &mut BTreeMap::new());
+            }
             for command in program.store_commands_mut() {
                 visit(command.as_mut_slice(), &mut BTreeMap::new());
             }
@@ -57,7 +62,15 @@ fn register_inputs(program: &ProgramSpec) {
     for template in keys_and_values.chain(&program.message).chain(&program.poison) {
         secrets::register_sample("", template);
     }
-    for (name, template) in samples.flat_map(|sample| &sample.headers) {
+    for line in program.request_lines().filter_map(|text| RequestLine::parse(text).ok()) {
+        let parameters = line.target.split(['?', '&']).filter_map(|pair| pair.split_once('='));
+        for (name, template) in parameters.chain([("", line.body)]) {
+            secrets::register_sample(name, template);
+        }
+    }
+    for (name, template) in
+        samples.flat_map(|sample| &sample.headers).chain(&program.request_headers)
+    {
         secrets::register_sample(name, template);
     }
 }

@@ -69,6 +69,10 @@ impl Service {
         scenario
     }
 
+    pub(super) fn takes_requests(&self) -> bool {
+        self.consumer.request.is_some()
+    }
+
     /// A poison message or a redriver implies one, even before its name is known.
     pub(super) fn has_dlq_topic(&self) -> bool {
         self.consumer.dlq.is_some() || self.consumer.poison.is_some() || self.redriver.is_some()

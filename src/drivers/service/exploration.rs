@@ -121,6 +121,9 @@ impl Exploration {
                 Stage::Matrix | Stage::Recoveries | Stage::Repeats => self.plan_again(finished),
             };
         }
+        if let Some(plan) = finished.add_runs_without_failed_requests() {
+            return Ok(Some(plan));
+        }
         let (next, plan) = match self.stage {
             Stage::FaultFree => (Stage::Roles, self.plan_roles(finished)),
             Stage::Roles => (Stage::Matrix, self.plan_matrix(finished)?),

@@ -3,6 +3,7 @@
 
 mod body;
 mod call;
+pub(crate) mod client;
 mod content;
 mod forward;
 mod query;

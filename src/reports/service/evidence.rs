@@ -107,10 +107,8 @@ fn diagnosed_event(diagnosis: &Diagnosis) -> Option<&str> {
 
 fn read_changes(unit: &Unit, source: HistorySource<'_>) -> Option<StateChanges> {
     let check = unit.state_check()?;
-    let [first_id, second_id] = check.references.as_slice() else { return None };
     let history = source.load_whole(&unit.id)?.ok()?;
-    let first = source.load_whole(first_id)?.ok()?;
-    let second = source.load_whole(second_id)?.ok()?;
+    let [first, second] = crate::verdict::state::references(unit, &history, source)?;
     let references = [first.as_ref(), second.as_ref()];
     Some(check.changes(&history, references, is_order_binding(unit, &history)))
 }

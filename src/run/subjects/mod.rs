@@ -110,6 +110,10 @@ pub(super) fn of_role(context: &UnitContext, role: Role) -> Box<dyn Subject + '_
 /// Starts all processes of a worker of the scenario.
 pub async fn start_worker(context: &UnitContext, name: &str) -> Result<Vec<Process>, EnvError> {
     let spec = find_spec(context, name)?;
+    if spec.role == Role::Producer && context.unit.takes_requests() {
+        service::api::sender::start_producer(context, name);
+        return Ok(Vec::new());
+    }
     context.progress().supervisor.supervised.lock().await.insert(name.to_owned());
     let mut started = Vec::new();
     for ordinal in 1..=spec.count {

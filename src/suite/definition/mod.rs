@@ -20,6 +20,7 @@ mod program_probes;
 mod program_topics;
 mod releases;
 pub mod repeat;
+pub(crate) mod request;
 pub(super) mod script;
 mod server_image;
 pub(crate) mod server_pin;

@@ -74,6 +74,24 @@ pub struct ProgramSpec {
     /// directory.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub samples_file: Option<String>,
+    /// `METHOD URL` of the HTTP request in which each message is sent, instead of being published.
+    /// The host is the program's Compose service, or else `localhost`. It needs the `state` check.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub request: Option<String>,
+    /// Headers of every HTTP request. They take the placeholders of `message`, and `{env:NAME}`.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schemars(with = "BTreeMap<String, Scalar>")]
+    pub request_headers: BTreeMap<String, String>,
+    /// Repeats a `request` that gets no response, or status 408, 425, 429 or 5xx.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub retry_requests: bool,
+    /// Requests that are sent once before the first event, each as `METHOD URL [BODY]`. Later
+    /// requests can use a field of a JSON response as `{setup:FIELD}`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub setup_requests: Vec<String>,
+    /// Requests that are sent after every start of their service, each as `METHOD URL [BODY]`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub start_requests: Vec<String>,
     /// Avro or Protobuf schemas, each as `[TOPIC=]FILE[#MESSAGE]`. JSON messages are encoded with
     /// them, and outputs decoded. One without a topic applies to all other input topics.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

@@ -24,6 +24,10 @@ impl ProgramSpec {
             if !self.http.is_empty() {
                 inputs = json!([inputs, self.http]);
             }
+            let requests = Vec::from_iter(self.request_lines());
+            if !requests.is_empty() {
+                inputs = json!([inputs, requests, self.request_headers]);
+            }
             format!("{REFERENCE_START}{}}}", &sha256_of(inputs.to_string().as_bytes())[..16])
         })
     }
@@ -34,7 +38,7 @@ impl ProgramSpec {
         let responses = self.http.iter().flat_map(|endpoint| &endpoint.responses);
         let bodies = responses.filter_map(|response| response.body.as_ref());
         let inputs = self.env.values().chain(&self.message).chain(&self.poison).chain(samples);
-        inputs.chain(bodies).find(|text| is_reference(text))
+        inputs.chain(bodies).chain(self.request_lines()).find(|text| is_reference(text))
     }
 
     /// A variable stays if it has only placeholders and punctuation, as `{broker}` does.
@@ -52,6 +56,8 @@ impl ProgramSpec {
         for text in variables.chain(&mut self.message).chain(&mut self.poison).chain(bodies) {
             text.clone_from(&reference);
         }
+        self.request_lines_mut().for_each(|line| line.clone_from(&reference));
+        self.request_headers.values_mut().for_each(|value| value.clone_from(&reference));
         self.samples.fill(SampleMessage { value: Some(reference), ..SampleMessage::default() });
     }
 
@@ -68,6 +74,10 @@ impl ProgramSpec {
         self.poison.clone_from(&original.poison);
         self.samples.clone_from(&original.samples);
         self.http.clone_from(&original.http);
+        self.request.clone_from(&original.request);
+        self.request_headers.clone_from(&original.request_headers);
+        self.setup_requests.clone_from(&original.setup_requests);
+        self.start_requests.clone_from(&original.start_requests);
         self.written_inputs = Some(original.inputs_reference());
     }
 }
@@ -82,6 +92,10 @@ mod tests {
             "env": {"HOOK": "http://{broker}/PRIVATE", "SERVERS": "{broker_host}:{broker_port}"},
             "message": "PRIVATE {event}",
             "poison": "PRIVATE",
+            "request": "POST http://localhost/?user=PRIVATE",
+            "request_headers": {"user": "PRIVATE"},
+            "setup_requests": ["POST http://localhost/ PRIVATE"],
+            "start_requests": ["POST http://localhost/ PRIVATE"],
             "samples": [{"key": "PRIVATE", "headers": {"user": "PRIVATE"}, "value": sample}],
             "http": [{"name": "a", "responses": [response]}],
         });

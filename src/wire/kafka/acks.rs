@@ -105,7 +105,7 @@ pub(super) fn share_fetched_events(
     })?;
     let mut events = Vec::new();
     for (partition, (batches, acquired)) in partitions {
-        for (offset, event) in record_events(batches) {
+        for (offset, event) in record_events(batches, index.generated_ids()) {
             if acquired.iter().any(|(offsets, _delivery_count)| offsets.contains(&offset)) {
                 index.insert_record(&partition, offset, event.clone());
                 events.push(event);

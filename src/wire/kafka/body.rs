@@ -21,7 +21,8 @@ pub(super) fn publishes(api: Api, rest: &[u8], index: &EventIndex) -> Option<Vec
             let publish = FrameOperation::new(Operation::Publish, side, &[]);
             publishes.push(FrameOperation { object: topic, ..publish });
         }
-        let events = record_events(records).into_iter().map(|(_, event)| event);
+        let events =
+            record_events(records, index.generated_ids()).into_iter().map(|(_, event)| event);
         publishes.last_mut()?.events.extend(events);
     }
     Some(publishes)
@@ -74,7 +75,7 @@ pub fn fetched_events(
         for _ in 0..body.array_length()? {
             let partition = (topic.clone(), body.i32()?);
             body.skip(2)?; // error code
-            for (offset, event) in record_events(body.fetched_records()?) {
+            for (offset, event) in record_events(body.fetched_records()?, index.generated_ids()) {
                 index.insert_record(&partition, offset, event.clone());
                 // The broker sends whole batches; the client drops the records before its offset.
                 if start_offsets.get(&partition).is_none_or(|start| offset >= *start) {

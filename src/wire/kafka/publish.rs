@@ -16,7 +16,7 @@ pub(in crate::wire) fn batches(request: &[u8]) -> Option<Vec<Batch>> {
 
 fn describe_batch(records: &[u8]) -> Batch {
     Batch {
-        events: record_events(records).into_iter().map(|(_, event)| event).collect(),
+        events: record_events(records, None).into_iter().map(|(_, event)| event).collect(),
         is_compressed: records.get(CODEC_BYTE).is_some_and(|byte| byte & CODEC_MASK != 0),
         is_chunk: false,
     }

@@ -2,18 +2,18 @@
 
 use std::borrow::Cow;
 
-use crate::names::id_scope::message_event_id;
 use crate::wire::EVENT_ID_HEADER;
 use crate::wire::compression::{Codec, decompress};
+use crate::wire::generated_ids::{GeneratedIds, identify_message};
 use crate::wire::primitives::{lossy_string, take, take_array, take_length, take_zigzag};
 
 /// The offset and id of each record that has an event id. Transaction markers have none.
-pub fn record_events(mut batches: &[u8]) -> Vec<(i64, String)> {
+pub(super) fn record_events(mut batches: &[u8], ids: Option<&GeneratedIds>) -> Vec<(i64, String)> {
     let mut events = Vec::new();
     // A broker may truncate the last batch anywhere.
     while let Some((base_offset, batch)) = take_batch(&mut batches) {
         // If a batch is malformed, the records before the damage are kept.
-        let _ = read_batch(base_offset, batch, &mut events);
+        let _ = read_batch(base_offset, batch, ids, &mut events);
     }
     events
 }
@@ -24,7 +24,12 @@ fn take_batch<'a>(bytes: &mut &'a [u8]) -> Option<(i64, &'a [u8])> {
     Some((base_offset, take(bytes, length)?))
 }
 
-fn read_batch(base_offset: i64, mut batch: &[u8], events: &mut Vec<(i64, String)>) -> Option<()> {
+fn read_batch(
+    base_offset: i64,
+    mut batch: &[u8],
+    ids: Option<&GeneratedIds>,
+    events: &mut Vec<(i64, String)>,
+) -> Option<()> {
     const COMPRESSION_MASK: u16 = 0x07;
     const CONTROL_FLAG: u16 = 0x20;
     take(&mut batch, 4)?; // leader epoch
@@ -48,7 +53,7 @@ fn read_batch(base_offset: i64, mut batch: &[u8], events: &mut Vec<(i64, String)
     let mut rest = &uncompressed[..];
     for _ in 0..count {
         let length = usize::try_from(take_zigzag(&mut rest)?).ok()?;
-        let (offset_delta, event) = read_record(take(&mut rest, length)?)?;
+        let (offset_delta, event) = read_record(take(&mut rest, length)?, ids)?;
         if let Some(event) = event {
             events.push((base_offset.checked_add(offset_delta)?, event));
         }
@@ -57,7 +62,7 @@ fn read_batch(base_offset: i64, mut batch: &[u8], events: &mut Vec<(i64, String)
 }
 
 /// A record's offset within its batch, and its event id.
-fn read_record(mut record: &[u8]) -> Option<(i64, Option<String>)> {
+fn read_record(mut record: &[u8], ids: Option<&GeneratedIds>) -> Option<(i64, Option<String>)> {
     take(&mut record, 1)?; // attributes
     take_zigzag(&mut record)?; // timestamp delta
     let offset_delta = take_zigzag(&mut record)?;
@@ -71,7 +76,7 @@ fn read_record(mut record: &[u8]) -> Option<(i64, Option<String>)> {
             id_header = Some(lossy_string(value));
         }
     }
-    Some((offset_delta, message_event_id(id_header.as_ref(), key, payload)))
+    Some((offset_delta, identify_message(ids, id_header.as_ref(), key, payload)))
 }
 
 /// Length-prefixed bytes. Null reads as empty.

@@ -23,10 +23,10 @@ pub(super) use self::failure::{close_producer, error_response, producer_id};
 use self::protobuf::{Value, bytes_fields, decode_fields, key_value, varint_field};
 use super::compression::{Codec, decompress};
 use super::event_index::{EntryId, EventIndex};
+use super::generated_ids::{GeneratedIds, identify_message};
 use super::operation::Meaning;
 use super::primitives::{lossy_string, take, take_length, take_varint};
 use super::{Direction, Dissector, EVENT_ID_HEADER, ParsedFrame, Resource};
-use crate::names::id_scope::message_event_id;
 
 /// Bounds each map of a connection, because a response or an ACK may never arrive.
 const PENDING_MAX: usize = 1 << 16;
@@ -80,7 +80,7 @@ impl Dissector for PulsarDissector {
         let events = match command_type {
             SEND => {
                 let producer = varint_field(&body, 1)?;
-                let events = message_events(rest).unwrap_or_default();
+                let events = message_events(rest, index.generated_ids()).unwrap_or_default();
                 insert_bounded(&mut self.pending_sends, (producer, id?), events.clone());
                 events
             }
@@ -146,7 +146,7 @@ impl PulsarDissector {
         rest: &[u8],
         index: &mut EventIndex,
     ) -> Option<Vec<String>> {
-        let mut events = message_events(rest).unwrap_or_default();
+        let mut events = message_events(rest, index.generated_ids()).unwrap_or_default();
         let (entry, _) = parse_message_id(bytes_fields(body, 2).last()?)?;
         index.insert_entry(entry, events.clone());
         // A redelivered batch marks the messages that are still unacknowledged.
@@ -347,7 +347,7 @@ pub(crate) fn message_key(metadata: &[Field<'_>]) -> Option<String> {
 }
 
 /// The event of each message that follows a command, in batch order.
-fn message_events(rest: &[u8]) -> Option<Vec<String>> {
+fn message_events(rest: &[u8], ids: Option<&GeneratedIds>) -> Option<Vec<String>> {
     const PROPERTY: u64 = 4;
     const BATCH_SIZE: u64 = 11;
     const ENCRYPTION_KEY: u64 = 13;
@@ -360,11 +360,17 @@ fn message_events(rest: &[u8]) -> Option<Vec<String>> {
         let id = properties.find(|(name, _)| name == EVENT_ID_HEADER).map(|(_, id)| id);
         // An encrypted message, or a chunk of a compressed one, still has its id and its key.
         let payload = payload.as_deref().unwrap_or_default();
-        return Some(vec![event_or_empty(id.as_ref(), message_key(&metadata).as_deref(), payload)]);
+        return Some(vec![event_or_empty(
+            ids,
+            id.as_ref(),
+            message_key(&metadata).as_deref(),
+            payload,
+        )]);
     };
     let messages = split_batch(payload.as_deref()?, usize::try_from(count).ok()?)?;
     let events = messages.iter().map(|message| {
         event_or_empty(
+            ids,
             message.properties.get(EVENT_ID_HEADER),
             message.key.as_deref(),
             message.payload,
@@ -373,8 +379,13 @@ fn message_events(rest: &[u8]) -> Option<Vec<String>> {
     Some(events.collect())
 }
 
-fn event_or_empty(id: Option<&String>, key: Option<&str>, payload: &[u8]) -> String {
-    message_event_id(id, key.unwrap_or_default().as_bytes(), payload).unwrap_or_default()
+fn event_or_empty(
+    ids: Option<&GeneratedIds>,
+    id: Option<&String>,
+    key: Option<&str>,
+    payload: &[u8],
+) -> String {
+    identify_message(ids, id, key.unwrap_or_default().as_bytes(), payload).unwrap_or_default()
 }
 
 #[cfg(test)]
@@ -398,7 +409,11 @@ mod tests {
             let single = with_metadata(&[(6, key), (17, is_base64)], b"{}");
             let batched = with_metadata(&[(2, key), (3, Value::Number(2)), (6, is_base64)], b"{}");
             for entry in [single, with_metadata(&[(11, Value::Number(1))], &batched)] {
-                assert_eq!(message_events(&entry), Some(vec![String::from("e-0007")]), "{key:?}");
+                assert_eq!(
+                    message_events(&entry, None),
+                    Some(vec![String::from("e-0007")]),
+                    "{key:?}"
+                );
             }
         }
         assert_eq!(decode_key(String::from("/w=="), true), "/w==", "not text");
@@ -413,7 +428,11 @@ mod tests {
         for unreadable in [encrypted, compressed] {
             for name in [(4, Value::Bytes(&id)), (6, Value::Bytes(SCOPED_ID))] {
                 let entry = with_metadata(&[name, unreadable], b"e-0009-u0abcdef");
-                assert_eq!(message_events(&entry), Some(vec![String::from("e-0007")]), "{name:?}");
+                assert_eq!(
+                    message_events(&entry, None),
+                    Some(vec![String::from("e-0007")]),
+                    "{name:?}"
+                );
             }
         }
     }

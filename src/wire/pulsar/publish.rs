@@ -11,7 +11,7 @@ pub(in crate::wire) fn batch(request: &[u8]) -> Option<Batch> {
     let (_, _, entry) = parse_command(request)?;
     let (metadata, _) = split_metadata(entry)?;
     Some(Batch {
-        events: message_events(entry)?,
+        events: message_events(entry, None)?,
         is_compressed: PayloadCompression::of(&metadata).is_compressed(),
         is_chunk: varint_field(&metadata, CHUNK_COUNT).is_some_and(|count| count > 1),
     })

@@ -7,6 +7,7 @@ use super::{Assessment, Evidence, RiskRun};
 use crate::checks::queries::source_positions;
 use crate::checks::state::dead_letters::redriven_events;
 use crate::checks::state::diff::{ColumnMask, rows};
+use crate::checks::state::failed_requests::sent_requests;
 use crate::checks::state::times::{RunPeriod, TimedValue};
 use crate::checks::state::written_tables;
 use crate::evidence::History;
@@ -78,9 +79,12 @@ fn commits_transactions(history: &History) -> bool {
     })
 }
 
-/// The events that were published to the source topic more than once.
+/// The events that were published to the source topic, or requested, more than once.
 fn repeated_inputs(history: &History) -> BTreeSet<String> {
     let mut events = redriven_events(history);
+    let mut requested = BTreeSet::new();
+    let retries = sent_requests(history).filter(|request| !requested.insert(&request.event));
+    events.extend(retries.map(|request| request.event.clone()));
     for (event, positions) in history.cached(source_positions).iter() {
         if positions.len() > 1 {
             events.insert(event.clone());

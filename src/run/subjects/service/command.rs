@@ -60,6 +60,8 @@ pub(super) async fn build(
     let any_output = context.unit.programs().find_map(|service| service.outputs.first());
     let output = program.outputs.first().or(any_output);
     let output = output.map(|topic| topics::resolve(&context.unit, &context.names, topic));
+    let port = PortAllocator::new(None).allocate()?;
+    super::api::note_port(context, process, port);
     // In the order of `COMMAND_PLACEHOLDERS`.
     let values: [String; COMMAND_PLACEHOLDERS.len()] = [
         context.broker_url(),
@@ -70,7 +72,7 @@ pub(super) async fn build(
         dlq,
         output.unwrap_or_default(),
         process.worker.clone(),
-        PortAllocator::new(None).allocate()?.to_string(),
+        port.to_string(),
         format!("postgresql://{user}:{password}@{address}"),
         format!("jdbc:postgresql://{address}?user={user}&password={password}"),
         String::from("127.0.0.1"),

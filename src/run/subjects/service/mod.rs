@@ -1,6 +1,7 @@
 //! Unmodified services. They report nothing, so the runner infers their progress from their traffic
 //! and their effects.
 
+pub(in crate::run) mod api;
 mod backlog;
 mod command;
 pub(crate) mod compose;
@@ -106,6 +107,7 @@ impl Subject for Service<'_> {
         if !has_backlog {
             self.start_role(Role::Relay, phase, workers).await?;
         }
+        provision::setup::send_requests(context).await;
         if needs_backlog && !has_backlog {
             backlog::build_up(context, workers).await?;
         }

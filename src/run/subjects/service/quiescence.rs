@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
+use super::api::{attribution, sender};
 use super::pipeline::{pause_of_unknown_service, subscriptions};
 use super::{find_starting, plain, requests};
 use crate::checks::state::dead_letters::diverted_events;
@@ -309,7 +310,11 @@ async fn accept_lasting(
             true
         }
         // A handler that recognises a duplicate may return without ending its transaction.
-        Work::Transaction => spec.withheld.is_some() || has_written_all(context, references).await,
+        Work::Transaction => {
+            spec.withheld.is_some()
+                || !sender::failed_requests(context).is_empty()
+                || has_written_all(context, references).await
+        }
         Work::Call | Work::Computation => false,
     }
 }
@@ -328,6 +333,7 @@ async fn allowed_pause(
     // A job table is often ignored, because its attempt counters vary.
     let every_table = StateSpec { ignore: Vec::new(), ..spec.clone() };
     let mut tables = effects::snapshot(&context.effect_sources(), &every_table).await?;
+    attribution::add_to_rows(context, &mut tables);
     user_data::conceal_tables(&mut tables);
     // A dead letter of a later service is redriven only after this wait.
     let may_be_redriven =
@@ -335,7 +341,15 @@ async fn allowed_pause(
     if may_be_redriven && !diverted_events(tables.iter(), first).is_empty() {
         return Ok(None);
     }
-    let Some(missing) = spec.missing_work(&tables, [first, second]) else { return Ok(None) };
+    let without_absent = attribution::runs_without_absent(context, &tables);
+    let expected = match without_absent.as_deref() {
+        None => [first, second],
+        Some([first, second]) => [first, second],
+        // The runs that show whether work is missing come later.
+        Some(_) if quiet.has_polled(context) => return Ok(Some(PAUSE_MAX)),
+        Some(_) => return Ok(backoff_after_faults(context)),
+    };
+    let Some(missing) = spec.missing_work(&tables, expected) else { return Ok(None) };
     // Without ACKs, nothing shows that the service has finished with a message.
     let consumption = &context.progress().supervisor.consumption;
     let mut destinations = context.names.destinations.keys();

@@ -9,6 +9,7 @@ use crate::faults::target::Proxy;
 use crate::names::interaction::{Dependency, Interaction, Operation};
 use crate::proxy::{FrameInjection, ProxyAction};
 use crate::run::context::UnitContext;
+use crate::run::subjects::service::api::attribution;
 use crate::run::{subjects, workload};
 use crate::spec::cut::{NetworkFault, ServerRole};
 use crate::spec::interaction::{Action, InteractionFault, RequestError};
@@ -31,6 +32,8 @@ pub(in crate::run) fn on_frame(
     meaning.operations.iter().find_map(|operation| {
         let mut request = to_request(context, dependency, process, frame, operation)?;
         server.clone_into(&mut request.interaction.server);
+        let Request { interaction, side, events, .. } = &mut request;
+        attribution::add_to_frame(context, process, interaction, *side, &frame.bytes, events);
         let fault = on_request(context, &request)?;
         let action = proxy_action(fault, frame, operation.side);
         Some(FrameInjection { fault: fault.id.clone(), does: action })

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use super::{POLL_INTERVAL, faults_of};
 use crate::names::Role;
 use crate::run::context::UnitContext;
+use crate::run::subjects::service::api::sender;
 use crate::run::{feed, subjects};
 use crate::spec::interaction::InteractionFault;
 use crate::wait::{self, PollOutcome};
@@ -14,7 +15,8 @@ use crate::wait::{self, PollOutcome};
 pub(in crate::run) fn prepare(context: &Arc<UnitContext>) {
     let held_back = faults_of(context).find_map(|fault| Some((fault.clone(), fault.later_events?)));
     let Some((fault, count)) = held_back else { return };
-    if !context.unit.workers.values().any(|spec| feed::streams_to(context, spec)) {
+    let is_streamed = context.unit.workers.values().any(|spec| feed::streams_to(context, spec));
+    if !is_streamed && !context.unit.takes_requests() {
         return;
     }
     context.progress().feed.allow_up_to(context.unit.workload.events.saturating_sub(count));
@@ -29,7 +31,7 @@ async fn publish_if_idle(context: &UnitContext, fault: &InteractionFault) {
     };
     let deadline = context.deadline.clone();
     let _ = wait::until("a fault", deadline, context.poll_interval(), || async {
-        let is_idle = progress.events_received() > 0
+        let is_idle = (progress.events_received() > 0 || sender::sent_count(context) > 0)
             && !faults_of(context).any(is_active)
             && subjects::of_role(context, Role::Consumer).is_idle();
         PollOutcome::when(is_idle || progress.is_triggered(&fault.id), String::new)
@@ -48,6 +50,9 @@ pub(in crate::run) async fn publish_all_but_last(context: &UnitContext) {
     }
     let allowed = context.unit.workload.events - 1;
     progress.feed.allow_up_to(allowed);
+    if context.unit.takes_requests() {
+        return sender::wait_until_sent(context, allowed).await;
+    }
     let published =
         wait::until("later events", context.deadline.clone(), POLL_INTERVAL, || async {
             let is_confirmed = progress.confirmed_events() >= allowed as usize;

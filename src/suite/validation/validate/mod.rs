@@ -23,6 +23,7 @@ mod options;
 mod outbox;
 mod phases;
 mod program;
+mod requests;
 mod script;
 mod stalls;
 mod workers;

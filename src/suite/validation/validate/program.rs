@@ -22,6 +22,7 @@ pub(super) fn validate(
     let route = worker_route.key("program");
     let has_state_check = validator.checks().any(|check| check.name() == "state");
     super::http::validate_program(validator, &route, program);
+    super::requests::validate(validator, &route, worker.role, program);
     let is_supported = match worker.role {
         Role::Consumer | Role::Redriver => true,
         Role::Producer | Role::Relay => has_state_check,
@@ -114,8 +115,8 @@ pub(super) fn validate_state_check(validator: &mut Validator, route: &YamlPath, 
         "a scenario can have only one `state` check"
     } else if counts_effects && programs().any(|program| program.effects.is_empty()) {
         "checks that count effects beside `state` require `effects` in the program"
-    } else if !spec.references.is_empty() || spec.withheld.is_some() {
-        "`references` and `withheld` are set by the planner: remove them"
+    } else if !spec.references.is_empty() || spec.withheld.is_some() || !spec.unsent.is_empty() {
+        "`references`, `withheld` and `unsent` are set by the planner: remove them"
     } else {
         return;
     };

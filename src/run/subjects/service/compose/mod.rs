@@ -89,6 +89,15 @@ pub(in crate::run) fn is_gateway(context: &UnitContext, remote: &SocketAddr) -> 
     gateways.any(|gateway| gateway.address == remote.ip()) || host::is_reserved(remote)
 }
 
+/// The anchor whose network a process of a Compose service shares.
+pub(super) async fn anchor_of(context: &UnitContext, process: &Process) -> Option<Arc<Anchor>> {
+    let compose = of(context)?;
+    let instances = compose.instances.lock().await;
+    let clients = compose.clients();
+    let mut anchors = instances.values().flatten();
+    anchors.find(|anchor| clients.processes.get(&anchor.address) == Some(process)).cloned()
+}
+
 /// Replaces each `{container:NAME}` with the id of that dependency's container.
 pub(super) fn fill_containers(context: &UnitContext, template: &str) -> String {
     let mut text = template.to_owned();

@@ -18,7 +18,7 @@ use crate::process::tree::KillTreeOnDrop;
 use crate::run::activity::Stopwatch;
 use crate::run::context::{UnitContext, abort};
 use crate::run::feed::inputs::Inputs;
-use crate::run::subjects::service::{consumption, quiescence};
+use crate::run::subjects::service::{api, consumption, quiescence};
 use crate::run::subjects::worker::start_message;
 use crate::suite::model::WorkerSpec;
 use crate::wait::{self, PollOutcome};
@@ -67,6 +67,25 @@ pub(in crate::run) async fn run(context: &UnitContext, has_backlog: bool) -> Res
     }
     feed.is_setting_up.store(false, Ordering::SeqCst);
     Ok(())
+}
+
+/// Sends the set-up requests, once all services run, and waits for what they cause.
+pub(in crate::run) async fn send_requests(context: &UnitContext) {
+    let has_requests = context.unit.programs().any(|program| !program.setup_requests.is_empty());
+    let Some(check) = context.unit.state_check().filter(|_| has_requests) else { return };
+    let feed = &context.progress().feed;
+    feed.is_setting_up.store(true, Ordering::SeqCst);
+    api::preparation::set_up(context).await;
+    let expected_writes = context.fault_free_runs().first().and_then(|run| setup_writes(run).pop());
+    match wait_until_handled(context, check, expected_writes, |_| Some(Duration::ZERO)).await {
+        Ok(writes) => context.recorder.record(Event::SetUp { writes }),
+        Err(_) if context.progress().halt_reason().is_some() => {}
+        Err(observation) => {
+            let detail = format!("the set-up requests did not settle: {observation}");
+            abort(context, Cause::NothingExamined, "program", detail);
+        }
+    }
+    feed.is_setting_up.store(false, Ordering::SeqCst);
 }
 
 /// Waits until the events that were published so far are acknowledged. A service may keep one until

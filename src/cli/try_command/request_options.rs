@@ -1,0 +1,97 @@
+//! The options of `try` and `chaos` that send HTTP requests to the service.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use clap::Args;
+
+use crate::evidence::secrets::externalize;
+use crate::suite::program::{ComposeSpec, ProgramSpec};
+use crate::suite::request::{RequestError, RequestLine, check_header};
+
+#[derive(Debug, Default, PartialEq, Eq, Args)]
+pub(crate) struct RequestOptions {
+    /// Send each message as this HTTP request, such as `POST http://api:8000/orders`, instead of
+    /// publishing it. The host is a --service, or `localhost` for a command.
+    #[arg(long, value_name = "REQUEST")]
+    #[arg(conflicts_with_all = ["producer", "redrive", "poison", "topic", "group", "retry_topic", "key", "setup"])]
+    pub(super) request: Option<String>,
+    /// Add a header from this template to every HTTP request (repeatable).
+    #[arg(long, value_name = "NAME=TEXT")]
+    request_header: Vec<String>,
+    /// Repeat a request that fails, as the API's clients do. It must still take effect only once.
+    #[arg(long, requires = "request")]
+    retry_requests: bool,
+    /// Send `METHOD URL [BODY]` once before the first event (repeatable). With `{key}`, it is sent
+    /// for each key. Later requests can use a field of its response as `{setup:FIELD}`.
+    #[arg(long, value_name = "REQUEST")]
+    setup_request: Vec<String>,
+    /// Send `METHOD URL [BODY]` after every start of its service, until it succeeds (repeatable).
+    #[arg(long, value_name = "REQUEST")]
+    start_request: Vec<String>,
+}
+
+fn invalid(option: &'static str) -> impl Fn(RequestError) -> String {
+    move |error| format!("invalid {option}: {error}")
+}
+
+impl RequestOptions {
+    /// The host that takes the events, if they are requests.
+    pub(super) fn host(&self) -> Result<Option<&str>, String> {
+        let line = self.request.as_deref().map(RequestLine::parse).transpose();
+        Ok(line.map_err(invalid("--request"))?.map(|line| line.host))
+    }
+
+    /// With `--request`, the `message_headers` are those of the requests.
+    pub(super) fn attach_to(
+        &self,
+        program: &mut ProgramSpec,
+        compose_services: &[String],
+        message_headers: &[String],
+        secrets: &mut BTreeSet<String>,
+    ) -> Result<(), String> {
+        self.check(program, compose_services)?;
+        program.request.clone_from(&self.request);
+        program.retry_requests = self.retry_requests;
+        program.setup_requests.clone_from(&self.setup_request);
+        program.start_requests.clone_from(&self.start_request);
+        if program.request_lines().next().is_none() && !self.request_header.is_empty() {
+            return Err(String::from(
+                "--request-header needs --request, --setup-request or --start-request",
+            ));
+        }
+        let message_headers = message_headers.iter().filter(|_| self.request.is_some());
+        for header in message_headers.chain(&self.request_header) {
+            let pair = header.split_once(['=', ':']);
+            let (name, value) = pair.ok_or("invalid request header: expected NAME=TEXT")?;
+            check_header(name, value.trim()).map_err(invalid("request header"))?;
+            program.request_headers.insert(name.to_owned(), value.trim().to_owned());
+        }
+        secrets.extend(externalize(&mut [], &mut program.request_headers));
+        for line in program.request_lines_mut() {
+            secrets.extend(externalize(std::slice::from_mut(line), &mut BTreeMap::new()));
+        }
+        Ok(())
+    }
+
+    fn check(&self, entry: &ProgramSpec, compose_services: &[String]) -> Result<(), String> {
+        let others = Vec::from_iter(compose_services.iter().map(|name| ProgramSpec {
+            compose: Some(ComposeSpec { service: name.clone(), ..ComposeSpec::default() }),
+            env: entry.env.clone(),
+            ..ProgramSpec::default()
+        }));
+        let services = Vec::from_iter([entry].into_iter().chain(&others));
+        for (option, texts) in [
+            ("--request", self.request.as_slice()),
+            ("--setup-request", self.setup_request.as_slice()),
+            ("--start-request", self.start_request.as_slice()),
+        ] {
+            for text in texts {
+                RequestLine::to_one_of(text, &services).map_err(invalid(option))?;
+            }
+        }
+        if let Some(text) = &self.request {
+            RequestLine::for_events(text, entry).map_err(invalid("--request"))?;
+        }
+        Ok(())
+    }
+}

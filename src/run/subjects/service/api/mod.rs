@@ -1,0 +1,91 @@
+//! Sends HTTP requests to the services of a unit: its events, in place of a producer, and the
+//! requests that prepare a service for them.
+
+pub(in crate::run) mod attribution;
+mod connection;
+mod error;
+pub(in crate::run) mod preparation;
+pub(in crate::run) mod sender;
+mod template;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use self::template::SetupValues;
+use crate::evidence::event::Process;
+use crate::names::interaction::Interaction;
+use crate::run::context::UnitContext;
+use crate::spec::cut::ServerRole;
+use crate::suite::program::ProgramSpec;
+use crate::suite::request::RequestLine;
+use crate::wire::generated_ids::GeneratedIds;
+
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+const RETRY_DELAY: Duration = Duration::from_millis(500);
+
+#[derive(Debug, Default)]
+pub(in crate::run) struct ApiState {
+    ids: Arc<GeneratedIds>,
+    state: Mutex<State>,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    /// The value of `{port}` in each process.
+    ports: BTreeMap<Process, u16>,
+    /// The processes that listen, and have answered their start requests.
+    serving: BTreeSet<Process>,
+    /// The producers that were started and have requests left, in order.
+    sending: Vec<String>,
+    /// For each event that was sent, whether it got a 2xx response.
+    results: BTreeMap<u32, bool>,
+    setup_values: SetupValues,
+    is_set_up: bool,
+    /// The events that were inferred for the latest request of each kind, and so for its response.
+    inferred: BTreeMap<(Process, Interaction), Vec<String>>,
+}
+
+fn state_of(context: &UnitContext) -> MutexGuard<'_, State> {
+    context.progress().api.state.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// A request of the scenario, and the worker that gets it.
+#[derive(Clone, Copy)]
+struct Route<'a> {
+    line: RequestLine<'a>,
+    /// The program that declares it, and has its headers.
+    program: &'a ProgramSpec,
+    worker: &'a str,
+}
+
+/// Validation has refused every line that is invalid or means no worker.
+fn routes(context: &UnitContext, lines_of: fn(&ProgramSpec) -> &[String]) -> Vec<Route<'_>> {
+    let workers = context.unit.workers.iter();
+    let services = workers.filter_map(|(name, spec)| Some((name, spec.program.as_ref()?)));
+    let mut routes = Vec::new();
+    for (name, program) in services.clone() {
+        for line in lines_of(program).iter().filter_map(|text| RequestLine::parse(text).ok()) {
+            let mut candidates = [(name, program)].into_iter().chain(services.clone());
+            let target = candidates.find(|(_, candidate)| candidate.has_host(line.host));
+            routes.extend(target.map(|(worker, _)| Route { line, program, worker }));
+        }
+    }
+    routes
+}
+
+/// Starts the tasks that a unit with requests needs, before any of its workers.
+pub(in crate::run) fn start(context: &Arc<UnitContext>) {
+    if context.unit.programs().any(|program| program.request_lines().next().is_some()) {
+        context.spawn(preparation::watch_processes);
+    }
+    if let Some(proxies) = context.proxies().filter(|_| context.unit.takes_requests()) {
+        let ids = Arc::clone(&context.progress().api.ids);
+        proxies.connections_to(ServerRole::Broker).with_event_index(|index| index.follow(ids));
+        context.spawn(|context| async move { sender::run(&context).await.report(&context) });
+    }
+}
+
+pub(super) fn note_port(context: &UnitContext, process: &Process, port: u16) {
+    state_of(context).ports.insert(process.clone(), port);
+}

@@ -1,0 +1,171 @@
+//! Sends the events of each producer as requests. It sends one at a time, and none while a fault
+//! would make it fail, so that few requests have an unknown outcome.
+
+use std::collections::BTreeSet;
+use std::time::{Duration, Instant};
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+
+use super::connection::{self, wait_for};
+use super::error::ApiError;
+use super::{POLL_INTERVAL, RETRY_DELAY, Route, routes, state_of, template};
+use crate::effects::http::client::{Request, Response};
+use crate::evidence::event::Event;
+use crate::evidence::event::request::SentRequest;
+use crate::names::event_id::event_id;
+use crate::names::interaction::Dependency;
+use crate::run::context::UnitContext;
+use crate::run::subjects::service::requests;
+use crate::run::workload::{self, Publish};
+use crate::spec::FaultSpec;
+use crate::spec::cut::ServerRole;
+use crate::spec::interaction::Action;
+use crate::wait::{self, PollOutcome};
+
+/// Each connection of a pool can fail once after an outage.
+const MAX_ATTEMPTS: u32 = 12;
+/// A request can wait for the very statement that a fault holds.
+const LATER_REQUESTS_TIMEOUT: Duration = Duration::from_secs(3);
+
+pub(in crate::run) fn start_producer(context: &UnitContext, name: &str) {
+    state_of(context).sending.push(name.to_owned());
+}
+
+/// Whether one producer, or every started one, has no request left.
+pub(in crate::run) fn has_finished(context: &UnitContext, only: Option<&str>) -> PollOutcome<()> {
+    let state = state_of(context);
+    let is_sending = state.sending.iter().any(|name| only.is_none_or(|only| only == name));
+    PollOutcome::when(!is_sending, || format!("only {} requests have ended", state.results.len()))
+}
+
+pub(in crate::run) fn sent_count(context: &UnitContext) -> usize {
+    state_of(context).results.len()
+}
+
+/// The events that have had no 2xx response.
+pub(in crate::run) fn failed_requests(context: &UnitContext) -> BTreeSet<u32> {
+    let state = state_of(context);
+    let failed = state.results.iter().filter(|(_, has_succeeded)| !**has_succeeded);
+    failed.map(|(ordinal, _)| *ordinal).collect()
+}
+
+/// Gives the requests that a fault has released some time to arrive during that fault.
+pub(in crate::run) async fn wait_until_sent(context: &UnitContext, count: u32) {
+    let end = Instant::now() + LATER_REQUESTS_TIMEOUT;
+    let _ = wait::until("later requests", end, POLL_INTERVAL, || async {
+        PollOutcome::when(
+            sent_count(context) >= count as usize || is_disrupted(context),
+            String::new,
+        )
+    })
+    .await;
+}
+
+/// Whether an active fault affects the API, or a server that it shares with other services.
+fn is_disrupted(context: &UnitContext) -> bool {
+    let progress = context.progress();
+    let affects_api = |fault: &FaultSpec| {
+        let Some(spec) = fault.as_interaction() else { return true };
+        if context.unit.api_worker() == Some(&spec.at.worker) {
+            return spec.action.ends_process() || !spec.action.completes_request();
+        }
+        let fails_as_a_whole = matches!(spec.at.dependency, Dependency::Http | Dependency::Tcp);
+        spec.unreachable_server() == Some(ServerRole::Database)
+            || spec.action == Action::Outage && fails_as_a_whole
+    };
+    let mut triggered =
+        context.unit.faults.iter().filter(|fault| progress.is_triggered(fault.id()));
+    triggered.any(|fault| !progress.is_fault_finished(fault.id()) && affects_api(fault))
+}
+
+/// Serves the producers in the order of their starts, until that is no longer possible.
+pub(super) async fn run(context: &UnitContext) -> ApiError {
+    loop {
+        if let Err(error) = serve_next_producer(context).await {
+            return error;
+        }
+    }
+}
+
+async fn serve_next_producer(context: &UnitContext) -> Result<(), ApiError> {
+    let unit = &context.unit;
+    let route =
+        routes(context, |program| program.request.as_slice()).pop().ok_or(ApiError::Ended)?;
+    let name = wait_for(context, || async { state_of(context).sending.first().cloned() }).await?;
+    for publish in workload::publishes(unit, unit.workers[&name].publishes.as_ref()) {
+        send_event(context, route, publish).await?;
+    }
+    state_of(context).sending.remove(0);
+    Ok(())
+}
+
+async fn send_event(
+    context: &UnitContext,
+    route: Route<'_>,
+    publish: Publish,
+) -> Result<(), ApiError> {
+    let Publish { ordinal, item, .. } = publish;
+    let payload = STANDARD.decode(&item.payload).unwrap_or_default();
+    let request = template::for_event(context, route, ordinal, payload)?;
+    // Without an earlier request, one that depends on it is rightly rejected.
+    let must_succeed = context.unit.is_reference()
+        && context.unit.state_check().is_some_and(|check| check.unsent.is_empty());
+    let attempts = if route.program.retry_requests && !must_succeed { MAX_ATTEMPTS } else { 1 };
+    let mut response = attempt(context, route, ordinal, &request).await?;
+    for _ in 1..attempts {
+        if response.as_ref().is_some_and(|response| !response.is_transient()) {
+            break;
+        }
+        wait::sleep_until(Instant::now() + RETRY_DELAY).await;
+        response = attempt(context, route, ordinal, &request).await?;
+    }
+    let has_succeeded = response.as_ref().is_some_and(Response::is_success);
+    *state_of(context).results.entry(ordinal).or_default() |= has_succeeded;
+    if has_succeeded {
+        context.progress().note_confirmed(&item.event, None);
+    } else if must_succeed {
+        let purpose = format!("for {} without faults", item.event);
+        return Err(ApiError::rejected(route, &purpose, &request, response.as_ref()));
+    }
+    Ok(())
+}
+
+/// A refused connection is no attempt, because the API has received nothing.
+async fn attempt(
+    context: &UnitContext,
+    route: Route<'_>,
+    ordinal: u32,
+    request: &Request,
+) -> Result<Option<Response>, ApiError> {
+    let progress = context.progress();
+    let connect = || async {
+        let must_wait = progress.feed.holds_back(ordinal) || is_disrupted(context);
+        if must_wait { None } else { connection::open_any(context, route).await }
+    };
+    let (process, stream) = wait_for(context, connect).await?;
+    let event = event_id(ordinal);
+    let _pending = requests::begin_call(context, Some(&process), std::slice::from_ref(&event));
+    if let Some(proxies) = context.proxies() {
+        proxies.requests.note_working(&process);
+    }
+    let ids = &progress.api.ids;
+    ids.exclude(&request.body);
+    request.headers.values().chain([&request.target]).for_each(|text| ids.exclude(text.as_bytes()));
+    ids.begin_request(ordinal, route.line.path());
+
+    let sent_us = context.recorder.now_us();
+    let outcome = connection::send(context, request, stream).await;
+    let response = outcome.as_ref().ok().and_then(Option::as_ref);
+    match response.filter(|response| response.is_success()) {
+        Some(response) => ids.note_response(&response.location, &response.body),
+        None => ids.note_failure(),
+    }
+    let status = response.map(|response| response.status);
+    context.recorder.record(Event::Requested(SentRequest { event, process, sent_us, status }));
+    if outcome.is_ok() {
+        progress.supervisor.note_progress();
+        context.deadline.note_progress();
+    }
+    outcome
+}
