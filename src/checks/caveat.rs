@@ -20,6 +20,7 @@ pub(crate) enum Caveat {
     UncomparedTopic {
         topic: String,
     },
+    UnrecoveredApi,
     /// Any of those, from a report that has only its text.
     Rendered(String),
 }
@@ -49,6 +50,9 @@ impl fmt::Display for Caveat {
             }
             Self::UncomparedTopic { topic } => {
                 write!(f, "the messages of {topic} were not compared")
+            }
+            Self::UnrecoveredApi => {
+                f.write_str("the last requests failed too, so the API was not seen to recover")
             }
             Self::Rendered(text) => f.write_str(text),
         }

@@ -247,14 +247,17 @@ fn first_unacknowledged_seq(history: &History, event: &str, cursor: &Cursor) -> 
 /// The role that has to act next on an event. `None` if the event is done or lost.
 fn responsible_role(unit: &Unit, account: &EventAccount) -> Option<Role> {
     let has_redriver = || unit.workers.values().any(|spec| spec.role == Role::Redriver);
-    if account.dispositions.contains(&Disposition::Backlog) {
+    if unit.takes_requests() {
+        // Its events do not pass through the source topic.
+        None
+    } else if account.dispositions.contains(&Disposition::Backlog) {
         Some(Role::Consumer)
     } else if account.is_dead_lettered() && has_redriver() {
         Some(Role::Redriver)
     } else {
         let is_unsent =
             account.fate == EventFate::MayExist && account.publication == PublishStatus::Unknown;
-        (is_unsent && !unit.takes_requests()).then_some(Role::Producer)
+        is_unsent.then_some(Role::Producer)
     }
 }
 

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use super::{Counts, EventAnomalies, SourcedCount};
 use crate::checks::caveat::Caveat;
-use crate::checks::state::failed_requests::{Outcome, RequestRun};
+use crate::checks::state::failed_requests::{Outcome, RequestRun, lacks_recovery};
 use crate::checks::state::order::{breaks_key_order, spans_topics};
 use crate::checks::state::sources::{uses_database, written_stores};
 use crate::checks::state::{EventAttribution, recorded_tables};
@@ -73,6 +73,9 @@ pub(super) fn compare(
             comparison.add_caveat(Caveat::UntargetedStore { probe: server.to_owned() });
         }
     }
+    if !unit.faults.is_empty() && lacks_recovery(history) {
+        comparison.add_caveat(Caveat::UnrecoveredApi);
+    }
     for caveat in undeclared_topics(unit, history) {
         comparison.add_caveat(caveat);
     }
@@ -107,7 +110,7 @@ fn compare_state(
 }
 
 /// `None` unless a request of the unit got no 2xx response.
-pub(crate) fn judge_failed_requests<'a>(
+fn judge_failed_requests<'a>(
     unit: &Unit,
     history: &History,
     source: HistorySource<'a>,
@@ -115,6 +118,19 @@ pub(crate) fn judge_failed_requests<'a>(
 ) -> Option<Outcome<'a>> {
     let spec = unit.state_check().filter(|_| unit.takes_requests())?;
     RequestRun { spec, history, source, is_ordered: is_order_binding(unit, history), names }.judge()
+}
+
+/// The requests that further fault-free runs must leave out, before the unit can be judged.
+#[cfg(feature = "servers")]
+pub(crate) fn needs_runs_without(
+    unit: &Unit,
+    source: HistorySource<'_>,
+) -> Option<std::collections::BTreeSet<u32>> {
+    if !unit.takes_requests() {
+        return None;
+    }
+    let history = source.load_whole(&unit.id)?.ok()?;
+    judge_failed_requests(unit, &history, source, SettingNames::KEYS)?.needs_runs_without
 }
 
 /// The two fault-free runs on which the `state` finding of a subject or control rests.

@@ -1,5 +1,5 @@
-//! The rule for HTTP requests. One with a 2xx response has its whole effect, once. Any other has all
-//! of it or none, in every store.
+//! The rule for HTTP requests. One with a 2xx response has its whole effect, once. Any other has
+//! all of it or none, in every store.
 //!
 //! No row shows what a sum would be without a request. Each possible outcome is therefore compared
 //! with two fault-free runs that did not send the requests that it takes to have had no effect.
@@ -60,6 +60,15 @@ pub(crate) fn failed_requests(history: &History) -> Requests {
         attempts.filter_map(|attempt| ordinal_of(&attempt.event)).collect()
     };
     &ordinals(false) - &ordinals(true)
+}
+
+/// Whether the run ends with several failed requests, so that it shows no recovery of the API.
+pub(crate) fn lacks_recovery(history: &History) -> bool {
+    let attempts = Vec::from_iter(sent_requests(history));
+    let failed = failed_requests(history);
+    let has_failed =
+        |one: &&SentRequest| ordinal_of(&one.event).is_some_and(|n| failed.contains(&n));
+    attempts.last_chunk::<2>().is_some_and(|last| last.iter().all(has_failed))
 }
 
 fn format_requests(requests: &Requests) -> String {

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::StateSpec;
-use super::failed_requests::{RequestRun, failed_requests};
+use super::failed_requests::{RequestRun, failed_requests, lacks_recovery};
 use super::tests::{history_from, table};
 use crate::checks::FindingResult::{self, Holds, Indeterminate, Violated};
 use crate::evidence::event::request::SentRequest;
@@ -87,4 +87,6 @@ fn one_2xx_response_confirms_a_request() {
     let attempts = [(1, None), (1, Some(200)), (2, Some(204)), (2, Some(409)), (3, Some(302))];
     let history = history_from(&[], None, &attempts.map(|(order, status)| attempt(order, status)));
     assert_eq!(Vec::from_iter(failed_requests(&history)), [3]);
+    assert!(!lacks_recovery(&history));
+    assert!(lacks_recovery(&history_from(&[], None, &[attempt(1, None), attempt(2, Some(500))])));
 }

@@ -13,7 +13,8 @@ pub(crate) struct RequestOptions {
     /// Send each message as this HTTP request, such as `POST http://api:8000/orders`, instead of
     /// publishing it. The host is a --service, or `localhost` for a command.
     #[arg(long, value_name = "REQUEST")]
-    #[arg(conflicts_with_all = ["producer", "redrive", "poison", "topic", "group", "retry_topic", "key", "setup"])]
+    #[arg(conflicts_with_all = ["producer", "redrive", "poison", "setup"])]
+    #[arg(conflicts_with_all = ["topic", "group", "retry_topic", "key"])]
     pub(super) request: Option<String>,
     /// Add a header from this template to every HTTP request (repeatable).
     #[arg(long, value_name = "NAME=TEXT")]

@@ -125,6 +125,10 @@ impl LiveVerdicts {
             if is_large {
                 return CellStatus::TooLarge;
             }
+            let subject = plan.units.iter().find(|unit| unit.id == cell.subject);
+            if subject.and_then(|unit| verdict::state::needs_runs_without(unit, source)).is_some() {
+                return CellStatus::Pending;
+            }
             return CellStatus::Decided(verdict::cell_outcome(plan, cell, &self.run, source));
         }
         if is_main_unit && !is_large && verdict::cell_has_failed_from(plan, cell, &self.run, source)

@@ -9,10 +9,8 @@ use super::{Pipeline, output_dir};
 use crate::env::EnvError;
 use crate::evidence::History;
 use crate::evidence::source::{HistoryFiles, HistorySource};
-use crate::names::setting_names::SettingNames;
 use crate::plan::{Cell, Plan, Unit};
 use crate::run::execute::NextStageHook;
-use crate::verdict::state::judge_failed_requests;
 use crate::verdict::{self, RunRecord};
 
 /// Extends a run when all units of its initial plan have ended.
@@ -130,10 +128,9 @@ impl FinishedStages {
     /// such run is missing.
     pub(crate) fn add_runs_without_failed_requests(&self) -> Option<Plan> {
         let needed_by = |cell: &Cell| {
-            let unit = self.unit(&cell.subject).filter(|unit| unit.takes_requests())?;
-            let history = self.history(unit)?;
-            let outcome = judge_failed_requests(unit, &history, self.source(), SettingNames::KEYS)?;
-            Some(self.plan.units_without(unit.state_check()?, &outcome.needs_runs_without?))
+            let unit = self.unit(&cell.subject)?;
+            let unsent = verdict::state::needs_runs_without(unit, self.source())?;
+            Some(self.plan.units_without(unit.state_check()?, &unsent))
         };
         let mut plan = self.plan.clone();
         for unit in self.plan.cells.iter().filter_map(needed_by).flatten() {

@@ -30,6 +30,8 @@ struct State {
     unique: BTreeMap<String, Option<u32>>,
     /// Ids such as serial numbers, which are recognised only by the name of their field.
     named: BTreeMap<String, Option<u32>>,
+    /// Such ids from the messages that were recognised only by their order.
+    guessed: BTreeMap<String, Option<u32>>,
     /// The unique ids that a response has confirmed.
     returned: BTreeSet<String>,
     /// The requests that have not failed, and whose message has not been recognised.
@@ -130,7 +132,11 @@ impl GeneratedIds {
         let state = self.lock();
         let owners = values.values().flat_map(|value| state.owners_in(value.as_bytes()));
         let is_resource = table.is_none_or(|name| fields::resource_of(name) == state.resource);
-        let by_name = || *state.named.get(id_field(values, &state.resource, is_resource)?)?;
+        let by_name = || {
+            let id = id_field(values, &state.resource, is_resource)?;
+            // The message of a failed request is evidence against a service, so no guess names it.
+            *state.named.get(id).or(table.and(state.guessed.get(id)))?
+        };
         owners.max().or_else(by_name).map(event_id)
     }
 }
@@ -152,7 +158,7 @@ impl State {
         let known = named
             .or_else(|| self.messages.get(&content).copied())
             .or_else(|| self.owners_in(&content).pop_last())
-            .or_else(|| *self.named.get(id?)?);
+            .or_else(|| *self.named.get(id?).or(self.guessed.get(id?))?);
         let awaited = self.unpublished.first().or(self.failed_unpublished.last()).copied();
         let ordinal = known.or(awaited)?;
         let shape = Vec::from_iter(fields.keys().cloned());
@@ -162,7 +168,7 @@ impl State {
             if !has_first_shape || self.messages.len() >= MAX_IDS {
                 return None;
             }
-            id.into_iter().for_each(|id| claim(&mut self.named, id.to_owned(), ordinal));
+            id.into_iter().for_each(|id| claim(&mut self.guessed, id.to_owned(), ordinal));
             self.messages.insert(content, ordinal);
         }
         self.unpublished.remove(&ordinal);

@@ -48,5 +48,6 @@ fn a_serial_id_is_followed_by_the_name_of_its_field() {
     let of_row = |table, row: &str| ids.event_of_row(Some(table), &json_fields(row.as_bytes()));
     assert_eq!(of_row("orders", r#"{"id": 42}"#), Some(event_id(2)));
     assert_eq!(of_row("invoices", r#"{"id": 42, "order_id": 41}"#), Some(event_id(1)));
+    assert_eq!(ids.event_of_row(None, &json_fields(br#"{"orderId": 42}"#)), None);
     assert_eq!(of_row("customers", r#"{"id": 42}"#), None);
 }
