@@ -82,18 +82,21 @@ fn is_disrupted(context: &UnitContext) -> bool {
 /// Serves the producers in the order of their starts, until that is no longer possible.
 pub(super) async fn run(context: &UnitContext) -> ApiError {
     loop {
-        if let Err(error) = serve_next_producer(context).await {
+        let next = state_of(context).sending.first().cloned();
+        if let Some(name) = next
+            && let Err(error) = serve_producer(context, &name).await
+        {
             return error;
         }
+        wait::sleep_until(Instant::now() + POLL_INTERVAL).await;
     }
 }
 
-async fn serve_next_producer(context: &UnitContext) -> Result<(), ApiError> {
+async fn serve_producer(context: &UnitContext, name: &str) -> Result<(), ApiError> {
     let unit = &context.unit;
     let route =
         routes(context, |program| program.request.as_slice()).pop().ok_or(ApiError::Ended)?;
-    let name = wait_for(context, || async { state_of(context).sending.first().cloned() }).await?;
-    for publish in workload::publishes(unit, unit.workers[&name].publishes.as_ref()) {
+    for publish in workload::publishes(unit, unit.workers[name].publishes.as_ref()) {
         send_event(context, route, publish).await?;
     }
     state_of(context).sending.remove(0);

@@ -193,14 +193,6 @@ impl ComposeUnit {
     }
 
     /// Whether other containers can connect to a process.
-    pub(in crate::run) async fn is_listening(&self, process: &Process) -> bool {
-        let instances = self.instances.lock().await;
-        let is_its_own =
-            |anchor: &&Arc<Anchor>| self.clients().processes.get(&anchor.address) == Some(process);
-        let anchor = instances.values().flatten().find(is_its_own);
-        anchor.is_some_and(|anchor| !anchor.reachable_ports().is_empty())
-    }
-
     pub(in crate::run) fn service_of(&self, program: &ProgramSpec) -> Option<&Service> {
         let name = &program.compose.as_ref()?.service;
         self.stack.services.iter().find(|service| service.name == *name)

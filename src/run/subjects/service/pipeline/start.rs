@@ -46,12 +46,17 @@ fn in_stages(mut remaining: Vec<String>, needs: impl Fn(&str, &str) -> bool) -> 
 
 /// An API may connect to nothing until another service calls it. Call this regularly.
 pub(in crate::run) async fn note_listeners(context: &UnitContext) {
-    let Some(compose) = compose::of(context).filter(|_| context.unit.is_pipeline()) else { return };
+    if !context.unit.is_pipeline() {
+        return;
+    }
     for worker in context.running_processes() {
         let process = &worker.process;
         let is_awaited =
             context.role(process) == Some(Role::Relay) && !context.progress().is_ready(process);
-        if is_awaited && compose.is_listening(process).await {
+        if is_awaited
+            && let Some(anchor) = compose::anchor_of(context, process).await
+            && !anchor.reachable_ports().is_empty()
+        {
             note_ready(context, process);
         }
     }
