@@ -43,6 +43,7 @@ impl StateSpec {
             if self.dead_letter_tables.iter().any(|name| table.resolve_selector(name).is_some()) {
                 table.kind = TableKind::Dlq;
                 table.clocks.clear();
+                table.seed = None;
                 table.rows = table.rows.take().map(|rows| {
                     rows.into_iter().flat_map(|row| row.events).map(as_message).collect()
                 });

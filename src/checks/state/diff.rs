@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::EventAttribution;
 use super::changes::{FieldChange, RowChange};
 use super::metadata::is_delivery_metadata;
+use super::{EventAttribution, seeded};
 use crate::checks::format_count;
 use crate::evidence::History;
 use crate::evidence::event::table::{EVENT_COLUMN, Row, Table, TableKind, is_within};
@@ -175,6 +175,9 @@ impl ColumnMask {
         [first, second]: [&Table; 2],
         history: &History,
     ) -> Result<Vec<Difference>, String> {
+        if seeded::has_seed([table, first, second]) {
+            return seeded::compare_sizes([table, first, second]);
+        }
         let label = first.label();
         if [table, first, second].iter().any(|version| version.rows.is_none()) {
             return Err(format!("{label} is too large to compare"));

@@ -12,7 +12,7 @@ use super::changes::RowChange;
 use super::comparison::Comparison;
 use super::diff::{ColumnMask, Difference, rows};
 use super::times::{RunPeriod, TimedValue, keep_only_times};
-use super::{StateSpec, unfinished_reason, version_in};
+use super::{StateSpec, seeded, unfinished_reason, version_in};
 use crate::checks::finding::MAX_LISTED;
 use crate::evidence::History;
 use crate::evidence::event::table::Table;
@@ -35,7 +35,7 @@ pub(crate) struct Original {
 pub(crate) fn conceal(tables: &mut [Table], now_ms: i64) -> Originals {
     let period = RunPeriod::between(now_ms, now_ms);
     let mut originals = Originals::new();
-    for row in tables.iter_mut().flat_map(|table| table.rows.iter_mut().flatten()) {
+    for row in tables.iter_mut().flat_map(Table::stored_rows_mut) {
         for (column, stored) in row.values.iter_mut().filter(|(_, value)| !is_generated(value)) {
             let has_time = !is_secret_name(column) && TimedValue::parse(stored, period).has_time();
             let mark = if has_time { TIME_MARK } else { "" };
@@ -83,7 +83,7 @@ impl Disclosure<'_> {
         {
             return BTreeMap::new();
         }
-        let mut versions = [table.clone(), first, second];
+        let mut versions = seeded::align([table.clone(), first, second]);
         let mut needed = self.varying_times(&versions);
         versions[0].disclosed.clone_from(&needed);
         restore(&mut versions);

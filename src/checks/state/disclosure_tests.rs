@@ -15,7 +15,7 @@ fn history(table: &Table, start_ms: i64) -> History {
 }
 
 /// Compares a run with the two references that follow it.
-fn compare(tables: &[Table; 3]) -> (Finding, EventAttribution) {
+pub(super) fn compare(tables: &[Table; 3]) -> (Finding, EventAttribution) {
     let references = [&history(&tables[1], START_MS), &history(&tables[2], SECOND_START_MS)];
     let (examination, attribution) = StateSpec::default().compare(
         &history(&tables[0], START_MS),
@@ -27,7 +27,7 @@ fn compare(tables: &[Table; 3]) -> (Finding, EventAttribution) {
 }
 
 /// The tables as their histories store them.
-fn store(mut tables: [Table; 3], is_control: bool) -> [Table; 3] {
+pub(super) fn store(mut tables: [Table; 3], is_control: bool) -> [Table; 3] {
     let run_originals = conceal(&mut tables[..1], START_MS);
     let fault_free = conceal(&mut tables[1..], START_MS);
     let disclosure = Disclosure {

@@ -21,6 +21,9 @@ pub(crate) mod pending;
 #[cfg(test)]
 mod request_tests;
 pub(crate) mod risks;
+mod seeded;
+#[cfg(test)]
+mod seeded_tests;
 #[cfg(test)]
 mod source_tests;
 pub(crate) mod sources;
@@ -283,6 +286,9 @@ impl StateSpec {
             timed.extend(comparison.timed);
             rows(reference).iter().for_each(|_| tally.count_item());
             match comparison.differences {
+                Err(reason) if seeded::has_seed(versions.each_ref()) => {
+                    tally.mark_check_undecided(reason)
+                }
                 Err(reason) => {
                     tally.mark_check_undecided(format!("{reason}; add it to {}", names.ignore))
                 }
@@ -326,7 +332,7 @@ fn written_tables(histories: [&History; 3]) -> Vec<[Table; 3]> {
     let all_tables = histories.into_iter().flat_map(recorded_tables);
     let written = all_tables.filter(|table| table.writes > 0 && seen.insert(table.label()));
     let versions = |table: &Table| {
-        let mut versions = histories.map(|history| version_in(history, table));
+        let mut versions = seeded::align(histories.map(|history| version_in(history, table)));
         disclosure::restore(&mut versions);
         versions
     };
@@ -336,7 +342,12 @@ fn written_tables(histories: [&History; 3]) -> Vec<[Table; 3]> {
 /// The table as it is in this run. A missing table counts as empty.
 fn version_in(history: &History, table: &Table) -> Table {
     let version = recorded_tables(history).find(|version| version.label() == table.label());
-    version.cloned().unwrap_or_else(|| Table { rows: Some(Vec::new()), writes: 0, ..table.clone() })
+    version.cloned().unwrap_or_else(|| Table {
+        rows: Some(Vec::new()),
+        seed: None,
+        writes: 0,
+        ..table.clone()
+    })
 }
 
 /// An event that a fault `diverted` to the DLQ is not lost. Without a redrive, its effect cannot be

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use super::diff::{ColumnMask, Difference, rows};
 use super::times::{RunPeriod, TimedValue};
-use super::{StateSpec, recorded_tables};
+use super::{StateSpec, recorded_tables, seeded};
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::evidence::event::table::{Row, Table, TableKind};
@@ -69,6 +69,7 @@ impl StateSpec {
                 is_database_final = false;
                 continue;
             };
+            let [table, first, second] = &seeded::align([table, first, second].map(Table::clone));
             let mask = ColumnMask::of(first, second, &self.ignore);
             let differences = mask.differences(table, [first, second], references[0]);
             let is_same =

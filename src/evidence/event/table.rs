@@ -6,6 +6,8 @@ use serde::{Deserialize, Serialize};
 
 /// In the row of a message, the event that it belongs to.
 pub(crate) const EVENT_COLUMN: &str = "event";
+/// After the name of a foreign key, names the event in the row that it refers to.
+pub(crate) const REFERENCED_EVENT_SUFFIX: &str = "->event";
 
 /// A table, or a topic with one row per message.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -28,11 +30,33 @@ pub struct Table {
     /// For a probe, a keyed digest of its rows before the service started.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) initial_state: Option<String>,
-    /// `None` if the table is ignored or too large.
+    /// `None` if the table is ignored or too large. With a `seed`, only the new and changed rows.
     pub(crate) rows: Option<Vec<Row>>,
+    /// Set if the table was large before the first event.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) seed: Option<Box<Seed>>,
     /// The readable values that judging needs, by their digest in this run or the fault-free runs.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) disclosed: BTreeMap<String, String>,
+}
+
+/// Stands for the rows that a large table had before the first event. As multisets, its final rows
+/// are those rows, minus `removed`, plus [`Table::rows`].
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Seed {
+    pub(crate) initial_rows: u64,
+    /// Known even if the changes are too many to record.
+    pub(crate) final_rows: u64,
+    /// For each column that had a value, a keyed digest of its initial values in any order.
+    pub(crate) digests: BTreeMap<String, String>,
+    /// The initial version of each row that was changed or deleted.
+    pub(crate) removed: Vec<Row>,
+}
+
+impl Seed {
+    /// A table that starts with no more rows than this is recorded whole.
+    pub(crate) const THRESHOLD: usize = 1_000;
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -72,6 +96,12 @@ pub(crate) struct Row {
 }
 
 impl Table {
+    /// Every row that a history stores, including those that were removed from the seed.
+    pub(crate) fn stored_rows_mut(&mut self) -> impl Iterator<Item = &mut Row> {
+        let removed = self.seed.iter_mut().flat_map(|seed| &mut seed.removed);
+        self.rows.iter_mut().flatten().chain(removed)
+    }
+
     pub(crate) fn label(&self) -> String {
         match self.schema.as_str() {
             "" => self.name.clone(),
