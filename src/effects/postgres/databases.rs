@@ -80,6 +80,10 @@ impl UnitDatabase {
         self.known().schemas.push(path.to_owned());
     }
 
+    pub(super) fn applied_schemas(&self) -> Vec<String> {
+        self.known().schemas.clone()
+    }
+
     pub(super) fn note_user(&self, user: &str) {
         self.known().users.insert(user.to_owned(), true);
     }
@@ -196,7 +200,7 @@ impl UnitDatabase {
         if self.is_audit_unlogged().await? {
             added.make_audit_unlogged().await?;
         }
-        let schemas = self.known().schemas.clone();
+        let schemas = self.applied_schemas();
         let is_setting_up = self.is_owner_superuser().await?;
         for path in schemas {
             let schema = migrations::read(&path).map_err(|e| EnvError::new("schema", e))?;

@@ -13,10 +13,12 @@ pub mod outbox;
 mod project;
 pub(crate) mod replication;
 mod restore;
+mod seeds;
 pub mod services;
 pub(crate) mod snapshot;
 pub(crate) mod source;
 pub(crate) mod sql_script;
+mod templates;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
@@ -111,6 +113,7 @@ pub struct EffectsDatabase {
     pool: PgPool,
     /// Set if a Compose project has set the server up: the name of its main database.
     project_database: Arc<OnceLock<String>>,
+    templates: Arc<templates::Templates>,
 }
 
 type PgQuery<'q> = Query<'q, Postgres, PgArguments>;
@@ -154,7 +157,7 @@ impl EffectsDatabase {
             .max_connections(16)
             .acquire_timeout(CONNECT_TIMEOUT)
             .connect_lazy_with(options);
-        Self { pool, project_database: Arc::default() }
+        Self { pool, project_database: Arc::default(), templates: Arc::default() }
     }
 
     /// Tries one query. The temporary server that initialises a new container does not answer it.
@@ -358,9 +361,7 @@ impl UnitDatabase {
                 database.pool.close().await;
                 // A project's server is reset as a whole.
                 if !self.is_of_project() {
-                    let name = quote_identifier(database.database_name());
-                    let sql = format!("DROP DATABASE {name} WITH (FORCE)");
-                    server.execute(sql, "cannot drop the database").await?;
+                    server.drop_database(database.database_name()).await?;
                 }
             }
             return Ok(());

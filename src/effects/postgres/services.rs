@@ -17,11 +17,12 @@ use crate::env::EnvError;
 use crate::evidence::event::Process;
 
 /// Installed in the unit's schema, in this order, when the first service needs it.
-const SERVICE_AUDIT_SQL: [&str; 4] = [
+const SERVICE_AUDIT_SQL: [&str; 5] = [
     include_str!("../../../fixtures/schema/service_audit.sql"),
     include_str!("../../../fixtures/schema/programs.sql"),
     include_str!("../../../fixtures/schema/effect_tables.sql"),
     include_str!("../../../fixtures/schema/state.sql"),
+    include_str!("../../../fixtures/schema/seeds.sql"),
 ];
 
 /// The tables in which one service stores its effects.
@@ -69,7 +70,7 @@ impl EffectsDatabase {
         let name = quote_identifier(database);
         let message = format!("cannot create database {database}");
         // A fixed name may be `postgres`, which every server has.
-        self.execute(format!("DROP DATABASE IF EXISTS {name} WITH (FORCE)"), &message).await?;
+        self.drop_database(database).await?;
         self.execute(format!("CREATE DATABASE {name}"), &message).await?;
         self.open_unit_database(database, schema, prefix, applications).await
     }
@@ -185,6 +186,9 @@ impl UnitDatabase {
             self.service_schema()
         );
         sqlx::raw_sql(AssertSqlSafe(set_role)).execute(&mut connection).await.map_err(error)?;
+        // A column that is seeded with `random()` would vary between runs, and not be compared.
+        let set_seed = sqlx::query("SELECT setseed(hashtext($1) / 2147483648.0)");
+        set_seed.bind(&script.file).execute(&mut connection).await.map_err(error)?;
         for statement in &script.statements {
             if let Err(e) = run_statement(&mut connection, statement).await {
                 if script.is_optional && e.as_database_error().is_some() {
@@ -207,6 +211,10 @@ impl UnitDatabase {
         entries: &[EffectEntry],
         default_destination: Option<&str>,
     ) -> Result<(), EnvError> {
+        // Only the `state` check audits all tables.
+        if default_destination.is_some() {
+            self.track_seeds().await?;
+        }
         let sql = format!("SELECT {}.watch($1::text::jsonb, $2)", self.schema);
         let effects = json!(entries).to_string();
         let query = sqlx::query(AssertSqlSafe(sql)).bind(effects).bind(default_destination);

@@ -9,12 +9,10 @@ use super::{UnitDatabase, quote_identifier, unsigned};
 use crate::checks::state::StateSpec;
 use crate::effects::rows::{is_today, normalize_row};
 use crate::env::EnvError;
-use crate::evidence::event::table::{Row, Table, TableKind};
+use crate::evidence::event::table::{REFERENCED_EVENT_SUFFIX, Row, Seed, Table, TableKind};
 
-/// A larger table is recorded without its rows.
-const MAX_ROWS: usize = 100_000;
-/// The same limit for a table that the service has not written to.
-const MAX_SEED_ROWS: usize = 1_000;
+/// A table with more new or changed rows is recorded without them.
+pub(super) const MAX_ROWS: usize = 100_000;
 
 impl UnitDatabase {
     /// The service's tables with their write counts, without rows.
@@ -86,28 +84,40 @@ impl UnitDatabase {
         table: &mut Table,
         relation: &str,
     ) -> Result<(), EnvError> {
-        let max_rows = if table.writes == 0 { MAX_SEED_ROWS } else { MAX_ROWS };
+        self.load_changes(spec, table, relation).await?;
+        if table.seed.is_some() {
+            return Ok(());
+        }
+        let max_rows = if table.writes == 0 { Seed::THRESHOLD } else { MAX_ROWS };
         let sql = format!("SELECT * FROM {}.service_rows($1::regclass, $2)", self.schema);
         let query = sqlx::query(AssertSqlSafe(sql)).bind(relation).bind(max_rows as i64 + 1);
         let mut rows = Vec::new();
         for row in self.fetch(query, &format!("read table {}", table.label())).await? {
-            let writer: Option<String> = row.get("writer");
-            let writer = writer.map(|application| self.without_unit_prefix(application));
-            let paths: Vec<String> = row.get(0);
-            let values: Vec<String> = row.get(1);
-            rows.push(normalize_row(spec, paths.into_iter().zip(values), writer));
+            rows.push(self.to_row(spec, &row));
         }
         keep_clocks(table, &rows);
         table.rows = (rows.len() <= max_rows).then_some(rows);
         Ok(())
     }
+
+    pub(super) fn to_row(&self, spec: &StateSpec, row: &PgRow) -> Row {
+        let writer: Option<String> = row.get("writer");
+        let writer = writer.map(|application| self.without_unit_prefix(application));
+        let paths: Vec<String> = row.get(0);
+        let values: Vec<String> = row.get(1);
+        normalize_row(spec, paths.into_iter().zip(values), writer)
+    }
 }
 
-/// A date or time column is a clock only if it is empty or holds the current time.
+/// A date or time column is a clock only if it is empty or holds the current time. The table's
+/// seed must be set first.
 pub(crate) fn keep_clocks(table: &mut Table, rows: &[Row]) {
+    let seed = table.seed.as_deref();
     table.clocks.retain(|column| {
-        let mut values = rows.iter().filter_map(|row| row.values.get(column)).peekable();
-        values.peek().is_none() || values.any(|value| is_today(value))
+        let is_seeded = seed.is_some_and(|seed| seed.digests.contains_key(column));
+        let recorded = rows.iter().chain(seed.into_iter().flat_map(|seed| &seed.removed));
+        let mut values = recorded.filter_map(|row| row.values.get(column)).peekable();
+        values.peek().is_none() && !is_seeded || values.any(|value| is_today(value))
     });
 }
 
@@ -146,10 +156,10 @@ pub(crate) fn add_referenced_events(
     {
         return;
     }
-    for row in source.rows.iter_mut().flatten() {
+    for row in source.stored_rows_mut() {
         let event = row.values.get(column).and_then(|key| events_by_key.get(key)).cloned();
         if let Some(event) = event {
-            row.values.insert(format!("{column}->event"), event);
+            row.values.insert(format!("{column}{REFERENCED_EVENT_SUFFIX}"), event);
         }
     }
 }

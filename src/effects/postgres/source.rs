@@ -26,7 +26,11 @@ impl EffectSource for PostgresTables<'_> {
             return Ok(());
         }
         self.database.begin_setup().await?;
-        self.create_schema().await?;
+        // A copy of a template has its schemas already.
+        if self.database.applied_schemas().is_empty() {
+            self.create_schema().await?;
+            self.database.leave_template(self.unit).await?;
+        }
         self.database.end_setup().await?;
         if are_recorded_late(self.unit) { Ok(()) } else { self.start_recording().await }
     }
@@ -117,8 +121,11 @@ pub(crate) async fn create_for_unit(
         return Ok(database);
     }
     let name = unit.programs().find_map(|program| program.database_name.as_deref());
-    let database =
-        server.create_unit_database(name.unwrap_or(schema), schema, prefix, &outboxes).await?;
+    let name = name.unwrap_or(schema);
+    if let Some(copy) = server.create_from_template(unit, name, schema, prefix, &outboxes).await? {
+        return Ok(copy);
+    }
+    let database = server.create_unit_database(name, schema, prefix, &outboxes).await?;
     if super::replication::logical_server(unit).is_some() {
         database.create_owner().await?;
         database.make_audit_unlogged().await?;
