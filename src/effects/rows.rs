@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use jiff::civil::Date;
 use serde_json::Value;
 
-use super::formats::parse_exactly;
+use super::formats::{has_too_many_values, parse_exactly};
 use crate::checks::state::StateSpec;
 use crate::evidence::event::table::Row;
 use crate::evidence::secrets::{keep_distinct, redact, redact_stored};
@@ -46,9 +46,30 @@ fn add_leaves(path: String, document: Value, leaves: &mut Vec<(String, String)>)
     }
 }
 
-/// `None` unless the text is a JSON object or array.
+/// Whether the leaves of a document fit into `budget`, which is reduced by them. Each leaf repeats
+/// the names above it, so a long path counts as several.
+pub(super) fn spend_leaves(document: &Value, path_bytes: usize, budget: &mut usize) -> bool {
+    if let Some(embedded) = document.as_str().and_then(parse_document) {
+        return spend_leaves(&embedded, path_bytes, budget);
+    }
+    match document {
+        Value::Object(fields) if !fields.is_empty() => {
+            fields.iter().all(|(name, field)| spend_leaves(field, path_bytes + name.len(), budget))
+        }
+        Value::Array(items) if !items.is_empty() => {
+            items.iter().all(|item| spend_leaves(item, path_bytes, budget))
+        }
+        _ => {
+            let remaining = budget.checked_sub(1 + path_bytes / MAX_VALUE_CHARS);
+            *budget = remaining.unwrap_or(0);
+            remaining.is_some()
+        }
+    }
+}
+
+/// `None` unless the text is a JSON object or array that is small enough to be split.
 fn parse_document(text: &str) -> Option<Value> {
-    if !text.trim_start().starts_with(['{', '[']) {
+    if !text.trim_start().starts_with(['{', '[']) || has_too_many_values(text) {
         return None;
     }
     parse_exactly(text.as_bytes())

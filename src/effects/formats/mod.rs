@@ -1,6 +1,7 @@
 //! Reads the formats that messages and HTTP bodies have in common. Content that is not split into
 //! fields is one value, so a single generated id in it would hide all the rest from the comparison.
 
+mod size;
 #[cfg(test)]
 mod tests;
 mod xml;
@@ -10,6 +11,7 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
+pub(super) use self::size::{MAX_VALUES, has_too_many_values};
 pub(super) use self::xml::parse_xml;
 use crate::brokers::schemas::quote_long_numbers;
 use crate::wire::compression::{Codec, decompress};
@@ -39,6 +41,9 @@ pub(super) fn to_document(bytes: &[u8]) -> Value {
 
 /// A JSON object or array. Several of them in a row, as in NDJSON, become an array.
 pub(super) fn parse_json(text: &str) -> Option<Value> {
+    if has_too_many_values(text) {
+        return None;
+    }
     let text = quote_long_numbers(without_bom(text));
     let mut documents = Vec::new();
     for parsed in serde_json::Deserializer::from_str(&text).into_iter::<Value>() {

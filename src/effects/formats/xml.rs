@@ -17,6 +17,9 @@ const ROOT_FIELD: &str = "$root";
 
 /// `None` unless the text is one well-formed document.
 pub(in crate::effects) fn parse_xml(text: &str) -> Option<Value> {
+    if super::has_too_many_values(text) {
+        return None;
+    }
     let mut reader = Reader::from_str(without_bom(text));
     reader.config_mut().expand_empty_elements = true;
     let mut document = None;

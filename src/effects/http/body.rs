@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 use super::query::{SIGNED_FIELD, is_plain_name, parse_form, remove_signature};
 use crate::effects::formats::{
-    decompressed, group_by_name, parse_json, parse_xml, to_document, to_text,
+    decompressed, group_by_name, has_too_many_values, parse_json, parse_xml, to_document, to_text,
 };
 
 /// Marks an S3 upload in the `aws-chunked` encoding.
@@ -26,7 +26,8 @@ pub(super) enum Body {
 }
 
 impl Body {
-    pub fn of(request: &Request<Bytes>) -> Self {
+    /// `None` if it has too many values.
+    pub fn of(request: &Request<Bytes>) -> Option<Self> {
         let headers = request.headers();
         let content_type = headers.get(CONTENT_TYPE).and_then(|value| value.to_str().ok());
         let content_type = content_type.unwrap_or_default();
@@ -34,19 +35,22 @@ impl Body {
         let joined = headers.get(DECODED_LENGTH).and_then(|_| join_aws_chunks(sent));
         let bytes = decompressed(joined.as_deref().unwrap_or(sent));
         if let Some(parts) = parse_multipart(content_type, &bytes) {
-            return Self::Multipart(parts);
+            return Some(Self::Multipart(parts));
         }
         let text = to_text(&bytes);
+        if has_too_many_values(&text) {
+            return None;
+        }
         // Some clients label every body as a form, so JSON comes first.
         if let Some(document) = parse_json(&text) {
-            return Self::Readable(document);
+            return Some(Self::Readable(document));
         }
         if content_type.starts_with("application/x-www-form-urlencoded")
             && let Some(fields) = parse_form(&text)
         {
-            return Self::Readable(Value::Object(fields));
+            return Some(Self::Readable(Value::Object(fields)));
         }
-        Self::Concealed(parse_xml(&text).unwrap_or(Value::String(text)))
+        Some(Self::Concealed(parse_xml(&text).unwrap_or(Value::String(text))))
     }
 
     /// All fields. `conceal` gets each document that may not be shown.
@@ -150,7 +154,7 @@ mod tests {
 
     fn read(header: &str, value: &str, bytes: &[u8]) -> Value {
         let request = Request::builder().header(header, value).body(Bytes::copy_from_slice(bytes));
-        Body::of(&request.expect("a request")).document(&mut |_| {})
+        Body::of(&request.expect("a request")).expect("a small body").document(&mut |_| {})
     }
 
     fn related(content: &[u8]) -> Vec<u8> {

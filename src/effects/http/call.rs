@@ -11,6 +11,7 @@ use tokio::sync::oneshot;
 use super::content::Content;
 use super::server::{Exchange, FullResponse};
 use super::{Endpoint, Handled, MAX_BODY_BYTES, Semantics, error_response, is_on_route, route};
+use crate::effects::formats::MAX_VALUES;
 use crate::env::EnvError;
 use crate::evidence::Recorder;
 use crate::evidence::event::http::HttpCall;
@@ -48,7 +49,9 @@ impl Call {
         };
         let request = Request::from_parts(head, body);
         let semantics = endpoint.semantics_of(&request);
-        let content = Content::of(&request, &endpoint);
+        let content = Content::of(&request, &endpoint).ok_or_else(|| {
+            endpoint.error(format!("a request has more than {MAX_VALUES} values: send fewer items"))
+        })?;
         endpoint.note_call(semantics);
         let (process, recorder) = (None, None);
         Ok(Some(Self { endpoint, process, recorder, request, content, semantics, responder }))

@@ -17,8 +17,8 @@ use serde_json::{Value, json};
 use super::Endpoint;
 use super::body::Body;
 use super::query::{Query, SIGNED_FIELD};
-use crate::effects::formats::parse_json;
-use crate::effects::rows::{from_fields, is_near_time};
+use crate::effects::formats::{MAX_VALUES, parse_json};
+use crate::effects::rows::{from_fields, is_near_time, spend_leaves};
 use crate::evidence::event::table::{EVENT_COLUMN, Row};
 use crate::evidence::secrets::{is_generated, keep_distinct};
 use crate::suite::endpoint::HEADER_PREFIX;
@@ -40,15 +40,16 @@ pub(super) struct Content {
 }
 
 impl Content {
-    pub fn of(request: &Request<Bytes>, endpoint: &Endpoint) -> Self {
+    /// `None` if its rows would have more than [`MAX_VALUES`] values.
+    pub fn of(request: &Request<Bytes>, endpoint: &Endpoint) -> Option<Self> {
         let url = request.uri().to_string();
         let (base_url, query_text) = url.split_once('?').unwrap_or((url.as_str(), ""));
         let query = Query::parse(query_text);
         let identifying =
             query.text_of(|name| !endpoint.ignores_parameter(&format!("query.{name}")));
         let resource = format!("{base_url}?{identifying}");
-        let body = Body::of(request);
-        let mut rows = to_rows(request, &query, &body, endpoint);
+        let body = Body::of(request)?;
+        let mut rows = to_rows(request, &query, &body, endpoint)?;
         if rows.iter().all(|row| row.events.is_empty()) {
             add_header_events(request, endpoint, &mut rows);
         }
@@ -62,7 +63,7 @@ impl Content {
         let mut hasher = DefaultHasher::new();
         resource.hash(&mut hasher);
         sent_body.hash(&mut hasher);
-        Self { rows, events, idempotency_key, resource, fingerprint: hasher.finish() }
+        Some(Self { rows, events, idempotency_key, resource, fingerprint: hasher.finish() })
     }
 }
 
@@ -71,7 +72,7 @@ fn to_rows(
     query: &Query<'_>,
     body: &Body,
     endpoint: &Endpoint,
-) -> Vec<Row> {
+) -> Option<Vec<Row>> {
     // Those that `from_fields` cannot find, because their ids are replaced or redacted first.
     let mut events = BTreeSet::new();
     let path = percent_decode_str(request.uri().path()).decode_utf8_lossy();
@@ -93,16 +94,21 @@ fn to_rows(
         Value::Array(items) if !items.is_empty() => items,
         document => vec![document],
     };
+    let shared_values = fields.iter().filter(|(_, value)| !value.is_null()).count();
+    let mut budget = MAX_VALUES.checked_sub(documents.len() * shared_values)?;
     let mut rows = Vec::new();
     for mut document in documents {
         let mut row_events = events.clone();
         for_each_leaf(&mut document, &mut |leaf| make_comparable(leaf, endpoint, &mut row_events));
+        if !spend_leaves(&document, 0, &mut budget) {
+            return None;
+        }
         let body_field = (String::from("body"), document);
         let mut row = from_fields(&endpoint.check, fields.iter().cloned().chain([body_field]));
         row.events.extend(row_events);
         rows.push(row);
     }
-    rows
+    Some(rows)
 }
 
 fn for_each_leaf(value: &mut Value, visit: &mut dyn FnMut(&mut Value)) {

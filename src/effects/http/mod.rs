@@ -35,6 +35,8 @@ use crate::suite::endpoint::{EndpointSpec, route_matches};
 const MAX_BODY_BYTES: usize = 16 << 20;
 /// A larger table is recorded without its rows.
 const MAX_ROWS: usize = 100_000;
+/// Bounds the memory of a table with few, but very wide rows.
+const MAX_STORED_VALUES: usize = 1_000_000;
 const DEFAULT_BODY: &str = r#"{"id":"{id}","status":"ok"}"#;
 /// The digits at the end of a generated id, which number the ids of an endpoint.
 const ID_DIGITS: usize = 12;
@@ -82,6 +84,7 @@ struct State {
     has_reads: bool,
     has_writes: bool,
     effects: u64,
+    stored_values: usize,
     appended: Vec<Row>,
     /// The last PUT or DELETE, by resource.
     resources: BTreeMap<String, Vec<Row>>,
@@ -204,7 +207,7 @@ impl Endpoint {
             })?,
             (None, None) => self.respond(call, 200, DEFAULT_BODY),
         };
-        let is_effect = is_accepted(response.status()) && self.store(call);
+        let is_effect = is_accepted(response.status()) && self.store(call)?;
         Ok(Handled { response, is_effect, changes_body: false })
     }
 
@@ -248,25 +251,34 @@ impl Endpoint {
     }
 
     /// Returns whether the call has changed the table.
-    fn store(&self, call: &Call) -> bool {
+    fn store(&self, call: &Call) -> Result<bool, EnvError> {
         let writer = call.process.as_ref().map(ToString::to_string);
         let with_writer = |row: &Row| Row { writer: writer.clone(), ..row.clone() };
         let rows: Vec<Row> = call.content.rows.iter().map(with_writer).collect();
         let mut state = self.lock();
         match call.semantics {
-            Semantics::Read => return false,
+            Semantics::Read => return Ok(false),
             Semantics::Append if state.appended.len() > MAX_ROWS => {}
-            Semantics::Append => state.appended.extend(rows),
+            Semantics::Append => {
+                state.stored_values += count_values(&rows);
+                state.appended.extend(rows);
+            }
             Semantics::Replace => {
                 let stored = state.resources.entry(call.content.resource.clone()).or_default();
                 if self.resource_state(stored) == self.resource_state(&rows) {
-                    return false;
+                    return Ok(false);
                 }
-                *stored = rows;
+                let added = count_values(&rows);
+                let replaced = std::mem::replace(stored, rows);
+                state.stored_values = state.stored_values + added - count_values(&replaced);
             }
         }
+        if state.stored_values > MAX_STORED_VALUES {
+            let problem = format!("its effects have more than {MAX_STORED_VALUES} values");
+            return Err(self.error(format!("{problem}: use fewer events or smaller bodies")));
+        }
         state.effects += 1;
-        true
+        Ok(true)
     }
 
     /// `None` if the service only reads from this endpoint. One that was never called has an empty
@@ -285,6 +297,10 @@ impl Endpoint {
             ..empty_table(self.name())
         })
     }
+}
+
+fn count_values(rows: &[Row]) -> usize {
+    rows.iter().map(|row| row.values.len()).sum()
 }
 
 fn is_on_route(request: &Request<Bytes>, route: &str) -> bool {

@@ -88,11 +88,11 @@ pub(super) fn parse_form(text: &str) -> Option<Map<String, Value>> {
     let mut fields = Map::new();
     for pair in text.split('&') {
         let (name, value) = parse_pair(pair)?;
-        let joined = match fields.get(&name).and_then(Value::as_str) {
-            Some(earlier) => format!("{earlier},{value}"),
-            None => value,
-        };
-        fields.insert(name, Value::from(joined));
+        if let Some(Value::String(earlier)) = fields.get_mut(&name) {
+            earlier.extend([",", value.as_str()]);
+        } else {
+            fields.insert(name, Value::from(value));
+        }
     }
     Some(fields)
 }

@@ -269,3 +269,16 @@ async fn a_repeated_key_changes_the_body_only_with_other_content() {
     }
     assert_eq!(rows(&endpoint).len(), 2);
 }
+
+#[tokio::test]
+async fn a_request_with_too_many_values_is_refused_however_they_arise() {
+    let endpoint = start(json!({"name": "pay"})).await;
+    let zeros = |count: usize| format!("[{}0]", "0,".repeat(count - 1));
+    let long_name = format!(r#"{{"{}": {}}}"#, "n".repeat(120_000), zeros(1000));
+    let embedded = json!({"a": zeros(130_000), "b": zeros(130_000)}).to_string();
+    for body in [zeros(300_000), zeros(130_000), long_name, embedded] {
+        assert_eq!(send(&endpoint, "POST /items", "", &body).await.0, "");
+    }
+    assert_eq!(send(&endpoint, "POST /items", "", &zeros(100)).await.0, "200");
+    assert_eq!(rows(&endpoint).len(), 100);
+}
