@@ -86,6 +86,8 @@ impl Subject for Service<'_> {
         if !is_needed || !context.progress().supervisor.begin_audit() {
             return Ok(());
         }
+        // Loading a large seed may have taken most of the time.
+        context.deadline.note_progress();
         // With a backlog there is no pause between start-up and the first event.
         let has_backlog = context.progress().confirmed_events() > 0
             && !context.unit.workers.values().any(|spec| spec.role == Role::Redriver);
