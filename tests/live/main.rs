@@ -22,6 +22,7 @@ mod fix_loop;
 mod head_start;
 mod http;
 mod inputs;
+mod large_state;
 mod probes;
 mod project_postgres;
 mod scenarios;

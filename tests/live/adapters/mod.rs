@@ -12,6 +12,7 @@ pub mod database;
 mod kafka;
 mod migrations;
 mod pulsar;
+mod seeds;
 mod topics;
 mod worker_schema;
 
