@@ -2,6 +2,7 @@
 //! with a dissector, error responses and a reader of the server's state.
 #![cfg_attr(not(feature = "servers"), allow(dead_code))]
 
+mod mysql;
 pub(crate) mod opaque;
 #[cfg(feature = "servers")]
 mod server;
@@ -11,7 +12,7 @@ pub(crate) use self::server::{Store, StoreServer};
 use crate::wire::{ConnectionParser, Direction, Dissector};
 
 /// A connection in any other protocol is [`opaque`].
-pub(crate) const PROTOCOLS: &[&dyn StoreProtocol] = &[];
+pub(crate) const PROTOCOLS: &[&dyn StoreProtocol] = &[&mysql::Mysql];
 
 pub(crate) trait StoreProtocol: Sync {
     /// In lower case, such as `mysql`. The names of its traffic captures start with it.

@@ -33,6 +33,12 @@ pub(crate) struct StoreServer {
 /// just before the first `open`, and `start_recording` follows at once if recording has begun.
 #[async_trait]
 pub(crate) trait Store: EffectSource {
+    /// Skips some generated ids, as a rollback can. The second fault-free run does so before it
+    /// records, which shows the columns that have such ids.
+    async fn advance_sequences(&self) -> Result<(), EnvError> {
+        Ok(())
+    }
+
     /// Carries out the part of a connection's start that the proxy cannot just forward, such as a
     /// TLS handshake. No byte has been read yet. Jobs and other servers do not pass here.
     async fn open(&self, client: TcpStream, server: TcpStream) -> io::Result<OpenConnection>;

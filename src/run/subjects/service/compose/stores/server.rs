@@ -88,9 +88,19 @@ impl ProxiedServer {
         let AttachedStore { store, provisioned, recording, .. } = attached;
         provisioned.get_or_init(|| store.provision()).await.clone()?;
         if self.observer.is_recording.load(Ordering::SeqCst) {
-            recording.get_or_init(|| store.start_recording()).await.clone()?;
+            recording.get_or_init(|| self.start_recording(store.as_ref())).await.clone()?;
         }
         Ok(())
+    }
+
+    async fn start_recording(&self, store: &dyn Store) -> Result<(), EnvError> {
+        let is_second_fault_free_run = self.context.upgrade().is_some_and(|context| {
+            context.unit.state_check().is_some_and(|check| check.references.len() == 1)
+        });
+        if is_second_fault_free_run {
+            store.advance_sequences().await?;
+        }
+        store.start_recording().await
     }
 
     fn attach(&self, protocol: Protocol, port: u16) -> io::Result<Arc<AttachedStore>> {

@@ -79,7 +79,10 @@ impl StoreTables<'_> {
                 }
             }
         }
-        Ok(tables)
+        Ok(match self.0.unit.state_check() {
+            Some(check) => check.mark_dead_letter_tables(tables),
+            None => tables,
+        })
     }
 
     /// Makes the unit inconclusive, unless the store has no effects or a probe may read them.

@@ -1,0 +1,176 @@
+//! Starts a connection so that the proxy can read it. If the client asks for TLS, each side gets
+//! its own TLS session, because `caching_sha2_password` works only if both agree on being secure.
+
+use std::io::{Error, Result};
+use std::sync::{Arc, LazyLock};
+
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
+use tokio_rustls::rustls::client::Resumption;
+use tokio_rustls::rustls::client::danger::{
+    HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier,
+};
+use tokio_rustls::rustls::crypto::ring::default_provider;
+use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
+use tokio_rustls::rustls::{
+    self, ClientConfig, DigitallySignedStruct, ServerConfig, SignatureScheme,
+};
+use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
+
+use crate::proxy::transport::OpenConnection;
+use crate::stores::mysql::dissector::MysqlDissector;
+use crate::stores::mysql::login::{Capabilities, Greeting, Login};
+use crate::stores::mysql::packet::{self, HEADER_BYTES};
+use crate::wire::Direction;
+
+type TlsResult<T> = std::result::Result<T, rustls::Error>;
+
+static TLS: LazyLock<TlsResult<(TlsAcceptor, TlsConnector)>> =
+    LazyLock::new(|| Ok((acceptor()?, connector()?)));
+
+pub(super) async fn open(
+    mut client: TcpStream,
+    mut server: TcpStream,
+    mut dissector: MysqlDissector,
+) -> Result<OpenConnection> {
+    let mut greeting = read_packet(&mut server).await?;
+    if let Some(parsed) = Greeting::parse(&greeting) {
+        parsed.withdraw(unsupported_capabilities(&parsed.version), &mut greeting);
+    }
+    dissector.read(Direction::ToWorker, &greeting);
+    client.write_all(&greeting).await?;
+    let login = read_packet(&mut client).await?;
+    server.write_all(&login).await?;
+    if !matches!(Login::parse(&packet::payload(&login)), Some(Login::TlsRequest)) {
+        dissector.read(Direction::ToServer, &login);
+        return Ok(OpenConnection::plain(client, server, Box::new(dissector)));
+    }
+    let (acceptor, connector) = TLS.clone().map_err(Error::other)?;
+    let name = ServerName::from(server.peer_addr()?.ip());
+    let (client, server) =
+        tokio::try_join!(acceptor.accept(client), connector.connect(name, server))?;
+    Ok(OpenConnection {
+        client: Box::new(TlsStream::Server(client)),
+        server: Box::new(TlsStream::Client(server)),
+        dissector: Box::new(dissector),
+    })
+}
+
+/// Many builds of MySQL 5 share no cipher with rustls. Its default authentication needs no TLS.
+fn unsupported_capabilities(version: &str) -> u32 {
+    let is_mysql_5 = version.starts_with("5.") && !version.contains("MariaDB");
+    Capabilities::COMPRESSION | if is_mysql_5 { Capabilities::TLS } else { 0 }
+}
+
+/// Reads no further, because a TLS handshake may follow at once.
+async fn read_packet(stream: &mut TcpStream) -> Result<Vec<u8>> {
+    let mut header = [0; HEADER_BYTES];
+    stream.read_exact(&mut header).await?;
+    let mut frame = header.to_vec();
+    frame.resize(HEADER_BYTES + packet::payload_length(header), 0);
+    stream.read_exact(&mut frame[HEADER_BYTES..]).await?;
+    Ok(frame)
+}
+
+fn acceptor() -> TlsResult<TlsAcceptor> {
+    let identity = rcgen::generate_simple_self_signed([String::from("localhost")])
+        .map_err(|error| rustls::Error::General(error.to_string()))?;
+    let key = PrivateKeyDer::Pkcs8(identity.signing_key.serialize_der().into());
+    let mut config = ServerConfig::builder_with_provider(Arc::new(default_provider()))
+        .with_safe_default_protocol_versions()?
+        .with_no_client_auth()
+        .with_single_cert(vec![identity.cert.der().clone()], key)?;
+    config.send_tls13_tickets = 0;
+    Ok(TlsAcceptor::from(Arc::new(config)))
+}
+
+fn connector() -> TlsResult<TlsConnector> {
+    let mut config = ClientConfig::builder_with_provider(Arc::new(default_provider()))
+        .with_safe_default_protocol_versions()?
+        .dangerous()
+        .with_custom_certificate_verifier(Arc::new(AnyCertificate))
+        .with_no_client_auth();
+    // The servers of successive units have the same address.
+    config.resumption = Resumption::disabled();
+    Ok(TlsConnector::from(Arc::new(config)))
+}
+
+/// The server is a container that the runner has started, and it signs its own certificate.
+#[derive(Debug)]
+struct AnyCertificate;
+
+impl ServerCertVerifier for AnyCertificate {
+    fn verify_server_cert(
+        &self,
+        _certificate: &CertificateDer<'_>,
+        _intermediates: &[CertificateDer<'_>],
+        _name: &ServerName<'_>,
+        _ocsp_response: &[u8],
+        _now: UnixTime,
+    ) -> TlsResult<ServerCertVerified> {
+        Ok(ServerCertVerified::assertion())
+    }
+
+    fn verify_tls12_signature(
+        &self,
+        _message: &[u8],
+        _certificate: &CertificateDer<'_>,
+        _signature: &DigitallySignedStruct,
+    ) -> TlsResult<HandshakeSignatureValid> {
+        Ok(HandshakeSignatureValid::assertion())
+    }
+
+    fn verify_tls13_signature(
+        &self,
+        _message: &[u8],
+        _certificate: &CertificateDer<'_>,
+        _signature: &DigitallySignedStruct,
+    ) -> TlsResult<HandshakeSignatureValid> {
+        Ok(HandshakeSignatureValid::assertion())
+    }
+
+    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+        default_provider().signature_verification_algorithms.supported_schemes()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::net::TcpListener;
+
+    use super::*;
+
+    async fn socket_pair() -> Result<(TcpStream, TcpStream)> {
+        let listener = TcpListener::bind("127.0.0.1:0").await?;
+        let near = TcpStream::connect(listener.local_addr()?).await?;
+        Ok((near, listener.accept().await?.0))
+    }
+
+    #[tokio::test]
+    async fn the_proxy_reads_inside_tls_and_offers_no_compression() -> Result<()> {
+        let (mut client, from_client) = socket_pair().await?;
+        let (to_server, mut server) = socket_pair().await?;
+        let (acceptor, connector) = TLS.clone().map_err(Error::other)?;
+        let client_side = async {
+            let greeting = Greeting::parse(&read_packet(&mut client).await?).expect("a greeting");
+            assert_eq!(greeting.capabilities.0, !Capabilities::COMPRESSION);
+            let request = [&Capabilities::TLS.to_le_bytes()[..], &[0; 28]].concat();
+            client.write_all(&packet::encode(1, &request)).await?;
+            connector.connect(ServerName::from(client.peer_addr()?.ip()), client).await
+        };
+        let server_side = async {
+            let greeting = [&b"\x0a9.6.0\0"[..], &[0xff; 20]].concat();
+            server.write_all(&packet::encode(0, &greeting)).await?;
+            read_packet(&mut server).await?;
+            acceptor.accept(server).await
+        };
+        let proxy = open(from_client, to_server, MysqlDissector::default());
+        let (mut client, mut server, mut opened) =
+            tokio::try_join!(client_side, server_side, proxy)?;
+        client.write_u8(1).await?;
+        server.write_u8(2).await?;
+        tokio::try_join!(client.flush(), server.flush())?;
+        assert_eq!([opened.client.read_u8().await?, opened.server.read_u8().await?], [1, 2]);
+        Ok(())
+    }
+}
