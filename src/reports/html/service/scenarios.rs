@@ -17,6 +17,7 @@ impl Page<'_> {
     pub(super) fn scenarios(&self, used_bytes: usize) -> Markup {
         let is_example = |scenario: &Scenario| {
             self.result.findings.iter().any(|finding| finding.example.scenario == *scenario)
+                || self.result.risks.iter().any(|risk| risk.is_denied && risk.scenario == *scenario)
         };
         let pairs = self.result.scenarios.iter().zip(&self.report.cells);
         let mut scenarios = Vec::from_iter(pairs.enumerate());
@@ -30,7 +31,9 @@ impl Page<'_> {
                 details.cell open[is_example(scenario)] {
                     summary {
                         (self.badge(scenario)) " " h3 { (escape_short(&scenario.name)) } " "
-                        span.soft { (escape_short(&scenario.title)) }
+                        @if scenario.title != scenario.name {
+                            span.soft { (escape_short(&scenario.title)) }
+                        }
                     }
                     div id={ "c" (index) } {
                         @if bytes_left.is_some() { (content) } @else {
