@@ -161,7 +161,7 @@ pub enum Event {
     /// A process of an API listens on its port, and has answered its start requests.
     Serving { process: Process },
     /// The runner sent an event to an API.
-    Requested(request::SentRequest),
+    RequestSent(request::SentRequest),
     /// A fault had sent these events to the service's DLQ, and they were published again.
     Redriven { events: Vec<String> },
     /// The final contents of one of a service's tables or output topics.

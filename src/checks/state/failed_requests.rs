@@ -48,7 +48,7 @@ pub(crate) struct Outcome<'a> {
 
 pub(crate) fn sent_requests(history: &History) -> impl Iterator<Item = &SentRequest> {
     history.global_events().filter_map(|event| match event {
-        Event::Requested(request) => Some(request),
+        Event::RequestSent(request) => Some(request),
         _ => None,
     })
 }

@@ -17,7 +17,7 @@ const ALL: [u32; 4] = [1, 2, 4, 8];
 
 fn attempt(ordinal: u32, status: Option<u16>) -> Event {
     let process = Process { worker: String::from("api"), incarnation: 1 };
-    Event::Requested(SentRequest { event: event_id(ordinal), process, sent_us: 0, status })
+    Event::RequestSent(SentRequest { event: event_id(ordinal), process, sent_us: 0, status })
 }
 
 /// The messages have only an id that differs between runs.

@@ -165,7 +165,7 @@ async fn attempt(
         None => ids.note_failure(),
     }
     let status = response.map(|response| response.status);
-    context.recorder.record(Event::Requested(SentRequest { event, process, sent_us, status }));
+    context.recorder.record(Event::RequestSent(SentRequest { event, process, sent_us, status }));
     if outcome.is_ok() {
         progress.supervisor.note_progress();
         context.deadline.note_progress();
