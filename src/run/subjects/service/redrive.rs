@@ -38,7 +38,8 @@ pub(super) async fn republish_dead_letters(
     references::wait_for_end(context).await;
     let references = context.fault_free_runs();
     let Some(reference) = references.first() else { return Ok(false) };
-    let tables = effects::snapshot(&context.effect_sources(), check).await?;
+    let mut tables = effects::snapshot(&context.effect_sources(), check).await?;
+    super::api::attribution::add_to_rows(context, &mut tables);
     let events: Vec<String> = diverted_events(tables.iter(), reference).into_iter().collect();
     if events.is_empty() {
         return Ok(false);

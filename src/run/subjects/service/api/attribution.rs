@@ -1,12 +1,14 @@
 //! Assigns statements and rows to their requests, where only an id of the API connects them.
 
 use super::{sender, state_of};
+use crate::brokers::StoredMessage;
 use crate::evidence::History;
 use crate::evidence::event::Process;
 use crate::evidence::event::table::Table;
-use crate::names::event_id::event_id;
+use crate::names::event_id::{event_id, ordinal_of};
 use crate::names::interaction::{Dependency, Interaction, Operation};
 use crate::run::context::UnitContext;
+use crate::wire::generated_ids::json_fields;
 use crate::wire::operation::Side;
 
 /// Completes the `events` of a frame that a service exchanges with a store.
@@ -55,6 +57,18 @@ fn written_event(
         _ => named.iter().all(|other| *other == event),
     };
     is_own.then_some(event)
+}
+
+pub(in crate::run) fn event_of_message(
+    context: &UnitContext,
+    message: &StoredMessage,
+) -> Option<String> {
+    let ids = &context.progress().api.ids;
+    let value = message.value.as_deref().unwrap_or_default();
+    let named = message.event.clone().filter(|event| ordinal_of(event).is_some());
+    named
+        .or_else(|| ids.events_in(value).pop())
+        .or_else(|| ids.event_of_row(None, &json_fields(value)))
 }
 
 /// The values must not be concealed yet.

@@ -192,7 +192,6 @@ impl ComposeUnit {
         Ok(())
     }
 
-    /// Whether other containers can connect to a process.
     pub(in crate::run) fn service_of(&self, program: &ProgramSpec) -> Option<&Service> {
         let name = &program.compose.as_ref()?.service;
         self.stack.services.iter().find(|service| service.name == *name)

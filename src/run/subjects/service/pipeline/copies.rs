@@ -11,6 +11,7 @@ use crate::faults::injection::Injection;
 use crate::names::event_id::{event_id, ordinal_of};
 use crate::names::{BrokerKind, TopicRole};
 use crate::run::context::UnitContext;
+use crate::run::subjects::service::api::attribution::event_of_message;
 use crate::spec::FaultSpec;
 
 /// The copies in each topic, by its name in the settings.
@@ -71,8 +72,10 @@ pub(in crate::run) async fn redrive(
     let mut found = BTreeSet::new();
     for topic in topics {
         let select = |mut log: Vec<StoredMessage>| {
-            log.retain(|message| message.event.as_ref().is_some_and(|id| events.contains(id)));
-            found.extend(log.iter().filter_map(|message| message.event.clone()));
+            log.retain(|message| {
+                event_of_message(context, message).is_some_and(|id| events.contains(&id))
+            });
+            found.extend(log.iter().filter_map(|message| event_of_message(context, message)));
             log
         };
         copy(context, topic, select).await.map_err(|error| EnvError::new("redrive", error))?;
