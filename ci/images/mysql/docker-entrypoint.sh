@@ -14,7 +14,10 @@ value() {
   if [ -n "${!file-}" ]; then cat "${!file}"; else printf %s "${!1-}"; fi
 }
 
-literal() { printf "'%s'" "$(sed "s/[\\\\']/&&/g" <<<"$1")"; }
+literal() {
+  local escaped=${1//\\/\\\\}
+  printf "'%s'" "${escaped//\'/\'\'}"
+}
 
 print_accounts() {
   local root account name="\`${database//\`/\`\`}\`"
