@@ -8,7 +8,7 @@ use super::{EffectSource, messages, rows};
 use crate::brokers::{Broker, BrokerError, StoredMessage, UnitNames, schemas};
 use crate::checks::state::StateSpec;
 use crate::env::EnvError;
-use crate::evidence::event::table::{Row, Table, TableKind};
+use crate::evidence::event::table::{Row, Table, TableKind, topic_label};
 use crate::names::{BrokerKind, Role, TopicRole};
 use crate::plan::Unit;
 use crate::suite::model::Topology;
@@ -112,7 +112,7 @@ impl Topics<'_> {
                     log.remove(index);
                 }
             }
-            let name = format!("topic {topic}");
+            let name = topic_label(topic);
             topics.push((describe(TableKind::Output, name, vec![topic.clone()], &log), log));
         }
         let is_redriven = self.unit.workers.values().any(|spec| spec.role == Role::Redriver);
@@ -129,7 +129,7 @@ impl Topics<'_> {
         }
         for dlq in self.unit.further_dlqs() {
             let log = self.broker.read_messages(&self.as_source(dlq), TopicRole::Source).await?;
-            let name = format!("topic {dlq}");
+            let name = topic_label(dlq);
             topics.push((describe(TableKind::Dlq, name, vec![dlq.clone()], &log), log));
         }
         for ObservedDlq { topic, label, events } in (self.observed_dlqs)() {

@@ -11,9 +11,9 @@ use super::diff::rows;
 use super::{EventAttribution, StateSpec, recorded_tables, version_in};
 use crate::checks::{Examination, FindingResult, format_ids};
 use crate::evidence::History;
-use crate::evidence::event::Event;
 use crate::evidence::event::request::SentRequest;
 use crate::evidence::event::table::{EVENT_COLUMN, Table, TableKind};
+use crate::evidence::event::{Event, Process};
 use crate::evidence::hashing::sha256_of;
 use crate::evidence::source::HistorySource;
 use crate::names::event_id::{event_id, ordinal_of};
@@ -50,6 +50,19 @@ pub(crate) fn sent_requests(history: &History) -> impl Iterator<Item = &SentRequ
     history.global_events().filter_map(|event| match event {
         Event::RequestSent(request) => Some(request),
         _ => None,
+    })
+}
+
+/// The event whose request this process was handling at a time. There is one request at a time.
+pub(crate) fn request_in_flight<'a>(
+    history: &'a History,
+    process: &Process,
+    at_us: u64,
+) -> Option<&'a str> {
+    history.global_records().find_map(|record| {
+        let Event::RequestSent(request) = &record.event else { return None };
+        let is_open = (request.sent_us..=record.at_us).contains(&at_us);
+        (is_open && request.process == *process).then_some(request.event.as_str())
     })
 }
 

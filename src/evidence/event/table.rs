@@ -95,6 +95,11 @@ pub(crate) struct Row {
     pub(crate) writer: Option<String>,
 }
 
+/// The name of the table that has the messages of a topic.
+pub(crate) fn topic_label(topic: &str) -> String {
+    format!("topic {topic}")
+}
+
 impl Table {
     /// Every row that a history stores, including those that were removed from the seed.
     pub(crate) fn stored_rows_mut(&mut self) -> impl Iterator<Item = &mut Row> {

@@ -3,7 +3,8 @@
 mod evidence;
 
 pub(crate) use self::evidence::stall_lines;
-use crate::verdict::diagnosis::{CauseKind, Diagnosis, Symptom};
+use crate::checks::format_ids;
+use crate::verdict::diagnosis::{Blame, BlameReason, CauseKind, Diagnosis, Symptom};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Advice {
@@ -13,7 +14,24 @@ pub(crate) struct Advice {
     pub(crate) fix: String,
 }
 
-pub(crate) fn headline(diagnosis: &Diagnosis) -> &'static str {
+pub(crate) fn headline(diagnosis: &Diagnosis) -> String {
+    let symptom = describe_symptom(diagnosis);
+    match diagnosis.service() {
+        Some(service) => format!("in {service}, {symptom}"),
+        None => symptom.to_owned(),
+    }
+}
+
+pub(crate) fn describe_blame(Blame { service, reason }: &Blame) -> String {
+    match reason {
+        BlameReason::FirstDifference(targets) => {
+            format!("{service}: the difference begins with its writes to {}", format_ids(targets))
+        }
+        BlameReason::Backlog(topic) => format!("{service}: it leaves a backlog in {topic}"),
+    }
+}
+
+fn describe_symptom(diagnosis: &Diagnosis) -> &'static str {
     let kind = diagnosis.cause.as_ref().map(|cause| cause.kind);
     let is_repeated = kind.is_some_and(|kind| kind != CauseKind::OldEventApplied);
     match diagnosis.symptom {
@@ -46,6 +64,9 @@ fn sentences(kind: CauseKind) -> Sentences {
         CauseKind::AckBeforeWork => ACK_BEFORE_WORK,
         CauseKind::SplitCommit => SPLIT_COMMIT,
         CauseKind::DualWrite => DUAL_WRITE,
+        CauseKind::DualWriteInApi => DUAL_WRITE_IN_API,
+        CauseKind::SplitRequest => SPLIT_REQUEST,
+        CauseKind::ResponseBeforeWork => RESPONSE_BEFORE_WORK,
         CauseKind::MarkedBeforeWork => MARKED_BEFORE_WORK,
         CauseKind::SkippedOnRedelivery => SKIPPED_ON_REDELIVERY,
         CauseKind::AckAfterError => ACK_AFTER_ERROR,
@@ -84,7 +105,7 @@ const SPLIT_COMMIT: Sentences = Sentences {
     cause: "The event's writes are split over several transactions, and a retry skips the rest \
         once the first is committed.",
     fix: "Record the event id and make all of its writes in one transaction, with one commit at \
-        the end.",
+        the end. Without transactions, use one script or one conditional update.",
 };
 
 const DUAL_WRITE: Sentences = Sentences {
@@ -92,6 +113,24 @@ const DUAL_WRITE: Sentences = Sentences {
         outside the database.",
     fix: "Write an outbox row in the same transaction, and send it from there. Or repeat the other \
         effect for a duplicate too, with the event id as its idempotency key.",
+};
+
+const DUAL_WRITE_IN_API: Sentences = Sentences {
+    cause: "A dual write: the API commits to its database and sends the event separately, so a \
+        failure between the two leaves only one.",
+    fix: "Write an outbox row in the request's transaction, and let a relay send it from there.",
+};
+
+const SPLIT_REQUEST: Sentences = Sentences {
+    cause: "Only some of the request's writes are committed.",
+    fix: "Make all writes of a request, including its outbox row, in one transaction of one store. \
+        Roll it back after any error.",
+};
+
+const RESPONSE_BEFORE_WORK: Sentences = Sentences {
+    cause: "The API responds with success although the request's work has not succeeded.",
+    fix: "Wait for the commit or the broker's confirmation before you respond, and return an error \
+        if it fails.",
 };
 
 const MARKED_BEFORE_WORK: Sentences = Sentences {

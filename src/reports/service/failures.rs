@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 
 use super::ServiceRun;
-use super::diagnoses::{advice, headline};
+use super::diagnoses::{advice, describe_blame, headline};
 use super::evidence::ScenarioEvidence;
-use super::result::{CauseAndFix, Failure, ServiceFinding};
+use super::result::{AtFault, CauseAndFix, Failure, ServiceFinding};
 use super::risks::fails_only_by_risks;
 use super::rows::diff_lines;
 use crate::checks::format_ids;
@@ -70,7 +70,11 @@ impl ServiceRun<'_> {
         let timeline = simplest.scenario.timeline.as_ref();
         Some(ServiceFinding {
             symptom: diagnosis.symptom,
-            headline: headline(diagnosis).to_owned(),
+            headline: headline(diagnosis),
+            at_fault: diagnosis.blame.as_ref().map(|blame| AtFault {
+                service: blame.service.clone(),
+                description: describe_blame(blame),
+            }),
             cause,
             hints: hints.into_iter().flatten().collect(),
             example: self.failure(simplest),

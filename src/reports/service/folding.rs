@@ -15,8 +15,9 @@ use crate::verdict::diagnosis::{CauseKind, Symptom, changed_tables};
 impl ScenarioEvidence<'_> {
     /// A problem of the environment or the evidence is never put down to the service.
     pub(super) fn is_explained_by(&self, failed: &ScenarioEvidence<'_>) -> bool {
-        let has_same_cause =
-            self.cause_kind().is_some() && self.cause_kind() == failed.cause_kind();
+        let has_same_cause = self.cause_kind().is_some()
+            && self.cause_kind() == failed.cause_kind()
+            && self.service() == failed.service();
         match self.cell.cause {
             Some(Cause::FaultNotLanded) => {
                 let acknowledges_early = failed.cause_kind() == Some(CauseKind::AckBeforeWork);
@@ -26,6 +27,10 @@ impl ScenarioEvidence<'_> {
             Some(Cause::NothingExamined) => self.has_the_stale_tables_of(failed),
             _ => false,
         }
+    }
+
+    fn service(&self) -> Option<&str> {
+        self.diagnosis.as_ref()?.service()
     }
 
     fn cause_kind(&self) -> Option<CauseKind> {

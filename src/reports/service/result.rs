@@ -56,6 +56,9 @@ pub(crate) struct ServiceFinding {
     pub symptom: Symptom,
     /// Such as `events are lost`.
     pub headline: String,
+    /// Set in a pipeline, if the history shows it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub at_fault: Option<AtFault>,
     /// `None` if the history shows no cause.
     pub cause: Option<CauseAndFix>,
     /// Options that may apply, if the service is right.
@@ -67,6 +70,13 @@ pub(crate) struct ServiceFinding {
     pub also_in: Vec<Failure>,
     /// Inconclusive scenarios that this bug explains. They keep their outcome.
     pub explains: Vec<Scenario>,
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize)]
+pub(crate) struct AtFault {
+    /// The name of its worker.
+    pub service: String,
+    pub description: String,
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize)]

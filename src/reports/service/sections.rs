@@ -133,6 +133,9 @@ impl ServiceResult {
             let text = format!("{} (inconclusive)", scenario_names(&finding.explains));
             section.limited_text("Explains", &text, MAX_LIST_LINES);
         }
+        if let Some(at_fault) = &finding.at_fault {
+            section.text("At fault", &at_fault.description);
+        }
         if let Some(cause) = &finding.cause {
             section.text("Likely cause", &cause.description);
             section.text("Evidence", &cause.evidence);

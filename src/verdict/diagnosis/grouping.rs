@@ -24,6 +24,9 @@ pub(crate) fn group(diagnoses: &[&Diagnosis]) -> Vec<Vec<usize>> {
 }
 
 fn explains(first: &Diagnosis, other: &Diagnosis) -> bool {
+    if first.service() != other.service() {
+        return false;
+    }
     match (&first.cause, &other.cause) {
         (Some(cause), Some(other_cause)) => cause.kind.explains(other_cause.kind),
         (None, None) => first.symptom.resembles(other.symptom),

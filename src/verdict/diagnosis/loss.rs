@@ -200,6 +200,13 @@ impl<'a> Attempt<'a> {
         if !asks_store || retry.any(|step| step.has_effect()) || !self.is_responsible() {
             return None;
         }
+        // In a store with an unknown protocol, every request may be a commit.
+        let shows_commits = case.usual.iter().any(|step| step.operation == Commit);
+        if case.has_target(TableKind::Probe) && !shows_commits {
+            let was_begun = case.steps.iter().any(|one| one.is(Write) && one.first_us <= retry_us);
+            let has_finished = case.trace.exit(self.process).is_none();
+            return (was_begun && has_finished).then_some(CauseKind::SplitCommit);
+        }
         // Without faults too, it must be committed apart from the missing work.
         let is_separate = |name: &str| {
             case.usual.iter().any(|step| step.changes_target(name) && !case.changes_a_target(step))

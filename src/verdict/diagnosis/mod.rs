@@ -7,6 +7,7 @@ mod grouping;
 mod hints;
 mod injections;
 mod loss;
+mod pipeline;
 mod repetition;
 mod stall;
 mod step;
@@ -22,6 +23,8 @@ use self::case::Case;
 pub(crate) use self::cause::{CauseKind, LikelyCause};
 pub(crate) use self::grouping::group;
 pub(crate) use self::hints::{dead_letter_table, ignore_selectors};
+use self::pipeline::Pipeline;
+pub(crate) use self::pipeline::{Blame, BlameReason};
 pub(crate) use self::stall::Stall;
 pub(crate) use self::step::{Status, Step};
 pub(crate) use self::symptom::{Symptom, changed_tables};
@@ -40,17 +43,24 @@ pub(crate) struct Diagnosis {
     pub(crate) symptom: Symptom,
     pub(crate) cause: Option<LikelyCause>,
     pub(crate) stall: Option<Stall>,
+    /// Set in a pipeline, if the history shows which service is at fault.
+    pub(crate) blame: Option<Blame>,
     /// The number of faults, and then of changed rows.
     complexity: (usize, usize),
 }
 
 impl Diagnosis {
+    pub(crate) fn service(&self) -> Option<&str> {
+        self.blame.as_ref().map(|blame| blame.service.as_str())
+    }
+
     pub(crate) fn without_history(cell: &CellReport, tables: &[TableChanges]) -> Self {
         let changed_rows = tables.iter().map(|table| table.rows.len()).sum();
         Self {
             symptom: Symptom::of_cell(cell, tables),
             cause: None,
             stall: None,
+            blame: None,
             complexity: (cell.faults.len(), changed_rows),
         }
     }
@@ -77,10 +87,25 @@ pub(crate) fn diagnose(
     let services: Vec<&str> = services.map(|(name, _)| name.as_str()).collect();
     let trace = Trace::new(&history, &services, &unit.faults);
     if diagnosis.symptom == Symptom::Stuck {
+        diagnosis.blame = Blame::for_stall(&history).filter(|_| unit.is_pipeline());
+        let own_trace = diagnosis.service().map(|service| trace.restricted_to(&[service]));
+        let trace = own_trace.unwrap_or(trace);
         let stall = Stall::find(&trace, &cell.findings);
         diagnosis.cause = stall.cause(&trace);
         diagnosis.stall = Some(stall);
         return diagnosis;
+    }
+    if unit.is_pipeline() || unit.takes_requests() {
+        let references = super::state::references(unit, &history, source);
+        let Some([reference, _]) = references.filter(|_| diagnosis.symptom.is_about_rows()) else {
+            return diagnosis;
+        };
+        let fault_free = &Trace::new(&reference, &services, &[]);
+        let faults = &unit.faults;
+        let pipeline = Pipeline { services: &services, faults, trace: &trace, fault_free, tables };
+        let Some((blame, symptom, cause)) = pipeline.diagnose() else { return diagnosis };
+        let blame = unit.is_pipeline().then_some(blame);
+        return Diagnosis { symptom, cause, blame, ..diagnosis };
     }
     let reference_id = unit.state_check().and_then(|check| check.references.first());
     let reference = reference_id.and_then(|id| source.load_whole(id)?.ok());

@@ -54,17 +54,8 @@ fn unobserved_repetition(case: &Case<'_>) -> Option<LikelyCause> {
 
 /// The event came again after a newer one of its key, and a row has its value instead of a sum.
 pub(super) fn old_event(case: &Case<'_>) -> Option<LikelyCause> {
-    let planned = case.trace.planned(case.event)?;
     let deliveries = case.deliveries();
     let [_, .., redelivery] = deliveries.as_slice() else { return None };
-    let has_old_value = case.rows.iter().any(|row| {
-        let RowChange::Value { key, expected, actual, .. } = row else { return false };
-        let is_word = |value: &str| value.chars().all(|one| one.is_alphabetic() || one == '_');
-        let is_replaced = is_word(actual) && is_word(expected) && !actual.contains(expected);
-        let is_amount = planned.amount.is_some_and(|amount| *actual == amount.to_string());
-        let is_own_row = key.split(", ").any(|part| part == planned.key);
-        actual == case.event || is_own_row && (is_amount || is_replaced)
-    });
     let last_effect = case.steps.iter().rfind(|step| case.changes_a_target(step));
     let newer = case.steps_of_key().filter(|step| is_newer(&step.event, case.event));
     let newest = match last_effect {
@@ -72,7 +63,29 @@ pub(super) fn old_event(case: &Case<'_>) -> Option<LikelyCause> {
         None => newer.filter(|step| step.is(Operation::Deliver)).last()?,
     };
     let is_last = newest.first_us <= last_effect.unwrap_or(redelivery).first_us;
-    (has_old_value && is_last).then(|| case.cause(CauseKind::OldEventApplied).related_to(newest))
+    (has_old_value(case) && is_last)
+        .then(|| case.cause(CauseKind::OldEventApplied).related_to(newest))
+}
+
+/// Whether a row has the event's own value, or that of a snapshot which ends with the event.
+pub(super) fn has_old_value(case: &Case<'_>) -> bool {
+    let Some(planned) = case.trace.planned(case.event) else { return false };
+    let mut so_far = Vec::from_iter(case.trace.history.planned_events());
+    so_far.retain(|other| other.key == planned.key && !is_newer(&other.event, case.event));
+    let sum: i128 = so_far.iter().filter_map(|other| other.amount).map(i128::from).sum();
+    let version = so_far.len() as i128;
+    case.rows.iter().any(|row| {
+        let RowChange::Value { key, expected, actual, .. } = row else { return false };
+        let is_word = |value: &str| value.chars().all(|one| one.is_alphabetic() || one == '_');
+        let is_replaced = is_word(actual) && is_word(expected) && !actual.contains(expected);
+        let is_amount = planned.amount.is_some_and(|amount| *actual == amount.to_string());
+        let is_snapshot = match (actual.parse::<i128>(), expected.parse::<i128>()) {
+            (Ok(actual), Ok(expected)) => actual < expected && [sum, version].contains(&actual),
+            _ => false,
+        };
+        let is_own_row = key.split([',', ' ', ':']).any(|part| part == planned.key);
+        actual == case.event || is_own_row && (is_amount || is_replaced || is_snapshot)
+    })
 }
 
 /// Each process had begun before either committed.

@@ -1,6 +1,6 @@
 //! Diagnoses of short histories. The affected event is e-0002.
 
-mod notation;
+pub(super) mod notation;
 
 use std::cmp::Ordering;
 
@@ -14,7 +14,7 @@ const EVENT: &str = "e-0002";
 const ONE_COMMIT: &str = "a write 2, a commit 2 payments, a ack 2";
 
 /// A table in which the row of the event occurs `actual` times instead of once.
-fn copies(kind: TableKind, name: &str, actual: usize) -> TableChanges {
+pub(super) fn copies(kind: TableKind, name: &str, actual: usize) -> TableChanges {
     let events = BTreeSet::from([EVENT.to_owned()]);
     let row =
         RowChange::Count { fields: Vec::new(), events, expected: 1, actual, differing: Vec::new() };
@@ -28,11 +28,11 @@ fn copies(kind: TableKind, name: &str, actual: usize) -> TableChanges {
     }
 }
 
-fn payments(actual: usize) -> TableChanges {
+pub(super) fn payments(actual: usize) -> TableChanges {
     copies(TableKind::Database, "payments", actual)
 }
 
-fn value(key: &str, actual: &str, writes: Ordering) -> TableChanges {
+pub(super) fn value(key: &str, actual: &str, writes: Ordering) -> TableChanges {
     let [key, column, expected, actual] = [key, "cents", "60", actual].map(str::to_owned);
     let rows = vec![RowChange::Value { key, column, expected, actual, off_by_event: None }];
     TableChanges { writes, rows, ..payments(1) }
@@ -138,6 +138,15 @@ fn the_consumer_is_not_blamed_for_its_relay() {
 }
 
 #[test]
+fn a_marker_is_found_in_a_store_whose_commits_are_unknown() {
+    let cases = [
+        ("a write 2, a killed, b deliver 2, b write 2, b ack 2", Some(SplitCommit)),
+        ("a killed, b deliver 2, b write 2, b ack 2", None),
+    ];
+    assert_causes(copies(TableKind::Probe, "totals", 0), "a write 2, a ack 2", &cases);
+}
+
+#[test]
 fn the_steps_between_two_effects_decide_the_cause_of_a_duplicate() {
     for (items, cause) in [
         ("a commit 2 payments, a deliver 2", Some(NotIdempotent)),
@@ -212,6 +221,7 @@ fn a_cause_takes_in_its_consequences_but_no_unexplained_failure() {
         symptom: Symptom::Lost,
         cause: kind.map(|kind| LikelyCause::new(kind, &trace, EVENT)),
         stall: None,
+        blame: None,
         complexity: (1, 1),
     });
     assert_eq!(group(&diagnoses.each_ref()), [vec![3, 0], vec![2], vec![1, 4]]);

@@ -7,6 +7,7 @@ use std::ops::Range;
 use super::injections::Injections;
 use super::step::{Change, ChangeKind, ErrorKind, ServerError, Status, Step};
 use crate::checks::queries::source_positions;
+use crate::checks::state::failed_requests::{request_in_flight, sent_requests};
 use crate::evidence::History;
 use crate::evidence::event::http::HttpCall;
 use crate::evidence::event::trace::{TracedAction, describe_error_code};
@@ -17,6 +18,7 @@ use crate::spec::FaultSpec;
 use crate::spec::withhold::WithheldResource;
 
 /// What the services of one unit did.
+#[derive(Clone)]
 pub(super) struct Trace<'a> {
     pub history: &'a History,
     pub store_outages: Vec<Range<u64>>,
@@ -48,10 +50,23 @@ impl<'a> Trace<'a> {
         trace
     }
 
+    /// Without the steps of any other service.
+    pub(super) fn restricted_to(&self, services: &[&str]) -> Self {
+        let mut trace = self.clone();
+        for steps in trace.steps_by_event.values_mut() {
+            steps.retain(|step| services.iter().any(|name| step.process.belongs_to(name)));
+        }
+        trace
+    }
+
     fn add(&mut self, steps: Vec<Step>, neighbours: &Neighbours<'_>) {
+        let api_history = sent_requests(self.history).next().map(|_| self.history);
         for mut step in steps {
             if step.event.is_empty() {
-                let Some(event) = neighbours.event_in_progress(&step) else { continue };
+                let requested = api_history
+                    .and_then(|history| request_in_flight(history, &step.process, step.first_us));
+                let event = requested.or_else(|| neighbours.event_in_progress(&step));
+                let Some(event) = event else { continue };
                 step.event = event.to_owned();
             }
             self.steps_by_event.entry(step.event.clone()).or_default().push(step);
@@ -193,6 +208,10 @@ fn request(record: &Record) -> Option<Step> {
     if let Event::Delivered { process, event } = &record.event {
         return Some(Step::new(event, process, (Operation::Deliver, Status::Seen), record.at_us));
     }
+    if let Event::RequestSent(sent) = &record.event {
+        let action = (Operation::Deliver, Status::Seen);
+        return Some(Step::new(&sent.event, &sent.process, action, sent.sent_us));
+    }
     let Event::Traced(traced) = &record.event else { return None };
     let action = match &traced.action {
         TracedAction::Statement => (Operation::Write, Status::Seen),
@@ -216,7 +235,7 @@ fn sql_error(code: &str) -> ServerError {
 }
 
 /// Reads the stored form of a change, such as `INSERT payments`.
-fn sql_change(stored: &str) -> Option<Change> {
+pub(super) fn sql_change(stored: &str) -> Option<Change> {
     let (command, table) = stored.split_once(' ')?;
     let kind = match command {
         "INSERT" => ChangeKind::Create,

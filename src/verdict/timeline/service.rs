@@ -6,7 +6,7 @@ mod requests;
 mod step;
 mod steps;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 pub(crate) use self::step::Step;
 use super::TimelineEntryKind::{End, Phase, Seen};
@@ -84,6 +84,7 @@ impl<'a> ServiceTimeline<'a> {
     fn all_steps(&self, builder: &mut TimelineBuilder<'a>, accounts: &EventAccounts) -> Vec<Step> {
         let fault_entries = faults::entries(self.unit, self.history, builder);
         let mut steps = requests::steps(self.history, self.event, builder);
+        steps.extend(requests::api_steps(self.history, self.event, builder));
         steps.extend(steps::traced(self, builder, &fault_entries));
         steps.extend(steps::overtakers(self, builder));
         steps.extend(self.record_steps(builder, accounts));
@@ -103,6 +104,12 @@ impl<'a> ServiceTimeline<'a> {
         workers.any(|(name, spec)| spec.program.is_some() && process.belongs_to(name))
     }
 
+    /// In a pipeline, the service of a process. Each has its own attempts and order of events.
+    fn stage(&self, process: &Process) -> Option<&'a str> {
+        let mut workers = self.unit.workers.keys().map(String::as_str);
+        workers.find(|name| process.belongs_to(name)).filter(|_| self.unit.is_pipeline())
+    }
+
     /// The steps for everything except faults and the traced requests of the services.
     fn record_steps(
         &self,
@@ -112,7 +119,7 @@ impl<'a> ServiceTimeline<'a> {
         let killed = killed_processes(self.history);
         let mut is_cleaning_up = false;
         let mut is_published = false;
-        let mut deliveries = 0;
+        let mut deliveries_by_service: BTreeMap<Option<&str>, u32> = BTreeMap::new();
         let mut steps = Vec::new();
         for record in self.history.records() {
             let at_us = record.at_us;
@@ -136,7 +143,8 @@ impl<'a> ServiceTimeline<'a> {
                 }
                 Event::WorkerStarted { .. } | Event::WorkerExited { .. } => {}
                 Event::Delivered { process, event } if event == self.event => {
-                    deliveries += 1;
+                    let deliveries = deliveries_by_service.entry(self.stage(process)).or_default();
+                    *deliveries += 1;
                     let lanes = (Some(builder.broker_lane()), builder.worker_lane(process));
                     let step = Step::work(at_us, Some(process), "receives it", event, lanes);
                     steps.push(Step { remark: format!(", attempt {deliveries}"), ..step });

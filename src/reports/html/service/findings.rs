@@ -41,6 +41,9 @@ impl Page<'_> {
                 dl {
                     (field("Scenario", self.titled_link(&example.scenario)))
                     (failure_fields(example))
+                    @if let Some(at_fault) = &finding.at_fault {
+                        (field("At fault", prose(&at_fault.description)))
+                    }
                     @if let Some(cause) = &finding.cause {
                         (field("Likely cause", prose(&cause.description)))
                         (field("Evidence", prose(&cause.evidence)))

@@ -31,6 +31,9 @@ pub(super) fn describe(cause: &LikelyCause, symptom: Symptom) -> String {
     if symptom == Symptom::Lost {
         sentences.push(format!("Its effect on {} is missing.", format_ids(&cause.targets)));
     }
+    if sentences.is_empty() {
+        sentences.push(format!("Its value is in {}.", format_ids(&cause.targets)));
+    }
     format!("{}: {}", cause.event, sentences.join(" "))
 }
 

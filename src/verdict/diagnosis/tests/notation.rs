@@ -6,10 +6,10 @@ use serde_json::{Value, json};
 use crate::evidence::History;
 use crate::spec::FaultSpec;
 
-pub(super) const WORKERS: [&str; 3] = ["a", "b", "relay"];
+pub(crate) const WORKERS: [&str; 3] = ["a", "b", "relay"];
 
 /// The action `error-publish` is the receipt of the fault with that id.
-pub(super) fn faults() -> Vec<FaultSpec> {
+pub(crate) fn faults() -> Vec<FaultSpec> {
     let mut faults = vec![json!({"withhold": {"id": "new-group", "piece": "subscription"}})];
     for (dependency, operation) in [("database", "write"), ("broker", "publish")] {
         for action in ["error", "kill_before", "lose_response"] {
@@ -22,7 +22,7 @@ pub(super) fn faults() -> Vec<FaultSpec> {
 }
 
 /// Events 1 to 3 share a key and a partition, and 4 has its own. Event N has the amount 10 * N.
-pub(super) fn history(items: &str) -> History {
+pub(crate) fn history(items: &str) -> History {
     let mut records =
         vec![(0, json!({"unit": {"version": 1, "unit": "u", "run": "r", "seed": 1}}))];
     for ordinal in 1..=4 {
@@ -74,6 +74,19 @@ fn contents(words: &[&str], event: &str, at_us: u64) -> Vec<Value> {
         "ack" | "publish" => traced(json!(words[1])),
         "call" => json!({"http_call": {"process": process, "endpoint": "pay", "method": "POST",
             "events": [event], "is_write": true, "status": 200, "is_effect": true}}),
+        "send" => {
+            let request = json!({"requested": {"process": process,
+                "target": {"topic": arguments[0]}, "times_by_event": {event: [at_us]},
+                "times_without_id": []}});
+            return vec![traced(json!("publish")), request];
+        }
+        "reads" => json!({"used_names": {"worker": words[0], "written": [],
+            "read": [{"topic": arguments[0], "group": null}]}}),
+        "respond" => {
+            let status = arguments.first().map(|text| text.parse::<u16>().expect("a status"));
+            json!({"request_sent": {"process": process, "event": event, "sent_us": 0,
+                "status": status}})
+        }
         "join" => json!({"joined": {"process": process}}),
         "killed" => exited(json!({"signal": 9})),
         "exit" => exited(json!({"code": 0})),

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::{Step, steps};
+use crate::checks::state::failed_requests::{request_in_flight, sent_requests};
 use crate::evidence::History;
 use crate::evidence::event::trace::{RequestTarget, TracedAction, TracedRequest};
 use crate::evidence::event::{Event, Process};
@@ -36,9 +37,39 @@ pub(super) fn steps(history: &History, event: &str, builder: &TimelineBuilder<'_
         if request.times_by_event.is_empty() {
             let work =
                 work_by_process.entry(process).or_insert_with(|| Work::of(history, process, event));
-            let near_times = work.times_near_event(&request.times_without_id);
+            let mut near_times = work.times_near_event(&request.times_without_id);
+            if sent_requests(history).any(|sent| sent.process == *process) {
+                let requested = |at_us: u64| request_in_flight(history, process, at_us);
+                near_times.retain(|at_us| requested(*at_us).is_none());
+                let times = request.times_without_id.iter().copied();
+                near_times.extend(times.filter(|at_us| requested(*at_us) == Some(event)));
+            }
             steps.extend(near_times.into_iter().filter_map(step_at).map(Step::without_id));
         }
+    }
+    steps
+}
+
+/// The requests that carried the event to an API, and their responses.
+pub(super) fn api_steps(
+    history: &History,
+    event: &str,
+    builder: &TimelineBuilder<'_>,
+) -> Vec<Step> {
+    let mut steps = Vec::new();
+    for record in history.global_records() {
+        let Event::RequestSent(sent) = &record.event else { continue };
+        if sent.event != event {
+            continue;
+        }
+        let response = match sent.status {
+            Some(status) => format!("responds with status {status}"),
+            None => String::from("does not respond"),
+        };
+        let lanes = (builder.worker_lane(&sent.process), None);
+        let process = Some(&sent.process);
+        steps.push(Step::work(sent.sent_us, process, "receives the request", event, lanes));
+        steps.push(Step::work(record.at_us, process, &response, event, lanes));
     }
     steps
 }

@@ -1,10 +1,11 @@
 //! The entries for what a service did with an event: the steps that the proxy saw, and the tables
 //! that its commits wrote according to the audit table.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::{ServiceTimeline, Step, requests};
 use crate::checks::format_count;
+use crate::checks::state::failed_requests::request_in_flight;
 use crate::evidence::History;
 use crate::evidence::event::http::HttpCall;
 use crate::evidence::event::trace::TracedAction::{
@@ -96,9 +97,16 @@ pub(super) fn overtakers(
     let successors = planned.filter(|later| later.key == own.key);
     let later_steps = Vec::from_iter(successors.flat_map(|later| of_event(history, &later.event)));
     let own_steps = of_event(history, timeline.event);
-    let overtakers = [(Commit, "commits"), (Publish, "publishes")].map(|(action, verb)| {
-        let has_action =
-            |step: &&&TracedStep| step.action == action && timeline.is_service(&step.process);
+    let stages = BTreeSet::from_iter(own_steps.iter().map(|step| timeline.stage(&step.process)));
+    let kinds = stages
+        .into_iter()
+        .flat_map(|stage| [(stage, Commit, "commits"), (stage, Publish, "publishes")]);
+    let overtakers = kinds.filter_map(|(stage, action, verb)| {
+        let has_action = |step: &&&TracedStep| {
+            step.action == action
+                && timeline.is_service(&step.process)
+                && timeline.stage(&step.process) == stage
+        };
         let own_us = own_steps.iter().filter(has_action).map(|step| step.last_us).max()?;
         let first = later_steps.iter().filter(has_action).min_by_key(|step| step.first_us)?;
         let text = format!("{verb} {}, a later event of the same key", first.event);
@@ -108,7 +116,7 @@ pub(super) fn overtakers(
         let is_work = own_steps.iter().filter(has_action).all(|own| own.first_us > first.first_us);
         (first.first_us < own_us).then_some(Step { is_work, ..step })
     });
-    overtakers.into_iter().flatten().collect()
+    overtakers.collect()
 }
 
 fn is_writer(process: &Process, write: &CommittedWrite) -> bool {
@@ -141,6 +149,12 @@ fn may_belong_to(
     history: &History,
     all_steps: &[&TracedStep],
 ) -> bool {
+    if !all_steps.is_empty()
+        && let Some(process) = &write.process
+        && let Some(requested) = request_in_flight(history, process, write.committed_us)
+    {
+        return requested == event;
+    }
     let was_received = history.records_for_event(event).any(|record| {
         let Event::Delivered { process, .. } = &record.event else { return false };
         record.at_us <= write.committed_us && is_writer(process, write)
