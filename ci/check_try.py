@@ -25,6 +25,7 @@ class Expectation:
     lost: set[str] = field(default_factory=set)
     duplicated: set[str] = field(default_factory=set)
     finding_parts: list[str] = field(default_factory=list)
+    diagnosis: dict[str, str] = field(default_factory=dict)
 
 
 def parse(line: str) -> Expectation:
@@ -45,8 +46,11 @@ def parse(line: str) -> Expectation:
                 expected.duplicated = set(events.split(","))
             case ["finding", text] if text:
                 expected.finding_parts.append(text)
+            case [("service" | "cause") as key, name]:
+                expected.diagnosis[key] = name
             case _:
-                sys.exit(f"invalid term `{term}`: expected checks=, lost=, duplicated= or finding=")
+                keys = "checks=, lost=, duplicated=, finding=, service= or cause="
+                sys.exit(f"invalid term `{term}`: expected {keys}")
     return expected
 
 
@@ -104,6 +108,17 @@ def check(expected: Expectation, cells: dict[str, Json], plan: Json) -> list[str
     return problems or [f"{expected.scenario}: did not run"]
 
 
+def diagnosis_mismatches(expected: Expectation, findings: list[Json]) -> list[str]:
+    """A program has one bug, so every finding must name its service and its cause."""
+    mismatches = []
+    for key, name in expected.diagnosis.items():
+        part, attribute = {"service": ("at_fault", "service"), "cause": ("cause", "kind")}[key]
+        names = [(finding.get(part) or {}).get(attribute) for finding in findings]
+        if set(names) != {name}:
+            mismatches.append(f"{expected.scenario}: {key}: {names}, expected {name}")
+    return mismatches
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("out", type=Path, help="the directory with report.json and plan.json")
@@ -118,6 +133,9 @@ def main() -> None:
         sys.exit("no expectation on stdin")
 
     problems = [problem for expected in expectations for problem in check(expected, cells, plan)]
+    findings = report.get("service", {}).get("findings", [])
+    for expected in expectations:
+        problems.extend(diagnosis_mismatches(expected, findings))
     if arguments.complete:
         listed = {expected.scenario for expected in expectations}
         problems.extend(f"{name}: has no expectation" for name in cells if name not in listed)

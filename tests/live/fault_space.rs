@@ -6,8 +6,9 @@ use serde_json::{Value, json};
 use super::consumers::run_with_python;
 use super::try_and_chaos::{expect_cell, run_and_verify};
 
-/// The fault kinds that need a service, and that these tests confirm in a passing cell.
-pub(super) const SERVICE_FAULT_KINDS: [&str; 4] = ["interaction", "outage", "handover", "http"];
+/// The fault kinds that need a service. These tests or `systems` confirm each in a passing cell.
+pub(super) const SERVICE_FAULT_KINDS: [&str; 5] =
+    ["interaction", "outage", "handover", "http", "republish"];
 
 fn try_program(options: &str, program: &str, exit_code: i32) -> Vec<Value> {
     let directory = "fixtures/services/faults";

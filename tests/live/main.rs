@@ -32,6 +32,7 @@ mod services;
 mod shrinking;
 mod signals;
 mod sweep;
+mod systems;
 mod topics;
 mod try_and_chaos;
 mod vary;
