@@ -250,6 +250,9 @@ fn describe_step(
 /// The names of common errors, in brackets.
 fn error_name(code: &str) -> &'static str {
     match code {
+        "1205" => " (lock wait timeout)",
+        "1290" => " (read-only server)",
+        "23000" => " (constraint violation)",
         "23505" => " (unique violation)",
         "25006" => " (read-only transaction)",
         "25P02" => " (transaction is aborted)",
