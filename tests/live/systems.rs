@@ -1,7 +1,7 @@
-//! Tests a pipeline from its API, and the commits in a store without a probe. They need the images
+//! Tests pipelines from their API, one on MySQL and one on PostgreSQL. They need the images
 //! of `ci/images/compose-example mysql`. `ci/systems` has the other bugs, stores and drivers.
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::binary::{ackproof_command, collect_output};
 use super::try_and_chaos::{expect_cell, verified_cells};
@@ -42,9 +42,10 @@ fn a_pipeline_names_the_relay_that_marks_a_row_before_its_publish() {
 
 #[test]
 #[ignore = "needs a container engine"]
-fn a_marker_in_its_own_valkey_command_fails_only_between_the_two() {
-    let (cells, finding) = try_bug("valkey", "yes", "killed-after-commit-valkey");
-    expect_cell(&cells, "try/killed-after-commit-valkey-seen", "fail", &["interaction"]);
-    expect_cell(&cells, "try/killed-after-commit-valkey-units", "pass", &["interaction"]);
-    assert_eq!(finding["cause"]["kind"], "split_commit", "{finding:#}");
+fn a_dual_write_is_the_fault_of_the_api() {
+    let (cells, finding) = try_bug("dual-write", "yes", "api-killed-after-commit");
+    let crash = expect_cell(&cells, "try/api-killed-after-commit-orders", "fail", &["interaction"]);
+    assert_eq!(crash["marks"]["lost"], json!(["e-0007"]), "{crash:#}");
+    assert_eq!(finding["at_fault"]["service"], "api", "{finding:#}");
+    assert_eq!(finding["cause"]["kind"], "dual_write_in_api", "{finding:#}");
 }
