@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+use crate::evidence::event::table::Purpose;
+
 pub(crate) const CLAUSE_START: &str = "; caveat: ";
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -19,6 +21,10 @@ pub(crate) enum Caveat {
     },
     UncomparedTopic {
         topic: String,
+    },
+    UnjudgedKeys {
+        table: String,
+        purpose: Purpose,
     },
     UnrecoveredApi,
     /// Any of those, from a report that has only its text.
@@ -50,6 +56,17 @@ impl fmt::Display for Caveat {
             }
             Self::UncomparedTopic { topic } => {
                 write!(f, "the messages of {topic} were not compared")
+            }
+            Self::UnjudgedKeys { table, purpose } => {
+                let reason = match purpose {
+                    Purpose::Marker => "it only marks events",
+                    Purpose::Cache => "it is used like a cache",
+                    Purpose::ExpiringCopy => "its keys expire, like those of a cache",
+                    Purpose::RateLimit => "it is used like a rate limit",
+                    Purpose::ShortLived => "its keys are locks or expire within minutes",
+                    Purpose::Channel => "pub/sub messages are not stored",
+                };
+                write!(f, "{table} was not judged, because {reason}")
             }
             Self::UnrecoveredApi => {
                 f.write_str("the last requests failed too, so the API was not seen to recover")

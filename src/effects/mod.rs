@@ -14,7 +14,7 @@ use async_trait::async_trait;
 
 use crate::checks::state::StateSpec;
 use crate::env::EnvError;
-use crate::evidence::event::table::Table;
+use crate::evidence::event::table::{Purpose, Table, TableKind};
 use crate::plan::Unit;
 use crate::suite::model::WorkerSpec;
 use crate::suite::program::ProgramSpec;
@@ -59,7 +59,7 @@ pub(crate) async fn activity(
     sources: &[Box<dyn EffectSource + '_>],
 ) -> Result<Vec<Table>, EnvError> {
     let reads = sources.iter().map(|source| source.activity());
-    Ok(futures_util::future::try_join_all(reads).await?.concat())
+    Ok(confirm_purposes(futures_util::future::try_join_all(reads).await?.concat()))
 }
 
 pub(crate) async fn snapshot(
@@ -70,5 +70,27 @@ pub(crate) async fn snapshot(
     for source in sources {
         tables.extend(source.snapshot(check).await?);
     }
-    Ok(tables)
+    Ok(confirm_purposes(tables))
+}
+
+/// A cache or a rate limit serves some other effect. Without one, its keys are judged.
+pub(crate) fn confirm_purposes(mut tables: Vec<Table>) -> Vec<Table> {
+    use TableKind::{Database, Http, Output, Probe};
+    let requirements: [(Purpose, &[TableKind]); 3] = [
+        (Purpose::ExpiringCopy, &[Database, Probe]),
+        (Purpose::RateLimit, &[Database, Probe, Http, Output]),
+        (Purpose::Cache, &[Database, Probe, Http, Output]),
+    ];
+    let effects = tables.iter().filter(|table| table.writes > 0 && table.purpose.is_none());
+    let effect_kinds = Vec::from_iter(effects.map(|table| table.kind));
+    for (purpose, served_kinds) in requirements {
+        if !served_kinds.iter().any(|kind| effect_kinds.contains(kind)) {
+            let written = tables.iter_mut().filter(|table| table.writes > 0);
+            for table in written.filter(|table| table.purpose == Some(purpose)) {
+                // A key that is set only once may just mark an event.
+                table.purpose = (purpose == Purpose::Cache).then_some(Purpose::Marker);
+            }
+        }
+    }
+    tables
 }

@@ -42,11 +42,12 @@ use self::dead_letters::{dlq_events, redriven_events};
 use self::diff::{Difference, rows};
 use self::risks::Risk;
 use self::times::{RunPeriod, TimedValue};
+use super::caveat::Caveat;
 use super::finding::{Tally, format_count, format_ids};
 use super::queries::final_reads_done;
 use super::{Examination, FindingResult, Rule, Scope};
 use crate::evidence::History;
-use crate::evidence::event::table::{Table, TableKind};
+use crate::evidence::event::table::{Purpose, Table, TableKind};
 use crate::evidence::event::{Event, SettleStep};
 use crate::names::EvidenceSource;
 use crate::names::id_scope::IdScope;
@@ -173,8 +174,22 @@ impl StateSpec {
     /// Whether a difference in this table fails the check.
     pub(crate) fn judges(&self, table: &Table) -> bool {
         let is_named = self.tables.iter().any(|name| table.resolve_selector(name).is_some());
-        !self.ignores(table)
-            && (self.tables.is_empty() || is_named || table.kind != TableKind::Database)
+        let is_default =
+            self.tables.is_empty() && matches!(table.purpose, None | Some(Purpose::Marker));
+        !self.ignores(table) && (is_default || is_named || table.kind != TableKind::Database)
+    }
+
+    /// Names each table that is left out for its purpose, and not by the user's choice.
+    fn unjudged_keys(&self, histories: &[&History]) -> Vec<Caveat> {
+        let mut seen = BTreeSet::new();
+        let tables = histories.iter().copied().flat_map(recorded_tables);
+        let written = tables.filter(|table| table.writes > 0 && seen.insert(table.label()));
+        let unjudged = written
+            .filter(|table| self.tables.is_empty() && !self.ignores(table) && !self.judges(table));
+        let to_caveat = |table: &Table| {
+            Some(Caveat::UnjudgedKeys { table: table.label(), purpose: table.purpose? })
+        };
+        unjudged.filter_map(to_caveat).collect()
     }
 
     /// Why a fault-free run cannot serve as a reference.
@@ -200,6 +215,12 @@ impl StateSpec {
         }
         let is_judged = |table: &&Table| self.judges(table) && table.kind != TableKind::Dlq;
         let judged: Vec<&Table> = recorded_tables(reference).filter(is_judged).collect();
+        if judged.iter().all(|table| table.writes == 0 || table.purpose.is_some())
+            && let Some(caveat) = self.unjudged_keys(&[reference]).first()
+        {
+            let fix = format!("name the keys that have them in {}", names.tables);
+            return Some(format!("no effects were found, and {caveat}; {fix}"));
+        }
         if judged.iter().all(|table| table.writes == 0) {
             return Some(String::from(
                 "the service wrote nothing to the judged tables without faults; check the message \
@@ -236,7 +257,8 @@ impl StateSpec {
             return (examination, attribution);
         }
         match self.caveats(history, references, is_ordered, names) {
-            Ok(caveats) => {
+            Ok(mut caveats) => {
+                caveats.extend(self.unjudged_keys(&[references[0], history]));
                 caveats.into_iter().for_each(|caveat| examination.add_caveat(caveat));
                 (examination, attribution)
             }

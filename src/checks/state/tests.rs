@@ -248,3 +248,21 @@ fn a_missing_row_is_undecided_only_while_a_polled_job_can_still_write_it() {
         assert_eq!(has_advice, !events.is_empty(), "{finding:?}");
     }
 }
+
+#[test]
+fn a_cache_is_judged_only_if_it_is_named_and_markers_alone_prove_nothing() {
+    let state = |purpose, cached| {
+        let cache = Table { purpose: Some(Purpose::Cache), ..table("cache", cached) };
+        [Table { purpose, ..table("orders", "o=e-1") }, cache]
+    };
+    let named = StateSpec { tables: vec![String::from("cache")], ..StateSpec::default() };
+    for (spec, purpose, result, message) in [
+        (StateSpec::default(), None, Holds, "caveat: cache was not judged"),
+        (StateSpec::default(), Some(Purpose::Marker), Indeterminate, "cache was not judged"),
+        (named, None, Violated, "cache has 0 rows"),
+    ] {
+        let reference = state(purpose, "k=1");
+        let finding = compare(&spec, [&state(purpose, ""), &reference, &reference], true);
+        assert!(finding.result == result && finding.observed.contains(message), "{finding:?}");
+    }
+}

@@ -35,9 +35,29 @@ pub struct Table {
     /// Set if the table was large before the first event.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) seed: Option<Box<Seed>>,
+    /// Set if the way that the service uses it suggests that it holds no effects.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) purpose: Option<Purpose>,
     /// The readable values that judging needs, by their digest in this run or the fault-free runs.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) disclosed: BTreeMap<String, String>,
+}
+
+/// What a table of a key-value store is for, other than effects.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Purpose {
+    /// Flags, one for each event. They are judged, but do not show its effect.
+    Marker,
+    /// Its keys are stored only after a miss, or are flags that expire.
+    Cache,
+    /// Its keys expire, and another table may have the original.
+    ExpiringCopy,
+    RateLimit,
+    /// Its keys can expire during a run, or are released like locks.
+    ShortLived,
+    /// Pub/sub messages, which are not stored.
+    Channel,
 }
 
 /// Stands for the rows that a large table had before the first event. As multisets, its final rows
