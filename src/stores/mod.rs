@@ -4,6 +4,7 @@
 
 mod mysql;
 pub(crate) mod opaque;
+mod redis;
 #[cfg(feature = "servers")]
 mod server;
 
@@ -12,7 +13,7 @@ pub(crate) use self::server::{Store, StoreServer};
 use crate::wire::{ConnectionParser, Direction, Dissector};
 
 /// A connection in any other protocol is [`opaque`].
-pub(crate) const PROTOCOLS: &[&dyn StoreProtocol] = &[&mysql::Mysql];
+pub(crate) const PROTOCOLS: &[&dyn StoreProtocol] = &[&mysql::Mysql, &redis::Redis];
 
 pub(crate) trait StoreProtocol: Sync {
     /// In lower case, such as `mysql`. The names of its traffic captures start with it.

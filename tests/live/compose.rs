@@ -117,3 +117,17 @@ fn the_compose_example_fails_only_where_its_bug_matters() {
     assert!(crash["reason"].to_string().contains("has 0 rows"), "{crash:#}");
     expect_cleaned_up(&output);
 }
+
+#[test]
+#[ignore = "needs a container engine"]
+fn a_rate_limit_in_valkey_may_differ() {
+    let scenario = "error-commit-valkey-seen";
+    let (mut runner, out_dir) = ackproof_command(&["try", "--workers", "rust", "--settle", "1"]);
+    runner.args(["--only", scenario, "--dir"]).arg(out_dir.path());
+    runner.current_dir("fixtures/services/valkey-rate-limit");
+    let output = collect_output(runner.output().expect("ackproof runs"), out_dir);
+    let cells = verified_cells(&output, 0);
+    expect_cell(&cells, &format!("try/{scenario}"), "pass", &["interaction"]);
+    assert!(output.read_file("out/report.json").contains("valkey.attempts was not judged"));
+    expect_cleaned_up(&output);
+}

@@ -88,6 +88,7 @@ pub const CONFINED_LIBRARIES: &[(&str, &[&str])] = &[
     ("indicatif", &["src/reports/progress.rs", "src/reports/progress/tests.rs"]),
     ("maud", &["src/reports/html/"]),
     ("sqlx", &["src/effects/postgres/", "src/stores/mysql/"]),
+    ("redis", &["src/stores/"]),
     ("testcontainers", &["src/containers/"]),
     ("bollard", &["src/containers/", "src/env/docker", "src/process/container"]),
     ("hyper", &["src/effects/http/"]),

@@ -1,0 +1,58 @@
+//! Redis and Valkey.
+//!
+//! The dissector splits RESP itself: the client library's parser neither reports where a frame ends
+//! nor reads inline commands.
+
+mod command;
+mod dissector;
+mod errors;
+mod keys;
+mod resp;
+#[cfg(feature = "servers")]
+mod server;
+mod usage;
+
+use self::command::Command;
+use self::dissector::RedisDissector;
+use super::StoreProtocol;
+use crate::wire::{Direction, Dissector};
+
+pub(super) struct Redis;
+
+impl StoreProtocol for Redis {
+    fn name(&self) -> &'static str {
+        "redis"
+    }
+
+    fn images(&self) -> &'static [&'static str] {
+        &["redis", "valkey"]
+    }
+
+    fn default_port(&self) -> u16 {
+        6379
+    }
+
+    fn recognises(&self, direction: Direction, first_bytes: &[u8]) -> bool {
+        direction == Direction::ToServer
+            && (matches!(first_bytes, [b'*', b'1'..=b'9', ..]) || is_inline_command(first_bytes))
+    }
+
+    fn dissector(&self) -> Box<dyn Dissector> {
+        Box::<RedisDissector>::default()
+    }
+
+    #[cfg(feature = "servers")]
+    fn attach(&self, server: super::StoreServer) -> std::sync::Arc<dyn super::Store> {
+        std::sync::Arc::new(server::RedisStore::new(server))
+    }
+}
+
+/// HTTP also has `GET`, and Memcached has `get` and `set` in lower case.
+fn is_inline_command(bytes: &[u8]) -> bool {
+    let Some(end) = memchr::memchr(b'\n', bytes) else { return false };
+    Command::parse(&bytes[..=end]).is_some_and(|command| {
+        command.is_known()
+            && bytes.starts_with(command.name.as_bytes())
+            && !command.arguments.last().is_some_and(|last| last.starts_with(b"HTTP/"))
+    })
+}
