@@ -17,6 +17,12 @@ const MAX_RSS_KB: u64 = 200 * 1024;
 /// The direction and bytes of one read from a connection.
 type Chunk = (Direction, Vec<u8>);
 
+enum Protocol {
+    Server(ServerKind),
+    /// By its name, such as `redis`.
+    Store(String),
+}
+
 fn main() -> ExitCode {
     let numbers: Result<Vec<u64>, _> = std::env::args().skip(1).map(|text| text.parse()).collect();
     let Ok([seed, connections, seconds]) = numbers.as_deref() else {
@@ -45,16 +51,14 @@ fn fuzz(seed: u64, connections: u64, time_limit: Duration) -> std::io::Result<bo
             break;
         }
         let mut rng = Rng::new(seed, number);
-        let (server, capture) = rng.choose(&captures);
+        let (protocol, capture) = rng.choose(&captures);
         let chunks = mutate(capture, &mut rng);
         tried += 1;
-        // Inspect no kind of frame, one kind, or all kinds.
-        let kinds = ackproof::wire::frame_kinds(*server);
-        let inspected_kinds = match rng.below(3) {
-            2 => kinds.into_iter().collect(),
-            count => (0..count).map(|_| rng.choose(&kinds).clone()).collect(),
+        let parser = match protocol {
+            Protocol::Server(server) => server_parser(*server, &mut rng),
+            Protocol::Store(name) => ackproof::stores::parser(name)
+                .ok_or_else(|| std::io::Error::other(format!("unknown protocol `{name}`")))?,
         };
-        let parser = ConnectionParser::new(*server, inspected_kinds);
         match std::panic::catch_unwind(AssertUnwindSafe(|| replay(parser, &chunks))) {
             Ok(Some(frame_count)) => frames += frame_count,
             Ok(None) => {
@@ -78,20 +82,33 @@ fn fuzz(seed: u64, connections: u64, time_limit: Duration) -> std::io::Result<bo
     Ok(failures == 0 && tried > 0 && peak_kb <= MAX_RSS_KB)
 }
 
-fn read_captures() -> std::io::Result<Vec<(ServerKind, Vec<Chunk>)>> {
-    let mut entries = std::fs::read_dir("fixtures/wire")?.collect::<Result<Vec<_>, _>>()?;
+/// Inspects no kind of frame, one kind, or all kinds.
+fn server_parser(server: ServerKind, rng: &mut Rng) -> ConnectionParser {
+    let kinds = ackproof::wire::frame_kinds(server);
+    let inspected_kinds = match rng.below(3) {
+        2 => kinds.into_iter().collect(),
+        count => (0..count).map(|_| rng.choose(&kinds).clone()).collect(),
+    };
+    ConnectionParser::new(server, inspected_kinds)
+}
+
+fn read_captures() -> std::io::Result<Vec<(Protocol, Vec<Chunk>)>> {
+    let of_stores = std::fs::read_dir("fixtures/wire/stores")?;
+    let mut entries =
+        std::fs::read_dir("fixtures/wire")?.chain(of_stores).collect::<Result<Vec<_>, _>>()?;
     entries.sort_by_key(std::fs::DirEntry::file_name);
     let mut captures = Vec::new();
     for entry in entries {
         let name = entry.file_name().to_string_lossy().into_owned();
-        let server = match name.split('-').next() {
+        let protocol = match name.split('-').next().unwrap_or_default() {
             _ if !name.ends_with(".wire") => continue,
-            Some("kafka") => ServerKind::Kafka,
-            Some("pulsar") => ServerKind::Pulsar,
-            _ => ServerKind::Postgres,
+            "kafka" => Protocol::Server(ServerKind::Kafka),
+            "pulsar" => Protocol::Server(ServerKind::Pulsar),
+            "postgres" => Protocol::Server(ServerKind::Postgres),
+            store => Protocol::Store(store.to_owned()),
         };
         let text = std::fs::read_to_string(entry.path())?;
-        captures.push((server, text.lines().map(parse_chunk).collect()));
+        captures.push((protocol, text.lines().map(parse_chunk).collect()));
     }
     if captures.is_empty() {
         return Err(std::io::Error::other("no tapes in fixtures/wire"));
@@ -125,7 +142,9 @@ fn mutate(capture: &[Chunk], rng: &mut Rng) -> Vec<Chunk> {
                 let (_, bytes) = &mut chunks[source];
                 let index = rng.below(bytes.len());
                 if let Some(byte) = bytes.get_mut(index) {
-                    *byte = *rng.choose(&[0, 1, 0x7f, 0x80, 0xff, *byte ^ 1, *byte ^ 0x40]);
+                    // RESP has its types and lengths as text.
+                    let symbol = *rng.choose(b"*$%|>-9\n");
+                    *byte = *rng.choose(&[0, 1, 0x7f, 0x80, 0xff, *byte ^ 1, *byte ^ 0x40, symbol]);
                 }
             }
         }
