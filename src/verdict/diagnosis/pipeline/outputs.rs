@@ -8,6 +8,7 @@ use super::super::trace::sql_change;
 use crate::checks::state::changes::TableChanges;
 use crate::checks::state::failed_requests::request_in_flight;
 use crate::evidence::History;
+use crate::evidence::event::names::UsedNames;
 use crate::evidence::event::table::{TableKind, topic_label};
 use crate::evidence::event::trace::{RequestTarget, TracedAction};
 use crate::evidence::event::{CommittedWrite, Event, Process};
@@ -26,6 +27,14 @@ impl Output<'_> {
     pub(super) fn first_us(&self) -> Option<u64> {
         self.times_us.iter().copied().min()
     }
+}
+
+/// A traced publish lacks the Pulsar namespace that its table may have.
+fn label_of(history: &History, local_name: &str) -> String {
+    let written = UsedNames::all_in(history).flat_map(|used| &used.written);
+    let mut names = written.map(|write| write.topic.as_str());
+    let full_name = names.find(|name| name.rsplit('/').next() == Some(local_name));
+    topic_label(full_name.unwrap_or(local_name))
 }
 
 pub(super) struct Outputs<'a> {
@@ -50,9 +59,10 @@ impl<'a> Outputs<'a> {
                 }
                 Event::Requested(request) => {
                     let RequestTarget::Topic(topic) = &request.target else { continue };
+                    let label = label_of(history, topic);
                     let with_id = request.times_by_event.values().flatten();
                     for at_us in with_id.chain(&request.times_without_id) {
-                        outputs.add(&request.process, topic_label(topic), *at_us);
+                        outputs.add(&request.process, label.clone(), *at_us);
                     }
                 }
                 Event::HttpCall(call) if call.is_effect => {
