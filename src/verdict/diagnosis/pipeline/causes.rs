@@ -7,10 +7,11 @@ use super::super::case::{Case, suspects};
 use super::super::cause::{CauseKind, LikelyCause};
 use super::super::step::Step;
 use super::super::symptom::{Symptom, changed_tables};
+use super::super::trace::Trace;
 use super::super::{find_cause, loss, repetition};
 use super::outputs::Outputs;
 use super::{Origin, Pipeline};
-use crate::checks::state::failed_requests::sent_requests;
+use crate::checks::state::failed_requests::{request_in_flight, sent_requests};
 use crate::evidence::event::Event;
 use crate::evidence::event::table::TableKind;
 use crate::names::interaction::Operation::{Call, Publish};
@@ -40,6 +41,9 @@ impl Pipeline<'_> {
             case.targets.retain(|(_, name)| origin.targets.iter().any(|target| target == name));
             let kind = match origin.symptom {
                 Symptom::Lost if is_consumer => return loss::cause(&case),
+                Symptom::Lost if publishes_in_requests(&fault_free) => {
+                    in_api(&case, origin.service)
+                }
                 Symptom::Lost => match usual.last_mark_us(origin.service) {
                     Some(_) if case.has_topic_target() => in_relay(&case, origin, usual, actual),
                     _ => in_api(&case, origin.service),
@@ -64,6 +68,15 @@ impl Pipeline<'_> {
             process.belongs_to(origin.service) && record.at_us <= origin.first_us
         })
     }
+}
+
+/// Whether each event is published before its own response, and so not by a relay in the API.
+fn publishes_in_requests(trace: &Trace<'_>) -> bool {
+    let publishes = Vec::from_iter(trace.all_steps().filter(|step| step.is(Publish)));
+    let is_in_request = |step: &&Step| {
+        request_in_flight(trace.history, &step.process, step.first_us) == Some(step.event.as_str())
+    };
+    !publishes.is_empty() && publishes.iter().all(is_in_request)
 }
 
 /// A relay names its rows by position, so the evidence is the order of its marks and publishes.

@@ -19,7 +19,7 @@ pub(super) struct Output<'a> {
     pub times_us: Vec<u64>,
     /// The events for which it added a row.
     pub created: BTreeSet<&'a str>,
-    /// When it updated or deleted rows outside any API request, as a relay does.
+    /// When it updated or deleted rows without a request or a delivery, as a relay does.
     pub marks_us: Vec<u64>,
 }
 
@@ -99,11 +99,15 @@ impl<'a> Outputs<'a> {
         let at_us = write.committed_us;
         let requested = request_in_flight(history, process, at_us);
         let event = Some(write.event.as_str()).filter(|id| !id.is_empty()).or(requested);
+        let is_delivered = history.records_for_event(&write.event).any(|record| {
+            let Event::Delivered { process: receiver, .. } = &record.event else { return false };
+            receiver == process && record.at_us <= at_us
+        });
         for change in write.changes.iter().filter_map(|text| sql_change(text)) {
             let Some(output) = self.add(process, change.target, at_us) else { return };
             if change.kind == ChangeKind::Create {
                 output.created.extend(event);
-            } else if requested.is_none() {
+            } else if requested.is_none() && !is_delivered {
                 output.marks_us.push(at_us);
             }
         }

@@ -40,6 +40,9 @@ fn a_missing_message_is_the_fault_of_the_first_service_that_did_less() {
     let dual_write = ["a commit 0 orders, a send 2 orders, a respond 2 201", CONSUMER];
     assert_blame(&dual_write, &killed, &unpublished(), Some(("a", DualWriteInApi)));
 
+    let with_reply = [dual_write[0], CONSUMER, "a deliver 2, a delete 2 orders"];
+    assert_blame(&with_reply, &killed, &unpublished(), Some(("a", DualWriteInApi)));
+
     let two_commits = ["a commit 0 orders, a commit 0 outbox, a respond 2 201", RELAY, CONSUMER];
     assert_blame(&two_commits, &killed, &unpublished(), Some(("a", SplitRequest)));
 
