@@ -8,6 +8,7 @@ use async_trait::async_trait;
 use tokio::net::TcpStream;
 
 use crate::effects::EffectSource;
+use crate::env::EnvError;
 use crate::proxy::transport::OpenConnection;
 
 /// How the runner reaches a server. It has passwords, and so no `Debug`.
