@@ -202,6 +202,11 @@ impl UnitConnections {
         }
     }
 
+    #[cfg(feature = "servers")]
+    pub(crate) fn follow_generated_ids(&self, ids: Arc<crate::wire::generated_ids::GeneratedIds>) {
+        lock(&self.event_index).follow(ids);
+    }
+
     /// Replaces `strike` of the unit's hooks.
     #[cfg(feature = "servers")]
     pub(crate) fn set_frame_hook(&self, hook: FrameHook) {

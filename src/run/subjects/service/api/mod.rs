@@ -81,7 +81,7 @@ pub(in crate::run) fn start(context: &Arc<UnitContext>) {
     }
     if let Some(proxies) = context.proxies().filter(|_| context.unit.takes_requests()) {
         let ids = Arc::clone(&context.progress().api.ids);
-        proxies.connections_to(ServerRole::Broker).with_event_index(|index| index.follow(ids));
+        proxies.connections_to(ServerRole::Broker).follow_generated_ids(ids);
         context.spawn(|context| async move { sender::run(&context).await.report(&context) });
     }
 }
