@@ -43,8 +43,13 @@ impl Unit {
 
     /// The setting that names the DLQ of the workload's topic.
     pub(crate) fn source_dlq(&self) -> Option<&String> {
-        let mut workers = self.workers.values().filter(|worker| !worker.is_downstream());
-        workers.find_map(|worker| worker.program.as_ref()?.dlq.as_ref())
+        self.source_programs().find_map(|program| program.dlq.as_ref())
+    }
+
+    /// The programs whose settings describe the workload and its topic.
+    pub(crate) fn source_programs(&self) -> impl Iterator<Item = &ProgramSpec> {
+        let workers = self.workers.values().filter(|worker| !worker.is_downstream());
+        workers.filter_map(|worker| worker.program.as_ref())
     }
 
     /// The DLQs of the downstream consumers.
@@ -87,11 +92,6 @@ fn subscribe_to_own_topics(program: &mut ProgramSpec, destination: &str) {
     topics.extend(program.retry_topic.take());
     let subscribe = |topic| Subscription { topic, group: Some(group.clone()) };
     program.subscriptions.splice(..0, topics.into_iter().map(subscribe));
-    // These would be taken for the workload's messages.
-    program.message = None;
-    program.poison = None;
-    program.samples.clear();
-    program.samples_file = None;
 }
 
 #[cfg(test)]

@@ -14,7 +14,7 @@ use crate::names::BrokerKind;
 fn select(services: Value, endpoints: &[&str]) -> Result<Stack, String> {
     let project = Project::parse(&json!({"services": services}).to_string())?;
     let selection = Selection {
-        service: String::from("app"),
+        services: vec![String::from("app")],
         endpoints: endpoints.iter().map(|name| (*name).to_owned()).collect(),
         runner_hosts: vec![String::from("registry")],
         ..Selection::default()

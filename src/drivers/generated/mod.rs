@@ -1,6 +1,6 @@
 //! The suites that `try` and `chaos` generate. This file saves them without losing a user's edits.
 
-pub(super) mod scenario;
+pub(crate) mod scenario;
 pub(super) mod yaml;
 
 use std::path::{Path, PathBuf};

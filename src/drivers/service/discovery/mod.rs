@@ -100,11 +100,7 @@ impl Discovery {
                 self.rules.note_ordinary_topics(usage);
             }
             self.rules.learn_after_errors(usage);
-            let topics = usage
-                .written
-                .iter()
-                .chain(&usage.written_by_others)
-                .map(|written| written.topic.clone());
+            let topics = usage.all_writes().map(|written| written.topic.clone());
             self.written_after_errors.extend(topics);
         }
         self.update(service, false)

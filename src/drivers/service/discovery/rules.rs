@@ -57,8 +57,9 @@ impl Rules {
         }
         self.learn_outputs(usage);
         let source = self.names.source().to_owned();
-        let mut written = usage.written.iter().chain(&usage.written_by_others);
-        if written.any(|one| one.topic == source) && !self.names.outputs.contains(&source) {
+        if usage.all_writes().any(|one| one.topic == source)
+            && !self.names.outputs.contains(&source)
+        {
             self.names.outputs.push(source);
         }
     }
@@ -160,7 +161,7 @@ impl Rules {
     /// follow the batches, which any fault may change.
     pub(super) fn batch_outputs(&self, usage: &Usage) -> BTreeSet<String> {
         let has_events =
-            |topic: &String| usage.written.iter().any(|one| one.topic == *topic && one.has_events);
+            |topic: &String| usage.all_writes().any(|one| one.topic == *topic && one.has_events);
         let learned = self.names.outputs.iter().filter(|topic| !self.given.explains_write(topic));
         let sparse = learned.filter(|topic| usage.sparse_outputs.contains(*topic));
         sparse.filter(|topic| !has_events(topic)).cloned().collect()

@@ -84,6 +84,10 @@ impl Usage {
         self.read.iter().chain(self.read_by_others.values().flatten())
     }
 
+    pub(super) fn all_writes(&self) -> impl Iterator<Item = &WrittenTopic> {
+        self.written.iter().chain(&self.written_by_others)
+    }
+
     pub(super) fn reads(&self, topic: &str) -> bool {
         self.read.iter().any(|read| read.topic == topic)
     }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::builders::FAULT_ID;
 use super::{Planned, Scenarios, require};
-use crate::drivers::generated::scenario::{FLOW, KEYS, PRODUCER, Scenario, phase};
+use crate::drivers::generated::scenario::{FLOW, KEYS, PRODUCER, phase};
 use crate::names::interaction::Operation;
 use crate::names::{ACK, BrokerKind, TopicRole};
 use crate::spec::FaultSpec;
