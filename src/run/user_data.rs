@@ -51,14 +51,15 @@ fn add_checked_properties(checks: &Value, names: &mut BTreeSet<String>) {
 }
 
 /// Gives tables the form that they have in histories, so that they can be compared with those.
-pub(super) fn conceal_tables(tables: &mut [Table]) -> Originals {
+pub(super) fn conceal_tables(unit: &Unit, tables: &mut [Table]) -> Originals {
     static FIRST_USE_MS: LazyLock<i64> = LazyLock::new(now_ms);
-    disclosure::conceal(tables, *FIRST_USE_MS)
+    let ignore = unit.state_check().map(|spec| spec.ignore.as_slice()).unwrap_or_default();
+    disclosure::conceal(tables, ignore, *FIRST_USE_MS)
 }
 
 /// Records the final tables of a unit that started at `start_ms`.
 pub(super) fn record_tables(context: &UnitContext, mut tables: Vec<Table>, start_ms: i64) {
-    let originals = conceal_tables(&mut tables);
+    let originals = conceal_tables(&context.unit, &mut tables);
     if context.unit.is_reference() {
         FAULT_FREE_ORIGINALS.write().unwrap_or_else(PoisonError::into_inner).extend(originals);
     } else if let Some(spec) = context.unit.state_check()

@@ -12,7 +12,7 @@ use super::changes::RowChange;
 use super::comparison::Comparison;
 use super::diff::{ColumnMask, Difference, rows};
 use super::times::{RunPeriod, TimedValue, keep_only_times};
-use super::{StateSpec, seeded, unfinished_reason, version_in};
+use super::{StateSpec, data_keys, seeded, unfinished_reason, version_in};
 use crate::checks::finding::MAX_LISTED;
 use crate::evidence::History;
 use crate::evidence::event::table::Table;
@@ -30,9 +30,9 @@ pub(crate) struct Original {
     value: String,
 }
 
-/// Replaces the values of rows with digests. `now_ms` decides which numbers are times, so it must
-/// be the same for all units that are compared.
-pub(crate) fn conceal(tables: &mut [Table], now_ms: i64) -> Originals {
+/// Replaces the values of rows, and the JSON keys that are data, with digests. `now_ms` decides
+/// which numbers are times, so it must be the same for all units that are compared.
+pub(crate) fn conceal(tables: &mut [Table], ignore: &[String], now_ms: i64) -> Originals {
     let period = RunPeriod::between(now_ms, now_ms);
     let mut originals = Originals::new();
     for row in tables.iter_mut().flat_map(Table::stored_rows_mut) {
@@ -44,6 +44,9 @@ pub(crate) fn conceal(tables: &mut [Table], now_ms: i64) -> Originals {
             originals.insert(concealed, Original { column: column.clone(), value });
         }
     }
+    for (concealed, key) in tables.iter_mut().flat_map(|table| data_keys::conceal(table, ignore)) {
+        originals.insert(concealed, Original { column: String::new(), value: key });
+    }
     originals
 }
 
@@ -51,6 +54,7 @@ pub(crate) fn conceal(tables: &mut [Table], now_ms: i64) -> Originals {
 /// fault-free versions. All three change alike, so equal values stay equal.
 pub(super) fn restore(versions: &mut [Table; 3]) {
     let disclosed = std::mem::take(&mut versions[0].disclosed);
+    versions.iter_mut().for_each(|table| data_keys::restore(table, &disclosed));
     for row in versions.iter_mut().flat_map(|table| table.rows.iter_mut().flatten()) {
         for value in row.values.values_mut() {
             if let Some(readable) = disclosed.get(value.as_str()) {
@@ -138,7 +142,9 @@ impl Disclosure<'_> {
             differences.sort_by_cached_key(|difference| self.with_originals(&difference.text));
             for listed in differences.into_iter().take(MAX_LISTED) {
                 if let RowChange::Count { differing, .. } = listed.change {
-                    texts.extend(differing.into_iter().map(|field| field.expected));
+                    texts.extend(
+                        differing.into_iter().flat_map(|field| [field.column, field.expected]),
+                    );
                 }
                 texts.push(listed.text);
             }

@@ -28,8 +28,8 @@ pub(super) fn compare(tables: &[Table; 3]) -> (Finding, EventAttribution) {
 
 /// The tables as their histories store them.
 pub(super) fn store(mut tables: [Table; 3], is_control: bool) -> [Table; 3] {
-    let run_originals = conceal(&mut tables[..1], START_MS);
-    let fault_free = conceal(&mut tables[1..], START_MS);
+    let run_originals = conceal(&mut tables[..1], &[], START_MS);
+    let fault_free = conceal(&mut tables[1..], &[], START_MS);
     let disclosure = Disclosure {
         spec: &StateSpec::default(),
         references: [&history(&tables[1], START_MS), &history(&tables[2], SECOND_START_MS)],
@@ -127,4 +127,16 @@ fn the_text_around_a_varying_time_stays_concealed() {
     let stored = store(tables(rows.each_ref().map(String::as_str)), false);
     assert!(compare(&stored).0.observed.contains("compared as times: t.log"));
     assert!(!as_text(&stored).contains("PRIVATE"));
+}
+
+#[test]
+fn a_json_key_that_is_data_is_readable_only_in_a_difference() {
+    let rows =
+        [2, 1, 1].map(|n| format!("id=1 doc.zoe@example.test={n} doc.PRIVATE@example.test=1"));
+    let columns = vec![String::from("id"), String::from("doc")];
+    let readable = rows.map(|rows| Table { columns: columns.clone(), ..table("t", &rows) });
+    let stored = store(readable, false);
+    assert!(!as_text(&stored).contains("PRIVATE"));
+    let observed = compare(&stored).0.observed;
+    assert!(observed.contains("t.doc.zoe@example.test for 1 is 2, expected 1"), "{observed}");
 }

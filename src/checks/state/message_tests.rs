@@ -127,8 +127,8 @@ fn the_time_in_each_copy_is_compared() {
 fn a_history_shows_only_the_fields_that_differ() {
     let reply = |status: &str| format!("event=e-1 key=PRIVATE value.a=PRIVATE value.is={status}");
     let mut topics = outputs([&reply("rejected"), &reply("booked"), &reply("booked")]);
-    let run_originals = conceal(&mut topics[..1], START_MS);
-    let fault_free = conceal(&mut topics[1..], START_MS);
+    let run_originals = conceal(&mut topics[..1], &[], START_MS);
+    let fault_free = conceal(&mut topics[1..], &[], START_MS);
     let spec = StateSpec::default();
     let disclosure = Disclosure {
         spec: &spec,

@@ -5,6 +5,8 @@ mod bad_message;
 #[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) mod changes;
 mod comparison;
+#[cfg_attr(not(feature = "servers"), allow(dead_code))]
+mod data_keys;
 pub(crate) mod dead_letters;
 mod diff;
 pub(crate) mod disclosure;

@@ -80,7 +80,7 @@ fn without_one_event(writes: u64, events: u64) -> Option<u64> {
 async fn current_writes(context: &UnitContext, spec: &StateSpec) -> Result<Writes, EnvError> {
     let mut tables = effects::activity(&context.effect_sources()).await?;
     // The fingerprints of the fault-free runs come from their histories.
-    user_data::conceal_tables(&mut tables);
+    user_data::conceal_tables(&context.unit, &mut tables);
     Ok(count_writes(spec, tables.iter()))
 }
 
@@ -334,7 +334,7 @@ async fn allowed_pause(
     let every_table = StateSpec { ignore: Vec::new(), ..spec.clone() };
     let mut tables = effects::snapshot(&context.effect_sources(), &every_table).await?;
     attribution::add_to_rows(context, &mut tables);
-    user_data::conceal_tables(&mut tables);
+    user_data::conceal_tables(&context.unit, &mut tables);
     // A dead letter of a later service is redriven only after this wait.
     let may_be_redriven =
         !context.unit.subscriptions().is_empty() && context.progress().supervisor.copies.is_empty();
