@@ -36,7 +36,8 @@ use crate::env::docker::{DockerConnection, error_chain};
 use crate::env::run_lock::Keep;
 use crate::env::settings::ServerSettings;
 use crate::evidence::event::ContainerState;
-use crate::evidence::secrets::redact_log;
+use crate::evidence::secrets::{StoreLogFilter, redact_broker_log};
+use crate::names::ServerKind;
 
 /// The length to which a quoted log line is truncated.
 const MAX_LINE_CHARS: usize = 400;
@@ -305,6 +306,9 @@ impl ServerContainer {
         while let Some(Ok(chunk)) = chunks.next().await {
             log.push_str(&log_text(chunk));
         }
+        if self.spec.kind == ServerKind::Postgres {
+            log = StoreLogFilter::default().redact(&log);
+        }
         tail_without_stack_frames(&log, line_count)
     }
 
@@ -347,9 +351,15 @@ impl ServerContainer {
         let options = LogsOptionsBuilder::new().stdout(true).stderr(true).tail("all").build();
         let mut chunks = self.engine.docker.logs(self.id(), Some(options));
         let mut file = std::fs::File::create(path).map_err(|e| failed(&e))?;
+        let mut filter = StoreLogFilter::default();
         while let Some(chunk) = chunks.next().await {
             let text = log_text(chunk.map_err(|e| failed(&e))?);
-            file.write_all(redact_log(&text).as_bytes()).map_err(|e| failed(&e))?;
+            let redacted = if self.spec.kind == ServerKind::Postgres {
+                filter.redact(&text)
+            } else {
+                redact_broker_log(&text).into_owned()
+            };
+            file.write_all(redacted.as_bytes()).map_err(|e| failed(&e))?;
         }
         Ok(())
     }

@@ -6,9 +6,11 @@
 
 mod detect;
 mod digests;
+mod encoded;
 mod known;
 mod references;
 mod shapes;
+mod store_log;
 mod user_text;
 #[cfg(test)]
 mod value_tests;
@@ -25,13 +27,15 @@ pub(crate) use self::digests::{
     RecordFilter, TIME_MARK, digest, digests_in, is_generated, keep_distinct,
 };
 use self::known::Scope;
-pub(crate) use self::known::{protect_identifiers, register};
+pub(crate) use self::known::{protect_identifiers, protect_plain_name, register};
 pub(crate) use self::references::{
     externalize, inherit_variable, literal_parts, register_process, resolve_references,
     unresolved_references,
 };
+pub(crate) use self::store_log::StoreLogFilter;
 pub(crate) use self::user_text::{
-    is_user_word, redact_log, redact_stored, register_sample, register_variable, show_column,
+    is_user_word, redact_broker_log, redact_log, redact_stored, register_arguments, register_path,
+    register_response, register_sample, register_variable, show_column,
 };
 
 const MASK: &str = "***";

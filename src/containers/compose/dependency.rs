@@ -19,7 +19,7 @@ use super::stack::Stack;
 use crate::containers::engine::log_text;
 use crate::env::EnvError;
 use crate::env::docker::queries::inspect;
-use crate::evidence::secrets::redact_log;
+use crate::evidence::secrets::{StoreLogFilter, redact_log};
 use crate::wait::{self, PollOutcome};
 
 /// Compose does not wait for a port, so a dependency that opens none is used after this time.
@@ -147,7 +147,7 @@ impl RunningDependency {
         while let Some(Ok(chunk)) = chunks.next().await {
             log.push_str(&log_text(chunk));
         }
-        log.split_inclusive('\n').map(|line| redact_log(line).into_owned()).collect()
+        StoreLogFilter::default().redact(&log)
     }
 
     async fn error(&self, problem: &str) -> EnvError {

@@ -16,7 +16,7 @@ use super::purpose::Purpose;
 use super::sources::read_small;
 use super::support::refuse_missing_dockerfile;
 use crate::env::round::PerRound;
-use crate::evidence::secrets::{register_process, register_variable};
+use crate::evidence::secrets::{register_arguments, register_process, register_variable};
 use crate::names::BrokerKind;
 
 /// Pulsar's admin API, which the proxy does not serve.
@@ -240,6 +240,7 @@ impl Stack {
     pub(super) fn register_secrets(&self) {
         for service in self.started() {
             let command: Vec<String> = service.arguments().map(String::from).collect();
+            register_arguments(&command);
             // The error of a failed build quotes its steps, with the arguments substituted.
             let builds: Vec<&Build> = service.build.iter().flat_map(Build::with_bases).collect();
             let build_arguments = builds.iter().map(|build| build.arguments());

@@ -52,6 +52,23 @@ pub(super) fn is_secret_setting(name: &str, value: &str) -> bool {
     is_secret_name(name) || (is_hinted && !is_location && is_distinctive(value))
 }
 
+/// The names of a database and its user, from a setting such as `MYSQL_DATABASE` or from a URL.
+pub(super) fn login_names<'a>(name: &str, value: &'a str) -> Vec<&'a str> {
+    let url = value.split_once("://").and_then(|(_, rest)| rest.rsplit_once('@'));
+    if let Some((login, address)) = url {
+        let user = login.split_once(':').map(|(user, _)| user);
+        let database = address.split('?').next().and_then(|path| path.split('/').nth(1));
+        return user.into_iter().chain(database).collect();
+    }
+    let mut name = name.to_ascii_lowercase();
+    name.retain(|c| c.is_ascii_alphanumeric());
+    let noun = name.trim_end_matches("name");
+    let is_name = ["db", "database", "user"].iter().any(|suffix| noun.ends_with(suffix))
+        && !has_hint(&name, |_| false)
+        && value.chars().all(is_name_char);
+    Vec::from_iter(is_name.then_some(value))
+}
+
 /// Whether a value is harmless even under a secret name.
 pub(super) fn is_ordinary(value: &str) -> bool {
     let is_number = value.len() < 4 && value.bytes().all(|byte| byte.is_ascii_digit());

@@ -10,7 +10,7 @@ use regex::Regex;
 use super::detect;
 
 /// Shorter values occur by chance too often to search for them.
-const MIN_BYTES: usize = 6;
+pub(super) const MIN_BYTES: usize = 6;
 
 static VALUES: RwLock<BTreeMap<String, Matcher>> = RwLock::new(BTreeMap::new());
 static IDENTIFIERS: RwLock<BTreeSet<String>> = RwLock::new(BTreeSet::new());
@@ -70,6 +70,15 @@ pub(crate) fn protect_identifiers(names: impl Iterator<Item = String>) {
     identifiers.extend(names);
     let mut values = VALUES.write().unwrap_or_else(PoisonError::into_inner);
     values.retain(|value, _| !identifiers.iter().any(|id| id.contains(value.as_str())));
+}
+
+/// Stops searching for a password that is also a name, such as `orders`. Reports need the word, and
+/// its absence from them would reveal the password.
+pub(crate) fn protect_plain_name(name: &str) {
+    let is_new = !IDENTIFIERS.read().unwrap_or_else(PoisonError::into_inner).contains(name);
+    if is_new && !detect::is_distinctive(name) {
+        protect_identifiers(std::iter::once(name.to_owned()));
+    }
 }
 
 /// A quick test that is true for every string with a known value.

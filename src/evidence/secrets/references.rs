@@ -121,6 +121,7 @@ pub(crate) fn register_process(command: &[String], env: &BTreeMap<String, String
         variables().reserved.extend(references(&text).map(|(name, _)| name.to_owned()));
         // Planning does not need the variables. A run reports those that are missing.
         let value = resolve_references(&text[start..]).unwrap_or_else(|_| text[start..].to_owned());
+        detect::login_names(&name, &value).into_iter().for_each(known::protect_plain_name);
         for (_, range) in literal_secrets(&name, &value) {
             register(&value[range]);
         }

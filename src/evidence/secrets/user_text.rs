@@ -1,23 +1,28 @@
 //! Redacts text that comes from the user's service: its logs, and the rows that a finding shows.
 //!
 //! No check reads a name in such text, so this removes more than [`redact`] can: credentials that
-//! are known only by their shape, and the values of the service's variables and sample messages.
+//! are known only by their shape, and the service's arguments, variables and messages.
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::ops::Range;
+use std::path::Path;
 use std::sync::{LazyLock, OnceLock, PoisonError, RwLock};
 
 use aho_corasick::AhoCorasick;
+use percent_encoding::percent_decode_str;
 use regex::Regex;
 
+use super::known::{self, Scope};
 use super::references::literal_parts;
-use super::{MASK, detect, keep_distinct, mask_ranges, redact, register, shapes};
+use super::{MASK, detect, encoded, keep_distinct, mask_ranges, redact, register, shapes};
 
 /// Text of this length does not occur by chance, even if it has only plain words.
 const LONG_BYTES: usize = 16;
 /// The search needs about 50 times the size of its values in memory.
 const MAX_SEARCHED_BYTES: usize = 4 << 20;
+/// One large response must not use up that limit.
+const MAX_RESPONSE_STRINGS: usize = 1000;
 /// A column or JSON field with one of these in its name holds a credential, or else a counter.
 const CREDENTIAL_WORDS: &str = "passw secret token credential cookie webhook dsn signature";
 /// The last words of names whose values are credentials even if they are short numbers.
@@ -55,6 +60,13 @@ fn add(list: &RwLock<PrivateValues>, value: &str) {
     }
 }
 
+/// Adds the parts of a larger value that cannot be words of a program or a log.
+fn add_distinctive<'a>(list: &RwLock<PrivateValues>, parts: impl IntoIterator<Item = &'a str>) {
+    for part in parts.into_iter().filter(|part| detect::is_distinctive(part.trim())) {
+        add(list, part);
+    }
+}
+
 /// Whether a word in lower case is a value from a variable or a sample, however ordinary.
 pub(crate) fn is_user_word(word: &str) -> bool {
     let is_plain = PLAIN_VALUES.read().unwrap_or_else(PoisonError::into_inner).contains(word);
@@ -82,6 +94,70 @@ pub(crate) fn register_variable(value: &str) {
         for piece in part.split(['/', '?', '&', '=', '@', ' ']) {
             add(&VARIABLE_VALUES, piece);
         }
+        // A list or a document is logged in parts too.
+        add_distinctive(&SAMPLE_VALUES, part.split([',', ';', '\n']));
+        add_distinctive(&SAMPLE_VALUES, strings_of(part).iter().map(String::as_str));
+    }
+}
+
+/// Redacts the values in a command from now on, except for the names of files and classes.
+pub(crate) fn register_arguments(command: &[String]) {
+    for argument in command.iter().filter(|argument| !names_code(argument)) {
+        let is_script = argument.contains(char::is_whitespace);
+        let mut follows_option = false;
+        for word in literal_parts(argument).into_iter().flat_map(str::split_whitespace) {
+            let value = without_option(word).trim_matches(['"', '\'', ';']);
+            // The other words of a script are code, which tracebacks and statements repeat.
+            let is_value = !is_script || follows_option || word.starts_with('-');
+            follows_option = word.starts_with('-');
+            if names_code(value) {
+                continue;
+            }
+            add_distinctive(&VARIABLE_VALUES, is_value.then_some(value));
+            let pieces = value.split(|c: char| "/?&=@:,;()'\"".contains(c));
+            add_distinctive(
+                &SAMPLE_VALUES,
+                pieces.filter(|piece| piece.contains(char::is_numeric)),
+            );
+        }
+        let value = without_option(argument);
+        if value.len() >= LONG_BYTES && !names_code(value) {
+            add(&SAMPLE_VALUES, value);
+        }
+    }
+}
+
+/// The value in `--name=VALUE`, `-Dname=VALUE` or `-pVALUE`, or a word that is no option.
+fn without_option(word: &str) -> &str {
+    match word.trim_end_matches('=').find('=') {
+        Some(offset) if word.starts_with('-') => &word[offset + 1..],
+        _ if word.starts_with("--") => "",
+        _ if word.starts_with('-') => word.get(2..).unwrap_or_default(),
+        _ => word,
+    }
+}
+
+/// Stack traces need paths, and names such as `com.example.OrderConsumer`.
+fn names_code(text: &str) -> bool {
+    let is_path = text.starts_with('/') || text.starts_with("./");
+    let is_qualified =
+        text.contains('.') && text.chars().all(|c| c.is_ascii_alphabetic() || "._/-".contains(c));
+    is_qualified || is_path && !text.contains(' ') || Path::new(text).exists()
+}
+
+/// Redacts the ids and tokens in the path and query of a request in logs from now on.
+pub(crate) fn register_path(target: &str) {
+    let parts = literal_parts(target).into_iter();
+    for piece in parts.flat_map(|part| part.split(['/', '?', '&', '='])) {
+        add_distinctive(&SAMPLE_VALUES, [piece, &*percent_decode_str(piece).decode_utf8_lossy()]);
+    }
+}
+
+/// Redacts the distinctive strings of an HTTP response in logs from now on. Its plain words often
+/// name routes, so they do not count as the user's.
+pub(crate) fn register_response(body: &str) {
+    for text in strings_of(body).iter().take(MAX_RESPONSE_STRINGS) {
+        add_distinctive(&SAMPLE_VALUES, literal_parts(text));
     }
 }
 
@@ -99,6 +175,15 @@ pub(crate) fn register_sample(name: &str, template: &str) {
     for text in strings_of(template) {
         for part in literal_parts(&text) {
             add(&SAMPLE_VALUES, part);
+            // Logs are redacted line by line.
+            part.lines().for_each(|line| add(&SAMPLE_VALUES, line));
+        }
+    }
+    let is_json = template.contains("\":") || template.trim_start().starts_with(['[', '"']);
+    if !is_json {
+        // The fields of XML, CSV or a form.
+        for part in literal_parts(template) {
+            add_distinctive(&SAMPLE_VALUES, part.split(|c: char| "<>&=,;|\"\t\n".contains(c)));
         }
     }
 }
@@ -113,16 +198,29 @@ fn strings_of(template: &str) -> Vec<String> {
         return vec![template.to_owned()];
     }
     let mut strings = Vec::new();
-    for found in STRING.captures_iter(template).filter(|found| found.name("colon").is_none()) {
+    for found in STRING.captures_iter(template) {
         let quoted = &found[1];
+        let is_address = quoted.trim_start_matches(['"', '@']).contains('@');
+        if found.name("colon").is_some() && !is_address {
+            continue;
+        }
         strings.push(quoted[1..quoted.len() - 1].to_owned());
-        strings.extend(serde_json::from_str::<String>(quoted).ok());
+        let Ok(text) = serde_json::from_str::<String>(quoted) else { continue };
+        if text.starts_with(['{', '[']) {
+            strings.extend(strings_of(&text));
+        }
+        strings.push(text);
     }
     strings
 }
 
-/// Redacts a line of a service's or a server's log.
+/// Redacts a line of a service's or a store's log.
 pub(crate) fn redact_log(text: &str) -> Cow<'_, str> {
+    redact_with_encoded(text, &[&VARIABLE_VALUES, &SAMPLE_VALUES])
+}
+
+/// A broker logs many lines but no messages, so nothing is decoded.
+pub(crate) fn redact_broker_log(text: &str) -> Cow<'_, str> {
     redact_with(text, &[&VARIABLE_VALUES, &SAMPLE_VALUES])
 }
 
@@ -131,13 +229,33 @@ pub(crate) fn redact_stored(value: &str) -> Cow<'_, str> {
     redact_with(value, &[&VARIABLE_VALUES])
 }
 
+fn redact_with_encoded<'a>(text: &'a str, lists: &[&RwLock<PrivateValues>]) -> Cow<'a, str> {
+    let search = |decoded: &str| {
+        let mut ranges = known::find(decoded, Scope::All);
+        ranges.extend(lists.iter().flat_map(|list| find(list, decoded)));
+        ranges
+    };
+    // As in `redact_with`, names must be read before anything masks them.
+    let redacted = redact(text);
+    let mut ranges = encoded::find(&redacted, &search);
+    ranges.extend(find_plain(&redacted, lists));
+    mask_further(redacted, ranges)
+}
+
 fn redact_with<'a>(text: &'a str, lists: &[&RwLock<PrivateValues>]) -> Cow<'a, str> {
     // This comes first, because it needs the names and whole values that the rest could mask.
     let redacted = redact(text);
-    let mut ranges = shapes::find(&redacted);
-    for list in lists {
-        ranges.extend(find(list, &redacted));
-    }
+    let ranges = find_plain(&redacted, lists);
+    mask_further(redacted, ranges)
+}
+
+fn find_plain(text: &str, lists: &[&RwLock<PrivateValues>]) -> Vec<Range<usize>> {
+    let mut ranges = shapes::find(text);
+    ranges.extend(lists.iter().flat_map(|list| find(list, text)));
+    ranges
+}
+
+fn mask_further(redacted: Cow<'_, str>, ranges: Vec<Range<usize>>) -> Cow<'_, str> {
     if ranges.is_empty() {
         return redacted;
     }
@@ -152,7 +270,11 @@ pub(crate) fn show_column(column: &str, value: &str) -> String {
     let is_credential = detect::is_secret_setting(column, value)
         || CODE_WORDS.split(' ').any(|word| word == last_word)
         || !is_number && CREDENTIAL_WORDS.split(' ').any(|word| name.contains(word));
-    let shown = if is_credential { Cow::Borrowed(MASK) } else { redact_stored(value) };
+    let shown = if is_credential {
+        Cow::Borrowed(MASK)
+    } else {
+        redact_with_encoded(value, &[&VARIABLE_VALUES])
+    };
     keep_distinct(value, &shown)
 }
 
@@ -190,6 +312,36 @@ mod tests {
         let text = "earliest Zq9hook7Ui1 zq9Email zq9@example.test Zq9tok5Tn6";
         assert_eq!(redact_log(text), "earliest *** zq9Email *** ***");
         assert_eq!(redact_stored(text), "earliest *** zq9Email zq9@example.test ***");
+    }
+
+    #[test]
+    fn arguments_are_redacted_except_for_code() {
+        let script = "cli -a ZqSixScript dump zq_processed_events";
+        let command = ["java", "zq.OrderConsumer", "-pZq6joined1", "--as=Zq6named22", script];
+        register_arguments(&command.map(String::from));
+        assert_eq!(redact_log("-pZq6joined1 Zq6named22 ZqSixScript"), "-p*** *** ***");
+        let code = "at zq.OrderConsumer: dump zq_processed_events";
+        assert_eq!(redact_log(code), code);
+    }
+
+    #[test]
+    fn nested_fields_of_samples_are_redacted_when_escaped() {
+        register_sample("", r#"{"body":"{\"name\":\"Zq5 Müller\"}","zq5@example.test":1}"#);
+        register_sample("", r#"<order id="{event}"><to>Zq5street7</to></order>"#);
+        assert_eq!(redact_log(r"Zq5 M\u00fcller zq5%40example.test Zq5street7"), "*** *** ***");
+    }
+
+    #[test]
+    fn a_password_that_is_the_name_of_its_database_is_redacted_only_as_a_password() {
+        let variables = [
+            ("A_PASSWORD", "zqparcels"),
+            ("DB_NAME", "zqparcels"),
+            ("URL", "mysql://app:zqstocks@db/zqstocks"),
+        ];
+        let variables = variables.map(|(name, value)| (name.to_owned(), value.to_owned()));
+        super::super::register_process(&[], &variables.into());
+        let redacted = redact_log("zqparcels and zqstocks differ, password=zqparcels");
+        assert_eq!(redacted, "zqparcels and zqstocks differ, password=***");
     }
 
     #[test]

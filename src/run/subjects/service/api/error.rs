@@ -53,7 +53,7 @@ impl ApiError {
     ) -> Self {
         Self::Rejected {
             worker: route.worker.to_owned(),
-            request: format!("{} {purpose}", route.line),
+            request: format!("{} {purpose}", redact_log(&route.line.to_string())),
             response: response
                 .map_or(String::from("it sent no HTTP response"), |one| quote(request, one)),
         }
