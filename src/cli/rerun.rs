@@ -77,8 +77,8 @@ fn complete_plan(earlier: &SavedRun, cells: &BTreeSet<String>) -> Result<Plan, S
     let command = &earlier.report.run.command;
     if !secrets::restore_inputs(&mut plan, || Suites::load(&suite_paths(command), None).loaded) {
         return Err(format!(
-            "the service's messages and `env` are not saved with a run, and the suite of `{}` is \
-             missing or has other ones; restore it, and rerun from the same directory",
+            "the service's arguments, messages and `env` are not saved with a run, and the suite \
+             of `{}` is missing or has other ones; restore it, and rerun from the same directory",
             shell_line(command)
         ));
     }

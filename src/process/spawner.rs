@@ -149,7 +149,9 @@ impl Spawner {
             return Box::pin(container::spawn(&program, image, &self.labels, template)).await;
         }
         let program = program.with_temporary_files_in(&run_lock::temp_folder_of(&self.labels));
-        let context = format!("cannot start {}", program.command.join(" "));
+        // The error reaches the reports, and an argument can be a password.
+        let executable = program.command.first().map_or("", String::as_str);
+        let context = format!("cannot start {executable}");
         let thread_stopped = || EnvError::new(&context, "the spawner thread has stopped");
         let (reply, response) = oneshot::channel();
         self.requests.send(SpawnRequest { program, reply }).map_err(|_| thread_stopped())?;

@@ -12,6 +12,7 @@ use crate::evidence::limits::MAX_DOCUMENT_MIB;
 use crate::evidence::secrets::redact;
 use crate::names::Role;
 use crate::plan::{Plan, Unit};
+use crate::suite::program_arguments::is_withheld;
 use crate::verdict::command::shell_line;
 use crate::verdict::{CellReport, RunReport};
 
@@ -88,7 +89,8 @@ fn service_name(unit: &Unit) -> Option<String> {
     let services = unit.workers.values().filter(|worker| worker.program.is_some());
     let program = services.min_by_key(|worker| worker.role != Role::Consumer)?.program.as_ref()?;
     let compose_service = program.compose.iter().map(|compose| &compose.service);
-    let words = compose_service.chain(&program.image).chain(&program.command);
+    let command = program.command.iter().filter(|word| !is_withheld(word));
+    let words = compose_service.chain(&program.image).chain(command);
     let words: Vec<String> = words.map(|word| without_directory(word).to_owned()).collect();
     Some(redact(&shell_line(&words)).into_owned())
 }

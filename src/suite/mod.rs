@@ -17,7 +17,9 @@ pub use definition::{
     options, outbox, pins, program, repeat, version_range, vocabulary, waits, workload,
     workload_subset,
 };
-pub(crate) use definition::{endpoint, ignored_options, pipeline, request, server_pin};
+pub(crate) use definition::{
+    endpoint, ignored_options, pipeline, program_arguments, request, server_pin,
+};
 pub use loading::load::load;
 pub(crate) use loading::load::load_source;
 #[cfg(feature = "servers")]

@@ -45,7 +45,9 @@ fn the_output_of_try_has_only_the_rows_that_a_finding_shows() {
         --env CACHE_URL=redis://app:CANARYurl3Wm7Tf1@{broker} \
         --env SENTRY_DSN=http://CANARYdsn5a6b7c8d@{broker}/1 \
         --env SLACK_WEBHOOK_URL=http://{broker_host}/services/T0/B0/CANARYhook7Ui1 \
-        -- python3 fixtures/user-data/consumer.py --password CANARYarg2Xo6Ev9";
+        -- python3 fixtures/user-data/consumer.py --password CANARYarg2Xo6Ev9 -a CANARYshort5Bv3";
+    arguments.extend(["--reset", "true -a CANARYredis7Hq2 -pCANARYmysql3Lm9"]);
+    arguments.extend(["--migrate", "true CANARYmigrate6Wd1"]);
     arguments.extend(options.split(' '));
     let output = run_with_python(&arguments, &[("GITHUB_TOKEN", "CANARYinherit0Pz4Qs8")]);
     output.expect_exit_code(1);
@@ -54,6 +56,11 @@ fn the_output_of_try_has_only_the_rows_that_a_finding_shows() {
     for private in ["CANARY", "4111111111111111"] {
         assert_eq!(all_text.lines().find(|line| line.contains(private)), None);
     }
+    let log = read_recursively(&out.join("logs"));
+    let encoded = Vec::from_iter(log.lines().filter(|line| line.starts_with("encoded ")));
+    assert!(!encoded.is_empty());
+    assert!(encoded.iter().all(|line| *line == "encoded *** *** *** *** ***"), "{encoded:?}");
+    assert!(log.contains("invalid input syntax for type integer: ***"));
     // The duplicated row is shown, and those of the other customers are not.
     assert!(all_text.contains("customer=Zoë k-2"), "{}", output.stdout);
     assert!(!all_text.contains("Zoë k-3"));

@@ -331,8 +331,8 @@ fn describe_user_data(plan: &Plan) {
     }
     DESCRIBED.call_once(|| {
         stderr::message(
-            "the output directory holds your service's command, redacted logs, SQL without \
-             values, and rows that differ;\nits other rows, messages and environment values are \
+            "the output directory holds your service's redacted logs, SQL without values, and \
+             rows that differ;\nits other rows, messages, arguments and variables are \
              stored only as digests or references",
         );
     });

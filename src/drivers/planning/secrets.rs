@@ -3,13 +3,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::evidence::secrets;
 use crate::plan::Plan;
 use crate::suite::LoadedFiles;
-use crate::suite::program::{ProgramSpec, read_samples_file};
+use crate::suite::program::{ProgramSpec, SampleMessage, read_samples_file};
 use crate::suite::request::RequestLine;
 
 /// The environment variable that names a file of redaction patterns, one regex per line.
@@ -49,8 +51,11 @@ pub(super) fn programs(plan: &mut Plan) -> impl Iterator<Item = &mut ProgramSpec
     workers.filter_map(|worker| worker.program.as_mut())
 }
 
-/// Registers the values of a program's variables and messages, which it may log.
+/// Registers the values of a program's commands, variables and messages, which it may log.
 fn register_inputs(program: &ProgramSpec) {
+    let names = program.database_name.iter().chain(&program.database_user).chain(&program.group);
+    names.chain(&program.topics).for_each(|name| secrets::protect_plain_name(name));
+    program.commands().for_each(|command| secrets::register_arguments(command));
     for value in program.env.values() {
         secrets::register_variable(value);
     }
@@ -63,15 +68,30 @@ fn register_inputs(program: &ProgramSpec) {
         secrets::register_sample("", template);
     }
     for line in program.request_lines().filter_map(|text| RequestLine::parse(text).ok()) {
+        secrets::register_path(line.target);
         let parameters = line.target.split(['?', '&']).filter_map(|pair| pair.split_once('='));
         for (name, template) in parameters.chain([("", line.body)]) {
             secrets::register_sample(name, template);
         }
     }
     for (name, template) in
-        samples.flat_map(|sample| &sample.headers).chain(&program.request_headers)
+        samples.clone().flat_map(|sample| &sample.headers).chain(&program.request_headers)
     {
         secrets::register_sample(name, template);
+    }
+    // These can be large, and the search has a size limit, so they come last.
+    samples.for_each(register_binary_fields);
+    let responses = program.http.iter().flat_map(|endpoint| &endpoint.responses);
+    responses.filter_map(|response| response.body.as_deref()).for_each(secrets::register_response);
+}
+
+fn register_binary_fields(sample: &SampleMessage) {
+    let headers = sample.raw_headers.iter().map(|header| &header.base64);
+    for encoded in sample.base64.iter().chain(&sample.key_base64).chain(headers) {
+        secrets::register_sample("", encoded);
+        let bytes = STANDARD.decode(encoded).unwrap_or_default();
+        let texts = bytes.utf8_chunks().flat_map(|chunk| chunk.valid().split(char::is_control));
+        texts.for_each(|text| secrets::register_sample("", text));
     }
 }
 
@@ -84,16 +104,22 @@ pub(crate) fn externalize(mut plan: Plan) -> Plan {
     let mut registered = BTreeSet::new();
     for program in programs(&mut plan) {
         let reference = program.inputs_reference();
-        if registered.insert((reference.clone(), program.samples_file.clone())) {
+        let arguments = program.arguments_reference();
+        if registered.insert((reference.clone(), arguments.clone(), program.samples_file.clone())) {
             register_inputs(program);
         }
         program.written_inputs = Some(reference);
+        program.written_arguments.get_or_insert(arguments);
     }
     // One process can repeat the secret of a later one under a harmless name.
     for_each_process(&mut plan, |command, env| secrets::register_process(command, env));
     for_each_process(&mut plan, |command, env| {
         secrets::externalize(command, env);
     });
+    for program in programs(&mut plan) {
+        let planned = program.arguments_reference();
+        program.written_arguments.take_if(|written| *written == planned);
+    }
     for (name, value) in plan.cells.iter_mut().flat_map(|cell| &mut cell.values) {
         *value = secrets::redact_setting(name, value);
     }
@@ -103,14 +129,19 @@ pub(crate) fn externalize(mut plan: Plan) -> Plan {
 /// The plan as `plan.json` stores it.
 pub(crate) fn without_inputs(plan: &Plan) -> Plan {
     let mut plan = plan.clone();
-    programs(&mut plan).for_each(ProgramSpec::withhold_inputs);
+    for program in programs(&mut plan) {
+        program.withhold_inputs();
+        program.withhold_arguments();
+    }
     plan
 }
 
 /// Completes a saved plan from its suites, which are loaded only if it has a service.
 /// Returns false if they no longer have the same inputs.
 pub(crate) fn restore_inputs(plan: &mut Plan, load_suites: impl FnOnce() -> LoadedFiles) -> bool {
-    if programs(plan).all(|program| program.withheld_inputs().is_none()) {
+    if programs(plan)
+        .all(|program| program.withheld_inputs().or(program.withheld_arguments()).is_none())
+    {
         return true;
     }
     let suites = load_suites();
@@ -121,12 +152,18 @@ pub(crate) fn restore_inputs(plan: &mut Plan, load_suites: impl FnOnce() -> Load
         let overrides = controls.flat_map(|control| control.value.change.workers.values());
         for program in workers.chain(overrides.map(|worker| &worker.program)).flatten() {
             originals.insert(program.inputs_reference(), program);
+            originals.insert(program.arguments_reference(), program);
         }
     }
     for program in programs(plan) {
-        let Some(reference) = program.withheld_inputs() else { continue };
-        let Some(&original) = originals.get(reference) else { return false };
-        program.restore_inputs(original);
+        if let Some(reference) = program.withheld_inputs() {
+            let Some(&original) = originals.get(reference) else { return false };
+            program.restore_inputs(original);
+        }
+        if let Some(reference) = program.withheld_arguments() {
+            let Some(&original) = originals.get(reference) else { return false };
+            program.restore_arguments(original);
+        }
     }
     true
 }

@@ -15,6 +15,7 @@ pub mod outbox;
 pub mod pins;
 pub(crate) mod pipeline;
 pub mod program;
+pub(crate) mod program_arguments;
 mod program_inputs;
 mod program_probes;
 mod program_topics;

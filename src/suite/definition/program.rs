@@ -169,6 +169,10 @@ pub struct ProgramSpec {
     /// Set by the planner: identifies the messages and `env` as written, with literal secrets.
     #[serde(skip)]
     pub written_inputs: Option<String>,
+    /// Set by the planner: identifies the commands as written, if they had literal secrets.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(skip)]
+    pub written_arguments: Option<String>,
 }
 
 pub(crate) const DEFAULT_PUBLISH_TIMEOUT_S: u16 = 70;

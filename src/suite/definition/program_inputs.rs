@@ -15,6 +15,10 @@ fn is_reference(text: &str) -> bool {
     text.starts_with(REFERENCE_START)
 }
 
+pub(super) fn has_literal(text: &str) -> bool {
+    literal_parts(text).iter().any(|part| part.contains(char::is_alphanumeric))
+}
+
 impl ProgramSpec {
     /// What a saved plan has in place of each input. The digest has no key, because runs compare
     /// it. It covers all inputs together, so that none of them can be guessed alone.
@@ -47,9 +51,6 @@ impl ProgramSpec {
             return;
         }
         let reference = self.inputs_reference();
-        let has_literal = |value: &str| {
-            literal_parts(value).iter().any(|part| part.contains(char::is_alphanumeric))
-        };
         let variables = self.env.values_mut().filter(|value| has_literal(value.as_str()));
         let responses = self.http.iter_mut().flat_map(|endpoint| &mut endpoint.responses);
         let bodies = responses.filter_map(|response| response.body.as_mut());

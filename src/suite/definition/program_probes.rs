@@ -12,7 +12,6 @@ impl ProgramSpec {
         self.probes.values().chain([&self.reset])
     }
 
-    #[cfg(feature = "servers")]
     pub(crate) fn store_commands_mut(&mut self) -> impl Iterator<Item = &mut Vec<String>> {
         self.probes.values_mut().chain([&mut self.reset])
     }

@@ -103,7 +103,8 @@ fn a_run_stores_no_messages_or_variables_and_rerun_reads_them_from_the_suite() {
     let dir_name = dir.path().to_str().unwrap();
     let mut arguments = vec!["try", "--broker", "kafka", "--dir", dir_name];
     arguments.extend(["--samples", "fixtures/user-data/samples.jsonl"]);
-    arguments.extend(["--env", "HOOK=http://{broker}/CANARYhook7Ui1", "--", "true"]);
+    arguments.extend(["--env", "HOOK=http://{broker}/CANARYhook7Ui1"]);
+    arguments.extend(["--reset", "true -pCANARY", "--", "true", "-a", "CANARY"]);
     let first = run_with_env(&arguments, &[NO_ENGINE]);
     first.expect_exit_code(3);
     assert_eq!(first.stderr.matches("the output directory holds").count(), 1, "{}", first.stderr);
@@ -116,9 +117,12 @@ fn a_run_stores_no_messages_or_variables_and_rerun_reads_them_from_the_suite() {
     assert!(!text_of_all_files(rerun_dir.path()).contains("CANARY"));
 
     let suite = dir.path().join("try.yaml");
-    fs::write(&suite, fs::read_to_string(&suite).unwrap().replace("CANARYmail", "other")).unwrap();
-    let refused = run_with_env(&rerun, &[NO_ENGINE]);
-    refused.expect_exit_code(2);
-    assert!(refused.stderr.contains("is missing or has other ones"), "{}", refused.stderr);
+    let original = fs::read_to_string(&suite).unwrap();
+    for value in ["CANARYmail", "pCANARY"] {
+        fs::write(&suite, original.replace(value, "other")).unwrap();
+        let refused = run_with_env(&rerun, &[NO_ENGINE]);
+        refused.expect_exit_code(2);
+        assert!(refused.stderr.contains("is missing or has other ones"), "{}", refused.stderr);
+    }
     run(&["verify", out.to_str().unwrap()]).expect_exit_code(0);
 }
