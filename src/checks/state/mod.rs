@@ -338,15 +338,15 @@ impl StateSpec {
         }
         let attribution = tally_differences(&mut tally, differences, &diverted);
         let mut examination = tally.finish(summary);
-        if !timed.is_empty() {
-            notes.push(format!("; compared as times: {}", timed.join(", ")));
-        }
-        if !ignored.is_empty() {
-            notes.push(format!("; ignored: {}", ignored.join(", ")));
-        }
+        notes.extend(list_note("compared as times", &timed));
+        notes.extend(list_note("ignored", &ignored));
         examination.finding.observed.extend(notes);
         (examination, attribution)
     }
+}
+
+fn list_note(label: &str, names: &[String]) -> Option<String> {
+    (!names.is_empty()).then(|| format!("; {label}: {}", names.join(", ")))
 }
 
 /// Each table that any of the runs wrote to, as it is in each run, with the values that the first

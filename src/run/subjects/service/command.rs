@@ -36,6 +36,10 @@ const DEFAULT_ENV: [(&str, &str); 12] = [
     ("SPT_NOENV", "1"),
 ];
 
+fn resolve(text: &str) -> Result<String, EnvError> {
+    resolve_references(text).map_err(|error| EnvError::new("environment", error))
+}
+
 /// The command and environment of one process, with a database login of its own.
 pub(super) async fn build(
     context: &UnitContext,
@@ -43,8 +47,6 @@ pub(super) async fn build(
     program: &ProgramSpec,
     process: &Process,
 ) -> Result<ProcessSpec, EnvError> {
-    let resolve =
-        |text: &str| resolve_references(text).map_err(|error| EnvError::new("environment", error));
     let login = context.postgres().create_login(process).await?;
     if let Some(user) = &program.database_user {
         let password = program.env.get("PGPASSWORD").map_or(login.password, String::as_str);
