@@ -87,12 +87,7 @@ pub(super) async fn build(
         COMMAND_PLACEHOLDERS.into_iter().zip(values.iter().map(String::as_str)).collect();
     let endpoints = &context.progress().http;
     let fill = |text: &String| resolve(&fill_placeholders(&endpoints.fill_urls(text), &values));
-    let mut env = BTreeMap::from(DEFAULT_ENV.map(|(name, value)| (name.into(), value.into())));
-    // They would override the defaults in the code of every service, and give all the same topic.
-    let has_own_names = context.unit.has_several_compose_services()
-        && is_fed_by_services(context, context.worker_name(process))
-        && program.group.is_none();
-    env.retain(|name: &String, _| !has_own_names || !NAME_VARIABLES.contains(&name.as_str()));
+    let mut env = default_env(context, program, process);
     env.extend(program.database_user.clone().map(|user| (String::from("PGUSER"), user)));
     env.extend(program.env.clone());
     for value in env.values_mut() {
@@ -132,4 +127,18 @@ fn input_names(context: &UnitContext, spec: &WorkerSpec, program: &ProgramSpec) 
         (None, BrokerKind::Pulsar) => format!("{topic}-{group}-DLQ"),
     };
     [topic, group, dlq]
+}
+
+fn default_env(
+    context: &UnitContext,
+    program: &ProgramSpec,
+    process: &Process,
+) -> BTreeMap<String, String> {
+    let mut env = BTreeMap::from(DEFAULT_ENV.map(|(name, value)| (name.into(), value.into())));
+    // They would override the defaults in the code of every service, and give all the same topic.
+    let has_own_names = context.unit.has_several_compose_services()
+        && is_fed_by_services(context, context.worker_name(process))
+        && program.group.is_none();
+    env.retain(|name: &String, _| !has_own_names || !NAME_VARIABLES.contains(&name.as_str()));
+    env
 }

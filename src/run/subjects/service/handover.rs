@@ -310,6 +310,14 @@ fn has_other_member(context: &UnitContext, member: &Process) -> bool {
     instances.any(|process| process != *member && consumption.has_joined(&process))
 }
 
+/// The peers that received an event after `slow`. Later services of a pipeline get it anyway.
+fn successors(context: &UnitContext, slow: &Process, event: &str) -> Vec<Process> {
+    let spec = context.worker_spec(slow);
+    let mut receivers = context.progress().later_receivers(event, slow);
+    receivers.retain(|other| spec.is_some_and(|spec| is_peer(context, spec, other)));
+    receivers
+}
+
 /// Waits until another instance has got as far with the event as it can. Returns what it did, or
 /// why it did not take over.
 async fn wait_for_takeover(
@@ -319,8 +327,7 @@ async fn wait_for_takeover(
     standbys: &[Process],
 ) -> Outcome {
     let progress = context.progress();
-    let spec = context.worker_spec(slow);
-    let destination = spec.and_then(|spec| spec.destination.as_ref());
+    let destination = context.worker_spec(slow).and_then(|spec| spec.destination.as_ref());
     let group = destination.and_then(|name| context.names.destinations.get(name));
     let group = group.cloned().unwrap_or_default();
     let position = super::position_of_event(context, event).await;
@@ -337,8 +344,7 @@ async fn wait_for_takeover(
                 (Ok(cursor), Some(position)) => cursor.acknowledges(position),
                 _ => false,
             };
-            let mut receivers = progress.later_receivers(event, slow);
-            receivers.retain(|other| spec.is_some_and(|spec| is_peer(context, spec, other)));
+            let receivers = successors(context, slow, event);
             let is_blocked = context.postgres().has_lock_wait().await.unwrap_or(false);
             let has_reached =
                 receivers.iter().any(|receiver| requests::has_reached(context, receiver, event));
