@@ -5,7 +5,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
-use std::net::Ipv4Addr;
 
 use super::metadata::is_delivery_metadata;
 use crate::evidence::event::table::{Table, TableKind, is_within};
@@ -82,7 +81,7 @@ fn classify(kind: TableKind, path: &str, named: usize) -> Vec<(String, bool)> {
 /// A path does not show where an address or a sentence starts and ends.
 fn may_have_key_with_dots(segments: &[&str]) -> bool {
     segments.iter().any(|segment| segment.trim_start_matches('@').contains(['@', '/', ' ']))
-        || segments.windows(4).any(|numbers| numbers.join(".").parse::<Ipv4Addr>().is_ok())
+        || segments.windows(4).any(|octets| octets.iter().all(|one| one.parse::<u8>().is_ok()))
 }
 
 /// Whether a key looks like a name from a program, an array index or a generated id.
