@@ -1,6 +1,7 @@
 //! The [`Broker`] trait, through which the runner provisions, reads and administers Kafka and
 //! Pulsar. Its implementations are called observers: they do not publish to a unit's topics, join
 //! a worker's group, commit or leave a durable cursor, because that would disturb the test.
+//! Only their `copies` modules publish, as a fault.
 
 #[cfg(feature = "servers")]
 mod adapters;
@@ -89,7 +90,7 @@ pub struct BrokerError {
 }
 
 /// The content of a committed message. Unlike a [`LogEntry`], it is never recorded.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 #[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub struct StoredMessage {
     /// As in [`LogEntry::event`].

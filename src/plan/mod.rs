@@ -24,6 +24,7 @@ pub(crate) mod needed_properties;
 #[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) mod official;
 mod optional_capabilities;
+mod pipeline;
 mod reference;
 mod rejected_options;
 mod request;
@@ -33,6 +34,7 @@ mod server_features;
 pub(crate) mod server_steps;
 pub(crate) mod shard;
 mod unit;
+mod unsent;
 
 #[cfg(test)]
 mod deviation_tests;
@@ -117,10 +119,7 @@ impl Plan {
             needed.extend(cell.controls.iter().map(|control| control.unit.clone()));
         }
         let cell_units = self.units.iter().filter(|unit| needed.contains(&unit.id));
-        let references: Vec<String> = cell_units
-            .filter_map(Unit::state_check)
-            .flat_map(|spec| spec.references.clone())
-            .collect();
+        let references: Vec<String> = cell_units.flat_map(Unit::predecessor_ids).collect();
         needed.extend(references);
         self.units.retain(|unit| needed.contains(&unit.id));
         self
@@ -367,7 +366,7 @@ impl Unit {
 
     #[cfg_attr(not(feature = "servers"), allow(dead_code))]
     pub(crate) fn has_fixed_names(&self) -> bool {
-        self.programs().any(ProgramSpec::has_fixed_names)
+        self.programs().any(ProgramSpec::has_fixed_names) || self.is_pipeline()
     }
 
     /// Whether one of the unit's checks needs this evidence.

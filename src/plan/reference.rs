@@ -86,6 +86,7 @@ pub(super) fn add_reference_units(mut plan: Plan) -> Plan {
     }
     plan.units.splice(..0, added.into_values());
     plan.units.iter_mut().filter(|unit| unit.state_check().is_some()).for_each(adapt_service_unit);
+    plan.add_units_without_endangered_requests();
     plan.without_unused_units()
 }
 
@@ -104,7 +105,8 @@ fn adapt_service_unit(unit: &mut Unit) {
     if unit.lease == LeaseKind::Exclusive && unit.topology.nodes == 1 {
         unit.lease = LeaseKind::Shared;
     }
-    if unit.programs().count() == unit.workers.len() {
+    let is_replaced = |role: Role| role == Role::Producer && unit.takes_requests();
+    if unit.workers.values().all(|worker| worker.program.is_some() || is_replaced(worker.role)) {
         unit.scope.pins.retain(|pin| matches!(pin.subject, PinSubject::Server(_)));
     }
 }
@@ -147,7 +149,10 @@ fn reference_unit(subject: &Unit, baseline_id: &str) -> Option<Unit> {
     unit.database.then = None;
     unit.lease = if unit.topology.nodes > 1 { LeaseKind::Exclusive } else { LeaseKind::Shared };
     unit.database_lease = LeaseKind::Shared;
-    let consumer = unit.workers.iter().find(|(_, worker)| worker.role == Role::Consumer);
+    let consumer = unit
+        .workers
+        .iter()
+        .find(|(_, worker)| worker.role == Role::Consumer && !worker.is_downstream());
     unit.records = consumer.map(|(name, _)| name.clone());
 
     let mut content = json!([unit.topology, unit.workload, unit.workers, unit.checks, unit.limits]);
@@ -184,7 +189,8 @@ fn keep_essential_workers(unit: &mut Unit) {
     unit.workers.retain(|_, worker| {
         worker.count = 1;
         worker.publishes = None;
-        let job = (worker.role, worker.destination.clone());
+        let downstream_program = worker.program.clone().filter(|_| worker.is_downstream());
+        let job = (worker.role, worker.destination.clone(), downstream_program);
         let is_kept = match worker.role {
             Role::Producer => !kept_jobs.contains(&job),
             Role::Consumer => worker.program.is_some() && !kept_jobs.contains(&job),

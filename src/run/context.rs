@@ -116,6 +116,7 @@ impl UnitContext {
         let unit = &self.unit;
         vec![
             Box::new(PostgresTables { unit, database: self.postgres(), migrator: self }),
+            Box::new(compose::stores::StoreTables(self)),
             Box::new(Endpoints(&self.progress().http)),
             Box::new(self.topic_source()),
             Box::new(ProbedStores::new(unit, self)),
@@ -128,13 +129,21 @@ impl UnitContext {
             broker: self.broker.as_ref(),
             names: &self.names,
             observed_dlqs: Box::new(move || error_paths::observed_dlqs(self)),
+            copies_in: Box::new(move |topic: &str| {
+                self.progress().supervisor.copies.in_topic(topic)
+            }),
         }
     }
 
     /// The global records of the fault-free runs that the unit is compared with.
     pub(super) fn fault_free_runs(&self) -> Vec<History> {
+        self.finished_runs(super::references::ids_of(&self.unit))
+    }
+
+    /// The global records of those of these units that have ended.
+    pub(super) fn finished_runs(&self, ids: &[String]) -> Vec<History> {
         let out = self.logs.ancestors().nth(2).unwrap_or(&self.logs);
-        admission::fault_free_runs(&self.unit, out)
+        admission::finished_runs(&self.unit, ids, out)
     }
 
     /// The address of the broker's proxy.

@@ -71,8 +71,27 @@ impl RequestLog {
         self.lock().events_by_worker.get(worker).is_some_and(|events| events.known.contains(event))
     }
 
+    pub(super) fn has_durable_request(&self, worker: &str) -> bool {
+        self.lock().entries.iter().any(|(request, entry)| {
+            request.worker == worker
+                && request.operation.is_durable()
+                && entry.observed.requests > 0
+        })
+    }
+
+    pub(super) fn has_any_event(&self) -> bool {
+        self.lock().events_by_worker.values().any(|events| !events.known.is_empty())
+    }
+
     pub(super) fn has_acknowledged(&self, worker: &str, event: &str) -> bool {
         self.lock().acknowledged.contains(&(worker.to_owned(), event.to_owned()))
+    }
+
+    pub(super) fn note_known(&self, interaction: &Interaction) {
+        let entries = &mut self.lock().entries;
+        if entries.len() < MAX_INTERACTIONS {
+            entries.entry(interaction.clone()).or_insert_with_key(Entry::new);
+        }
     }
 
     /// A request during start-up only makes its interaction known.

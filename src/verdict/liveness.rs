@@ -2,6 +2,8 @@
 //! A message that is still in the broker is not lost. It counts against the subject only if a
 //! running worker made no progress on it although it was due.
 
+mod downstream;
+
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
@@ -158,7 +160,7 @@ impl Backlog {
         let accounts = cached_accounts(history, &unit.scope).ok()?;
         let cursors = final_cursors(history, &unit.scope.destinations).ok()?;
         let outbox = outbox_transitions(history);
-        let mut backlog = Self { quiet_ms: activity.quiet_ms, ..Self::default() };
+        let mut backlog = downstream::backlog(history, &activity, unit.limits.deadline_s);
         for (key, account) in accounts.iter() {
             let (event, destination) = key;
             let outbox_row = outbox.get(event.as_str()).and_then(|changes| changes.last());
@@ -245,7 +247,10 @@ fn first_unacknowledged_seq(history: &History, event: &str, cursor: &Cursor) -> 
 /// The role that has to act next on an event. `None` if the event is done or lost.
 fn responsible_role(unit: &Unit, account: &EventAccount) -> Option<Role> {
     let has_redriver = || unit.workers.values().any(|spec| spec.role == Role::Redriver);
-    if account.dispositions.contains(&Disposition::Backlog) {
+    if unit.takes_requests() {
+        // Its events do not pass through the source topic.
+        None
+    } else if account.dispositions.contains(&Disposition::Backlog) {
         Some(Role::Consumer)
     } else if account.is_dead_lettered() && has_redriver() {
         Some(Role::Redriver)
@@ -374,7 +379,9 @@ impl<'a> Activity<'a> {
     fn classify(&self, unit: &Unit, pending: &PendingEvent<'_>) -> (WorkState, String) {
         let PendingEvent { event, destination, role, .. } = *pending;
         let workers = unit.workers.iter().filter(|(_, spec)| {
-            spec.role == role && spec.destination.as_deref().is_none_or(|name| name == destination)
+            spec.role == role
+                && !spec.is_downstream()
+                && spec.destination.as_deref().is_none_or(|name| name == destination)
         });
         let workers: BTreeMap<&String, &WorkerSpec> = workers.collect();
         if let Some(reason) = workers.keys().find_map(|name| self.crash_loop(name, event)) {

@@ -4,10 +4,11 @@ use std::borrow::Cow;
 
 use super::{Counts, EventAnomalies, SourcedCount};
 use crate::checks::caveat::Caveat;
+use crate::checks::state::failed_requests::{Outcome, RequestRun, lacks_recovery};
 use crate::checks::state::order::{breaks_key_order, spans_topics};
-use crate::checks::state::sources::uses_database;
+use crate::checks::state::sources::{uses_database, written_stores};
 use crate::checks::state::{EventAttribution, recorded_tables};
-use crate::checks::{AlwaysOn, Examination, Finding, FindingResult};
+use crate::checks::{AlwaysOn, Examination, Extent, Finding, FindingResult};
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::evidence::event::names::UsedNames;
@@ -32,6 +33,7 @@ pub(super) fn compare(
     let mut workers = unit.workers.values();
     let is_producer = workers.any(|spec| spec.program.is_some() && spec.role == Role::Producer);
     if is_producer
+        || unit.takes_requests()
         || unit.topology.dead_letter.is_some()
         || !spec.dead_letter_tables.is_empty()
         || unit.retry_topic_destination().is_some()
@@ -48,30 +50,100 @@ pub(super) fn compare(
     }
     // A service that crashes on a bad message may be stopped before it has connected again. No
     // fault depends on the proxy there.
-    if spec.rests_at_bad_message(history) && unit.faults.is_empty() {
+    let may_be_stopped = spec.rests_at_bad_message(history) && unit.faults.is_empty();
+    // An idle API need not have any connection.
+    if may_be_stopped || unit.is_pipeline() || unit.takes_requests() {
         examinations.retain(|Examination { finding, .. }| {
             finding.check != AlwaysOn::LinksOnly.name()
                 || finding.result != FindingResult::Indeterminate
         });
     }
-    let reference = |index: usize| match spec.references.get(index) {
-        Some(id) => source.load_whole(id)?.ok(),
-        None => (unit.kind == UnitKind::Baseline).then_some(Cow::Borrowed(history)),
-    };
-    let (Some(first), Some(second)) = (reference(0), reference(1)) else {
+    if unit.takes_requests() {
+        examinations.retain(|examination| !lacks_only_consumers(examination));
+    }
+    let Some((mut comparison, attribution)) = compare_state(unit, history, source, setting_names)
+    else {
         return Some(EventAttribution::default());
     };
-    let references = [first.as_ref(), second.as_ref()];
-    let (mut comparison, attribution) =
-        spec.compare(history, references, is_order_binding(unit, history), setting_names);
     if unit.chaos_avoids_database() && uses_database(history) {
         comparison.add_caveat(Caveat::UntargetedDatabase);
+    }
+    if unit.chaos().is_some() {
+        for server in written_stores(history) {
+            comparison.add_caveat(Caveat::UntargetedStore { probe: server.to_owned() });
+        }
+    }
+    if !unit.faults.is_empty() && lacks_recovery(history) {
+        comparison.add_caveat(Caveat::UnrecoveredApi);
     }
     for caveat in undeclared_topics(unit, history) {
         comparison.add_caveat(caveat);
     }
     *examinations.iter_mut().find(|other| other.finding.check == "state")? = comparison;
     Some(attribution)
+}
+
+/// An API can be tested without any service that reads its messages.
+fn lacks_only_consumers(Examination { finding, extent, .. }: &Examination) -> bool {
+    (finding.check == "drained" || finding.check == AlwaysOn::HotLoop.name())
+        && *extent == Extent::NoItems
+}
+
+/// `None` without the fault-free runs.
+fn compare_state(
+    unit: &Unit,
+    history: &History,
+    source: HistorySource<'_>,
+    setting_names: SettingNames,
+) -> Option<(Examination, EventAttribution)> {
+    if let Some(outcome) = judge_failed_requests(unit, history, source, setting_names) {
+        return Some((outcome.examination, outcome.attribution));
+    }
+    let spec = unit.state_check()?;
+    let reference = |index: usize| match spec.references.get(index) {
+        Some(id) => source.load_whole(id)?.ok(),
+        None => (unit.kind == UnitKind::Baseline).then_some(Cow::Borrowed(history)),
+    };
+    let [first, second] = [reference(0)?, reference(1)?];
+    let references = [first.as_ref(), second.as_ref()];
+    Some(spec.compare(history, references, is_order_binding(unit, history), setting_names))
+}
+
+/// `None` unless a request of the unit got no 2xx response.
+fn judge_failed_requests<'a>(
+    unit: &Unit,
+    history: &History,
+    source: HistorySource<'a>,
+    names: SettingNames,
+) -> Option<Outcome<'a>> {
+    let spec = unit.state_check().filter(|_| unit.takes_requests())?;
+    RequestRun { spec, history, source, is_ordered: is_order_binding(unit, history), names }.judge()
+}
+
+/// The requests that further fault-free runs must leave out, before the unit can be judged.
+#[cfg(feature = "servers")]
+pub(crate) fn needs_runs_without(
+    unit: &Unit,
+    source: HistorySource<'_>,
+) -> Option<std::collections::BTreeSet<u32>> {
+    if !unit.takes_requests() {
+        return None;
+    }
+    let history = source.load_whole(&unit.id)?.ok()?;
+    judge_failed_requests(unit, &history, source, SettingNames::KEYS)?.needs_runs_without
+}
+
+/// The two fault-free runs on which the `state` finding of a subject or control rests.
+pub(crate) fn references<'a>(
+    unit: &Unit,
+    history: &History,
+    source: HistorySource<'a>,
+) -> Option<[Cow<'a, History>; 2]> {
+    if let Some(outcome) = judge_failed_requests(unit, history, source, SettingNames::KEYS) {
+        return Some(outcome.references);
+    }
+    let [first, second] = unit.state_check()?.references.as_slice() else { return None };
+    Some([source.load_whole(first)?.ok()?, source.load_whole(second)?.ok()?])
 }
 
 /// Says what became of each written topic that is no declared output, DLQ or input.
@@ -89,7 +161,7 @@ fn undeclared_topics(unit: &Unit, history: &History) -> Vec<Caveat> {
     let is_judged = unit.kind == UnitKind::Subject && !unit.has_bad_message();
     let written = UsedNames::all_in(history).filter(|_| is_judged).flat_map(|used| &used.written);
     let caveats = written.map(|write| &write.topic).filter_map(|topic| {
-        if is_observed_dlq(topic) {
+        if is_observed_dlq(topic) && !unit.further_dlqs().contains(&topic) {
             Some(Caveat::AssumedDlq { topic: topic.clone() })
         } else {
             (!is_declared(topic)).then(|| Caveat::UncomparedTopic { topic: topic.clone() })
@@ -129,7 +201,7 @@ pub(crate) fn is_order_binding(unit: &Unit, history: &History) -> bool {
         }
     };
     // Under chaos, a late publish or a failover can also reorder a key.
-    guarantees_order(unit) && !spans_topics(history)
+    guarantees_order(unit) && !spans_topics(history) && !unit.joins_topics()
         || keeps_key_order && unit.chaos().is_none() && breaks_key_order(history)
 }
 

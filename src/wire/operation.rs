@@ -2,6 +2,7 @@
 //! operations, so that triggers need not know a protocol.
 
 use super::name_use::NameUse;
+use super::postgres::access::Access;
 use super::postgres::text::SqlText;
 use super::{Frame, SqlError, is_acknowledgment, is_delivery};
 use crate::names::ServerKind;
@@ -59,6 +60,22 @@ pub(crate) struct Meaning {
     pub names: Vec<NameUse>,
     /// The query that it runs.
     pub sql: Option<SqlText>,
+    /// A store's request as one line without values, such as `INCRBY units:* ?`.
+    pub statement: Option<String>,
+    /// Set in a store's response, for the events of its frame.
+    pub setback: Option<Setback>,
+    /// The writes that have changed data, in the response with which a store confirms their commit.
+    pub changes: Vec<Access>,
+    /// Whether it is a store's DDL, which may wait for the transactions of other connections.
+    pub changes_schema: bool,
+}
+
+/// How a store reports that work has not taken effect.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Setback {
+    RolledBack,
+    /// Its code, such as `40001` or `READONLY`. The message could quote values.
+    Error(String),
 }
 
 /// A frame that waits for the proxy's decision.
@@ -69,12 +86,12 @@ pub(crate) struct InterceptedFrame {
 }
 
 impl FrameOperation {
-    pub(super) fn new(operation: Operation, side: Side, events: &[String]) -> Self {
+    pub(crate) fn new(operation: Operation, side: Side, events: &[String]) -> Self {
         let events = events.to_vec();
         Self { operation, side, object: String::new(), method: String::new(), events }
     }
 
-    pub(super) fn into_response(self) -> Self {
+    pub(crate) fn into_response(self) -> Self {
         Self { side: Side::Response, ..self }
     }
 }

@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::EventAttribution;
 use super::changes::{FieldChange, RowChange};
 use super::metadata::is_delivery_metadata;
+use super::{EventAttribution, seeded};
 use crate::checks::format_count;
 use crate::evidence::History;
 use crate::evidence::event::table::{EVENT_COLUMN, Row, Table, TableKind, is_within};
@@ -175,6 +175,9 @@ impl ColumnMask {
         [first, second]: [&Table; 2],
         history: &History,
     ) -> Result<Vec<Difference>, String> {
+        if seeded::has_seed([table, first, second]) {
+            return seeded::compare_sizes([table, first, second]);
+        }
         let label = first.label();
         if [table, first, second].iter().any(|version| version.rows.is_none()) {
             return Err(format!("{label} is too large to compare"));
@@ -309,6 +312,10 @@ fn wrong_count(
     let mut events = EventAttribution::default();
     let ids = if actual.len() < expected.len() { &mut events.lost } else { &mut events.duplicated };
     ids.extend(expected.iter().flat_map(|row| row.events.iter().cloned()));
+    // Rows that differ only in a generated id belong to several events.
+    let count =
+        |group: &[&Row], id: &String| group.iter().filter(|row| row.events.contains(id)).count();
+    ids.retain(|id| count(actual, id) != count(expected, id));
     let change = RowChange::Count {
         fields,
         events: actual.iter().chain(expected).flat_map(|row| row.events.iter().cloned()).collect(),

@@ -5,6 +5,8 @@ mod bad_message;
 #[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) mod changes;
 mod comparison;
+#[cfg_attr(not(feature = "servers"), allow(dead_code))]
+mod data_keys;
 pub(crate) mod dead_letters;
 mod diff;
 pub(crate) mod disclosure;
@@ -12,12 +14,18 @@ pub(crate) mod disclosure;
 mod disclosure_tests;
 #[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) mod error_topics;
+pub(crate) mod failed_requests;
 #[cfg(test)]
 mod message_tests;
 mod metadata;
 pub(crate) mod order;
 pub(crate) mod pending;
+#[cfg(test)]
+mod request_tests;
 pub(crate) mod risks;
+mod seeded;
+#[cfg(test)]
+mod seeded_tests;
 #[cfg(test)]
 mod source_tests;
 pub(crate) mod sources;
@@ -36,11 +44,12 @@ use self::dead_letters::{dlq_events, redriven_events};
 use self::diff::{Difference, rows};
 use self::risks::Risk;
 use self::times::{RunPeriod, TimedValue};
+use super::caveat::Caveat;
 use super::finding::{Tally, format_count, format_ids};
 use super::queries::final_reads_done;
 use super::{Examination, FindingResult, Rule, Scope};
 use crate::evidence::History;
-use crate::evidence::event::table::{Table, TableKind};
+use crate::evidence::event::table::{Purpose, Table, TableKind};
 use crate::evidence::event::{Event, SettleStep};
 use crate::names::EvidenceSource;
 use crate::names::id_scope::IdScope;
@@ -78,6 +87,10 @@ pub struct StateSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(skip)]
     pub(crate) withheld: Option<u32>,
+    /// Set by the planner: the requests that a fault-free unit leaves out.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    #[schemars(skip)]
+    pub(crate) unsent: BTreeSet<u32>,
     /// Set when the unit starts.
     #[serde(skip)]
     pub(crate) ids: Option<IdScope>,
@@ -163,8 +176,22 @@ impl StateSpec {
     /// Whether a difference in this table fails the check.
     pub(crate) fn judges(&self, table: &Table) -> bool {
         let is_named = self.tables.iter().any(|name| table.resolve_selector(name).is_some());
-        !self.ignores(table)
-            && (self.tables.is_empty() || is_named || table.kind != TableKind::Database)
+        let is_default =
+            self.tables.is_empty() && matches!(table.purpose, None | Some(Purpose::Marker));
+        !self.ignores(table) && (is_default || is_named || table.kind != TableKind::Database)
+    }
+
+    /// Names each table that is left out for its purpose, and not by the user's choice.
+    fn unjudged_keys(&self, histories: &[&History]) -> Vec<Caveat> {
+        let mut seen = BTreeSet::new();
+        let tables = histories.iter().copied().flat_map(recorded_tables);
+        let written = tables.filter(|table| table.writes > 0 && seen.insert(table.label()));
+        let unjudged = written
+            .filter(|table| self.tables.is_empty() && !self.ignores(table) && !self.judges(table));
+        let to_caveat = |table: &Table| {
+            Some(Caveat::UnjudgedKeys { table: table.label(), purpose: table.purpose? })
+        };
+        unjudged.filter_map(to_caveat).collect()
     }
 
     /// Why a fault-free run cannot serve as a reference.
@@ -190,6 +217,12 @@ impl StateSpec {
         }
         let is_judged = |table: &&Table| self.judges(table) && table.kind != TableKind::Dlq;
         let judged: Vec<&Table> = recorded_tables(reference).filter(is_judged).collect();
+        if judged.iter().all(|table| table.writes == 0 || table.purpose.is_some())
+            && let Some(caveat) = self.unjudged_keys(&[reference]).first()
+        {
+            let fix = format!("name the keys that have them in {}", names.tables);
+            return Some(format!("no effects were found, and {caveat}; {fix}"));
+        }
         if judged.iter().all(|table| table.writes == 0) {
             return Some(String::from(
                 "the service wrote nothing to the judged tables without faults; check the message \
@@ -226,7 +259,8 @@ impl StateSpec {
             return (examination, attribution);
         }
         match self.caveats(history, references, is_ordered, names) {
-            Ok(caveats) => {
+            Ok(mut caveats) => {
+                caveats.extend(self.unjudged_keys(&[references[0], history]));
                 caveats.into_iter().for_each(|caveat| examination.add_caveat(caveat));
                 (examination, attribution)
             }
@@ -276,6 +310,9 @@ impl StateSpec {
             timed.extend(comparison.timed);
             rows(reference).iter().for_each(|_| tally.count_item());
             match comparison.differences {
+                Err(reason) if seeded::has_seed(versions.each_ref()) => {
+                    tally.mark_check_undecided(reason)
+                }
                 Err(reason) => {
                     tally.mark_check_undecided(format!("{reason}; add it to {}", names.ignore))
                 }
@@ -301,15 +338,15 @@ impl StateSpec {
         }
         let attribution = tally_differences(&mut tally, differences, &diverted);
         let mut examination = tally.finish(summary);
-        if !timed.is_empty() {
-            notes.push(format!("; compared as times: {}", timed.join(", ")));
-        }
-        if !ignored.is_empty() {
-            notes.push(format!("; ignored: {}", ignored.join(", ")));
-        }
+        notes.extend(list_note("compared as times", &timed));
+        notes.extend(list_note("ignored", &ignored));
         examination.finding.observed.extend(notes);
         (examination, attribution)
     }
+}
+
+fn list_note(label: &str, names: &[String]) -> Option<String> {
+    (!names.is_empty()).then(|| format!("; {label}: {}", names.join(", ")))
 }
 
 /// Each table that any of the runs wrote to, as it is in each run, with the values that the first
@@ -319,7 +356,7 @@ fn written_tables(histories: [&History; 3]) -> Vec<[Table; 3]> {
     let all_tables = histories.into_iter().flat_map(recorded_tables);
     let written = all_tables.filter(|table| table.writes > 0 && seen.insert(table.label()));
     let versions = |table: &Table| {
-        let mut versions = histories.map(|history| version_in(history, table));
+        let mut versions = seeded::align(histories.map(|history| version_in(history, table)));
         disclosure::restore(&mut versions);
         versions
     };
@@ -329,7 +366,12 @@ fn written_tables(histories: [&History; 3]) -> Vec<[Table; 3]> {
 /// The table as it is in this run. A missing table counts as empty.
 fn version_in(history: &History, table: &Table) -> Table {
     let version = recorded_tables(history).find(|version| version.label() == table.label());
-    version.cloned().unwrap_or_else(|| Table { rows: Some(Vec::new()), writes: 0, ..table.clone() })
+    version.cloned().unwrap_or_else(|| Table {
+        rows: Some(Vec::new()),
+        seed: None,
+        writes: 0,
+        ..table.clone()
+    })
 }
 
 /// An event that a fault `diverted` to the DLQ is not lost. Without a redrive, its effect cannot be

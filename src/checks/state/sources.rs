@@ -11,19 +11,51 @@ use super::diff::{Difference, is_reordering, rows};
 use super::{StateSpec, recorded_tables};
 use crate::checks::caveat::Caveat;
 use crate::evidence::History;
+use crate::evidence::event::Event;
 use crate::evidence::event::table::{Row, Table, TableKind, is_within};
 use crate::evidence::hashing::sha256_of;
 use crate::names::event_id::event_id;
 use crate::names::setting_names::SettingNames;
 
+const STORE_ALIAS_PREFIX: &str = "container:";
+
 /// Whether the service changed any of its PostgreSQL tables.
 pub(crate) fn uses_database(history: &History) -> bool {
-    recorded_tables(history).any(|table| table.kind == TableKind::Database && table.writes > 0)
+    written_databases(history).any(|table| store_of(table).is_none())
 }
 
-/// All PostgreSQL tables are one source, and any other table is a source of its own.
+/// The Compose services whose tables the service changed.
+pub(crate) fn written_stores(history: &History) -> BTreeSet<&str> {
+    written_databases(history).filter_map(store_of).collect()
+}
+
+fn written_databases(history: &History) -> impl Iterator<Item = &Table> {
+    recorded_tables(history).filter(|table| table.kind == TableKind::Database && table.writes > 0)
+}
+
+fn store_of(table: &Table) -> Option<&str> {
+    table.aliases.iter().find_map(|alias| alias.strip_prefix(STORE_ALIAS_PREFIX))
+}
+
+/// All database tables are one source, and any other table is a source of its own.
 fn source_of(table: &Table) -> String {
     if table.kind == TableKind::Database { String::from("the database") } else { table.label() }
+}
+
+/// A further name of each table of this Compose service, and of each probe that reads it.
+pub(crate) fn store_alias(server: &str) -> String {
+    format!("{STORE_ALIAS_PREFIX}{server}")
+}
+
+/// Whether the commits in a probe's store were interactions, at which faults are injected.
+fn has_seen_commits(history: &History, probe: &Table) -> bool {
+    history.global_events().any(|event| {
+        let Event::Interacted(observed) = event else { return false };
+        let request = &observed.interaction;
+        observed.requests > 0
+            && request.operation.is_durable()
+            && probe.aliases.contains(&store_alias(&request.server))
+    })
 }
 
 impl StateSpec {
@@ -72,7 +104,9 @@ impl StateSpec {
         names: SettingNames,
     ) -> Result<Vec<Caveat>, String> {
         let Some(withheld) = self.withheld.map(event_id) else {
-            let probes = self.judged_probes(references[0]).into_iter().map(Table::label);
+            let mut probes = self.judged_probes(references[0]);
+            probes.retain(|probe| !has_seen_commits(history, probe));
+            let probes = probes.into_iter().map(Table::label);
             return Ok(probes.map(|probe| Caveat::UntargetedStore { probe }).collect());
         };
         let sources = self.sources_to_prove(references[0]);

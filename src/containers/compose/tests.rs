@@ -14,7 +14,7 @@ use crate::names::BrokerKind;
 fn select(services: Value, endpoints: &[&str]) -> Result<Stack, String> {
     let project = Project::parse(&json!({"services": services}).to_string())?;
     let selection = Selection {
-        service: String::from("app"),
+        services: vec![String::from("app")],
         endpoints: endpoints.iter().map(|name| (*name).to_owned()).collect(),
         runner_hosts: vec![String::from("registry")],
         ..Selection::default()
@@ -52,6 +52,13 @@ fn only_used_services_start_and_each_after_its_own_dependencies() {
 }
 
 #[test]
+fn of_the_clients_of_a_service_only_an_activator_starts() {
+    let client = json!({"image": "tools", "depends_on": {"app": {}}});
+    let services = json!({"app": {"image": "app"}, "activate": client, "load": client});
+    assert_eq!(names(&select(services, &[]).expect("a stack").stages.concat()), ["activate"]);
+}
+
+#[test]
 fn a_project_without_a_broker_gets_a_note() {
     let notes = |services| select(services, &[]).expect("a stack").notes;
     assert_eq!(notes(json!({"app": {"image": "app"}})), [Note::NoBroker]);
@@ -73,7 +80,7 @@ fn stack_of(services: &Value, selection: &Selection) -> Stack {
 }
 
 fn app() -> Selection {
-    Selection { service: String::from("app"), ..Selection::default() }
+    Selection { services: vec![String::from("app")], ..Selection::default() }
 }
 
 fn started(stack: &Stack) -> Vec<&str> {
@@ -251,7 +258,7 @@ fn the_content_of_a_secret_is_redacted_in_logs() {
         "secrets": {"licence": {"file": file}},
     });
     let project = Project::parse(&config.to_string()).expect("a project");
-    let selection = Selection { service: String::from("app"), ..Selection::default() };
+    let selection = Selection { services: vec![String::from("app")], ..Selection::default() };
     Stack::select(Arc::new(project), &selection).expect("a stack").register_secrets();
     assert_eq!(redact_log("loaded file-9Kd4sW7qZp2m"), "loaded ***");
 }

@@ -124,6 +124,23 @@ impl FinishedStages {
         (plan.units.len() > units.len()).then_some(plan)
     }
 
+    /// The plan with the fault-free runs that failed requests need for a verdict, or `None` if no
+    /// such run is missing.
+    pub(crate) fn add_runs_without_failed_requests(&self) -> Option<Plan> {
+        let needed_by = |cell: &Cell| {
+            let unit = self.unit(&cell.subject)?;
+            let unsent = verdict::state::needs_runs_without(unit, self.source())?;
+            Some(self.plan.units_without(unit.state_check()?, &unsent))
+        };
+        let mut plan = self.plan.clone();
+        for unit in self.plan.cells.iter().filter_map(needed_by).flatten() {
+            if plan.units.iter().all(|planned| planned.id != unit.id) {
+                plan.units.push(unit);
+            }
+        }
+        (plan.units.len() > self.plan.units.len()).then_some(plan)
+    }
+
     /// Keeps each finished unit as it ran, even if no cell of `next` needs it, because its history
     /// is part of the output. The new units follow.
     pub(crate) fn extended_by(&self, mut next: Plan) -> Plan {

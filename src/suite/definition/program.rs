@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 
 pub use super::compose::ComposeSpec;
 use super::endpoint::EndpointSpec;
+use super::pipeline::Subscription;
 pub use super::template::EVENT_ID_PLACEHOLDERS;
 use crate::suite::schema::Scalar;
 
@@ -73,6 +74,24 @@ pub struct ProgramSpec {
     /// directory.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub samples_file: Option<String>,
+    /// `METHOD URL` of the HTTP request in which each message is sent, instead of being published.
+    /// The host is the program's Compose service, or else `localhost`. It needs the `state` check.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub request: Option<String>,
+    /// Headers of every HTTP request. They take the placeholders of `message`, and `{env:NAME}`.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schemars(with = "BTreeMap<String, Scalar>")]
+    pub request_headers: BTreeMap<String, String>,
+    /// Repeats a `request` that gets no response, or status 408, 425, 429 or 5xx.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub retry_requests: bool,
+    /// Requests that are sent once before the first event, each as `METHOD URL [BODY]`. Later
+    /// requests can use a field of a JSON response as `{setup:FIELD}`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub setup_requests: Vec<String>,
+    /// Requests that are sent after every start of their service, each as `METHOD URL [BODY]`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub start_requests: Vec<String>,
     /// Avro or Protobuf schemas, each as `[TOPIC=]FILE[#MESSAGE]`. JSON messages are encoded with
     /// them, and outputs decoded. One without a topic applies to all other input topics.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -108,6 +127,10 @@ pub struct ProgramSpec {
     /// Topics that the program publishes to. The `state` check compares their messages.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub outputs: Vec<String>,
+    /// Topics of other programs that it reads. They are created, and must be drained. A consumer
+    /// with these and no `destination` does not read the workload. They need the `state` check.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub subscriptions: Vec<Subscription>,
     /// Commands that print the state of other stores as JSON Lines, by name. They run on the host,
     /// and the `state` check compares their rows.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
@@ -146,6 +169,10 @@ pub struct ProgramSpec {
     /// Set by the planner: identifies the messages and `env` as written, with literal secrets.
     #[serde(skip)]
     pub written_inputs: Option<String>,
+    /// Set by the planner: identifies the commands as written, if they had literal secrets.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(skip)]
+    pub written_arguments: Option<String>,
 }
 
 pub(crate) const DEFAULT_PUBLISH_TIMEOUT_S: u16 = 70;
@@ -284,11 +311,16 @@ pub(crate) fn sample_for_event(
 impl ProgramSpec {
     /// Whether it uses a topic or group whose name is the same in every unit.
     pub(crate) fn has_fixed_names(&self) -> bool {
-        self.group.is_some() || self.topic_names().any(|name| !name.starts_with("{topic}"))
+        let mut groups = self.subscriptions.iter().flat_map(|subscription| &subscription.group);
+        self.group.is_some()
+            || groups.any(|group| !group.contains("{group}"))
+            || self.topic_names().any(|name| !name.starts_with("{topic}"))
     }
 
     pub(crate) fn topic_names(&self) -> impl Iterator<Item = &String> {
-        self.topics.iter().chain(&self.dlq).chain(&self.retry_topic).chain(&self.outputs)
+        let subscribed = self.subscriptions.iter().map(|subscription| &subscription.topic);
+        let written = self.dlq.iter().chain(&self.retry_topic).chain(&self.outputs);
+        self.topics.iter().chain(written).chain(subscribed)
     }
 
     /// Describes the first invalid value. Unknown placeholders count only if `is_strict`.

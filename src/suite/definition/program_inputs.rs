@@ -15,6 +15,10 @@ fn is_reference(text: &str) -> bool {
     text.starts_with(REFERENCE_START)
 }
 
+pub(super) fn has_literal(text: &str) -> bool {
+    literal_parts(text).iter().any(|part| part.contains(char::is_alphanumeric))
+}
+
 impl ProgramSpec {
     /// What a saved plan has in place of each input. The digest has no key, because runs compare
     /// it. It covers all inputs together, so that none of them can be guessed alone.
@@ -23,6 +27,10 @@ impl ProgramSpec {
             let mut inputs = json!([self.env, self.message, self.poison, self.samples]);
             if !self.http.is_empty() {
                 inputs = json!([inputs, self.http]);
+            }
+            let requests = Vec::from_iter(self.request_lines());
+            if !requests.is_empty() {
+                inputs = json!([inputs, requests, self.request_headers]);
             }
             format!("{REFERENCE_START}{}}}", &sha256_of(inputs.to_string().as_bytes())[..16])
         })
@@ -34,7 +42,7 @@ impl ProgramSpec {
         let responses = self.http.iter().flat_map(|endpoint| &endpoint.responses);
         let bodies = responses.filter_map(|response| response.body.as_ref());
         let inputs = self.env.values().chain(&self.message).chain(&self.poison).chain(samples);
-        inputs.chain(bodies).find(|text| is_reference(text))
+        inputs.chain(bodies).chain(self.request_lines()).find(|text| is_reference(text))
     }
 
     /// A variable stays if it has only placeholders and punctuation, as `{broker}` does.
@@ -43,15 +51,14 @@ impl ProgramSpec {
             return;
         }
         let reference = self.inputs_reference();
-        let has_literal = |value: &str| {
-            literal_parts(value).iter().any(|part| part.contains(char::is_alphanumeric))
-        };
         let variables = self.env.values_mut().filter(|value| has_literal(value.as_str()));
         let responses = self.http.iter_mut().flat_map(|endpoint| &mut endpoint.responses);
         let bodies = responses.filter_map(|response| response.body.as_mut());
         for text in variables.chain(&mut self.message).chain(&mut self.poison).chain(bodies) {
             text.clone_from(&reference);
         }
+        self.request_lines_mut().for_each(|line| line.clone_from(&reference));
+        self.request_headers.values_mut().for_each(|value| value.clone_from(&reference));
         self.samples.fill(SampleMessage { value: Some(reference), ..SampleMessage::default() });
     }
 
@@ -68,6 +75,10 @@ impl ProgramSpec {
         self.poison.clone_from(&original.poison);
         self.samples.clone_from(&original.samples);
         self.http.clone_from(&original.http);
+        self.request.clone_from(&original.request);
+        self.request_headers.clone_from(&original.request_headers);
+        self.setup_requests.clone_from(&original.setup_requests);
+        self.start_requests.clone_from(&original.start_requests);
         self.written_inputs = Some(original.inputs_reference());
     }
 }
@@ -82,6 +93,10 @@ mod tests {
             "env": {"HOOK": "http://{broker}/PRIVATE", "SERVERS": "{broker_host}:{broker_port}"},
             "message": "PRIVATE {event}",
             "poison": "PRIVATE",
+            "request": "POST http://localhost/?user=PRIVATE",
+            "request_headers": {"user": "PRIVATE"},
+            "setup_requests": ["POST http://localhost/ PRIVATE"],
+            "start_requests": ["POST http://localhost/ PRIVATE"],
             "samples": [{"key": "PRIVATE", "headers": {"user": "PRIVATE"}, "value": sample}],
             "http": [{"name": "a", "responses": [response]}],
         });

@@ -50,6 +50,20 @@ impl Rules {
         }
     }
 
+    /// The source topic gets no message from the runner, so it is an output if a service writes it.
+    pub(super) fn learn_from_requests(&mut self, usage: &Usage) {
+        if usage.is_rejected {
+            return;
+        }
+        self.learn_outputs(usage);
+        let source = self.names.source().to_owned();
+        if usage.all_writes().any(|one| one.topic == source)
+            && !self.names.outputs.contains(&source)
+        {
+            self.names.outputs.push(source);
+        }
+    }
+
     fn learn_source(&mut self, usage: &Usage) {
         if !self.names.topics.is_empty() || usage.reads(self.names.source()) {
             return;
@@ -111,6 +125,20 @@ impl Rules {
     }
 
     fn learn_outputs(&mut self, usage: &Usage) {
+        // Each unit recognises the DLQs and retry topics of other services from its own traffic.
+        for written in &usage.written_by_others {
+            let topic = &written.topic;
+            let is_for_errors =
+                matches!(purpose_of(topic), Some(Purpose::DeadLetters | Purpose::Retries));
+            if is_for_errors || self.names.explains_write(topic) {
+                continue;
+            }
+            if is_caused_by_events(written) {
+                self.names.outputs.push(topic.clone());
+            } else {
+                self.ordinary_topics.insert(topic.clone());
+            }
+        }
         for written in &usage.written {
             let topic = &written.topic;
             if self.names.explains_write(topic) {
@@ -133,7 +161,7 @@ impl Rules {
     /// follow the batches, which any fault may change.
     pub(super) fn batch_outputs(&self, usage: &Usage) -> BTreeSet<String> {
         let has_events =
-            |topic: &String| usage.written.iter().any(|one| one.topic == *topic && one.has_events);
+            |topic: &String| usage.all_writes().any(|one| one.topic == *topic && one.has_events);
         let learned = self.names.outputs.iter().filter(|topic| !self.given.explains_write(topic));
         let sparse = learned.filter(|topic| usage.sparse_outputs.contains(*topic));
         sparse.filter(|topic| !has_events(topic)).cloned().collect()

@@ -1,12 +1,14 @@
 //! The steps of one worker in one setting, and the steps among them that stand for others.
 
-use crate::drivers::generated::scenario::{CONSUMER, Scenario};
+use crate::drivers::generated::scenario::Scenario;
+use crate::drivers::service::pipeline::Intake;
 use crate::drivers::service::steps::Step;
 use crate::names::interaction::{Dependency, Interaction, Operation};
 
 #[derive(Debug)]
 pub(in crate::drivers::service) struct Flow<'a> {
     pub worker: &'static str,
+    pub intake: Intake,
     pub setting: Setting<'a>,
     pub steps: Vec<&'a Step>,
     pub target_event: u32,
@@ -41,20 +43,21 @@ pub(super) fn is_database_commit(interaction: &Interaction) -> bool {
 }
 
 /// A commit, a publish or a call.
-pub(super) fn is_effect(interaction: &Interaction) -> bool {
+pub(in crate::drivers::service) fn is_effect(interaction: &Interaction) -> bool {
     interaction.operation.is_durable() && interaction.operation != Operation::Acknowledge
 }
 
-/// Each HTTP endpoint is a server of its own.
+/// Each HTTP endpoint and each store is a server of its own.
 pub(super) fn has_same_server(first: &Interaction, second: &Interaction) -> bool {
     first.dependency == second.dependency
+        && first.server == second.server
         && (first.dependency != Dependency::Http || first.object == second.object)
 }
 
 impl Flow<'_> {
     /// Whether this is the consumer's handling of valid events.
     pub fn is_main(&self) -> bool {
-        self.worker == CONSUMER && matches!(self.setting, Setting::Normal)
+        self.intake == Intake::Source && matches!(self.setting, Setting::Normal)
     }
 
     /// Whether it is a detour that one event takes.
@@ -101,16 +104,20 @@ impl Flow<'_> {
             .or_else(|| first(&[Operation::Read]))
     }
 
-    pub(super) fn next(&self, step: usize, is_wanted: fn(&Interaction) -> bool) -> Option<usize> {
-        (step + 1..self.steps.len()).find(|later| self.is_on_same_path(step, *later, is_wanted))
+    pub(super) fn next(
+        &self,
+        step: usize,
+        is_wanted: impl Fn(&Interaction) -> bool,
+    ) -> Option<usize> {
+        (step + 1..self.steps.len()).find(|later| self.is_on_same_path(step, *later, &is_wanted))
     }
 
     pub(super) fn previous(
         &self,
         step: usize,
-        is_wanted: fn(&Interaction) -> bool,
+        is_wanted: impl Fn(&Interaction) -> bool,
     ) -> Option<usize> {
-        (0..step).rfind(|earlier| self.is_on_same_path(step, *earlier, is_wanted))
+        (0..step).rfind(|earlier| self.is_on_same_path(step, *earlier, &is_wanted))
     }
 
     /// The steps of different types of event do not follow each other.
@@ -118,7 +125,7 @@ impl Flow<'_> {
         &self,
         step: usize,
         other: usize,
-        is_wanted: fn(&Interaction) -> bool,
+        is_wanted: impl Fn(&Interaction) -> bool,
     ) -> bool {
         let (step, other) = (self.steps[step], self.steps[other]);
         let are_apart = step.has_ids && other.has_ids && step.events.is_disjoint(&other.events);

@@ -1,16 +1,20 @@
 //! The name and the title of a combination. A name has the form
-//! `[ROLE-]DISRUPTION-OPERATION[-OBJECT][-POSITION]`, so it survives an edit of the service.
+//! `[ROLE-]DISRUPTION-OPERATION[-SERVER][-OBJECT][-POSITION]`, so it survives an edit of the
+//! service.
+
+use std::collections::BTreeSet;
 
 use super::{Combination, Disruption, Matrix, Position, Setting};
-use crate::drivers::generated::scenario::CONSUMER;
 use crate::drivers::service::description::Service;
-use crate::names::interaction::{Dependency, Operation};
+use crate::names::interaction::{Dependency, Interaction, Operation};
 use crate::spec::interaction::InteractionFault;
 use crate::spec::outage::Interruption;
 
 pub(in crate::drivers::service) const POISON_PREFIX: &str = "dlq-";
 pub(in crate::drivers::service) const REDRIVE_PREFIX: &str = "redrive-";
 pub(in crate::drivers::service) const RECOVERY_PREFIX: &str = "recovery-";
+/// The scenarios that depend on the topics between services, which only a run shows.
+const LATE_STEMS: [&str; 4] = ["published-twice-", "old-event-", "replay-", "broker-restart"];
 
 /// Whether a value of `--only` can select names that start with `prefix`.
 pub(in crate::drivers::service) fn overlaps(selector: &str, prefix: &str) -> bool {
@@ -51,9 +55,21 @@ pub(in crate::drivers::service) fn missing_option(
 
 /// Whether the service could have a scenario whose name starts with this.
 pub(in crate::drivers::service) fn is_possible(selector: &str, service: &Service) -> bool {
-    let mut roles = vec!["", RECOVERY_PREFIX];
+    let has_inner_topics = service.is_pipeline() || service.takes_requests();
+    if has_inner_topics && LATE_STEMS.iter().any(|stem| overlaps(selector, stem)) {
+        return true;
+    }
+    let mut roles = vec![String::new(), RECOVERY_PREFIX.to_owned()];
     let present = optional_roles(service).into_iter().filter(|role| role.is_present);
-    roles.extend(present.map(|role| role.prefix));
+    roles.extend(present.map(|role| role.prefix.to_owned()));
+    if service.is_pipeline() {
+        roles.retain(|role| !role.is_empty());
+        for (name, _) in service.members() {
+            roles.extend(
+                ["", POISON_PREFIX, RECOVERY_PREFIX].map(|start| format!("{start}{name}-")),
+            );
+        }
+    }
     let dependencies = [Dependency::Broker, Dependency::Database, Dependency::Http];
     let mut operations = dependencies.into_iter().flat_map(Dependency::operations);
     operations.any(|operation| {
@@ -113,32 +129,71 @@ pub(super) fn name_of(operation: Operation) -> &'static str {
     }
 }
 
+/// Joins the words of these parts into a name.
+pub(in crate::drivers::service) fn join(parts: &[&str]) -> String {
+    let is_separator = |character: char| !character.is_ascii_alphanumeric() && character != '_';
+    let words = parts.iter().flat_map(|part| part.split(is_separator));
+    words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join("-").to_ascii_lowercase()
+}
+
 impl Matrix<'_> {
+    fn is_only_service(&self) -> bool {
+        self.flow.worker == self.service.entry && !self.service.is_pipeline()
+    }
+
     pub(in crate::drivers::service) fn name(&self, combination: Combination) -> String {
         let step = self.step(combination);
         let interaction = &step.interaction;
         let role = match self.flow.setting {
-            Setting::Normal if self.flow.worker == CONSUMER => "",
+            Setting::Normal if self.is_only_service() => "",
             Setting::Normal => self.flow.worker,
             Setting::Poison => POISON_PREFIX,
             Setting::Redrive => REDRIVE_PREFIX,
             Setting::Recovery(_) => RECOVERY_PREFIX,
         };
+        let is_shared_prefix = self.service.is_pipeline() && self.flow.is_detour();
+        let service = if is_shared_prefix { self.flow.worker } else { "" };
+        let role = format!("{role}{service}");
         let object = match (interaction.dependency, interaction.operation) {
             (Dependency::Broker, Operation::Commit) => "transaction",
             _ => interaction.object.trim_start_matches("{topic}"),
         };
-        let method =
-            if interaction.operation == Operation::Read { "" } else { &interaction.method };
+        let server = interaction.server.as_str();
+        // A store can have several commands that read the same object.
+        let is_plain_read = interaction.operation == Operation::Read && server.is_empty();
+        let method = if is_plain_read { "" } else { &interaction.method };
         let number = if step.nth > 1 { step.nth.to_string() } else { String::new() };
         let position =
             if combination.has_usual_position() { "" } else { combination.position.name() };
         let operation = name_of(interaction.operation);
-        let parts =
-            [role, combination.disruption.name(), operation, object, method, &number, position];
-        let is_separator = |character: char| !character.is_ascii_alphanumeric() && character != '_';
-        let words = parts.iter().flat_map(|part| part.split(is_separator));
-        words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join("-").to_ascii_lowercase()
+        let variant = self.variant(interaction);
+        let parts = [
+            role.as_str(),
+            combination.disruption.name(),
+            operation,
+            server,
+            object,
+            &variant,
+            method,
+            &number,
+            position,
+        ];
+        join_words(&parts)
+    }
+
+    /// Tells apart a store's objects that differ only in punctuation or case, as `a` and `a:*` do.
+    fn variant(&self, interaction: &Interaction) -> String {
+        let others = self.flow.steps.iter().map(|step| &step.interaction);
+        let namesakes = others.filter(|other| {
+            other.is_with_store()
+                && other.server == interaction.server
+                && other.object < interaction.object
+                && join_words(&[&other.object]) == join_words(&[&interaction.object])
+        });
+        match BTreeSet::from_iter(namesakes.map(|other| &other.object)).len() {
+            0 => String::new(),
+            earlier => format!("v{}", earlier + 1),
+        }
     }
 
     pub(in crate::drivers::service) fn title(
@@ -161,11 +216,15 @@ impl Matrix<'_> {
         let role = match self.flow.setting {
             Setting::Recovery(prelude) => format!(" (after {})", prelude.0.id),
             Setting::Poison => String::from(" (poison message)"),
-            _ if self.flow.is_main() => String::new(),
+            _ if self.is_only_service() => String::new(),
             _ => format!(" ({})", self.flow.worker),
         };
         format!("{}{position}{role}", describe(combination.disruption, fault))
     }
+}
+
+fn join_words(parts: &[&str]) -> String {
+    join(&parts)
 }
 
 fn describe(disruption: Disruption, fault: &InteractionFault) -> String {
@@ -174,7 +233,8 @@ fn describe(disruption: Disruption, fault: &InteractionFault) -> String {
     let seconds = fault.lasts.and_then(|time| time.to_millis(None)).unwrap_or(0) / 1000;
     let server = match fault.at.dependency {
         Dependency::Broker => "The broker",
-        Dependency::Database => "The database",
+        Dependency::Database if !fault.at.is_with_store() => "The database",
+        Dependency::Database | Dependency::Tcp => fault.at.server.as_str(),
         Dependency::Http => "The endpoint",
     };
     match disruption {
@@ -182,13 +242,16 @@ fn describe(disruption: Disruption, fault: &InteractionFault) -> String {
         Disruption::KilledAfter => format!("Killed after {request}"),
         Disruption::Error => format!("One error at {request}"),
         Disruption::Disconnected => format!("The connection is lost before {request}"),
+        Disruption::Cancelled if fault.at.is_with_store() => {
+            format!("A timeout error at {request}")
+        }
         Disruption::Cancelled => format!("A statement timeout at {request}"),
         Disruption::RateLimited => format!("Status 429 for {request}"),
         Disruption::ResponseLost => format!("The response is lost after {request}"),
         Disruption::Sigterm => format!("SIGTERM during {request}"),
         Disruption::KeepsFailing => format!("One event fails for {seconds} s at {request}"),
         Disruption::Outage if fault.at.dependency == Dependency::Database => {
-            format!("The database is read-only for {seconds} s, from {request}")
+            format!("{server} is read-only for {seconds} s, from {request}")
         }
         Disruption::Outage => format!("Every event fails for {seconds} s, from {request}"),
         Disruption::Unreachable => {

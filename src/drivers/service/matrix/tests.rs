@@ -9,7 +9,7 @@ use crate::drivers::service::samples::Samples;
 use crate::drivers::service::scenarios::{Candidate, Scenarios};
 use crate::drivers::service::selection::{Choice, Selection};
 use crate::names::BrokerKind;
-use crate::names::interaction::Dependency::{self, Broker, Database, Http};
+use crate::names::interaction::Dependency::{self, Broker, Database, Http, Tcp};
 use crate::names::interaction::Interaction;
 use crate::names::interaction::Operation::{self, Acknowledge, Commit, Deliver, Read, Write};
 use crate::plan::shard::Shard;
@@ -22,6 +22,8 @@ fn service(has_roles: bool) -> Service {
     Service {
         broker: BrokerKind::Kafka,
         consumer: ProgramSpec { poison: has_roles.then(String::new), ..ProgramSpec::default() },
+        entry: "consumer",
+        others: Vec::new(),
         redriver: role.clone(),
         relay: role.clone(),
         producer: role,
@@ -50,9 +52,12 @@ fn random_traffic(service: &Service, seed: u64) -> Traffic {
     traffic.normal.steps.clear();
     for index in 0..=pick(8) {
         let worker = ["consumer", "consumer", "consumer", "relay", "producer"][pick(5)];
-        let dependency = [Broker, Database, Http][pick(3)];
+        let dependency = [Broker, Database, Http, Tcp][pick(4)];
         let operation = dependency.operations()[pick(dependency.operations().len())];
-        let step = step(worker, dependency, operation, "object");
+        let mut step = step(worker, dependency, operation, "object");
+        if dependency == Tcp || dependency == Database && pick(2) == 0 {
+            step.interaction.server = String::from("store");
+        }
         let nth = index as u32 + 1;
         traffic.normal.steps.push(Step {
             nth,
@@ -91,6 +96,7 @@ fn each_combination_runs_has_an_equivalent_that_runs_cannot_occur_or_is_listed()
                         choice == Some(Choice::Equivalent)
                             && choice_of(matrix.name(other)) == Some(Choice::Selected)
                     }
+                    Status::Deferred => false,
                     Status::LeftOut(Obstacle::CannotOccur(_)) => choice.is_none(),
                     Status::LeftOut(Obstacle::Untested { subject, reason }) => {
                         untested.contains(&format!("{subject} ({reason})"))
@@ -113,12 +119,18 @@ fn every_action_but_late_delivery_is_in_the_matrix() {
 }
 
 /// The scenarios of a consumer with these database requests.
+/// An object in a store is `SERVER/OBJECT`.
 fn candidates(requests: &[(Operation, &str)]) -> Vec<Candidate> {
     let service = service(false);
     let mut traffic = Traffic::typical(&service);
     let steps = &mut traffic.normal.steps;
     *steps = vec![step("consumer", Broker, Deliver, "")];
-    steps.extend(requests.iter().map(|(kind, table)| step("consumer", Database, *kind, table)));
+    for (operation, target) in requests {
+        let (server, object) = target.split_once('/').unwrap_or(("", target));
+        let mut request = step("consumer", Database, *operation, object);
+        server.clone_into(&mut request.interaction.server);
+        steps.push(request);
+    }
     steps.push(step("consumer", Broker, Acknowledge, ""));
     Scenarios { service: &service, traffic: &traffic }.candidates()
 }
@@ -149,6 +161,17 @@ fn a_name_survives_an_edit_and_a_released_id_still_selects() {
     }
     assert_eq!(selected(&before, "killed-before-commit-inbox"), ["killed-before-commit-inbox"]);
     assert_eq!(selected(&after, "killed-before-commit-inbox"), ["killed-before-commit"]);
+}
+
+#[test]
+fn each_store_gets_its_own_faults_and_released_ids_stay_with_postgres() {
+    let in_cache = [(Write, "cache/a"), (Commit, "cache/a"), (Commit, "cache/a:*")];
+    let requests = [&in_cache[..], &[(Write, "pay"), (Commit, "pay")]].concat();
+    let namesake = "killed-after-commit-cache-a-v2";
+    assert_eq!(selected(&requests, namesake), [namesake]);
+    assert_eq!(selected(&requests, "killed-after-commit-pay"), ["killed-after-commit"]);
+    let outages = ["unreachable-write-cache-a", "database-outage"];
+    assert_eq!(selected(&requests, "unreachable-write"), outages);
 }
 
 #[test]
@@ -238,4 +261,49 @@ fn shards_divide_the_scenarios_and_none_is_empty() {
     all.sort();
     assert_eq!(divided, all);
     assert_eq!(in_shards(only("published-twice")), ["published-twice"; 3]);
+}
+
+#[test]
+fn a_pipeline_gets_the_essential_faults_of_each_service_and_copies_between_them() {
+    let compose = serde_json::json!({"compose": {"files": ["compose.yaml"], "service": "orders"}});
+    let shared: ProgramSpec = serde_json::from_value(compose).expect("a program");
+    let mut service = service(false).with_others(&["relay", "billing"].map(String::from), &shared);
+    let subscriptions = serde_json::json!([{"topic": "shop.placed", "group": "billing"}]);
+    service.others[1].program.subscriptions =
+        serde_json::from_value(subscriptions).expect("a list");
+    service.consumer.outputs.push(String::from("shop.placed"));
+    let mut traffic = Traffic::typical(&service);
+    traffic.normal.steps = vec![
+        step("relay", Broker, Operation::Publish, "shop.placed"),
+        step("billing", Broker, Operation::Deliver, ""),
+        step("billing", Database, Operation::Commit, "seen"),
+        step("billing", Database, Operation::Commit, "totals"),
+        step("billing", Broker, Operation::Acknowledge, ""),
+    ];
+    let scenarios = Scenarios { service: &service, traffic: &traffic };
+    let entries = Selection::default().apply(scenarios.candidates());
+    let selected = entries.iter().filter(|entry| entry.choice == Choice::Selected);
+    let ids = Vec::from_iter(selected.map(|entry| entry.candidate.scenario.id.as_str()));
+    let expected = [
+        "published-twice",
+        "old-event",
+        "replay",
+        "published-twice-shop-placed",
+        "old-event-shop-placed",
+        "relay-killed-before-publish-shop-placed",
+        "relay-killed-after-publish-shop-placed",
+        "relay-error-publish-shop-placed",
+        "relay-keeps-failing-publish-shop-placed-last",
+        "billing-killed-before-commit-seen",
+        "billing-killed-after-commit-seen",
+        "billing-killed-after-commit-totals",
+    ];
+    assert_eq!(ids, expected);
+    assert!(ids[3..].iter().all(|id| super::names::is_possible(id, &service)));
+    assert!(entries[0].candidate.scenario.workers["billing"].is_downstream());
+    let gaps = Coverage { scenarios, entries: &entries }.gaps();
+    assert!(
+        gaps[0].starts_with("the work of orders") && gaps[1].contains("--thorough"),
+        "{gaps:?}"
+    );
 }

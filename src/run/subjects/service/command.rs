@@ -5,18 +5,20 @@ use std::collections::BTreeMap;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 use super::compose;
+use super::pipeline::is_fed_by_services;
 use crate::effects::topics;
 use crate::env::EnvError;
 use crate::env::ports::PortAllocator;
 use crate::evidence::event::Process;
 use crate::evidence::secrets::resolve_references;
-use crate::names::Role;
+use crate::names::{BrokerKind, Role};
 use crate::process::spawner::ProcessSpec;
 use crate::run::context::UnitContext;
 use crate::suite::model::WorkerSpec;
 use crate::suite::program::{COMMAND_PLACEHOLDERS, ProgramSpec, fill_placeholders};
 
 const ESCAPED_IN_URL: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_');
+const NAME_VARIABLES: [&str; 3] = ["TOPIC", "GROUP", "DLQ"];
 const DEFAULT_ENV: [(&str, &str); 12] = [
     ("BROKER", "{broker}"),
     ("TOPIC", "{topic}"),
@@ -34,6 +36,10 @@ const DEFAULT_ENV: [(&str, &str); 12] = [
     ("SPT_NOENV", "1"),
 ];
 
+fn resolve(text: &str) -> Result<String, EnvError> {
+    resolve_references(text).map_err(|error| EnvError::new("environment", error))
+}
+
 /// The command and environment of one process, with a database login of its own.
 pub(super) async fn build(
     context: &UnitContext,
@@ -41,8 +47,6 @@ pub(super) async fn build(
     program: &ProgramSpec,
     process: &Process,
 ) -> Result<ProcessSpec, EnvError> {
-    let resolve =
-        |text: &str| resolve_references(text).map_err(|error| EnvError::new("environment", error));
     let login = context.postgres().create_login(process).await?;
     if let Some(user) = &program.database_user {
         let password = program.env.get("PGPASSWORD").map_or(login.password, String::as_str);
@@ -54,23 +58,23 @@ pub(super) async fn build(
         format!("127.0.0.1:{database_port}/{}", utf8_percent_encode(database, ESCAPED_IN_URL));
     let user = utf8_percent_encode(&login.user, ESCAPED_IN_URL);
     let password = login.password;
-    let group = match spec.role {
-        Role::Redriver => Some(&context.names.redriver),
-        _ => spec.destination.as_ref().and_then(|name| context.names.destinations.get(name)),
-    };
-    let output = context.unit.programs().find_map(|service| service.outputs.first());
+    let [topic, group, dlq] = input_names(context, spec, program);
+    let any_output = context.unit.programs().find_map(|service| service.outputs.first());
+    let output = program.outputs.first().or(any_output);
     let output = output.map(|topic| topics::resolve(&context.unit, &context.names, topic));
+    let port = PortAllocator::new(None).allocate()?;
+    super::api::note_port(context, process, port);
     // In the order of `COMMAND_PLACEHOLDERS`.
     let values: [String; COMMAND_PLACEHOLDERS.len()] = [
         context.broker_url(),
         String::from("127.0.0.1"),
         context.server.first_node().link.port().to_string(),
-        context.names.source.clone(),
-        group.or(context.names.destinations.values().next()).cloned().unwrap_or_default(),
-        context.names.dead_letter.clone(),
+        topic,
+        group,
+        dlq,
         output.unwrap_or_default(),
         process.worker.clone(),
-        PortAllocator::new(None).allocate()?.to_string(),
+        port.to_string(),
         format!("postgresql://{user}:{password}@{address}"),
         format!("jdbc:postgresql://{address}?user={user}&password={password}"),
         String::from("127.0.0.1"),
@@ -83,7 +87,7 @@ pub(super) async fn build(
         COMMAND_PLACEHOLDERS.into_iter().zip(values.iter().map(String::as_str)).collect();
     let endpoints = &context.progress().http;
     let fill = |text: &String| resolve(&fill_placeholders(&endpoints.fill_urls(text), &values));
-    let mut env = BTreeMap::from(DEFAULT_ENV.map(|(name, value)| (name.into(), value.into())));
+    let mut env = default_env(context, program, process);
     env.extend(program.database_user.clone().map(|user| (String::from("PGUSER"), user)));
     env.extend(program.env.clone());
     for value in env.values_mut() {
@@ -101,4 +105,40 @@ pub(super) async fn build(
         .map_err(|error| EnvError::new("cannot read the current directory", error))?;
     let image = program.image.clone();
     compose::place(context, program, process, ProcessSpec { command, folder, env, image }).await
+}
+
+/// The values of `{topic}`, `{group}` and `{dlq}`.
+fn input_names(context: &UnitContext, spec: &WorkerSpec, program: &ProgramSpec) -> [String; 3] {
+    let UnitContext { unit, names, .. } = context;
+    let group = match spec.role {
+        Role::Redriver => Some(&names.redriver),
+        _ => spec.destination.as_ref().and_then(|name| names.destinations.get(name)),
+    };
+    let group = group.or(names.destinations.values().next()).cloned().unwrap_or_default();
+    let Some(first) = program.subscriptions.first().filter(|_| spec.is_downstream()) else {
+        return [names.source.clone(), group, names.dead_letter.clone()];
+    };
+    let topic = topics::resolve(unit, names, &first.topic);
+    let own_group = first.group.as_deref().unwrap_or(&group);
+    let group = fill_placeholders(own_group, &[("group", group.as_str())]);
+    let dlq = match (&program.dlq, unit.broker) {
+        (Some(dlq), _) => topics::resolve(unit, names, dlq),
+        (None, BrokerKind::Kafka) => format!("{topic}.DLT"),
+        (None, BrokerKind::Pulsar) => format!("{topic}-{group}-DLQ"),
+    };
+    [topic, group, dlq]
+}
+
+fn default_env(
+    context: &UnitContext,
+    program: &ProgramSpec,
+    process: &Process,
+) -> BTreeMap<String, String> {
+    let mut env = BTreeMap::from(DEFAULT_ENV.map(|(name, value)| (name.into(), value.into())));
+    // They would override the defaults in the code of every service, and give all the same topic.
+    let has_own_names = context.unit.has_several_compose_services()
+        && is_fed_by_services(context, context.worker_name(process))
+        && program.group.is_none();
+    env.retain(|name: &String, _| !has_own_names || !NAME_VARIABLES.contains(&name.as_str()));
+    env
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use super::consumption::{Activity, RebalanceStage};
+use super::pipeline::is_peer;
 use super::requests;
 use crate::brokers::kafka::members;
 use crate::env::EnvError;
@@ -309,6 +310,14 @@ fn has_other_member(context: &UnitContext, member: &Process) -> bool {
     instances.any(|process| process != *member && consumption.has_joined(&process))
 }
 
+/// The peers that received an event after `slow`. Later services of a pipeline get it anyway.
+fn successors(context: &UnitContext, slow: &Process, event: &str) -> Vec<Process> {
+    let spec = context.worker_spec(slow);
+    let mut receivers = context.progress().later_receivers(event, slow);
+    receivers.retain(|other| spec.is_some_and(|spec| is_peer(context, spec, other)));
+    receivers
+}
+
 /// Waits until another instance has got as far with the event as it can. Returns what it did, or
 /// why it did not take over.
 async fn wait_for_takeover(
@@ -335,7 +344,7 @@ async fn wait_for_takeover(
                 (Ok(cursor), Some(position)) => cursor.acknowledges(position),
                 _ => false,
             };
-            let receivers = progress.later_receivers(event, slow);
+            let receivers = successors(context, slow, event);
             let is_blocked = context.postgres().has_lock_wait().await.unwrap_or(false);
             let has_reached =
                 receivers.iter().any(|receiver| requests::has_reached(context, receiver, event));

@@ -4,7 +4,10 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
+use super::api::{attribution, sender};
+use super::pipeline::{pause_of_unknown_service, subscriptions};
 use super::{find_starting, plain, requests};
+use crate::checks::state::dead_letters::diverted_events;
 use crate::checks::state::{StateSpec, recorded_tables};
 use crate::effects;
 use crate::env::EnvError;
@@ -77,7 +80,7 @@ fn without_one_event(writes: u64, events: u64) -> Option<u64> {
 async fn current_writes(context: &UnitContext, spec: &StateSpec) -> Result<Writes, EnvError> {
     let mut tables = effects::activity(&context.effect_sources()).await?;
     // The fingerprints of the fault-free runs come from their histories.
-    user_data::conceal_tables(&mut tables);
+    user_data::conceal_tables(&context.unit, &mut tables);
     Ok(count_writes(spec, tables.iter()))
 }
 
@@ -206,6 +209,10 @@ pub(super) async fn wait_until_finished(context: &UnitContext) -> Result<(), Env
     let references = context.fault_free_runs();
     loop {
         quiet = wait_until_quiet(context, spec, &references, quiet).await?;
+        // A relay may have published since the topics between the services were last drained.
+        while subscriptions::wait_until_drained(context).await? {
+            quiet = wait_until_quiet(context, spec, &references, quiet).await?;
+        }
         let Some(pause) = allowed_pause(context, spec, &references, &quiet).await? else {
             break;
         };
@@ -237,6 +244,7 @@ async fn wait_until_quiet(
     // A duplicate that is processed in the background comes after all the expected writes.
     let has_duplicates = !context.unit.workload.again.is_empty()
         || context.unit.faults.iter().any(is_rewind)
+        || !context.progress().supervisor.copies.is_empty()
         || context.progress().feed.has_sent_duplicates();
     let may_shorten = spec.settle_s.is_none() && !has_duplicates;
     let reference = references.first().filter(|_| may_shorten);
@@ -302,7 +310,11 @@ async fn accept_lasting(
             true
         }
         // A handler that recognises a duplicate may return without ending its transaction.
-        Work::Transaction => spec.withheld.is_some() || has_written_all(context, references).await,
+        Work::Transaction => {
+            spec.withheld.is_some()
+                || !sender::failed_requests(context).is_empty()
+                || has_written_all(context, references).await
+        }
         Work::Call | Work::Computation => false,
     }
 }
@@ -314,15 +326,30 @@ async fn allowed_pause(
     references: &[History],
     quiet: &QuietPeriod,
 ) -> Result<Option<Duration>, EnvError> {
-    let [first, second] = references else { return Ok(None) };
+    let [first, second] = references else { return Ok(pause_of_unknown_service(context)) };
     if spec.withheld.is_some() || has_written_all(context, references).await {
         return Ok(None);
     }
     // A job table is often ignored, because its attempt counters vary.
     let every_table = StateSpec { ignore: Vec::new(), ..spec.clone() };
     let mut tables = effects::snapshot(&context.effect_sources(), &every_table).await?;
-    user_data::conceal_tables(&mut tables);
-    let Some(missing) = spec.missing_work(&tables, [first, second]) else { return Ok(None) };
+    attribution::add_to_rows(context, &mut tables);
+    user_data::conceal_tables(&context.unit, &mut tables);
+    // A dead letter of a later service is redriven only after this wait.
+    let may_be_redriven =
+        !context.unit.subscriptions().is_empty() && context.progress().supervisor.copies.is_empty();
+    if may_be_redriven && !diverted_events(tables.iter(), first).is_empty() {
+        return Ok(None);
+    }
+    let without_absent = attribution::runs_without_absent(context, &tables);
+    let expected = match without_absent.as_deref() {
+        None => [first, second],
+        Some([first, second]) => [first, second],
+        // The runs that show whether work is missing come later.
+        Some(_) if quiet.has_polled(context) => return Ok(Some(PAUSE_MAX)),
+        Some(_) => return Ok(backoff_after_faults(context)),
+    };
+    let Some(missing) = spec.missing_work(&tables, expected) else { return Ok(None) };
     // Without ACKs, nothing shows that the service has finished with a message.
     let consumption = &context.progress().supervisor.consumption;
     let mut destinations = context.names.destinations.keys();

@@ -9,6 +9,7 @@ mod database;
 mod host;
 mod listeners;
 mod selection;
+pub(in crate::run) mod stores;
 mod tunnel;
 
 use std::collections::BTreeMap;
@@ -26,6 +27,7 @@ pub(crate) use self::host::reserve_host_ports;
 use self::listeners::Listeners;
 use self::selection::stack_of;
 pub(crate) use self::selection::{describe, stacks_of};
+use self::stores::Stores;
 use self::tunnel::Tunnel;
 use crate::containers::compose::dependency::RunningDependency;
 use crate::containers::compose::host_ports::Target;
@@ -56,13 +58,14 @@ pub(in crate::run) struct ComposeUnit {
     pub database: ProjectDatabase,
     /// `None` if the unit starts no container.
     pub sandbox: Option<Arc<Sandbox>>,
+    pub stores: Stores,
     images: Images,
     listeners: Listeners,
     tunnels: Mutex<Vec<Tunnel>>,
     clients: std::sync::Mutex<Clients>,
     dependencies: std::sync::Mutex<Vec<Arc<RunningDependency>>>,
-    /// One for each running process of the service. A restarted process reuses one.
-    instances: Mutex<Vec<Arc<Anchor>>>,
+    /// By service, one for each of its running processes. A restarted process reuses one.
+    instances: Mutex<BTreeMap<String, Vec<Arc<Anchor>>>>,
     has_started: AtomicBool,
     has_finished: AtomicBool,
 }
@@ -80,8 +83,19 @@ pub(in crate::run) fn of(context: &UnitContext) -> Option<&ComposeUnit> {
 /// Whether a connection to this address goes to a proxy or an endpoint of the runner.
 pub(in crate::run) fn is_gateway(context: &UnitContext, remote: &SocketAddr) -> bool {
     let sandbox = of(context).and_then(|compose| compose.sandbox.as_ref());
-    let mut gateways = sandbox.into_iter().flat_map(|sandbox| &sandbox.gateways);
+    let mut gateways = sandbox
+        .into_iter()
+        .flat_map(|sandbox| sandbox.gateways.iter().chain(sandbox.proxy_anchors.values()));
     gateways.any(|gateway| gateway.address == remote.ip()) || host::is_reserved(remote)
+}
+
+/// The anchor whose network a process of a Compose service shares.
+pub(super) async fn anchor_of(context: &UnitContext, process: &Process) -> Option<Arc<Anchor>> {
+    let compose = of(context)?;
+    let instances = compose.instances.lock().await;
+    let clients = compose.clients();
+    let mut anchors = instances.values().flatten();
+    anchors.find(|anchor| clients.processes.get(&anchor.address) == Some(process)).cloned()
 }
 
 /// Replaces each `{container:NAME}` with the id of that dependency's container.
@@ -103,7 +117,7 @@ pub(super) async fn place(
     let Some(compose) = of(context).filter(|_| program.is_compose_service()) else {
         return Ok(spec);
     };
-    let (Some(service), Some(sandbox)) = (&compose.stack.service, &compose.sandbox) else {
+    let (Some(service), Some(sandbox)) = (compose.service_of(program), &compose.sandbox) else {
         return Ok(spec);
     };
     let is_given = |name: &str| program.env.contains_key(name);
@@ -114,7 +128,8 @@ pub(super) async fn place(
     }
     spec.image = Some(compose.images[&service.name].id.clone());
 
-    let mut instances = compose.instances.lock().await;
+    let mut by_service = compose.instances.lock().await;
+    let instances = by_service.entry(service.name.clone()).or_default();
     let is_free = |anchor: &Arc<Anchor>| {
         let occupant = compose.clients().processes.get(&anchor.address).cloned();
         !occupant.is_some_and(|occupant| is_running_worker(context, &occupant))
@@ -140,6 +155,7 @@ impl ComposeUnit {
     ) -> Result<Option<Self>, EnvError> {
         let stack = stack_of(unit).map_err(|problem| EnvError::new("Compose", problem))?;
         let Some(stack) = stack else { return Ok(None) };
+        stores::check_faults(unit, &stack)?;
         let engine = boot.engine.clone()?;
         let images = images::obtain(&engine, &stack).await?;
         let database = ProjectDatabase::take_from(unit, &stack);
@@ -148,6 +164,7 @@ impl ComposeUnit {
             stack,
             database,
             sandbox: None,
+            stores: Stores::default(),
             images,
             listeners: Listeners::default(),
             tunnels: Mutex::new(tunnels),
@@ -175,6 +192,11 @@ impl ComposeUnit {
         Ok(())
     }
 
+    pub(in crate::run) fn service_of(&self, program: &ProgramSpec) -> Option<&Service> {
+        let name = &program.compose.as_ref()?.service;
+        self.stack.services.iter().find(|service| service.name == *name)
+    }
+
     /// Makes this available through [`of`]. The unit's proxies must be open.
     pub(in crate::run) fn attach(self, context: &Arc<UnitContext>) {
         self.listeners.set_context(context);
@@ -199,9 +221,10 @@ impl ComposeUnit {
             let incoming = Incoming::Queue(queue);
             match target {
                 Target::Replaced(server) => self.listeners.serve(context, &server, incoming, None),
-                Target::Dependency { service, port } => {
-                    tunnels.push(Tunnel { incoming, service, port });
-                }
+                Target::Dependency { service, port } => match self.stores.get(&service) {
+                    Some(server) => self.stores.serve_on_host(server, incoming, port),
+                    None => tunnels.push(Tunnel { incoming, service, port }),
+                },
             }
         }
         for tunnel in tunnels {
@@ -235,6 +258,7 @@ impl ComposeUnit {
         // After a timeout this has not run yet, and a crashed dependency may be the cause.
         self.finish(context).await;
         self.listeners.close();
+        self.stores.close().await;
         let mut independent = Vec::new();
         for dependency in self.dependencies() {
             let path = context.logs.join(format!("compose-{}.log", dependency.name));
@@ -305,7 +329,12 @@ impl ComposeUnit {
         let env = registry_settings(service, &context.mark);
         let dependency = Arc::new(sandbox.start_dependency(service, image, env).await?);
         self.add_dependency(Arc::clone(&dependency));
-        dependency.wait_until_ready(&self.stack, image, context.deadline.at()).await
+        dependency.wait_until_ready(&self.stack, image, context.deadline.at()).await?;
+        if self.stack.is_proxied(service) {
+            let context = self.listeners.weak_context();
+            Box::pin(self.stores.add(context, &self.stack.project, dependency, sandbox)).await?;
+        }
+        Ok(())
     }
 
     fn add_dependency(&self, dependency: Arc<RunningDependency>) {
