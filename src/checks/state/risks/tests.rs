@@ -87,8 +87,20 @@ fn stage(at_s: u64, stage: Value) -> Timed {
 
 /// Whether the risk is observed. `None` without evidence.
 fn shows(risk: Risk, spec: &StateSpec, action: &str, histories: [&History; 3]) -> Option<bool> {
+    shows_with(risk, spec, call_fault(action), histories)
+}
+
+fn call_fault(action: &str) -> Value {
     let at = json!({"worker": "consumer", "dependency": "http", "operation": "call"});
-    let fault = json!({"interaction": {"id": "fault", "at": at, "event": 1, "action": action}});
+    json!({"interaction": {"id": "fault", "at": at, "event": 1, "action": action}})
+}
+
+fn shows_with(
+    risk: Risk,
+    spec: &StateSpec,
+    fault: Value,
+    histories: [&History; 3],
+) -> Option<bool> {
     let faults: [FaultSpec; 1] = [serde_json::from_value(fault).expect("a fault")];
     let run = RiskRun {
         spec,
@@ -183,6 +195,24 @@ fn a_retry_blocks_if_another_key_waits_longer_than_without_faults() {
             after_fault(Risk::BlockingRetry, "lasting_error", [&run, &usual, &usual]),
             expected
         );
+    }
+}
+
+#[test]
+fn a_request_that_fails_for_every_event_shows_no_blocking_retry() {
+    let run = [
+        stage(1, json!({"triggered": {}})),
+        stage(11, json!({"outage_ended": {"lasted_ms": 10_000}})),
+        commit(2, 12),
+    ];
+    let run = history(3, &run);
+    let usual = history(3, &[commit(2, 1)]);
+    for (without_id, expected) in [(false, Some(true)), (true, None)] {
+        let mut fault = call_fault("lasting_error");
+        fault["interaction"]["without_id"] = json!(without_id);
+        let shown =
+            shows_with(Risk::BlockingRetry, &StateSpec::default(), fault, [&run, &usual, &usual]);
+        assert_eq!(shown, expected);
     }
 }
 

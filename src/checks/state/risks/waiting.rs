@@ -66,6 +66,10 @@ pub(super) fn blocking_retry(
     if waiting.is_empty() || last_progress_us > Some(middle_us) {
         return last_progress_us.map(|_| Assessment::Absent);
     }
+    // A request without an id fails for the other events too, so they could not have finished.
+    if fault.without_id {
+        return None;
+    }
     // A service that pauses as long without faults may only be slow.
     if longest_pause_us(reference) >= end_us.saturating_sub(middle_us) {
         return None;
