@@ -61,9 +61,6 @@ impl<'a> Needs<'a> {
         needs.add_jobs();
         needs.add_used();
         needs.add_leading_migration();
-        for activator in needs.take(Self::only_activates) {
-            needs.add(activator.clone());
-        }
         Ok(needs)
     }
 
@@ -245,17 +242,6 @@ impl<'a> Needs<'a> {
             _ if self.is_named_in_files(server) => Some(Evidence::InFiles),
             _ => is_indirect.then_some(Evidence::Indirect),
         }
-    }
-
-    /// Whether it is a sidecar that tells a service under test to begin. Other clients of that
-    /// service stay out, because their requests would change its state.
-    fn only_activates(&self, other: &Service) -> bool {
-        let is_tested = |used: &Service| self.selection.services.contains(&used.name);
-        has_word(&other.name, "activate activator")
-            && self.is_active(other)
-            && self.project.purpose(other) == Purpose::Application
-            && self.uses_any(other, is_tested)
-            && !self.uses_any(other, |used| !is_tested(used))
     }
 
     /// Adds the jobs that `docker compose up` runs, although nothing depends on them.

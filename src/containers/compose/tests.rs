@@ -52,13 +52,6 @@ fn only_used_services_start_and_each_after_its_own_dependencies() {
 }
 
 #[test]
-fn of_the_clients_of_a_service_only_an_activator_starts() {
-    let client = json!({"image": "tools", "depends_on": {"app": {}}});
-    let services = json!({"app": {"image": "app"}, "activate": client, "load": client});
-    assert_eq!(names(&select(services, &[]).expect("a stack").stages.concat()), ["activate"]);
-}
-
-#[test]
 fn a_project_without_a_broker_gets_a_note() {
     let notes = |services| select(services, &[]).expect("a stack").notes;
     assert_eq!(notes(json!({"app": {"image": "app"}})), [Note::NoBroker]);

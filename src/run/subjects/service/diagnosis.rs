@@ -105,6 +105,9 @@ pub(super) fn report_unsubscribed(context: &UnitContext, waited: Duration) {
         if context.unit.has_several_compose_services() && !is_fed_by_services(context, name) {
             detail.push_str("; list first the service that gets the message, or use `--request`");
         }
+        if is_silent {
+            detail.push_str("; if an HTTP request starts its consumer, add `--start-request`");
+        }
         let output = error_output(context, &worker);
         if !output.is_empty() {
             detail.push_str(&format!("; its output ends with: {output}"));
