@@ -9,10 +9,11 @@ use super::stack::Stack;
 use super::words::words_of;
 
 impl Stack {
-    /// Telemetry may use UDP, and a schema registry has no part in handling an event.
+    /// A proxy forwards no UDP, and a schema registry has no part in handling an event.
     pub(crate) fn is_proxied(&self, dependency: &Service) -> bool {
         matches!(self.project.purpose(dependency), Purpose::Server | Purpose::Application)
             && !self.is_presumed_job(dependency)
+            && !dependency.declares_udp()
             && !dependency.is_schema_registry()
             && !self.aliases_of(dependency).is_empty()
     }
@@ -63,11 +64,12 @@ mod tests {
     use crate::containers::compose::stack::Selection;
 
     #[test]
-    fn stores_get_a_proxy_but_a_registry_does_not() {
+    fn only_stores_on_tcp_get_a_proxy() {
         let project = json!({"name": "shop", "services": {
             "kafka": {"image": "apache/kafka"},
             "mongo": {"image": "mongo", "ports": [{"published": "27017", "target": 27017}]},
             "schemas": {"image": "confluentinc/cp-schema-registry"},
+            "cache": {"image": "memcached", "expose": ["11211/udp"]},
             "traces": {"image": "jaegertracing/all-in-one"},
         }});
         let project = Arc::new(Project::parse(&project.to_string()).expect("a project"));
