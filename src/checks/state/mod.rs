@@ -324,13 +324,7 @@ impl StateSpec {
             }
         }
         let diverted = &self.diverted(history, references[0]) - &redriven;
-        if !diverted.is_empty() && differences.is_empty() {
-            notes.push(format!("; warning: also in the DLQ: {}", format_ids(&diverted)));
-        }
-        if !redriven.is_empty() {
-            let events = format_ids(&redriven);
-            notes.push(format!("; warning: {events} went to the DLQ, and needed a redrive"));
-        }
+        notes.extend(dlq_warnings(&diverted, &redriven, &differences));
         let summary = format_count(differences.len() as u64, "difference");
         match self.lease_advice(history, references, &differences, names) {
             Ok(advice) => notes.extend(advice),
@@ -343,6 +337,22 @@ impl StateSpec {
         examination.finding.observed.extend(notes);
         (examination, attribution)
     }
+}
+
+fn dlq_warnings(
+    diverted: &BTreeSet<String>,
+    redriven: &BTreeSet<String>,
+    differences: &[Difference],
+) -> Vec<String> {
+    let mut notes = Vec::new();
+    if !diverted.is_empty() && differences.is_empty() {
+        notes.push(format!("; warning: also in the DLQ: {}", format_ids(diverted)));
+    }
+    if !redriven.is_empty() {
+        let events = format_ids(redriven);
+        notes.push(format!("; warning: {events} went to the DLQ, and needed a redrive"));
+    }
+    notes
 }
 
 fn list_note(label: &str, names: &[String]) -> Option<String> {
