@@ -101,8 +101,7 @@ pub mod workers;
 #[doc(hidden)]
 pub mod effects;
 
-#[doc(hidden)]
-pub mod stores;
+mod stores;
 
 #[doc(hidden)]
 pub mod faults;

@@ -4,12 +4,20 @@ use std::panic::RefUnwindSafe;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
-use crate::chance::{Rng, peak_rss_kb};
+use super::chance::{Rng, peak_rss_kb};
 
 const MAX_RSS_KB: u64 = 200 * 1024;
 
 pub fn run(name: &str, check_input: impl Fn(&mut Rng) + RefUnwindSafe) -> ExitCode {
-    let numbers: Result<Vec<u64>, _> = std::env::args().skip(1).map(|text| text.parse()).collect();
+    run_with(name, std::env::args().skip(1), check_input)
+}
+
+pub fn run_with(
+    name: &str,
+    arguments: impl Iterator<Item = String>,
+    check_input: impl Fn(&mut Rng) + RefUnwindSafe,
+) -> ExitCode {
+    let numbers: Result<Vec<u64>, _> = arguments.map(|text| text.parse()).collect();
     let Ok(&[seed, inputs, seconds]) = numbers.as_deref() else {
         eprintln!("usage: {name} SEED INPUTS SECONDS");
         return ExitCode::from(2);

@@ -2,6 +2,9 @@
 //! with a dissector, error responses and a reader of the server's state.
 #![cfg_attr(not(feature = "servers"), allow(dead_code))]
 
+#[cfg(test)]
+#[path = "../../ci/fuzz/stores.rs"]
+mod fuzz;
 mod mysql;
 pub(crate) mod opaque;
 mod redis;
@@ -10,7 +13,7 @@ mod server;
 
 #[cfg(feature = "servers")]
 pub(crate) use self::server::{Store, StoreServer};
-use crate::wire::{ConnectionParser, Direction, Dissector};
+use crate::wire::{Direction, Dissector};
 
 /// A connection in any other protocol is [`opaque`].
 pub(crate) const PROTOCOLS: &[&dyn StoreProtocol] = &[&mysql::Mysql, &redis::Redis];
@@ -27,19 +30,11 @@ pub(crate) trait StoreProtocol: Sync {
     /// Whether a connection has this protocol, from the first read of the side that speaks first.
     fn recognises(&self, direction: Direction, first_bytes: &[u8]) -> bool;
 
-    /// Parses an unencrypted connection from its first byte.
+    /// Parses an unencrypted connection from its first byte, for the fuzzer.
+    #[cfg_attr(not(test), allow(dead_code))]
     fn dissector(&self) -> Box<dyn Dissector>;
 
     /// Is called once for each server of a unit, and does not connect yet.
     #[cfg(feature = "servers")]
     fn attach(&self, server: StoreServer) -> std::sync::Arc<dyn Store>;
-}
-
-/// The parser for one connection, by the name of its protocol. It is public for the fuzzer.
-pub fn parser(protocol: &str) -> Option<ConnectionParser> {
-    let dissector: Box<dyn Dissector> = match protocol {
-        opaque::NAME => Box::<opaque::OpaqueDissector>::default(),
-        name => PROTOCOLS.iter().find(|known| known.name() == name)?.dissector(),
-    };
-    Some(ConnectionParser::for_store(dissector))
 }
