@@ -398,8 +398,13 @@ fn every_schema_object_is_closed_and_requires_all_its_properties() {
             let names: Vec<_> = properties.keys().map(|key| Value::from(key.as_str())).collect();
             let optional: Vec<_> =
                 names.into_iter().filter(|name| !required.contains(name)).collect();
-            // Only a sweep has the first, and only the run of a service the second.
-            let expected: &[&str] = if path.is_empty() { &["crash_map", "service"] } else { &[] };
+            let expected: &[&str] = match path {
+                // Only a sweep has the first, and only the run of a service the second.
+                "" => &["crash_map", "service"],
+                // Only a pipeline has it.
+                "/$defs/service_finding" => &["at_fault"],
+                _ => &[],
+            };
             assert_eq!(optional, expected, "{path} should require the others");
         }
         for (key, subschema) in schema.as_object().into_iter().flatten() {
