@@ -14,14 +14,15 @@ impl Matrix<'_> {
         let is_first_effect = flow.first_effect() == Some(step);
         // These can be left to the background, or have their errors ignored.
         let is_outbound = matches!(interaction.operation, Operation::Publish | Operation::Call);
-        let is_first_write =
-            interaction.operation == Operation::Write && flow.first_change(step) == Some(step);
+        let is_publish = interaction.operation == Operation::Publish;
         match disruption {
             _ if position != Position::LastOfKey => false,
             Disruption::KilledBefore => is_first_effect || is_outbound,
             Disruption::KilledAfter => is_effect(interaction),
-            Disruption::Error => is_first_write || is_outbound,
-            Disruption::ResponseLost => interaction.operation == Operation::Call,
+            Disruption::Error => interaction.operation == Operation::Write || is_outbound,
+            // A producer resends after a lost response, which the topic's copies cover.
+            Disruption::ResponseLost => is_effect(interaction) && !is_publish,
+            Disruption::Unreachable => is_publish,
             // An API need not retry, because it can return an error.
             Disruption::KeepsFailing if flow.intake != Intake::Requests => {
                 let main_effect = flow.first_of(Operation::Publish).or_else(|| flow.first_effect());

@@ -294,9 +294,12 @@ fn a_pipeline_gets_the_essential_faults_of_each_service_and_copies_between_them(
         "relay-killed-after-publish-shop-placed",
         "relay-error-publish-shop-placed",
         "relay-keeps-failing-publish-shop-placed-last",
+        "relay-unreachable-publish-shop-placed",
         "billing-killed-before-commit-seen",
         "billing-killed-after-commit-seen",
         "billing-killed-after-commit-totals",
+        "billing-response-lost-commit-seen",
+        "billing-response-lost-commit-totals",
     ];
     assert_eq!(ids, expected);
     assert!(ids[3..].iter().all(|id| super::names::is_possible(id, &service)));
