@@ -82,7 +82,7 @@ impl Coverage<'_> {
             let of_flow = matrix.combinations().into_iter();
             combinations.extend(of_flow.map(|combination| self.describe(&matrix, combination)));
         }
-        Explored { scenarios, combinations, gaps: self.gaps() }
+        Explored { scenarios, combinations, gaps: self.gaps(), stores: self.compared_stores() }
     }
 
     fn matrices(&self) -> Vec<Matrix<'_>> {
@@ -109,6 +109,17 @@ impl Coverage<'_> {
             .chain(self.untargeted_requests())
             .chain(self.unread_stores())
             .collect()
+    }
+
+    fn compared_stores(&self) -> BTreeSet<String> {
+        let Scenarios { service, traffic } = self.scenarios;
+        let is_compared = |request: &&Interaction| {
+            request.dependency == Dependency::Database
+                && request.is_with_store()
+                && !service.consumer.has_probe_of(&request.server)
+        };
+        let requests = traffic.normal.steps.iter().map(|step| &step.interaction);
+        requests.filter(is_compared).map(|request| request.server.clone()).collect()
     }
 
     fn unread_stores(&self) -> BTreeSet<String> {

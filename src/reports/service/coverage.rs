@@ -79,7 +79,9 @@ impl ServiceRun<'_> {
         let programs = Vec::from_iter(units.flat_map(|unit| unit.programs()));
         let has_endpoints = programs.iter().any(|program| !program.http.is_empty());
         let has_probes = programs.iter().any(|program| !program.probes.is_empty());
-        gaps.push(unseen_effects(has_endpoints, has_probes).to_owned());
+        let stores = self.facts.exploration.iter().flat_map(|explored| &explored.stores);
+        let stores = Vec::from_iter(stores.map(String::as_str));
+        gaps.push(unseen_effects(&stores, has_endpoints, has_probes));
         gaps
     }
 
@@ -119,15 +121,12 @@ impl ServiceRun<'_> {
 }
 
 /// The effects that no effect source of the service shows.
-fn unseen_effects(has_endpoints: bool, has_probes: bool) -> &'static str {
-    match (has_endpoints, has_probes) {
-        (false, false) => "effects outside PostgreSQL and the broker",
-        (true, false) => "effects outside PostgreSQL, the broker and the --http endpoints",
-        (false, true) => "effects outside PostgreSQL and the broker that no --probe prints",
-        (true, true) => {
-            "effects outside PostgreSQL, the broker and the --http endpoints that no --probe prints"
-        }
-    }
+fn unseen_effects(stores: &[&str], has_endpoints: bool, has_probes: bool) -> String {
+    let databases = [&["PostgreSQL"], stores].concat().join(", ");
+    let others =
+        if has_endpoints { ", the broker and the --http endpoints" } else { " and the broker" };
+    let exception = if has_probes { " that no --probe prints" } else { "" };
+    format!("effects outside {databases}{others}{exception}")
 }
 
 #[cfg(test)]
@@ -137,8 +136,10 @@ mod tests {
     #[test]
     fn a_declared_effect_source_is_not_listed_as_untested() {
         for declared in [(false, false), (true, false), (false, true), (true, true)] {
-            let line = unseen_effects(declared.0, declared.1);
+            let line = unseen_effects(&[], declared.0, declared.1);
             assert_eq!((line.contains("--http"), line.contains("--probe")), declared);
         }
+        let line = unseen_effects(&["valkey"], false, false);
+        assert_eq!(line, "effects outside PostgreSQL, valkey and the broker");
     }
 }

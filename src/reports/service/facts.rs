@@ -53,6 +53,7 @@ impl ServiceFacts {
             }
             add_missing(&mut all.combinations, &explored.combinations);
             add_missing(&mut all.gaps, &explored.gaps);
+            all.stores.extend(explored.stores.iter().cloned());
         }
         merged
     }
@@ -72,6 +73,9 @@ pub(crate) struct Explored {
     pub combinations: Vec<Combination>,
     /// The lines of "Not tested" that depend on no verdict.
     pub gaps: Vec<String>,
+    /// The Compose servers besides PostgreSQL whose state was read without a probe.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub stores: BTreeSet<String>,
 }
 
 /// Why a scenario did not run.
