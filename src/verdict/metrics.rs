@@ -14,6 +14,7 @@ use crate::checks::queries::{
     PublishStatus, audited_changes, committed_entries, final_reads_done, publish_status_by_event,
     service_processes,
 };
+use crate::checks::state::failed_requests::sent_requests;
 use crate::checks::{AlwaysOn, Finding, FindingResult, Scope, format_ids};
 use crate::evidence::History;
 use crate::evidence::event::{Event, ReadKind};
@@ -38,6 +39,18 @@ pub(super) struct EventCounters {
     dead_lettered: u64,
     backlog: u64,
     lost: u64,
+}
+
+/// An HTTP request takes the place of a publish. A failed one is checked too, so none is unknown.
+fn request_status_by_event(history: &History) -> FxHashMap<&str, PublishStatus> {
+    let mut statuses = FxHashMap::default();
+    for request in sent_requests(history) {
+        let status = statuses.entry(request.event.as_str()).or_insert(PublishStatus::Refused);
+        if request.has_succeeded() {
+            *status = PublishStatus::Confirmed;
+        }
+    }
+    statuses
 }
 
 impl EventCounters {
@@ -65,8 +78,9 @@ impl EventCounters {
                 counters.marks.doubled.insert(event.clone());
             }
         }
+        let request_statuses = request_status_by_event(history);
         for (event, publication) in history.cached(publish_status_by_event).iter() {
-            match publication {
+            match request_statuses.get(event.as_str()).unwrap_or(publication) {
                 PublishStatus::Confirmed => counters.confirmed += 1,
                 PublishStatus::Found => counters.found_unconfirmed += 1,
                 PublishStatus::Refused => counters.refused.extend([event.clone()]),

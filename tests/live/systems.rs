@@ -31,6 +31,8 @@ fn a_pipeline_names_the_relay_that_marks_a_row_before_its_publish() {
     let rolled_back =
         expect_cell(&cells, "try/api-killed-before-commit-mysql-orders", "pass", &["interaction"]);
     assert!(rolled_back["findings"].to_string().contains("no effect: e-0007"), "{rolled_back:#}");
+    assert_eq!(rolled_back["counts"]["confirmed"]["value"], 9, "{rolled_back:#}");
+    assert_eq!(rolled_back["counts"]["unknown"]["value"], 0, "{rolled_back:#}");
 
     assert_eq!(finding["at_fault"]["service"], "relay", "{finding:#}");
     assert_eq!(finding["cause"]["kind"], "marked_before_work", "{finding:#}");
