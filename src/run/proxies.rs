@@ -3,6 +3,7 @@
 
 mod feature_evidence;
 pub(super) mod store_frames;
+mod writers;
 
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
@@ -10,6 +11,7 @@ use std::sync::{Arc, OnceLock, Weak};
 
 use async_trait::async_trait;
 
+use self::writers::Writers;
 use super::context::UnitContext;
 use super::event_trace::{self, EventTrace};
 use super::frame_buffer::FrameBuffer;
@@ -45,6 +47,7 @@ pub struct UnitProxies {
     trace: EventTrace,
     pub(super) requests: RequestLog,
     pub(super) request_trace: RequestTrace,
+    pub(super) writers: Writers,
     /// The network from which a Compose service reaches the proxies.
     pub(super) compose: OnceLock<ComposeUnit>,
 }
@@ -73,8 +76,9 @@ impl UnitProxies {
             let (frames, trace) = (FrameBuffer::default(), EventTrace::default());
             let compose = OnceLock::new();
             let request_trace = RequestTrace::default();
+            let writers = Writers::default();
             let proxies =
-                Self { broker, database, frames, trace, requests, request_trace, compose };
+                Self { broker, database, frames, trace, requests, request_trace, writers, compose };
             let _ = context.lanes.set(proxies);
         }
     }
@@ -193,6 +197,14 @@ impl UnitHooks {
         let context = self.0.upgrade()?;
         if server == ServerKind::Postgres && is_sql_statement(&frame.kind) {
             context.progress().note_statement(process);
+        }
+        if let Some(proxies) = context.proxies().filter(|_| server == ServerKind::Postgres) {
+            if let Some(backend_pid) = wire::postgres::backend_pid(frame) {
+                proxies.writers.note_login(context.recorder.now_us(), process, backend_pid);
+            }
+            if context.unit.takes_requests() {
+                proxies.writers.note_commits(context.recorder.now_us(), process, meaning);
+            }
         }
         if context.progress().feed.is_setting_up.load(Ordering::SeqCst) {
             subjects::of_process(&context, process).observe_frame(process, frame);

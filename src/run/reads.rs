@@ -103,10 +103,13 @@ async fn record_committed_writes(context: &UnitContext) {
         return;
     }
     let recorder = &context.recorder;
-    let read = context.postgres().stream_committed_writes(
-        || recorder.now_us(),
-        |write| recorder.record(Event::Committed(write)),
-    );
+    let Some(proxies) = context.proxies() else { return };
+    let record = |write, backend_pid| {
+        for completed in proxies.writers.complete(write, backend_pid) {
+            recorder.record(Event::Committed(completed));
+        }
+    };
+    let read = context.postgres().stream_committed_writes(|| recorder.now_us(), record);
     if let Err(error) = read.await {
         tracing::warn!(%error, "the timeline will lack the service's writes");
     }

@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
+use super::find_events;
 use super::generated_ids::GeneratedIds;
 
 /// More than clients prefetch by default.
@@ -51,6 +52,17 @@ impl EventIndex {
 
     pub(super) fn generated_ids(&self) -> Option<&GeneratedIds> {
         self.generated_ids.as_deref()
+    }
+
+    /// The events that a request to a store names, by the runner's ids or else by generated ones.
+    pub(crate) fn events_in(&self, bytes: &[u8]) -> impl Iterator<Item = String> {
+        let mut named = find_events(bytes).peekable();
+        let generated = named.peek().is_none().then(|| self.events_by_generated_id(bytes));
+        named.chain(generated.into_iter().flatten())
+    }
+
+    pub(crate) fn events_by_generated_id(&self, bytes: &[u8]) -> Vec<String> {
+        self.generated_ids().map(|ids| ids.events_in(bytes)).unwrap_or_default()
     }
 
     pub(super) fn insert_entry(&mut self, entry: EntryId, events: Vec<String>) {

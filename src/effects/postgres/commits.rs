@@ -15,11 +15,11 @@ const CLOCK_READS: usize = 5;
 
 impl UnitDatabase {
     /// Passes to `sink` one write for each transaction and event, in the commit order of each
-    /// database. `now_us` is the clock to which their times are converted.
+    /// database, with its backend's pid. `now_us` is the clock to which their times are converted.
     pub(crate) async fn stream_committed_writes(
         &self,
         now_us: impl Fn() -> u64 + Send + Sync,
-        mut sink: impl FnMut(CommittedWrite) + Send,
+        mut sink: impl FnMut(CommittedWrite, i32) + Send,
     ) -> Result<(), EnvError> {
         let clock_lead_us = self.clock_lead_us(&now_us).await?;
         let default_schema = format!("{}.", self.service_schema());
@@ -27,7 +27,7 @@ impl UnitDatabase {
         let sql = format!(
             "SELECT application_name, (extract(epoch FROM max(at)) * 1000000)::bigint, \
                  array_agg(event_id ORDER BY seq), array_agg(op ORDER BY seq), \
-                 array_agg(relation ORDER BY seq) \
+                 array_agg(relation ORDER BY seq), min(pid) \
              FROM {}.audit WHERE target IS NOT NULL \
              GROUP BY txid, application_name ORDER BY min(seq)",
             self.schema
@@ -40,13 +40,15 @@ impl UnitDatabase {
             let events: Vec<String> = row.get(2);
             let operations: Vec<String> = row.get(3);
             let relations: Vec<String> = row.get(4);
+            let backend_pid: i32 = row.get(5);
             let mut changes = Vec::new();
             for (operation, relation) in operations.iter().zip(&relations) {
                 let table = relation.strip_prefix(default_schema.as_str()).unwrap_or(relation);
                 changes.push(format!("{operation} {table}"));
             }
             for (event, changes) in changes_by_event(&events, &changes) {
-                sink(CommittedWrite { event, process: process.clone(), committed_us, changes });
+                let process = process.clone();
+                sink(CommittedWrite { event, process, committed_us, changes }, backend_pid);
             }
         };
         for database in self.all_databases() {

@@ -28,6 +28,9 @@ struct State {
     in_flight: Option<u32>,
     /// Ids that are recognised in any bytes. `None` for one that several requests have.
     unique: BTreeMap<String, Option<u32>>,
+    /// Likewise for those of recognised messages, such as the id of an envelope. They recognise no
+    /// further message, because an id that all messages have looks unique in the first.
+    published: BTreeMap<String, Option<u32>>,
     /// Ids such as serial numbers, which are recognised only by the name of their field.
     named: BTreeMap<String, Option<u32>>,
     /// Such ids from the messages that were recognised only by their order.
@@ -124,7 +127,10 @@ impl GeneratedIds {
 
     /// The events whose unique ids these bytes contain.
     pub(crate) fn events_in(&self, bytes: &[u8]) -> Vec<String> {
-        self.lock().owners_in(bytes).into_iter().map(event_id).collect()
+        let state = self.lock();
+        let owner = |id: &String| *state.unique.get(id).or(state.published.get(id))?;
+        let owners = BTreeSet::from_iter(unique_ids(bytes).iter().filter_map(owner));
+        owners.into_iter().map(event_id).collect()
     }
 
     /// `table` is `None` for a message.
@@ -169,7 +175,10 @@ impl State {
                 return None;
             }
             id.into_iter().for_each(|id| claim(&mut self.guessed, id.to_owned(), ordinal));
-            self.messages.insert(content, ordinal);
+            self.messages.insert(content.clone(), ordinal);
+        }
+        if named.is_none() {
+            unique_ids(&content).into_iter().for_each(|id| claim(&mut self.published, id, ordinal));
         }
         self.unpublished.remove(&ordinal);
         self.failed_unpublished.remove(&ordinal);

@@ -24,6 +24,18 @@ fn a_write_shows_the_id_of_a_request_whose_response_is_lost() {
 }
 
 #[test]
+fn an_id_that_only_one_message_has_names_its_event() {
+    let ids = GeneratedIds::default();
+    for (ordinal, envelope) in [(1, ORDER), (2, "")] {
+        ids.begin_request(ordinal, "/orders");
+        assert_eq!(event_of(&ids, &format!("{TENANT} {envelope}")), Some(ordinal));
+        ids.note_response("", b"");
+    }
+    assert_eq!(ids.events_in(ORDER.as_bytes()), ["e-0001"]);
+    assert!(ids.events_in(TENANT.as_bytes()).is_empty());
+}
+
+#[test]
 fn background_work_does_not_belong_to_the_request_in_flight() {
     let ids = GeneratedIds::default();
     ids.begin_request(1, "/orders");

@@ -95,6 +95,13 @@ pub(super) struct PostgresDissector {
     pending_error: Option<PendingError>,
 }
 
+/// The server process that a `BackendKeyData` message announces.
+#[cfg(feature = "servers")]
+pub(crate) fn backend_pid(frame: &Frame) -> Option<i32> {
+    let body = frame.bytes.get(5..).filter(|_| frame.kind == "BackendKeyData")?;
+    body.first_chunk().copied().map(i32::from_be_bytes)
+}
+
 impl Dissector for PostgresDissector {
     fn frame_length(&self, direction: Direction, bytes: &[u8]) -> FrameLength {
         if self.is_encrypted || is_tls_handshake(bytes) {
@@ -131,11 +138,11 @@ impl Dissector for PostgresDissector {
         &mut self,
         direction: Direction,
         frame: &[u8],
-        _index: &mut EventIndex,
+        index: &mut EventIndex,
     ) -> Option<ParsedFrame> {
         match direction {
             Direction::ToServer if !self.has_started => self.parse_startup(frame),
-            Direction::ToServer => self.session.request(*frame.first()?, frame.get(5..)?),
+            Direction::ToServer => self.session.request(*frame.first()?, frame.get(5..)?, index),
             Direction::ToWorker if self.is_negotiating && frame.len() == 1 => {
                 self.is_negotiating = false;
                 self.is_encrypted = frame != b"N";

@@ -7,11 +7,11 @@ use std::mem::take;
 use super::access::{Access, Transaction};
 use super::sql::{self, Statement, StatementKind, classify};
 use super::text::SqlText;
-use super::{CLIENT_MESSAGES, SERVER_MESSAGES, event_ids, message_name};
+use super::{CLIENT_MESSAGES, SERVER_MESSAGES, message_name};
 use crate::names::interaction::Operation;
-use crate::wire::ParsedFrame;
 use crate::wire::operation::{FrameOperation, Meaning, Side};
 use crate::wire::primitives::take_c_string;
+use crate::wire::{EventIndex, ParsedFrame};
 
 /// Bounds the events of a transaction.
 const EVENTS_MAX: usize = 1 << 12;
@@ -75,19 +75,29 @@ struct PendingRequest {
 }
 
 impl Session {
-    pub(super) fn request(&mut self, type_byte: u8, body: &[u8]) -> Option<ParsedFrame> {
-        let parsed = self.parse_request(type_byte, body)?;
+    pub(super) fn request(
+        &mut self,
+        type_byte: u8,
+        body: &[u8],
+        index: &EventIndex,
+    ) -> Option<ParsedFrame> {
+        let parsed = self.parse_request(type_byte, body, index)?;
         Some(ParsedFrame { meaning: take(&mut self.meaning), ..parsed })
     }
 
-    fn parse_request(&mut self, type_byte: u8, mut body: &[u8]) -> Option<ParsedFrame> {
+    fn parse_request(
+        &mut self,
+        type_byte: u8,
+        mut body: &[u8],
+        index: &EventIndex,
+    ) -> Option<ParsedFrame> {
         let kind = message_name(CLIENT_MESSAGES, type_byte);
         Some(match type_byte {
-            b'Q' => self.query(take_c_string(&mut body)?),
+            b'Q' => self.query(take_c_string(&mut body)?, index),
             b'P' => {
                 let name = take_c_string(&mut body)?;
                 let sql = take_c_string(&mut body)?;
-                let events = event_ids::find_events(sql).take(EVENTS_MAX).collect();
+                let events = index.events_in(sql).take(EVENTS_MAX).collect();
                 let text = Some(SqlText::new(sql));
                 let prepared = Prepared { text, statements: sql::parse(sql), events };
                 insert_bounded(&mut self.prepared, name, prepared);
@@ -97,14 +107,14 @@ impl Session {
                 let portal = take_c_string(&mut body)?;
                 let name = take_c_string(&mut body)?;
                 let mut bound = self.prepared.get(name).cloned().unwrap_or_default();
-                bound.events.extend(event_ids::find_events(body).take(EVENTS_MAX));
+                bound.events.extend(index.events_in(body).take(EVENTS_MAX));
                 self.add_events(&bound.events);
                 insert_bounded(&mut self.portals, portal, bound);
                 with_events(kind, &self.events)
             }
             b'E' => self.execute(take_c_string(&mut body)?),
             b'd' => {
-                self.copy_rows(body);
+                self.copy_rows(body, index);
                 with_events(kind, &self.events)
             }
             b'c' | b'f' => self.end_copy(type_byte),
@@ -172,8 +182,8 @@ impl Session {
         }
     }
 
-    fn query(&mut self, sql: &[u8]) -> ParsedFrame {
-        let own_events: Vec<String> = event_ids::find_events(sql).take(EVENTS_MAX).collect();
+    fn query(&mut self, sql: &[u8], index: &EventIndex) -> ParsedFrame {
+        let own_events: Vec<String> = index.events_in(sql).take(EVENTS_MAX).collect();
         self.add_events(&own_events);
         self.meaning.sql = Some(SqlText::new(sql));
         let statements = self.apply(b'Q', &sql::parse(sql), &own_events);
@@ -208,8 +218,8 @@ impl Session {
     }
 
     /// The rows of a COPY are its write, because the statement has no event id.
-    fn copy_rows(&mut self, rows: &[u8]) {
-        let own_events: Vec<String> = event_ids::find_events(rows).take(EVENTS_MAX).collect();
+    fn copy_rows(&mut self, rows: &[u8], index: &EventIndex) {
+        let own_events: Vec<String> = index.events_in(rows).take(EVENTS_MAX).collect();
         self.add_events(&own_events);
         if let Some(access) = &self.copy_access {
             let write = self.transaction.run(access, &own_events);
@@ -350,7 +360,7 @@ mod tests {
         let parse = |message: &&str| {
             let bytes = message.replace('|', "\0").into_bytes();
             match bytes[0] {
-                b'>' => session.request(bytes[1], &bytes[2..]),
+                b'>' => session.request(bytes[1], &bytes[2..], &EventIndex::default()),
                 _ => Some(session.response(bytes[1], &bytes[2..])),
             }
         };

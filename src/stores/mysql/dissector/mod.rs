@@ -45,6 +45,8 @@ pub(super) struct MysqlDissector {
     prepared: BTreeMap<u32, Prepared>,
     pending: VecDeque<Request>,
     request_count: u64,
+    /// Those of the request that is being parsed.
+    events_by_generated_id: Vec<String>,
 }
 
 #[derive(Clone)]
@@ -221,7 +223,10 @@ impl MysqlDissector {
 
     fn run(&mut self, statements: Vec<Statement>) -> Request {
         let mut request = Request { events: self.forecast.events.clone(), ..Request::default() };
-        for Statement { action, events } in statements {
+        for Statement { action, mut events } in statements {
+            if events.is_empty() {
+                events.clone_from(&self.events_by_generated_id);
+            }
             request.steps.push_back(self.forecast.run(&action, &events));
             request.events.extend(events);
         }
@@ -296,8 +301,11 @@ impl Dissector for MysqlDissector {
         &mut self,
         direction: Direction,
         frame: &[u8],
-        _index: &mut EventIndex,
+        index: &mut EventIndex,
     ) -> Option<ParsedFrame> {
+        if direction == Direction::ToServer {
+            self.events_by_generated_id = index.events_by_generated_id(frame);
+        }
         self.read(direction, frame)
     }
 

@@ -53,11 +53,11 @@ impl RedisDissector {
         Self { usage, ..Self::default() }
     }
 
-    fn parse_request(&mut self, frame: &[u8]) -> Option<ParsedFrame> {
+    fn parse_request(&mut self, frame: &[u8], index: &EventIndex) -> Option<ParsedFrame> {
         let command = Command::parse(frame)?;
         self.has_used_subscriptions |= command.class == Class::Subscription;
         self.last_id += 1;
-        let request = self.session.send(&command, frame);
+        let request = self.session.send(&command, frame, index);
         let mut parsed = ParsedFrame::of_kind("Command");
         parsed.id = Some(self.last_id);
         parsed.events.clone_from(&request.events);
@@ -177,11 +177,11 @@ impl Dissector for RedisDissector {
         &mut self,
         direction: Direction,
         frame: &[u8],
-        _index: &mut EventIndex,
+        index: &mut EventIndex,
     ) -> Option<ParsedFrame> {
         match direction {
             _ if self.is_overrun() => None,
-            Direction::ToServer => self.parse_request(frame),
+            Direction::ToServer => self.parse_request(frame, index),
             Direction::ToWorker => Some(self.parse_response(Value::new(frame))),
         }
     }

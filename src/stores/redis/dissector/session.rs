@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use crate::names::interaction::Operation;
 use crate::stores::redis::command::{Class, Command};
 use crate::stores::redis::resp;
-use crate::wire::find_events;
+use crate::wire::EventIndex;
 use crate::wire::operation::FrameOperation;
 use crate::wire::postgres::access::Transaction;
 
@@ -54,7 +54,7 @@ pub(super) struct Session {
 }
 
 impl Session {
-    pub fn send(&mut self, command: &Command<'_>, bytes: &[u8]) -> Request {
+    pub fn send(&mut self, command: &Command<'_>, bytes: &[u8], index: &EventIndex) -> Request {
         let mut request = Request {
             command: SentCommand { database: self.database, bytes: bytes.to_vec() },
             class: command.class,
@@ -75,12 +75,12 @@ impl Session {
             }
             // The server never queues it.
             "WATCH" => {}
-            _ => self.run(command, &mut request),
+            _ => self.run(command, &mut request, index),
         }
         request
     }
 
-    fn run(&mut self, command: &Command<'_>, request: &mut Request) {
+    fn run(&mut self, command: &Command<'_>, request: &mut Request, index: &EventIndex) {
         if command.name == "SELECT" {
             self.database = command.argument(0).and_then(resp::number).unwrap_or(self.database);
         }
@@ -90,7 +90,7 @@ impl Session {
         }
         let Some(access) = command.access(self.database) else { return };
         let is_write = access.operation == Operation::Write;
-        let events = BTreeSet::from_iter(find_events(&request.command.bytes));
+        let events = BTreeSet::from_iter(index.events_in(&request.command.bytes));
         request.events = Vec::from_iter(events);
         request.statement = Some(command.statement(&access));
         if let Some(queue) = &mut self.queue {

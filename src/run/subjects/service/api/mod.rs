@@ -15,6 +15,7 @@ use std::time::Duration;
 use self::template::SetupValues;
 use crate::evidence::event::Process;
 use crate::names::interaction::Interaction;
+use crate::proxy::UnitConnections;
 use crate::run::context::UnitContext;
 use crate::spec::cut::ServerRole;
 use crate::suite::program::ProgramSpec;
@@ -80,9 +81,17 @@ pub(in crate::run) fn start(context: &Arc<UnitContext>) {
         context.spawn(preparation::watch_processes);
     }
     if let Some(proxies) = context.proxies().filter(|_| context.unit.takes_requests()) {
-        let ids = Arc::clone(&context.progress().api.ids);
-        proxies.connections_to(ServerRole::Broker).follow_generated_ids(ids);
+        for server in [ServerRole::Broker, ServerRole::Database] {
+            follow_ids(context, proxies.connections_to(server));
+        }
         context.spawn(|context| async move { sender::run(&context).await.report(&context) });
+    }
+}
+
+/// Makes a proxy recognise events by the ids that the unit's API generates, if it has one.
+pub(in crate::run) fn follow_ids(context: &UnitContext, connections: &UnitConnections) {
+    if context.unit.takes_requests() {
+        connections.follow_generated_ids(Arc::clone(&context.progress().api.ids));
     }
 }
 

@@ -19,6 +19,7 @@ use crate::proxy::store::{StoreProxy, Upstream};
 use crate::proxy::transport::OpenConnection;
 use crate::run::context::UnitContext;
 use crate::run::proxies::store_frames::StoreObserver;
+use crate::run::subjects::service::api;
 use crate::run::subjects::service::compose::tunnel;
 use crate::stores::opaque::{self, OpaqueDissector};
 use crate::stores::{PROTOCOLS, Store, StoreProtocol, StoreServer};
@@ -54,6 +55,9 @@ impl ProxiedServer {
     ) -> Self {
         let observer = Arc::new(StoreObserver::new(&dependency.name));
         let proxy = Arc::clone(&observer).into_proxy(Weak::clone(&context));
+        if let Some(context) = context.upgrade() {
+            api::follow_ids(&context, &proxy.connections);
+        }
         let (stores, tunnels) = Default::default();
         Self { proxy, context, project, dependency, observer, stores, tunnels }
     }
