@@ -12,11 +12,12 @@ use crate::suite::model::{PhaseEndCondition, RepeatPayload, RepeatPublish};
 
 impl Scenarios<'_> {
     pub(super) fn published_twice(&self) -> Scenario {
-        self.republish(
-            "published-twice",
-            "An event is published twice",
-            [self.service.target_event()],
-        )
+        let title = if self.service.takes_requests() {
+            "A request is sent twice"
+        } else {
+            "An event is published twice"
+        };
+        self.republish("published-twice", title, [self.service.target_event()])
     }
 
     pub(super) fn duplicates(&self) -> Planned {
