@@ -13,7 +13,7 @@ use crate::checks::{Examination, FindingResult, format_ids};
 use crate::evidence::History;
 use crate::evidence::event::request::SentRequest;
 use crate::evidence::event::table::{EVENT_COLUMN, Table, TableKind};
-use crate::evidence::event::{Event, Process};
+use crate::evidence::event::{CommittedWrite, Event, Process};
 use crate::evidence::hashing::sha256_of;
 use crate::evidence::source::HistorySource;
 use crate::names::event_id::{event_id, ordinal_of};
@@ -63,6 +63,21 @@ pub(crate) fn request_in_flight<'a>(
         let Event::RequestSent(request) = &record.event else { return None };
         let is_open = (request.sent_us..=record.at_us).contains(&at_us);
         (is_open && request.process == *process).then_some(request.event.as_str())
+    })
+}
+
+/// Whether a write during a request may be work for an earlier event: its service is also a
+/// consumer, and made no such write before its first message.
+pub(crate) fn may_follow_message(history: &History, write: &CommittedWrite) -> bool {
+    let Some(writer) = &write.process else { return false };
+    let first_delivery_us = history.records().iter().find_map(|record| {
+        let Event::Delivered { process, .. } = &record.event else { return None };
+        (process.worker == writer.worker).then_some(record.at_us)
+    });
+    let Some(first_delivery_us) = first_delivery_us else { return false };
+    !history.events().any(|event| {
+        let Event::Committed(other) = event else { return false };
+        other.changes == write.changes && other.committed_us < first_delivery_us
     })
 }
 

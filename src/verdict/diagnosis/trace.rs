@@ -7,11 +7,13 @@ use std::ops::Range;
 use super::injections::Injections;
 use super::step::{Change, ChangeKind, ErrorKind, ServerError, Status, Step};
 use crate::checks::queries::source_positions;
-use crate::checks::state::failed_requests::{request_in_flight, sent_requests};
+use crate::checks::state::failed_requests::{may_follow_message, request_in_flight, sent_requests};
 use crate::evidence::History;
 use crate::evidence::event::http::HttpCall;
 use crate::evidence::event::trace::{TracedAction, describe_error_code};
-use crate::evidence::event::{Event, Exit, PlannedEvent, Process, Record, SettleStep};
+use crate::evidence::event::{
+    CommittedWrite, Event, Exit, PlannedEvent, Process, Record, SettleStep,
+};
 use crate::names::LogCoordinates;
 use crate::names::interaction::Operation;
 use crate::spec::FaultSpec;
@@ -79,6 +81,7 @@ impl<'a> Trace<'a> {
     /// The steps for what a store or an endpoint has recorded.
     fn effects(&self, record: &Record) -> Vec<Step> {
         let (events, process, action, at_us) = match &record.event {
+            Event::Committed(write) if self.is_ambiguous(write) => return Vec::new(),
             Event::Committed(write) => {
                 let changes = write.changes.iter().filter_map(|text| sql_change(text)).collect();
                 let action = (Operation::Commit, Status::Applied(changes));
@@ -98,6 +101,15 @@ impl<'a> Trace<'a> {
             Some(Step { first_us: at_us, last_us: at_us, ..step })
         };
         events.iter().filter_map(step_for).collect()
+    }
+
+    /// Whether nothing shows if a write is for a request or for a message.
+    fn is_ambiguous(&self, write: &CommittedWrite) -> bool {
+        let Some(process) = write.process.as_ref().filter(|_| write.event.is_empty()) else {
+            return false;
+        };
+        request_in_flight(self.history, process, write.committed_us).is_some()
+            && may_follow_message(self.history, write)
     }
 
     /// The store's clock can place a commit after its own confirmation, and even after the ACK.

@@ -6,6 +6,7 @@ use super::super::CauseKind::{self, *};
 use super::super::tests::notation::{WORKERS, faults, history};
 use super::super::tests::{copies, payments, value};
 use super::*;
+use crate::checks::state::failed_requests::may_follow_message;
 use crate::evidence::event::table::TableKind;
 
 const API: &str = "a commit 0 orders outbox, a respond 2 201";
@@ -80,4 +81,14 @@ fn no_service_is_named_without_evidence() {
     let tables = [value("k-1", "25", Ordering::Equal)];
     assert_blame(&usual, &[API, "relay error-publish 2", RELAY, CONSUMER], &tables, None);
     assert_blame(&usual, &[API, RELAY, "b deliver 3", CONSUMER], &tables, None);
+}
+
+#[test]
+fn an_api_that_also_consumes_has_its_own_writes_for_messages() {
+    let history = history("a commit 0 orders, a deliver 2, a commit 0 trials, a commit 0 orders");
+    let follows_message = history.events().filter_map(|event| match event {
+        Event::Committed(write) => Some(may_follow_message(&history, write)),
+        _ => None,
+    });
+    assert_eq!(Vec::from_iter(follows_message), [false, true, false]);
 }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{ServiceTimeline, Step, requests};
 use crate::checks::format_count;
-use crate::checks::state::failed_requests::request_in_flight;
+use crate::checks::state::failed_requests::{may_follow_message, request_in_flight};
 use crate::evidence::History;
 use crate::evidence::event::http::HttpCall;
 use crate::evidence::event::trace::TracedAction::{
@@ -152,6 +152,7 @@ fn may_belong_to(
     if !all_steps.is_empty()
         && let Some(process) = &write.process
         && let Some(requested) = request_in_flight(history, process, write.committed_us)
+        && !may_follow_message(history, write)
     {
         return requested == event;
     }

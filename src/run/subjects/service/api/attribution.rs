@@ -20,7 +20,10 @@ pub(in crate::run) fn add_to_frame(
     bytes: &[u8],
     events: &mut Vec<String>,
 ) {
-    if interaction.dependency == Dependency::Broker || !context.unit.takes_requests() {
+    let Some(api) = context.unit.api_worker() else { return };
+    if interaction.dependency == Dependency::Broker {
+        let is_delivery = interaction.operation == Operation::Deliver;
+        state_of(context).has_consumed |= is_delivery && interaction.worker == *api;
         return;
     }
     let key = (process.clone(), interaction.clone());
@@ -53,10 +56,20 @@ fn written_event(
     let event = event_id(context.progress().api.ids.in_flight()?);
     let is_first = !context.proxies()?.requests.has_worked_on(worker, &event);
     let is_own = match named {
+        [] if !is_for_requests(context, interaction) => false,
         [] => is_first || method.eq_ignore_ascii_case("insert"),
         _ => named.iter().all(|other| *other == event),
     };
     is_own.then_some(event)
+}
+
+/// An API that is also a consumer can write for an earlier event during a request.
+fn is_for_requests(context: &UnitContext, write: &Interaction) -> bool {
+    let mut state = state_of(context);
+    if !state.has_consumed {
+        state.request_writes.insert(write.clone());
+    }
+    state.request_writes.contains(write)
 }
 
 pub(in crate::run) fn event_of_message(

@@ -43,6 +43,10 @@ struct State {
     results: BTreeMap<u32, bool>,
     setup_values: SetupValues,
     is_set_up: bool,
+    /// Whether the API has received a message, as a consumer.
+    has_consumed: bool,
+    /// The writes that it made before that, and so for a request.
+    request_writes: BTreeSet<Interaction>,
     /// The events that were inferred for the latest request of each kind, and so for its response.
     inferred: BTreeMap<(Process, Interaction), Vec<String>>,
 }
