@@ -105,6 +105,25 @@ fn an_early_ack_explains_a_takeover_that_could_not_happen() {
 }
 
 #[test]
+fn a_saved_pipeline_names_the_service_at_fault() {
+    let saved = SavedRun::unpack("saved-runs-systems", "dual-write/out");
+    let terminal = saved.run("judge", 1).stdout;
+    assert!(!terminal.contains("left out of the checks"), "{terminal}");
+    let finding = &saved.result()["findings"][0];
+    assert_eq!(finding["at_fault"]["service"], "api");
+    assert_eq!(finding["cause"]["kind"], "dual_write_in_api");
+    saved.run("verify", 0);
+}
+
+#[test]
+fn a_large_table_is_judged_from_its_saved_changes() {
+    let saved = SavedRun::unpack("saved-runs-systems", "large-seed/out");
+    let terminal = saved.run("judge", 0).stdout;
+    assert!(terminal.contains("9 passed"), "{terminal}");
+    saved.run("verify", 0);
+}
+
+#[test]
 fn a_run_without_facts_gets_its_matrix_from_the_plan() {
     let saved = SavedRun::unpack("recordings/kafka-swallow", "out");
     saved.run("judge", 1);
