@@ -153,6 +153,19 @@ pub(crate) fn listeners_beside(process: &Path) -> Vec<SocketAddr> {
     read_tables(process).collect::<String>().lines().filter_map(address).collect()
 }
 
+/// The number of open TCP sockets in the network namespace of a process. Listing them takes far
+/// longer, because the kernel then searches a table for all namespaces.
+#[cfg(feature = "servers")]
+pub(crate) fn count_sockets_beside(process: &Path) -> u64 {
+    let count = |name: &str| {
+        let statistics = fs::read_to_string(process.join("net").join(name)).ok()?;
+        // `TCP: inuse 3 orphan 0 ...`
+        let line = statistics.lines().find(|line| line.starts_with("TCP"))?;
+        line.split_whitespace().nth(2)?.parse::<u64>().ok()
+    };
+    ["sockstat", "sockstat6"].into_iter().filter_map(count).sum()
+}
+
 /// The TCP ports of the runner's network on which a process listens.
 #[cfg(feature = "servers")]
 pub(crate) fn listening_ports(pid: u32) -> BTreeSet<u16> {
@@ -281,5 +294,12 @@ mod tests {
         for line in ["", "sl local_address", "0: 0100007F:1F90 zz:1F90 01 0 0 0 0 0 7"] {
             assert!(parse_line(line).is_none(), "{line}");
         }
+    }
+
+    #[test]
+    #[cfg(feature = "servers")]
+    fn listeners_count_as_open_sockets() {
+        let listeners = [(); 3].map(|()| TcpListener::bind("127.0.0.1:0").expect("a port"));
+        assert!(count_sockets_beside(Path::new(RUNNER)) >= listeners.len() as u64);
     }
 }

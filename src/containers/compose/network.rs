@@ -15,7 +15,7 @@ use super::owner::Owner;
 use super::relays::Relays;
 use crate::env::docker::queries::inspect;
 use crate::process::relay::{Procfs, Relay};
-use crate::process::sockets::listeners_beside;
+use crate::process::sockets::{count_sockets_beside, listeners_beside};
 
 /// Without this, the host has an address on an internal network, where its servers are reachable.
 const NO_HOST_ADDRESS: &str = "com.docker.network.bridge.inhibit_ipv4";
@@ -126,6 +126,10 @@ impl Anchor {
         let listeners = self.listeners().into_iter();
         let reachable = listeners.filter(|address| !address.ip().to_canonical().is_loopback());
         reachable.map(|address| address.port()).collect()
+    }
+
+    pub(crate) fn count_sockets(&self) -> u64 {
+        count_sockets_beside(&self.procfs.path().join("1"))
     }
 
     fn listeners(&self) -> Vec<SocketAddr> {

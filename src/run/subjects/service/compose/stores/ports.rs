@@ -22,6 +22,8 @@ use crate::wait::{self, PollOutcome};
 
 const MIN_POLL_INTERVAL: Duration = Duration::from_millis(50);
 const MAX_POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// One socket can open as another closes, so an unchanged count is trusted only for this long.
+const MAX_LISTING_AGE: Duration = Duration::from_secs(3);
 const START_POLL_INTERVAL: Duration = Duration::from_millis(200);
 const START_TIMEOUT: Duration = Duration::from_secs(30);
 /// MySQL first creates its data directory.
@@ -79,9 +81,17 @@ impl PortMirror {
     /// Runs until it is cancelled. Most ports open early, so it polls less and less often.
     pub(super) async fn follow(mut self) {
         let started = Instant::now();
+        let mut listed_at = started;
+        let mut listed_count = None;
         loop {
             let interval = (started.elapsed() / 10).clamp(MIN_POLL_INTERVAL, MAX_POLL_INTERVAL);
             wait::sleep_until(Instant::now() + interval).await;
+            let count = Some(self.server.dependency.anchor.count_sockets());
+            if count == listed_count && listed_at.elapsed() < MAX_LISTING_AGE {
+                continue;
+            }
+            listed_at = Instant::now();
+            listed_count = count;
             if let Err(error) = self.open_new_ports().await {
                 if let Some(context) = self.server.context.upgrade() {
                     abort(&context, Cause::Environment, &error.what, error.detail);
