@@ -358,7 +358,8 @@ fn run_on(runtime: tokio::runtime::Runtime, command: Command) -> Result<u8, Erro
 /// Logs warnings to standard error, unless `RUST_LOG` sets another filter.
 fn init_logging() {
     // These libraries warn of each server that the runner itself stops.
-    let default = "warn,librdkafka=error,sqlx::pool=error,sqlx::postgres::notice=error";
+    let default =
+        "warn,librdkafka=error,sqlx::pool=error,sqlx_core::pool=error,sqlx::postgres::notice=error";
     let filter = EnvFilter::try_from_default_env().unwrap_or_else(|_| EnvFilter::new(default));
     let log = tracing_subscriber::fmt().with_env_filter(filter).with_writer(|| RedactedStderr);
     // Reporting a failed write to standard error would panic. Under `| head`, that would end every
