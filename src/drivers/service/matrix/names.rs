@@ -224,7 +224,7 @@ impl Matrix<'_> {
 }
 
 fn join_words(parts: &[&str]) -> String {
-    join(&parts)
+    join(parts)
 }
 
 fn describe(disruption: Disruption, fault: &InteractionFault) -> String {
