@@ -60,7 +60,7 @@ impl fmt::Display for Caveat {
             Self::UnjudgedKeys { table, purpose } => {
                 let reason = match purpose {
                     Purpose::Marker => "it only marks events",
-                    Purpose::Cache => "it is used like a cache",
+                    Purpose::Cache => "it is used like a cache or a marker",
                     Purpose::ExpiringCopy => "its keys expire, like those of a cache",
                     Purpose::RateLimit => "it is used like a rate limit",
                     Purpose::ShortLived => "its keys are locks or expire within minutes",

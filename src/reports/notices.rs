@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::wording;
+use crate::checks::caveat::Caveat;
 use crate::checks::{Finding, FindingResult, format_count};
 use crate::names::Outcome;
 use crate::verdict::notes::NotesByCell;
@@ -54,9 +55,15 @@ pub(super) fn lines(report: &RunReport) -> Vec<String> {
 
 /// The limits of the evidence behind the conclusive cells, such as an unproven effect source.
 pub(super) fn state_caveats(report: &RunReport, notes: &NotesByCell) -> BTreeSet<String> {
-    let conclusive = report.cells.iter().filter(|cell| wording::is_conclusive(cell));
-    let caveats = conclusive.filter_map(|cell| notes.get(&cell.id)).flat_map(|one| &one.caveats);
-    caveats.map(ToString::to_string).collect()
+    let mut lines = BTreeSet::new();
+    for cell in report.cells.iter().filter(|cell| wording::is_conclusive(cell)) {
+        let caveats = notes.get(&cell.id).into_iter().flat_map(|one| &one.caveats);
+        lines.extend(caveats.map(|caveat| match caveat {
+            Caveat::UnrecoveredApi => format!("{}: {caveat}", cell.scenario),
+            _ => caveat.to_string(),
+        }));
+    }
+    lines
 }
 
 pub(super) fn unchecked_events(cells: &[&CellReport]) -> Option<String> {

@@ -48,7 +48,7 @@ impl ServiceRun<'_> {
         }
         if !unjudged_tables.is_empty() {
             let tables = format_ids(unjudged_tables);
-            warnings.push(format!("Faults changed tables that `--effects` leaves out: {tables}"));
+            warnings.push(format!("Faults changed tables that are not judged: {tables}"));
         }
         warnings
     }

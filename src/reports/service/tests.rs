@@ -416,7 +416,7 @@ fn a_pass_names_its_scenarios_and_gives_each_warning_once() {
     assert!(text.starts_with(&format!("Passed: {} ", SCENARIOS.join(", "))), "{text}");
     for part in [
         "redrive: e-0002, e-0007 (in read-only, keeps-failing)",
-        "`--effects` leaves out: log ",
+        "are not judged: log ",
         "payments.id",
     ] {
         assert_eq!(text.matches(part).count(), 1, "{part}: {text}");
