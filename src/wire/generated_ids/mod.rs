@@ -177,9 +177,7 @@ impl State {
             id.into_iter().for_each(|id| claim(&mut self.guessed, id.to_owned(), ordinal));
             self.messages.insert(content.clone(), ordinal);
         }
-        if named.is_none() {
-            unique_ids(&content).into_iter().for_each(|id| claim(&mut self.published, id, ordinal));
-        }
+        unique_ids(&content).into_iter().for_each(|id| claim(&mut self.published, id, ordinal));
         self.unpublished.remove(&ordinal);
         self.failed_unpublished.remove(&ordinal);
         Some(ordinal)
