@@ -76,7 +76,8 @@ pub(super) fn on_exit(context: &Arc<UnitContext>, process: Process, exit: Exit) 
 /// The last lines of a process's stderr, without the indented lines of a stack trace.
 pub(super) fn error_output(context: &UnitContext, worker: &LiveWorker) -> String {
     let log = std::fs::read(context.stderr_path(&worker.process)).unwrap_or_default();
-    let text = String::from_utf8_lossy(&log);
+    let coloured = String::from_utf8_lossy(&log);
+    let text = console::strip_ansi_codes(&coloured);
     let lines = text.lines().filter(|line| line.starts_with(|first: char| !first.is_whitespace()));
     last_lines(lines, ERROR_LINES).unwrap_or_else(|| worker.log_tail())
 }
