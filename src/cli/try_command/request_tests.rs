@@ -46,6 +46,20 @@ fn the_saved_plan_has_no_header_value_and_the_saved_suite_no_credential() {
 }
 
 #[test]
+fn the_saved_suite_keeps_a_reference_to_the_set_up_but_no_cookie() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let line = format!(
+        "--broker kafka {API} --header 'Authorization: Bearer {{setup:data.access}}' \
+         --header 'Cookie: sid=w3Hk8Rm2Tq6Y' --setup-request 'PUT http://localhost:{{port}}/login' \
+         -- true {{port}}"
+    );
+    parse(dir.path(), &line).expect("an API").plan_draft().expect("a plan");
+    let suite = std::fs::read_to_string(dir.path().join("try/try.yaml")).expect("a suite");
+    assert!(suite.contains("Bearer {setup:data.access}"), "{suite}");
+    assert!(!suite.contains("w3Hk8"), "{suite}");
+}
+
+#[test]
 fn a_wrong_request_is_refused_with_the_name_of_its_option() {
     let dir = tempfile::tempdir().expect("a directory");
     for (options, expected) in [

@@ -49,7 +49,8 @@ pub(super) fn is_secret_setting(name: &str, value: &str) -> bool {
         .split(['_', '-', '.'])
         .any(|word| word.eq_ignore_ascii_case("password") || is_listed(HINTS, word));
     let is_location = value.starts_with('/') || value.contains("://");
-    is_secret_name(name) || (is_hinted && !is_location && is_distinctive(value))
+    let is_cookie = name.eq_ignore_ascii_case("cookie") && value.contains('=');
+    is_secret_name(name) || is_cookie || (is_hinted && !is_location && is_distinctive(value))
 }
 
 /// The names of a database and its user, from a setting such as `MYSQL_DATABASE` or from a URL.
@@ -98,7 +99,7 @@ pub(super) fn option_name(word: &str) -> Option<&str> {
     (name.chars().all(is_name_char) && !name.starts_with("no-")).then_some(name)
 }
 
-fn is_name_char(c: char) -> bool {
+pub(super) fn is_name_char(c: char) -> bool {
     c.is_ascii_alphanumeric() || matches!(c, '_' | '-' | '.')
 }
 

@@ -32,13 +32,16 @@ pub(crate) fn inherit_variable(name: String, value: String) {
     variables().inherited.insert(name, value);
 }
 
-/// Each `{placeholder}`, `{http:NAME}` and `{env:NAME}`, with the text between its braces.
+/// Each `{placeholder}`, `{http:NAME}`, `{setup:FIELD}` and `{env:NAME}`, without its braces.
 fn placeholders(text: &str) -> impl Iterator<Item = (&str, Range<usize>)> {
     text.match_indices('{').filter_map(move |(open, _)| {
         let (inner, _) = text[open + 1..].split_once('}')?;
         let is_valid = match inner.strip_prefix("env:") {
             Some(name) => name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_'),
             None if inner.starts_with("http:") => is_safe_name(&inner["http:".len()..]),
+            None if inner.starts_with("setup:") => {
+                inner["setup:".len()..].chars().all(detect::is_name_char)
+            }
             None => inner.chars().all(|c| c.is_ascii_lowercase() || c == '_'),
         };
         (is_valid && !matches!(inner, "" | "env:")).then_some((inner, open..open + inner.len() + 2))
