@@ -154,10 +154,11 @@ pub(super) fn redact_record(line: String) -> String {
     let mut record = original.clone();
     replace_strings(&mut record, "", &redact_field);
     // Database rows are redacted again from their originals, this time with digests.
-    let rows = original.pointer("/event/table/rows").and_then(Value::as_array);
-    for (index, row) in rows.into_iter().flatten().enumerate() {
-        if let Some(values) = record.pointer_mut(&format!("/event/table/rows/{index}/values")) {
-            values.clone_from(&row["values"]);
+    for pointer in pointers_to_columns(&original) {
+        if let Some((values, unredacted)) =
+            record.pointer_mut(&pointer).zip(original.pointer(&pointer))
+        {
+            values.clone_from(unredacted);
             replace_strings(values, "", &redact_column);
         }
     }
@@ -167,6 +168,16 @@ pub(super) fn redact_record(line: String) -> String {
     }
     // Serialising again can change the order of the fields.
     if record == original { line } else { record.to_string() }
+}
+
+/// The objects of a record whose keys are the columns of a user's table.
+fn pointers_to_columns(record: &Value) -> Vec<String> {
+    let mut pointers = vec![String::from("/event/table/seed/digests")];
+    for rows in ["/event/table/rows", "/event/table/seed/removed"] {
+        let count = record.pointer(rows).and_then(Value::as_array).map_or(0, Vec::len);
+        pointers.extend((0..count).map(|index| format!("{rows}/{index}/values")));
+    }
+    pointers
 }
 
 fn redact_field(name: &str, text: &str) -> String {
@@ -279,5 +290,13 @@ mod tests {
         assert_eq!(redact_record(line.to_owned()), redacted);
         let line = r#"{"a":1,"key":"k-1","x-api-key":"abc"}"#;
         assert_eq!(redact_record(line.to_owned()), line.replace("abc", "***"));
+    }
+
+    #[test]
+    fn a_seed_keeps_the_digests_of_a_column_with_a_secret_name() {
+        let columns = serde_json::json!({"token": digest("token", "a")});
+        let seed = serde_json::json!({"digests": columns, "removed": [{"values": columns}]});
+        let line = serde_json::json!({"event": {"table": {"seed": seed}}}).to_string();
+        assert_eq!(redact_record(line.clone()), line);
     }
 }
