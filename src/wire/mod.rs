@@ -330,6 +330,7 @@ impl ConnectionParser {
         self.dissector.inject_sql_error(request, error)
     }
 
+    #[cfg_attr(not(feature = "servers"), allow(dead_code))]
     pub(crate) fn has_open_work(&self) -> bool {
         self.state == ParserState::Parsing && self.dissector.has_open_work()
     }
