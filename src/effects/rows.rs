@@ -10,6 +10,9 @@ use crate::checks::state::StateSpec;
 use crate::evidence::event::table::Row;
 use crate::evidence::secrets::{keep_distinct, redact, redact_stored};
 
+/// A database table with more rows to compare is recorded without them.
+pub(crate) const MAX_ROWS: usize = 100_000;
+
 const MAX_VALUE_CHARS: usize = 120;
 
 /// A row with one column for each leaf of these documents, such as `value.items.1.sku`.

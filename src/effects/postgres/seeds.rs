@@ -2,9 +2,10 @@
 
 use sqlx::{AssertSqlSafe, Row as _};
 
-use super::snapshot::{MAX_ROWS, keep_clocks};
+use super::snapshot::keep_clocks;
 use super::{UnitDatabase, unsigned};
 use crate::checks::state::StateSpec;
+use crate::effects::rows::MAX_ROWS;
 use crate::env::EnvError;
 use crate::evidence::event::table::{Seed, Table};
 use crate::evidence::secrets::digest;

@@ -7,12 +7,9 @@ use sqlx::{AssertSqlSafe, Row as _};
 
 use super::{UnitDatabase, quote_identifier, unsigned};
 use crate::checks::state::StateSpec;
-use crate::effects::rows::{is_today, normalize_row};
+use crate::effects::rows::{MAX_ROWS, is_today, normalize_row};
 use crate::env::EnvError;
 use crate::evidence::event::table::{REFERENCED_EVENT_SUFFIX, Row, Seed, Table, TableKind};
-
-/// A table with more new or changed rows is recorded without them.
-pub(super) const MAX_ROWS: usize = 100_000;
 
 impl UnitDatabase {
     /// The service's tables with their write counts, without rows.

@@ -8,13 +8,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::catalog::{Column, TableStatus, quote_table};
 use super::client::{Client, RawRow, ReadError};
+use crate::effects::rows::MAX_ROWS;
 use crate::evidence::event::table::Seed;
 use crate::evidence::secrets::digest;
 use crate::stores::StoreServer;
 use crate::wire::primitives::lossy_string;
 
-/// A table with more new rows, or more rows in changed buckets, is recorded without them.
-const MAX_ROWS: usize = 100_000;
 const ROWS_PER_BUCKET: u64 = 32;
 const MAX_BUCKETS: u64 = 1 << 17;
 /// The table was created, truncated or altered after the snapshot.
@@ -84,7 +83,7 @@ impl Snapshots {
         Ok(table.columns.iter().zip(sums).filter_map(to_digest).collect())
     }
 
-    /// `None` if there are too many.
+    /// `None` if there are too many new rows, or too many rows in changed buckets.
     pub async fn changes(
         &mut self,
         table: Relation<'_>,

@@ -8,15 +8,13 @@ use super::entry::{Entry, Item, escaped};
 use super::keyspace::{ChangedKey, Group, Keyspace};
 use super::purpose;
 use crate::checks::state::StateSpec;
-use crate::effects::rows::{clock_columns, from_fields};
+use crate::effects::rows::{MAX_ROWS, clock_columns, from_fields};
 use crate::evidence::event::table::{Purpose, Row, Seed, Table, TableKind};
 use crate::evidence::secrets::digest;
 use crate::stores::redis::keys::Key;
 use crate::stores::redis::usage::{Usage, hash_of};
 
 const COLUMNS: [&str; 3] = ["key", "member", "value"];
-/// A table with more new or changed rows is recorded without them.
-const MAX_ROWS: usize = 100_000;
 
 type KeyedItem<'a> = (&'a Key, &'a Item);
 
