@@ -14,6 +14,8 @@ mod names {
     pub(crate) use crate::encoding;
 }
 mod suite {
+    pub(crate) use ackproof::suite::problem;
+
     pub(crate) mod parse {
         pub(crate) fn parse_document_with_line(text: &str) -> Result<serde_json::Value, String> {
             serde_json::from_str(text).map_err(|error| error.to_string())

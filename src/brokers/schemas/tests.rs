@@ -96,6 +96,8 @@ fn a_mismatch_names_its_field_but_not_its_value() {
         (AVRO, json!({"id": "a", "cents": 1, "price": 0.001}), "precision 9 and scale 2"),
         (ORDER, json!({"total": {"cents": "PRIVATE"}}), "`total.cents` must be of type int64"),
         (ORDER, json!({"sum": "PRIVATE"}), "`sum` is not in the schema"),
+        (AVRO, json!({"id": "a", "cent": 1}), "did you mean `cents`?"),
+        (ORDER, json!({"totla": "PRIVATE"}), "did you mean `total`?"),
         (ORDER, json!("PRIVATE"), "it must be of type shop.Order"),
     ] {
         let error = encode(source, &value, None).expect_err("a mismatch");

@@ -3,6 +3,8 @@
 
 use std::fmt;
 
+use crate::suite::problem::suggest;
+
 /// Stands for the key of a map, which is data.
 pub(super) const ANY_KEY: &str = "*";
 /// Keeps decoded messages within the nesting that `serde_json` reads.
@@ -22,6 +24,11 @@ impl Mismatch {
 
     pub(super) fn wrong_type(type_name: &str) -> Self {
         Self::new(format!("must be of type {type_name}"))
+    }
+
+    pub(super) fn unknown_field<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) -> Self {
+        let remedy = suggest(name, known).unwrap_or_else(|| String::from("remove it"));
+        Self::new(format!("is not in the schema: {remedy}")).inside(name)
     }
 
     pub(super) fn rounded(type_name: &str) -> Self {

@@ -127,7 +127,8 @@ impl<'a> Writer<'a> {
         object: &Map<String, Value>,
     ) -> Result<(), Mismatch> {
         if let Some(name) = object.keys().find(|name| fields.iter().all(|f| f.name != **name)) {
-            return Err(Mismatch::new("is not in the schema").inside(name));
+            let known = fields.iter().map(|field| field.name.as_str());
+            return Err(Mismatch::unknown_field(name, known));
         }
         for field in fields {
             match object.get(&field.name) {

@@ -87,7 +87,8 @@ fn encode_fields(
             continue;
         }
         let Some(field) = Field::named(message, name) else {
-            return Err(inside(Mismatch::new("is not in the schema")));
+            let known = message.descriptor_proto().field.iter().map(|field| field.name());
+            return Err(Mismatch::unknown_field(name, known));
         };
         if value.is_null() && !field.takes_null() {
             continue;
