@@ -137,7 +137,7 @@ impl Topics<'_> {
             let mut log = self.broker.read_messages(&names, TopicRole::Source).await?;
             log.retain(|message| message.event.as_ref().is_some_and(|id| events.contains(id)));
             if !log.is_empty() {
-                let name = format!("topic {label}");
+                let name = topic_label(&label);
                 topics.push((describe(TableKind::Dlq, name, vec![label], &log), log));
             }
         }

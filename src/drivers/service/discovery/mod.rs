@@ -19,6 +19,7 @@ use super::description::Service;
 use crate::drivers::pipeline::options::ProgressOutput;
 use crate::drivers::pipeline::stages::FinishedStages;
 use crate::drivers::stderr;
+use crate::evidence::event::table::topic_label;
 use crate::plan::Unit;
 use crate::reports::service::Discovered;
 
@@ -80,7 +81,7 @@ impl Discovery {
     /// They stay outputs, so that units do not share them. Returns whether any is newly ignored.
     fn ignore_batch_outputs(&self, service: &mut Service) -> bool {
         let topics = self.rules.batch_outputs(&self.ordinary_usage);
-        let mut selectors = Vec::from_iter(topics.iter().map(|topic| format!("topic {topic}")));
+        let mut selectors = Vec::from_iter(topics.iter().map(|topic| topic_label(topic)));
         selectors.retain(|selector| !service.state.ignore.contains(selector));
         service.state.ignore.extend(selectors.iter().cloned());
         !selectors.is_empty()
