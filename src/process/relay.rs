@@ -19,7 +19,7 @@ use rustix::io::retry_on_intr;
 use rustix::net::{RecvAncillaryBuffer, RecvAncillaryMessage, RecvFlags, recvmsg};
 use rustix::process::Signal;
 use tokio::io::AsyncReadExt;
-use tokio::net::TcpSocket;
+use tokio::net::{TcpSocket, UdpSocket};
 
 /// Empty if the build machine could not link it.
 const EXECUTABLE: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/relay"));
@@ -116,6 +116,13 @@ impl Relay {
         let socket = std::net::TcpStream::from(self.descriptor(&["socket"]).await?);
         socket.set_nonblocking(true)?;
         Ok(TcpSocket::from_std_stream(socket))
+    }
+
+    /// Likewise for UDP. It is not bound yet.
+    pub(crate) async fn udp_socket(&self) -> io::Result<UdpSocket> {
+        let socket = std::net::UdpSocket::from(self.descriptor(&["udp-socket"]).await?);
+        socket.set_nonblocking(true)?;
+        UdpSocket::from_std(socket)
     }
 
     pub(crate) async fn procfs(&self) -> io::Result<Procfs> {

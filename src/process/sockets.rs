@@ -25,6 +25,13 @@ const CLOSED: &str = "07";
 /// No process holds such a socket, and a busy machine has thousands.
 const TIME_WAIT: &str = "06";
 
+#[cfg(feature = "servers")]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Transport {
+    Tcp,
+    Udp,
+}
+
 /// A connected TCP socket.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Socket {
@@ -129,14 +136,14 @@ fn port_filter(address: SocketAddr) -> String {
 }
 
 /// `process` is a folder in `/proc`.
-fn read_tables(process: &Path) -> impl Iterator<Item = String> {
+fn read_tables(process: &Path, names: [&'static str; 2]) -> impl Iterator<Item = String> {
     let read = move |name: &str| fs::read_to_string(process.join("net").join(name)).ok();
-    TABLES.into_iter().filter_map(read)
+    names.into_iter().filter_map(read)
 }
 
 /// The connected sockets, with their inodes, whose line in the tables contains `filter`.
 fn connected_sockets(process: &Path, filter: &str) -> impl Iterator<Item = (u64, Socket)> {
-    read_tables(process).flat_map(move |table| {
+    read_tables(process, TABLES).flat_map(move |table| {
         let lines =
             table.lines().filter(|line| !has_state(line, TIME_WAIT) && line.contains(filter));
         lines.filter_map(parse_line).collect::<Vec<_>>()
@@ -145,25 +152,26 @@ fn connected_sockets(process: &Path, filter: &str) -> impl Iterator<Item = (u64,
 
 /// The addresses of the listening sockets in the network namespace of a process.
 #[cfg(feature = "servers")]
-pub(crate) fn listeners_beside(process: &Path) -> Vec<SocketAddr> {
+pub(crate) fn listeners_beside(process: &Path, transport: Transport) -> Vec<SocketAddr> {
+    let (tables, state) = match transport {
+        Transport::Tcp => (TABLES, LISTEN),
+        Transport::Udp => (["udp", "udp6"], CLOSED),
+    };
     let address = |line: &str| {
         let fields: Vec<&str> = line.split_whitespace().collect();
-        (fields.get(3) == Some(&LISTEN)).then(|| parse_address(fields[1]))?
+        (fields.get(3) == Some(&state)).then(|| parse_address(fields[1]))?
     };
-    read_tables(process).collect::<String>().lines().filter_map(address).collect()
+    read_tables(process, tables).collect::<String>().lines().filter_map(address).collect()
 }
 
-/// The number of open TCP sockets in the network namespace of a process. Listing them takes far
-/// longer, because the kernel then searches a table for all namespaces.
+/// The number of open TCP and UDP sockets in the network namespace of a process. Listing them takes
+/// far longer, because the kernel then searches a table for all namespaces.
 #[cfg(feature = "servers")]
 pub(crate) fn count_sockets_beside(process: &Path) -> u64 {
-    let count = |name: &str| {
-        let statistics = fs::read_to_string(process.join("net").join(name)).ok()?;
-        // `TCP: inuse 3 orphan 0 ...`
-        let line = statistics.lines().find(|line| line.starts_with("TCP"))?;
-        line.split_whitespace().nth(2)?.parse::<u64>().ok()
-    };
-    ["sockstat", "sockstat6"].into_iter().filter_map(count).sum()
+    let statistics: String = read_tables(process, ["sockstat", "sockstat6"]).collect();
+    // `TCP: inuse 3 orphan 0 ...`
+    let lines = statistics.lines().filter(|line| matches!(line.get(..3), Some("TCP" | "UDP")));
+    lines.filter_map(|line| line.split_whitespace().nth(2)?.parse::<u64>().ok()).sum()
 }
 
 /// The TCP ports of the runner's network on which a process listens.
@@ -183,7 +191,7 @@ pub(crate) fn listening_addresses(pid: u32) -> BTreeSet<SocketAddr> {
         }
         parse_address(fields[1])
     };
-    let text: String = read_tables(Path::new(RUNNER)).collect();
+    let text: String = read_tables(Path::new(RUNNER), TABLES).collect();
     text.lines().filter(|line| has_state(line, LISTEN)).filter_map(own_address).collect()
 }
 

@@ -9,13 +9,13 @@ use std::sync::Arc;
 use bollard::models::{
     ContainerCreateBody, EndpointSettings, HostConfig, NetworkCreateRequest, NetworkingConfig,
 };
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::{TcpListener, TcpStream, UdpSocket};
 
 use super::owner::Owner;
 use super::relays::Relays;
 use crate::env::docker::queries::inspect;
 use crate::process::relay::{Procfs, Relay};
-use crate::process::sockets::{count_sockets_beside, listeners_beside};
+use crate::process::sockets::{Transport, count_sockets_beside, listeners_beside};
 
 /// Without this, the host has an address on an internal network, where its servers are reachable.
 const NO_HOST_ADDRESS: &str = "com.docker.network.bridge.inhibit_ipv4";
@@ -117,13 +117,28 @@ impl Anchor {
         self.relay.socket().await?.connect(address).await
     }
 
+    pub(crate) async fn bind_udp(&self, address: SocketAddr) -> io::Result<UdpSocket> {
+        let socket = self.relay.udp_socket().await?;
+        // The tasks of the previous unit may not have dropped their socket yet.
+        rustix::net::sockopt::set_socket_reuseaddr(&socket, true)?;
+        rustix::net::bind(&socket, &address)?;
+        Ok(socket)
+    }
+
+    /// Connects to a port of the container that shares this anchor.
+    pub(crate) async fn connect_udp(self: Arc<Self>, port: u16) -> io::Result<UdpSocket> {
+        let socket = self.relay.udp_socket().await?;
+        socket.connect((self.address, port)).await?;
+        Ok(socket)
+    }
+
     pub(super) fn is_port_open(&self, port: u16) -> bool {
-        self.listeners().iter().any(|address| address.port() == port)
+        self.listeners(Transport::Tcp).iter().any(|address| address.port() == port)
     }
 
     /// The ports that other containers can reach.
-    pub(crate) fn reachable_ports(&self) -> BTreeSet<u16> {
-        let listeners = self.listeners().into_iter();
+    pub(crate) fn reachable_ports(&self, transport: Transport) -> BTreeSet<u16> {
+        let listeners = self.listeners(transport).into_iter();
         let reachable = listeners.filter(|address| !address.ip().to_canonical().is_loopback());
         reachable.map(|address| address.port()).collect()
     }
@@ -132,7 +147,7 @@ impl Anchor {
         count_sockets_beside(&self.procfs.path().join("1"))
     }
 
-    fn listeners(&self) -> Vec<SocketAddr> {
-        listeners_beside(&self.procfs.path().join("1"))
+    fn listeners(&self, transport: Transport) -> Vec<SocketAddr> {
+        listeners_beside(&self.procfs.path().join("1"), transport)
     }
 }

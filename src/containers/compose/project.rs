@@ -260,11 +260,6 @@ impl Service {
         !self.ports.is_empty() || !self.expose.is_empty()
     }
 
-    pub(super) fn declares_udp(&self) -> bool {
-        self.ports.iter().any(|port| port.protocol == "udp")
-            || self.expose.iter().any(|port| port.ends_with("/udp"))
-    }
-
     /// Each fixed TCP port of the host, with the container's port.
     pub(super) fn published_ports(&self) -> impl Iterator<Item = (u16, u16)> {
         self.ports.iter().filter(|port| port.protocol != "udp").filter_map(|port| {

@@ -9,11 +9,10 @@ use super::stack::Stack;
 use super::words::words_of;
 
 impl Stack {
-    /// A proxy forwards no UDP, and a schema registry has no part in handling an event.
+    /// A schema registry has no part in handling an event.
     pub(crate) fn is_proxied(&self, dependency: &Service) -> bool {
         matches!(self.project.purpose(dependency), Purpose::Server | Purpose::Application)
             && !self.is_presumed_job(dependency)
-            && !dependency.declares_udp()
             && !dependency.is_schema_registry()
             && !self.aliases_of(dependency).is_empty()
     }
@@ -64,7 +63,7 @@ mod tests {
     use crate::containers::compose::stack::Selection;
 
     #[test]
-    fn only_stores_on_tcp_get_a_proxy() {
+    fn only_stores_get_a_proxy() {
         let project = json!({"name": "shop", "services": {
             "kafka": {"image": "apache/kafka"},
             "mongo": {"image": "mongo", "ports": [{"published": "27017", "target": 27017}]},
@@ -75,7 +74,8 @@ mod tests {
         let project = Arc::new(Project::parse(&project.to_string()).expect("a project"));
         let stack = Stack::select(Arc::clone(&project), &Selection::default()).expect("a stack");
         let proxied = project.services.values().filter(|service| stack.is_proxied(service));
-        assert_eq!(Vec::from_iter(proxied.map(|service| service.name.as_str())), ["mongo"]);
+        let names = Vec::from_iter(proxied.map(|service| service.name.as_str()));
+        assert_eq!(names, ["cache", "mongo"]);
         assert!(!stack.uses_proxies(&project.services["mongo"]));
     }
 }

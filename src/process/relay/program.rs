@@ -22,6 +22,7 @@ const TOKEN_VARIABLE: &str = "ACKPROOF_RELAY_TOKEN";
 const CANNOT_EXECUTE: u8 = 127;
 const AF_INET: c_int = 2;
 const SOCK_STREAM: c_int = 1;
+const SOCK_DGRAM: c_int = 2;
 const SOL_SOCKET: c_int = 1;
 const SCM_RIGHTS: c_int = 1;
 #[cfg(target_arch = "x86_64")]
@@ -98,11 +99,8 @@ fn handle(request: &[&str]) -> io::Result<Response> {
     let number = |word: &str| word.parse::<c_int>().map_err(io::Error::other);
     Ok(match request {
         ["procfs"] => Response::Descriptor(File::open("/proc")?.into()),
-        ["socket"] => {
-            let descriptor = checked(socket(AF_INET, SOCK_STREAM, 0))?;
-            // SAFETY: the descriptor is new, so it has no other owner.
-            Response::Descriptor(unsafe { OwnedFd::from_raw_fd(descriptor) })
-        }
+        ["socket"] => Response::Descriptor(new_socket(SOCK_STREAM)?),
+        ["udp-socket"] => Response::Descriptor(new_socket(SOCK_DGRAM)?),
         ["listen", address] => {
             Response::Descriptor(UnixListener::bind_addr(&parse_address(address)?)?.into())
         }
@@ -118,6 +116,12 @@ fn handle(request: &[&str]) -> io::Result<Response> {
         }
         _ => return Err(io::ErrorKind::Unsupported.into()),
     })
+}
+
+fn new_socket(kind: c_int) -> io::Result<OwnedFd> {
+    let descriptor = checked(socket(AF_INET, kind, 0))?;
+    // SAFETY: the descriptor is new, so it has no other owner.
+    Ok(unsafe { OwnedFd::from_raw_fd(descriptor) })
 }
 
 /// Replaces this process with the program, which so has the pid that it would have without a relay.

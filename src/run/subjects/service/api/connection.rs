@@ -10,7 +10,7 @@ use super::error::ApiError;
 use super::{POLL_INTERVAL, Route, state_of};
 use crate::effects::http::client::{Request, Response};
 use crate::evidence::event::Process;
-use crate::process::sockets::listening_addresses;
+use crate::process::sockets::{Transport, listening_addresses};
 use crate::run::activity::Stopwatch;
 use crate::run::context::UnitContext;
 use crate::run::subjects::service::{compose, quiescence};
@@ -44,7 +44,7 @@ pub(super) fn port_of(context: &UnitContext, route: Route<'_>, process: &Process
 /// It opens no connection, which a service could take for a request.
 pub(super) async fn listeners(context: &UnitContext, process: &Process) -> Vec<SocketAddr> {
     if let Some(anchor) = compose::anchor_of(context, process).await {
-        let ports = anchor.reachable_ports().into_iter();
+        let ports = anchor.reachable_ports(Transport::Tcp).into_iter();
         return ports.map(|port| SocketAddr::new(anchor.address, port)).collect();
     }
     let pids = context.started_process(process).into_iter().flat_map(|worker| worker.pids());

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use crate::names::Role;
+use crate::process::sockets::Transport;
 use crate::run::context::UnitContext;
 use crate::run::subjects::service::{compose, note_ready, topics, workers_in_role};
 use crate::wait::{self, PollOutcome};
@@ -55,7 +56,7 @@ pub(in crate::run) async fn note_listeners(context: &UnitContext) {
             context.role(process) == Some(Role::Relay) && !context.progress().is_ready(process);
         if is_awaited
             && let Some(anchor) = compose::anchor_of(context, process).await
-            && !anchor.reachable_ports().is_empty()
+            && !anchor.reachable_ports(Transport::Tcp).is_empty()
         {
             note_ready(context, process);
         }

@@ -1,6 +1,7 @@
 //! Puts a proxy in front of the dependencies of a Compose project, and reads the state of those
 //! whose protocol is known.
 
+mod datagrams;
 mod ports;
 mod server;
 mod source;

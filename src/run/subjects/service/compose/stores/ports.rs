@@ -2,18 +2,20 @@
 //! may wait for a port, so each is opened only when the dependency has opened it.
 
 use std::collections::BTreeSet;
+use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use tokio::net::TcpStream;
+use tokio::net::{TcpStream, UdpSocket};
 use tokio::task::JoinSet;
 
+use super::datagrams;
 use super::server::ProxiedServer;
 use crate::containers::compose::network::Anchor;
 use crate::env::EnvError;
 use crate::names::Cause;
-use crate::process::sockets::SocketOwner;
+use crate::process::sockets::{SocketOwner, Transport};
 use crate::proxy::incoming::Incoming;
 use crate::proxy::serve_each;
 use crate::run::context::abort;
@@ -46,7 +48,8 @@ pub(super) async fn wait_for_first(server: &ProxiedServer) {
     let dependency = &server.dependency;
     // As under Compose, the service starts anyway. A crash of the server is reported later.
     let _ = wait::until("a server to listen", deadline, START_POLL_INTERVAL, || async {
-        let is_listening = !dependency.anchor.reachable_ports().is_empty();
+        let listens_on = |transport| !dependency.anchor.reachable_ports(transport).is_empty();
+        let is_listening = listens_on(Transport::Tcp) || !is_known && listens_on(Transport::Udp);
         PollOutcome::when(is_listening || !dependency.is_running().await, String::new)
     })
     .await;
@@ -55,7 +58,7 @@ pub(super) async fn wait_for_first(server: &ProxiedServer) {
 pub(super) struct PortMirror {
     server: Arc<ProxiedServer>,
     anchor: Arc<Anchor>,
-    ports: BTreeSet<u16>,
+    ports: BTreeSet<(Transport, u16)>,
     listeners: JoinSet<()>,
 }
 
@@ -65,15 +68,29 @@ impl PortMirror {
     }
 
     pub(super) async fn open_new_ports(&mut self) -> Result<(), EnvError> {
-        let new_ports = &self.server.dependency.anchor.reachable_ports() - &self.ports;
-        for port in new_ports {
-            let bound = self.anchor.listen(SocketAddr::from((Ipv4Addr::UNSPECIFIED, port))).await;
-            let listener = bound.map_err(|error| {
-                EnvError::new(format!("cannot proxy {}:{port}", self.server.name()), error)
-            })?;
-            let server = Arc::clone(&self.server);
-            self.listeners.spawn(serve(server, listener.into(), port, Origin::Network));
-            self.ports.insert(port);
+        for transport in [Transport::Tcp, Transport::Udp] {
+            for port in self.server.dependency.anchor.reachable_ports(transport) {
+                if self.ports.insert((transport, port)) {
+                    let opened = self.open(transport, port).await;
+                    opened.map_err(|error| port_error(&self.server, port, error))?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    async fn open(&mut self, transport: Transport, port: u16) -> io::Result<()> {
+        let address = SocketAddr::from((Ipv4Addr::UNSPECIFIED, port));
+        let server = Arc::clone(&self.server);
+        match transport {
+            Transport::Tcp => {
+                let listener = self.anchor.listen(address).await?;
+                self.listeners.spawn(serve(server, listener.into(), port, Origin::Network));
+            }
+            Transport::Udp => {
+                let listener = self.anchor.bind_udp(address).await?;
+                self.listeners.spawn(serve_udp(server, listener, port));
+            }
         }
         Ok(())
     }
@@ -93,9 +110,7 @@ impl PortMirror {
             listed_at = Instant::now();
             listed_count = count;
             if let Err(error) = self.open_new_ports().await {
-                if let Some(context) = self.server.context.upgrade() {
-                    abort(&context, Cause::Environment, &error.what, error.detail);
-                }
+                abort_unit(&self.server, error);
                 return;
             }
         }
@@ -123,4 +138,21 @@ pub(super) async fn serve(
         })
     };
     serve_each(incoming, forward).await;
+}
+
+async fn serve_udp(server: Arc<ProxiedServer>, listener: UdpSocket, port: u16) {
+    let connect = || Arc::clone(&server.dependency.anchor).connect_udp(port);
+    if let Err(error) = datagrams::forward(listener, connect).await {
+        abort_unit(&server, port_error(&server, port, error));
+    }
+}
+
+fn port_error(server: &ProxiedServer, port: u16, error: io::Error) -> EnvError {
+    EnvError::new(format!("cannot proxy {}:{port}", server.name()), error)
+}
+
+fn abort_unit(server: &ProxiedServer, error: EnvError) {
+    if let Some(context) = server.context.upgrade() {
+        abort(&context, Cause::Environment, &error.what, error.detail);
+    }
 }

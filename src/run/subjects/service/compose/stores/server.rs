@@ -15,6 +15,7 @@ use super::lock;
 use crate::containers::compose::dependency::RunningDependency;
 use crate::containers::compose::project::{Project, Service};
 use crate::env::EnvError;
+use crate::process::sockets::Transport;
 use crate::proxy::store::{StoreProxy, Upstream};
 use crate::proxy::transport::OpenConnection;
 use crate::run::context::UnitContext;
@@ -80,7 +81,7 @@ impl ProxiedServer {
 
     /// Attaches the stores on their default ports. Any other is attached at its first connection.
     pub(super) fn attach_by_port(&self) -> io::Result<()> {
-        let ports = self.dependency.anchor.reachable_ports();
+        let ports = self.dependency.anchor.reachable_ports(Transport::Tcp);
         for protocol in PROTOCOLS.iter().filter(|known| ports.contains(&known.default_port())) {
             self.attach(*protocol, protocol.default_port())?;
         }
