@@ -15,7 +15,7 @@ use crate::names::{BrokerKind, Role};
 use crate::spec::version::Version;
 use crate::suite::options::ClientOptions;
 use crate::suite::pins::version_problem;
-use crate::suite::problem::{Problem, suggest};
+use crate::suite::problem::{Problem, ProblemDetails, suggest};
 use crate::suite::rule::Rule;
 use crate::suite::schema::{CapabilityName, Keyed, PatternName, SafeName, Scalar, URL_PATTERN};
 use crate::suite::source::{SourceFile, YamlPath};
@@ -219,8 +219,10 @@ pub fn load(path: &Path) -> Result<WorkerManifest, Vec<Problem>> {
     if problems.is_empty() { Ok(read.file) } else { Err(problems) }
 }
 
-pub(crate) fn validate(read: &ParsedFile<WorkerManifest>, problems: &mut Vec<Problem>) {
+pub(crate) fn validate(read: &ParsedFile<WorkerManifest>, all_problems: &mut Vec<Problem>) {
     let ParsedFile { source, file } = read;
+    // Each file has its own limit.
+    let problems = &mut Vec::new();
     let root = YamlPath::default();
     if !is_safe_name(&file.name) {
         let message = format!("invalid name `{}`", file.name);
@@ -254,6 +256,7 @@ pub(crate) fn validate(read: &ParsedFile<WorkerManifest>, problems: &mut Vec<Pro
             problems.push(source.problem_with_help(Rule::Contradiction, &route, message, help));
         }
     }
+    all_problems.append(problems);
 }
 
 /// A worker is either built with its toolchain or run from a container image.
@@ -295,7 +298,8 @@ fn validate_build_or_image(
     for (placeholder, suggestion) in file.misspelt_placeholders() {
         let message = format!("unknown placeholder `{placeholder}`");
         let help = Some(format!("did you mean `{suggestion}`?"));
-        problems.push(source.problem_with_help(Rule::UnknownVariable, &root, message, help));
+        let details = ProblemDetails::new(message).help(help);
+        source.report(Rule::UnknownVariable, &root, details, problems);
     }
     for (route, command) in commands {
         if command.first().is_none_or(|program| program.trim().is_empty()) {

@@ -8,7 +8,7 @@ use serde::Deserialize;
 use crate::names::BrokerKind;
 use crate::suite::manifest::{ClientManifest, MissingCapability};
 use crate::suite::pins::is_pin;
-use crate::suite::problem::{Problem, suggest};
+use crate::suite::problem::{Problem, ProblemDetails, suggest};
 use crate::suite::rule::Rule;
 use crate::suite::schema::{CapabilityName, SafeName, URL_PATTERN};
 use crate::suite::source::{SourceFile, YamlPath};
@@ -133,7 +133,7 @@ pub(super) fn validate(
     for (index, missing) in releases.lacks.iter().enumerate() {
         let mut report = |rule: Rule, key: &str, message: String, help: Option<String>| {
             let route = route.key("lacks").item(index).key(key);
-            problems.push(source.problem_with_help(rule, &route, message, help));
+            source.report(rule, &route, ProblemDetails::new(message).help(help), problems);
         };
         if missing.versions.contains(&client.version) == Some(true) {
             let message = format!("the range includes the default version {}", client.version);

@@ -11,7 +11,7 @@ pub(crate) use self::order::Order;
 use crate::names::{BrokerKind, Role};
 use crate::spec::script::Action;
 use crate::suite::manifest::ClientManifest;
-use crate::suite::problem::{Problem, suggest};
+use crate::suite::problem::{MAX_PROBLEMS, Problem, ProblemDetails, suggest};
 use crate::suite::rule::Rule;
 use crate::suite::schema::{CapabilityName, Scalar};
 use crate::suite::source::{SourceFile, YamlPath};
@@ -218,7 +218,12 @@ struct Validator<'a> {
 
 impl Validator<'_> {
     fn report(&mut self, rule: Rule, path: &YamlPath, message: String, help: Option<String>) {
-        self.problems.push(self.source.problem_with_help(rule, path, message, help));
+        self.source.report(rule, path, ProblemDetails::new(message).help(help), self.problems);
+    }
+
+    /// The search is slow among many names, so it is skipped for a problem that will be omitted.
+    fn suggest<'a>(&self, word: &str, known: impl IntoIterator<Item = &'a str>) -> Option<String> {
+        if self.problems.len() < MAX_PROBLEMS { suggest(word, known) } else { None }
     }
 
     fn check_calls(&mut self, path: &YamlPath, calls: &[Action]) {
@@ -250,7 +255,7 @@ impl Validator<'_> {
         let Some(allowed) = declared.allowed_values(self.broker, role, name) else {
             let known: Vec<String> = declared.names(self.broker, role).collect();
             let message = format!("`options` lists no {role} option `{name}`");
-            let help = suggest(name, known.iter().map(String::as_str));
+            let help = self.suggest(name, known.iter().map(String::as_str));
             self.report(Rule::UnknownOption, &path.key_itself(name), message, help);
             return;
         };
@@ -281,7 +286,7 @@ impl Validator<'_> {
         if !sections.iter().any(|section| section.contains_key(name)) {
             let known = sections.into_iter().flat_map(BTreeMap::keys).map(String::as_str);
             let message = format!("`options` lists no option `{name}`");
-            self.report(Rule::UnknownOption, path, message, suggest(name, known));
+            self.report(Rule::UnknownOption, path, message, self.suggest(name, known));
         }
     }
 
@@ -289,7 +294,7 @@ impl Validator<'_> {
         for (index, name) in excludes.iter().enumerate() {
             if !vary.features.contains_key(name) {
                 let message = format!("unknown feature `{name}`");
-                let help = suggest(name, vary.features.keys().map(String::as_str));
+                let help = self.suggest(name, vary.features.keys().map(String::as_str));
                 self.report(Rule::UnknownWord, &path.item(index), message, help);
             }
         }
@@ -302,7 +307,7 @@ impl Validator<'_> {
         for (index, name) in needs.iter().enumerate() {
             if !known.contains(&name.as_str()) {
                 let message = format!("unknown {broker} client capability `{name}`");
-                let help = suggest(name, known.iter().copied());
+                let help = self.suggest(name, known.iter().copied());
                 self.report(Rule::UnknownCapability, &path.item(index), message, help);
             }
         }
@@ -347,6 +352,14 @@ clients:
         for invalid in ["", "a |", "5..", "5..1", "-1..1", "1..5 s", "1..5 ms up to 4"] {
             assert!(Choice::parse_all(invalid).is_err(), "{invalid}");
         }
+    }
+
+    #[test]
+    fn problems_beyond_the_limit_become_one_notice() {
+        let options = Vec::from_iter((0..MAX_PROBLEMS + 9).map(|number| format!("k{number}: 1")));
+        let problems = problems(&format!("{{producer: {{{}}}}}", options.join(", ")));
+        assert_eq!(problems.len(), MAX_PROBLEMS + 1);
+        assert!(problems.contains(&(Rule::TooLarge, 12)));
     }
 
     #[test]

@@ -8,6 +8,7 @@ mod spelling;
 #[cfg(feature = "servers")]
 mod untyped;
 
+use std::cmp::Ordering;
 use std::fmt;
 use std::ops::Range;
 
@@ -19,7 +20,7 @@ pub(crate) use untyped::YamlValue;
 
 use crate::suite::expand::MappedText;
 use crate::suite::parse;
-use crate::suite::problem::{MAX_PROBLEMS, Problem, ProblemDetails};
+use crate::suite::problem::{MAX_PROBLEMS, Problem, ProblemDetails, too_many_problems};
 use crate::suite::rule::Rule;
 
 /// The text of a YAML file, with the position of every key and value.
@@ -158,6 +159,24 @@ impl SourceFile {
         help: Option<String>,
     ) -> Problem {
         self.problem_with_details(rule, path, ProblemDetails::new(message).help(help))
+    }
+
+    /// Adds to the `problems` of this file. Locating one takes time, so those beyond the limit are
+    /// replaced by a single notice.
+    pub(in crate::suite) fn report(
+        &self,
+        rule: Rule,
+        path: &YamlPath,
+        details: ProblemDetails,
+        problems: &mut Vec<Problem>,
+    ) {
+        match problems.len().cmp(&MAX_PROBLEMS) {
+            Ordering::Less => problems.push(self.problem_with_details(rule, path, details)),
+            Ordering::Equal => {
+                problems.push(self.problem(Rule::TooLarge, path, too_many_problems()))
+            }
+            Ordering::Greater => {}
+        }
     }
 
     pub(crate) fn problem_with_details(

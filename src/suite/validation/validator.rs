@@ -1,7 +1,6 @@
 //! The state that `validate` and `lint` share while they check one scenario: look-ups into the
 //! scenario, and the problems found so far.
 
-use std::cmp::Ordering;
 use std::collections::BTreeSet;
 
 use super::lint::clause_note;
@@ -11,7 +10,7 @@ use crate::names::{BrokerKind, Role};
 use crate::spec::FaultSpec;
 use crate::suite::client_libraries::ClientLibraries;
 use crate::suite::model::{Phase, Scenario, WorkerSpec};
-use crate::suite::problem::{MAX_PROBLEMS, Problem, ProblemDetails, suggest, too_many_problems};
+use crate::suite::problem::{Problem, ProblemDetails, suggest};
 use crate::suite::rule::Rule;
 use crate::suite::source::{SourceFile, YamlPath};
 use crate::suite::vocabulary::ack_timeout_option;
@@ -74,19 +73,13 @@ impl<'a> Validator<'a> {
         self.report_diagnostic(rule, route, ProblemDetails::new(message).note(clause_note(clause)));
     }
 
-    /// Problems beyond the limit are replaced by a single notice.
     pub(super) fn report_diagnostic(
         &mut self,
         rule: Rule,
         route: &YamlPath,
         diagnostic: ProblemDetails,
     ) {
-        let problem = match self.problems.len().cmp(&MAX_PROBLEMS) {
-            Ordering::Less => self.source.problem_with_details(rule, route, diagnostic),
-            Ordering::Equal => self.source.problem(Rule::TooLarge, route, too_many_problems()),
-            Ordering::Greater => return,
-        };
-        self.problems.push(problem);
+        self.source.report(rule, route, diagnostic, &mut self.problems);
     }
 }
 
