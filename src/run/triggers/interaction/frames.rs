@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::{Request, is_service, note_failure, on_request};
+use super::{Request, drops_publishes, is_service, note_failure, on_request};
 use crate::brokers::UnitNames;
 use crate::evidence::event::Process;
 use crate::faults::target::Proxy;
@@ -35,7 +35,11 @@ pub(in crate::run) fn on_frame(
         let Request { interaction, side, events, .. } = &mut request;
         attribution::add_to_frame(context, process, interaction, *side, &frame.bytes, events);
         let fault = on_request(context, &request)?;
-        let action = proxy_action(fault, frame, operation.side);
+        let action = if drops_publishes(context, fault) {
+            ProxyAction::Drop
+        } else {
+            proxy_action(fault, frame, operation.side)
+        };
         Some(FrameInjection { fault: fault.id.clone(), does: action })
     })
 }

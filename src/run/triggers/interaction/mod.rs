@@ -14,9 +14,9 @@ use crate::evidence::event::{FaultStage, Process};
 use crate::faults;
 use crate::faults::injection::Injection;
 use crate::faults::target::{Probes, Progress};
-use crate::names::Role;
 use crate::names::event_id::event_id;
 use crate::names::interaction::{Dependency, Interaction, Operation};
+use crate::names::{BrokerKind, Role};
 use crate::run::context::UnitContext;
 use crate::run::request_log::RequestLog;
 use crate::run::subjects::service::{handover, pipeline};
@@ -153,7 +153,7 @@ fn still_applies(context: &UnitContext, fault: &InteractionFault, request: &Requ
         // events may overtake the request, except on a producer's one connection.
         Action::KillBefore => {
             let is_any_publish = fault.at.operation == Operation::Publish
-                && (fault.without_id || fault.event.is_none());
+                && (fault.without_id || fault.event.is_none() || drops_publishes(context, fault));
             is_held && is_same_kind && is_same_process && (names_event || is_any_publish)
         }
         Action::Outage => is_held && shares_outage(&fault.at, &request.interaction),
@@ -169,6 +169,14 @@ fn still_applies(context: &UnitContext, fault: &InteractionFault, request: &Requ
         }
         _ => false,
     }
+}
+
+/// A Pulsar client has one connection for each broker, so a held publish would also block an early
+/// ACK. That ACK does arrive if its topic is on another broker.
+fn drops_publishes(context: &UnitContext, fault: &InteractionFault) -> bool {
+    context.unit.broker == BrokerKind::Pulsar
+        && fault.action == Action::KillBefore
+        && fault.at.operation == Operation::Publish
 }
 
 /// An endpoint fails as a whole. Other servers fail one operation, on every table or topic.
