@@ -1,4 +1,4 @@
-//! Tests that a setting without an effect causes a warning and does not reach the worker.
+//! Tests that a client option without an effect causes a warning and does not reach the worker.
 
 use std::fs;
 
@@ -109,23 +109,5 @@ fn on_failure_with_a_client_policy_is_a_warning() {
     fs::write(&path, suite.replace("on_failure: retry", "on_failure: log-and-ack")).unwrap();
     let validated = run(&["validate", path.to_str().unwrap()]);
     let warning = "warning[wrong-for-role]: `on_failure` has no effect";
-    assert!(validated.expect_exit_code(0).stdout.contains(warning), "{}", validated.stdout);
-}
-
-#[test]
-fn chained_programs_without_the_state_check_are_a_warning() {
-    let dir = tempfile::tempdir().unwrap();
-    let path = dir.path().join("suite.yaml");
-    let second_program = "          outputs: [receipts]
-      receipts:
-        role: consumer
-        destination: payments
-        program: {<<: *program, topics: [receipts], outputs: []}
-    phases:";
-    let suite = fs::read_to_string("fixtures/suites/valid/program.yaml").unwrap();
-    let suite = suite.replacen("    phases:", second_program, 1);
-    fs::write(&path, suite.replacen("start: [", "start: [receipts, ", 1)).unwrap();
-    let validated = run(&["validate", path.to_str().unwrap()]);
-    let warning = "warning[nothing-to-examine]: the program reads the output of another";
     assert!(validated.expect_exit_code(0).stdout.contains(warning), "{}", validated.stdout);
 }

@@ -1,4 +1,4 @@
-//! Runs the command lines of `fixtures/released/commands.json`, each of which worked in a release.
+//! Runs command lines that worked in a release, most from `fixtures/released/commands.json`.
 
 use std::fs;
 use std::path::Path;
@@ -63,4 +63,20 @@ fn released_command_lines_still_work() {
             assert_runnable(&output);
         }
     }
+}
+
+#[test]
+fn chained_programs_without_the_state_check_have_no_warning() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("suite.yaml");
+    let second_program = "          outputs: [receipts]
+      receipts:
+        role: consumer
+        destination: payments
+        program: {<<: *program, topics: [receipts], outputs: []}
+    phases:";
+    let suite = fs::read_to_string("fixtures/suites/valid/program.yaml").unwrap();
+    let suite = suite.replacen("    phases:", second_program, 1);
+    fs::write(&path, suite.replacen("start: [", "start: [receipts, ", 1)).unwrap();
+    without_engine(&["validate", "--deny-warnings", path.to_str().unwrap()]).expect_exit_code(0);
 }

@@ -6,8 +6,6 @@ use crate::checks::state::StateSpec;
 use crate::names::Role;
 use crate::spec::republish::RepublishSpec;
 use crate::suite::model::WorkerSpec;
-use crate::suite::pipeline::with_own_topics;
-use crate::suite::problem::ProblemDetails;
 use crate::suite::program::ProgramSpec;
 use crate::suite::rule::Rule;
 use crate::suite::source::YamlPath;
@@ -59,11 +57,6 @@ pub(super) fn validate(
     if !has_state_check && !program.subscriptions.is_empty() {
         let message = "`subscriptions` requires the `state` check";
         validator.report(Rule::NothingToExamine, &route, message);
-    } else if !has_state_check && reads_other_program(validator, worker, program) {
-        let message = "the program reads the output of another, but all programs share one topic";
-        let help = String::from("use the `state` check, which gives each its own topic and DLQ");
-        let warning = ProblemDetails::new(message).help(help).warning();
-        validator.report_diagnostic(Rule::NothingToExamine, &route.key("topics"), warning);
     }
     let can_probe = has_state_check && worker.role == Role::Consumer;
     if program.has_outside_store() && !can_probe {
@@ -74,13 +67,6 @@ pub(super) fn validate(
         let message = "`effects` lists no tables: list them, or use the `state` check";
         validator.report(Rule::NothingToExamine, &route.key("effects"), message);
     }
-}
-
-fn reads_other_program(validator: &Validator, worker: &WorkerSpec, program: &ProgramSpec) -> bool {
-    let names = with_own_topics(validator.workers());
-    let has_own_topics = names.iter().any(|name| validator.worker(name) == Some(worker));
-    let is_fed = program.topics.first().is_some_and(|topic| is_output(validator, topic));
-    has_own_topics && is_fed
 }
 
 fn is_output(validator: &Validator, topic: &String) -> bool {
