@@ -69,7 +69,7 @@ async fn wait_until_published(
     published.await.map_err(|timeout| EnvError::new("worker", timeout))
 }
 
-fn running_consumers(context: &UnitContext) -> Vec<Process> {
+pub(super) fn running_consumers(context: &UnitContext) -> Vec<Process> {
     let workers = workers_in_role(context, Role::Consumer);
     let of_source = workers.filter(|worker| !context.unit.workers[*worker].is_downstream());
     of_source.flat_map(|worker| context.running_instances(worker)).collect()

@@ -10,6 +10,7 @@ mod diagnosis;
 mod error_log;
 pub(in crate::run) mod handover;
 pub(in crate::run) mod logins;
+mod lost_acks;
 pub(in crate::run) mod pipeline;
 mod plain;
 pub(in crate::run) mod provision;
@@ -269,6 +270,7 @@ impl Subject for Service<'_> {
                 not_yet => not_yet,
             };
         }
+        lost_acks::restart_if_only_acks_remain(context, group).await;
         stall::halt_if_stalled(context, Some(destination));
         interaction::wait_for_traffic(context).await;
         outcome

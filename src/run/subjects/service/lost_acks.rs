@@ -1,0 +1,73 @@
+//! Lets a service repeat an ACK that a fault has lost. A consumer may leave that to its next offset
+//! commit or cumulative ACK, but the event after the fault reaches only one partition of one topic.
+
+use super::backlog::running_consumers;
+use super::{position_of_event, quiescence};
+use crate::env::EnvError;
+use crate::faults::injection::Injection;
+use crate::faults::target::{Probes, Processes};
+use crate::faults::terminate;
+use crate::names::event_id::event_id;
+use crate::names::{Cause, Role, TopicRole};
+use crate::run::context::{UnitContext, abort};
+use crate::run::workload;
+use crate::suite::model::PhaseEndCondition;
+
+/// No fault of a suite can have this id.
+const RESTART_ID: &str = "restart to repeat a lost ACK";
+
+/// Restarts the consumers of a group with a backlog once, if they lack nothing but older ACKs.
+pub(super) async fn restart_if_only_acks_remain(context: &UnitContext, group: &str) {
+    let is_due = !context.progress().is_triggered(RESTART_ID)
+        && may_have_uncovered_ack(context)
+        && has_recovered(context, group).await;
+    if is_due
+        && context.progress().mark_triggered(RESTART_ID)
+        && let Err(error) = restart_consumers(context).await
+    {
+        abort(context, Cause::RunnerError, RESTART_ID, error.to_string());
+    }
+}
+
+fn may_have_uncovered_ack(context: &UnitContext) -> bool {
+    let unit = &context.unit;
+    let [.., recovery, last] = unit.phases.as_slice() else { return false };
+    let has_several_logs = unit.topology.partitions > 1 || workload::event_topics(unit).len() > 1;
+    let is_producer = |name| unit.workers.get(name).is_some_and(|spec| spec.role == Role::Producer);
+    has_several_logs
+        && unit.chaos().is_none()
+        && recovery.until == PhaseEndCondition::FaultsDone
+        && last.start.iter().any(is_producer)
+        && context.progress().has_phase_begun(&last.name)
+}
+
+/// A restart would hide a stall, so the service must have done all of its work, and the broker
+/// must have its ACK of the event after the fault.
+async fn has_recovered(context: &UnitContext, group: &str) -> bool {
+    let counts = context.progress().event_counts();
+    if counts.received < counts.confirmed || !quiescence::is_idle(context) {
+        return false;
+    }
+    let last_event = event_id(context.unit.workload.events);
+    let Some(position) = position_of_event(context, &last_event).await else { return false };
+    let cursor = context.broker.cursor(&context.names, TopicRole::Source, group).await;
+    cursor.is_ok_and(|cursor| cursor.acknowledges(&position))
+        && quiescence::has_written_all(context, &context.fault_free_runs()).await
+}
+
+/// All stop first, so that no session of an old member delays the new ones.
+async fn restart_consumers(context: &UnitContext) -> Result<(), EnvError> {
+    let injection = Injection::new(RESTART_ID, context);
+    let consumers = running_consumers(context);
+    context.record_sockets(RESTART_ID);
+    for consumer in &consumers {
+        terminate::signal(injection, consumer)?;
+    }
+    for consumer in &consumers {
+        terminate::reap(injection, consumer).await?;
+    }
+    for consumer in &consumers {
+        context.restart(consumer).await?;
+    }
+    Ok(())
+}
