@@ -45,7 +45,7 @@ fn expect_bug_then_fix(scenario: &str, buggy: &str, fixed: &str, reason_part: &s
 #[test]
 #[ignore = "needs a container engine"]
 fn b30_fails_with_the_buggy_client_and_passes_with_the_fixed_one() {
-    expect_bug_then_fix("b30-chunked-comes-again", "4.0.8", "4.1.3", "e-0003: 1");
+    expect_bug_then_fix("b30-chunked-comes-again", "4.0.8", "4.1.3", "e-0003: delivery count 1");
 }
 
 /// Java client 2.10.1 never returns from `reconsumeLater` if the retry topic rejects its producer.
@@ -64,5 +64,5 @@ fn a_client_that_hangs_fails() {
 #[test]
 #[ignore = "needs a container engine"]
 fn b14_fails_with_the_buggy_client_and_passes_with_the_fixed_one() {
-    expect_bug_then_fix("b14-acked-is-not-dead", "4.2.3", "4.2.4", "e-0008: 1 letter");
+    expect_bug_then_fix("b14-acked-is-not-dead", "4.2.3", "4.2.4", "e-0008: 1 dead letter");
 }
