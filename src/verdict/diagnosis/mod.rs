@@ -45,8 +45,16 @@ pub(crate) struct Diagnosis {
     pub(crate) stall: Option<Stall>,
     /// Set in a pipeline, if the history shows which service is at fault.
     pub(crate) blame: Option<Blame>,
-    /// The number of faults, and then of changed rows.
-    complexity: (usize, usize),
+    complexity: Complexity,
+}
+
+/// Orders the failures of one bug. The least is its example.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+struct Complexity {
+    /// Handling that message would make the scenario pass, and leave the bug.
+    has_bad_message: bool,
+    faults: usize,
+    changed_rows: usize,
 }
 
 impl Diagnosis {
@@ -61,7 +69,11 @@ impl Diagnosis {
             cause: None,
             stall: None,
             blame: None,
-            complexity: (cell.faults.len(), changed_rows),
+            complexity: Complexity {
+                has_bad_message: false,
+                faults: cell.faults.len(),
+                changed_rows,
+            },
         }
     }
 }
@@ -78,6 +90,7 @@ pub(crate) fn diagnose(
     let planned = plan.cells.iter().find(|planned| planned.id == cell.id);
     let unit = planned.and_then(|cell| plan.units.iter().find(|unit| unit.id == cell.subject));
     let Some(unit) = unit else { return diagnosis };
+    diagnosis.complexity.has_bad_message = unit.has_bad_message();
     // Such a history is judged in slices, and may not fit in memory.
     if unit.state_check().is_none() && source.compressed_file(&unit.id).is_some() {
         return diagnosis;

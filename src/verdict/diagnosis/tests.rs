@@ -256,7 +256,7 @@ fn a_cause_takes_in_its_consequences_but_no_unexplained_failure() {
         cause: kind.map(|kind| LikelyCause::new(kind, &trace, EVENT)),
         stall: None,
         blame: None,
-        complexity: (1, 1),
+        complexity: super::Complexity::default(),
     });
     assert_eq!(group(&diagnoses.each_ref()), [vec![3, 0], vec![2], vec![1, 4]]);
 }

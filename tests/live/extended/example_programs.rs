@@ -39,7 +39,11 @@ type IdFormat = (&'static str, &'static str);
 const TEXT_ID: IdFormat = ("text", r#""{event}""#);
 
 /// Runs `try` on a payments script in a fresh directory. Returns the exit code and all output.
-fn try_payments_service(script: &str, (sql_type, id_template): IdFormat) -> (i32, String) {
+fn try_payments_service(
+    script: &str,
+    (sql_type, id_template): IdFormat,
+    options: &[&str],
+) -> (i32, String) {
     let directory = tempfile::tempdir().expect("a temporary directory");
     let suite_dir = directory.path().join("suite").display().to_string();
     let schema_path = directory.path().join("schema.sql").display().to_string();
@@ -48,6 +52,7 @@ fn try_payments_service(script: &str, (sql_type, id_template): IdFormat) -> (i32
     std::fs::write(&schema_path, schema).expect("written");
     let message = format!(r#"{{"id":{id_template},"customer":"{{key}}","cents":{{amount}}}}"#);
     let mut arguments = vec!["try", "--quiet", "--broker", "kafka", "--dir", &suite_dir];
+    arguments.extend(options);
     arguments.extend(["--workers", "fixtures/workers/rust", "--schema", &schema_path]);
     arguments.extend(["--effects", "payments.order_id", "--message", &message]);
     arguments.extend(["--env", "NODE_PATH=target/programs/payments/node_modules"]);
@@ -63,13 +68,20 @@ fn try_judges_a_service_with_text_uuid_or_integer_ids() {
     install_dependencies();
     for id_format in [TEXT_ID, ("uuid", r#""{uuid}""#), ("integer", "{integer}")] {
         let (exit_code, printed) =
-            try_payments_service("fixtures/programs/payments/payments.js", id_format);
+            try_payments_service("fixtures/programs/payments/payments.js", id_format, &[]);
         assert_eq!(exit_code, 0, "{printed}");
         assert!(printed.contains("commit-fails, ") && !printed.contains("Skipped"), "{printed}");
         assert!(!printed.contains("the SQL has no event id"), "{printed}");
     }
-    let (exit_code, printed) =
-        try_payments_service("fixtures/programs/payments/payments-hasty.js", TEXT_ID);
+}
+
+#[test]
+#[ignore = "needs a container engine"]
+fn a_kill_is_a_better_example_of_an_early_ack_than_a_bad_message() {
+    install_dependencies();
+    let script = "fixtures/programs/payments/payments-hasty.js";
+    let only = ["--only", "tombstone,killed-at-work"];
+    let (exit_code, printed) = try_payments_service(script, TEXT_ID, &only);
     assert_eq!(exit_code, 1, "{printed}");
     assert!(printed.contains("FAIL: events are lost"), "{printed}");
     assert!(printed.contains("Scenario: killed-at-work: "), "{printed}");
