@@ -94,8 +94,8 @@ mod extended {
             for (pattern, expected) in [
                 ("ack-then-effect", format!("lost: after {ack} 1 to before Commit 1")),
                 ("no-inbox", format!("duplicate_effect: after Commit 1 to before {ack} 1")),
-                // The inbox row is inserted by its own statement, before the effect's transaction.
-                ("inbox-before", "lost: after Execute 1 to before Commit 1".to_owned()),
+                // The inbox row is inserted by an autocommit statement, which is the first commit.
+                ("inbox-before", "lost: after Execute 1 to before Commit 2".to_owned()),
                 // The three statements read the inbox, write the effect and insert the inbox row.
                 ("inbox-after", "duplicate_effect: after Commit 1 to before Execute 3".to_owned()),
             ] {
