@@ -43,3 +43,13 @@ fn the_reference_workers_follow_the_protocol() {
         assert!(cells.iter().any(|cell| cell["scenario"] == scenario), "{}", output.stdout);
     }
 }
+
+#[test]
+#[ignore = "needs a container engine"]
+fn workers_finish_a_transaction_commit_that_outlasts_their_timeout() {
+    let suite = "fixtures/suites/slow-commit.yaml";
+    let output = run(&["run", suite, "suites/pins.yaml", "--workers", "fixtures/workers"]);
+    let cells = output.expect_exit_code(0).cells();
+    let passed = cells.iter().filter(|cell| cell["outcome"] == "pass").count();
+    assert_eq!(passed, 3, "{}", output.stdout);
+}
