@@ -33,15 +33,28 @@ pub(super) fn confirm(
     {
         return Err(format!("{server} was down for {down_ms} ms, less than {}", spec.down_for));
     }
-    // A faulty worker may not wait for the database to come back, so it only has to have work when
-    // the database goes down. No worker has to wait for a broker whose followers take over.
-    let is_database = outage.after.server == ServerKind::Postgres;
-    let since_seq = if is_database { outage.down_seq } else { outage.back_seq };
+    // No worker has to wait for a broker whose followers take over.
+    let since_seq = work_required_since(spec, &outage, stages);
     if spec.alone_for.is_none() && !trigger::had_work_left(since_seq, stages, history) {
         return Err(format!("the running workers had finished before {server} outage"));
     }
     let receipt = outage.confirm_return()?;
     Ok(format!("{receipt}, while {occasion}; probe result: {}", outage.probe_result))
+}
+
+/// The record after which a worker must still have had work. A faulty worker may not wait for the
+/// database to come back, so it only has to have work when the database goes down.
+fn work_required_since(spec: &RestartSpec, outage: &Outage<'_>, stages: &Stages<'_>) -> u64 {
+    if outage.after.server != ServerKind::Postgres {
+        return outage.back_seq;
+    }
+    // A held statement fails with the database, before the container engine reports the exit.
+    let holds_statement =
+        spec.at.as_ref().is_some_and(|at| at.frame.contains_key(&ServerKind::Postgres));
+    match stages.first() {
+        Some((trigger_seq, _)) if holds_statement => *trigger_seq,
+        _ => outage.down_seq,
+    }
 }
 
 /// Confirms the outage of a `chaos` step, without checking its trigger or its duration.

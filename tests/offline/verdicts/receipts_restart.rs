@@ -173,27 +173,54 @@ fn broker_outage_needs_work_that_had_to_wait_for_it() {
     assert!(redelivery.faults[0].landed, "{}", redelivery.faults[0].receipt);
 }
 
+fn as_database(state: ContainerState) -> ContainerState {
+    ContainerState { server: ServerKind::Postgres, ..state }
+}
+
+fn database_killed() -> Event {
+    let before = as_database(running_broker());
+    fault_step("f", FaultStage::ServerDown { before, then: as_database(exited_broker(137)) })
+}
+
+/// `outage` has the events between the trigger and the return of the database.
+fn judge_database_outage(at: Option<FrameTrigger>, outage: Vec<Event>) -> CellReport {
+    let mut spec = restart_spec(ShutdownMode::Killed);
+    spec.target = ServerRole::Database;
+    spec.at = at;
+    let mut events = vec![started("consumer/9", Role::Consumer), phase_trigger()];
+    events.extend(outage);
+    events.extend([server_back(as_database(restarted_broker()), 50, Err("")), healed("f")]);
+    judge_fault(FaultSpec::Restart(spec), events, None)
+}
+
 /// A faulty worker may not wait for the database to come back, so work during the outage suffices.
 #[test]
 fn database_outage_needs_work_while_the_database_is_down() {
-    let as_database = |state| ContainerState { server: ServerKind::Postgres, ..state };
-    let fault_report = |work: Option<Event>| {
-        let mut spec = restart_spec(ShutdownMode::Killed);
-        spec.target = ServerRole::Database;
-        let down = FaultStage::ServerDown {
-            before: as_database(running_broker()),
-            then: as_database(exited_broker(137)),
-        };
-        let mut events =
-            vec![started("consumer/9", Role::Consumer), phase_trigger(), fault_step("f", down)];
-        events.extend(work);
-        events.extend([server_back(as_database(restarted_broker()), 50, Err("")), healed("f")]);
-        judge_fault(FaultSpec::Restart(spec), events, None).faults.remove(0)
-    };
-    let idle = fault_report(None);
+    let fault_report = |outage| judge_database_outage(None, outage).faults.remove(0);
+    let idle = fault_report(vec![received("consumer/9", 2), database_killed()]);
     assert!(!idle.landed && idle.receipt.contains("finished before the database"), "{idle:?}");
-    let busy = fault_report(Some(received("consumer/9", 2)));
+    let busy = fault_report(vec![database_killed(), received("consumer/9", 2)]);
     assert!(busy.landed, "{busy:?}");
+}
+
+#[test]
+fn worker_whose_statement_was_held_may_give_up_before_the_outage_is_recorded() {
+    let at = FrameTrigger {
+        worker: String::from("consumer"),
+        frame: BTreeMap::from([(ServerKind::Postgres, String::from("Statement"))]),
+        which: FrameSelector::Event(2),
+    };
+    let dropped = FaultStage::FrameStruck {
+        process: process("consumer/9"),
+        frame: String::from("Bind"),
+        id: None,
+        bytes: 114,
+        events: vec![event_id(2)],
+        passed: 0,
+    };
+    let outage = vec![received("consumer/9", 2), database_killed(), fault_step("f", dropped)];
+    let fault = judge_database_outage(Some(at), outage).faults.remove(0);
+    assert!(fault.landed, "{fault:?}");
 }
 
 /// The broker is killed after it has responded to the offset commit of event 2.
