@@ -179,7 +179,9 @@ scenarios:
         options: {pulsar: {ack_timeout_ms: 10000, nack_delay_ms: 18000}}
         client_options: {pulsar-client-java: {nack_call: "${call}"}}
     checks:
-      - gaps: {of: poison, between: all, at_least_ms: 15000}
+      # Each of the two nacks may redeliver the whole batch, so the second gap has no minimum.
+      - gaps: {of: poison, between: first_two, at_least_ms: 15000}
+      - deliveries: {of: poison, count: {at_most: 3}}
       - conserved: {}
       - effects: {of: all, count: {exactly: 1}}
       - drained: {}

@@ -27,7 +27,8 @@ scenarios:
         handler: [{of: all, does: {slow: 50 ms}}]
       after: {<<: *consumer, client: new}
     phases:
-      - {name: old, start: [before, first], until: {acknowledged: source}}
+      - {name: publish, start: [before, first], until: {exited: first}}
+      - {name: old, until: {acknowledged: source}}
       - {name: joined, start: [after], until: {assigned: after}}
       - {name: both, start: [producer], until: faults_done, stop: [before]}
       - {name: new, until: drained}

@@ -122,7 +122,8 @@ scenarios:
       later: {role: producer, publishes: marked}
       consumer: *inbox-consumer
     phases:
-      - {name: publish, start: [consumer, producer], until: {acknowledged: source}}
+      - {name: publish, start: [consumer, producer], until: {exited: producer}}
+      - {name: handle, until: {acknowledged: source}}
       - {name: last, start: [later], until: drained, stop: [consumer]}
       - {name: compacted, until: {exited: later}}
       - {name: upgrade, until: {exited: later}}
