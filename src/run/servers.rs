@@ -1,6 +1,7 @@
 //! Boots the brokers and databases of a run in parallel, waits until they are ready, reads their
 //! versions and leases them to units.
 
+mod boot_slots;
 mod changes;
 pub(super) mod custom_image;
 mod description;
@@ -96,6 +97,7 @@ struct Launcher {
     setup: BootSetup,
     progress: ProgressSender,
     logs: ServerLogs,
+    slots: boot_slots::BootSlots,
     /// Replaces the image of the pin.
     seed: Option<Arc<seeds::Seed>>,
     kept: Option<kept::KeptServers>,
@@ -147,7 +149,9 @@ impl ServerPool {
         logs: ServerLogs,
     ) -> Self {
         let progress = progress.clone();
-        let launcher = Launcher { setup: setup.clone(), progress, logs, seed: None, kept: None };
+        let setup = setup.clone();
+        let slots = boot_slots::BootSlots::for_cores(cpu_count());
+        let launcher = Launcher { setup, progress, logs, slots, seed: None, kept: None };
 
         let pool = Self {
             boots: Arc::default(),
@@ -349,6 +353,7 @@ impl Launcher {
         };
         let image = self.seed.as_ref().map_or(&images[&key.pin], |seed| &seed.base).clone();
         let name = format!("ackproof-{}-{}-{suffix}", setup.run, key.kind);
+        let _slots = self.unless_cancelled(async { Ok(self.slots.reserve(&key).await) }).await?;
         let started = Instant::now();
         let mut members = vec![None];
         if key.nodes > 1 {
