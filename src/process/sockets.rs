@@ -76,11 +76,9 @@ impl SocketOwner {
         if let Some(tag) = worker.and_then(tag_of) {
             return Self { inode, mark: Some(tag) };
         }
-        // A process that connects has usually just started, so the highest pids are tried first.
-        let pids = tagged_processes().into_iter().map(|(pid, _)| pid);
-        #[cfg(feature = "servers")]
-        let pids = pids.chain(processes::on_host_network());
-        let tag = pids.rev().filter(|pid| has_socket(*pid, inode)).find_map(tag_of);
+        // A search misses a socket that meanwhile moves to another descriptor or to a new child.
+        // One move cannot hide it from two searches.
+        let tag = search_owner_tag(inode).or_else(|| search_owner_tag(inode));
         Self { inode, mark: tag }
     }
 
@@ -112,6 +110,14 @@ impl SocketTable {
         let entries = self.0.iter().filter(|(inode, _)| inodes.contains(inode));
         entries.map(|(_, socket)| *socket).collect()
     }
+}
+
+fn search_owner_tag(inode: u64) -> Option<String> {
+    let pids = tagged_processes().into_iter().map(|(pid, _)| pid);
+    #[cfg(feature = "servers")]
+    let pids = pids.chain(processes::on_host_network());
+    // A process that connects has usually just started, so the highest pids are tried first.
+    pids.rev().filter(|pid| has_socket(*pid, inode)).find_map(tag_of)
 }
 
 /// The fallback for `sock_diag`. It is slower, because the tables can be long.
@@ -265,9 +271,48 @@ fn parse_address(text: &str) -> Option<SocketAddr> {
 
 #[cfg(test)]
 mod tests {
+    use std::io::{Read, Write};
     use std::net::{TcpListener, TcpStream};
+    use std::process::Command;
 
     use super::*;
+    use crate::process::tag::TAG_VARIABLE;
+
+    /// Moves its socket once for each line that it receives, and then responds. The other
+    /// descriptors prolong a search, and the pause lets the move happen in the middle of one.
+    const SOCKET_MOVER: &str = r#"
+        for _ in {1..700}; do exec {other}</dev/null; done
+        exec 900<>"/dev/tcp/127.0.0.1/$0"
+        socket=900
+        while echo >&$socket && read -ru $socket; do
+            read -ru $socket -t 0.01
+            eval "exec $((socket - 1))<&$socket-"
+            ((socket--))
+        done
+    "#;
+
+    #[test]
+    fn the_owner_is_found_while_its_socket_moves_to_another_descriptor() {
+        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("bound");
+        let address = listener.local_addr().expect("address");
+        let mut command = Command::new("bash");
+        command.args(["-c", SOCKET_MOVER, &address.port().to_string()]);
+        let mut client = command.env(TAG_VARIABLE, "mover").spawn().expect("Bash starts");
+        let (mut stream, client_address) = listener.accept().expect("a connection");
+        stream.read_exact(&mut [0]).expect("ready");
+        stream.set_nonblocking(true).expect("non-blocking");
+
+        let mut tags = BTreeSet::new();
+        for _ in 0..30 {
+            stream.write_all(b"\n").expect("sent");
+            while stream.read(&mut [0]).is_err() {
+                tags.insert(SocketOwner::find(client_address, address).expect("a socket").mark);
+            }
+        }
+        drop(stream);
+        client.wait().expect("ended");
+        assert_eq!(tags, BTreeSet::from([Some(String::from("mover"))]));
+    }
 
     #[test]
     fn a_connection_of_this_process_is_found_and_a_listener_is_not() {
