@@ -6,8 +6,8 @@ use std::time::{Duration, Instant};
 use reqwest::{Client, Method, Response, StatusCode, Url, redirect};
 use serde::de::DeserializeOwned;
 
-use super::POLL_INTERVAL;
 use super::external::ExternalCluster;
+use super::{POLL_INTERVAL, SETTLE_TIMEOUT};
 use crate::brokers::{AdminOutcome, BrokerError};
 use crate::names::BrokerKind;
 use crate::wait::{self, PollOutcome};
@@ -151,6 +151,30 @@ impl AdminClient {
         read_response(self.send(method, path, &[], body).await?).await
     }
 
+    /// Creates a resource, unless it exists. A 5xx status is retried: deleting another namespace
+    /// can close the connection over which the broker reads topic policies.
+    pub async fn create(
+        &self,
+        operation: &str,
+        path: &[&str],
+        body: Option<&str>,
+    ) -> Result<AdminResponse, BrokerError> {
+        let deadline = Instant::now() + SETTLE_TIMEOUT;
+        // `wait::until` would cancel a slow request before its own timeout.
+        let response = loop {
+            let response = self.request(Method::PUT, path, body).await?;
+            if response.status < 500 || Instant::now() >= deadline {
+                break response;
+            }
+            wait::sleep_until(Instant::now() + POLL_INTERVAL).await;
+        };
+        if response.is_created_or_exists() {
+            Ok(response)
+        } else {
+            Err(broker_error(operation, &response.summary()))
+        }
+    }
+
     /// Fetches and parses JSON. 404 gives `None`, and any other unsuccessful status is an error.
     pub async fn get<T: DeserializeOwned>(
         &self,
@@ -250,6 +274,26 @@ mod tests {
         assert_eq!(reply, AdminResponse { status: 200, text: "4.2.4".to_owned() });
         server.join().unwrap();
         assert!(elsewhere.accept().is_err(), "the redirect was followed");
+    }
+
+    #[tokio::test]
+    async fn a_creation_is_retried_only_after_a_server_error() {
+        use std::io::{Read, Write};
+
+        let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let base = format!("http://{}", listener.local_addr().unwrap());
+        std::thread::spawn(move || {
+            for status in ["500 Server Error", "204 No Content", "403 Forbidden"] {
+                let (mut stream, _) = listener.accept().unwrap();
+                assert!(stream.read(&mut [0; 4096]).unwrap() > 0);
+                write!(stream, "HTTP/1.1 {status}\r\nConnection: close\r\n\r\n").unwrap();
+            }
+        });
+        let admin = AdminClient::new(&base).unwrap();
+        let create = || admin.create("create a topic", &["orders"], None);
+        assert_eq!(create().await.unwrap().status, 204);
+        let error = create().await.map(drop).unwrap_err().to_string();
+        assert!(error.contains("create a topic: 403"), "{error}");
     }
 
     #[test]

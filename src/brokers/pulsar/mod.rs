@@ -88,13 +88,11 @@ impl PulsarObserver {
         partitions: u32,
     ) -> Result<AdminResponse, BrokerError> {
         let topic = self.topic(topic);
-        let response = if partitions == 1 {
-            self.admin.request(Method::PUT, &topic.path(&[]), None).await?
-        } else {
-            let count = partitions.to_string();
-            self.admin.request(Method::PUT, &topic.path(&["partitions"]), Some(&count)).await?
-        };
-        ensure_created("create a topic", response)
+        if partitions == 1 {
+            return self.admin.create("create a topic", &topic.path(&[]), None).await;
+        }
+        let count = partitions.to_string();
+        self.admin.create("create a topic", &topic.path(&["partitions"]), Some(&count)).await
     }
 
     async fn create_subscription(
@@ -104,10 +102,7 @@ impl PulsarObserver {
     ) -> Result<AdminResponse, BrokerError> {
         let topic = self.topic(topic);
         let path = topic.path(&["subscription", name]);
-        ensure_created(
-            "create a subscription",
-            self.admin.request(Method::PUT, &path, Some(EARLIEST)).await?,
-        )
+        self.admin.create("create a subscription", &path, Some(EARLIEST)).await
     }
 
     /// Retries a request after a 5xx status, which a topic returns while it is being reloaded.
@@ -421,15 +416,6 @@ fn subscription_names(partitions: &[stats::TopicStats]) -> Vec<String> {
     let names: BTreeSet<&String> =
         partitions.iter().flat_map(|partition| partition.subscriptions.keys()).collect();
     names.into_iter().cloned().collect()
-}
-
-/// Fails unless the resource was created or already existed.
-fn ensure_created(operation: &str, response: AdminResponse) -> Result<AdminResponse, BrokerError> {
-    if response.is_created_or_exists() {
-        Ok(response)
-    } else {
-        Err(broker_error(operation, &response.summary()))
-    }
 }
 
 /// `public/u-1` of `public/u-1/orders`.

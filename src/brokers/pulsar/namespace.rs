@@ -6,7 +6,7 @@ use reqwest::Method;
 use serde_json::{Value, json};
 
 use super::admin::{self, broker_error};
-use super::{POLL_INTERVAL, PulsarObserver, SETTLE_TIMEOUT, ensure_created, namespace_path};
+use super::{POLL_INTERVAL, PulsarObserver, SETTLE_TIMEOUT, namespace_path};
 use crate::brokers::BrokerError;
 use crate::wait::{self, PollOutcome};
 
@@ -20,16 +20,14 @@ impl PulsarObserver {
             self.create_tenant(tenant).await?;
         }
         let path = namespace_path(namespace);
-        ensure_created("create a namespace", self.admin.request(Method::PUT, &path, None).await?)
-            .map(drop)
+        self.admin.create("create a namespace", &path, None).await.map(drop)
     }
 
     /// The broker rejects unknown cluster names, and a vendor's image can have any name.
     async fn create_tenant(&self, tenant: &str) -> Result<(), BrokerError> {
         let clusters: Option<Vec<String>> = self.admin.get(&["clusters"], &[]).await?;
         let body = json!({ "allowedClusters": clusters.unwrap_or_default() }).to_string();
-        let response = self.admin.request(Method::PUT, &["tenants", tenant], Some(&body)).await?;
-        ensure_created("create a tenant", response).map(drop)
+        self.admin.create("create a tenant", &["tenants", tenant], Some(&body)).await.map(drop)
     }
 
     /// `policy` is a name in the admin API, such as `deduplication`. This is idempotent.
