@@ -106,7 +106,8 @@ pub struct StoredMessage {
 pub type LogSink<'a> = dyn FnMut(Vec<LogEntry>) + Send + 'a;
 
 /// The runner's access to one running broker. Calls may be repeated and may run concurrently. Each
-/// times out after at most 10 s (`administer`: 60 s; reading a log: 60 s without progress).
+/// times out after at most 10 s (`provision`, `create` and `administer`: 60 s; reading a log: 60 s
+/// without progress).
 #[async_trait]
 pub trait Broker: Send + Sync {
     fn kind(&self) -> BrokerKind;

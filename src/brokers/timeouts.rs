@@ -18,7 +18,8 @@ use crate::suite::model::Topology;
 /// The timeout that [`Broker`] documents.
 pub(super) const CALL_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Multiplies the timeout for an admin action and for each part of a log.
+/// Multiplies the timeout for each part of a log, and for a call that creates or administers
+/// resources. Such a call has several steps, and each may take almost [`CALL_TIMEOUT`].
 const SLOW_CALL_FACTOR: u32 = 6;
 /// Multiplies the timeout for a read that waits for the broker to abort an abandoned transaction.
 const COMMITTED_READ_FACTOR: u32 = 15;
@@ -99,7 +100,8 @@ impl<B: Broker> Broker for TimeoutBroker<B> {
     }
 
     async fn provision(&self, names: &UnitNames, topology: &Topology) -> Result<(), BrokerError> {
-        self.timed("provision", self.inner.provision(names, topology)).await
+        let timeout = self.timeout * SLOW_CALL_FACTOR;
+        self.with_timeout(timeout, "provision", self.inner.provision(names, topology)).await
     }
 
     async fn settings(
@@ -116,8 +118,9 @@ impl<B: Broker> Broker for TimeoutBroker<B> {
         topology: &Topology,
         piece: WithheldResource,
     ) -> Result<AdminOutcome, BrokerError> {
-        self.timed("create a topic or subscription", self.inner.create(names, topology, piece))
-            .await
+        let timeout = self.timeout * SLOW_CALL_FACTOR;
+        let creation = self.inner.create(names, topology, piece);
+        self.with_timeout(timeout, "create a topic or subscription", creation).await
     }
 
     async fn absent(
@@ -232,6 +235,22 @@ mod tests {
         let error = outcome.unwrap_err();
         assert!(error.to_string().contains("timed out after 200 ms"), "{error}");
         assert!(started.elapsed() < Duration::from_secs(5));
+    }
+
+    #[tokio::test]
+    async fn creating_resources_has_time_for_several_requests() {
+        let frozen_server = TcpListener::bind("127.0.0.1:0").unwrap();
+        let base = format!("http://{}", frozen_server.local_addr().unwrap());
+        let observer = PulsarObserver::new(&base).unwrap();
+        let broker = TimeoutBroker::new(observer, Duration::from_millis(10));
+        let topology = r#"{"partitions": 1, "destinations": {}}"#;
+        let topology: Topology = serde_json::from_str(topology).unwrap();
+        let names = broker.names("unit", &topology, None);
+
+        let provisioned = broker.provision(&names, &topology).await;
+        assert_eq!(provisioned.unwrap_err().detail, "timed out after 60 ms");
+        let created = broker.create(&names, &topology, WithheldResource::DeadLetterTopic).await;
+        assert_eq!(created.unwrap_err().detail, "timed out after 60 ms");
     }
 
     #[tokio::test]
