@@ -123,7 +123,7 @@ mod tests {
     use crate::suite::vocabulary::CONTRACT_VERSION;
 
     /// The sets up to this revision are released, so the test does not rewrite them.
-    const RELEASED_REVISION: usize = 3;
+    const RELEASED_REVISION: usize = 4;
 
     fn unpinned_target(broker: BrokerKind, library: &str) -> UnitTarget {
         UnitTarget {
