@@ -24,6 +24,7 @@ use proptest::prelude::*;
 use crate::golden_file::assert_golden;
 
 const INVALID: &str = "fixtures/suites/invalid";
+const DANGLING_LINK: &str = "fixtures/suites/invalid/unreadable-file.yaml";
 const VALID: &str = "fixtures/suites/valid";
 
 /// The YAML files and subdirectories of `directory`, sorted. Each is one test case.
@@ -44,6 +45,22 @@ fn invalid_files_produce_their_golden_diagnostics() {
         assert!(!validation.problems.is_empty(), "{} has no problem at all", path.display());
         assert_golden(path.with_extension("txt"), &validation.text());
     }
+}
+
+/// The diagnostics of a dangling symlink, as if it were among the invalid fixtures. The link is not
+/// tracked, because GitHub's runner could then not copy this repository as an action.
+fn dangling_link_diagnostics() -> String {
+    let directory = tempfile::tempdir().unwrap();
+    let link = directory.path().join("unreadable-file.yaml");
+    std::os::unix::fs::symlink("nowhere.yaml", &link).unwrap();
+    let validation = validate(&[&link]);
+    assert_eq!(validation.problems.len(), 1, "{}", validation.text());
+    validation.text().replace(link.to_str().unwrap(), DANGLING_LINK)
+}
+
+#[test]
+fn a_dangling_link_produces_its_golden_diagnostics() {
+    assert_golden(Path::new(DANGLING_LINK).with_extension("txt"), &dangling_link_diagnostics());
 }
 
 /// The fixture worker without its list of client options, so that it accepts any option.

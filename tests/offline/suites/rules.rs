@@ -12,7 +12,10 @@ use ackproof::plan::{self, Request};
 use ackproof::suite::rule::{Rule, Severity};
 use ackproof::suite::{self, LoadedFiles};
 
-use super::{INVALID, VALID, fixture_worker, list_fixtures, plan_request};
+use super::{
+    DANGLING_LINK, INVALID, VALID, dangling_link_diagnostics, fixture_worker, list_fixtures,
+    plan_request,
+};
 
 /// The expected diagnostics of invalid command lines.
 const REQUESTS_GOLDEN: &str = "fixtures/suites/requests.txt";
@@ -33,6 +36,7 @@ fn diagnostics_by_path() -> Vec<(String, String)> {
     for path in list_fixtures(INVALID) {
         diagnostics.push((path.display().to_string(), validate(&[&path]).text()));
     }
+    diagnostics.push((DANGLING_LINK.to_owned(), dangling_link_diagnostics()));
     let requests = std::fs::read_to_string(REQUESTS_GOLDEN).unwrap();
     diagnostics.push((REQUESTS_GOLDEN.to_owned(), requests));
     diagnostics
