@@ -182,6 +182,8 @@ mod suite_loading;
 mod traits;
 #[path = "released_api/v0_2/mod.rs"]
 mod v0_2;
+#[path = "released_api/v0_3/mod.rs"]
+mod v0_3;
 #[path = "released_api/verdict.rs"]
 mod verdict;
 #[path = "released_api/workers.rs"]
