@@ -102,6 +102,73 @@ fn the_suites_that_the_third_release_generated_can_be_planned() {
 }
 
 #[test]
+fn the_runs_of_the_fourth_release_verify_and_keep_their_verdicts() {
+    let saved = SavedRuns::from_archives(&["e5de4c6c"]);
+    run(&["verify", &saved.path("merged/conformance.yaml")]).expect_exit_code(0);
+    for (name, code, text) in [
+        ("merged", 0, "11 pass"),
+        ("try-pass/out", 0, "2 pass"),
+        ("compose-pass/out", 0, "1 pass"),
+        ("pipeline/out", 0, "1 pass"),
+        ("valkey/out", 0, "1 pass"),
+        ("try-fail/out", 1, "+ accounts[k-2]: balance=130"),
+        ("http-fail/out", 1, "method=POST, path=/charges (2 rows, expected 1)"),
+    ] {
+        let dir = saved.path(name);
+        let summary = || read_json(&Path::new(&dir).join("report.json"))["summary"].take();
+        let released_summary = summary();
+        run(&["verify", &dir]).expect_exit_code(0);
+        assert_stdout(&run(&["judge", &dir]), code, text);
+        assert_eq!(summary(), released_summary, "{name}");
+        run(&["verify", &dir]).expect_exit_code(0);
+    }
+}
+
+/// `verify` ignores the service result of an older revision, so this test rebuilds it.
+#[test]
+fn the_service_facts_of_the_fourth_release_are_read() {
+    let saved = SavedRuns::from_archives(&["e5de4c6c"]);
+    let dir = saved.path("pipeline/out");
+    let record = read_json(&Path::new(&dir).join("run.json"));
+    assert_eq!((&record["revision"], &record["service"]["version"]), (&json!(4), &json!(1)));
+    let report = Path::new(&dir).join("report.json");
+    fs::remove_file(&report).unwrap();
+    run(&["judge", &dir]).expect_exit_code(0);
+    let discovered = &read_json(&report)["service"]["discovered"];
+    assert_eq!(discovered["outputs"], json!(["orders"]));
+    assert_eq!(discovered["databases"], json!(["shop"]));
+}
+
+/// An unreadable `last-failed.json` gives exit code 2, before the run needs the container engine.
+#[test]
+fn the_failures_that_the_fourth_release_recorded_are_recalled() {
+    let saved = SavedRuns::from_archives(&["e5de4c6c"]);
+    for (name, has_failure) in [("try-fail", true), ("http-fail", true), ("try-pass", false)] {
+        let dir = saved.path(name);
+        let arguments = ["try", "--broker", "kafka", "--last-failed", "--dir", &dir, "--", "true"];
+        let output = without_engine(&arguments);
+        let is_empty = output.expect_exit_code(3).stderr.contains("no failure is recorded");
+        assert_eq!(is_empty, !has_failure, "{name}: {}", output.stderr);
+    }
+}
+
+#[test]
+fn the_suites_that_the_fourth_release_generated_can_be_planned() {
+    let saved = SavedRuns::from_archives(&["e5de4c6c"]);
+    for (name, cell) in [
+        ("scripts.yaml", "vary/seed-2@kafka"),
+        ("try-pass", "try/keeps-failing@pulsar"),
+        ("try-fail", "try/killed-after-commit-1@kafka"),
+        ("http-fail", "try/http-pay-killed-after@kafka"),
+        ("compose-pass", "try/output-killed-after-publish@kafka"),
+        ("pipeline", "try/relay-killed-after-publish-orders@kafka"),
+        ("valkey", "try/killed-after-commit-valkey-seen@kafka"),
+    ] {
+        assert_stdout(&run(&["plan", &saved.path(name)]), 0, cell);
+    }
+}
+
+#[test]
 fn a_saved_run_with_interaction_faults_verifies_and_keeps_its_failure() {
     let saved = SavedRuns::from_archives(&["revision-4"]);
     let dir = saved.path("interactions/out");
