@@ -21,6 +21,7 @@ mod profiles;
 mod redaction;
 mod released_commands;
 mod released_flags;
+mod released_keys;
 mod released_schedules;
 mod report;
 mod rerun;

@@ -20,6 +20,10 @@ exec() { printf '%s|' "$@"; }
 
 /// Runs it in a folder below a repository. `engine` has the engine's host name and options.
 fn launch(engine: &str) -> Output {
+    launch_with_env(engine, &[])
+}
+
+fn launch_with_env(engine: &str, variables: &[(&str, &str)]) -> Output {
     let parent = tempfile::tempdir().unwrap();
     for folder in ["my shop/.git", "my shop/deploy"] {
         fs::create_dir_all(parent.path().join(folder)).unwrap();
@@ -27,6 +31,7 @@ fn launch(engine: &str) -> Output {
     let mut bash = Command::new("bash");
     bash.env_clear().env("PATH", std::env::var_os("PATH").unwrap());
     bash.envs([("ENGINE", engine), ("TOKEN", "PRIVATE"), ("ACKPROOF_RUNNER_IMAGE", "runner")]);
+    bash.envs(variables.iter().copied());
     bash.args(["-c", STUBS]).arg(fs::canonicalize("ci/runner/launcher").unwrap());
     bash.args(["try", "a *"]).current_dir(parent.path().join("my shop/deploy")).output().unwrap()
 }
@@ -51,6 +56,14 @@ fn an_engine_in_a_virtual_machine_gets_the_user_the_repository_and_the_variables
 fn a_rootless_engine_gets_its_own_socket() {
     let command = String::from_utf8(launch("laptop [name=rootless]").stdout).unwrap();
     assert!(command.contains("|--user|0:0|--group-add|77|--volume|/client.sock:"), "{command}");
+}
+
+/// The variable is stable from 0.3.0.
+#[test]
+fn further_docker_options_are_split_and_precede_the_image() {
+    let variables = [("ACKPROOF_DOCKER_OPTIONS", "-v /data:/data")];
+    let command = String::from_utf8(launch_with_env("laptop []", &variables).stdout).unwrap();
+    assert!(command.contains("|-v|/data:/data|runner|try|"), "{command}");
 }
 
 #[test]
