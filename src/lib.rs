@@ -42,6 +42,8 @@
 #![recursion_limit = "256"]
 
 // The modules, lowest layer first. Each may use only those above it in this list.
+mod erased;
+
 #[doc(hidden)]
 pub mod names;
 

@@ -17,6 +17,7 @@ use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 
 use self::limit::SizeLimit;
+use crate::erased;
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::evidence::hashing::{root_hash, sha256_of_file};
@@ -173,8 +174,8 @@ fn read_run_file(dir: &Path) -> Result<RunFile, EvidenceError> {
     };
     let is_unfinished = fields.remove(UNFINISHED_KEY) == Some(Value::Bool(true));
     let facts = fields.remove(SERVICE_KEY).map(|facts| parse_facts(&path, facts)).transpose()?;
-    let mut record: RunRecord = serde_json::from_value(Value::Object(fields.clone()))
-        .map_err(|e| evidence_error(&path, e))?;
+    let mut record: RunRecord =
+        erased::from_value(Value::Object(fields.clone())).map_err(|e| evidence_error(&path, e))?;
     let known_fields = serde_json::to_value(&record).map_err(|e| evidence_error(&path, e))?;
     if let Some(key) = fields.keys().find(|key| known_fields.get(key.as_str()).is_none()) {
         return Err(evidence_error(&path, format!("unknown field `{key}`")));
@@ -195,7 +196,7 @@ fn read_run_file(dir: &Path) -> Result<RunFile, EvidenceError> {
 fn parse_facts(path: &Path, facts: Value) -> Result<ServiceFacts, EvidenceError> {
     let invalid = |reason: String| evidence_error(path, format!("`{SERVICE_KEY}`: {reason}"));
     check_version(path, facts["version"].as_u64(), FACTS_VERSION).map_err(|e| invalid(e.why))?;
-    serde_json::from_value(facts).map_err(|e| invalid(e.to_string()))
+    erased::from_value(facts).map_err(|e| invalid(e.to_string()))
 }
 
 /// Rebuilds the entry of a unit whose history was sealed after the last checkpoint of a killed run.
@@ -232,7 +233,7 @@ pub fn read_versioned<T: DeserializeOwned>(path: &Path, expected: u32) -> Result
         Err(error) => return Err(evidence_error(path, error)),
     };
     check_version(path, version, expected)?;
-    serde_json::from_str(&text).map_err(|e| evidence_error(path, e))
+    erased::from_json(&text).map_err(|e| evidence_error(path, e))
 }
 
 /// Unlike [`read_versioned`], it accepts duplicate keys, so that `verify` can report them.
@@ -244,7 +245,7 @@ pub(crate) fn parse_versioned<T: DeserializeOwned>(
 ) -> Result<T, EvidenceError> {
     let value: Value = serde_json::from_str(text).map_err(|e| evidence_error(path, e))?;
     check_version(path, value["version"].as_u64(), expected)?;
-    serde_json::from_value(value).map_err(|e| evidence_error(path, e))
+    erased::from_value(value).map_err(|e| evidence_error(path, e))
 }
 
 fn check_version(path: &Path, version: Option<u64>, expected: u32) -> Result<(), EvidenceError> {
@@ -270,7 +271,7 @@ fn mismatch_reason(name: &str, actual_hash: &str) -> String {
 
 #[cfg(feature = "servers")]
 pub(crate) fn read_json<T: DeserializeOwned>(path: &Path) -> Result<T, EvidenceError> {
-    serde_json::from_str(&SizeLimit::EVIDENCE.read_json_text(path)?)
+    erased::from_json(&SizeLimit::EVIDENCE.read_json_text(path)?)
         .map_err(|e| evidence_error(path, e))
 }
 

@@ -7,6 +7,7 @@ use std::path::Path;
 
 use super::text::{escape_line, escape_line_max};
 use super::{logs, wording};
+use crate::erased;
 use crate::evidence::event::Process;
 use crate::evidence::limits::MAX_DOCUMENT_MIB;
 use crate::evidence::secrets::redact;
@@ -76,7 +77,7 @@ fn plan_with_services(dir: &Path, shard: &str) -> Option<Plan> {
     if !text.contains("\"program\"") {
         return None;
     }
-    serde_json::from_str(&text).ok()
+    erased::from_json(&text).ok()
 }
 
 fn subject_of<'a>(plan: &'a Plan, cell: &CellReport) -> Option<&'a Unit> {

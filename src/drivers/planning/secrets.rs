@@ -8,6 +8,7 @@ use base64::engine::general_purpose::STANDARD;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+use crate::erased;
 use crate::evidence::secrets;
 use crate::plan::Plan;
 use crate::suite::LoadedFiles;
@@ -188,7 +189,7 @@ pub(crate) fn missing_variables(plan: &Plan) -> Vec<String> {
 /// Applies the user's redaction patterns, if there are any. `None` if the value is unchanged.
 pub(crate) fn redact<T: Serialize + DeserializeOwned>(value: &T) -> Result<Option<T>, String> {
     let json = serde_json::to_value(value).map_err(|error| error.to_string())?;
-    secrets::redact_document(&json).map(serde_json::from_value::<T>).transpose().map_err(|error| {
+    secrets::redact_document(&json).map(erased::from_value::<T>).transpose().map_err(|error| {
         format!("a pattern in {REDACTION_VARIABLE} redacts a required value: {error}; narrow it")
     })
 }

@@ -5,6 +5,7 @@ use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
+use crate::erased;
 use crate::names::{Cause, Outcome};
 use crate::reports::json::FindingPart;
 use crate::reports::wording::variant_suffix;
@@ -65,8 +66,8 @@ impl Report {
         struct RunSection {
             run: EarlyEnd,
         }
-        let mut report: Self = serde_json::from_str(text)?;
-        let RunSection { run } = serde_json::from_str(text)?;
+        let mut report: Self = erased::from_json(text)?;
+        let RunSection { run } = erased::from_json(text)?;
         for cell in &mut report.cells {
             cell.ended_early = run.cancelled || run.stopped_after.is_some();
         }

@@ -205,7 +205,7 @@ pub(super) fn validate(
 /// has one, because its message could quote a credential.
 #[cfg(feature = "servers")]
 pub(crate) fn parse_settings(text: &str) -> Result<serde_json::Value, Option<u64>> {
-    serde_saphyr::from_str_with_options(text, crate::suite::parse::options())
+    crate::suite::parse::from_yaml(text)
         .map_err(|error| error.location().map(|location| location.line()))
 }
 

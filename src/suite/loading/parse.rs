@@ -9,6 +9,7 @@ use serde_saphyr::{Error, Location, Options};
 
 use super::lookalikes;
 use super::recovery::Recovery;
+use crate::erased::Erased;
 use crate::spec::duration::DurationSpec;
 use crate::suite::expand::MappedText;
 use crate::suite::keywords::{self, Presence};
@@ -26,7 +27,7 @@ const MAX_ALIASES: usize = 10_000;
 const MAPPING_START: &str = "mapping start";
 
 /// The limits are needed because a few lines of aliases can expand to billions of nodes.
-pub(in crate::suite) fn options() -> Options {
+fn options() -> Options {
     serde_saphyr::options! {
         budget: serde_saphyr::budget! {
             max_documents: 1,
@@ -48,17 +49,22 @@ pub(in crate::suite) fn options() -> Options {
     }
 }
 
+/// Every file is parsed here, so that the parser is compiled for one type only.
+pub(in crate::suite) fn from_yaml<T: DeserializeOwned>(text: &str) -> Result<T, Error> {
+    serde_saphyr::from_str_with_options(text, options()).map(|Erased(value)| value)
+}
+
 /// Parses YAML or JSON. Unlike `serde_json`, it rejects duplicate keys.
 #[cfg(feature = "servers")]
 pub(crate) fn parse_document<T: DeserializeOwned>(text: &str) -> Result<T, String> {
-    serde_saphyr::from_str_with_options(text, options()).map_err(|error| plain_message(&error))
+    from_yaml(text).map_err(|error| plain_message(&error))
 }
 
 /// Like `parse_document`, but an error names its line and that line's key. The rest of the line is
 /// not shown, because it could hold a credential.
 #[cfg(feature = "servers")]
 pub(crate) fn parse_document_with_line<T: DeserializeOwned>(text: &str) -> Result<T, String> {
-    serde_saphyr::from_str_with_options(text, options()).map_err(|error| {
+    from_yaml(text).map_err(|error| {
         let message = plain_message(&error);
         let cause = root_cause(&error);
         let is_missing = matches!(cause, Error::SerdeMissingField { .. });
@@ -87,7 +93,7 @@ pub(crate) fn deserialize_source<T: DeserializeOwned>(
     let mut problems = Vec::new();
     let mut recovery = Recovery::new(source);
     loop {
-        let error = match serde_saphyr::from_str_with_options(recovery.text(), options()) {
+        let error = match from_yaml(recovery.text()) {
             Ok(file) if problems.is_empty() => return Ok(file),
             Ok(_) => return Err(problems),
             Err(error) => error,

@@ -124,7 +124,7 @@ impl SourceFile {
         relative: String,
         text: String,
     ) -> Result<Self, Problem> {
-        let tree = serde_saphyr::from_str_with_options::<Node>(mapped.text(), parse::options())
+        let tree = parse::from_yaml::<Node>(mapped.text())
             .map_err(|error| parse::to_problem(&mapped, &error))?;
         Ok(Self {
             display,

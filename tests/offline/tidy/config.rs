@@ -2,6 +2,7 @@
 
 /// Top-level modules, lowest first. A module may depend only on those before it.
 pub const LAYERS: &[&str] = &[
+    "erased",
     "names",
     "wait",
     "wire",
@@ -47,8 +48,8 @@ pub const LIVE: &[&str] = &[
 
 /// Modules whose output depends only on their input, so that a saved run can be judged again.
 pub const PURE: &[&str] = &[
-    "names", "wire", "evidence", "spec", "checks", "suite", "plan", "crash", "verdict", "reports",
-    "saved",
+    "erased", "names", "wire", "evidence", "spec", "checks", "suite", "plan", "crash", "verdict",
+    "reports", "saved",
 ];
 
 /// The only file of a pure module that may read the clock, because it timestamps each record.
