@@ -1,12 +1,15 @@
 //! Everything that one running unit works with: its servers, topic names, database, processes and
 //! progress. Each unit has its own context, and only the servers are shared between units.
 
+mod auto_traits;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 
+use futures_util::future::BoxFuture;
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::task::JoinSet;
 
@@ -197,23 +200,19 @@ impl UnitContext {
     where
         F: Future<Output = ()> + Send + 'static,
     {
-        let future = self.until_unit_ends(task(Arc::clone(self)));
+        let future = self.until_unit_ends(Box::pin(task(Arc::clone(self))));
         self.strikes.lock().unwrap_or_else(PoisonError::into_inner).spawn(future);
     }
 
     /// Cancels work that holds the context, because a run cannot end while a context is alive.
-    pub(super) fn until_unit_ends<F>(&self, work: F) -> impl Future<Output = ()> + use<F>
-    where
-        F: Future<Output = ()>,
-    {
+    pub(super) fn until_unit_ends<'a>(&self, work: BoxFuture<'a, ()>) -> BoxFuture<'a, ()> {
         let mut has_ended = self.progress().has_ended.subscribe();
-        let work = Box::pin(work);
-        async move {
+        Box::pin(async move {
             tokio::select! {
                 () = work => {}
                 _ = has_ended.wait_for(|has_ended| *has_ended) => {}
             }
-        }
+        })
     }
 
     /// Aborts the background tasks, which would otherwise keep the context alive forever.

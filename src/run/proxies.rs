@@ -336,7 +336,7 @@ impl ProxyHooks for UnitHooks {
                 None => chaos::frames::on_held(&context, injection).await,
             }
         };
-        context.until_unit_ends(released).await;
+        context.until_unit_ends(Box::pin(released)).await;
     }
 
     fn struck(&self, injection: FrameInjection, process: &Process, frame: &Frame, copies: u32) {

@@ -63,12 +63,12 @@ impl Logins {
         // A fault can end the connection, which must not leave a database half prepared.
         let task = context.until_unit_ends({
             let context = Arc::clone(&context);
-            async move {
+            Box::pin(async move {
                 match self.route(&context, &client, &requested).await {
                     Ok(login) => drop(sender.send(login)),
                     Err(error) => abort(&context, Cause::Environment, &error.what, error.detail),
                 }
-            }
+            })
         });
         drop(context);
         tokio::spawn(task);
