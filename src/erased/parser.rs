@@ -117,44 +117,53 @@ struct ParserAdapter<D, E> {
 impl<'de, D: Deserializer<'de>> DynDeserializer<'de> for ParserAdapter<D, D::Error> {
     fn deserialize(&mut self, hint: Hint, visitor: &mut dyn DynVisitor<'de>) -> Status {
         let parser = self.parser.take().expect("Serde consumes a deserializer");
-        let visitor = VisitorAdapter(visitor);
-        let result = match hint {
-            Hint::Bool => parser.deserialize_bool(visitor),
-            Hint::I8 => parser.deserialize_i8(visitor),
-            Hint::I16 => parser.deserialize_i16(visitor),
-            Hint::I32 => parser.deserialize_i32(visitor),
-            Hint::I64 => parser.deserialize_i64(visitor),
-            Hint::I128 => parser.deserialize_i128(visitor),
-            Hint::U8 => parser.deserialize_u8(visitor),
-            Hint::U16 => parser.deserialize_u16(visitor),
-            Hint::U32 => parser.deserialize_u32(visitor),
-            Hint::U64 => parser.deserialize_u64(visitor),
-            Hint::U128 => parser.deserialize_u128(visitor),
-            Hint::F32 => parser.deserialize_f32(visitor),
-            Hint::F64 => parser.deserialize_f64(visitor),
-            Hint::Char => parser.deserialize_char(visitor),
-            Hint::Bytes => parser.deserialize_bytes(visitor),
-            Hint::ByteBuf => parser.deserialize_byte_buf(visitor),
-            Hint::Unit => parser.deserialize_unit(visitor),
-            Hint::Any => parser.deserialize_any(visitor),
-            Hint::IgnoredAny => parser.deserialize_ignored_any(visitor),
-            Hint::UnitStruct(name) => parser.deserialize_unit_struct(name, visitor),
-            Hint::NewtypeStruct(name) => parser.deserialize_newtype_struct(name, visitor),
-            Hint::Option => parser.deserialize_option(visitor),
-            Hint::Str => parser.deserialize_str(visitor),
-            Hint::String => parser.deserialize_string(visitor),
-            Hint::Identifier => parser.deserialize_identifier(visitor),
-            Hint::Seq => parser.deserialize_seq(visitor),
-            Hint::Tuple(length) => parser.deserialize_tuple(length, visitor),
-            Hint::TupleStruct(name, length) => {
-                parser.deserialize_tuple_struct(name, length, visitor)
-            }
-            Hint::Map => parser.deserialize_map(visitor),
-            Hint::Struct(name, fields) => parser.deserialize_struct(name, fields, visitor),
-            Hint::Enum(name, variants) => parser.deserialize_enum(name, variants, visitor),
-        };
-        result.map_err(|error| self.error.save(error))
+        call(parser, hint, VisitorAdapter(visitor)).map_err(|error| self.error.save(error))
     }
+}
+
+/// Calls the method that `hint` stands for. A debug build reserves stack for a copy of the parser
+/// at each call site, and nested values repeat this frame. So most methods share one call.
+fn call<'de, D: Deserializer<'de>>(
+    parser: D,
+    hint: Hint,
+    visitor: VisitorAdapter<'_, 'de>,
+) -> Result<(), D::Error> {
+    let method = match hint {
+        Hint::Bool => D::deserialize_bool,
+        Hint::I8 => D::deserialize_i8,
+        Hint::I16 => D::deserialize_i16,
+        Hint::I32 => D::deserialize_i32,
+        Hint::I64 => D::deserialize_i64,
+        Hint::I128 => D::deserialize_i128,
+        Hint::U8 => D::deserialize_u8,
+        Hint::U16 => D::deserialize_u16,
+        Hint::U32 => D::deserialize_u32,
+        Hint::U64 => D::deserialize_u64,
+        Hint::U128 => D::deserialize_u128,
+        Hint::F32 => D::deserialize_f32,
+        Hint::F64 => D::deserialize_f64,
+        Hint::Char => D::deserialize_char,
+        Hint::Bytes => D::deserialize_bytes,
+        Hint::ByteBuf => D::deserialize_byte_buf,
+        Hint::Unit => D::deserialize_unit,
+        Hint::Any => D::deserialize_any,
+        Hint::IgnoredAny => D::deserialize_ignored_any,
+        Hint::Option => D::deserialize_option,
+        Hint::Str => D::deserialize_str,
+        Hint::String => D::deserialize_string,
+        Hint::Identifier => D::deserialize_identifier,
+        Hint::Seq => D::deserialize_seq,
+        Hint::Map => D::deserialize_map,
+        Hint::UnitStruct(name) => return parser.deserialize_unit_struct(name, visitor),
+        Hint::NewtypeStruct(name) => return parser.deserialize_newtype_struct(name, visitor),
+        Hint::Tuple(length) => return parser.deserialize_tuple(length, visitor),
+        Hint::TupleStruct(name, length) => {
+            return parser.deserialize_tuple_struct(name, length, visitor);
+        }
+        Hint::Struct(name, fields) => return parser.deserialize_struct(name, fields, visitor),
+        Hint::Enum(name, variants) => return parser.deserialize_enum(name, variants, visitor),
+    };
+    method(parser, visitor)
 }
 
 /// Wraps a sequence or a map.

@@ -4,9 +4,9 @@
 use std::collections::BTreeMap;
 use std::ffi::CString;
 use std::fmt::Debug;
-use std::net::Ipv4Addr;
 use std::num::NonZeroU8;
 
+use jiff::civil::Date;
 use serde::Deserialize;
 use serde_json::Value;
 use serde_json::value::RawValue;
@@ -30,8 +30,8 @@ enum Item {
     Signed(i8, i16, i32, i64, i128),
     Unsigned(u8, u16, u32, u64, u128),
     Scalars((bool, f32, f64, char, (), Marker)),
-    // `CString` asks for bytes, and `Ipv4Addr` for a `str`.
-    Struct { bytes: CString, address: Option<Ipv4Addr> },
+    // `CString` asks for bytes, and `Date` for a `str`.
+    Struct { bytes: CString, date: Option<Date> },
     Pair(Pair),
     Raw(Box<RawValue>),
     Any(Value),
@@ -65,7 +65,7 @@ const VALID: &str = r#"{"names": {"-1": "plain", "2": "escaped\n"}, "items": [
     "Unit", {"Unit": null}, {"Pair": [1, 2]}, {"Scalars": [true, 0.1, 1e300, "é", null, null]},
     {"Signed": [-1, -2, -3, -4, -170141183460469231731687303715884105728]},
     {"Unsigned": [1, 2, 3, 4, 340282366920938463463374607431768211455]},
-    {"Struct": {"bytes": "a", "address": "192.0.2.1", "ignored": [{"a": 1}]}},
+    {"Struct": {"bytes": "a", "date": "2001-02-03", "ignored": [{"a": 1}]}},
     {"Raw": [1.0,  {}]}, {"Any": {"a": [null, false, -1, 1, 1.5, "b"]}}
 ], "parent": {"items": [], "parent": null}}"#;
 
