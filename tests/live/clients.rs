@@ -41,8 +41,7 @@ fn run_other_workers(selection: [&str; 2]) -> CliOutput {
     output
 }
 
-/// The JVMs and the first builds of the workers keep every core busy.
-mod exclusive {
+mod extended {
     use super::*;
 
     #[test]
@@ -54,10 +53,6 @@ mod exclusive {
             passed.filter_map(|cell| cell["client"]["family"].as_str()).collect();
         assert_eq!(clients.len(), if has_go() { 7 } else { 5 }, "{clients:?}");
     }
-}
-
-mod extended {
-    use super::*;
 
     #[test]
     #[ignore = "needs a container engine"]

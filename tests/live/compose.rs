@@ -52,47 +52,6 @@ fn host_address() -> String {
     entry.split_whitespace().next().expect("an address").to_owned()
 }
 
-#[test]
-#[ignore = "needs a container engine"]
-fn a_compose_service_reaches_its_servers_but_not_the_host() {
-    // The host's address on the unit's network is not known in advance.
-    let listener = TcpListener::bind((Ipv4Addr::UNSPECIFIED, 0)).expect("a port");
-    let port = listener.local_addr().expect("an address").port().to_string();
-    let host = host_address();
-    // As a control, an ordinary container reaches the listener.
-    let connect = format!(": >/dev/tcp/{host}/{port}");
-    docker(&["run", "--rm", "--entrypoint", "bash", base_image(), "-c", &connect]);
-    listener.set_nonblocking(true).expect("non-blocking");
-    listener.accept().expect("the control's connection");
-
-    let line = "try --compose fixtures/compose-isolation/compose.yaml --service app";
-    let variables = [
-        ("BASE", base_image()),
-        ("LISTENER_HOST", host.as_str()),
-        ("LISTENER_PORT", port.as_str()),
-        ("NOTE", NOTE),
-    ];
-    let output = run_line(line, &variables);
-
-    // The service exits without subscribing, which is inconclusive.
-    output.expect_exit_code(3);
-    let logs = text_below(&output.path("out/logs"));
-    for line in ["job done", "broker open", "database open", "note ***"] {
-        assert!(logs.contains(line), "{line}: {logs}");
-    }
-    assert!(logs.contains("pid 1 of daemon in /usr/sbin"), "{logs}");
-    assert!(logs.contains("write survived a restart"), "{logs}");
-    for name in ["written", ".venv"] {
-        assert!(!Path::new("fixtures/compose-isolation").join(name).exists(), "{name}");
-    }
-    for address in ["bridge", "gateway", "alias", "loopback"] {
-        assert!(logs.contains(&format!("{address} closed")), "{address}: {logs}");
-    }
-    assert!(listener.accept().is_err(), "the service has reached the host");
-    assert!(!text_below(output.out_dir.path()).contains(NOTE) && !output.stdout.contains(NOTE));
-    expect_cleaned_up(&output);
-}
-
 fn expect_cleaned_up(output: &CliOutput) {
     let report: Value = serde_json::from_str(&output.read_file("out/report.json")).expect("JSON");
     assert_eq!(resources_of_run(report["run"]["id"].as_str().expect("an id")), [""; 0]);
@@ -118,16 +77,62 @@ fn the_compose_example_fails_only_where_its_bug_matters() {
     expect_cleaned_up(&output);
 }
 
-#[test]
-#[ignore = "needs a container engine"]
-fn a_rate_limit_in_valkey_may_differ() {
-    let scenario = "error-commit-valkey-seen";
-    let (mut runner, out_dir) = ackproof_command(&["try", "--workers", "rust", "--settle", "1"]);
-    runner.args(["--only", scenario, "--dir"]).arg(out_dir.path());
-    runner.current_dir("fixtures/services/valkey-rate-limit");
-    let output = collect_output(runner.output().expect("ackproof runs"), out_dir);
-    let cells = verified_cells(&output, 0);
-    expect_cell(&cells, &format!("try/{scenario}"), "pass", &["interaction"]);
-    assert!(output.read_file("out/report.json").contains("valkey.attempts was not judged"));
-    expect_cleaned_up(&output);
+mod extended {
+    use super::*;
+
+    #[test]
+    #[ignore = "needs a container engine"]
+    fn a_compose_service_reaches_its_servers_but_not_the_host() {
+        // The host's address on the unit's network is not known in advance.
+        let listener = TcpListener::bind((Ipv4Addr::UNSPECIFIED, 0)).expect("a port");
+        let port = listener.local_addr().expect("an address").port().to_string();
+        let host = host_address();
+        // As a control, an ordinary container reaches the listener.
+        let connect = format!(": >/dev/tcp/{host}/{port}");
+        docker(&["run", "--rm", "--entrypoint", "bash", base_image(), "-c", &connect]);
+        listener.set_nonblocking(true).expect("non-blocking");
+        listener.accept().expect("the control's connection");
+
+        let line = "try --compose fixtures/compose-isolation/compose.yaml --service app";
+        let variables = [
+            ("BASE", base_image()),
+            ("LISTENER_HOST", host.as_str()),
+            ("LISTENER_PORT", port.as_str()),
+            ("NOTE", NOTE),
+        ];
+        let output = run_line(line, &variables);
+
+        // The service exits without subscribing, which is inconclusive.
+        output.expect_exit_code(3);
+        let logs = text_below(&output.path("out/logs"));
+        for line in ["job done", "broker open", "database open", "note ***"] {
+            assert!(logs.contains(line), "{line}: {logs}");
+        }
+        assert!(logs.contains("pid 1 of daemon in /usr/sbin"), "{logs}");
+        assert!(logs.contains("write survived a restart"), "{logs}");
+        for name in ["written", ".venv"] {
+            assert!(!Path::new("fixtures/compose-isolation").join(name).exists(), "{name}");
+        }
+        for address in ["bridge", "gateway", "alias", "loopback"] {
+            assert!(logs.contains(&format!("{address} closed")), "{address}: {logs}");
+        }
+        assert!(listener.accept().is_err(), "the service has reached the host");
+        assert!(!text_below(output.out_dir.path()).contains(NOTE) && !output.stdout.contains(NOTE));
+        expect_cleaned_up(&output);
+    }
+
+    #[test]
+    #[ignore = "needs a container engine"]
+    fn a_rate_limit_in_valkey_may_differ() {
+        let scenario = "error-commit-valkey-seen";
+        let (mut runner, out_dir) =
+            ackproof_command(&["try", "--workers", "rust", "--settle", "1"]);
+        runner.args(["--only", scenario, "--dir"]).arg(out_dir.path());
+        runner.current_dir("fixtures/services/valkey-rate-limit");
+        let output = collect_output(runner.output().expect("ackproof runs"), out_dir);
+        let cells = verified_cells(&output, 0);
+        expect_cell(&cells, &format!("try/{scenario}"), "pass", &["interaction"]);
+        assert!(output.read_file("out/report.json").contains("valkey.attempts was not judged"));
+        expect_cleaned_up(&output);
+    }
 }

@@ -120,21 +120,6 @@ fn all_invalid_environment_variables_are_reported_before_anything_runs() {
     }
 }
 
-/// The range has room for the database's ports, but not also for the broker's.
-#[test]
-#[ignore = "needs a container engine"]
-fn a_port_range_that_is_too_narrow_is_reported() {
-    let output = run_with_env(
-        &["run", "suites", "--filter", KAFKA_SCENARIO],
-        &[("ACKPROOF_PORTS", "19210-19212")],
-    );
-    output.expect_exit_code(3).expect_well_formed_junit();
-    expect_inconclusive(&output, "at-least-once/sigkill-before-ack@kafka", "environment");
-    for expected in ["ACKPROOF_PORTS=19210-19212", "wider range"] {
-        assert!(output.stdout.contains(expected), "{}", output.stdout);
-    }
-}
-
 #[test]
 fn an_output_directory_with_unrelated_files_is_refused_and_left_unchanged() {
     let (mut runner, out_dir) = ackproof_command(&["run", "suites"]);
@@ -159,9 +144,23 @@ fn an_output_directory_locked_by_another_run_is_refused() {
     assert!(output.stderr.contains("in use by another run"), "{}", output.stderr);
 }
 
-/// The output of `doctor` depends on the other runs on the engine.
-mod exclusive {
+mod extended {
     use super::*;
+
+    /// The range has room for the database's ports, but not also for the broker's.
+    #[test]
+    #[ignore = "needs a container engine"]
+    fn a_port_range_that_is_too_narrow_is_reported() {
+        let output = run_with_env(
+            &["run", "suites", "--filter", KAFKA_SCENARIO],
+            &[("ACKPROOF_PORTS", "19210-19212")],
+        );
+        output.expect_exit_code(3).expect_well_formed_junit();
+        expect_inconclusive(&output, "at-least-once/sigkill-before-ack@kafka", "environment");
+        for expected in ["ACKPROOF_PORTS=19210-19212", "wider range"] {
+            assert!(output.stdout.contains(expected), "{}", output.stdout);
+        }
+    }
 
     /// Every task that talks to the engine logs, and a failed log write must not end any of them.
     #[test]
@@ -183,10 +182,6 @@ mod exclusive {
         assert_eq!(with_closed_pipe.exit_code, with_open_pipe.exit_code);
         assert_eq!(with_closed_pipe.stdout, with_open_pipe.stdout);
     }
-}
-
-mod extended {
-    use super::*;
 
     #[test]
     #[ignore = "needs a container engine"]

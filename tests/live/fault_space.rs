@@ -43,19 +43,19 @@ fn a_service_that_dead_letters_passes_after_a_redrive() {
     );
 }
 
-/// `try` generates none of these, but the suites that it once saved have them.
-#[test]
-#[ignore = "needs a container engine"]
-fn a_suite_can_select_the_requests_of_a_service_by_frame_or_number() {
-    let suite = "fixtures/services/http/suite.yaml";
-    let output = run_with_python(&["run", suite, "suites/pins.yaml", "--workers", "rust"], &[]);
-    output.expect_exit_code(0);
-    let cells = output.cells();
-    expect_cell(&cells, "charges/three-faults", "pass", &["outage", "http", "frame"]);
-}
-
 mod extended {
     use super::*;
+
+    /// `try` generates none of these, but the suites that it once saved have them.
+    #[test]
+    #[ignore = "needs a container engine"]
+    fn a_suite_can_select_the_requests_of_a_service_by_frame_or_number() {
+        let suite = "fixtures/services/http/suite.yaml";
+        let output = run_with_python(&["run", suite, "suites/pins.yaml", "--workers", "rust"], &[]);
+        output.expect_exit_code(0);
+        let cells = output.cells();
+        expect_cell(&cells, "charges/three-faults", "pass", &["outage", "http", "frame"]);
+    }
 
     #[test]
     #[ignore = "needs a container engine"]

@@ -67,19 +67,19 @@ fn expect_tampered_history_is_detected(output: &CliOutput) {
     std::fs::write(output.path(path), history).expect("restored");
 }
 
-#[test]
-#[ignore = "needs a container engine"]
-fn the_first_suite_that_init_writes_passes() {
-    for broker in ["kafka", "pulsar"] {
-        let directory = tempfile::tempdir().expect("a temporary directory");
-        let suite_dir = directory.path().join("first").display().to_string();
-        run(&["init", &suite_dir, "--broker", broker]).expect_exit_code(0);
-        expect_all_passed(&run(&["run", &suite_dir]), 1);
-    }
-}
-
 mod extended {
     use super::*;
+
+    #[test]
+    #[ignore = "needs a container engine"]
+    fn the_first_suite_that_init_writes_passes() {
+        for broker in ["kafka", "pulsar"] {
+            let directory = tempfile::tempdir().expect("a temporary directory");
+            let suite_dir = directory.path().join("first").display().to_string();
+            run(&["init", &suite_dir, "--broker", broker]).expect_exit_code(0);
+            expect_all_passed(&run(&["run", &suite_dir]), 1);
+        }
+    }
 
     #[test]
     #[ignore = "needs a container engine"]

@@ -211,6 +211,10 @@ mod exclusive {
             });
         }
     }
+}
+
+mod extended {
+    use super::*;
 
     #[test]
     #[ignore = "needs a container engine"]
@@ -226,10 +230,6 @@ mod exclusive {
         output.expect_exit_code(0);
         assert_eq!(output.cell("at-least-once/sigkill-before-ack@kafka")["outcome"], "pass");
     }
-}
-
-mod extended {
-    use super::*;
 
     /// Otherwise the fault, and the runner with it, would continue until the unit's deadline.
     #[test]

@@ -26,11 +26,16 @@ pub(super) fn verified_cells(output: &CliOutput, exit_code: i32) -> Vec<Value> {
     output.cells_in("out")
 }
 
-/// The options and the command for a mode of the example service.
+/// The options and the command for a mode of the example service, with `--settle 1`.
 pub(super) fn service_arguments(mode: &str) -> String {
+    format!("--settle 1 {}", default_arguments(mode))
+}
+
+/// The same with the default finishing rule, as a user would run it.
+fn default_arguments(mode: &str) -> String {
     let directory = "fixtures/services/python";
     let message = r#"{"id":"{event}","customer":"{key}","cents":{amount}}"#;
-    let options = format!("--schema {directory}/schema.sql --message {message} --settle 1");
+    let options = format!("--schema {directory}/schema.sql --message {message}");
     format!("{options} -- python3 {directory}/consumer.py {mode}")
 }
 
@@ -81,7 +86,7 @@ const SCENARIOS: &str = "published-twice old-event replay tombstone malformed br
 fn try_passes_a_correct_service_on_pulsar() {
     let scenarios = ["killed-after-commit", "killed-before-ack", "ack-timeout"];
     let options = format!("--broker pulsar --only {}", scenarios.join(","));
-    let cells = run_and_verify(&format!("try {options} {}", service_arguments("inbox")), 0);
+    let cells = run_and_verify(&format!("try {options} {}", default_arguments("inbox")), 0);
     assert_eq!(cells.len(), scenarios.len());
     for scenario in scenarios {
         let cell = expect_cell(&cells, &format!("try/{scenario}"), "pass", &["interaction"]);
@@ -93,7 +98,7 @@ fn try_passes_a_correct_service_on_pulsar() {
 #[ignore = "needs a container engine"]
 fn try_fails_a_faulty_service_on_kafka_only_after_its_commit() {
     let options = "--broker kafka --only killed-before-commit,killed-after-commit";
-    let output = run_line(&format!("try {options} {}", service_arguments("no-dedup")), &[]);
+    let output = run_line(&format!("try {options} {}", default_arguments("no-dedup")), &[]);
     let cells = verified_cells(&output, 1);
     let page = std::fs::read_to_string(output.path("out/index.html")).expect("a page");
     assert!(page.contains("INSERT INTO payments (order_id, customer, cents) VALUES ($1, $2, $3)"));
@@ -142,7 +147,7 @@ mod exclusive {
     #[ignore = "needs a container engine"]
     fn a_complete_try_passes_a_correct_service_on_kafka() {
         let cells =
-            run_and_verify(&format!("try --broker kafka {}", service_arguments("inbox")), 0);
+            run_and_verify(&format!("try --broker kafka {}", default_arguments("inbox")), 0);
         let scenarios: Vec<&str> =
             cells.iter().filter_map(|cell| cell["scenario"].as_str()).collect();
         let expected: Vec<String> = SCENARIOS.split(' ').map(|id| format!("try/{id}")).collect();

@@ -2,8 +2,8 @@
 
 use std::fs;
 
-use super::binary::{CliOutput, run};
-use super::try_and_chaos::{expect_cell, run_line, service_arguments, verified_cells};
+use crate::binary::{CliOutput, run};
+use crate::try_and_chaos::{expect_cell, run_line, service_arguments, verified_cells};
 
 fn run_service(options: &str, mode: &str) -> CliOutput {
     let service = service_arguments(mode).replace("python/consumer.py", "discovery/consumer.py");
@@ -27,16 +27,12 @@ fn try_compares_a_discovered_output_and_redrives_a_discovered_dlq() {
     }
 }
 
-mod extended {
-    use super::*;
-
-    #[test]
-    #[ignore = "needs a container engine"]
-    fn chaos_discovers_the_names_before_its_seeds() {
-        for (mode, outcome, exit_code) in [("correct", "pass", 0), ("loses-receipt", "fail", 1)] {
-            let options = "chaos --events 20 --faults kill --fault-count 1 --no-shrink";
-            let cells = verified_cells(&run_service(options, mode), exit_code);
-            expect_cell(&cells, "chaos/seed-1", outcome, &["kill"]);
-        }
+#[test]
+#[ignore = "needs a container engine"]
+fn chaos_discovers_the_names_before_its_seeds() {
+    for (mode, outcome, exit_code) in [("correct", "pass", 0), ("loses-receipt", "fail", 1)] {
+        let options = "chaos --events 20 --faults kill --fault-count 1 --no-shrink";
+        let cells = verified_cells(&run_service(options, mode), exit_code);
+        expect_cell(&cells, "chaos/seed-1", outcome, &["kill"]);
     }
 }

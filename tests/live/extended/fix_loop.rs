@@ -8,10 +8,10 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde_json::{Value, json};
 
-use super::binary::{ackproof_command, run};
-use super::consumers::path_with_python;
-use super::engine::{docker, list_run_ids};
-use super::signals::{take_stderr, wait_for_line};
+use crate::binary::{ackproof_command, run};
+use crate::consumers::path_with_python;
+use crate::engine::{docker, list_run_ids};
+use crate::signals::{take_stderr, wait_for_line};
 
 const FIXTURE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/services/fix-loop");
 

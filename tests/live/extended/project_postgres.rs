@@ -1,8 +1,8 @@
 //! Runs a service that hard-codes two databases and their logins, with and without Compose.
 
-use super::binary::CliOutput;
-use super::engine::docker;
-use super::try_and_chaos::{expect_cell, run_line, verified_cells};
+use crate::binary::CliOutput;
+use crate::engine::docker;
+use crate::try_and_chaos::{expect_cell, run_line, verified_cells};
 
 const FOLDER: &str = "fixtures/services/two-databases";
 const COMMAND: &str =

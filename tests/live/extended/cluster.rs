@@ -9,19 +9,14 @@ fn expect_check_passes(broker: &str) {
     assert!(status.expect("the script runs").success(), "{broker}");
 }
 
-/// The ACK timeouts of the quick profile can expire on a busy machine.
-mod exclusive {
-    #[test]
-    #[ignore = "needs a container engine"]
-    fn a_secured_pulsar_cluster_passes_and_is_left_unchanged() {
-        super::expect_check_passes("pulsar");
-    }
+#[test]
+#[ignore = "needs a container engine"]
+fn a_secured_pulsar_cluster_passes_and_is_left_unchanged() {
+    expect_check_passes("pulsar");
 }
 
-mod extended {
-    #[test]
-    #[ignore = "needs a container engine"]
-    fn a_secured_kafka_cluster_passes_and_is_left_unchanged() {
-        super::expect_check_passes("kafka");
-    }
+#[test]
+#[ignore = "needs a container engine"]
+fn a_secured_kafka_cluster_passes_and_is_left_unchanged() {
+    expect_check_passes("kafka");
 }

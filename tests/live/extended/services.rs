@@ -3,7 +3,7 @@
 
 use serde_json::json;
 
-use super::consumers::run_with_python;
+use crate::consumers::run_with_python;
 
 /// Scenario, outcome, and a part of the `state` finding.
 const VERDICTS: &[(&str, &str, &str)] = &[

@@ -3,8 +3,8 @@
 
 use serde_json::{Value, json};
 
-use super::binary::{ackproof_command, collect_output};
-use super::try_and_chaos::{expect_cell, verified_cells};
+use crate::binary::{ackproof_command, collect_output};
+use crate::try_and_chaos::{expect_cell, verified_cells};
 
 /// Runs these scenarios on a faulty example, and returns the cells and the only finding.
 fn try_bug(example: &str, bug: &str, scenarios: &str) -> (Vec<Value>, Value) {

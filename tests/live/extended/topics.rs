@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::try_and_chaos::{expect_cell, run_and_verify, service_arguments};
+use crate::try_and_chaos::{expect_cell, run_and_verify, service_arguments};
 
 const ON_KAFKA: &str = "--broker kafka --only published-twice";
 
@@ -30,27 +30,23 @@ fn a_service_that_dead_letters_every_event_does_not_pass() {
     expect_unusable("dead-letters", "sent the events to set-aside", "no field `grams`");
 }
 
-mod extended {
-    use super::*;
-
-    #[test]
-    #[ignore = "needs a container engine"]
-    fn a_broken_service_is_reported_with_its_error_and_a_slow_one_passes() {
-        for (mode, problem) in
-            [("crashes", "it crashed"), ("retries", "reports errors"), ("skips", "wrote nothing")]
-        {
-            expect_unusable(mode, problem, "no field `grams`");
-        }
-        expect_unusable("unstable", "the service crashed", "out of handles");
-        try_service(ON_KAFKA, "slow", 0);
+#[test]
+#[ignore = "needs a container engine"]
+fn a_broken_service_is_reported_with_its_error_and_a_slow_one_passes() {
+    for (mode, problem) in
+        [("crashes", "it crashed"), ("retries", "reports errors"), ("skips", "wrote nothing")]
+    {
+        expect_unusable(mode, problem, "no field `grams`");
     }
+    expect_unusable("unstable", "the service crashed", "out of handles");
+    try_service(ON_KAFKA, "slow", 0);
+}
 
-    #[test]
-    #[ignore = "needs a container engine"]
-    fn pulsar_tenants_are_created_and_their_outputs_compared() {
-        for (mode, outcome, exit_code) in [("correct", "pass", 0), ("loses-label", "fail", 1)] {
-            let cells = try_service("--broker pulsar --only killed-after-commit", mode, exit_code);
-            expect_cell(&cells, "try/killed-after-commit", outcome, &["interaction"]);
-        }
+#[test]
+#[ignore = "needs a container engine"]
+fn pulsar_tenants_are_created_and_their_outputs_compared() {
+    for (mode, outcome, exit_code) in [("correct", "pass", 0), ("loses-label", "fail", 1)] {
+        let cells = try_service("--broker pulsar --only killed-after-commit", mode, exit_code);
+        expect_cell(&cells, "try/killed-after-commit", outcome, &["interaction"]);
     }
 }

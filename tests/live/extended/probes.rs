@@ -1,7 +1,7 @@
 //! Runs `try` on a service that has no PostgreSQL tables: its effects are in SQLite and in a topic.
 //! `ci/probes` runs the recipes for Valkey, MySQL and MongoDB.
 
-use super::try_and_chaos::{expect_cell, run_and_verify};
+use crate::try_and_chaos::{expect_cell, run_and_verify};
 
 #[test]
 #[ignore = "needs a container engine"]

@@ -3,8 +3,8 @@
 
 use std::fs;
 
-use super::binary::run;
-use super::try_and_chaos::run_line;
+use crate::binary::run;
+use crate::try_and_chaos::run_line;
 
 const SEARCH: &str =
     "chaos --vary --workers python --pin confluent-kafka=2.3.0 --against confluent-kafka=2.4.0";

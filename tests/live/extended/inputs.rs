@@ -5,7 +5,7 @@ use std::process::{Child, Command};
 
 use serde_json::json;
 
-use super::try_and_chaos::{expect_cell, run_and_verify};
+use crate::try_and_chaos::{expect_cell, run_and_verify};
 
 const DIRECTORY: &str = "fixtures/services/inputs";
 

@@ -4,8 +4,8 @@ use std::fs;
 
 use serde_json::Value;
 
-use super::binary::{ackproof_command, run};
-use super::consumers::path_with_python;
+use crate::binary::{ackproof_command, run};
+use crate::consumers::path_with_python;
 
 const FIXTURE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/services/python");
 

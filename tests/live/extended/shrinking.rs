@@ -1,7 +1,7 @@
 //! Checks on real servers that `chaos` shrinks a failure to a suite that reproduces it.
 
-use super::binary::{CliOutput, run};
-use super::try_and_chaos::run_line;
+use crate::binary::{CliOutput, run};
+use crate::try_and_chaos::run_line;
 
 const SHRUNK_SUITE: &str = "shrunk-seed-1-rdkafka.yaml";
 
@@ -28,14 +28,10 @@ fn a_duplicate_is_found_and_shrunk_to_one_fault() {
     replay().expect_exit_code(0);
 }
 
-mod extended {
-    use super::*;
-
-    #[test]
-    #[ignore = "needs a container engine"]
-    fn shrinking_can_be_turned_off_or_limited() {
-        assert!(!run_faulty_consumer("--no-shrink").path(SHRUNK_SUITE).exists());
-        let stdout = run_faulty_consumer("--shrink-for 1ms --replays 1").stdout;
-        assert!(stdout.contains("no scenario smaller than 3 faults"), "{stdout}");
-    }
+#[test]
+#[ignore = "needs a container engine"]
+fn shrinking_can_be_turned_off_or_limited() {
+    assert!(!run_faulty_consumer("--no-shrink").path(SHRUNK_SUITE).exists());
+    let stdout = run_faulty_consumer("--shrink-for 1ms --replays 1").stdout;
+    assert!(stdout.contains("no scenario smaller than 3 faults"), "{stdout}");
 }
