@@ -2,12 +2,15 @@
 # Builds the Rust tests and runs them with cargo-nextest, as scheduled in .config/nextest.toml.
 # Source it after tools.sh and steps.sh.
 
-# build_tests [CARGO_OPTION]...
-# Also saves the list of binaries, so that `run_tests` need not wait for the Cargo lock of a linter.
+# linting_cargo ARGUMENT...: every Cargo command on the test build needs the same compiler.
+linting_cargo() { RUSTC_WORKSPACE_WRAPPER=$here/clippy-rustc cargo "$@"; }
+
+# Builds and lints every target. Also saves the list of binaries, so that `run_tests` need not wait
+# for the Cargo lock.
 build_tests() {
   provide_nextest &&
-    cargo build --tests "$@" &&
-    cargo nextest list --tests --list-type binaries-only --message-format json \
+    linting_cargo build --lib --bins --tests --examples &&
+    linting_cargo nextest list --tests --list-type binaries-only --message-format json \
       >"$scratch/binaries.json" &&
     cargo metadata --format-version 1 --no-deps >"$scratch/metadata.json"
 }
