@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use super::errors::DEADLOCK;
 use super::response::{Failure, Status, Success};
-use super::sql::{Action, EVENTS_MAX, Target};
+use super::sql::{Action, EVENTS_MAX, Target, is_session_function};
 use super::writes::{TableName, WriteCounts};
 use crate::names::interaction::Operation;
 use crate::wire::operation::{FrameOperation, Meaning, Setback};
@@ -48,7 +48,17 @@ pub(super) struct Forecast {
 impl Forecast {
     pub fn run(&mut self, action: &Action, own_events: &[String]) -> Step {
         let operations = match action {
-            Action::Begin | Action::Commit | Action::SchemaChange => self.commit(),
+            Action::Begin | Action::Commit => self.commit(),
+            Action::SchemaChange => {
+                let mut operations = self.commit();
+                operations.push(Access::ddl().request(own_events));
+                operations
+            }
+            Action::Auxiliary(access) => {
+                let events =
+                    if own_events.is_empty() { self.events.as_slice() } else { own_events };
+                vec![access.request(events)]
+            }
             Action::SetAutocommit(true) if !self.autocommit => self.commit(),
             Action::Read(target) => self.access(Operation::Read, target, own_events),
             Action::Write(target) | Action::Call(target) => {
@@ -57,6 +67,9 @@ impl Forecast {
             // Drivers and pools call built-in functions, but never with an event's id.
             Action::Function(target) if !own_events.is_empty() => {
                 self.access(Operation::Write, target, own_events)
+            }
+            Action::Function(target) if !is_session_function(&target.name) => {
+                self.access(Operation::Read, target, own_events)
             }
             _ => Vec::new(),
         };

@@ -2,6 +2,7 @@
 
 use super::lexer::{Lexeme, Sql, Token};
 use crate::wire::find_events;
+use crate::wire::postgres::access::Access;
 
 /// Bounds the events of a statement or transaction.
 pub(super) const EVENTS_MAX: usize = 1 << 12;
@@ -14,6 +15,14 @@ const WRITE_COMMANDS: [&str; 4] = ["INSERT", "REPLACE", "UPDATE", "DELETE"];
 const MODIFIERS: [&str; 7] =
     ["LOW_PRIORITY", "HIGH_PRIORITY", "DELAYED", "QUICK", "IGNORE", "INTO", "TABLE"];
 const LOCK_FUNCTIONS: [&str; 2] = ["GET_LOCK", "RELEASE_LOCK"];
+const SESSION_COMMANDS: &str = "SHOW DESCRIBE DESC EXPLAIN HELP PREPARE DEALLOCATE UNLOCK XA";
+/// Keywords before a parenthesis, and the functions that drivers and pools call by themselves.
+const PURE_WORDS: &str = "select and or not in exists case when then else as row cast convert if \
+    ifnull coalesce concat version database schema user current_user connection_id now \
+    utc_timestamp current_timestamp unix_timestamp timediff convert_tz last_insert_id found_rows \
+    row_count sleep";
+/// These end the list of tables, or start a query.
+const CLAUSE_WORDS: &str = "SELECT WITH VALUES WHERE GROUP HAVING WINDOW ORDER LIMIT INTO UNION";
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Action {
@@ -33,6 +42,9 @@ pub(super) enum Action {
     Call(Target),
     /// `SELECT f(…)`, where `f` is built in or may write.
     Function(Target),
+    /// Any other work, which is not known to commit anything.
+    Auxiliary(Access),
+    /// It only concerns the session or the system catalogs.
     Other,
 }
 
@@ -106,14 +118,20 @@ fn classify(tokens: &[Token<'_>]) -> Option<Action> {
         "ROLLBACK" | "SAVEPOINT" | "RELEASE" => Action::Savepoint,
         "SET" => Action::SetAutocommit(assigned_autocommit(tokens)?),
         "USE" => Action::Use(name_of(rest.first()?)?),
-        "CREATE" | "DROP" if continues("TEMPORARY") || continues("PREPARE") => Action::Other,
+        "DROP" if continues("PREPARE") => Action::Other,
+        "CREATE" if continues("TEMPORARY") => Action::Auxiliary(Access::temporary_table()),
+        "DROP" if continues("TEMPORARY") => Action::Auxiliary(Access::ddl()),
         "CREATE" | "ALTER" | "DROP" | "RENAME" | "TRUNCATE" | "LOCK" => Action::SchemaChange,
         "INSERT" | "REPLACE" | "UPDATE" => Action::Write(target_at(&command, rest)?),
         "DELETE" => Action::Write(target_at(&command, after(rest, "FROM")?)?),
         "LOAD" => Action::Write(target_at(&command, after(rest, "TABLE")?)?),
         "CALL" | "EXECUTE" => Action::Call(target_at(&command, rest)?),
-        "SELECT" | "WITH" | "DO" | "(" => classify_query(tokens)?,
-        _ => Action::Other,
+        "SELECT" | "WITH" | "DO" | "(" => {
+            classify_query(tokens).or_else(|| classify_other_query(tokens))?
+        }
+        "TABLE" | "VALUES" => classify_other_query(tokens)?,
+        _ if is_listed(SESSION_COMMANDS, first.bytes) => Action::Other,
+        _ => Action::Auxiliary(Access::unknown()),
     })
 }
 
@@ -140,6 +158,50 @@ fn classify_query(tokens: &[Token<'_>]) -> Option<Action> {
         return Some(Action::Read(function));
     }
     call.get(name_tokens)?.is("(").then_some(Action::Function(function))
+}
+
+/// A query whose first `FROM` has no table of the service.
+fn classify_other_query(tokens: &[Token<'_>]) -> Option<Action> {
+    let mut is_in_from = false;
+    let mut outer_levels = Vec::new();
+    for (index, token) in tokens.iter().enumerate() {
+        let rest = &tokens[index + 1..];
+        if token.is("(") {
+            outer_levels.push(is_in_from);
+            is_in_from = false;
+        } else if token.is(")") {
+            is_in_from = outer_levels.pop().unwrap_or_default();
+        } else if token.is("FROM") || is_listed(CLAUSE_WORDS, token.bytes) {
+            is_in_from = token.is("FROM");
+        } else if (token.is_any(&["JOIN", "STRAIGHT_JOIN", "TABLE"]) || is_in_from && token.is(","))
+            && !rest.first()?.is_any(&["(", "LATERAL"])
+            && let Some(table) = target_at("SELECT", rest)
+        {
+            return Some(Action::Read(table));
+        }
+    }
+    if tokens.iter().any(|token| name_of(token).is_some_and(|name| is_system_database(&name))) {
+        return None;
+    }
+    if position(tokens, "VALUES").is_some() {
+        return Some(Action::Auxiliary(Access::values()));
+    }
+    let is_call = |pair: &&[Token<'_>]| {
+        pair[0].lexeme == Lexeme::Word
+            && pair[1].is("(")
+            && !pair[0].is_any(&["FROM", "JOIN", "UNION", "ALL", "WHERE", "DO"])
+            && !is_listed(PURE_WORDS, pair[0].bytes)
+    };
+    target_at("SELECT", tokens.windows(2).find(is_call)?).map(Action::Function)
+}
+
+fn is_listed(words: &str, word: &[u8]) -> bool {
+    words.split(' ').any(|listed| listed.as_bytes().eq_ignore_ascii_case(word))
+}
+
+/// Whether a driver or pool may call this function by itself.
+pub(super) fn is_session_function(name: &str) -> bool {
+    is_listed(PURE_WORDS, name.as_bytes())
 }
 
 fn assigned_autocommit(tokens: &[Token<'_>]) -> Option<bool> {
@@ -204,7 +266,12 @@ mod tests {
         ("set names utf8, @@session.autocommit = OFF", "SetAutocommit(false)"),
         ("set global autocommit = 1; set @a = @@autocommit, @b = 1", "Other, Other"),
         ("create procedure p() begin delete from t; commit; end", "SchemaChange"),
-        ("create temporary table t (a int); call p()", "Other, call p"),
+        ("create temporary table t (a int); call p()", "CREATE temporary_table, call p"),
+        ("select a from (values row('secret')) v join t using (a)", "read t"),
+        ("select a from (select 1, 2) v, shop.t; table u", "read t, read u"),
+        ("select 1 + ifnull(book(?), 0); values row(1)", "function book, SELECT values"),
+        ("handler t read first; secret", "SQL statement, SQL statement"),
+        ("show warnings; select 1, now(); unlock tables", "Other, Other, Other"),
     ];
 
     fn describe(statement: Statement) -> String {
@@ -213,6 +280,7 @@ mod tests {
             Action::Write(target) => format!("write {}", target.name),
             Action::Call(target) => format!("call {}", target.name),
             Action::Function(target) => format!("function {}", target.name),
+            Action::Auxiliary(access) => format!("{} {}", access.command, access.table),
             other => format!("{other:?}"),
         }
     }

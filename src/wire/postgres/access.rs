@@ -13,7 +13,7 @@ const NAME_MAX: usize = 63;
 const EVENTS_MAX: usize = 1 << 12;
 const WRITE_COMMANDS: [&[u8]; 4] = [b"INSERT", b"UPDATE", b"DELETE", b"MERGE"];
 /// Drivers and pools call these by themselves.
-const SESSION_FUNCTIONS: [&str; 7] = [
+pub(super) const SESSION_FUNCTIONS: [&str; 7] = [
     "version",
     "now",
     "cast",
@@ -23,7 +23,7 @@ const SESSION_FUNCTIONS: [&str; 7] = [
     "current_database",
 ];
 
-/// A statement that reads or writes a table, or calls a function.
+/// A statement that is part of a service's work.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Access {
     pub operation: Operation,
@@ -32,7 +32,8 @@ pub(crate) struct Access {
 }
 
 impl Access {
-    /// `None` for a statement that only concerns the session or the system catalogs.
+    /// `None` unless its usual place has a table or function of the service. `fallback` names
+    /// the other statements.
     pub(super) fn of(tokens: &[&[u8]], kind: StatementKind) -> Option<Self> {
         let (command, rest) = main_clause(tokens).split_first()?;
         let table = match *command {
@@ -53,10 +54,18 @@ impl Access {
         let operation = if is_write { Operation::Write } else { Operation::Read };
         Some(Self { operation, command: String::from_utf8_lossy(command).into_owned(), table })
     }
+
+    pub(crate) fn request(&self, events: &[String]) -> FrameOperation {
+        FrameOperation {
+            object: self.table.clone(),
+            method: self.command.clone(),
+            ..FrameOperation::new(self.operation, Side::Request, events)
+        }
+    }
 }
 
 /// Skips the queries of a `WITH` statement, up to its first write.
-fn main_clause<'a, 'b>(tokens: &'a [&'b [u8]]) -> &'a [&'b [u8]] {
+pub(super) fn main_clause<'a, 'b>(tokens: &'a [&'b [u8]]) -> &'a [&'b [u8]] {
     if !matches!(tokens, [b"WITH", ..]) {
         return tokens;
     }
@@ -73,14 +82,19 @@ fn selected_name(tokens: &[&[u8]]) -> Option<String> {
     table.or_else(|| name_at(tokens).filter(|_| matches!(tokens, [_, b"(", ..])))
 }
 
-/// The name at the start of the tokens, in lower case and without its schema or quotes.
-fn name_at(mut tokens: &[&[u8]]) -> Option<String> {
+/// Skips to the last part of a qualified name.
+pub(super) fn without_qualifiers<'a, 'b>(mut tokens: &'a [&'b [u8]]) -> &'a [&'b [u8]] {
     while let [first, second, ..] = tokens
         && (*first == b"ONLY" || first.ends_with(b".") || second.starts_with(b"."))
     {
         tokens = &tokens[1..];
     }
-    let token = str::from_utf8(tokens.first()?).ok()?;
+    tokens
+}
+
+/// The name at the start of the tokens, in lower case and without its schema or quotes.
+pub(super) fn name_at(tokens: &[&[u8]]) -> Option<String> {
+    let token = str::from_utf8(without_qualifiers(tokens).first()?).ok()?;
     let is_value = token.contains('\'') || token.starts_with('$');
     let name = token.rsplit('.').next()?.trim_matches('"');
     let is_name =
@@ -93,6 +107,7 @@ fn name_at(mut tokens: &[&[u8]]) -> Option<String> {
 pub(crate) struct Transaction {
     first_read: Option<String>,
     first_write: Option<String>,
+    first_fallback: Option<String>,
     /// For each table, the events whose first write went to it. A commit is named by event, so
     /// that its name does not depend on which events share a batch.
     events_by_table: Vec<(String, Vec<String>)>,
@@ -107,11 +122,16 @@ impl Transaction {
         } else {
             self.first_read.get_or_insert_with(|| access.table.clone());
         }
-        FrameOperation {
-            object: access.table.clone(),
-            method: access.command.clone(),
-            ..FrameOperation::new(access.operation, Side::Request, events)
+        access.request(events)
+    }
+
+    /// Like [`Self::run`], for a statement with a fallback name. It names a commit only if nothing
+    /// else does, so that a `TRUNCATE` of a staging table does not hide the real write.
+    pub(super) fn run_fallback(&mut self, access: &Access, events: &[String]) -> FrameOperation {
+        if access.operation == Operation::Write || !events.is_empty() {
+            self.first_fallback.get_or_insert_with(|| access.table.clone());
         }
+        access.request(events)
     }
 
     fn note_write(&mut self, table: &str, events: &[String]) {
@@ -133,7 +153,7 @@ impl Transaction {
         if self.events_by_table.is_empty() {
             // A query can write through a function.
             let read = self.first_read.filter(|_| !events.is_empty());
-            let table = self.first_write.or(read).unwrap_or_default();
+            let table = self.first_write.or(read).or(self.first_fallback).unwrap_or_default();
             self.events_by_table.push((table, events.to_vec()));
         }
         let commit = |(object, events)| FrameOperation {

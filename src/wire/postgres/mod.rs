@@ -4,6 +4,7 @@
 pub(crate) mod access;
 mod error;
 pub(super) mod event_ids;
+pub(crate) mod fallback;
 mod session;
 mod sql;
 pub(crate) mod startup;

@@ -247,7 +247,7 @@ impl Session {
         statements: &[Statement],
         own_events: &[String],
     ) -> Vec<StatementKind> {
-        for Statement { kind, access } in statements {
+        for Statement { kind, access, has_fallback_name } in statements {
             match kind {
                 StatementKind::Begin => self.in_block = true,
                 StatementKind::Commit | StatementKind::Rollback => {
@@ -267,7 +267,11 @@ impl Session {
             if let Some(access) = access {
                 // A statement without an id works for the events of its transaction.
                 let events = if own_events.is_empty() { &self.events } else { own_events };
-                self.meaning.operations.push(self.transaction.run(access, events));
+                self.meaning.operations.push(if *has_fallback_name {
+                    self.transaction.run_fallback(access, events)
+                } else {
+                    self.transaction.run(access, events)
+                });
             }
         }
         let kinds = sql::kinds(statements);
@@ -396,6 +400,15 @@ mod tests {
         let writes = ["Write orders 1", "Write totals 1", "Write refunds 2"];
         let expected = [&writes[..], &["Commit orders 1", "Commit refunds 2"]].concat();
         assert_eq!(operations(&batch, Side::Request), expected);
+    }
+
+    #[test]
+    fn a_fallback_names_a_commit_only_without_another_write() {
+        let staged = ">Qbegin; truncate staging; insert into t values ('e-0007'); commit|";
+        let expected = ["Write staging 7", "Write t 7", "Commit t 7"];
+        assert_eq!(operations(&[staged], Side::Request), expected);
+        let call = ">Qselect 1 + book('e-0007')|";
+        assert_eq!(operations(&[call], Side::Request), ["Write book 7", "Commit book 7"]);
     }
 
     #[test]

@@ -2,7 +2,9 @@
 
 use StatementKind::{Begin, Commit, CopyIn, Other, Rollback, Savepoint, Write};
 
-use super::access::Access;
+use super::access::{Access, main_clause};
+use super::fallback;
+use crate::names::interaction::Operation;
 
 /// What a statement does, as far as its keywords show.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -23,6 +25,7 @@ pub(super) enum StatementKind {
 pub(super) struct Statement {
     pub kind: StatementKind,
     pub access: Option<Access>,
+    pub has_fallback_name: bool,
 }
 
 /// Classifies each statement in a query or command tag.
@@ -39,13 +42,28 @@ pub(super) fn parse(sql: &[u8]) -> Vec<Statement> {
     let all_tokens = tokenize(&sql);
     let mut statements = Vec::new();
     for tokens in all_tokens.split(|token| *token == b";").filter(|tokens| !tokens.is_empty()) {
-        let kind = classify_statement(tokens);
-        statements.push(Statement { kind, access: Access::of(tokens, kind) });
+        let statement = parse_statement(tokens);
+        let kind = statement.kind;
+        statements.push(statement);
         if matches!((kind, tokens), (Commit | Rollback, [.., b"AND", b"CHAIN"])) {
-            statements.push(Statement { kind: Begin, access: None });
+            statements.push(Statement { kind: Begin, access: None, has_fallback_name: false });
         }
     }
     statements
+}
+
+fn parse_statement(tokens: &[&[u8]]) -> Statement {
+    let mut words = tokens.to_vec();
+    words.retain(|token| !matches!(*token, b")" | b"," | b"[" | b"]" | b"*"));
+    let kind = classify_statement(&words);
+    if let Some(access) = Access::of(&words, kind) {
+        return Statement { kind, access: Some(access), has_fallback_name: false };
+    }
+    let access = fallback::access_of(main_clause(tokens));
+    let calls_function = access
+        .as_ref()
+        .is_some_and(|access| access.operation == Operation::Write && access.command == "SELECT");
+    Statement { kind: if calls_function { Write } else { kind }, access, has_fallback_name: true }
 }
 
 /// Whether any statement may take a table lock that waits for other transactions' writes.
@@ -68,6 +86,7 @@ fn classify_statement(tokens: &[&[u8]]) -> StatementKind {
         [b"ROLLBACK" | b"SAVEPOINT" | b"RELEASE", ..] => Savepoint,
         [b"COPY", ..] if has("STDIN") => CopyIn,
         [b"INSERT" | b"UPDATE" | b"DELETE" | b"MERGE" | b"CALL" | b"DO" | b"EXECUTE", ..] => Write,
+        [b"TRUNCATE" | b"REFRESH" | b"NOTIFY", ..] => Write,
         [b"WITH", ..] if ["INSERT", "UPDATE", "DELETE", "MERGE"].into_iter().any(has) => Write,
         // A stored function is called as `SELECT f(…)` or `SELECT * FROM f(…)`.
         [b"SELECT", _, b"(", ..] if !has("FROM") => Write,
@@ -76,11 +95,11 @@ fn classify_statement(tokens: &[&[u8]]) -> StatementKind {
     }
 }
 
-/// Words, quoted strings, `;` and `(`, without comments.
+/// Words, quoted strings, semicolons, commas, stars and brackets, without comments.
 fn tokenize(sql: &[u8]) -> Vec<&[u8]> {
     let tokens = lexemes(sql).filter(|(lexeme, bytes)| match lexeme {
         Lexeme::Comment => false,
-        Lexeme::Symbol => matches!(*bytes, b";" | b"("),
+        Lexeme::Symbol => matches!(*bytes, b";" | b"," | b"(" | b")" | b"[" | b"]" | b"*"),
         Lexeme::String | Lexeme::QuotedName | Lexeme::Word => true,
     });
     tokens.map(|(_, bytes)| bytes).collect()
@@ -170,6 +189,7 @@ mod tests {
         ("SELECT app.book($1); SELECT * FROM book($1)", &[Write, Write]),
         ("SELECT count(*) FROM \"a;b\" WHERE (x = 1)", &[Other]),
         ("COPY t FROM STDIN; COPY t TO STDOUT", &[CopyIn, Other]),
+        ("TRUNCATE t; SELECT 1 + book($1); LOCK t; DROP TABLE t", &[Write, Write, Other, Other]),
         (" ; ", &[]),
     ];
 

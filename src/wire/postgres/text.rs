@@ -47,6 +47,25 @@ impl fmt::Debug for SqlText {
     }
 }
 
+/// The statements of a text that are not empty, without their comments and semicolons.
+pub(crate) fn split_statements(sql: &str) -> Vec<String> {
+    let mut statements = Vec::new();
+    let mut current = String::new();
+    for (lexeme, bytes) in lexemes(sql.as_bytes()) {
+        if lexeme == Lexeme::Comment {
+            current.push('\n');
+        } else if bytes == b";" {
+            statements.push(current.trim().to_owned());
+            current.clear();
+        } else {
+            current.push_str(&String::from_utf8_lossy(bytes));
+        }
+    }
+    statements.push(current.trim().to_owned());
+    statements.retain(|statement| !statement.is_empty());
+    statements
+}
+
 pub(crate) fn push_once(text: &mut String, character: char) {
     if !text.ends_with(character) {
         text.push(character);

@@ -136,10 +136,13 @@ fn each_statement_of_a_query_gets_its_own_result() {
 
 #[test]
 fn a_transaction_can_end_without_a_commit_statement() {
-    for (sql, status) in [("BEGIN", IN_TRANSACTION), ("CREATE TABLE t (a int)", IDLE)] {
+    for (sql, status, expected) in [
+        ("BEGIN", IN_TRANSACTION, "Commit seen 1, INSERT seen"),
+        ("CREATE TABLE t (a int)", IDLE, "Commit seen 1, Write schema, INSERT seen"),
+    ] {
         let mut connection = Connection::after_marker();
         connection.query(sql);
-        assert_eq!(outcomes(&connection.respond(&[&ok(0, status)])), "Commit seen 1, INSERT seen");
+        assert_eq!(outcomes(&connection.respond(&[&ok(0, status)])), expected);
     }
 }
 
