@@ -65,6 +65,7 @@ impl StoreTables<'_> {
         servers.retain(|server| server.observer.is_recording.load(Ordering::SeqCst));
         let mut tables = Vec::new();
         for server in servers {
+            let earlier_tables = tables.len();
             for attached in server.stores() {
                 let read = match (server.prepare(&attached).await, check) {
                     (Err(error), _) => self.accept_unreadable(&server, &error).map(|()| Vec::new()),
@@ -77,6 +78,9 @@ impl StoreTables<'_> {
                         tables.push(table);
                     }
                 }
+            }
+            if tables.len() == earlier_tables {
+                tables.extend(check.and_then(|check| ignored_empty_store(check, server.name())));
             }
         }
         Ok(match self.0.unit.state_check() {
@@ -99,5 +103,35 @@ impl StoreTables<'_> {
             abort(context, Cause::Environment, &place, detail.clone());
         }
         Err(EnvError::new(place, detail))
+    }
+}
+
+/// Stands for a store without tables that `ignore` names, because a name that matches no recorded
+/// table is refused as misspelt.
+fn ignored_empty_store(check: &StateSpec, server: &str) -> Option<Table> {
+    let table = Table {
+        schema: server.to_owned(),
+        name: String::from("(empty)"),
+        aliases: vec![store_alias(server)],
+        ..Table::default()
+    };
+    check.ignores(&table).then_some(table)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_empty_store_has_a_table_only_if_it_is_ignored_by_its_name() {
+        let table_for = |selector: &str| {
+            let check = StateSpec { ignore: vec![selector.to_owned()], ..StateSpec::default() };
+            ignored_empty_store(&check, "valkey")
+        };
+        let table = table_for("container:valkey").expect("a table");
+        assert_eq!(table.resolve_selector("container:valkey"), Some(String::new()));
+        assert_eq!(table.writes, 0);
+        assert_eq!(table_for("container:valky"), None);
+        assert_eq!(table_for("payments"), None);
     }
 }
