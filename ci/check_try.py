@@ -82,6 +82,9 @@ def verdict_mismatches(cell: Json, expected: Expectation) -> list[str]:
 
 def evidence_gaps(cell: Json, plan: Json) -> list[str]:
     """A cell can fail without its fault, and then says nothing about the scenario."""
+    # A failure without any fault ends the run before its control.
+    if cell["scenario"] == "try/fault-free" and cell["outcome"] == "fail":
+        return []
     subject_id = next(entry["subject"] for entry in plan["cells"] if entry["id"] == cell["id"])
     subject = next(unit for unit in plan["units"] if unit["id"] == subject_id)
     planned_faults = len(subject["faults"])

@@ -56,6 +56,8 @@ pub mod wire;
 #[doc(hidden)]
 pub mod evidence;
 
+mod completion;
+
 #[doc(hidden)]
 pub mod spec;
 

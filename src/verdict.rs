@@ -25,6 +25,7 @@ pub(crate) mod corrections;
 pub mod crash_map;
 pub(crate) mod diagnosis;
 mod facts;
+pub(crate) mod fault_free;
 mod hang;
 mod known_issues;
 pub(crate) mod liveness;
@@ -49,7 +50,9 @@ mod validity;
 
 pub use run_report::{cell_has_failed, judge};
 #[cfg(feature = "servers")]
-pub(crate) use run_report::{cell_has_failed_from, cell_outcome, judge_cell, lacks_only_its_fault};
+pub(crate) use run_report::{
+    cell_has_failed_from, cell_outcome, fails_without_faults, judge_cell, lacks_only_its_fault,
+};
 pub(crate) use run_report::{count_outcomes, judge_with_notes};
 
 /// Version of the report document.
@@ -57,7 +60,7 @@ pub const REPORT_VERSION: u32 = 2;
 
 /// Revision of the report wording, the verdict rules and the official scenario set. Increase it
 /// when any of them changes after a release, so that `verify` still accepts earlier runs.
-pub(crate) const REVISION: u32 = 4;
+pub(crate) const REVISION: u32 = 5;
 
 /// The record of the run itself (`run.json`), which is part of the evidence.
 /// The file also has a `revision`. The loader reads it and rejects any other extra key.

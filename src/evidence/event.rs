@@ -8,11 +8,14 @@
 //! - `Claim*` records are self-reported by a worker. The runner observes all others itself.
 //! - A program is an unmodified service, which does not speak the worker protocol.
 
+pub(crate) mod decision;
 mod fault;
+pub(crate) mod footprint;
 pub(crate) mod http;
 pub(crate) mod interaction;
 pub(crate) mod names;
 mod process;
+pub(crate) mod query;
 mod read;
 pub(crate) mod request;
 pub(crate) mod script;
@@ -153,8 +156,8 @@ pub enum Event {
     /// Long after their last write in a fault-free run, the services still wanted this share of a
     /// CPU each, and had this many transactions with work. Other units take that for idling.
     BusyWhenIdle { cpu_percent: BTreeMap<String, u32>, transactions: u64 },
-    /// The runner did not wait for the proof of a stall: the workload has a deliberately bad
-    /// message, or else the service had already stalled in another unit.
+    /// Up to release 0.3.0, the runner did not wait for the proof of a stall: the workload has a
+    /// deliberately bad message, or else the service had already stalled in another unit.
     WaitShortened { has_bad_message: bool },
     /// The service has handled the set-up messages of one topic, with this many writes so far.
     SetUp { writes: u64 },
@@ -188,6 +191,12 @@ pub enum Event {
     ProjectPostgres { image: String },
     /// The tables that a service's transaction wrote for an event, and when it committed.
     Committed(CommittedWrite),
+    /// What a service did in a serial run, from the publish of an event until it rested.
+    Footprint(footprint::Footprint),
+    /// Why the runner stopped waiting for a service.
+    Decided(decision::Decision),
+    /// The result of one of the `expect` queries of a `state` check.
+    Queried(query::QueryResult),
     /// The proxy intercepted the first frame for this fault. Its receipt can follow much later.
     Intercepted { fault: String },
 

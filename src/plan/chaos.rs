@@ -135,7 +135,16 @@ fn replace_control(
             reference.update_state_check(|spec| spec.references.clone_from(&reference_ids));
             reference_ids.push(add_small_unit(small_units, reference, ""));
         }
-        control.update_state_check(|spec| spec.references.clone_from(&reference_ids));
+        let full_burst = state.burst.as_ref().and_then(|id| units.get(id.as_str()));
+        let burst_id = full_burst.map(|full_burst| {
+            let mut burst = small_version(full_burst);
+            burst.update_state_check(|spec| spec.references.clone_from(&reference_ids));
+            add_small_unit(small_units, burst, "")
+        });
+        control.update_state_check(|spec| {
+            spec.references.clone_from(&reference_ids);
+            spec.burst.clone_from(&burst_id);
+        });
     }
     *unit_id = add_small_unit(small_units, control, &format!("~{control_id}"));
 }

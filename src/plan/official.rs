@@ -9,11 +9,12 @@ use crate::names::{BrokerKind, Level};
 
 /// The set of each report revision, oldest first. Never edit a released set: saved reports
 /// depend on it.
-const SETS: [&str; 4] = [
+const SETS: [&str; 5] = [
     include_str!("official/revision-1.txt"),
     include_str!("official/revision-2.txt"),
     include_str!("official/revision-3.txt"),
     include_str!("official/revision-4.txt"),
+    include_str!("official/revision-5.txt"),
 ];
 /// Stands for every client library without `client_options` of its own.
 const ANY_LIBRARY: &str = "*";

@@ -1,5 +1,6 @@
-//! Plans the two fault-free reference units that the `state` check compares with. Cells with the
-//! same service and workload share them, and the control that withholds an event.
+//! Plans the fault-free units that the `state` check compares with: two serial runs, which get one
+//! event at a time, and a burst, which gets all at once. Cells with the same service and workload
+//! share them, and the control that withholds an event.
 
 use std::collections::BTreeMap;
 
@@ -12,17 +13,25 @@ use crate::checks::{CheckSpec, PinSubject};
 use crate::evidence::hashing::sha256_of;
 use crate::names::Role;
 use crate::suite::handler::EventSelector;
-use crate::suite::model::{Phase, PhaseEndCondition, ResourcePresence};
+use crate::suite::model::{Phase, PhaseEndCondition, ResourcePresence, WorkerSpec};
 
-const ID_PREFIX: &str = "fault-free-";
+const ID_PREFIX: &str = "reference-";
+/// Up to release 0.3.0, the reference was a pair of bursts.
+const PAIR_PREFIX: &str = "fault-free-";
 const SECOND_RUN_SUFFIX: &str = "+again";
+const BURST_SUFFIX: &str = "+burst";
 
 impl Cell {
     /// The ids of its fault-free units.
     pub(crate) fn baseline_ids(&self) -> impl Iterator<Item = String> + Clone + use<> {
-        let second =
-            self.baseline.starts_with(ID_PREFIX).then(|| self.baseline.clone() + SECOND_RUN_SUFFIX);
-        std::iter::once(self.baseline.clone()).chain(second)
+        let burst = self.burst_id();
+        let is_pair = burst.is_some() || self.baseline.starts_with(PAIR_PREFIX);
+        let second = is_pair.then(|| self.baseline.clone() + SECOND_RUN_SUFFIX);
+        std::iter::once(self.baseline.clone()).chain(second).chain(burst)
+    }
+
+    pub(crate) fn burst_id(&self) -> Option<String> {
+        self.baseline.starts_with(ID_PREFIX).then(|| self.baseline.clone() + BURST_SUFFIX)
     }
 }
 
@@ -40,9 +49,18 @@ impl Unit {
     }
 
     /// Whether this is a fault-free run that other units are compared with.
-    #[cfg(feature = "servers")]
     pub(crate) fn is_reference(&self) -> bool {
         self.kind == UnitKind::Baseline && self.state_check().is_some()
+    }
+
+    /// Whether this fault-free run gets one event at a time.
+    pub(crate) fn is_serial(&self) -> bool {
+        self.state_check().is_some_and(|spec| spec.is_serial)
+    }
+
+    /// Whether this fault-free run gets all events at once, and is compared with the serial runs.
+    pub(crate) fn is_burst(&self) -> bool {
+        self.is_reference() && self.state_check().is_some_and(|spec| spec.references.len() == 2)
     }
 
     pub(crate) fn update_state_check(&mut self, change: impl Fn(&mut StateSpec)) {
@@ -54,7 +72,7 @@ impl Unit {
     }
 }
 
-/// Replaces the baseline of each cell that has a `state` check with two reference units.
+/// Replaces the baseline of each cell that has a `state` check with its reference units.
 pub(super) fn add_reference_units(mut plan: Plan) -> Plan {
     if plan.units.iter().all(|unit| unit.state_check().is_none()) {
         return plan;
@@ -66,28 +84,51 @@ pub(super) fn add_reference_units(mut plan: Plan) -> Plan {
             continue;
         };
         cell.baseline.clone_from(&first.id);
-        let reference_ids: Vec<String> = cell.baseline_ids().collect();
-        let mut second = Unit { id: reference_ids[1].clone(), seed: 2, ..first.clone() };
+        let mut second =
+            Unit { id: first.id.clone() + SECOND_RUN_SUFFIX, seed: 2, ..first.clone() };
         second.update_state_check(|spec| spec.references = vec![first.id.clone()]);
+        let reference_ids = vec![first.id.clone(), second.id.clone()];
+        let burst = burst_unit(&first, &reference_ids);
         for unit in &mut plan.units {
             let is_subject = cell.subject_ids().any(|id| *id == unit.id);
             let control = cell.controls.iter_mut().find(|control| control.unit == unit.id);
             if !is_subject && control.is_none() {
                 continue;
             }
-            unit.update_state_check(|spec| spec.references.clone_from(&reference_ids));
+            unit.update_state_check(|spec| {
+                spec.references.clone_from(&reference_ids);
+                spec.burst = Some(burst.id.clone());
+            });
             if let Some(replacement) = withholding_control(unit, &first) {
                 let unit_id = control.map_or(&mut cell.subject, |control| &mut control.unit);
                 unit_id.clone_from(&replacement.id);
                 added.insert(replacement.id.clone(), replacement);
             }
         }
-        added.extend([first, second].map(|unit| (unit.id.clone(), unit)));
+        added.extend([first, second, burst].map(|unit| (unit.id.clone(), unit)));
     }
     plan.units.splice(..0, added.into_values());
     plan.units.iter_mut().filter(|unit| unit.state_check().is_some()).for_each(adapt_service_unit);
     plan.add_units_without_endangered_requests();
     plan.without_unused_units()
+}
+
+fn burst_unit(serial: &Unit, reference_ids: &[String]) -> Unit {
+    let mut unit = Unit { id: serial.id.clone() + BURST_SUFFIX, seed: 3, ..serial.clone() };
+    unit.update_state_check(|spec| {
+        spec.is_serial = false;
+        spec.references = reference_ids.to_vec();
+    });
+    // A quick consumer would otherwise still get the events one at a time.
+    if !unit.takes_requests() {
+        let reads_source =
+            |worker: &&mut WorkerSpec| worker.role == Role::Consumer && !worker.is_downstream();
+        let consumers = unit.workers.values_mut().filter(reads_source);
+        for program in consumers.filter_map(|consumer| consumer.program.as_mut()) {
+            program.backlog = true;
+        }
+    }
+    unit
 }
 
 /// For a control that withholds an event, a copy of the reference unit that withholds it.
@@ -111,11 +152,13 @@ fn adapt_service_unit(unit: &mut Unit) {
     }
 }
 
-/// The subject without faults: one instance of each consumer and relay receives every event once.
-/// Returns `None` if the subject has no `state` check.
+/// The first serial run of a subject: one instance of each consumer and relay receives every event
+/// once. Returns `None` if the subject has no `state` check.
 fn reference_unit(subject: &Unit, baseline_id: &str) -> Option<Unit> {
     let state = StateSpec {
         references: Vec::new(),
+        is_serial: true,
+        burst: None,
         withheld: None,
         bad_message_before: None,
         ..subject.state_check()?.clone()

@@ -40,7 +40,7 @@ impl Unit {
         let Some(spec) = self.state_check() else { return Vec::new() };
         let endangered = self.endangered_requests().into_iter();
         let pairs = endangered.filter_map(|event| spec.references_without(&[event].into()));
-        spec.references.iter().cloned().chain(pairs.flatten()).collect()
+        spec.fault_free_ids().cloned().chain(pairs.flatten()).collect()
     }
 }
 

@@ -8,9 +8,8 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use super::container::processes::{folder_of, id_beside};
+use crate::completion::limits::COMPUTING_PERCENT;
 
-/// A tree that wants more than this percentage of a CPU does more than poll.
-pub(crate) const COMPUTING_PERCENT: u32 = 25;
 /// The kernel counts a wait only when it ends, so the demand is averaged over several samples.
 const WINDOW_SAMPLES: usize = 3;
 /// Few programs fork from a secondary thread, so those children are listed only this often.

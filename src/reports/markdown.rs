@@ -61,19 +61,23 @@ fn header(report: &RunReport, diagnostics: &Diagnostics) -> String {
         Some(_) => ("scenario", String::new()),
         None => ("cell", control_kinds::breakdown(report)),
     };
+    let (headline, not_run) = match diagnostics.service {
+        Some(_) => (wording::service_headline(report), wording::count_not_run(report)),
+        None => (wording::headline(report), 0),
+    };
+    let not_run_part = if not_run > 0 { format!(", {not_run} not run") } else { String::new() };
     let early_end = wording::early_end_reason(report);
     let early_end = early_end.map(|reason| format!(" Ended early: {}.", escape(&reason)));
     let partial = wording::skipped_cells(report).map(|skipped| {
         format!(" The profile {} is partial: {}.", code_span(&report.run.profile), escape(&skipped))
     });
     format!(
-        "# ackproof: {}\n\n{}: {} pass, {} fail, {} inconclusive, {} known, {} \
-         unsupported. Negative controls caught: **{}**{}.{}{}",
-        wording::headline(report),
+        "# ackproof: {headline}\n\n{}: {} pass, {} fail, {} inconclusive, {} known, {} \
+         unsupported{not_run_part}. Negative controls caught: **{}**{}.{}{}",
         format_count(summary.cells, noun),
         summary.pass,
         summary.fail,
-        summary.inconclusive,
+        summary.inconclusive.saturating_sub(not_run),
         summary.known,
         summary.unsupported,
         wording::controls_caught_in_run(report),

@@ -56,6 +56,27 @@ pub fn was_interrupted(cell: &CellReport) -> bool {
     cell.cause == Some(Cause::Cancelled)
 }
 
+/// Whether `--fail-fast` or a signal ended the run before this scenario of a service had a result.
+pub(super) fn was_not_run(report: &RunReport, cell: &CellReport) -> bool {
+    was_interrupted(cell) && (report.run.cancelled || report.run.stopped_after.is_some())
+}
+
+/// The report's summary has these among its inconclusive cells.
+pub(super) fn count_not_run(report: &RunReport) -> u64 {
+    report.cells.iter().filter(|cell| was_not_run(report, cell)).count() as u64
+}
+
+/// Like [`headline`], but a scenario that was not run is not called inconclusive.
+pub(super) fn service_headline(report: &RunReport) -> &'static str {
+    let summary = &report.summary;
+    let has_only_passes = summary.pass > 0 && summary.fail + summary.known == 0;
+    let not_run = count_not_run(report);
+    if has_only_passes && not_run > 0 && not_run == summary.inconclusive {
+        return "no failures, but the run ended early";
+    }
+    headline(report)
+}
+
 /// The worst result of the run, in a few words.
 pub fn headline(report: &RunReport) -> &'static str {
     let summary = &report.summary;

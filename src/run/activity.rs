@@ -9,10 +9,14 @@ use tokio::sync::{Semaphore, SemaphorePermit};
 
 use super::context::UnitContext;
 use super::subjects::service::compose::stores;
+use super::supervisor_state;
+use crate::completion::clock::{Span, Time};
+use crate::completion::limits::COMPUTING_PERCENT;
+use crate::completion::observation::{Load, Observation};
 use crate::env::health::cpu_count;
 use crate::evidence::History;
 use crate::evidence::event::{Event, Process};
-use crate::process::cpu::{COMPUTING_PERCENT, CpuSample, TreeSampler};
+use crate::process::cpu::{CpuSample, TreeSampler};
 use crate::wait;
 
 const MIN_INTERVAL: Duration = Duration::from_millis(250);
@@ -29,85 +33,54 @@ const MAX_START_SLOT_TIME: Duration = Duration::from_secs(20);
 static START_SLOTS: LazyLock<Semaphore> =
     LazyLock::new(|| Semaphore::new((cpu_count() * 3).div_ceil(2)));
 
-/// The latest samples of a unit.
+/// The start slot of a unit, while it holds one.
 #[derive(Debug, Default)]
-pub(super) struct UnitActivity(Mutex<State>);
+pub(super) struct UnitActivity(Mutex<Option<SemaphorePermit<'static>>>);
 
-#[derive(Debug, Default)]
-struct State {
-    starved: Duration,
-    rested: Duration,
-    /// By service, the CPU demand of its busiest instance.
-    cpu_percent: BTreeMap<String, u32>,
-    idle_cpu_percent: BTreeMap<String, u32>,
-    transactions: u64,
-    idle_transactions: u64,
-    start_slot: Option<SemaphorePermit<'static>>,
-}
-
-impl State {
-    fn is_computing(&self) -> bool {
-        self.cpu_percent.iter().any(|(service, percent)| {
-            let idle_percent = self.idle_cpu_percent.get(service).copied().unwrap_or(0);
-            percent.saturating_sub(idle_percent) > COMPUTING_PERCENT + idle_percent / 2
-        })
-    }
-}
-
-fn state_of(context: &UnitContext) -> MutexGuard<'_, State> {
+fn start_slot_of(context: &UnitContext) -> MutexGuard<'_, Option<SemaphorePermit<'static>>> {
     context.progress().activity.0.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+fn now(context: &UnitContext) -> Time {
+    context.progress().supervisor.status().time
 }
 
 /// The total time in which some process of the unit had work, and waited for a CPU.
 pub(in crate::run) fn starved_for(context: &UnitContext) -> Duration {
-    state_of(context).starved
-}
-
-/// The total time in which no service computed and no process starved.
-pub(in crate::run) fn rested_for(context: &UnitContext) -> Duration {
-    state_of(context).rested
+    now(context).starved
 }
 
 /// Whether a service wants clearly more CPU time than when it idles.
 pub(in crate::run) fn is_computing(context: &UnitContext) -> bool {
-    state_of(context).is_computing()
-}
-
-/// Whether more transactions had work at the latest sample than when the services idle.
-pub(in crate::run) fn has_open_transaction(context: &UnitContext) -> bool {
-    let state = state_of(context);
-    state.transactions > state.idle_transactions
+    context.progress().supervisor.status().is_computing
 }
 
 pub(in crate::run) async fn sample_transactions(context: &UnitContext) {
     if let Ok(count) = context.postgres().count_working_transactions().await {
         let in_stores = stores::count_open_work(context);
-        state_of(context).transactions = count + in_stores;
+        context.progress().supervisor.observe(Observation::Transactions(count + in_stores));
     }
 }
 
 /// Takes the latest sample as the way in which the services idle.
 pub(in crate::run) fn accept_as_idle(context: &UnitContext) {
-    let mut state = state_of(context);
-    let cpu_percent = state.cpu_percent.clone();
-    let transactions = state.transactions;
-    state.idle_cpu_percent.clone_from(&cpu_percent);
-    state.idle_transactions = transactions;
+    let supervisor = &context.progress().supervisor;
+    let load = supervisor.load();
+    supervisor.observe(Observation::IdleLoad(load.clone()));
+    let Load { cpu_percent, transactions } = load;
     context.recorder.record(Event::BusyWhenIdle { cpu_percent, transactions });
 }
 
 pub(in crate::run) fn is_busy_when_idle(context: &UnitContext) -> bool {
-    let state = state_of(context);
-    !state.idle_cpu_percent.is_empty() || state.idle_transactions > 0
+    context.progress().supervisor.is_busy_when_idle()
 }
 
 /// Uses the result of the fault-free runs, because after a fault any activity may be recovery.
 pub(in crate::run) fn inherit_idle_level(context: &UnitContext, references: &[History]) {
     for event in references.iter().flat_map(History::events) {
         if let Event::BusyWhenIdle { cpu_percent, transactions } = event {
-            let mut state = state_of(context);
-            state.idle_cpu_percent.clone_from(cpu_percent);
-            state.idle_transactions = *transactions;
+            let load = Load { cpu_percent: cpu_percent.clone(), transactions: *transactions };
+            context.progress().supervisor.observe(Observation::IdleLoad(load));
         }
     }
 }
@@ -118,34 +91,33 @@ pub(in crate::run) async fn wait_for_start_slot(context: &UnitContext) {
     // The deadline can be postponed only so far, so the unit then starts without a slot.
     let limit = context.deadline.at().saturating_duration_since(queued);
     let slot = tokio::time::timeout(limit, START_SLOTS.acquire()).await;
-    state_of(context).start_slot = slot.ok().and_then(Result::ok);
+    *start_slot_of(context) = slot.ok().and_then(Result::ok);
     context.deadline.postpone(queued.elapsed());
 }
 
 /// Measures the time that a unit's processes could use.
 #[derive(Debug, Clone, Copy)]
-pub(in crate::run) struct Stopwatch {
-    started: Instant,
-    starved_before: Duration,
-    rested_before: Duration,
-}
+pub(in crate::run) struct Stopwatch(Time);
 
 impl Stopwatch {
     pub(in crate::run) fn start(context: &UnitContext) -> Self {
-        let state = state_of(context);
-        Self { started: Instant::now(), starved_before: state.starved, rested_before: state.rested }
+        Self(now(context))
+    }
+
+    pub(in crate::run) fn span(&self, context: &UnitContext) -> Span {
+        now(context).since(self.0)
     }
 
     pub(in crate::run) fn elapsed(&self) -> Duration {
-        self.started.elapsed()
+        supervisor_state::elapsed().saturating_sub(self.0.elapsed)
     }
 
     pub(in crate::run) fn unstarved(&self, context: &UnitContext) -> Duration {
-        self.started.elapsed().saturating_sub(starved_for(context) - self.starved_before)
+        self.span(context).unstarved
     }
 
     pub(in crate::run) fn rested(&self, context: &UnitContext) -> Duration {
-        self.started.elapsed().min(rested_for(context) - self.rested_before)
+        self.span(context).rested
     }
 }
 
@@ -176,7 +148,7 @@ pub(super) async fn watch(context: &UnitContext) {
         let is_starting = context.started_processes().is_empty()
             || samples.values().any(|sample| sample.demand_percent > COMPUTING_PERCENT);
         if !is_starting || started.elapsed() > MAX_START_SLOT_TIME {
-            drop(state_of(context).start_slot.take());
+            drop(start_slot_of(context).take());
         }
     }
 }
@@ -194,13 +166,9 @@ fn publish(context: &UnitContext, samples: &Samples, period: &StarvedPeriod) {
         let highest = cpu_percent.entry(context.worker_name(process).to_owned()).or_default();
         *highest = sample.demand_percent.max(*highest);
     }
-    let mut state = state_of(context);
-    state.cpu_percent = cpu_percent;
-    let rested = if state.is_computing() { Duration::ZERO } else { period.length - period.starved };
-    state.starved += period.starved;
-    state.rested += rested;
-    drop(state);
-    context.progress().supervisor.note_sample(period.starved, rested);
+    let observation =
+        Observation::Cpu { percent: cpu_percent, length: period.length, starved: period.starved };
+    context.progress().supervisor.observe(observation);
     context.deadline.postpone(period.starved);
 }
 
@@ -275,23 +243,5 @@ impl StarvedPeriod {
             starved_us: wait::micros(starved),
             while_ready_us: wait::micros(while_ready),
         });
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn computes(percent: u32, idle_percent: u32) -> bool {
-        let of_consumer = |percent: u32| BTreeMap::from([(String::from("consumer"), percent)]);
-        let cpu_percent = of_consumer(percent);
-        let idle_cpu_percent = of_consumer(idle_percent);
-        State { cpu_percent, idle_cpu_percent, ..State::default() }.is_computing()
-    }
-
-    #[test]
-    fn a_service_computes_only_if_it_is_clearly_busier_than_when_it_idles() {
-        assert!(computes(100, 0) && computes(200, 100));
-        assert!(!computes(10, 0) && !computes(120, 100));
     }
 }

@@ -4,6 +4,7 @@
 pub(crate) mod checkpoint;
 mod cohorts;
 mod head_start;
+mod parking;
 mod planned_unit;
 pub(crate) mod session;
 mod unit_task;
@@ -16,7 +17,7 @@ use std::time::Instant;
 
 use futures_util::FutureExt as _;
 use futures_util::future::{join, join_all};
-use tokio::sync::{Semaphore, oneshot, watch};
+use tokio::sync::{Notify, Semaphore, oneshot, watch};
 use tokio::task::JoinSet;
 
 use self::checkpoint::{Checkpoint, server_run};
@@ -132,6 +133,9 @@ struct SharedState {
     call_workers: WorkerPool,
     health: HealthMonitor,
     job_slots: Semaphore,
+    /// For the units that have given up their job slots during a long wait.
+    parking_slots: Semaphore,
+    unit_parked: Notify,
     /// If set, scripts with a cluster or server-wide steps take these instead, and delay no others.
     costly_slots: Option<Semaphore>,
     setup: RunSetup,
@@ -166,6 +170,10 @@ impl SharedState {
             spawner,
             health: HealthMonitor::start(),
             job_slots: Semaphore::new(setup.jobs.max(1)),
+            unit_parked: Notify::new(),
+            parking_slots: Semaphore::new(
+                setup.jobs.max(1).saturating_mul(parking::PARKED_UNITS_PER_JOB),
+            ),
             costly_slots: None,
             setup,
             progress,

@@ -46,6 +46,8 @@ struct State {
     planned_up_to: u32,
     /// The last ordinal that may be sent for now. `None` means no limit.
     allowed_up_to: Option<u32>,
+    /// While a serial run publishes one event at a time, the ordinals that it has released.
+    released: Option<Vec<u32>>,
     /// Whether [`record_encoded_workload`] has run.
     has_recorded_encoded: bool,
     ended_early: bool,
@@ -66,6 +68,23 @@ impl WorkloadFeed {
     /// Holds back the events after this ordinal.
     pub(super) fn allow_up_to(&self, ordinal: u32) {
         self.lock().allowed_up_to = Some(ordinal);
+    }
+
+    /// Holds back each event until it is released.
+    pub(super) fn publish_singly(&self) {
+        self.lock().released = Some(Vec::new());
+    }
+
+    pub(super) fn is_publishing_singly(&self) -> bool {
+        self.lock().released.is_some()
+    }
+
+    pub(super) fn release(&self, ordinal: u32) {
+        self.lock().released.get_or_insert_default().push(ordinal);
+    }
+
+    pub(super) fn release_all(&self) {
+        self.lock().released = None;
     }
 
     /// The last event that may be published, if later ones are held back.
@@ -126,7 +145,9 @@ impl WorkloadFeed {
 
     pub(super) fn holds_back(&self, ordinal: u32) -> bool {
         let state = self.lock();
-        !state.ended_early && state.allowed_up_to.is_some_and(|allowed| ordinal > allowed)
+        let is_late = state.allowed_up_to.is_some_and(|allowed| ordinal > allowed);
+        let is_unreleased = state.released.as_ref().is_some_and(|list| !list.contains(&ordinal));
+        !state.ended_early && (is_late || is_unreleased)
     }
 
     /// Calls `record` for each ordinal up to this one that is not planned yet. Returns whether the
@@ -149,7 +170,7 @@ pub(super) fn is_streamed(unit: &Unit) -> bool {
 fn is_sent_in_parts(unit: &Unit) -> bool {
     let mut later_events =
         unit.faults.iter().filter_map(|fault| fault.as_interaction()?.later_events);
-    is_streamed(unit) || workload::goes_topic_by_topic(unit) || later_events.next().is_some()
+    is_streamed(unit) || unit.is_serial() || later_events.next().is_some()
 }
 
 pub(super) fn streams_to(context: &UnitContext, spec: &WorkerSpec) -> bool {
@@ -266,6 +287,8 @@ async fn send_chunks(context: Arc<UnitContext>, producer: Arc<LiveWorker>) {
             next = publishes.next();
         }
         is_last = next.as_ref().is_none_or(|next| next.ordinal > progress.feed.last_ordinal(unit));
+        // The scenario must not end before the last footprint of a serial run is recorded.
+        is_last &= !progress.feed.is_publishing_singly();
         if items.is_empty() && !is_last {
             wait::sleep_until(Instant::now() + POLL_INTERVAL).await;
             continue;

@@ -21,6 +21,7 @@ pub mod node;
 mod outbox;
 pub mod progress;
 pub mod proxies;
+mod queries;
 pub mod reads;
 mod references;
 mod request_log;

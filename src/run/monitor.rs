@@ -8,7 +8,6 @@ use std::time::{Duration, Instant};
 use super::context::UnitContext;
 use super::subjects::service;
 use super::subjects::service::pipeline::subscriptions;
-use super::subjects::service::quiescence::PAUSE_MAX;
 use super::triggers::interaction;
 use super::{activity, feed};
 use crate::checks::ExtraEvidence;
@@ -31,7 +30,8 @@ pub(super) async fn watch(context: Arc<UnitContext>) {
         report_status(&context),
         watch_offsets(&context),
         watch_progress(&context),
-        activity::watch(&context)
+        activity::watch(&context),
+        service::stall::watch(&context)
     );
 }
 
@@ -159,7 +159,9 @@ async fn watch_progress(context: &UnitContext) {
         let destinations = context.names.destinations.len() as u64;
         if current_acks >= u64::from(progress.events_received()) * destinations {
             stalled_since = Instant::now();
-        } else if has_services && context.deadline.at() < stalled_since + PAUSE_MAX {
+        } else if has_services
+            && context.deadline.at() < stalled_since + service::stall::longest_wait(context)
+        {
             context.deadline.note_progress();
         }
         drop(supervised);

@@ -40,6 +40,7 @@ pub struct UnitProgress {
     pub(super) supervisor: super::supervisor_state::SupervisorState,
     pub(super) activity: super::activity::UnitActivity,
     pub(super) reference_link: super::references::ReferenceLink,
+    pub(super) serial_rows: super::subjects::service::serial::SerialRows,
     pub(super) chaos: super::triggers::chaos::ChaosState,
     pub(super) api: super::subjects::service::api::ApiState,
     pub(super) http: super::triggers::http::HttpState,

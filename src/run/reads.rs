@@ -4,7 +4,7 @@ use super::context::{UnitContext, abort_with};
 use super::node::Node;
 use super::servers::ClassifiedError;
 use super::subjects::service::pipeline::subscriptions;
-use super::workload;
+use super::{queries, workload};
 use crate::brokers::{Broker, BrokerError, UnitNames};
 use crate::checks::ExtraEvidence;
 use crate::effects::postgres::handler_tables::InboxFilter;
@@ -89,6 +89,7 @@ pub(super) async fn record_final_state(
 ) -> Result<String, EnvError> {
     *audited = read_audit(context, ReadKind::Final).await?;
     record_committed_writes(context).await;
+    queries::record(context).await?;
     subscriptions::record(context).await?;
     for topic in context.topics() {
         read_topic(context, topic, ReadKind::Final).await?;

@@ -11,6 +11,7 @@ use std::time::Instant;
 use tokio::sync::watch;
 
 use super::context::UnitContext;
+use crate::checks::state::StateSpec;
 use crate::plan::Unit;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -36,6 +37,7 @@ pub(super) struct ReferenceLink {
     has_settled_plainly: AtomicBool,
 }
 
+/// The serial runs that a unit is compared with.
 pub(super) fn ids_of(unit: &Unit) -> &[String] {
     unit.state_check().map(|check| check.references.as_slice()).unwrap_or_default()
 }
@@ -78,7 +80,8 @@ impl References {
     fn statuses_for(&self, unit: &Unit) -> Vec<Status> {
         let statuses = self.0.borrow();
         let unplanned = Status::Ended { is_plain: false };
-        ids_of(unit).iter().map(|id| statuses.get(id).copied().unwrap_or(unplanned)).collect()
+        let ids = unit.state_check().into_iter().flat_map(StateSpec::fault_free_ids);
+        ids.map(|id| statuses.get(id).copied().unwrap_or(unplanned)).collect()
     }
 }
 
@@ -101,6 +104,9 @@ fn allows_head_start(statuses: &[Status]) -> Option<bool> {
 /// Returns at once, unless the unit has a head start.
 pub(super) async fn wait_for_end(context: &UnitContext) {
     if let Some(references) = context.progress().reference_link.references.get() {
+        if references.are_undecided(&context.unit) {
+            context.progress().supervisor.note_long_wait();
+        }
         let began = Instant::now();
         references.wait_for_confirmation(&context.unit).await;
         context.deadline.postpone(began.elapsed());

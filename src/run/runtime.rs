@@ -7,8 +7,8 @@ use tokio::sync::MutexGuard;
 
 use super::context::{UnitContext, abort};
 use super::lifecycle::{LifeCycle, Runtime};
-use super::subjects::service::api;
 use super::subjects::service::provision::is_new_group;
+use super::subjects::service::{api, serial};
 use super::triggers::interaction::later_events;
 use super::triggers::{chaos, http};
 use super::{
@@ -32,6 +32,7 @@ pub async fn run_unit(context: &Arc<UnitContext>, progress: &ProgressSender) {
     }
     http::prepare(context);
     later_events::prepare(context);
+    serial::prepare(context);
     feed::start(context);
     api::start(context);
     LiveRuntime::new(context, progress).life_cycle().run().await;
@@ -75,6 +76,7 @@ impl Runtime for LiveRuntime<'_> {
     }
 
     fn record_tables(&self, mut tables: Vec<Table>) {
+        serial::add_owners(self.context, &mut tables);
         api::attribution::add_to_rows(self.context, &mut tables);
         user_data::record_tables(self.context, tables, self.start_ms);
     }

@@ -6,6 +6,8 @@ use std::time::{Duration, Instant};
 
 use super::context::{UnitContext, abort};
 use super::subjects;
+use crate::completion::decision::Decision;
+use crate::completion::rules::start_up;
 use crate::evidence::event::{Event, Exit, Process};
 use crate::names::{Cause, Role};
 use crate::spec::FaultSpec;
@@ -13,10 +15,6 @@ use crate::suite::model::PhaseEndCondition;
 use crate::wait;
 use crate::workers::live::LiveWorker;
 
-/// Exits in a row without progress after which a program is not restarted.
-const EXITS_MAX: u32 = 10;
-/// The same for a program that exits before it has subscribed.
-const FAILED_STARTS_MAX: u32 = 5;
 /// The delay before a restart grows by this much with each exit.
 const BACKOFF: Duration = Duration::from_millis(300);
 /// How much of the stderr of a process an error shows.
@@ -49,18 +47,21 @@ pub(super) fn on_exit(context: &Arc<UnitContext>, process: Process, exit: Exit) 
         progress.supervisor.reset_exit_counts();
     }
     let exits = progress.supervisor.note_exit(&process);
-    if !has_subscribed && exits >= FAILED_STARTS_MAX {
-        let detail = format!(
-            "`{name}` exited {exits} times in a row, last with {exit} before it had subscribed; \
-             its output ends with: {output}"
-        );
-        return abort(context, Cause::NothingExamined, "program", detail);
-    }
-    if exits >= EXITS_MAX {
-        return progress.halt(format!("`{name}` exited {exits} times without progress"));
+    let decision = start_up::after_exit(exits, has_subscribed);
+    note_decision(context, &decision);
+    match decision {
+        Decision::GiveUp(reason) => {
+            let detail = format!(
+                "`{name}` {reason}, last with {exit} before it had subscribed; its output ends \
+                 with: {output}"
+            );
+            return abort(context, Cause::NothingExamined, "program", detail);
+        }
+        Decision::Stalled(reason) => return progress.halt(format!("`{name}` {reason}")),
+        _ => {}
     }
     context.spawn(|context| async move {
-        wait::sleep_until(Instant::now() + BACKOFF * exits).await;
+        wait::sleep_until(Instant::now() + BACKOFF * exits as u32).await;
         let supervised = context.progress().supervisor.supervised.lock().await;
         let next = Process { incarnation: process.incarnation + 1, ..process.clone() };
         if supervised.contains(&name) && context.started_process(&next).is_none() {
@@ -71,6 +72,16 @@ pub(super) fn on_exit(context: &Arc<UnitContext>, process: Process, exit: Exit) 
         }
         context.progress().supervisor.note_restarted(&process);
     });
+}
+
+/// Records a decision that ends a wait. During a long wait, the unit gives up its job slot.
+pub(super) fn note_decision(context: &UnitContext, decision: &Decision) {
+    if let Some(record) = decision.to_record() {
+        context.recorder.record(Event::Decided(record));
+    }
+    if decision.is_long_wait() {
+        context.progress().supervisor.note_long_wait();
+    }
 }
 
 /// The last lines of a process's stderr, without the indented lines of a stack trace.

@@ -2,23 +2,31 @@
 //! and what the runner has observed of unmodified services, which report nothing themselves.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, LazyLock, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 
-use tokio::sync::Mutex as AsyncMutex;
+use tokio::sync::{Mutex as AsyncMutex, Notify};
 
 use super::subjects::service::consumption::Consumption;
 use super::subjects::service::pipeline::copies::Copies;
 use super::subjects::service::pipeline::subscriptions::Subscriptions;
+use super::subjects::service::quiescence::Completeness;
 use super::subjects::service::rejection::RejectionWatch;
-use super::subjects::service::requests::Requests;
-use super::subjects::service::stall::StallWatch;
+use super::subjects::service::stall::BacklogWatch;
 use super::subjects::service::topics::TopicUse;
+use crate::completion::observation::{Load, Observation};
+use crate::completion::tracker::{Status, Tracker};
 use crate::evidence::event::Process;
 use crate::wire::Resource;
 
 /// The number of topics and groups that are remembered for one service.
 const MAX_RESOURCES: usize = 1 << 10;
+
+/// The time on the clock of every tracker.
+pub(super) fn elapsed() -> Duration {
+    static ORIGIN: LazyLock<Instant> = LazyLock::new(Instant::now);
+    ORIGIN.elapsed()
+}
 
 #[derive(Debug, Default)]
 pub(super) struct SupervisorState {
@@ -27,25 +35,23 @@ pub(super) struct SupervisorState {
     /// Held while a fault of the current phase is active.
     pub outage: AsyncMutex<()>,
     pub consumption: Consumption,
-    pub requests: Requests,
-    pub stall: StallWatch,
+    pub backlog: BacklogWatch,
+    pub completeness: Completeness,
     pub rejection: RejectionWatch,
     pub topics: TopicUse,
     pub subscriptions: Subscriptions,
     pub copies: Copies,
+    /// Tells the unit's task that it may give up its job slot.
+    pub long_wait: OnceLock<Arc<Notify>>,
+    tracker: Mutex<Tracker>,
     state: Mutex<State>,
 }
 
 #[derive(Debug, Default)]
 struct State {
-    /// Exits of each instance since the last progress.
-    exit_counts: BTreeMap<String, u32>,
     restarting: BTreeSet<Process>,
     /// Instances that another one has replaced.
     retired: BTreeSet<Process>,
-    last_progress: Option<Instant>,
-    starved_since_progress: Duration,
-    rested_since_progress: Duration,
     has_audit_begun: bool,
     /// The topics and groups in each worker's requests, and when the last new one appeared.
     requested: BTreeMap<String, (BTreeSet<Resource>, Instant)>,
@@ -56,17 +62,46 @@ impl SupervisorState {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    fn tracker(&self) -> MutexGuard<'_, Tracker> {
+        self.tracker.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn observe(&self, observation: Observation<'_>) {
+        self.tracker().observe(elapsed(), observation);
+    }
+
+    /// Lets the next unit have this one's job slot.
+    pub(super) fn note_long_wait(&self) {
+        if let Some(long_wait) = self.long_wait.get() {
+            long_wait.notify_one();
+        }
+    }
+
+    pub(super) fn status(&self) -> Status {
+        self.tracker().status(elapsed())
+    }
+
+    pub(super) fn has_reached(&self, process: &Process, event: &str) -> bool {
+        self.tracker().has_reached(process, event)
+    }
+
+    pub(super) fn load(&self) -> Load {
+        self.tracker().load()
+    }
+
+    pub(super) fn is_busy_when_idle(&self) -> bool {
+        self.tracker().is_busy_when_idle()
+    }
+
     /// Returns how often this instance has exited since the last progress.
-    pub(super) fn note_exit(&self, process: &Process) -> u32 {
-        let mut state = self.lock();
-        state.restarting.insert(process.clone());
-        let count = state.exit_counts.entry(process.worker.clone()).or_default();
-        *count += 1;
-        *count
+    pub(super) fn note_exit(&self, process: &Process) -> usize {
+        self.lock().restarting.insert(process.clone());
+        self.observe(Observation::Exit(process));
+        self.tracker().exits_of(process)
     }
 
     pub(super) fn reset_exit_counts(&self) {
-        self.lock().exit_counts.clear();
+        self.observe(Observation::ExitsExcused);
     }
 
     pub(super) fn note_restarted(&self, process: &Process) {
@@ -90,34 +125,17 @@ impl SupervisorState {
     }
 
     pub(super) fn note_progress(&self) {
-        let mut state = self.lock();
-        state.last_progress = Some(Instant::now());
-        state.starved_since_progress = Duration::ZERO;
-        state.rested_since_progress = Duration::ZERO;
-    }
-
-    pub(super) fn note_sample(&self, starved: Duration, rested: Duration) {
-        let mut state = self.lock();
-        state.starved_since_progress += starved;
-        state.rested_since_progress += rested;
+        self.observe(Observation::Progress);
     }
 
     /// The time since the last start, subscription, first delivery, write or ACK, less starvation.
     pub(super) fn idle_for(&self) -> Duration {
-        let state = self.lock();
-        let elapsed = state.last_progress.map(|time| time.elapsed()).unwrap_or_default();
-        elapsed.saturating_sub(state.starved_since_progress)
+        self.status().idle.unstarved
     }
 
     /// The part of `idle_for` in which no service computed.
     pub(super) fn rested_for(&self) -> Duration {
-        let rested = self.lock().rested_since_progress;
-        rested.min(self.idle_for())
-    }
-
-    /// Whether the services have rested for this long, or have spun for twice as long.
-    pub(super) fn has_paused_for(&self, time: Duration) -> bool {
-        self.rested_for() > time || self.idle_for() > time * 2
+        self.status().idle.rested
     }
 
     /// Returns true only the first time.

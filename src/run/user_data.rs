@@ -7,11 +7,17 @@ use serde_json::Value;
 
 use super::context::UnitContext;
 use super::subjects::service::api::attribution::likely_references;
+use super::workload;
+use crate::checks::state::batching::Burst;
 use crate::checks::state::disclosure::{self, Disclosure, Originals};
+use crate::checks::state::{StateSpec, footprints, recorded_tables, totals};
+use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::evidence::event::table::Table;
 use crate::evidence::secrets::RecordFilter;
+use crate::names::event_id::ordinal_of;
 use crate::plan::{Unit, UnitKind};
+use crate::verdict::state::keeps_key_order;
 
 /// The message properties that the runner and its producers set.
 const GENERATED_PROPERTIES: [&str; 5] =
@@ -54,31 +60,69 @@ fn add_checked_properties(checks: &Value, names: &mut BTreeSet<String>) {
 pub(super) fn conceal_tables(unit: &Unit, tables: &mut [Table]) -> Originals {
     static FIRST_USE_MS: LazyLock<i64> = LazyLock::new(now_ms);
     let ignore = unit.state_check().map(|spec| spec.ignore.as_slice()).unwrap_or_default();
+    totals::add_totals(tables);
     disclosure::conceal(tables, ignore, *FIRST_USE_MS)
+}
+
+/// The unit's `state` check, with what its burst has shown about batching, if that has ended.
+pub(super) fn learned_spec(context: &UnitContext) -> Option<StateSpec> {
+    let spec = context.unit.state_check()?;
+    let bursts = context.finished_runs(spec.burst.as_slice());
+    let Some(burst) = bursts.first() else { return Some(spec.clone()) };
+    let references = context.fault_free_runs();
+    let [first, second] = references.as_slice() else { return Some(spec.clone()) };
+    Some(spec.learn_from(&to_burst(
+        &context.unit,
+        recorded_tables(burst).collect(),
+        [first, second],
+    )))
+}
+
+/// The runner reads only the global records of a history, so it generates the events again.
+fn to_burst<'a>(unit: &Unit, tables: Vec<&'a Table>, references: [&'a History; 2]) -> Burst<'a> {
+    let alone = footprints::of(references[0]).filter_map(|footprint| ordinal_of(&footprint.event));
+    Burst {
+        tables,
+        references,
+        event_count: unit.workload.events as usize - usize::from(unit.has_bad_message()),
+        owners: alone.map(|ordinal| workload::generate(unit, ordinal).0).collect(),
+        keeps_key_order: keeps_key_order(unit, references[0]),
+    }
 }
 
 /// Records the final tables of a unit that started at `start_ms`.
 pub(super) fn record_tables(context: &UnitContext, mut tables: Vec<Table>, start_ms: i64) {
     let originals = conceal_tables(&context.unit, &mut tables);
-    if context.unit.is_reference() {
+    if context.unit.is_serial() {
         FAULT_FREE_ORIGINALS.write().unwrap_or_else(PoisonError::into_inner).extend(originals);
-    } else if let Some(spec) = context.unit.state_check()
+    } else if let Some(spec) = learned_spec(context)
         && let [first, second] = likely_references(context, &tables).as_slice()
     {
         let fault_free = FAULT_FREE_ORIGINALS.read().unwrap_or_else(PoisonError::into_inner);
         let disclosure = Disclosure {
-            spec,
+            spec: &spec,
             references: [first, second],
             originals: [&originals, &*fault_free],
             start_ms,
             end_ms: now_ms(),
             is_control: matches!(context.unit.kind, UnitKind::Control(_)),
         };
-        for table in &mut tables {
-            table.disclosed = disclosure.needed_values(table);
+        disclose(&disclosure, &mut tables);
+        // Those values show what depends on batching, and the rest is then compared once more.
+        if context.unit.is_burst() {
+            let burst = to_burst(&context.unit, tables.iter().collect(), [first, second]);
+            let learned = spec.learn_from(&burst);
+            disclose(&Disclosure { spec: &learned, ..disclosure }, &mut tables);
         }
     }
     for table in tables {
         context.recorder.record(Event::Table(table));
+    }
+}
+
+fn disclose(disclosure: &Disclosure<'_>, tables: &mut [Table]) {
+    for table in tables {
+        let needed = disclosure.needed_values(table);
+        table.disclosed.extend(needed);
     }
 }

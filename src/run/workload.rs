@@ -114,10 +114,10 @@ pub(super) fn publishes<'a>(
     Box::new(messages.map(|(ordinal, (planned, item))| Publish { ordinal, planned, item }))
 }
 
-/// A broker keeps no order across topics. The two fault-free runs therefore handle one topic after
+/// A broker keeps no order across topics. The two serial runs therefore handle one topic after
 /// another, in opposite orders, which shows the state that depends on that order.
 pub(super) fn goes_topic_by_topic(unit: &Unit) -> bool {
-    unit.is_reference() && event_topics(unit).len() > 1
+    unit.is_serial() && event_topics(unit).len() > 1
 }
 
 fn is_second_reference(unit: &Unit) -> bool {

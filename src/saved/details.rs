@@ -10,7 +10,7 @@ use crate::evidence::source::HistorySource;
 use crate::evidence::store::is_compressed;
 use crate::reports::RunDetails;
 use crate::reports::service::ServiceRun;
-use crate::reports::service::evidence::{ScenarioEvidence, tests_only_services};
+use crate::reports::service::evidence::{ScenarioEvidence, read_footprint, tests_only_services};
 use crate::reports::service::facts::ServiceFacts;
 use crate::reports::service::result::ServiceResult;
 use crate::verdict::CellReport;
@@ -40,6 +40,10 @@ impl SavedRun {
                     self.parts.iter().filter_map(|part| part.facts.as_ref()),
                 ),
                 scenarios: &self.read_scenarios(dir, &cells),
+                footprint: cells.first().and_then(|(cell, part)| {
+                    let source = HistorySource::Disk(&part.evidence.files);
+                    read_footprint(&part.evidence.plan, cell, source)
+                }),
             })
         });
         RunDetails { notes, service }

@@ -11,7 +11,7 @@ use super::unit::{JudgedUnit, JudgedUnits, UnitStatus};
 use super::validity::EvidenceProblem;
 use super::{
     CellReport, ControlReport, EventAnomalies, ExpectationReport, HistoryRef, RateReport,
-    RunRecord, chaos, state, sweep_coverage,
+    RunRecord, chaos, fault_free, state, sweep_coverage,
 };
 use crate::checks::{Finding, format_count};
 use crate::evidence::History;
@@ -67,7 +67,8 @@ impl Verdict {
 
 pub(super) fn cell_report(cell: &Cell, units: &JudgedUnits<'_>, run: &RunRecord) -> CellReport {
     let repetitions = Repetitions::new(cell, units);
-    let subject = repetitions.representative();
+    let fault_free_failure = fault_free::failed_run(cell, units).map(|(run, _)| run);
+    let subject = fault_free_failure.or_else(|| repetitions.representative());
     let history = subject.and_then(|subject| subject.history.as_ref());
     let details = subject.map(|subject| subject.details.clone()).unwrap_or_default();
     let (controls, control_problem) = judge_controls(cell, units, run);
@@ -77,6 +78,7 @@ pub(super) fn cell_report(cell: &Cell, units: &JudgedUnits<'_>, run: &RunRecord)
         decide(cell, units, obstacle, &known, &details.marks).unwrap_or_else(Verdict::inconclusive);
     if let Some(subject) = subject
         && verdict.outcome != Outcome::Inconclusive
+        && fault_free_failure.is_none()
     {
         verdict.add_notes(cell, subject);
         if verdict.outcome == Outcome::Pass {
@@ -85,6 +87,7 @@ pub(super) fn cell_report(cell: &Cell, units: &JudgedUnits<'_>, run: &RunRecord)
         }
     }
     let rate = known.as_ref().ok().and_then(|known| repetitions.report(&known.excused_checks()));
+    let rate = rate.filter(|_| fault_free_failure.is_none());
     let subject_runs = cell.subject_ids().filter_map(|id| run.units.get(id));
     let waits = subject.iter().flat_map(|subject| &subject.unit.waits);
     CellReport {
@@ -125,7 +128,7 @@ pub(super) fn cell_report(cell: &Cell, units: &JudgedUnits<'_>, run: &RunRecord)
         expectations: cell.expectations.iter().map(expectation_report).collect(),
         rate,
         waits: waits.map(|wait| (wait.what.clone(), wait.ms)).collect(),
-        histories: history_refs(cell, run),
+        histories: history_refs(cell, fault_free_failure.map(|failed| &failed.unit.id), run),
         course: details.timeline,
         reproduce: rerun_command(cell, run),
     }
@@ -177,6 +180,9 @@ fn decide(
     if let Some(lack) = &cell.unsupported {
         let reason = format!("requires {}: {}", lack.capability, lack.reason);
         return Ok(Verdict::new(Outcome::Unsupported, reason));
+    }
+    if let Some((_, reason)) = fault_free::failed_run(cell, units) {
+        return Ok(Verdict::new(Outcome::Fail, reason));
     }
     let repetitions = Repetitions::new(cell, units);
     let subject = repetitions.representative().ok_or_else(|| repetitions.missing_unit())?;
@@ -361,13 +367,15 @@ fn expectation_report(expectation: &Expectation) -> ExpectationReport {
     }
 }
 
-/// The histories of the cell's subjects, controls and baselines.
-fn history_refs(cell: &Cell, run: &RunRecord) -> Vec<HistoryRef> {
+/// The histories of the cell's subjects, controls and baselines. Reports show the first, so a
+/// fault-free run that has `failed` precedes them.
+fn history_refs(cell: &Cell, failed: Option<&String>, run: &RunRecord) -> Vec<HistoryRef> {
     if cell.unsupported.is_some() {
         return Vec::new();
     }
     let control_ids = cell.controls.iter().map(|control| &control.unit);
     let unit_ids = cell.subject_ids().chain(control_ids).cloned().chain(cell.baseline_ids());
+    let unit_ids = failed.cloned().into_iter().chain(unit_ids.filter(|id| Some(id) != failed));
     let references = unit_ids.filter_map(|unit| {
         let unit_run = run.units.get(&unit)?;
         Some(HistoryRef { unit, path: unit_run.history.clone(), sha256: unit_run.sha256.clone() })

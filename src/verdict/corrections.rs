@@ -46,6 +46,9 @@ pub(crate) fn applicable_rules(
         if revision < 4 && unit.state_check().is_some() {
             rules.extend(corrected_in_revision_4(unit, source));
         }
+        if revision < 5 && unit.has_bad_message() {
+            rules.insert("neither a row's key nor an unchanged state hides harm by a bad message");
+        }
         if revision < 4 && !matches!(unit.kind, UnitKind::Control(_)) {
             rules.extend(client_rule_of_revision_4(unit, source));
         }

@@ -13,8 +13,12 @@ use crate::checks::format_ids;
 use crate::checks::queries::{
     EventAndDestination, PublishStatus, final_cursors, outbox_transitions,
 };
+use crate::completion::limits::{
+    CRASH_LOOP_EXITS, DEADLINE_SHARE, REACTION, REDELIVERY_LOOP, SLOWNESS_FACTOR, UNKNOWN_TIMER,
+};
 use crate::evidence::History;
 use crate::evidence::cursor::Cursor;
+use crate::evidence::event::decision::{Decision, Stall};
 use crate::evidence::event::{Event, Exit, Process, ReadKind, Record, SettleStep};
 use crate::evidence::source::LoadedHistory;
 use crate::evidence::starvation::Starvation;
@@ -23,17 +27,9 @@ use crate::names::{CallOutcome, Operation, Role, TopicRole};
 use crate::plan::Unit;
 use crate::suite::model::WorkerSpec;
 
-/// Exits in a row with the same message that make a crash loop.
-pub(crate) const CRASH_LOOP_EXITS: usize = 3;
-/// Deliveries to one service after which a redelivery delay no longer explains a pause.
-const REDELIVERY_LOOP: usize = 10;
-/// A service's timers are unknown. It has stalled after this many times its slowest earlier step.
-pub(crate) const SLOWEST_STEP_FACTOR: u64 = 3;
-/// The shortest stall of a service. It covers the usual auto-commit interval of 5 s.
-const MIN_SERVICE_STALL_MS: u64 = 10_000;
-/// The same without an earlier step to compare with, or after a possible negative ACK: Pulsar
-/// clients delay that redelivery by 60 s.
-pub(crate) const UNKNOWN_DELAY_MS: u64 = 70_000;
+const MIN_SERVICE_STALL_MS: u64 = REACTION.as_millis() as u64;
+/// The shortest stall without an earlier step to compare with, or after a possible negative ACK.
+const UNKNOWN_DELAY_MS: u64 = UNKNOWN_TIMER.as_millis() as u64;
 
 /// The work that a unit had left when its time ran out.
 #[derive(Debug)]
@@ -197,7 +193,9 @@ impl Backlog {
         // Reaching the delivery cap is a separate finding.
         let is_capped =
             history.global_events().any(|event| matches!(event, Event::CapReached { .. }));
-        if is_capped && state != WorkState::CrashLoop {
+        let is_loop = matches!(recorded_stall(history), Some(Stall::RedeliveryLoop { .. }));
+        let is_explained = state == WorkState::CrashLoop || is_loop && state == WorkState::Stalled;
+        if is_capped && !is_explained {
             return None;
         }
         let deadline = setting_names.deadline;
@@ -214,6 +212,7 @@ impl Backlog {
                     unit.limits.deadline_s
                 ),
             },
+            WorkState::Stalled if is_loop => reason,
             WorkState::Stalled => {
                 format!("{reason} (raise {deadline} if such a pause is expected)")
             }
@@ -223,10 +222,21 @@ impl Backlog {
     }
 }
 
+/// A pause that the runner has proven to be a stall. Its times are not measured again.
+fn recorded_stall(history: &History) -> Option<Stall> {
+    history.global_events().find_map(|event| match event {
+        Event::Decided(Decision::Stalled(
+            stall @ (Stall::Pause { .. } | Stall::RedeliveryLoop { .. }),
+        )) => Some(*stall),
+        _ => None,
+    })
+}
+
 /// Why the runner did not wait for the proof of a stall.
 fn why_shortened(history: &History) -> Option<&'static str> {
     history.global_events().find_map(|event| match event {
-        Event::WaitShortened { has_bad_message: true } => Some("the workload has a bad message"),
+        Event::Decided(Decision::Stalled(Stall::AtBadMessage { .. }))
+        | Event::WaitShortened { has_bad_message: true } => Some("the workload has a bad message"),
         Event::WaitShortened { has_bad_message: false } => {
             Some("the service had stalled in another scenario; run this one alone for a verdict")
         }
@@ -279,6 +289,7 @@ struct Activity<'a> {
     /// Time without any progress, less starvation and the suspensions of the runner.
     quiet_ms: u64,
     slowest_step_ms: Option<u64>,
+    stall: Option<Stall>,
     /// Processes that became ready, and that the runner has not ended.
     ready: BTreeSet<&'a Process>,
     delivery_counts: BTreeMap<(&'a Process, &'a str), usize>,
@@ -332,7 +343,12 @@ impl<'a> Activity<'a> {
             }
         }
         let slowest_step_ms = progress.step_waits_ms.iter().copied().max();
-        Self { quiet_ms: quiet_us / 1000, slowest_step_ms, ..self }
+        let stall = recorded_stall(history);
+        let quiet_ms = match stall {
+            Some(Stall::Pause { quiet_ms } | Stall::RedeliveryLoop { quiet_ms, .. }) => quiet_ms,
+            _ => quiet_us / 1000,
+        };
+        Self { quiet_ms, slowest_step_ms, stall, ..self }
     }
 
     fn unstarved_us(&self, from_us: u64, to_us: u64) -> u64 {
@@ -389,7 +405,8 @@ impl<'a> Activity<'a> {
         }
         let quiet_s = self.quiet_ms / 1000;
         // Progress extends the deadline to half its length, so a shorter pause is no standstill.
-        if self.quiet_ms < u64::from(unit.limits.deadline_s) * 1000 / 3 {
+        let shortest_ms = u64::from(unit.limits.deadline_s) * 1000 / u64::from(DEADLINE_SHARE);
+        if self.stall.is_none() && self.quiet_ms < shortest_ms {
             let reason = format!("the workers last made progress {quiet_s} s earlier");
             return (WorkState::Advancing, reason);
         }
@@ -407,7 +424,8 @@ impl<'a> Activity<'a> {
             first_ready = first_ready.or(Some(process));
         }
         // The runner ends stale sessions for a `state` check, so only a reconnect can be due.
-        let is_due = unit.state_check().is_some() && self.quiet_ms > UNKNOWN_DELAY_MS;
+        let has_outlasted_timers = self.stall.is_some() || self.quiet_ms > UNKNOWN_DELAY_MS;
+        let is_due = unit.state_check().is_some() && has_outlasted_timers;
         if is_due && let Some(process) = first_ready {
             let reason = format!("{process} did not fetch {event} for {quiet_s} s");
             return (WorkState::Stalled, reason);
@@ -432,20 +450,28 @@ impl<'a> Activity<'a> {
         let (timer, due_ms) = match (&spec.program, self.slowest_step_ms) {
             (None, _) => timers::longest(unit, spec),
             (Some(_), Some(step_ms)) if is_redelivery_loop || !pending.may_be_nacked => {
-                ("a slow handler".into(), MIN_SERVICE_STALL_MS.max(step_ms * SLOWEST_STEP_FACTOR))
+                let handler_ms = step_ms * u64::from(SLOWNESS_FACTOR);
+                ("a slow handler".into(), MIN_SERVICE_STALL_MS.max(handler_ms))
             }
             (Some(_), _) => ("a slow handler or a redelivery delay".into(), UNKNOWN_DELAY_MS),
         };
         let quiet_s = self.quiet_ms / 1000;
-        if self.quiet_ms > due_ms {
-            let reason = format!("{process} made no progress on {event} for {quiet_s} s");
-            return (WorkState::Stalled, reason);
+        if self.stall.is_some() || self.quiet_ms > due_ms {
+            return (WorkState::Stalled, self.describe_stall(process, event));
         }
         let reason = format!(
             "{event} may not have been due: {timer} explains up to {due_ms} ms, and the pause was \
              {quiet_s} s"
         );
         (WorkState::NotDue, reason)
+    }
+
+    fn describe_stall(&self, process: &Process, message: &str) -> String {
+        let pause = format!("made no progress on {message} for {} s", self.quiet_ms / 1000);
+        match self.stall {
+            Some(stall @ Stall::RedeliveryLoop { .. }) => format!("{process} {stall}, and {pause}"),
+            _ => format!("{process} {pause}"),
+        }
     }
 
     fn deliveries(&self, process: &Process, event: &str) -> usize {

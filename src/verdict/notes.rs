@@ -24,7 +24,8 @@ pub(crate) struct CellNotes {
 
 impl CellNotes {
     pub(super) fn of(cell: &Cell, units: &JudgedUnits<'_>, outcome: Outcome) -> Self {
-        let subject = Repetitions::new(cell, units).representative();
+        let fault_free_failure = super::fault_free::failed_run(cell, units).map(|(run, _)| run);
+        let subject = fault_free_failure.or_else(|| Repetitions::new(cell, units).representative());
         let failed_subject = subject.filter(|_| outcome == Outcome::Fail);
         let state_controls = cell.controls.iter().filter(|control| control.caught_by == "state");
         let controls = state_controls.filter_map(|control| units.get(control.unit.as_str()));

@@ -5,7 +5,6 @@ use std::collections::BTreeSet;
 
 use super::FaultReport;
 use crate::checks::queries::final_reads_done;
-use crate::checks::state::StateSpec;
 use crate::checks::state::risks::{Assessment, Risk, RiskRun};
 use crate::checks::state::warnings::{self, Warning, WarningKind};
 use crate::checks::{Finding, FindingResult};
@@ -75,12 +74,15 @@ pub(super) fn of_unit(
             let are_alike = unit
                 .programs()
                 .all(|program| program.samples.len() <= 1 && program.samples_file.is_none());
-            warnings::of_fault_free_run(history, are_alike).iter().map(warning_notice).collect()
+            let mut warnings = warnings::of_fault_free_run(history, are_alike);
+            let learned = super::state::learned_spec(unit, source);
+            warnings.extend(learned.and_then(|spec| warnings::of_batching(&spec.batching)));
+            warnings.iter().map(warning_notice).collect()
         }
         UnitKind::Subject => {
             let is_confirmed = unit.chaos().is_some() || faults.iter().all(|fault| fault.landed);
             let is_usable = is_confirmed && final_reads_done(history);
-            let assessments = if is_usable { assess(unit, spec, history, source) } else { None };
+            let assessments = if is_usable { assess(unit, history, source) } else { None };
             let assessments = assessments.unwrap_or([const { Assessment::NoEvidence }; 6]);
             let by_risk = Risk::ALL.into_iter().zip(assessments);
             Vec::from_iter(by_risk.filter_map(|(risk, assessment)| {
@@ -93,12 +95,8 @@ pub(super) fn of_unit(
 }
 
 /// In the order of [`Risk::ALL`]. `None` without both fault-free runs.
-fn assess(
-    unit: &Unit,
-    spec: &StateSpec,
-    history: &History,
-    source: HistorySource<'_>,
-) -> Option<[Assessment; 6]> {
+fn assess(unit: &Unit, history: &History, source: HistorySource<'_>) -> Option<[Assessment; 6]> {
+    let spec = &super::state::learned_spec(unit, source)?;
     let [first, second] = super::state::references(unit, history, source)?;
     let mut raw_payloads = unit.workload.bytes.iter().filter(|raw| !raw.base64.is_empty());
     let has_value = raw_payloads.any(|raw| raw.event == unit.workload.events);

@@ -102,6 +102,17 @@ pub(crate) fn cell_has_failed_from(
     units.contains_key(cell.subject.as_str()) && fails_without_controls(cell, &units, run)
 }
 
+/// Whether any fault-free run of the plan fails, so that faults would show nothing more.
+#[cfg(feature = "servers")]
+pub(crate) fn fails_without_faults(
+    plan: &Plan,
+    run: &RunRecord,
+    source: HistorySource<'_>,
+) -> bool {
+    let units = judge_units(plan, run, source, Unit::is_reference);
+    units.values().any(|unit| super::fault_free::failure_of(unit, &units).is_some())
+}
+
 /// The outcome of one cell whose units have all ended. Loads only the histories of those units.
 #[cfg(feature = "servers")]
 pub(crate) fn cell_outcome(

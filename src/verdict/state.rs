@@ -4,10 +4,11 @@ use std::borrow::Cow;
 
 use super::{Counts, EventAnomalies, SourcedCount};
 use crate::checks::caveat::Caveat;
+use crate::checks::state::batching::Burst;
 use crate::checks::state::failed_requests::{Outcome, RequestRun, lacks_recovery};
 use crate::checks::state::order::{breaks_key_order, spans_topics};
 use crate::checks::state::sources::{uses_database, written_stores};
-use crate::checks::state::{EventAttribution, recorded_tables};
+use crate::checks::state::{EventAttribution, StateSpec, expectations, recorded_tables};
 use crate::checks::{AlwaysOn, Examination, Extent, Finding, FindingResult};
 use crate::evidence::History;
 use crate::evidence::event::Event;
@@ -61,6 +62,7 @@ pub(super) fn compare(
     if unit.takes_requests() {
         examinations.retain(|examination| !lacks_only_consumers(examination));
     }
+    examinations.extend(expectations::examine(spec, history));
     let Some((mut comparison, attribution)) = compare_state(unit, history, source, setting_names)
     else {
         return Some(EventAttribution::default());
@@ -99,14 +101,33 @@ fn compare_state(
     if let Some(outcome) = judge_failed_requests(unit, history, source, setting_names) {
         return Some((outcome.examination, outcome.attribution));
     }
-    let spec = unit.state_check()?;
-    let reference = |index: usize| match spec.references.get(index) {
+    let spec = learned_spec(unit, source)?;
+    // The burst is compared with both serial runs, and reports where those disagree.
+    let reference = |index: usize| match spec.references.get(index).filter(|_| !spec.is_serial) {
         Some(id) => source.load_whole(id)?.ok(),
         None => (unit.kind == UnitKind::Baseline).then_some(Cow::Borrowed(history)),
     };
     let [first, second] = [reference(0)?, reference(1)?];
     let references = [first.as_ref(), second.as_ref()];
-    Some(spec.compare(history, references, is_order_binding(unit, history), setting_names))
+    let is_ordered = is_order_binding(unit, history);
+    let comparison = spec.compare(history, references, is_ordered, setting_names);
+    if unit.is_burst() && comparison.0.finding.result == FindingResult::Indeterminate {
+        return spec.vanished_events([history, &first, &second]).or(Some(comparison));
+    }
+    Some(comparison)
+}
+
+/// The unit's `state` check, with what its burst shows about batching. `None` without those runs.
+pub(crate) fn learned_spec(unit: &Unit, source: HistorySource<'_>) -> Option<StateSpec> {
+    let spec = unit.state_check()?;
+    let Some(burst_id) = spec.burst.as_ref().or(unit.is_burst().then_some(&unit.id)) else {
+        return Some(spec.clone());
+    };
+    let [first, second] = spec.references.as_slice() else { return None };
+    let [burst, first, second] = [burst_id, first, second].map(|id| source.load_whole(id)?.ok());
+    let (burst, first, second) = (burst?, first?, second?);
+    let is_ordered = keeps_key_order(unit, &first);
+    Some(spec.learn_from(&Burst::of(&burst, [&first, &second], is_ordered)))
 }
 
 /// `None` unless a request of the unit got no 2xx response.
@@ -116,7 +137,7 @@ fn judge_failed_requests<'a>(
     source: HistorySource<'a>,
     names: SettingNames,
 ) -> Option<Outcome<'a>> {
-    let spec = unit.state_check().filter(|_| unit.takes_requests())?;
+    let spec = &unit.takes_requests().then(|| learned_spec(unit, source))??;
     RequestRun { spec, history, source, is_ordered: is_order_binding(unit, history), names }.judge()
 }
 
@@ -191,7 +212,14 @@ fn reports_standstill(finding: &Finding) -> bool {
 /// Whether the broker's freedom to reorder cannot excuse a difference: it has none, or the service
 /// itself let an event overtake an earlier one of the same key.
 pub(crate) fn is_order_binding(unit: &Unit, history: &History) -> bool {
-    let keeps_key_order = match unit.broker {
+    // Under chaos, a late publish or a failover can also reorder a key.
+    guarantees_order(unit) && !spans_topics(history) && !unit.joins_topics()
+        || keeps_key_order(unit, history) && unit.chaos().is_none() && breaks_key_order(history)
+}
+
+/// Whether the broker delivers the events of each key in order.
+pub(crate) fn keeps_key_order(unit: &Unit, history: &History) -> bool {
+    match unit.broker {
         BrokerKind::Kafka => {
             let mut destinations = unit.topology.destinations.values();
             destinations.all(|destination| destination.subscription != SubscriptionType::ShareGroup)
@@ -199,10 +227,7 @@ pub(crate) fn is_order_binding(unit: &Unit, history: &History) -> bool {
         BrokerKind::Pulsar => {
             history.events().any(|event| matches!(event, Event::OrderedSubscription { .. }))
         }
-    };
-    // Under chaos, a late publish or a failover can also reorder a key.
-    guarantees_order(unit) && !spans_topics(history) && !unit.joins_topics()
-        || keeps_key_order && unit.chaos().is_none() && breaks_key_order(history)
+    }
 }
 
 /// Whether the broker delivers all events of the unit in the order of their publishes.

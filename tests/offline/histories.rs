@@ -29,6 +29,7 @@ pub struct ScopedCheck {
 /// A check that a scenario lists, or one that applies to every scenario.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
+#[expect(clippy::large_enum_variant, reason = "a test has only a few")]
 pub enum AnyCheck {
     Check(CheckSpec),
     Always(AlwaysOn),

@@ -8,7 +8,7 @@ use super::comparison::Comparison;
 use super::dead_letters::diverted_events;
 use super::diff::{Difference, rows};
 use super::metadata::contains_any;
-use super::{StateSpec, recorded_tables, written_tables};
+use super::{StateSpec, footprints, recorded_tables};
 use crate::checks::queries::{final_reads_done, retry_topic_backlog, source_positions};
 use crate::evidence::History;
 use crate::evidence::event::table::Table;
@@ -17,7 +17,7 @@ use crate::evidence::secrets::is_generated;
 use crate::names::TopicRole;
 use crate::names::event_id::ordinal_of;
 
-/// Parts of the names of values that one more message rightly changes: it shifts the offsets of
+/// Parts of the names of columns that one more message rightly changes: it shifts the offsets of
 /// the events behind it, and may be counted.
 const BOOKKEEPING_WORDS: &str = "offset error fail invalid skip reject malformed tombstone";
 /// One exit is a way to skip a message, if the client commits when it closes.
@@ -40,6 +40,8 @@ pub(super) struct BadMessage {
     pub(super) standstill: Option<Standstill>,
     /// Whether good events are waiting or in the DLQ, so that their rows cannot be expected.
     is_state_partial: bool,
+    /// The good events that the service should have acknowledged, and has not.
+    pub(super) unacknowledged: BTreeSet<String>,
     /// The events that were acknowledged without any effect.
     pub(super) dropped: BTreeSet<String>,
 }
@@ -87,8 +89,10 @@ impl BadMessage {
         let event = spec.bad_event(history)?.clone();
         let acknowledged = acknowledged_events(history);
         let with_effects = events_with_effects(history);
-        let is_unacknowledged = |id: &String| *id != event && !acknowledged.contains(id);
-        let has_backlog = history.planned_events().any(|planned| is_unacknowledged(&planned.event));
+        let mut unacknowledged =
+            BTreeSet::from_iter(history.planned_events().map(|planned| planned.event.clone()));
+        unacknowledged.retain(|id| *id != event && !acknowledged.contains(id));
+        let has_backlog = !unacknowledged.is_empty();
 
         // Work that waits in a table, or behind the service's own offsets, leaves no backlog.
         let is_behind = |id: &String| *id != event && ordinal_of(id) >= spec.bad_message_before;
@@ -105,7 +109,11 @@ impl BadMessage {
             .or(waits_unseen.then_some(Standstill::Stall));
         let has_dead_letters = !spec.diverted(history, histories[1]).is_empty();
         let is_state_partial = standstill.is_some() || has_dead_letters;
-        Some(Self { event, standstill, is_state_partial, dropped: &acknowledged - &with_effects })
+        if is_self_managed {
+            unacknowledged.clear();
+        }
+        let dropped = &acknowledged - &with_effects;
+        Some(Self { event, standstill, is_state_partial, unacknowledged, dropped })
     }
 
     /// The good events whose rows are missing. `None` if the state is that of the fault-free runs,
@@ -116,7 +124,8 @@ impl BadMessage {
         histories: [&History; 3],
     ) -> Option<BTreeSet<String>> {
         let mut differences = Vec::new();
-        for versions in written_tables(histories).iter().filter(|tables| spec.judges(&tables[1])) {
+        let tables = spec.written_tables(histories);
+        for versions in tables.iter().filter(|tables| spec.judges(&tables[1])) {
             let comparison = self.compare_good_events(spec, versions, histories);
             differences.extend(comparison.differences.unwrap_or_default());
         }
@@ -139,11 +148,16 @@ impl BadMessage {
         let ignore: Vec<String> = spec.ignore.iter().chain(&bookkeeping).cloned().collect();
         let mut comparison = Comparison::of(versions, histories, &ignore);
         // Reports list ignored columns for the whole run, whose other scenarios compare these.
-        comparison
-            .ignored
-            .retain(|column| !bookkeeping.iter().any(|name| name.eq_ignore_ascii_case(column)));
+        for column in &mut comparison.ignored {
+            let is_listed = |names: &[String]| names.iter().any(|n| n.eq_ignore_ascii_case(column));
+            if is_listed(&ignore[spec.ignore.len()..]) && !is_listed(&spec.ignore) {
+                column.push_str(" after a bad message");
+            }
+        }
         if let Ok(differences) = &mut comparison.differences {
-            differences.retain(|difference| !self.explains(&difference.change));
+            let has_all_owners =
+                footprints::of(histories[1]).count() == histories[1].planned_events().count();
+            differences.retain(|difference| !self.explains(&difference.change, has_all_owners));
             if reference.writes == 0 || counts_one_more_message(differences) {
                 differences.clear();
             }
@@ -151,12 +165,14 @@ impl BadMessage {
         comparison
     }
 
-    fn explains(&self, change: &RowChange) -> bool {
+    /// `has_all_owners` is whether every event of the first reference ran alone.
+    fn explains(&self, change: &RowChange, has_all_owners: bool) -> bool {
         match change {
             RowChange::Count { expected, events, .. } => {
                 *expected == 0 && events.iter().all(|event| *event == self.event)
             }
-            RowChange::Value { key, .. } => contains_any(key, &[BOOKKEEPING_WORDS]),
+            // No good event writes this row, so it may count the bad ones.
+            RowChange::Value { owners, .. } => has_all_owners && owners.is_empty(),
         }
     }
 }
@@ -212,7 +228,7 @@ fn standstill(history: &History) -> Option<Standstill> {
 }
 
 /// The events that the broker will not deliver again.
-fn acknowledged_events(history: &History) -> BTreeSet<String> {
+pub(super) fn acknowledged_events(history: &History) -> BTreeSet<String> {
     let mut positions_by_event = source_positions(history);
     for event in history.global_events() {
         if let Event::Stands { topic: TopicRole::Source, why: ReadKind::Final, cursor, .. } = event

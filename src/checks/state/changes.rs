@@ -5,9 +5,10 @@ use std::cmp::Ordering;
 use std::collections::BTreeSet;
 
 use super::dead_letters::redriven_events;
-use super::{StateSpec, order, written_tables};
+use super::{StateSpec, order};
 use crate::evidence::History;
 use crate::evidence::event::Event;
+use crate::evidence::event::decision::{Decision, Finish};
 use crate::evidence::event::table::TableKind;
 
 /// How the final state of a run differs from that of its fault-free runs.
@@ -45,7 +46,7 @@ pub(crate) enum RowChange {
     Count {
         /// Its compared values, each as `column=value`.
         fields: Vec<String>,
-        /// The events whose ids it contains.
+        /// The events whose ids it contains, or else the one that wrote it in the serial run.
         events: BTreeSet<String>,
         expected: usize,
         actual: usize,
@@ -60,6 +61,8 @@ pub(crate) enum RowChange {
         actual: String,
         /// The event whose amount equals the difference between the two numbers.
         off_by_event: Option<String>,
+        /// The events that wrote the row in the serial run.
+        owners: BTreeSet<String>,
     },
 }
 
@@ -81,14 +84,18 @@ impl StateSpec {
     ) -> StateChanges {
         let diverted = self.diverted(history, references[0]);
         let is_polling = |event: &Event| matches!(event, Event::StillPolling { .. });
+        let has_passed_due_time = |event: &Event| {
+            matches!(event, Event::Decided(Decision::Finished(Finish::DueTimePassed { .. })))
+        };
         let mut changes = StateChanges {
             dead_lettered: &diverted | &redriven_events(history),
-            was_still_polling: history.events().any(is_polling),
+            was_still_polling: history.events().any(is_polling)
+                && !history.events().any(has_passed_due_time),
             ..StateChanges::default()
         };
         let histories = [history, references[0], references[1]];
         let is_ordered = order::is_same_order(histories, is_ordered);
-        for versions in written_tables(histories) {
+        for versions in self.written_tables(histories) {
             let [table, first, second] = &versions;
             if self.ignores(first) {
                 changes.ignored.push(first.label());
@@ -99,6 +106,7 @@ impl StateSpec {
             let is_written_without_faults = first.writes > 0 || second.writes > 0;
             if is_judged && is_written_without_faults {
                 changes.ignored.extend(comparison.ignored);
+                changes.ignored.extend(self.batching.left_out_of(first));
                 changes.timed.extend(comparison.timed);
             }
             let mut differences = comparison.differences.unwrap_or_default();
@@ -106,13 +114,19 @@ impl StateSpec {
                 changes.order_dependent.extend(is_judged.then(|| first.label()));
                 differences.clear();
             }
+            let rows = Vec::from_iter(differences.into_iter().map(|one| one.change));
+            let writes = if self.batching.varies_writes(first) {
+                direction_of_sums(&rows)
+            } else {
+                compare_with_both(table.writes, [first.writes, second.writes])
+            };
             changes.tables.push(TableChanges {
                 name: first.label(),
                 kind: first.kind,
                 is_judged,
                 is_written_without_faults,
-                writes: compare_with_both(table.writes, [first.writes, second.writes]),
-                rows: differences.into_iter().map(|difference| difference.change).collect(),
+                writes,
+                rows,
             });
         }
         changes
@@ -123,4 +137,15 @@ impl StateSpec {
 fn compare_with_both(count: u64, references: [u64; 2]) -> Ordering {
     let [first, second] = references.map(|reference| count.cmp(&reference));
     if first == second { first } else { Ordering::Equal }
+}
+
+/// Where writes cannot be counted, a sum that is too high or low suggests an extra or missing one.
+pub(crate) fn direction_of_sums(changes: &[RowChange]) -> Ordering {
+    let direction = |change: &RowChange| match change {
+        RowChange::Value { expected, actual, .. } => {
+            Some(actual.parse::<i64>().ok()?.cmp(&expected.parse::<i64>().ok()?))
+        }
+        RowChange::Count { .. } => None,
+    };
+    changes.iter().find_map(direction).unwrap_or(Ordering::Equal)
 }

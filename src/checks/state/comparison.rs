@@ -1,6 +1,9 @@
 //! Compares one table of a run with the same table in both fault-free runs.
 
-use super::diff::{ColumnMask, Difference};
+use std::collections::BTreeSet;
+
+use super::diff::{ColumnMask, Difference, rows};
+use super::metadata::is_delivery_metadata;
 use super::timed_columns::{self, Snapshot};
 use super::times::{RunPeriod, SLACK_MS};
 use crate::evidence::History;
@@ -58,11 +61,15 @@ impl Comparison {
         if let Ok(differences) = &mut differences {
             differences.sort_by_key(|difference| digests_in(&difference.text).next().is_some());
         }
-        let ignored = mask.columns().map(String::as_str).filter(|column| !timed.contains(column));
+        let mut ignored = BTreeSet::from_iter(mask.columns().map(String::as_str));
+        ignored.retain(|column| !timed.contains(column));
+        // The fault-free runs do not show a header that only a retry adds.
+        let columns = rows(actual).iter().flat_map(|row| row.values.keys()).map(String::as_str);
+        ignored.extend(columns.filter(|column| is_delivery_metadata(actual.kind, column)));
         let qualified = |column: &str| format!("{}.{column}", first.label());
         Self {
             differences,
-            ignored: ignored.map(qualified).collect(),
+            ignored: ignored.into_iter().map(qualified).collect(),
             timed: timed.iter().copied().map(qualified).collect(),
         }
     }

@@ -37,7 +37,7 @@ impl StateSpec {
         let as_message = |event: String| Row {
             values: BTreeMap::from([(String::from("event"), event.clone())]),
             events: BTreeSet::from([event]),
-            writer: None,
+            ..Row::default()
         };
         for table in &mut tables {
             if self.dead_letter_tables.iter().any(|name| table.resolve_selector(name).is_some()) {

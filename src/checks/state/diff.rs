@@ -216,7 +216,7 @@ impl ColumnMask {
                     &label,
                     &key,
                     [changed, values],
-                    group,
+                    [group, expected_rows],
                     history,
                 ));
             } else {
@@ -293,6 +293,10 @@ pub(super) fn writers_suffix(group: &[&Row]) -> String {
     }
 }
 
+pub(super) fn owners_of(group: &[&Row]) -> BTreeSet<String> {
+    group.iter().flat_map(|row| &row.owners).cloned().collect()
+}
+
 fn wrong_count(
     table: &Table,
     row: &MaskedRow<'_>,
@@ -316,9 +320,17 @@ fn wrong_count(
     let count =
         |group: &[&Row], id: &String| group.iter().filter(|row| row.events.contains(id)).count();
     ids.retain(|id| count(actual, id) != count(expected, id));
+    let all_rows = actual.iter().chain(expected);
+    let mut row_events: BTreeSet<String> = all_rows.flat_map(|row| &row.events).cloned().collect();
+    // Of equal rows that several events wrote, any one may be the missing or repeated one.
+    let owners = owners_of(expected);
+    if row_events.is_empty() && owners.len() == 1 {
+        ids.clone_from(&owners);
+        row_events = owners;
+    }
     let change = RowChange::Count {
         fields,
-        events: actual.iter().chain(expected).flat_map(|row| row.events.iter().cloned()).collect(),
+        events: row_events,
         expected: expected.len(),
         actual: actual.len(),
         differing: Vec::new(),
@@ -331,7 +343,7 @@ fn changed_columns(
     label: &str,
     key: &str,
     [actual, expected]: [&MaskedRow<'_>; 2],
-    group: &[&Row],
+    [group, expected_rows]: [&[&Row]; 2],
     history: &History,
 ) -> Vec<Difference> {
     let mut differences = Vec::new();
@@ -355,6 +367,7 @@ fn changed_columns(
             expected: expected_value,
             actual: actual_value,
             off_by_event: events.off_by_amount.first().cloned(),
+            owners: owners_of(expected_rows),
         };
         differences.push(Difference { text, events, change });
     }

@@ -12,7 +12,7 @@ use super::changes::RowChange;
 use super::comparison::Comparison;
 use super::diff::{ColumnMask, Difference, rows};
 use super::times::{RunPeriod, TimedValue, keep_only_times};
-use super::{StateSpec, data_keys, seeded, unfinished_reason, version_in};
+use super::{StateSpec, data_keys, unfinished_reason};
 use crate::checks::finding::MAX_LISTED;
 use crate::evidence::History;
 use crate::evidence::event::table::Table;
@@ -27,7 +27,7 @@ pub(crate) type Originals = BTreeMap<String, Original>;
 #[derive(Debug)]
 pub(crate) struct Original {
     column: String,
-    value: String,
+    pub(super) value: String,
 }
 
 /// Replaces the values of rows, and the JSON keys that are data, with digests. `now_ms` decides
@@ -80,14 +80,13 @@ pub(crate) struct Disclosure<'a> {
 impl Disclosure<'_> {
     /// The readable values that the comparison of a concealed table needs, by digest.
     pub(crate) fn needed_values(&self, table: &Table) -> BTreeMap<String, String> {
-        let [first, second] = self.references.map(|history| version_in(history, table));
-        let is_written = [table, &first, &second].iter().any(|version| version.writes > 0);
+        let mut versions = self.spec.versions_of(table, self.references);
+        let is_written = versions.iter().any(|version| version.writes > 0);
         let is_finished = |run: &History| unfinished_reason(run, SettingNames::KEYS).is_none();
         if !is_written || self.spec.ignores(table) || !self.references.into_iter().all(is_finished)
         {
             return BTreeMap::new();
         }
-        let mut versions = seeded::align([table.clone(), first, second]);
         let mut needed = self.varying_times(&versions);
         versions[0].disclosed.clone_from(&needed);
         restore(&mut versions);

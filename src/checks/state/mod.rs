@@ -1,7 +1,8 @@
 //! Check `state`: faults do not change the final state of a service. The state is compared with two
-//! fault-free runs, called references, which also show the columns that vary without a fault.
+//! serial runs, called references, which also show the columns that vary without a fault.
 
 mod bad_message;
+pub(crate) mod batching;
 #[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) mod changes;
 mod comparison;
@@ -14,11 +15,15 @@ pub(crate) mod disclosure;
 mod disclosure_tests;
 #[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) mod error_topics;
+pub(crate) mod expectations;
 pub(crate) mod failed_requests;
+pub(crate) mod footprints;
 #[cfg(test)]
 mod message_tests;
 mod metadata;
 pub(crate) mod order;
+#[cfg_attr(not(feature = "servers"), allow(dead_code))]
+pub(crate) mod ownership;
 pub(crate) mod pending;
 #[cfg(test)]
 mod request_tests;
@@ -33,6 +38,10 @@ pub(crate) mod sources;
 mod tests;
 mod timed_columns;
 mod times;
+#[cfg_attr(not(feature = "servers"), allow(dead_code))]
+pub(crate) mod totals;
+mod vanished;
+mod versions;
 pub(crate) mod warnings;
 
 use std::collections::BTreeSet;
@@ -40,10 +49,12 @@ use std::collections::BTreeSet;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use self::batching::Batching;
 use self::dead_letters::{dlq_events, redriven_events};
 use self::diff::{Difference, rows};
 use self::risks::Risk;
 use self::times::{RunPeriod, TimedValue};
+use self::versions::version_in;
 use super::caveat::Caveat;
 use super::finding::{Tally, format_count, format_ids};
 use super::queries::final_reads_done;
@@ -55,7 +66,7 @@ use crate::names::EvidenceSource;
 use crate::names::id_scope::IdScope;
 use crate::names::setting_names::SettingNames;
 
-/// Compares the effects of black-box programs, such as rows and messages, with two fault-free runs.
+/// Compares the effects of black-box programs, such as rows and messages, with two serial runs.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct StateSpec {
@@ -68,6 +79,9 @@ pub struct StateSpec {
     /// Tables that the service uses as its DLQ. Their rows must contain the event id.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) dead_letter_tables: Vec<String>,
+    /// PostgreSQL queries that must return no rows at the end of each complete run.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) expect: Vec<String>,
     /// Seconds without a write after which background work counts as finished. Defaults to 6.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) settle_s: Option<u16>,
@@ -79,10 +93,21 @@ pub struct StateSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1))]
     pub(crate) bad_message_before: Option<u32>,
-    /// Set by the planner: the fault-free units that run before this one.
+    /// Set by the planner: the serial runs that precede this unit.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(skip)]
     pub(crate) references: Vec<String>,
+    /// Set by the planner: the fault-free unit that gets all events at once.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(skip)]
+    pub(crate) burst: Option<String>,
+    /// Set by the planner for a fault-free unit that gets one event at a time.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[schemars(skip)]
+    pub(crate) is_serial: bool,
+    /// Learned from the burst before a comparison.
+    #[serde(skip)]
+    pub(crate) batching: Batching,
     /// Set by a negative control: the event that is not published.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(skip)]
@@ -165,6 +190,11 @@ impl StateSpec {
             String::from("the final state of a fault-free run"),
             EvidenceSource::Ledger,
         )
+    }
+
+    /// The ids of the serial runs, and then that of the burst.
+    pub(crate) fn fault_free_ids(&self) -> impl Iterator<Item = &String> {
+        self.references.iter().chain(&self.burst)
     }
 
     pub(crate) fn ignores(&self, table: &Table) -> bool {
@@ -294,7 +324,7 @@ impl StateSpec {
         let mut ignored = Vec::new();
         let mut timed = Vec::new();
         let mut differences = Vec::new();
-        for versions in written_tables(histories) {
+        for versions in self.written_tables(histories) {
             let [table, reference, _] = &versions;
             if self.ignores(reference) {
                 ignored.push(reference.label());
@@ -307,6 +337,7 @@ impl StateSpec {
                 continue;
             }
             ignored.extend(comparison.ignored);
+            ignored.extend(self.batching.left_out_of(reference));
             timed.extend(comparison.timed);
             rows(reference).iter().for_each(|_| tally.count_item());
             match comparison.differences {
@@ -357,31 +388,6 @@ fn dlq_warnings(
 
 fn list_note(label: &str, names: &[String]) -> Option<String> {
     (!names.is_empty()).then(|| format!("; {label}: {}", names.join(", ")))
-}
-
-/// Each table that any of the runs wrote to, as it is in each run, with the values that the first
-/// run discloses.
-fn written_tables(histories: [&History; 3]) -> Vec<[Table; 3]> {
-    let mut seen = BTreeSet::new();
-    let all_tables = histories.into_iter().flat_map(recorded_tables);
-    let written = all_tables.filter(|table| table.writes > 0 && seen.insert(table.label()));
-    let versions = |table: &Table| {
-        let mut versions = seeded::align(histories.map(|history| version_in(history, table)));
-        disclosure::restore(&mut versions);
-        versions
-    };
-    written.map(versions).collect()
-}
-
-/// The table as it is in this run. A missing table counts as empty.
-fn version_in(history: &History, table: &Table) -> Table {
-    let version = recorded_tables(history).find(|version| version.label() == table.label());
-    version.cloned().unwrap_or_else(|| Table {
-        rows: Some(Vec::new()),
-        seed: None,
-        writes: 0,
-        ..table.clone()
-    })
 }
 
 /// An event that a fault `diverted` to the DLQ is not lost. Without a redrive, its effect cannot be

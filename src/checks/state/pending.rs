@@ -1,32 +1,215 @@
 //! Distinguishes work that a service may still do from work that it has lost. A job that a crashed
 //! process had leased stays in its table until the lease expires.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use super::diff::{ColumnMask, Difference, rows};
+use super::disclosure::Originals;
 use super::times::{RunPeriod, TimedValue};
-use super::{StateSpec, recorded_tables, seeded};
+use super::{StateSpec, footprints, recorded_tables};
+use crate::completion::limits::{BRIEF_REST, DUE_TIME_LIMIT};
+use crate::completion::rules::pending::{DueTime, MissingWork, Review};
 use crate::evidence::History;
 use crate::evidence::event::Event;
+use crate::evidence::event::decision::{Decision, Finish, GiveUp};
 use crate::evidence::event::table::{Row, Table, TableKind};
 use crate::names::setting_names::SettingNames;
 
-/// The evidence in a run's tables about the work that is missing from them.
-#[derive(Debug, Default)]
-pub(crate) struct MissingWork {
-    /// Every event is still in some table.
-    #[cfg_attr(not(feature = "servers"), allow(dead_code))]
-    pub(crate) has_all_events: bool,
-    /// The database is as without faults, so it holds no job that is still to be done.
-    #[cfg_attr(not(feature = "servers"), allow(dead_code))]
-    pub(crate) is_database_final: bool,
-    /// A table with a row that names an event, is not in its final state, and has a time that
-    /// could be a lease.
-    pub(crate) leasing_table: Option<String>,
+/// A row's values by column, after masking.
+type Values<'a> = BTreeMap<&'a str, &'a str>;
+
+/// The concealed tables of a run.
+#[derive(Clone, Copy)]
+pub(crate) struct Snapshot<'a> {
+    pub(crate) tables: &'a [Table],
+    /// Empty for a history.
+    pub(crate) originals: &'a Originals,
+    /// Since 1970. Without it, no time counts as a due time.
+    pub(crate) last_write_ms: Option<i64>,
 }
 
 fn events_in<'a>(state: impl Iterator<Item = &'a Table>) -> BTreeSet<&'a String> {
     state.flat_map(rows).flat_map(|row| &row.events).collect()
+}
+
+fn is_among<'a>(table: &Table, mut others: impl Iterator<Item = &'a Table>) -> bool {
+    let label = table.label();
+    others.any(|other| other.label() == label)
+}
+
+/// What the tables of a snapshot have shown so far.
+struct Survey<'a> {
+    spec: &'a StateSpec,
+    snapshot: Snapshot<'a>,
+    reference: &'a History,
+    period: Option<RunPeriod>,
+    has_footprints: bool,
+    queue_tables: BTreeSet<&'a str>,
+    lacks_writes: bool,
+    /// These three are about the judged tables.
+    differs: bool,
+    may_differ: bool,
+    has_duplicate: bool,
+    has_unfinished_row: bool,
+    work: MissingWork,
+}
+
+impl Survey<'_> {
+    fn add_table(&mut self, [table, first, second]: &[Table; 3]) {
+        let mask = ColumnMask::of(first, second, &self.spec.ignore);
+        let differences = mask.differences(table, [first, second], self.reference);
+        let is_equal = differences.as_ref().is_ok_and(Vec::is_empty);
+        let has_all_writes = table.writes >= first.writes;
+        self.work.is_database_final &=
+            is_equal && has_all_writes || table.kind.is_topic() || table.kind == TableKind::Http;
+        let may_hold_jobs = self.may_hold_jobs(table, first);
+        let is_written = table.writes > 0 || first.writes > 0;
+        match differences {
+            _ if !self.spec.judges(table) || self.has_footprints && !is_written => {}
+            Err(_) => self.may_differ |= table.writes != first.writes,
+            Ok(_) if is_equal => {
+                self.may_differ |= !has_all_writes && self.has_moving_times(first, &mask);
+            }
+            Ok(differences) => {
+                self.differs = true;
+                self.has_duplicate |= !may_hold_jobs && has_duplicate(&differences);
+            }
+        }
+        if may_hold_jobs {
+            self.add_rows(table, first, &mask);
+        }
+    }
+
+    fn may_hold_jobs(&self, table: &Table, expected: &Table) -> bool {
+        let label = table.label();
+        let is_database = table.kind == TableKind::Database;
+        let mut writes = footprints::of(self.reference).flat_map(|footprint| &footprint.tables);
+        let is_known = is_database && writes.any(|one| one.label == label && one.rows.is_some());
+        let is_only_for_faults =
+            self.has_footprints && is_database && expected.writes == 0 && table.writes > 0;
+        let is_queue = is_only_for_faults || self.queue_tables.contains(label.as_str());
+        if self.lacks_writes {
+            is_queue || !is_known && !table.kind.is_topic()
+        } else {
+            // A service may store anything about a bad message.
+            is_queue && self.spec.bad_message_before.is_none()
+        }
+    }
+
+    /// Whether an event's only effect may be to move a time, which the mask hides.
+    fn has_moving_times(&self, table: &Table, mask: &ColumnMask) -> bool {
+        mask.varying_columns().any(|column| {
+            let mut values = rows(table).iter().filter_map(|row| row.values.get(column));
+            !table.clocks.iter().any(|clock| clock == column)
+                && values.any(|value| self.has_time(value))
+        })
+    }
+
+    /// Looks at the rows that name an event, and that the fault-free run does not have.
+    fn add_rows(&mut self, table: &Table, reference: &Table, mask: &ColumnMask) {
+        let expected = mask.group(reference);
+        let mut counterparts: BTreeMap<&BTreeSet<String>, Vec<&Values<'_>>> = BTreeMap::new();
+        for (values, group) in &expected {
+            counterparts.entry(&group[0].events).or_default().push(values);
+        }
+        let mut finished: Vec<&Row> = Vec::new();
+        let mut unexpected: Vec<(&Row, bool)> = Vec::new();
+        for (values, group) in mask.group(table) {
+            if expected.contains_key(&values) {
+                finished.extend(group);
+                continue;
+            }
+            let mut versions = counterparts.get(&group[0].events).into_iter().flatten();
+            let may_be_final =
+                !self.lacks_writes && versions.any(|version| self.is_alike(&values, version));
+            let of_events = group.into_iter().filter(|row| !row.events.is_empty());
+            unexpected.extend(of_events.map(|row| (row, may_be_final)));
+        }
+        if unexpected.is_empty() {
+            return;
+        }
+        let usual_columns = self.columns_with_future_times(&finished);
+        for (row, may_be_final) in unexpected {
+            let mut due_times = self.due_times(table, row, &usual_columns);
+            if may_be_final {
+                // A state can be a number too. Only a time of this row's own shows that.
+                due_times.retain(|time| !time.may_be_data && time.delay <= DUE_TIME_LIMIT);
+            } else if row.values.values().any(|value| self.has_time(value)) {
+                self.work.leasing_table = Some(table.label());
+            }
+            self.has_unfinished_row |= !may_be_final || !due_times.is_empty();
+            self.work.due_times.extend(due_times);
+        }
+    }
+
+    /// Whether a row differs only in numbers, such as a sum or its attempts, or has further values,
+    /// such as its last error. More work would not undo that.
+    fn is_alike(&self, actual: &Values<'_>, expected: &Values<'_>) -> bool {
+        let is_number = |value: &str| self.readable(value).parse::<f64>().is_ok();
+        expected.iter().all(|(column, expected_value)| {
+            actual.get(*column).is_some_and(|value| *value == *expected_value || is_number(value))
+        })
+    }
+
+    fn columns_with_future_times(&self, finished: &[&Row]) -> BTreeSet<String> {
+        let values = finished.iter().flat_map(|row| &row.values);
+        let future = values.filter(|(_, value)| !self.delays(value).is_empty());
+        future.map(|(column, _)| column.clone()).collect()
+    }
+
+    fn due_times(&self, table: &Table, row: &Row, usual: &BTreeSet<String>) -> Vec<DueTime> {
+        let mut times = Vec::new();
+        for (column, value) in &row.values {
+            let may_be_data = usual.contains(column) || !table.columns.contains(column);
+            for delay in self.delays(value) {
+                let column = format!("{}.{column}", table.label());
+                times.push(DueTime { column, delay, may_be_data });
+            }
+        }
+        times
+    }
+
+    /// How long after the last write each future time in a value is.
+    fn delays(&self, value: &str) -> Vec<Duration> {
+        let Some(last_write_ms) = self.snapshot.last_write_ms else { return Vec::new() };
+        let period = RunPeriod::between(last_write_ms, last_write_ms);
+        let times_ms = TimedValue::parse(self.readable(value), period).times_ms;
+        let delays_ms =
+            times_ms.into_iter().filter_map(|ms| u64::try_from(ms - last_write_ms).ok());
+        // The time of that write itself may have been rounded up.
+        delays_ms.map(Duration::from_millis).filter(|delay| *delay > BRIEF_REST).collect()
+    }
+
+    fn readable<'v>(&'v self, value: &'v str) -> &'v str {
+        self.snapshot.originals.get(value).map_or(value, |original| original.value.as_str())
+    }
+
+    fn has_time(&self, value: &str) -> bool {
+        self.period.is_some_and(|period| TimedValue::parse(value, period).has_time())
+    }
+
+    fn into_review(self) -> Review {
+        if !self.differs {
+            return if self.may_differ { Review::Different } else { Review::Expected };
+        }
+        let has_failed = self.has_footprints && self.has_duplicate;
+        let may_lack_work = self.lacks_writes || self.has_unfinished_row;
+        if has_failed || !may_lack_work {
+            return Review::Different;
+        }
+        let stored = events_in(self.snapshot.tables.iter());
+        let expected = events_in(recorded_tables(self.reference));
+        if !stored.is_empty() && stored.is_superset(&expected) {
+            return Review::Unfinished(MissingWork { has_all_events: true, ..self.work });
+        }
+        // An event that is in no table is lost, whatever becomes of the others.
+        Review::Unfinished(MissingWork::default())
+    }
+}
+
+fn has_duplicate(differences: &[Difference]) -> bool {
+    differences.iter().any(|difference| !difference.events.duplicated.is_empty())
 }
 
 impl StateSpec {
@@ -41,63 +224,42 @@ impl StateSpec {
         !references.is_empty() && references.iter().all(wrote_more)
     }
 
-    /// `None` unless a judged table differs from the fault-free runs and writes are missing.
-    pub(crate) fn missing_work(
-        &self,
-        actual: &[Table],
-        references: [&History; 2],
-    ) -> Option<MissingWork> {
-        if !self.lacks_writes(actual, &references) {
-            return None;
-        }
-        let period = RunPeriod::of(references[0]);
-        let has_time = |row: &Row| {
-            let is_time = |value: &String| {
-                period.is_some_and(|period| TimedValue::parse(value, period).has_time())
-            };
-            row.values.values().any(is_time)
+    /// Work is missing if a judged table differs, and writes are missing or a row is unfinished.
+    pub(crate) fn review(&self, snapshot: Snapshot<'_>, references: [&History; 2]) -> Review {
+        let reference = references[0];
+        let has_footprints = footprints::of(reference).next().is_some();
+        let mut written = recorded_tables(reference).filter(|table| table.writes > 0);
+        let lacks_table =
+            written.any(|table| self.judges(table) && !is_among(table, snapshot.tables.iter()));
+        let mut survey = Survey {
+            spec: self,
+            snapshot,
+            reference,
+            period: RunPeriod::of(reference),
+            has_footprints,
+            queue_tables: footprints::queue_tables(reference),
+            lacks_writes: self.lacks_writes(snapshot.tables, &references),
+            differs: lacks_table && has_footprints,
+            may_differ: lacks_table,
+            has_duplicate: false,
+            has_unfinished_row: false,
+            // An ignored table or column may hold the state of a job.
+            work: MissingWork { is_database_final: self.ignore.is_empty(), ..Default::default() },
         };
-        let mut differs = false;
-        let mut leasing_table = None;
-
-        // An ignored table or column may hold the state of a job.
-        let mut is_database_final = self.ignore.is_empty();
-        for table in actual.iter().filter(|table| !self.ignores(table)) {
-            let version_in =
-                |history| recorded_tables(history).find(|version| version.label() == table.label());
-            let [Some(first), Some(second)] = references.map(version_in) else {
-                is_database_final = false;
-                continue;
-            };
-            let [table, first, second] = &seeded::align([table, first, second].map(Table::clone));
-            let mask = ColumnMask::of(first, second, &self.ignore);
-            let differences = mask.differences(table, [first, second], references[0]);
-            let is_same =
-                differences.as_ref().is_ok_and(Vec::is_empty) && table.writes >= first.writes;
-            is_database_final &= is_same || table.kind.is_topic() || table.kind == TableKind::Http;
-            differs |= self.judges(table) && differences.is_ok_and(|diffs| !diffs.is_empty());
-            let mut unexpected = mask.group(table);
-            let expected = mask.group(first);
-            unexpected.retain(|values, _| !expected.contains_key(values));
-            let may_be_lease = |row: &&Row| !row.events.is_empty() && has_time(row);
-            if !table.kind.is_topic() && unexpected.values().flatten().any(may_be_lease) {
-                leasing_table = Some(table.label());
+        for table in snapshot.tables.iter().filter(|table| !self.ignores(table)) {
+            let is_known = references.iter().all(|run| is_among(table, recorded_tables(run)));
+            if is_known || has_footprints {
+                survey.add_table(&self.versions_of(table, references));
+            } else {
+                survey.work.is_database_final = false;
+                survey.may_differ |= table.writes > 0 && self.judges(table);
             }
         }
-        let stored = events_in(actual.iter());
-        let holds_events =
-            !stored.is_empty() && stored.is_superset(&events_in(recorded_tables(references[0])));
-        // An event that is in no table is lost, whatever becomes of the others.
-        let leasing_table = leasing_table.filter(|_| holds_events);
-        differs.then_some(MissingWork {
-            has_all_events: holds_events,
-            is_database_final,
-            leasing_table,
-        })
+        survey.into_review()
     }
 
-    /// A note for a run that differs although its service was still polling. An error if a pending
-    /// job could explain the differences.
+    /// A note for a run that differs although its service was given time. An error if a pending job
+    /// could explain the differences.
     pub(super) fn lease_advice(
         &self,
         history: &History,
@@ -105,24 +267,124 @@ impl StateSpec {
         differences: &[Difference],
         names: SettingNames,
     ) -> Result<Option<String>, String> {
+        let Some(first) = differences.first() else { return Ok(None) };
+        let may_be_pending = !has_duplicate(differences);
+        let last_decision = history.global_events().rev().find_map(|event| match event {
+            Event::Decided(decision) => Some(decision),
+            _ => None,
+        });
+        match last_decision {
+            Some(Decision::Finished(Finish::DueTimePassed { column })) => {
+                return Ok(Some(format!("; the service stayed idle after the time in {column}")));
+            }
+            Some(Decision::GaveUp(reason @ GiveUp::DistantDueTime { .. })) if may_be_pending => {
+                return Err(format!("the service {reason}"));
+            }
+            _ => {}
+        }
         let quiet_s = history.events().find_map(|event| match event {
             Event::StillPolling { quiet_s } => Some(*quiet_s),
             _ => None,
         });
         let Some(quiet_s) = quiet_s else { return Ok(None) };
-        let Some(first) = differences.first() else { return Ok(None) };
         let advice = format!(
             "the service still polled its database after {quiet_s} s without a write; if its \
              leases last longer, raise {}",
             names.settle
         );
-        let actual: Vec<Table> = recorded_tables(history).cloned().collect();
-        let has_duplicate = differences.iter().any(|diff| !diff.events.duplicated.is_empty());
-        match self.missing_work(&actual, references).and_then(|missing| missing.leasing_table) {
-            Some(table) if !has_duplicate => {
+        let tables: Vec<Table> = recorded_tables(history).cloned().collect();
+        let originals = Originals::new();
+        let snapshot = Snapshot { tables: &tables, originals: &originals, last_write_ms: None };
+        match self.review(snapshot, references) {
+            Review::Unfinished(MissingWork { leasing_table: Some(table), .. })
+                if may_be_pending =>
+            {
                 Err(format!("{}, but a job may be pending in {table}: {advice}", first.text))
             }
             _ => Ok(Some(format!("; {advice}"))),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::checks::FindingResult::{Indeterminate, Violated};
+    use crate::checks::state::tests::{history_from, table};
+    use crate::evidence::event::footprint::{Footprint, RowCounts, TableFootprint};
+
+    const NOW_MS: i64 = 1_800_000_000_000;
+    const DONE: &str = "o=e-1 state=done n=1 due=1799999990";
+
+    fn jobs(rows: &str, writes: u64) -> Table {
+        Table { writes, clocks: vec![String::from("due")], ..table("jobs", rows) }
+    }
+
+    /// A serial run that writes its one row this many times.
+    fn reference(writes: u64) -> History {
+        let rows = Some(RowCounts { added: 1, ..RowCounts::default() });
+        let label = String::from("jobs");
+        let tables = vec![TableFootprint { label, writes, rows, ..TableFootprint::default() }];
+        let footprint = Event::Footprint(Footprint { tables, ..Footprint::default() });
+        history_from(&[jobs(DONE, writes)], Some(NOW_MS), &[footprint])
+    }
+
+    fn review(actual: Table, reference: &History) -> Review {
+        let originals = Originals::new();
+        let tables = [actual];
+        let snapshot =
+            Snapshot { tables: &tables, originals: &originals, last_write_ms: Some(NOW_MS) };
+        StateSpec::default().review(snapshot, [reference; 2])
+    }
+
+    #[test]
+    fn a_scheduled_retry_is_unfinished_despite_the_usual_writes() {
+        for retry in ["o=e-1 state=new n=1 due=1800000004", "o=e-1 state=done n=0 due=1800000004"] {
+            let Review::Unfinished(work) = review(jobs(retry, 2), &reference(2)) else {
+                panic!("{retry}");
+            };
+            assert_eq!(work.due_times[0].column, "jobs.due");
+            assert_eq!(work.due_times[0].delay, Duration::from_secs(4));
+        }
+    }
+
+    #[test]
+    fn fewer_writes_can_give_the_expected_state() {
+        assert!(matches!(review(jobs(DONE, 1), &reference(2)), Review::Expected));
+    }
+
+    #[test]
+    fn a_wrong_number_a_note_or_a_duplicate_is_not_awaited() {
+        for rows in [
+            String::from("o=e-1 state=done n=2 due=1799999990"),
+            format!("{DONE} error=timeout"),
+            format!("{DONE},{DONE}"),
+        ] {
+            for writes in [1, 2] {
+                let found = review(jobs(&rows, 3), &reference(writes));
+                assert!(matches!(found, Review::Different), "{rows}: {found:?}");
+            }
+        }
+    }
+
+    #[test]
+    fn the_judge_reads_what_became_of_a_due_time() {
+        let column = || String::from("jobs.due");
+        let passed = Decision::Finished(Finish::DueTimePassed { column: column() });
+        let distant = Decision::GaveUp(GiveUp::DistantDueTime { column: column(), delay_s: 3600 });
+        let expired = Decision::Finished(Finish::PauseExpired);
+        let reference = reference(2);
+        for (decision, result, text) in [
+            (passed, Violated, "stayed idle after the time in jobs.due"),
+            (distant, Indeterminate, "shorten that timer"),
+            (expired, Indeterminate, "a job may be pending"),
+        ] {
+            let tables = [jobs("o=e-1 state=new n=1 due=1800000004", 2)];
+            let events = [Event::StillPolling { quiet_s: 84 }, Event::Decided(decision)];
+            let run = history_from(&tables, Some(NOW_MS), &events);
+            let spec = StateSpec::default();
+            let finding = spec.compare(&run, [&reference; 2], true, SettingNames::FLAGS).0.finding;
+            assert!(finding.result == result && finding.observed.contains(text), "{finding:?}");
         }
     }
 }

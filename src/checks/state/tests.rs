@@ -25,7 +25,7 @@ pub(super) fn table(name: &str, rows: &str) -> Table {
             .filter(|value| value.starts_with("e-"))
             .collect(),
         values: pairs(row).into_iter().collect(),
-        writer: None,
+        ..Row::default()
     };
     let rows: Vec<Row> = rows.split_terminator(',').map(parse_row).collect();
     let name = name.to_owned();
@@ -121,6 +121,7 @@ fn changes_list_the_differing_rows_of_each_table() {
         expected: String::from("5"),
         actual: String::from("10"),
         off_by_event: None,
+        owners: BTreeSet::new(),
     };
     assert_eq!(payments.rows, [copies(1, 2)]);
     assert_eq!(totals.rows, [sum]);

@@ -1,7 +1,7 @@
 //! Compares the columns that differ between fault-free runs only because they hold times.
 
 use super::changes::RowChange;
-use super::diff::{ColumnMask, Difference, identity, rows, writers_suffix};
+use super::diff::{ColumnMask, Difference, identity, owners_of, rows, writers_suffix};
 use super::times::{RunPeriod, TimedValue, Tolerance};
 use crate::evidence::event::table::{Row, Table};
 
@@ -71,6 +71,7 @@ pub(super) fn shifted_times(
             expected: format!("about {}", expected.value),
             actual: actual.value.to_owned(),
             off_by_event: None,
+            owners: owners_of(expected_rows),
         };
         differences.push(Difference { text, events: Default::default(), change });
     }

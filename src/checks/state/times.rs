@@ -8,6 +8,7 @@ use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
 use regex::Regex;
 
+use crate::completion::limits::TIME_SLACK;
 use crate::evidence::History;
 use crate::evidence::event::{Event, Record};
 use crate::evidence::secrets::{TIME_MARK, digest};
@@ -17,8 +18,7 @@ const MINUTE_MS: i64 = 60 * SECOND_MS;
 const HOUR_MS: i64 = 60 * MINUTE_MS;
 const DAY_MS: i64 = 24 * HOUR_MS;
 const YEAR_MS: i64 = 365 * DAY_MS;
-/// Allows for a backoff or jitter that a fault added to a stored time.
-pub(super) const SLACK_MS: i64 = 30 * SECOND_MS;
+pub(super) const SLACK_MS: i64 = TIME_SLACK.as_millis() as i64;
 
 static ISO_8601: LazyLock<Regex> = LazyLock::new(|| {
     let time = r"[T ]\d{2}:\d{2}(:\d{2}(\.\d+)?)?(Z|[+-]\d{2}(:?\d{2})?)?";
@@ -55,7 +55,7 @@ impl RunPeriod {
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct TimedValue<'a> {
     text: Vec<&'a str>,
-    times_ms: Vec<i64>,
+    pub(super) times_ms: Vec<i64>,
     pub(super) value: &'a str,
 }
 

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use super::bad_message::events_with_effects;
+use super::batching::{Batching, Dependence};
 use super::dead_letters::dlq_events;
 use super::diff::rows;
 use super::recorded_tables;
@@ -26,11 +27,17 @@ pub(crate) enum WarningKind {
     RefusedRequest,
     UnfinishedWork,
     ChangedBody,
+    Batching,
 }
 
 impl WarningKind {
-    pub(crate) const ALL: [Self; 4] =
-        [Self::Crash, Self::RefusedRequest, Self::UnfinishedWork, Self::ChangedBody];
+    pub(crate) const ALL: [Self; 5] = [
+        Self::Crash,
+        Self::RefusedRequest,
+        Self::UnfinishedWork,
+        Self::ChangedBody,
+        Self::Batching,
+    ];
 
     pub(crate) fn name(self) -> &'static str {
         match self {
@@ -38,6 +45,7 @@ impl WarningKind {
             Self::RefusedRequest => "refused-request",
             Self::UnfinishedWork => "unfinished-work",
             Self::ChangedBody => "changed-body",
+            Self::Batching => "batching",
         }
     }
 }
@@ -48,6 +56,7 @@ pub(crate) enum Warning {
     Refused { refusals: BTreeSet<Refusal>, events: BTreeSet<String> },
     Unfinished { dead_lettered: BTreeSet<String>, without_effect: BTreeSet<String> },
     ChangedBody { endpoint: String, events: BTreeSet<String> },
+    Batching(Vec<(String, Dependence)>),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -60,6 +69,19 @@ pub(crate) enum Refusal {
 pub(crate) fn of_fault_free_run(history: &History, are_alike: bool) -> Vec<Warning> {
     let warnings = [crashes(history), refusals(history), unfinished_work(history, are_alike)];
     warnings.into_iter().flatten().collect()
+}
+
+pub(crate) fn of_batching(batching: &Batching) -> Option<Warning> {
+    (!batching.dependences.is_empty()).then(|| Warning::Batching(batching.dependences.clone()))
+}
+
+fn describe_dependence((table, dependence): &(String, Dependence)) -> String {
+    match dependence {
+        Dependence::Columns(names) => format!("{table} without {}", format_ids(names)),
+        Dependence::Totals(names) => format!("only the sums of {} in {table}", format_ids(names)),
+        Dependence::LatestPerKey => format!("only the latest message of each key in {table}"),
+        Dependence::Rows => format!("nothing in {table}"),
+    }
 }
 
 pub(crate) fn changed_body(history: &History) -> Option<Warning> {
@@ -147,12 +169,13 @@ impl Warning {
             Self::Refused { .. } => WarningKind::RefusedRequest,
             Self::Unfinished { .. } => WarningKind::UnfinishedWork,
             Self::ChangedBody { .. } => WarningKind::ChangedBody,
+            Self::Batching(_) => WarningKind::Batching,
         }
     }
 
     pub(crate) fn events(&self) -> BTreeSet<String> {
         match self {
-            Self::Crashed { .. } => BTreeSet::new(),
+            Self::Crashed { .. } | Self::Batching(_) => BTreeSet::new(),
             Self::Refused { events, .. } | Self::ChangedBody { events, .. } => events.clone(),
             Self::Unfinished { dead_lettered, without_effect } => dead_lettered | without_effect,
         }
@@ -189,6 +212,11 @@ impl fmt::Display for Warning {
                 let parts: Vec<String> =
                     observed.map(|(ids, fate)| format!("{} {fate}", format_ids(ids))).collect();
                 write!(f, "without faults, {}", parts.join(", and "))
+            }
+            Self::Batching(dependences) => {
+                let parts = Vec::from_iter(dependences.iter().map(describe_dependence));
+                let cause = "the state depends on batching or on the order across keys";
+                write!(f, "{cause}, so the comparison uses {}", parts.join(", and "))
             }
             Self::ChangedBody { endpoint, .. } => write!(
                 f,

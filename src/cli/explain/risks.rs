@@ -42,6 +42,9 @@ fn explain_warning(kind: WarningKind) -> String {
         WarningKind::ChangedBody => {
             "A request repeated an idempotency key with another body, which real APIs reject."
         }
+        WarningKind::Batching => {
+            "A part of the state depends on batching or on the order across keys, and is left out."
+        }
     };
     format!("{}  (warning)\n  {meaning}\n  It does not change the exit code.\n", kind.name())
 }

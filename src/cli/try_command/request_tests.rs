@@ -23,7 +23,7 @@ fn a_fault_of_the_api_waits_for_the_runs_without_its_request() {
             let unit = plan.units.iter().find(|unit| unit.id == id).expect("a planned unit");
             Vec::from_iter(unit.state_check().expect("a check").unsent.clone())
         });
-        assert_eq!(Vec::from_iter(unsent), [vec![], vec![], vec![event], vec![event]]);
+        assert_eq!(Vec::from_iter(unsent), [vec![], vec![], vec![], vec![event], vec![event]]);
     }
 }
 

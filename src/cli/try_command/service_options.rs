@@ -17,6 +17,7 @@ use super::messages::{MessageOptions, Messages};
 use super::probe_options::ProbeOptions;
 use super::request_options::RequestOptions;
 use crate::checks::state::StateSpec;
+use crate::checks::state::expectations::{QueryError, statement_of};
 use crate::checks::state::risks::Risk;
 use crate::cli::output;
 use crate::drivers::generated::scenario::CONSUMER;
@@ -45,6 +46,9 @@ pub(crate) struct ServiceOptions {
     /// Leave these tables, columns or JSON fields out of the comparison.
     #[arg(long, value_name = "TABLE[.COLUMN]", value_delimiter = ',')]
     ignore: Vec<String>,
+    /// Fail if this PostgreSQL query returns rows at the end of a run (repeatable).
+    #[arg(long, value_name = "SQL", value_parser = parse_query)]
+    expect: Vec<String>,
     /// Create these input topics. A message goes to the first, unless its sample names another.
     /// By default they are discovered, like the group, the outputs and the DLQ.
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
@@ -348,6 +352,7 @@ impl ServiceOptions {
             tables: tables.map(|table| table.trim().to_owned()).collect(),
             ignore: self.ignore.clone(),
             dead_letter_tables: self.dlq_table.clone(),
+            expect: self.expect.clone(),
             settle_s: self.settle.map(Into::into),
             deny: Risk::ALL.into_iter().filter(is_denied).collect(),
             ..StateSpec::default()
@@ -371,6 +376,10 @@ impl ServiceOptions {
             ..program
         }
     }
+}
+
+fn parse_query(query: &str) -> Result<String, QueryError> {
+    statement_of(query).map(|_| query.to_owned())
 }
 
 fn risk_parser() -> PossibleValuesParser {

@@ -46,9 +46,23 @@ fn every_service_option_reaches_the_plan() {
         ];
         let skipped: Vec<&str> = skipped.map(|cell| &cell.scenario["try/".len()..]).collect();
         assert_eq!(skipped, with_second_instance);
-        // The plain, partitioned and poisoned workloads have two fault-free runs and a control.
-        assert_eq!(plan.units.len(), plan.cells.len() - skipped.len() + 3 * 3);
+        // The plain, partitioned and poisoned workloads have three fault-free runs and a control.
+        assert_eq!(plan.units.len(), plan.cells.len() - skipped.len() + 3 * 4);
     }
+}
+
+#[test]
+fn a_query_reaches_the_plan_unchanged() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let queries = [
+        "SELECT a, \"B\" FROM t WHERE c = '${x}' OR d = $$ {key}: # \\ $$;\n-- none",
+        "SELECT '$${y}', '{1,2}'",
+    ];
+    let [first, second] = queries.map(|query| shlex::try_quote(query).expect("no zero byte"));
+    let line = format!("--broker kafka --message {{event}} --expect {first} --expect {second}");
+    let plan = draft_plan(dir.path(), &format!("{line} -- true")).expect("a plan");
+    let check = plan.units.iter().find_map(|unit| unit.state_check()).expect("a state check");
+    assert_eq!(check.expect, queries);
 }
 
 #[test]

@@ -24,13 +24,15 @@ impl ServiceStages {
             if self.discovery.after_fault_free_runs(finished, service)? {
                 self.plan = self.plan_again()?;
                 mark_first_runs(&mut self.plan);
+            } else if finished.fails_without_faults() {
+                return Ok(None);
             }
         } else if has_ended(&self.plan) && self.discovery.after_faults(finished, service)? {
             let plan = self.plan_again()?;
             let plan = self.discovery.keep_finished_cells(plan, finished, Repeat::Disturbed);
             self.plan = finished.extended_by(plan);
         }
-        Ok((!has_ended(&self.plan)).then(|| self.plan.clone()))
+        Ok(if has_ended(&self.plan) { finished.repeat_bursts() } else { Some(self.plan.clone()) })
     }
 
     fn plan_again(&self) -> Result<Plan, String> {

@@ -9,6 +9,9 @@ pub(crate) trait Guide: Sync {
     /// Until then the run has no result, and the output directory keeps the previous one.
     fn has_scenarios(&self) -> bool;
 
+    /// Whether the service has failed before any scenario, which is a result too.
+    fn has_failed(&self) -> bool;
+
     fn first_scenarios(&self) -> BTreeSet<String>;
 }
 

@@ -164,17 +164,7 @@ impl<'a> Pipeline<'a> {
             let engine = engine.as_ref().map_err(ToString::to_string)?;
             pins_lock::verify(engine, runnable, options.images, &run_lock.labels(), path).await?;
         }
-        let boot = BootSetup {
-            engine: engine.clone(),
-            images: options.images,
-            recipes: recipes_folder(),
-            run: run_lock.id().to_owned(),
-            labels: run_lock.labels(),
-            keep: options.keep,
-            ports: PortAllocator::new(settings.ports.clone()),
-            settings,
-            cancel: cancel.clone(),
-        };
+        let boot = boot_setup(options, settings, &run_lock, engine.clone(), cancel.clone());
         crate::run::external::check_access(plan, &boot).await?;
 
         previous_run::set_aside(out)
@@ -210,6 +200,11 @@ impl<'a> Pipeline<'a> {
         let executed = execution.await.map_err(|e| e.to_string())?;
         progress_task.await.map_err(|e| e.to_string())?;
         record_writer.save_final(executed, first_failure.failed_cell(), self.take_facts())?;
+        // A failure without any fault ends the run before its next checkpoint.
+        if first_failure.failed_cell().is_some() || guide.is_some_and(|guide| guide.has_failed()) {
+            previous_run::discard(out)
+                .map_err(|e| format!("cannot remove the previous run: {e}"))?;
+        }
         drop(run_lock);
         describe_user_data(plan);
         judge_and_report(out)
@@ -287,6 +282,26 @@ fn start_order(options: &RunOptions) -> StartOrder {
     match options.on_failure {
         OnFailure::GoOn => StartOrder::LongestFirst,
         OnFailure::StartNoMore => StartOrder::FirstFailureSoonest,
+    }
+}
+
+fn boot_setup(
+    options: &RunOptions,
+    settings: ServerSettings,
+    run_lock: &RunLock,
+    engine: Result<DockerEngine, EnvError>,
+    cancel: watch::Receiver<bool>,
+) -> BootSetup {
+    BootSetup {
+        engine,
+        images: options.images,
+        recipes: recipes_folder(),
+        run: run_lock.id().to_owned(),
+        labels: run_lock.labels(),
+        keep: options.keep,
+        ports: PortAllocator::new(settings.ports.clone()),
+        settings,
+        cancel,
     }
 }
 

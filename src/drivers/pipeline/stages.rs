@@ -6,12 +6,16 @@ use std::path::Path;
 use std::sync::{Arc, OnceLock};
 
 use super::{Pipeline, output_dir};
+use crate::checks::state::StateSpec;
 use crate::env::EnvError;
 use crate::evidence::History;
 use crate::evidence::source::{HistoryFiles, HistorySource};
 use crate::plan::{Cell, Plan, Unit};
 use crate::run::execute::NextStageHook;
 use crate::verdict::{self, RunRecord};
+
+/// Including the one that precedes every scenario.
+const BURSTS_AFTER_FAILURE: u32 = 4;
 
 /// Extends a run when all units of its initial plan have ended.
 pub struct SecondStage {
@@ -103,6 +107,30 @@ impl FinishedStages {
 
     pub(crate) fn has_failed(&self, cell: &Cell) -> bool {
         verdict::cell_has_failed_from(&self.plan, cell, &self.run, self.source())
+    }
+
+    pub(crate) fn fails_without_faults(&self) -> bool {
+        verdict::fails_without_faults(&self.plan, &self.run, self.source())
+    }
+
+    /// The unit's `state` check, with what its burst has shown.
+    pub(crate) fn learned_spec(&self, unit: &Unit) -> Option<StateSpec> {
+        verdict::state::learned_spec(unit, self.source())
+    }
+
+    /// The plan with more bursts for the workload of each failed cell, or `None` if it has them.
+    /// A race that passed one burst must not be blamed on the fault that happened to run.
+    pub(crate) fn repeat_bursts(&self) -> Option<Plan> {
+        let mut plan = self.plan.clone();
+        for cell in &self.plan.cells {
+            let Some(burst) = cell.burst_id().and_then(|id| self.unit(&id)) else { continue };
+            let ids = (2..=BURSTS_AFTER_FAILURE).map(|number| format!("{}-{number}", burst.id));
+            let is_planned = plan.units.iter().any(|unit| ids.clone().any(|id| id == unit.id));
+            if !is_planned && self.has_failed(cell) {
+                plan.units.extend(ids.map(|id| Unit { id, ..burst.clone() }));
+            }
+        }
+        (plan.units.len() > self.plan.units.len() && !self.fails_without_faults()).then_some(plan)
     }
 
     /// The plan with a new subject for each cell that lacks only the confirmation of its fault, or

@@ -11,10 +11,13 @@ use super::matrix::names::{self, POISON_PREFIX, RECOVERY_PREFIX, REDRIVE_PREFIX}
 use super::scenarios::{MISSING_DLQ, PLAIN_REDRIVE};
 use super::selection::{Choice, Entry};
 use super::traffic::Traffic;
+use crate::checks::FindingResult;
+use crate::checks::state::StateSpec;
 use crate::drivers::pipeline::guide::Guide;
 use crate::drivers::pipeline::stages::FinishedStages;
 use crate::drivers::stderr;
 use crate::evidence::History;
+use crate::names::setting_names::SettingNames;
 use crate::plan::{Cell, Plan, Unit};
 use crate::verdict::RunReport;
 
@@ -29,6 +32,8 @@ enum Stage {
     Recoveries,
     /// The scenarios whose fault did not fire.
     Repeats,
+    /// More runs without faults, if a scenario has failed.
+    Bursts,
 }
 
 pub(super) struct Exploration {
@@ -40,6 +45,7 @@ pub(super) struct Exploration {
     redrive_unit: Option<Unit>,
     /// `None` until the fault-free runs have agreed.
     pub traffic: Option<Traffic>,
+    fails_without_faults: bool,
     pub last_failed: LastFailed,
     /// Of the options as they were given, before any discovery.
     pub options_sha256: String,
@@ -48,6 +54,10 @@ pub(super) struct Exploration {
 impl Guide for Mutex<Exploration> {
     fn has_scenarios(&self) -> bool {
         self.lock().unwrap_or_else(PoisonError::into_inner).has_scenarios()
+    }
+
+    fn has_failed(&self) -> bool {
+        self.lock().unwrap_or_else(PoisonError::into_inner).fails_without_faults
     }
 
     fn first_scenarios(&self) -> BTreeSet<String> {
@@ -91,6 +101,7 @@ impl Exploration {
             poison_unit,
             redrive_unit,
             traffic: None,
+            fails_without_faults: false,
             last_failed: LastFailed::default(),
         }
     }
@@ -118,7 +129,7 @@ impl Exploration {
         if has_new_names {
             return match self.stage {
                 Stage::FaultFree | Stage::Roles => self.start_again(finished).map(Some),
-                Stage::Matrix | Stage::Recoveries | Stage::Repeats => self.plan_again(finished),
+                _ => self.plan_again(finished),
             };
         }
         if let Some(plan) = finished.add_runs_without_failed_requests() {
@@ -128,8 +139,12 @@ impl Exploration {
             Stage::FaultFree => (Stage::Roles, self.plan_roles(finished)),
             Stage::Roles => (Stage::Matrix, self.plan_matrix(finished)?),
             Stage::Matrix => (Stage::Recoveries, self.plan_recoveries(finished)?),
-            Stage::Recoveries => (Stage::Repeats, finished.repeat_unconfirmed()),
-            Stage::Repeats => return Ok(None),
+            Stage::Recoveries => match finished.repeat_unconfirmed() {
+                Some(plan) => (Stage::Repeats, Some(plan)),
+                None => (Stage::Bursts, finished.repeat_bursts()),
+            },
+            Stage::Repeats => (Stage::Bursts, finished.repeat_bursts()),
+            Stage::Bursts => return Ok(None),
         };
         self.stage = next;
         Ok(plan)
@@ -152,9 +167,14 @@ impl Exploration {
 
     fn plan_roles(&mut self, finished: &FinishedStages) -> Option<Plan> {
         let ids = finished.plan.cells.first()?.baseline_ids();
-        let units = ids.filter_map(|id| finished.unit(&id));
-        let histories: Vec<History> = units.filter_map(|unit| finished.history(unit)).collect();
-        self.traffic = Some(self.test.observe_traffic(&histories)?);
+        let units = Vec::from_iter(ids.filter_map(|id| finished.unit(&id)));
+        let histories = Vec::from_iter(units.iter().filter_map(|unit| finished.history(unit)));
+        self.fails_without_faults = finished.fails_without_faults();
+        let spec = finished.learned_spec(units.last()?)?;
+        if self.fails_without_faults || !agree(&spec, &histories) {
+            return None;
+        }
+        self.traffic = Some(Traffic::of(&self.test.service, &histories));
         let mut plan = finished.plan.clone();
         plan.units.extend(self.poison_unit.iter().chain(&self.redrive_unit).cloned());
         Some(plan)
@@ -202,6 +222,13 @@ impl Exploration {
         }
         self.plan_again(finished)
     }
+}
+
+/// Whether the burst ended like both serial runs. If not, the fault-free cell reports the reason.
+fn agree(spec: &StateSpec, histories: &[History]) -> bool {
+    let [first, second, burst] = histories else { return false };
+    let (examination, _) = spec.compare(burst, [first, second], true, SettingNames::FLAGS);
+    examination.finding.result == FindingResult::Holds
 }
 
 fn is_of_recovery(selector: &str) -> bool {

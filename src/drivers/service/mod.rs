@@ -35,10 +35,7 @@ use super::pipeline::{FinishedRun, Pipeline};
 use super::planning::{self, RunnablePlan};
 use super::run_command::RunCommand;
 use super::stderr;
-use crate::checks::FindingResult;
-use crate::evidence::History;
 use crate::evidence::hashing::sha256_of;
-use crate::names::setting_names::SettingNames;
 use crate::plan::{Cell, Plan};
 use crate::run::execute::Shortcuts;
 use crate::run::subjects::service::compose;
@@ -190,15 +187,19 @@ impl ServiceTest {
     /// The suite that follows from the fault-free runs in the output of an earlier run.
     #[cfg(test)]
     pub(crate) fn derive_suite(&self, out: &std::path::Path) -> Option<String> {
+        use crate::evidence::History;
         let history_of = |unit: &crate::plan::Unit| {
             let path = crate::evidence::store::history_path(&unit.id, unit.workload.events);
             History::read(&out.join(path)).ok()
         };
-        // A plan of `try` starts with the two units of its first stage.
+        // A plan of `try` starts with the units of its first stage.
         let plan = crate::saved::read_plan(out).ok()?;
-        let histories: Vec<History> = plan.units[..2].iter().filter_map(history_of).collect();
+        let first_stage =
+            plan.units.iter().take_while(|unit| unit.id.starts_with(&plan.units[0].id));
+        let fault_free = first_stage.filter(|unit| unit.is_reference());
+        let histories: Vec<History> = fault_free.filter_map(history_of).collect();
         let mut exploration = Exploration::new(self.clone(), &self.plan_draft().ok()?.plan);
-        exploration.traffic = self.observe_traffic(&histories);
+        exploration.traffic = Some(Traffic::of(&self.service, &histories));
         exploration.observe_roles(history_of);
         let entries = self.entries(&exploration.traffic?);
         Some(yaml::suite_with_merges("try", &saved_scenarios(&entries)))
@@ -214,15 +215,6 @@ impl ServiceTest {
             self.selection.validate(&with_output.candidates(), &service)?;
         }
         Ok(self.selection.apply(candidates))
-    }
-
-    /// `None` unless both fault-free runs finished in the same state. The fault-free cell then
-    /// reports the reason.
-    fn observe_traffic(&self, histories: &[History]) -> Option<Traffic> {
-        let [first, second] = histories else { return None };
-        let state = &self.service.state;
-        let finding = state.compare(second, [first, second], true, SettingNames::FLAGS).0.finding;
-        (finding.result == FindingResult::Holds).then(|| Traffic::of(&self.service, histories))
     }
 
     /// Plans the saved file, so that `ackproof run` on that file repeats this run.
@@ -258,7 +250,7 @@ fn saved_scenarios(entries: &[Entry]) -> Vec<Scenario> {
     entries.iter().filter(is_saved).map(|entry| entry.candidate.scenario.clone()).collect()
 }
 
-/// The two fault-free units that the planner adds to the draft's first scenario. They get a cell of
+/// The fault-free units that the planner adds to the draft's first scenario. They get a cell of
 /// their own, with that scenario's versions, which is the result if the run ends after this stage.
 fn fault_free_stage(mut plan: Plan) -> Result<Plan, String> {
     discovery::mark_first_runs(&mut plan);

@@ -70,18 +70,29 @@ pub(super) fn during_work(history: &History) -> Vec<&ObservedInteraction> {
 }
 
 impl Observation {
-    /// `events` is the size of the workload.
+    /// `events` is the size of the workload. The last history has the traffic of the scenarios.
     pub(super) fn of(histories: &[History], events: u32) -> Self {
         let runs: Vec<_> = histories.iter().map(during_work).collect();
         let all = histories.iter().flat_map(interactions).map(|observed| &observed.interaction);
         let mut observation = Self::default();
         let mut timed_steps = Vec::new();
         for interaction in BTreeSet::from_iter(all) {
-            let in_each_run: Option<Vec<&ObservedInteraction>> = runs
-                .iter()
-                .map(|run| run.iter().copied().find(|one| one.interaction == *interaction))
-                .collect();
-            let steps = steps_of(&in_each_run.unwrap_or_default(), events);
+            let by_run = Vec::from_iter(
+                runs.iter()
+                    .map(|run| run.iter().copied().find(|one| one.interaction == *interaction)),
+            );
+            let in_each_run: Option<Vec<&ObservedInteraction>> = by_run.iter().copied().collect();
+            // A service may have other statements for a batch, which no serial run shows.
+            let only_in_burst = match by_run.as_slice() {
+                [None, None, Some(observed)] if observed.has_ids => vec![*observed],
+                _ => Vec::new(),
+            };
+            // All times must be of one run, and the last has every step.
+            let mut runs_with_it = in_each_run.unwrap_or(only_in_burst);
+            if runs.len() > 2 {
+                runs_with_it.reverse();
+            }
+            let steps = steps_of(&runs_with_it, events);
             if steps.is_empty() {
                 observation.irregular.insert(interaction.clone());
             }

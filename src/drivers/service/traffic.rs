@@ -93,7 +93,7 @@ impl Traffic {
         }
     }
 
-    /// From the two fault-free runs. The other roles stay typical until they are observed.
+    /// From the serial runs and the burst. The other roles stay typical until they are observed.
     pub(super) fn of(service: &Service, histories: &[History]) -> Self {
         let planned = histories.iter().take(1).flat_map(History::planned_events);
         let keys: BTreeSet<&String> = planned.map(|event| &event.key).collect();

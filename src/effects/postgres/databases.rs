@@ -88,6 +88,12 @@ impl UnitDatabase {
         self.known().users.insert(user.to_owned(), true);
     }
 
+    /// The users that clients can log in as, among those that were created or asked for.
+    pub(super) fn logins(&self) -> Vec<String> {
+        let users = self.known().users.clone().into_iter();
+        users.filter(|(_, can_log_in)| *can_log_in).map(|(user, _)| user).collect()
+    }
+
     /// Whether the runner chose this name of a user or database for this unit.
     pub(crate) fn is_generated_name(&self, name: &str) -> bool {
         name == DATABASE || name.starts_with(&self.prefix) || name.starts_with(&self.schema)

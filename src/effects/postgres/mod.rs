@@ -11,6 +11,7 @@ pub(crate) mod handler_tables;
 pub(crate) mod migrations;
 pub mod outbox;
 mod project;
+pub(crate) mod queries;
 pub(crate) mod replication;
 mod restore;
 mod seeds;

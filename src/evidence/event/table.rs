@@ -38,6 +38,10 @@ pub struct Table {
     /// Set if the way that the service uses it suggests that it holds no effects.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) purpose: Option<Purpose>,
+    /// For each generated key in its rows, and for the rows without one, the sums of the numeric
+    /// columns. They stay the same when the service groups its events into other rows.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) totals: Vec<Row>,
     /// The readable values that judging needs, by their digest in this run or the fault-free runs.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) disclosed: BTreeMap<String, String>,
@@ -113,6 +117,9 @@ pub(crate) struct Row {
     pub(crate) events: BTreeSet<String>,
     /// The process and transaction that last wrote it.
     pub(crate) writer: Option<String>,
+    /// In the first serial run, the events during which it was written.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) owners: BTreeSet<String>,
 }
 
 /// The name of the table that has the messages of a topic.
@@ -124,7 +131,7 @@ impl Table {
     /// Every row that a history stores, including those that were removed from the seed.
     pub(crate) fn stored_rows_mut(&mut self) -> impl Iterator<Item = &mut Row> {
         let removed = self.seed.iter_mut().flat_map(|seed| &mut seed.removed);
-        self.rows.iter_mut().flatten().chain(removed)
+        self.rows.iter_mut().flatten().chain(removed).chain(&mut self.totals)
     }
 
     pub(crate) fn label(&self) -> String {

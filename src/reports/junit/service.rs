@@ -5,7 +5,7 @@ use crate::names::Outcome;
 use crate::reports::Diagnostics;
 use crate::reports::console::Style;
 use crate::reports::service::page;
-use crate::reports::service::result::ServiceResult;
+use crate::reports::service::result::{ResultKind, ServiceResult};
 use crate::reports::service::sections::{Detail, Section};
 use crate::verdict::CellReport;
 
@@ -20,9 +20,12 @@ pub(super) fn message(result: &ServiceResult, cell: &CellReport) -> Option<Strin
             cell.reason
         ));
     }
+    let failure = finding.failures().find(|failure| failure.scenario.cell == cell.id);
+    let stall = failure.filter(|failure| failure.kind == ResultKind::Stall);
+    let detail = stall.map_or(&cell.reason, |failure| &failure.result);
     Some(match &finding.cause {
         Some(cause) => format!("{headline}. Likely cause: {}", cause.description),
-        None => format!("{headline}: {}", cell.reason),
+        None => format!("{headline}: {detail}"),
     })
 }
 

@@ -68,7 +68,7 @@ fn matrix(result: &ServiceResult) -> Vec<String> {
         if !interactions.contains(&interaction) {
             interactions.push(interaction);
         }
-        if let Some(scenario) = &entry.scenario {
+        if let Some(scenario) = entry.scenario.as_ref().filter(|one| !one.is_not_run) {
             let by_action = outcomes.entry(interaction).or_default();
             let worst = by_action.entry(&entry.combination.action).or_insert(scenario.outcome);
             *worst = scenario.outcome.min(*worst);
@@ -96,7 +96,7 @@ fn scenarios(result: &ServiceResult) -> Vec<String> {
     scenarios.sort_by_key(|scenario| scenario.outcome);
     let mut lines = vec![String::from("| outcome | scenario | description |"), table_rule(3)];
     for scenario in scenarios {
-        let outcome = scenario.outcome.to_string();
+        let outcome = scenario.status();
         lines.push(table_row(&[outcome, escape(&scenario.name), escape(&scenario.title)]));
     }
     lines

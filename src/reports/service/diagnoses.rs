@@ -15,10 +15,11 @@ pub(crate) struct Advice {
 }
 
 pub(crate) fn headline(diagnosis: &Diagnosis) -> String {
-    let symptom = describe_symptom(diagnosis);
+    let condition = if diagnosis.needs_no_fault { " without any fault" } else { "" };
+    let symptom = format!("{}{condition}", describe_symptom(diagnosis));
     match diagnosis.service() {
         Some(service) => format!("in {service}, {symptom}"),
-        None => symptom.to_owned(),
+        None => symptom,
     }
 }
 
@@ -33,7 +34,8 @@ pub(crate) fn describe_blame(Blame { service, reason }: &Blame) -> String {
 
 fn describe_symptom(diagnosis: &Diagnosis) -> &'static str {
     let kind = diagnosis.cause.as_ref().map(|cause| cause.kind);
-    let is_repeated = kind.is_some_and(|kind| kind != CauseKind::OldEventApplied);
+    let is_repeated =
+        !matches!(kind, None | Some(CauseKind::OldEventApplied | CauseKind::DependsOnArrival));
     match diagnosis.symptom {
         Symptom::Stuck => "the service stalls or is in a crash loop",
         Symptom::Lost => "events are lost",
@@ -42,6 +44,7 @@ fn describe_symptom(diagnosis: &Diagnosis) -> &'static str {
         Symptom::Overwritten | Symptom::WrongValue => "rows have stale or wrong values",
         Symptom::WrongMessage => "published messages say something else",
         Symptom::AttemptsOnly => "only a log or a counter differs",
+        Symptom::Unexpected => "an --expect query returns rows",
         Symptom::Other => "a check failed",
     }
 }
@@ -61,6 +64,7 @@ struct Sentences {
 
 fn sentences(kind: CauseKind) -> Sentences {
     match kind {
+        CauseKind::DependsOnArrival => DEPENDS_ON_ARRIVAL,
         CauseKind::AckBeforeWork => ACK_BEFORE_WORK,
         CauseKind::SplitCommit => SPLIT_COMMIT,
         CauseKind::DualWrite => DUAL_WRITE,
@@ -96,6 +100,13 @@ fn sentences(kind: CauseKind) -> Sentences {
         CauseKind::NoRetry => NO_RETRY,
     }
 }
+
+const DEPENDS_ON_ARRIVAL: Sentences = Sentences {
+    cause: "Events that arrive together disturb each other: the same events end in another state \
+        when the service gets them one at a time.",
+    fix: "Look for what the events of a batch or of several threads share: a reused buffer, a map \
+        that keeps one event for each key, or a row that is read and then written without a lock.",
+};
 
 const ACK_BEFORE_WORK: Sentences = Sentences {
     cause: "The event is acknowledged before its work is finished.",

@@ -4,17 +4,21 @@ use std::path::Path;
 
 use super::diagnoses::stall_lines;
 use super::folding::left_nothing_to_take_over;
+use super::stall::StallKind;
+use crate::checks::FindingResult;
 use crate::checks::state::changes::StateChanges;
+use crate::checks::state::expectations;
+use crate::evidence::event::query::QueryResult;
 use crate::evidence::source::HistorySource;
 use crate::names::setting_names::SettingNames;
 use crate::names::{Cause, Outcome, Role};
 use crate::plan::{Cell, Plan, Unit};
 use crate::reports::timeline::{self, EventTimeline};
 use crate::reports::{logs, wording};
-use crate::verdict::CellReport;
-use crate::verdict::diagnosis::{Diagnosis, Stall, diagnose};
+use crate::verdict::diagnosis::{Diagnosis, Stall, Symptom, diagnose};
 use crate::verdict::notices::Notice;
-use crate::verdict::state::is_order_binding;
+use crate::verdict::state::{is_order_binding, learned_spec};
+use crate::verdict::{CellReport, fault_free};
 
 /// Enough to reach back beyond a Java stack trace.
 const LOG_TAIL_BYTES: u64 = 32 * 1024;
@@ -32,6 +36,10 @@ pub(crate) struct ScenarioEvidence<'a> {
     /// Set if the cell failed, or finished without a verdict.
     pub(super) diagnosis: Option<Diagnosis>,
     pub(super) stall: Vec<String>,
+    /// Set if the cell failed by a stall, and its history can be read.
+    pub(super) stall_kind: Option<StallKind>,
+    /// The `expect` queries that returned rows, if the cell failed.
+    pub(super) violated_queries: Vec<QueryResult>,
     pub(super) timeline: Option<EventTimeline>,
 }
 
@@ -65,7 +73,8 @@ impl<'a> ScenarioEvidence<'a> {
         let planned = plan.cells.iter().find(|planned| planned.id == cell.id);
         let repetition = cell.rate.as_ref().map(|rate| &rate.shown);
         let unit_id = repetition.or(planned.map(|planned| &planned.subject));
-        let unit = unit_id.and_then(|id| unit_of(plan, id));
+        let subject = unit_id.and_then(|id| unit_of(plan, id));
+        let unit = fault_free::failed_unit(plan, cell).or(subject);
         let changes = unit.and_then(|unit| read_changes(unit, source));
 
         let is_problem = wording::is_problem(cell) && !wording::was_interrupted(cell);
@@ -73,6 +82,11 @@ impl<'a> ScenarioEvidence<'a> {
         let of_failure = diagnosis.as_ref().filter(|_| cell.outcome == Outcome::Fail);
         let stall = of_failure.and_then(|diagnosis| diagnosis.stall.clone());
         let event = of_failure.and_then(diagnosed_event);
+        let history_if = |is_needed: bool| source.load_whole(&unit.filter(|_| is_needed)?.id)?.ok();
+        let violated_queries = history_if(of_failure.is_some() && fails_a_query(cell))
+            .map(|history| Vec::from_iter(expectations::violations(&history).cloned()));
+        let stall_kind = history_if(of_failure.is_some_and(|one| one.symptom == Symptom::Stuck))
+            .map(|history| StallKind::of(&cell.findings, &mut history.events(), event));
         let has_risk =
             cell.findings.iter().any(|one| matches!(Notice::of(one), Some(Notice::Risk(_))));
         let timeline = if is_problem || has_risk {
@@ -95,18 +109,38 @@ impl<'a> ScenarioEvidence<'a> {
             changes: changes.unwrap_or_default(),
             diagnosis,
             stall: stall.map(|stall| describe_stall(dir, cell, stall)).unwrap_or_default(),
+            stall_kind,
+            violated_queries: violated_queries.unwrap_or_default(),
             timeline,
         }
     }
 }
 
-fn diagnosed_event(diagnosis: &Diagnosis) -> Option<&str> {
+fn fails_a_query(cell: &CellReport) -> bool {
+    let mut queries = cell.findings.iter().filter(|finding| finding.check == expectations::CHECK);
+    queries.any(|finding| finding.result == FindingResult::Violated)
+}
+
+pub(super) fn diagnosed_event(diagnosis: &Diagnosis) -> Option<&str> {
     let of_cause = diagnosis.cause.as_ref().map(|cause| cause.event.as_str());
-    of_cause.or_else(|| diagnosis.stall.as_ref()?.event.as_deref())
+    let of_stall = diagnosis.stall.as_ref().and_then(|stall| stall.event.as_deref());
+    of_cause.or(of_stall).or(diagnosis.event.as_deref())
+}
+
+/// What one event does in the first serial run of a cell.
+pub(crate) fn read_footprint(
+    plan: &Plan,
+    cell: &CellReport,
+    source: HistorySource<'_>,
+) -> Option<String> {
+    let planned = plan.cells.iter().find(|planned| planned.id == cell.id)?;
+    planned.burst_id()?;
+    let serial_run = source.load_whole(&planned.baseline)?.ok()?;
+    super::footprint::describe(&serial_run)
 }
 
 fn read_changes(unit: &Unit, source: HistorySource<'_>) -> Option<StateChanges> {
-    let check = unit.state_check()?;
+    let check = learned_spec(unit, source)?;
     let history = source.load_whole(&unit.id)?.ok()?;
     let [first, second] = crate::verdict::state::references(unit, &history, source)?;
     let references = [first.as_ref(), second.as_ref()];

@@ -2,13 +2,15 @@
 
 use std::collections::BTreeSet;
 
-use super::ServiceRun;
 use super::diagnoses::{advice, describe_blame, headline};
-use super::evidence::ScenarioEvidence;
-use super::result::{AtFault, CauseAndFix, Failure, ServiceFinding};
+use super::evidence::{ScenarioEvidence, diagnosed_event};
+use super::result::{AtFault, CauseAndFix, Failure, ResultKind, ServiceFinding};
 use super::risks::fails_only_by_risks;
 use super::rows::diff_lines;
+use super::stall::StallKind;
+use super::{ServiceRun, queries};
 use crate::checks::format_ids;
+use crate::checks::state::expectations::describe_violation;
 use crate::names::Outcome;
 use crate::names::setting_names::SettingNames;
 use crate::reports::wording;
@@ -62,10 +64,12 @@ impl ServiceRun<'_> {
             fix: advice.fix,
         });
         let hints = [
+            simplest.query_hint(),
             ignore_hint(failures),
             failures.iter().find_map(Diagnosed::dlq_hint),
             simplest.redrive_hint(),
             simplest.settle_hint(),
+            simplest.timeout_hint(),
         ];
         let timeline = simplest.scenario.timeline.as_ref();
         Some(ServiceFinding {
@@ -85,27 +89,44 @@ impl ServiceRun<'_> {
     }
 
     fn failure(&self, failed: &Diagnosed<'_>) -> Failure {
-        let ScenarioEvidence { cell, changes, stall, .. } = failed.scenario;
-        let is_about_rows = failed.diagnosis.symptom.is_about_rows();
-        let diff =
-            if is_about_rows { diff_lines(&changed_tables(&changes.tables)) } else { Vec::new() };
-        let result = if diff.is_empty() { cell.reason.clone() } else { failed.describe_rows() };
-        let stall_cause =
-            failed.diagnosis.cause.as_ref().filter(|_| failed.diagnosis.symptom == Symptom::Stuck);
+        let ScenarioEvidence { cell, stall, .. } = failed.scenario;
+        let (kind, result, diff) = failed.result();
         Failure {
             scenario: self.scenario(cell),
             nearest_fault: wording::nearest_fault(cell, self.notes).map(ToString::to_string),
             result,
             diff,
+            kind,
             stall: stall.clone(),
-            stuck_event: stall_cause.map(|cause| cause.event.clone()),
             rerun: self.rerun(cell),
         }
     }
 }
 
 impl Diagnosed<'_> {
-    /// `e-0007 lost`. The event behind a wrong value is not known.
+    /// The text of the result, and the lines below it.
+    fn result(&self) -> (ResultKind, String, Vec<String>) {
+        let ScenarioEvidence { cell, changes, violated_queries, stall_kind, .. } = self.scenario;
+        if let Some(kind) = stall_kind {
+            let sentence = kind.describe(&cell.findings, diagnosed_event(self.diagnosis));
+            return (ResultKind::Stall, sentence, Vec::new());
+        }
+        if self.diagnosis.symptom == Symptom::Unexpected && !violated_queries.is_empty() {
+            let rows = queries::row_lines(violated_queries);
+            return (ResultKind::Queries, queries::describe(violated_queries), rows);
+        }
+        let is_about_rows = self.diagnosis.symptom.is_about_rows();
+        let diff =
+            if is_about_rows { diff_lines(&changed_tables(&changes.tables)) } else { Vec::new() };
+        if diff.is_empty() {
+            return (ResultKind::Reason, cell.reason.clone(), diff);
+        }
+        let is_burst = self.diagnosis.needs_no_fault;
+        let kind = if is_burst { ResultKind::BurstComparison } else { ResultKind::Comparison };
+        (kind, self.describe_rows(), diff)
+    }
+
+    /// Such as `e-0007 lost`.
     fn describe_rows(&self) -> String {
         let marks = &self.scenario.cell.marks;
         match self.diagnosis.symptom {
@@ -113,8 +134,17 @@ impl Diagnosed<'_> {
             Symptom::Duplicated if !marks.doubled.is_empty() => {
                 format!("{} processed twice", format_ids(&marks.doubled))
             }
-            _ => String::from("The final state differs"),
+            _ => match self.diagnosis.event.as_deref().or(self.event_of_cause()) {
+                Some(event) => format!("The effect of {event} differs"),
+                None => String::from("The final state differs"),
+            },
         }
+    }
+
+    /// Without a fault, the cause names only an example of the events in the burst.
+    fn event_of_cause(&self) -> Option<&str> {
+        let cause = self.diagnosis.cause.as_ref().filter(|_| !self.diagnosis.needs_no_fault)?;
+        Some(&cause.event)
     }
 
     fn setting_names(&self) -> SettingNames {
@@ -128,6 +158,13 @@ impl Diagnosed<'_> {
         } else {
             format!("add {value} to {key}")
         }
+    }
+
+    /// The result shows a query's rows only if the state is the expected one.
+    fn query_hint(&self) -> Option<String> {
+        let is_shown = self.diagnosis.symptom == Symptom::Unexpected;
+        let result = self.scenario.violated_queries.first().filter(|_| !is_shown)?;
+        Some(format!("{}. The first is ({}).", describe_violation(result), result.rows.first()?))
     }
 
     fn dlq_hint(&self) -> Option<String> {
@@ -151,6 +188,13 @@ impl Diagnosed<'_> {
                  writes of an event, including its inbox row, before you dead-letter it.",
                 format_ids(dead_lettered)
             )
+        })
+    }
+
+    fn timeout_hint(&self) -> Option<String> {
+        let is_pause = self.scenario.stall_kind == Some(StallKind::Pause);
+        (is_pause && self.diagnosis.cause.is_none()).then(|| {
+            format!("If such a pause is expected, raise {}.", self.setting_names().deadline)
         })
     }
 

@@ -13,10 +13,8 @@ impl ServiceRun<'_> {
     ) -> Vec<InconclusiveGroup> {
         let mut cells = self.cells_with(Outcome::Inconclusive);
         cells.retain(|cell| !is_explained(cell));
-        if self.report.run.stopped_after.is_some() {
-            // The user asked for this with `--fail-fast`, and the summary counts them.
-            cells.retain(|cell| !wording::was_interrupted(cell));
-        }
+        // The summary counts these, and says why the run ended.
+        cells.retain(|cell| !wording::was_not_run(self.report, cell));
         let mut groups = Vec::new();
         for group in group_by_reason(&cells) {
             let [first, others @ ..] = group.as_slice() else { continue };

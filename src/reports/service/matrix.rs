@@ -92,7 +92,7 @@ impl ServiceResult {
         for MatrixEntry { combination, scenario } in &self.matrix {
             let Combination { name, id, detail, .. } = combination;
             let result = match (scenario, combination.coverage) {
-                (Some(scenario), _) => format!("{}\t{id}", scenario.outcome),
+                (Some(scenario), _) => format!("{}\t{id}", scenario.status()),
                 (None, Coverage::Runs) => format!("not run\t{id}"),
                 (None, Coverage::Equivalent) => format!("equivalent\t{detail}"),
                 (None, Coverage::CannotOccur) => format!("cannot occur\t{detail}"),

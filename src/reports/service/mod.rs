@@ -11,13 +11,16 @@ pub(crate) mod evidence;
 pub(crate) mod facts;
 mod failures;
 mod folding;
+mod footprint;
 mod groups;
 pub(crate) mod matrix;
 pub(crate) mod page;
+mod queries;
 pub(crate) mod result;
 pub(crate) mod risks;
 mod rows;
 pub(super) mod sections;
+mod stall;
 #[cfg(test)]
 mod tests;
 
@@ -39,6 +42,7 @@ pub(crate) struct ServiceRun<'a> {
     pub facts: &'a ServiceFacts,
     /// In the order of the report's cells.
     pub scenarios: &'a [ScenarioEvidence<'a>],
+    pub footprint: Option<String>,
 }
 
 impl ServiceResult {
@@ -50,6 +54,7 @@ impl ServiceResult {
             scenarios: run.report.cells.iter().map(|cell| run.scenario(cell)).collect(),
             matrix: run.matrix(),
             discovered: run.facts.discovered.clone(),
+            footprint: run.footprint.clone(),
             warnings: run.warnings(),
             not_tested: run.not_tested(),
             suite: run.facts.suite.clone(),
@@ -93,6 +98,7 @@ impl ServiceRun<'_> {
             cell: cell.id.clone(),
             title: cell.title.clone(),
             outcome: cell.outcome,
+            is_not_run: wording::was_not_run(self.report, cell),
         }
     }
 
@@ -107,11 +113,13 @@ impl ServiceRun<'_> {
         }
         let arguments = shell_line(&without_selection_options(&self.report.run.command));
         let filter = shell_quote(&format!("id({})", cell.scenario));
-        let is_try = self.facts.exploration.is_some();
-        Rerun {
-            try_command: is_try.then(|| format!("ackproof try --only {}", shell_quote(id))),
-            run_command: format!("ackproof {arguments} --filter {filter}"),
-        }
+        let try_command = if self.facts.exploration.is_some() {
+            Some(format!("ackproof try --only {}", shell_quote(id)))
+        } else {
+            // Every run of `try` begins with its fault-free runs.
+            self.facts.options_sha256.as_ref().map(|_| String::from("ackproof try"))
+        };
+        Rerun { try_command, run_command: format!("ackproof {arguments} --filter {filter}") }
     }
 
     fn injected_no_fault(&self) -> bool {

@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use super::result::ServiceResult;
+use super::rows::fit;
 use super::sections::{Content, Detail, Section, UNLIMITED};
 use crate::names::Outcome;
 use crate::reports::console::Style;
@@ -64,7 +65,9 @@ impl Page {
             }
             Content::Preformatted(lines) => {
                 for (index, line) in lines.iter().enumerate() {
-                    self.push(if index == 0 { label } else { "" }, &escape_line(line));
+                    let text =
+                        if detail == Detail::Brief { fit(line, "") } else { escape_line(line) };
+                    self.push(if index == 0 { label } else { "" }, &text);
                 }
             }
         }
@@ -142,6 +145,20 @@ mod tests {
         assert_eq!(widths(&format!("{} b", "a".repeat(104))), [120]);
         assert_eq!(widths(&format!("{} b", "a".repeat(105))), [119, 15]);
         assert_eq!(widths(&"ß".repeat(110)), [120, 18]);
+    }
+
+    #[test]
+    fn a_long_step_is_cut_only_in_the_terminal() {
+        let step = format!("SELECT {}FROM t", "é, ".repeat(60));
+        let shown = |detail: Detail| {
+            let mut page = Page::new(Style::Plain);
+            page.add("Timeline", &Content::Preformatted(vec![step.clone()]), detail);
+            page.lines.concat()
+        };
+        let brief = shown(Detail::Brief);
+        assert!(brief.contains("Timeline: SELECT é, ") && brief.ends_with('…'), "{brief}");
+        assert_eq!(brief.chars().count(), PAGE_COLUMNS);
+        assert!(shown(Detail::Full).ends_with(&step));
     }
 
     #[test]

@@ -25,6 +25,9 @@ pub(crate) struct ServiceResult {
     /// Scenarios such as a duplicate or a chaos seed target no interaction, and are not in it.
     pub matrix: Vec<MatrixEntry>,
     pub discovered: Discovered,
+    /// What one event does in a serial run.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub footprint: Option<String>,
     /// The tables and columns that were not compared.
     pub ignored_columns: BTreeSet<String>,
     /// The columns that were compared with a tolerance.
@@ -48,6 +51,9 @@ pub(crate) struct Scenario {
     pub cell: String,
     pub title: String,
     pub outcome: Outcome,
+    /// Whether the run ended before it had a result. Its outcome is then inconclusive.
+    #[serde(skip)]
+    pub is_not_run: bool,
 }
 
 /// One bug, with the scenarios that show it.
@@ -98,14 +104,39 @@ pub(crate) struct Failure {
     pub result: String,
     /// A line that starts with `-` is the fault-free state, and one with `+` is the scenario's.
     pub diff: Vec<String>,
+    #[serde(skip)]
+    pub kind: ResultKind,
     /// Lines about a stall. They quote the service's log, which is not evidence, so `report.json`
     /// omits them.
     #[serde(skip)]
     pub stall: Vec<String>,
-    /// The event of a stall whose cause is known.
-    #[serde(skip)]
-    pub stuck_event: Option<String>,
     pub rerun: Rerun,
+}
+
+/// What the `result` and the `diff` of a failure hold.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum ResultKind {
+    /// The cell's reason, which starts with the nearest fault.
+    Reason,
+    /// Rows that differ from those of the fault-free runs.
+    Comparison,
+    /// Rows of a burst that differ from those of the serial runs.
+    BurstComparison,
+    /// Queries, and the rows that they returned.
+    Queries,
+    /// One sentence about a stall. The cell's reason has the backlog.
+    Stall,
+}
+
+impl ResultKind {
+    /// Explains the signs of the diff.
+    pub(crate) fn legend(self) -> Option<&'static str> {
+        match self {
+            Self::Comparison => Some("(- without faults, + in this scenario)"),
+            Self::BurstComparison => Some("(- one at a time, + in a burst)"),
+            Self::Reason | Self::Queries | Self::Stall => None,
+        }
+    }
 }
 
 /// The commands that repeat one scenario.
@@ -172,14 +203,9 @@ impl ServiceResult {
     }
 }
 
-impl Failure {
-    /// The full result of a stall lists the backlog and suggests a longer timeout, which only helps
-    /// while the cause is unknown.
-    pub(crate) fn short_result(&self) -> String {
-        match &self.stuck_event {
-            Some(event) => format!("The service does not finish {event}."),
-            None => self.result.clone(),
-        }
+impl Scenario {
+    pub(crate) fn status(&self) -> String {
+        if self.is_not_run { String::from("not run") } else { self.outcome.to_string() }
     }
 }
 

@@ -71,7 +71,7 @@ fn change_lines(table: &TableChanges, change: &RowChange) -> Vec<String> {
             }
             vec![fit(&row, &note)]
         }
-        RowChange::Value { key, column, expected, actual, off_by_event } => {
+        RowChange::Value { key, column, expected, actual, off_by_event, .. } => {
             let note = match off_by_event {
                 Some(event) => format!(" (off by the amount of {})", escape_line(event)),
                 None => String::new(),
@@ -133,7 +133,7 @@ fn shorten_field(field: &FieldChange) -> FieldChange {
 }
 
 /// Escapes a row, and shortens it until its note fits behind it.
-fn fit(row: &str, note: &str) -> String {
+pub(super) fn fit(row: &str, note: &str) -> String {
     let row = escape_line(row);
     let room = TEXT_COLUMNS.saturating_sub(note.chars().count());
     if row.chars().count() <= room {

@@ -5,8 +5,8 @@ use std::path::Path;
 
 use super::page::TEXT_COLUMNS;
 use super::result::{
-    Failure, InconclusiveGroup, ObservedRisk, Rerun, Scenario, ServiceFinding, ServiceResult,
-    scenario_names,
+    Failure, InconclusiveGroup, ObservedRisk, Rerun, ResultKind, Scenario, ServiceFinding,
+    ServiceResult, scenario_names,
 };
 use crate::checks::format_count;
 use crate::names::Outcome;
@@ -81,16 +81,17 @@ impl Section {
     fn failure(&mut self, failure: &Failure) {
         self.scenario(&failure.scenario);
         self.limited_text("Stall", &failure.stall.join("\n"), MAX_RESULT_LINES);
-        // Otherwise the result is the cell's reason, which starts with the nearest fault.
-        if !failure.diff.is_empty() || failure.stuck_event.is_some() {
+        if failure.kind != ResultKind::Reason {
             self.text("Fault", failure.nearest_fault.as_deref().unwrap_or_default());
         }
-        if failure.diff.is_empty() {
-            self.limited_text("Result", &failure.short_result(), MAX_RESULT_LINES);
-            return;
+        let mut result = failure.result.clone();
+        if let Some(legend) = failure.kind.legend() {
+            result = format!("{result} {legend}");
         }
-        self.text("Result", &format!("{} (- without faults, + in this scenario)", failure.result));
-        self.fields.push(("", Content::Diff(failure.diff.clone())));
+        self.limited_text("Result", &result, MAX_RESULT_LINES);
+        if !failure.diff.is_empty() {
+            self.fields.push(("", Content::Diff(failure.diff.clone())));
+        }
     }
 
     fn rerun(&mut self, Rerun { try_command, run_command }: &Rerun, detail: Detail) {
@@ -163,6 +164,7 @@ impl ServiceResult {
         let has_failures = self.scenarios.iter().any(|one| one.outcome == Outcome::Fail);
         let mut section = Section::default();
         section.text("Discovered", &self.discovered.settings());
+        section.text("One event", self.footprint.as_deref().unwrap_or_default());
         // The full reports list every scenario elsewhere.
         if detail == Detail::Brief && !has_failures {
             let passed = self.scenarios.iter().filter(|one| one.outcome == Outcome::Pass);
@@ -174,7 +176,11 @@ impl ServiceResult {
         // An ignored column can hide a bug, so a run without failures lists all of them.
         let max_lines = if has_failures { 2 } else { UNLIMITED };
         for (label, columns, note) in [
-            ("Ignored", &self.ignored_columns, "they vary without faults, or are in `--ignore`"),
+            (
+                "Ignored",
+                &self.ignored_columns,
+                "they vary without faults, describe a delivery, or are in `--ignore`",
+            ),
             ("Times", &self.timed_columns, "compared with a tolerance"),
         ] {
             if !columns.is_empty() {
@@ -208,6 +214,7 @@ impl ServiceResult {
 
 fn summary(report: &RunReport) -> String {
     let summary = &report.summary;
+    let not_run = wording::count_not_run(report);
     let mut text = format!(
         "{} in {}: {} passed",
         format_count(summary.cells, "scenario"),
@@ -216,7 +223,8 @@ fn summary(report: &RunReport) -> String {
     );
     for (count, outcome) in [
         (summary.fail, "failed"),
-        (summary.inconclusive, "inconclusive"),
+        (summary.inconclusive.saturating_sub(not_run), "inconclusive"),
+        (not_run, "not run"),
         (summary.unsupported, "skipped"),
     ] {
         if count > 0 {

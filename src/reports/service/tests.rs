@@ -5,9 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use super::facts::{Explored, Omission};
+use super::stall::StallKind;
 use super::*;
 use crate::checks::state::changes::{RowChange, StateChanges, TableChanges};
 use crate::checks::{Finding, FindingResult};
+use crate::evidence::event::query::QueryResult;
 use crate::evidence::event::table::TableKind;
 use crate::names::{Cause, EvidenceSource};
 use crate::reports::console::Style;
@@ -53,6 +55,7 @@ struct Run {
     changes: BTreeMap<String, StateChanges>,
     facts: ServiceFacts,
     has_dlq: bool,
+    violated_queries: Vec<QueryResult>,
 }
 
 impl Run {
@@ -83,7 +86,7 @@ impl Run {
         let suite = Some(String::from("try/try.yaml"));
         let facts = ServiceFacts { suite, exploration: Some(explored), ..ServiceFacts::default() };
         report.run.root_hash = String::from("abc");
-        Self { report, changes, facts, has_dlq: false }
+        Self { report, changes, facts, has_dlq: false, violated_queries: Vec::new() }
     }
 
     fn cell(&mut self, name: &str) -> &mut CellReport {
@@ -128,6 +131,8 @@ impl Run {
             diagnosis: Some(Diagnosis::without_history(cell, &changes.tables)),
             changes,
             stall: Vec::new(),
+            stall_kind: None,
+            violated_queries: self.violated_queries.clone(),
             timeline: None,
         }
     }
@@ -143,6 +148,7 @@ impl Run {
             ..Summary::default()
         };
         let result = ServiceResult::new(&ServiceRun {
+            footprint: None,
             report: &self.report,
             notes: &NotesByCell::new(),
             facts: &self.facts,
@@ -186,6 +192,7 @@ fn value(column: &str, actual: &str, writes: Ordering) -> TableChanges {
         expected: String::from("100"),
         actual: actual.to_owned(),
         off_by_event: None,
+        owners: Default::default(),
     };
     table("accounts", writes, vec![change])
 }
@@ -195,9 +202,10 @@ fn unchanged(name: &str) -> TableChanges {
 }
 
 #[test]
-fn only_a_stall_with_a_cause_has_a_short_result() {
+fn a_stall_is_one_sentence_and_only_an_unexplained_pause_suggests_more_time() {
     let mut run = Run::new();
     run.fail_check("sigterm", "drained");
+    run.cell("sigterm").findings[0].events.insert(String::from("e-0007"));
     let cell = run.cell("sigterm").clone();
     let cause = LikelyCause {
         kind: CauseKind::MissingRollback,
@@ -207,21 +215,42 @@ fn only_a_stall_with_a_cause_has_a_short_result() {
         targets: Vec::new(),
         related: None,
     };
-    let cases =
-        [(Some(cause), "The service does not finish e-0007."), (None, cell.reason.as_str())];
-    for (cause, expected) in cases {
-        let mut evidence = run.evidence(&cell);
+    let more_time = "If such a pause is expected, raise `--timeout`.";
+    for (kind, cause, state, hint) in [
+        (StallKind::Pause, Some(cause), "pauses", ""),
+        (StallKind::Pause, None, "pauses", more_time),
+        (StallKind::CrashLoop, None, "is in a crash loop", ""),
+    ] {
+        let mut evidence = ScenarioEvidence { stall_kind: Some(kind), ..run.evidence(&cell) };
         evidence.diagnosis.as_mut().expect("a diagnosis").cause = cause;
         let result = ServiceResult::new(&ServiceRun {
+            footprint: None,
             report: &run.report,
             notes: &NotesByCell::new(),
             facts: &run.facts,
             scenarios: &[evidence],
         });
-        let failure = &result.findings[0].example;
-        assert_eq!(failure.short_result(), expected);
-        assert_eq!(failure.result, cell.reason);
+        let finding = &result.findings[0];
+        let expected = format!("The service {state}, and does not finish e-0007.");
+        assert_eq!(finding.example.result, expected);
+        assert_eq!(finding.hints.concat(), hint);
     }
+}
+
+#[test]
+fn a_query_is_shown_with_its_rows() {
+    let mut run = Run::new();
+    run.fail_check("replay", "expect");
+    let rows = vec![String::from("pack=e-0001, count=1"), format!("pack={}", "x".repeat(200))];
+    let query = String::from("TABLE odd");
+    run.violated_queries.push(QueryResult { query, row_count: 9, rows, ..QueryResult::default() });
+    let expected = format!(
+        "FAIL: an --expect query returns rows (1 scenario) Scenario: replay: A title Result: \
+         `TABLE odd` returns 9 rows + pack=e-0001, count=1 + pack={}… … Rerun:",
+        "x".repeat(98)
+    );
+    let text = run.prose();
+    assert!(text.starts_with(&expected), "{text}");
 }
 
 #[test]
@@ -258,7 +287,7 @@ FAIL: events are processed twice (2 scenarios)
        Rerun: `ackproof try --only published-twice` with your other options
               or, before a fix, `ackproof run suites --filter 'id(try/published-twice)'`
 
-     Ignored: payments.id (they vary without faults, or are in `--ignore`)
+     Ignored: payments.id (they vary without faults, describe a delivery, or are in `--ignore`)
   Not tested: a redrive
               effects outside PostgreSQL and the broker
 
@@ -321,7 +350,7 @@ fn a_scenario_that_one_shard_ran_is_not_listed_as_untested() {
 }
 
 #[test]
-fn a_crash_loop_shows_its_reason() {
+fn a_crash_loop_without_a_history_shows_its_reason() {
     let mut run = Run::new();
     for name in ["published-twice", "killed-before-ack"] {
         run.fail_check(name, "drained");
@@ -382,6 +411,21 @@ fn an_inconclusive_reason_is_shown_once_and_in_full() {
     );
     assert!(text.starts_with(&expected), "{text}");
     assert!(text.contains("28 passed, 2 inconclusive"), "{text}");
+}
+
+#[test]
+fn a_scenario_that_an_early_end_cancels_is_not_run() {
+    let mut run = Run::new();
+    for name in ["replay", "sigterm"] {
+        run.cell(name).outcome = Outcome::Inconclusive;
+        run.cell(name).cause = Some(Cause::Cancelled);
+    }
+    assert!(run.prose().contains("28 passed, 2 inconclusive"));
+    run.report.run.cancelled = true;
+    let text = run.prose();
+    assert!(text.contains("28 passed, 2 not run (the run was interrupted)"), "{text}");
+    assert!(!text.to_lowercase().contains("inconclusive"), "{text}");
+    assert_eq!(wording::service_headline(&run.report), "no failures, but the run ended early");
 }
 
 #[test]

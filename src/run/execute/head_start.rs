@@ -12,11 +12,11 @@ use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
-use tokio::sync::{RwLock, watch};
+use tokio::sync::{RwLock, SemaphorePermit, watch};
 use tokio::task::JoinHandle;
 
-use super::SharedState;
-use super::unit_task::{self, Recorded, Start};
+use super::unit_task::{Recorded, Start};
+use super::{SharedState, parking};
 use crate::evidence::store::history_path;
 use crate::plan::Unit;
 use crate::reports::progress::ProgressEvent;
@@ -25,7 +25,8 @@ use crate::run::{ProgressSender, admission};
 use crate::wait;
 
 /// A value that comes from the clock, in whole seconds, must differ between the fault-free runs.
-const SECOND_RUN_DELAY: Duration = Duration::from_secs(2);
+/// The delay begins after the first run's first write.
+const SECOND_RUN_DELAY: Duration = Duration::from_secs(1);
 
 #[derive(Default)]
 pub(super) struct HeadStarts {
@@ -160,13 +161,25 @@ async fn run_early(
 ) -> Option<Recorded> {
     static COUNT: AtomicUsize = AtomicUsize::new(0);
     let _running = shared.head_starts.running_beside(&unit)?.try_read_owned().ok()?;
-    if !shared.references.wait_for_head_start(&unit).await || shared.is_ending() {
+    if !shared.references.wait_for_head_start(&unit).await {
         return None;
     }
-    // It queues for nothing, so that it delays no unit that is ready to run.
-    let _broker = shared.admission.try_share_broker(&unit)?;
-    let _job_slot = shared.job_slots.try_acquire().ok()?;
+    let mut job_slot = tokio::select! {
+        biased;
+        _ = shared.references.wait_for_confirmation(&unit) => return None,
+        slot = take_job_slot(&shared, &unit) => slot,
+    };
+    let _broker = shared.admission.try_share_broker(&unit).filter(|_| !shared.is_ending())?;
     let number = COUNT.fetch_add(1, Ordering::Relaxed);
     let start = Start::Early(HeadStart { number, progress, is_withdrawn });
-    Box::pin(unit_task::record(&shared, unit, start, None)).await.ok()
+    Box::pin(parking::record(&shared, &mut job_slot, unit, start, None)).await.ok()
+}
+
+/// Only a fault-free run, which others wait for, may delay a unit that is ready to run.
+async fn take_job_slot<'a>(shared: &'a SharedState, unit: &Unit) -> Option<SemaphorePermit<'a>> {
+    if unit.is_reference() {
+        // The semaphore is never closed.
+        return shared.job_slots.acquire().await.ok();
+    }
+    Some(parking::take_free_slot(shared).await)
 }

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use tokio::sync::SemaphorePermit;
 
 use super::cohorts::Membership;
-use super::unit_task::{self, Recorded, Start};
-use super::{NextAction, SharedState, head_start};
+use super::unit_task::{Recorded, Start};
+use super::{NextAction, SharedState, head_start, parking};
 use crate::plan::Unit;
 use crate::reports::progress::{ProgressEvent, UnitEnding};
 use crate::run::admission::AdmissionGuard;
@@ -37,7 +37,7 @@ async fn run_and_report(
     if let Some(recorded) = head_start::claim(shared, unit, started.clone()).await {
         return end.report(recorded);
     }
-    let (admission, _reservation, _job_slot) = tokio::select! {
+    let (admission, _reservation, mut job_slot) = tokio::select! {
         permits = wait_for_start(shared, unit, index, membership.as_ref()) => permits,
         () = shared.wait_for_cancellation() => return,
         () = shared.wait_for_fail_fast() => return,
@@ -46,7 +46,7 @@ async fn run_and_report(
         return;
     }
     let start = Start::Admitted { index, broker_copy: admission.broker_copy, started };
-    match unit_task::record(shared, unit.clone(), start, membership).await {
+    match parking::record(shared, &mut job_slot, unit.clone(), start, membership).await {
         Ok(recorded) => end.report(recorded),
         Err(ending) => end.show(ending, 0),
     }

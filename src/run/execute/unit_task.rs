@@ -8,6 +8,7 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
+use tokio::sync::Notify;
 use tokio::sync::mpsc::{self, UnboundedSender};
 use tokio::task::JoinSet;
 
@@ -78,6 +79,7 @@ pub(super) async fn record(
     mut unit: Unit,
     start: Start,
     membership: Option<Membership>,
+    long_wait: Arc<Notify>,
 ) -> Result<Recorded, UnitEnding> {
     let id_scope = match &start {
         Start::Admitted { index, .. } => *index,
@@ -95,8 +97,14 @@ pub(super) async fn record(
     if let Some(filter) = user_data::record_filter(&unit) {
         recorder.set_filter(filter);
     }
-    let task =
-        UnitTask { shared, start, recorder, started: OnceLock::new(), is_plain: OnceLock::new() };
+    let task = UnitTask {
+        shared,
+        start,
+        recorder,
+        long_wait,
+        started: OnceLock::new(),
+        is_plain: OnceLock::new(),
+    };
     task.record_header(&unit);
     let admitted = Instant::now();
     let steal_ticks_before = health::steal_ticks();
@@ -132,6 +140,8 @@ struct UnitTask<'a> {
     shared: &'a SharedState,
     start: Start,
     recorder: Recorder,
+    /// Notified when the unit no longer needs its job slot.
+    long_wait: Arc<Notify>,
     /// When it had its servers and workers. The wait for them is not part of the unit's duration.
     started: OnceLock<Instant>,
     is_plain: OnceLock<bool>,
@@ -292,6 +302,7 @@ impl UnitTask<'_> {
 
     async fn run_scenario(&self, context: &Arc<UnitContext>) {
         let _ = context.progress().reference_link.references.set(self.shared.references.clone());
+        let _ = context.progress().supervisor.long_wait.set(Arc::clone(&self.long_wait));
         // A halted unit still removes its topics and database, unlike a cancelled one.
         let halt_if_void = async {
             if let Start::Early(head_start) = &self.start {

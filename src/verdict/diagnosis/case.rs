@@ -1,5 +1,6 @@
 //! Chooses the events that may be behind a failure, and collects what the rules need about each.
 
+use std::cmp::Ordering;
 use std::collections::BTreeSet;
 
 use super::cause::{CauseKind, LikelyCause};
@@ -52,7 +53,7 @@ impl<'a> Case<'a> {
     fn may_own(&self, row: &RowChange) -> bool {
         match row {
             RowChange::Count { events, .. } => events.is_empty() || events.contains(self.event),
-            RowChange::Value { .. } => true,
+            RowChange::Value { owners, .. } => owners.is_empty() || owners.contains(self.event),
         }
     }
 
@@ -105,11 +106,14 @@ pub(super) fn suspects<'a>(
 ) -> Vec<&'a str> {
     let mut named: BTreeSet<&str> = marked.iter().map(String::as_str).collect();
     let mut row_keys: BTreeSet<&str> = BTreeSet::new();
+    let mut row_owners: BTreeSet<&str> = BTreeSet::new();
     for row in tables.iter().flat_map(|table| &table.rows) {
         match row {
             RowChange::Count { events, .. } => named.extend(events.iter().map(String::as_str)),
-            RowChange::Value { key, off_by_event, .. } => {
+            RowChange::Value { key, off_by_event, owners, .. } => {
                 named.extend(off_by_event.as_deref());
+                named.extend(owners.first().filter(|_| owners.len() == 1).map(String::as_str));
+                row_owners.extend(owners.iter().map(String::as_str));
                 row_keys.extend(key.split(", "));
             }
         }
@@ -117,7 +121,8 @@ pub(super) fn suspects<'a>(
     named.extend(trace.events().filter(|event| row_keys.contains(event)));
     let affected = trace.history.affected_events();
     let has_row = |event: &str| {
-        trace.planned(event).is_some_and(|planned| row_keys.contains(planned.key.as_str()))
+        row_owners.contains(event)
+            || trace.planned(event).is_some_and(|planned| row_keys.contains(planned.key.as_str()))
     };
     let is_anonymous = named.is_empty() && !trace.events().any(has_row);
     let is_suspect = |event: &&str| match symptom {
@@ -129,4 +134,46 @@ pub(super) fn suspects<'a>(
     let mut suspects: Vec<&str> = trace.events().filter(is_suspect).collect();
     suspects.sort_by_key(|event| (!affected.contains_key(*event), !named.contains(event)));
     suspects
+}
+
+/// The first suspect that a check or a wrong row names, and not only as one of a key's events.
+pub(super) fn first_named<'a>(
+    suspects: &[&'a str],
+    tables: &[&TableChanges],
+    marked: &BTreeSet<String>,
+) -> Option<&'a str> {
+    let names = |row: &RowChange, event: &str| match row {
+        RowChange::Count { events, .. } => events.contains(event),
+        RowChange::Value { key, off_by_event, owners, .. } => {
+            let is_only_owner = owners.len() == 1 && owners.contains(event);
+            key == event || off_by_event.as_deref() == Some(event) || is_only_owner
+        }
+    };
+    suspects.iter().copied().find(|event| {
+        let mut rows = tables.iter().flat_map(|table| &table.rows);
+        marked.contains(*event) || rows.any(|row| names(row, event))
+    })
+}
+
+/// The only event whose commits to these tables are fewer or more than in its footprint. It
+/// explains rows that look the same for every event.
+pub(super) fn only_deviating<'a>(
+    symptom: Symptom,
+    trace: &'a Trace<'_>,
+    serial: &Trace<'_>,
+    tables: &[&TableChanges],
+) -> Option<&'a str> {
+    let direction = match symptom {
+        Symptom::Lost => Ordering::Less,
+        Symptom::Duplicated => Ordering::Greater,
+        _ => return None,
+    };
+    let deviates = |event: &&str| {
+        tables.iter().any(|table| {
+            let usual = count_effects(serial.steps(event), &table.name);
+            usual > 0 && count_effects(trace.steps(event), &table.name).cmp(&usual) == direction
+        })
+    };
+    let mut deviating = trace.events().filter(deviates);
+    deviating.next().filter(|_| deviating.next().is_none())
 }

@@ -17,6 +17,7 @@ use crate::names::interaction::Operation;
 #[serde(rename_all = "snake_case")]
 pub(crate) enum CauseKind {
     // A cause is listed before those that it explains.
+    DependsOnArrival,
     AckBeforeWork,
     SplitCommit,
     DualWrite,

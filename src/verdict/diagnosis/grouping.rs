@@ -3,7 +3,7 @@
 use super::Diagnosis;
 
 /// The indexes of each group. Its simplest failure is first, and the others keep their order.
-/// Failures without a cause are grouped by symptom, and never under the cause of another.
+/// Failures without a cause are grouped by their mechanism, and never under the cause of another.
 pub(crate) fn group(diagnoses: &[&Diagnosis]) -> Vec<Vec<usize>> {
     let mut by_precedence: Vec<usize> = (0..diagnoses.len()).collect();
     by_precedence.sort_by_key(|index| {
@@ -24,12 +24,14 @@ pub(crate) fn group(diagnoses: &[&Diagnosis]) -> Vec<Vec<usize>> {
 }
 
 fn explains(first: &Diagnosis, other: &Diagnosis) -> bool {
-    if first.service() != other.service() {
+    if first.service() != other.service() || first.needs_no_fault != other.needs_no_fault {
         return false;
     }
     match (&first.cause, &other.cause) {
         (Some(cause), Some(other_cause)) => cause.kind.explains(other_cause.kind),
-        (None, None) => first.symptom.resembles(other.symptom),
+        (None, None) => {
+            first.symptom.resembles(other.symptom) && first.mechanism == other.mechanism
+        }
         _ => false,
     }
 }

@@ -67,7 +67,9 @@ impl Injections {
                     let Some(action) = handling.of_frame(frame) else { continue };
                     let ids = events.iter().map(String::as_str);
                     for event in ids.chain(events.is_empty().then_some("")) {
-                        injections.steps.push(Step::new(event, process, action.clone(), at_us));
+                        let step = Step::new(event, process, action.clone(), at_us);
+                        let ends_transaction = frame.starts_with("EndTxn");
+                        injections.steps.push(Step { ends_transaction, ..step });
                     }
                 }
                 FaultStage::OutageEnded { .. } | FaultStage::Cut { .. }

@@ -79,17 +79,18 @@ fn queued_work(case: &Case<'_>) -> Option<LikelyCause> {
     let Some(mark) = dequeue(case.steps) else { return skipped_by_cursor(case) };
     let work: Vec<&Step> = case.steps.iter().filter(|step| step.is_work()).collect();
     let last_publish = work.iter().rfind(|step| step.operation == Publish);
-    if case.has_topic_target()
-        && last_publish.is_some_and(|step| is_blocked(step) && step.first_us < mark.first_us)
-    {
-        return Some(case.cause(CauseKind::UnconfirmedPublish));
-    }
-    let usual_mark = dequeue(case.usual)?;
-    let usually_works_later = case.usual.iter().any(|step| {
-        let is_missing = case.changes_a_target(step) || step.is(Publish) && case.has_topic_target();
-        is_missing && step.first_us > usual_mark.first_us
+    let blocked_publish = last_publish.filter(|step| case.has_topic_target() && is_blocked(step));
+    let usually_works_later = dequeue(case.usual).is_some_and(|usual_mark| {
+        let mut later = case.usual.iter().filter(|step| step.first_us > usual_mark.first_us);
+        later.any(|step| case.changes_a_target(step) || step.is(Publish) && case.has_topic_target())
     });
-    usually_works_later.then(|| case.cause(CauseKind::MarkedBeforeWork))
+    match blocked_publish {
+        // A publish that is sent before the mark can also fail after it.
+        Some(publish) if publish.first_us < mark.first_us || !usually_works_later => {
+            Some(case.cause(CauseKind::UnconfirmedPublish))
+        }
+        _ => usually_works_later.then(|| case.cause(CauseKind::MarkedBeforeWork)),
+    }
 }
 
 /// A relay never published this event, but one that began later and committed earlier.
@@ -140,11 +141,24 @@ impl<'a> Attempt<'a> {
     /// Whether the missing work is that of this process, and not of a relay or a background job.
     fn is_responsible(&self) -> bool {
         let case = self.case;
-        let receivers = case.usual.iter().filter(|step| step.is(Deliver));
-        let receivers: Vec<&Process> = receivers.map(|step| &step.process).collect();
-        let is_relayed = |step: &Step| step.is_work() && !receivers.contains(&&step.process);
-        let has_queue = dequeue(case.usual).is_some() || case.usual.iter().any(is_relayed);
-        !has_queue || !case.steps.iter().any(|step| step.uses_store() && step.has_effect())
+        let has_commit = case.steps.iter().any(|step| step.uses_store() && step.has_effect());
+        if dequeue(case.usual).is_some() {
+            return !has_commit;
+        }
+        let is_relayed = case.usual.iter().any(|step| step.is_work() && !self.is_by_receiver(step));
+        !is_relayed || !has_commit || self.lacks_own_commit()
+    }
+
+    /// Whether one of the usual steps is that of a process that received the event.
+    fn is_by_receiver(&self, step: &Step) -> bool {
+        self.case.usual.iter().any(|other| other.is(Deliver) && other.process == step.process)
+    }
+
+    /// Whether a write is missing that the receiver of the event usually commits itself.
+    fn lacks_own_commit(&self) -> bool {
+        let case = self.case;
+        let own = case.usual.iter().filter(|step| step.uses_store() && self.is_by_receiver(step));
+        own.flat_map(Step::changes).any(|change| count_effects(case.steps, &change.target) == 0)
     }
 
     fn early_ack(&self) -> Option<CauseKind> {
@@ -163,12 +177,26 @@ impl<'a> Attempt<'a> {
         if let Some(unfinished) = blocked_later.or(latest.filter(|_| is_pending)) {
             // A client sends from its buffer, so a publish may have been requested before the ACK.
             return Some(match unfinished.operation {
+                Publish if unfinished.ends_transaction && unfinished.is_failure() => {
+                    CauseKind::AckAfterError
+                }
                 Publish => CauseKind::UnconfirmedPublish,
                 _ => CauseKind::AckBeforeWork,
             });
         }
         let starts_later = latest.is_none() && (self.usually_acks_first() || !self.work.is_empty());
-        starts_later.then_some(CauseKind::AckBeforeWork)
+        (starts_later || self.acks_before_commit()).then_some(CauseKind::AckBeforeWork)
+    }
+
+    /// As without faults, the ACK followed the statements and preceded their commit.
+    fn acks_before_commit(&self) -> bool {
+        let case = self.case;
+        let usual_ack = case.usual.iter().position(|step| step.is(Acknowledge));
+        let usual_commit = case.usual.iter().position(|step| case.changes_a_target(step));
+        usual_ack.zip(usual_commit).is_some_and(|(ack, commit)| ack < commit)
+            && !self.work.is_empty()
+            && self.work.iter().all(|step| step.is(Write))
+            && case.trace.exit(self.process).is_some()
     }
 
     fn usually_acks_first(&self) -> bool {
@@ -181,6 +209,9 @@ impl<'a> Attempt<'a> {
     /// is not required, because a Pulsar client delays it and may never send it.
     fn covered_by_later_ack(&self, kind: CauseKind) -> Option<LikelyCause> {
         let case = self.case;
+        if !case.trace.has_cumulative_acks {
+            return None;
+        }
         let ack_us = self.ack.first_us;
         let covered = case.trace.all_steps().filter(|step| {
             step.is(Acknowledge)
@@ -199,7 +230,9 @@ impl<'a> Attempt<'a> {
             .iter()
             .find(|step| case.changes_a_target(step) && period.contains(&step.first_us))?;
         let is_passed_over = match kind {
-            CauseKind::AckBeforeWork | CauseKind::AckAfterError => !self.usually_acks_first(),
+            CauseKind::AckBeforeWork => !self.usually_acks_first(),
+            // A timer or a batch acknowledges everything, so nothing was withheld after the error.
+            CauseKind::AckAfterError => !self.usually_acks_first() && !self.ack_covers_earlier(),
             // Otherwise the service had given up before it went on.
             CauseKind::DroppedAfterRetries => {
                 self.work.iter().any(|step| step.is_failure() && step.last_us > finish.first_us)
@@ -207,6 +240,17 @@ impl<'a> Attempt<'a> {
             _ => false,
         };
         is_passed_over.then(|| case.cause(CauseKind::CoveredByLaterAck).related_to(finish))
+    }
+
+    /// Whether the ACK is also the first for an earlier event of the partition.
+    fn ack_covers_earlier(&self) -> bool {
+        let Case { trace, event, .. } = self.case;
+        trace.all_steps().any(|step| {
+            step.is(Acknowledge)
+                && step.first_us == self.ack.first_us
+                && trace.is_behind(event, &step.event)
+                && !trace.steps(&step.event).iter().any(Step::is_failure)
+        })
     }
 
     /// The ACK was sent for the finished work of another partition, before this one had its turn.
@@ -232,8 +276,12 @@ impl<'a> Attempt<'a> {
         let case = self.case;
         let last_failure = self.work.iter().rfind(|step| step.is_unconfirmed());
         let retry_us = last_failure.map_or(self.delivery.first_us, |step| step.last_us);
-        let mut retry = self.work.iter().filter(|step| step.first_us > retry_us);
-        let asks_store = retry.clone().any(|step| step.is(Write));
+        let mut retry = self.work.iter().filter(|step| step.last_us > retry_us);
+        // Statements without an event id leave no step.
+        let hides_statements = !case.usual.iter().any(|step| step.is(Write));
+        let is_redelivered = case.trace.is_redelivered(case.event);
+        let asks_store =
+            retry.clone().any(|step| step.is(Write)) || hides_statements && is_redelivered;
         if !asks_store || retry.any(|step| step.has_effect()) || !self.is_responsible() {
             return None;
         }
@@ -251,7 +299,9 @@ impl<'a> Attempt<'a> {
         let commits = case.steps.iter().filter(|step| step.uses_store());
         let earlier = commits.filter(|step| step.first_us <= retry_us);
         earlier.flat_map(Step::changes).find(|change| is_separate(&change.target))?;
-        let is_one_store = case.has_target(TableKind::Database);
+        // An outbox is empty in the end, so its missing row shows as a missing message.
+        let lacks_outbox_row = case.has_topic_target() && self.lacks_own_commit();
+        let is_one_store = case.has_target(TableKind::Database) || lacks_outbox_row;
         Some(if is_one_store { CauseKind::SplitCommit } else { CauseKind::DualWrite })
     }
 
@@ -357,7 +407,12 @@ impl<'a> Attempt<'a> {
         }
         let exit = case.trace.exit(self.process);
         if self.work.is_empty() && exit.is_some() && !self.has_moved_on() {
-            return Some(case.cause(CauseKind::AckCoversUnstarted));
+            // An individual ACK names its message, so it covers none by accident.
+            return Some(case.cause(if case.trace.has_cumulative_acks {
+                CauseKind::AckCoversUnstarted
+            } else {
+                CauseKind::AckBeforeWork
+            }));
         }
         let has_conflict =
             self.work.iter().any(|step| step.error_kind() == Some(ErrorKind::Conflict));

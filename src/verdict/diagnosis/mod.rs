@@ -7,6 +7,7 @@ mod grouping;
 mod hints;
 mod injections;
 mod loss;
+mod ownership;
 mod pipeline;
 mod repetition;
 mod stall;
@@ -23,14 +24,15 @@ use self::case::Case;
 pub(crate) use self::cause::{CauseKind, LikelyCause};
 pub(crate) use self::grouping::group;
 pub(crate) use self::hints::{dead_letter_table, ignore_selectors};
+use self::ownership::Pattern;
 use self::pipeline::Pipeline;
 pub(crate) use self::pipeline::{Blame, BlameReason};
 pub(crate) use self::stall::Stall;
 pub(crate) use self::step::{Status, Step};
 pub(crate) use self::symptom::{Symptom, changed_tables};
 use self::trace::Trace;
-use super::CellReport;
-use crate::checks::state::changes::{StateChanges, TableChanges};
+use super::{CellReport, fault_free};
+use crate::checks::state::changes::{RowChange, StateChanges, TableChanges};
 use crate::evidence::source::HistorySource;
 use crate::plan::Plan;
 
@@ -45,7 +47,20 @@ pub(crate) struct Diagnosis {
     pub(crate) stall: Option<Stall>,
     /// Set in a pipeline, if the history shows which service is at fault.
     pub(crate) blame: Option<Blame>,
+    /// Whether a run without faults has failed.
+    pub(crate) needs_no_fault: bool,
+    /// The first event whose rows are wrong, if the rows show it.
+    pub(crate) event: Option<String>,
+    mechanism: Mechanism,
     complexity: Complexity,
+}
+
+/// What failures without a known cause must share to be one finding.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+struct Mechanism {
+    tables: Vec<String>,
+    /// Whether any request failed. Otherwise only processes ended, or messages came again.
+    has_failed_request: bool,
 }
 
 /// Orders the failures of one bug. The least is its example.
@@ -69,6 +84,12 @@ impl Diagnosis {
             cause: None,
             stall: None,
             blame: None,
+            needs_no_fault: false,
+            event: None,
+            mechanism: Mechanism {
+                tables: changed_tables(tables).iter().map(|table| table.name.clone()).collect(),
+                has_failed_request: false,
+            },
             complexity: Complexity {
                 has_bad_message: false,
                 faults: cell.faults.len(),
@@ -89,7 +110,9 @@ pub(crate) fn diagnose(
     let mut diagnosis = Diagnosis::without_history(cell, tables);
     let planned = plan.cells.iter().find(|planned| planned.id == cell.id);
     let unit = planned.and_then(|cell| plan.units.iter().find(|unit| unit.id == cell.subject));
-    let Some(unit) = unit else { return diagnosis };
+    let fault_free_unit = fault_free::failed_unit(plan, cell);
+    let Some(unit) = fault_free_unit.or(unit) else { return diagnosis };
+    diagnosis.needs_no_fault = fault_free_unit.is_some();
     diagnosis.complexity.has_bad_message = unit.has_bad_message();
     // Such a history is judged in slices, and may not fit in memory.
     if unit.state_check().is_none() && source.compressed_file(&unit.id).is_some() {
@@ -98,7 +121,11 @@ pub(crate) fn diagnose(
     let Some(Ok(history)) = source.load_whole(&unit.id) else { return diagnosis };
     let services = unit.workers.iter().filter(|(_, worker)| worker.program.is_some());
     let services: Vec<&str> = services.map(|(name, _)| name.as_str()).collect();
-    let trace = Trace::new(&history, &services, &unit.faults);
+    let reference = super::state::references(unit, &history, source).map(|[first, _]| first);
+    let fault_free = reference.as_deref().map(|history| Trace::new(history, &services, &[]));
+    let pattern = fault_free.as_ref().map_or(Pattern::Unknown, Pattern::of);
+    let trace = Trace::following(pattern, &history, &services, &unit.faults);
+    diagnosis.mechanism.has_failed_request = trace.all_steps().any(Step::is_failure);
     if diagnosis.symptom == Symptom::Stuck {
         diagnosis.blame = Blame::for_stall(&history).filter(|_| unit.is_pipeline());
         let own_trace = diagnosis.service().map(|service| trace.restricted_to(&[service]));
@@ -108,25 +135,76 @@ pub(crate) fn diagnose(
         diagnosis.stall = Some(stall);
         return diagnosis;
     }
-    if unit.is_pipeline() || unit.takes_requests() {
-        let references = super::state::references(unit, &history, source);
-        let Some([reference, _]) = references.filter(|_| diagnosis.symptom.is_about_rows()) else {
-            return diagnosis;
+    if !diagnosis.symptom.is_about_rows() {
+        return diagnosis;
+    }
+    let changed = changed_tables(tables);
+    let marked = &named_events(diagnosis.symptom, cell, &trace, fault_free.as_ref(), &changed);
+    let suspects = case::suspects(diagnosis.symptom, &trace, &changed, marked);
+    diagnosis.event = case::first_named(&suspects, &changed, marked).map(str::to_owned);
+    if diagnosis.needs_no_fault {
+        let suspect = suspects.first().copied();
+        diagnosis.cause = if suspect.is_some_and(|event| trace.is_redelivered(event)) {
+            find_cause(diagnosis.symptom, &trace, fault_free.as_ref(), tables, marked)
+        } else {
+            arrival_cause(&trace, suspect, &changed)
         };
-        let fault_free = &Trace::new(&reference, &services, &[]);
+    } else if unit.is_pipeline() || unit.takes_requests() {
+        let Some(fault_free) = &fault_free else { return diagnosis };
         let faults = &unit.faults;
         let pipeline = Pipeline { services: &services, faults, trace: &trace, fault_free, tables };
         let Some((blame, symptom, cause)) = pipeline.diagnose() else { return diagnosis };
         let blame = unit.is_pipeline().then_some(blame);
         return Diagnosis { symptom, cause, blame, ..diagnosis };
+    } else {
+        let symptom = diagnosis.symptom;
+        let traces = readings(&trace, symptom, &suspects);
+        let cause_in = |trace| find_cause(symptom, trace, fault_free.as_ref(), tables, marked);
+        diagnosis.cause = traces.iter().find_map(cause_in);
     }
-    let reference_id = unit.state_check().and_then(|check| check.references.first());
-    let reference = reference_id.and_then(|id| source.load_whole(id)?.ok());
-    let fault_free = reference.as_deref().map(|history| Trace::new(history, &services, &[]));
-    let marks = &cell.marks;
-    let marked = if diagnosis.symptom == Symptom::Lost { &marks.lost } else { &marks.doubled };
-    diagnosis.cause = find_cause(diagnosis.symptom, &trace, fault_free.as_ref(), tables, marked);
     diagnosis
+}
+
+/// The events that the checks name, or else the one that departs from its footprint.
+fn named_events(
+    symptom: Symptom,
+    cell: &CellReport,
+    trace: &Trace<'_>,
+    serial: Option<&Trace<'_>>,
+    tables: &[&TableChanges],
+) -> BTreeSet<String> {
+    let marks = &cell.marks;
+    let marked = if symptom == Symptom::Lost { &marks.lost } else { &marks.doubled };
+    let names_event = |row: &RowChange| match row {
+        RowChange::Count { events, .. } => !events.is_empty(),
+        RowChange::Value { .. } => true,
+    };
+    if !marked.is_empty() || tables.iter().flat_map(|table| &table.rows).any(names_event) {
+        return marked.clone();
+    }
+    let deviating = serial.and_then(|serial| case::only_deviating(symptom, trace, serial, tables));
+    deviating.into_iter().map(str::to_owned).collect()
+}
+
+/// The ways to assign the disrupted requests without an event id, the most likely first.
+fn readings<'a>(trace: &Trace<'a>, symptom: Symptom, suspects: &[&str]) -> Vec<Trace<'a>> {
+    match suspects.first().and_then(|event| trace.with_unowned_steps(event)) {
+        Some(completed) if suspects.len() == 1 => vec![completed],
+        // A request for a whole batch is also that of its first lost event.
+        Some(completed) if symptom == Symptom::Lost => vec![trace.clone(), completed],
+        _ => vec![trace.clone()],
+    }
+}
+
+/// The serial runs are right and a burst is not, so the events disturb each other.
+fn arrival_cause(
+    trace: &Trace<'_>,
+    suspect: Option<&str>,
+    tables: &[&TableChanges],
+) -> Option<LikelyCause> {
+    let event = suspect.or_else(|| trace.events().next()).filter(|_| !tables.is_empty())?;
+    let targets = tables.iter().map(|table| table.name.clone()).collect();
+    Some(LikelyCause { targets, ..LikelyCause::new(CauseKind::DependsOnArrival, trace, event) })
 }
 
 /// The cause for the first affected event that shows one. `marked` are the events that checks name.
@@ -141,7 +219,9 @@ fn find_cause(
         Symptom::Lost => loss::cause,
         Symptom::Duplicated | Symptom::Overwritten => repetition::cause,
         Symptom::WrongValue | Symptom::WrongMessage => wrong_value::cause,
-        Symptom::Stuck | Symptom::AttemptsOnly | Symptom::Other => return None,
+        Symptom::Stuck | Symptom::AttemptsOnly | Symptom::Unexpected | Symptom::Other => {
+            return None;
+        }
     };
     let mut tables = changed_tables(all_tables);
     tables.retain(|table| Symptom::of_table(table, all_tables).resembles(symptom));

@@ -75,7 +75,7 @@ pub(super) fn has_old_value(case: &Case<'_>) -> bool {
     let sum: i128 = so_far.iter().filter_map(|other| other.amount).map(i128::from).sum();
     let version = so_far.len() as i128;
     case.rows.iter().any(|row| {
-        let RowChange::Value { key, expected, actual, .. } = row else { return false };
+        let RowChange::Value { key, expected, actual, owners, .. } = row else { return false };
         let is_word = |value: &str| value.chars().all(|one| one.is_alphabetic() || one == '_');
         let is_replaced = is_word(actual) && is_word(expected) && !actual.contains(expected);
         let is_amount = planned.amount.is_some_and(|amount| *actual == amount.to_string());
@@ -83,7 +83,8 @@ pub(super) fn has_old_value(case: &Case<'_>) -> bool {
             (Ok(actual), Ok(expected)) => actual < expected && [sum, version].contains(&actual),
             _ => false,
         };
-        let is_own_row = key.split([',', ' ', ':']).any(|part| part == planned.key);
+        let is_own_row = owners.contains(case.event)
+            || key.split([',', ' ', ':']).any(|part| part == planned.key);
         actual == case.event || is_own_row && (is_amount || is_replaced || is_snapshot)
     })
 }

@@ -7,9 +7,13 @@ use crate::names::interaction::Operation;
 pub(crate) struct Step {
     /// Empty if the request has no event id.
     pub(crate) event: String,
+    /// False if only its time or its neighbours show the event.
+    pub(crate) has_id: bool,
     pub(crate) process: Process,
     /// Every statement counts as a `Write`, and every HTTP request as a `Call`.
     pub(crate) operation: Operation,
+    /// Whether a `Publish` is the commit of a broker's transaction.
+    pub(crate) ends_transaction: bool,
     pub(crate) status: Status,
     /// The number of times that it happened from `first_us` to `last_us`.
     pub(crate) count: u64,
@@ -69,7 +73,18 @@ impl Step {
     ) -> Self {
         let event = event.to_owned();
         let process = process.clone();
-        Self { event, process, operation, status, count: 1, first_us: at_us, last_us: at_us }
+        let has_id = !event.is_empty();
+        Self {
+            event,
+            has_id,
+            process,
+            operation,
+            ends_transaction: false,
+            status,
+            count: 1,
+            first_us: at_us,
+            last_us: at_us,
+        }
     }
 
     pub(super) fn is(&self, operation: Operation) -> bool {

@@ -6,7 +6,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::hints::ignore_selectors;
-use crate::checks::state::changes::{RowChange, TableChanges};
+use crate::checks::state::changes::{RowChange, TableChanges, direction_of_sums};
+use crate::checks::state::expectations;
 use crate::checks::{AlwaysOn, FindingResult};
 use crate::evidence::event::table::TableKind;
 use crate::verdict::{CellReport, EventAnomalies};
@@ -31,6 +32,8 @@ pub(crate) enum Symptom {
     WrongMessage,
     /// Only a log or a counter of attempts has grown.
     AttemptsOnly,
+    /// An `expect` query returns rows.
+    Unexpected,
     /// A check failed that is neither about the final state nor about progress.
     Other,
 }
@@ -47,11 +50,12 @@ impl Symptom {
         {
             return Self::Stuck;
         }
-        if !failed_checks.contains(&"state") {
-            return Self::of_marks(&cell.marks);
-        }
         let changed = changed_tables(tables);
-        changed.first().map_or(Self::Other, |table| Self::of_table(table, tables))
+        match changed.first().filter(|_| failed_checks.contains(&"state")) {
+            Some(table) => Self::of_table(table, tables),
+            None if failed_checks == [expectations::CHECK] => Self::Unexpected,
+            None => Self::of_marks(&cell.marks),
+        }
     }
 
     fn of_marks(marks: &EventAnomalies) -> Self {
@@ -89,7 +93,7 @@ impl Symptom {
             }
         }
         let is_uncounted = table.kind == TableKind::Probe && table.writes == Ordering::Equal;
-        let writes = if is_uncounted { direction_of_sums(table) } else { table.writes };
+        let writes = if is_uncounted { direction_of_sums(&table.rows) } else { table.writes };
         match (usize::cmp(&actual_rows, &expected_rows), writes) {
             (Ordering::Less, _) | (_, Ordering::Less) => Self::Lost,
             (Ordering::Greater, _) => Self::Duplicated,
@@ -100,19 +104,8 @@ impl Symptom {
 
     /// Whether the changed rows show the failure. The others have no final state to compare.
     pub(crate) fn is_about_rows(self) -> bool {
-        !matches!(self, Self::Stuck | Self::Other)
+        !matches!(self, Self::Stuck | Self::Unexpected | Self::Other)
     }
-}
-
-/// A probe cannot count writes. A sum that is too high or too low suggests an extra or missing one.
-fn direction_of_sums(table: &TableChanges) -> Ordering {
-    let direction = |change: &RowChange| match change {
-        RowChange::Value { expected, actual, .. } => {
-            Some(actual.parse::<i64>().ok()?.cmp(&expected.parse::<i64>().ok()?))
-        }
-        RowChange::Count { .. } => None,
-    };
-    table.rows.iter().find_map(direction).unwrap_or(Ordering::Equal)
 }
 
 /// The judged tables that have changes, in the order of their symptoms.

@@ -7,7 +7,6 @@ use std::cmp::Ordering;
 use self::notation::{WORKERS, faults, history};
 use super::CauseKind::*;
 use super::*;
-use crate::checks::state::changes::RowChange;
 use crate::evidence::event::table::TableKind;
 
 const EVENT: &str = "e-0002";
@@ -34,7 +33,8 @@ pub(super) fn payments(actual: usize) -> TableChanges {
 
 pub(super) fn value(key: &str, actual: &str, writes: Ordering) -> TableChanges {
     let [key, column, expected, actual] = [key, "cents", "60", actual].map(str::to_owned);
-    let rows = vec![RowChange::Value { key, column, expected, actual, off_by_event: None }];
+    let owners = BTreeSet::new();
+    let rows = vec![RowChange::Value { key, column, expected, actual, off_by_event: None, owners }];
     TableChanges { writes, rows, ..payments(1) }
 }
 
@@ -62,6 +62,7 @@ fn the_steps_around_the_ack_decide_the_cause_of_a_loss() {
         ("a error 2 40P01, a write 2, a error 2 40P01, a ack 2", Some(DroppedAfterRetries)),
         ("a write 2, a error 2 40P01, a ack 2, a exit", Some(AckAtShutdown)),
         ("a write 1, a commit 1 payments, a ack 123, a killed", Some(AckCoversUnstarted)),
+        ("a write 1, a commit 1 payments, a ack-singly 123, a killed", Some(AckBeforeWork)),
         ("a write 2, a killed, b deliver 2, b ack 2", Some(SkippedOnRedelivery)),
         ("b commit 1 payments, b killed, a deliver 1, a ack 12", Some(SkippedWithDuplicates)),
         ("a commit 2 payments, a ack 2, a write 2, a delete 2 payments", Some(WriteUndone)),
@@ -95,6 +96,14 @@ fn an_ack_for_another_partition_is_not_taken_for_acknowledging_first() {
 }
 
 #[test]
+fn an_ack_between_the_statements_and_their_commit_is_early() {
+    let killed = "a write 2, a ack 2, a killed";
+    let usual = "a write 2, a ack 2, a commit 2 payments";
+    assert_causes(payments(0), usual, &[(killed, Some(AckBeforeWork))]);
+    assert_causes(payments(0), ONE_COMMIT, &[(killed, None)]);
+}
+
+#[test]
 fn an_ack_is_put_down_to_a_later_event_only_if_that_one_was_finished() {
     let cases = [
         ("a error-write 2, a commit 3 payments, a ack 23", Some(CoveredByLaterAck)),
@@ -109,6 +118,7 @@ fn an_ack_is_put_down_to_a_later_event_only_if_that_one_was_finished() {
         ),
         ("a error-write 2, a commit 3 payments, a ack 2, a ack 3", Some(AckAfterError)),
         ("a error-write 2, a commit 4 payments, a ack 24", Some(AckAfterError)),
+        ("a error-write 2, a commit 3 payments, a ack-singly 23", Some(AckAfterError)),
         ("a kill_before-write 2, a ack 23, a commit 3 payments, a killed", Some(AckBeforeWork)),
     ];
     assert_causes(payments(0), ONE_COMMIT, &cases);
@@ -153,6 +163,40 @@ fn a_retry_that_finds_the_first_commit_shows_a_split_commit_or_a_dual_write() {
 }
 
 #[test]
+fn an_outbox_row_in_a_transaction_of_its_own_is_a_split_commit() {
+    let usual = "a commit 2 payments, a commit 2 outbox, a ack 2, relay publish 2";
+    let cases = [
+        ("a commit 2 payments, a error 2 40P01, a write 2, a commit 2, a ack 2", Some(SplitCommit)),
+        ("a commit 2 payments, a commit 2 outbox, a ack 2", None),
+    ];
+    assert_causes(copies(TableKind::Output, "out", 0), usual, &cases);
+}
+
+#[test]
+fn an_event_without_any_id_in_its_rows_is_found_by_its_footprint() {
+    let whole = |event: u32| format!("a commit 0 orders, a commit 0 payments, a ack {event}");
+    let reference = history(&format!("a deliver 12, {}, {}", whole(1), whole(2)));
+    let serial = Trace::new(&reference, &WORKERS, &[]);
+    let crash = "a commit 0 orders, a killed, b deliver 2, b ack 2";
+    let history = history(&format!("a deliver 12, {}, {crash}", whole(1)));
+    let trace = Trace::new(&history, &WORKERS, &faults());
+    let tables = [payments(0)];
+    assert_eq!(case::only_deviating(Symptom::Lost, &trace, &serial, &[&tables[0]]), Some(EVENT));
+    assert_eq!(case::only_deviating(Symptom::Lost, &serial, &serial, &[&tables[0]]), None);
+    let cause = find_cause(Symptom::Lost, &trace, Some(&serial), &tables, &BTreeSet::new());
+    assert_eq!(cause.map(|cause| cause.kind), Some(SplitCommit));
+}
+
+#[test]
+fn a_failed_commit_of_a_broker_transaction_is_no_unconfirmed_publish() {
+    let cases = [
+        ("a publish 2, a ack 2, a error-publish 2 EndTxnRequest", Some(AckAfterError)),
+        ("a publish 2, a ack 2, a error-publish 2 ProduceRequest", Some(UnconfirmedPublish)),
+    ];
+    assert_causes(copies(TableKind::Output, "out", 0), "a publish 2, a ack 2", &cases);
+}
+
+#[test]
 fn the_consumer_is_not_blamed_for_its_relay() {
     let output = || copies(TableKind::Output, "out", 0);
     let refused = "a commit 2 outbox, a ack 2, relay error-publish 2, relay delete 2 outbox";
@@ -163,6 +207,10 @@ fn the_consumer_is_not_blamed_for_its_relay() {
         ("a commit 2 outbox, a killed, b deliver 2, b write 2, b commit 2, b ack 2", None),
     ];
     assert_causes(output(), "a commit 2 outbox, relay publish 2, relay delete 2 outbox", &cases);
+
+    let late = "a commit 2 outbox, relay publish 2, relay delete 2 outbox, relay error-publish 2";
+    let usual = "a commit 2 outbox, relay publish 2, relay delete 2 outbox";
+    assert_causes(output(), usual, &[(late, Some(UnconfirmedPublish))]);
 
     let cases =
         [("a commit 2 outbox, relay delete 2 outbox, relay killed", Some(MarkedBeforeWork))];
@@ -256,6 +304,9 @@ fn a_cause_takes_in_its_consequences_but_no_unexplained_failure() {
         cause: kind.map(|kind| LikelyCause::new(kind, &trace, EVENT)),
         stall: None,
         blame: None,
+        needs_no_fault: false,
+        event: None,
+        mechanism: super::Mechanism::default(),
         complexity: super::Complexity::default(),
     });
     assert_eq!(group(&diagnoses.each_ref()), [vec![3, 0], vec![2], vec![1, 4]]);

@@ -1,13 +1,15 @@
 //! Translates the records of a history into the steps of each event. The rules read only those, so
 //! another store needs no more than its translation.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::ops::Range;
 
 use super::injections::Injections;
+use super::ownership::{Neighbours, Pattern};
 use super::step::{Change, ChangeKind, ErrorKind, ServerError, Status, Step};
 use crate::checks::queries::source_positions;
 use crate::checks::state::failed_requests::{may_follow_message, request_in_flight, sent_requests};
+use crate::checks::state::footprints;
 use crate::evidence::History;
 use crate::evidence::event::http::HttpCall;
 use crate::evidence::event::trace::{TracedAction, describe_error_code};
@@ -25,31 +27,64 @@ pub(super) struct Trace<'a> {
     pub history: &'a History,
     pub store_outages: Vec<Range<u64>>,
     pub absent: Vec<WithheldResource>,
+    /// Whether an ACK can cover earlier messages. On a shared subscription it cannot.
+    pub has_cumulative_acks: bool,
     planned: BTreeMap<&'a str, &'a PlannedEvent>,
     steps_by_event: BTreeMap<String, Vec<Step>>,
+    /// The disrupted requests that no event is known to own.
+    unowned: Vec<Step>,
     exits: BTreeMap<&'a Process, Exit>,
 }
 
 impl<'a> Trace<'a> {
     pub(super) fn new(history: &'a History, services: &[&str], faults: &[FaultSpec]) -> Self {
+        Self::following(Pattern::Unknown, history, services, faults)
+    }
+
+    /// `pattern` is what a serial run has shown about the steps without an event id.
+    pub(super) fn following(
+        pattern: Pattern,
+        history: &'a History,
+        services: &[&str],
+        faults: &[FaultSpec],
+    ) -> Self {
         let Injections { steps: injected, store_outages, absent } =
             Injections::read(history, faults);
         let mut steps: Vec<Step> = history.records().iter().filter_map(request).collect();
         steps.extend(injected);
         steps.retain(|step| services.iter().any(|name| step.process.belongs_to(name)));
-        let neighbours = Neighbours::of(&steps);
+        let neighbours = Neighbours::of(&steps, pattern);
         let mut trace = Self {
             history,
             store_outages,
             absent,
+            has_cumulative_acks: history.events().any(allows_cumulative_acks),
             planned: history.planned_events().map(|event| (event.event.as_str(), event)).collect(),
             steps_by_event: BTreeMap::new(),
+            unowned: Vec::new(),
             exits: early_exits(history),
         };
         trace.add(steps.clone(), &neighbours);
         let effects = history.records().iter().flat_map(|record| trace.effects(record)).collect();
         trace.add(effects, &neighbours);
         trace
+    }
+
+    /// For an event that the wrong rows belong to: the disrupted requests were its own, if
+    /// their process had received it. `None` if there are no such requests.
+    pub(super) fn with_unowned_steps(&self, event: &str) -> Option<Self> {
+        let had_event = |step: &&Step| {
+            let mut deliveries = self.steps(event).iter().filter(|one| one.is(Operation::Deliver));
+            deliveries.any(|one| one.process == step.process && one.first_us <= step.first_us)
+        };
+        let adopt = |step: &Step| Step { event: event.to_owned(), ..step.clone() };
+        let adopted = Vec::from_iter(self.unowned.iter().filter(had_event).map(adopt));
+        adopted.first()?;
+        let mut trace = self.clone();
+        let steps = trace.steps_by_event.entry(event.to_owned()).or_default();
+        steps.extend(adopted);
+        steps.sort_by_key(|step| step.first_us);
+        Some(trace)
     }
 
     /// Without the steps of any other service.
@@ -67,9 +102,15 @@ impl<'a> Trace<'a> {
             if step.event.is_empty() {
                 let requested = api_history
                     .and_then(|history| request_in_flight(history, &step.process, step.first_us));
-                let event = requested.or_else(|| neighbours.event_in_progress(&step));
-                let Some(event) = event else { continue };
+                let event = footprints::event_at(self.history, step.first_us)
+                    .or(requested)
+                    .or_else(|| neighbours.event_in_progress(&step));
+                let Some(event) = event else {
+                    self.unowned.extend((!step.has_effect()).then_some(step));
+                    continue;
+                };
                 step.event = event.to_owned();
+                step.has_id = false;
             }
             self.steps_by_event.entry(step.event.clone()).or_default().push(step);
         }
@@ -134,6 +175,10 @@ impl<'a> Trace<'a> {
         self.steps_by_event.get(event).map(Vec::as_slice).unwrap_or_default()
     }
 
+    pub(super) fn is_redelivered(&self, event: &str) -> bool {
+        self.steps(event).iter().filter(|step| step.is(Operation::Deliver)).count() > 1
+    }
+
     pub(super) fn all_steps(&self) -> impl Iterator<Item = &Step> {
         self.steps_by_event.values().flatten()
     }
@@ -170,34 +215,11 @@ pub(super) fn is_newer(event: &str, other: &str) -> bool {
     (event.len(), event) > (other.len(), other)
 }
 
-/// The requests that have an event id, by process and time.
-struct Neighbours<'a>(BTreeMap<&'a Process, BTreeMap<u64, Vec<&'a Step>>>);
-
-impl<'a> Neighbours<'a> {
-    fn of(steps: &'a [Step]) -> Self {
-        let mut requests: BTreeMap<_, BTreeMap<u64, Vec<&Step>>> = BTreeMap::new();
-        for step in steps {
-            if step.event.is_empty() || step.operation == Operation::Deliver {
-                continue;
-            }
-            for at_us in BTreeSet::from([step.first_us, step.last_us]) {
-                requests.entry(&step.process).or_default().entry(at_us).or_default().push(step);
-            }
-        }
-        Self(requests)
-    }
-
-    /// The event of a step without an id: the only one that its process then finishes or continues.
-    fn event_in_progress(&self, step: &Step) -> Option<&'a str> {
-        let requests = self.0.get(&step.process).filter(|_| step.is_work())?;
-        let (_, following) = requests.range(step.first_us..).next()?;
-        let &[next] = following.as_slice() else { return None };
-        let preceding = requests.range(..step.first_us).next_back();
-        let previous = preceding.and_then(|(_, steps)| steps.first());
-        let continues = previous.is_some_and(|previous| previous.event == next.event);
-        // After other work, the ACK of a new event does not finish that event.
-        let finishes = !next.is_work() && previous.is_none_or(|previous| !previous.is_work());
-        (continues || finishes).then_some(next.event.as_str())
+fn allows_cumulative_acks(event: &Event) -> bool {
+    match event {
+        Event::Traced(traced) => matches!(traced.action, TracedAction::OffsetCommit),
+        Event::OrderedSubscription { .. } => true,
+        _ => false,
     }
 }
 

@@ -2,11 +2,11 @@
 //! ids, so the evidence is about their consumer as a whole.
 
 use std::cmp::Reverse;
+use std::time::Duration;
 
-use super::{
-    Activity, Backlog, BacklogEntry, CRASH_LOOP_EXITS, SLOWEST_STEP_FACTOR, UNKNOWN_DELAY_MS,
-    WorkState,
-};
+use super::{Activity, Backlog, BacklogEntry, WorkState};
+use crate::completion::limits::CRASH_LOOP_EXITS;
+use crate::completion::rules::stall::proof_time;
 use crate::evidence::History;
 use crate::evidence::event::names::Consumed;
 
@@ -44,16 +44,14 @@ fn classify(
         return (WorkState::CrashLoop, reason);
     }
     let quiet_s = activity.quiet_ms / 1000;
-    let handler_ms = activity.slowest_step_ms.unwrap_or(0) * SLOWEST_STEP_FACTOR;
-    let due_ms = UNKNOWN_DELAY_MS.max(handler_ms).max(u64::from(deadline_s) * 1000 / 3);
-    if activity.quiet_ms <= due_ms {
+    let slowest_step = Duration::from_millis(activity.slowest_step_ms.unwrap_or(0));
+    let proof = proof_time(slowest_step, Duration::from_secs(deadline_s.into()));
+    if activity.stall.is_none() && Duration::from_millis(activity.quiet_ms) <= proof {
         let reason = format!("`{worker}` had left {message} for only {quiet_s} s");
         return (WorkState::Advancing, reason);
     }
     match activity.ready.iter().find(|process| process.belongs_to(worker)) {
-        Some(process) => {
-            (WorkState::Stalled, format!("{process} made no progress on {message} for {quiet_s} s"))
-        }
+        Some(process) => (WorkState::Stalled, activity.describe_stall(process, message)),
         None => (WorkState::NotDue, format!("`{worker}` was not running")),
     }
 }

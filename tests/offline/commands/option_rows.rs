@@ -120,6 +120,7 @@ const TRY: &[Row] = &[
     ("quiet", "", "--quiet"),
     ("migrate", "", "--migrate true"),
     ("ignore", "", "--ignore payments.created_at"),
+    ("expect", "", "--expect TABLE{_}refunds"),
     ("topic", "", "--topic orders"),
     ("group", "", "--group billing"),
     ("broker_port", "", "--broker-port 19092"),

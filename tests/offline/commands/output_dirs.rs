@@ -35,7 +35,7 @@ pub fn write_evidence(mut fixture: RunFixture, dir: &Path) {
     fixture.run.plan_sha256 = sha256_of(plan.as_bytes());
     fs::write(dir.join("plan.json"), plan).unwrap();
     let mut record = serde_json::to_value(&fixture.run).unwrap();
-    record["revision"] = 4.into();
+    record["revision"] = 5.into();
     fs::write(dir.join("run.json"), record.to_string()).unwrap();
 }
 

@@ -178,6 +178,23 @@ fn a_saved_run_with_interaction_faults_verifies_and_keeps_its_failure() {
 }
 
 #[test]
+fn saved_serial_runs_verify_and_keep_their_verdicts() {
+    let saved = SavedRuns::from_archives(&["revision-5"]);
+    for (name, code, text) in [
+        ("burst-fails/out", 1, "events are lost without any fault"),
+        ("batch-ids/out", 0, "only the sums of"),
+        ("child-rows/out", 1, "e-0007 processed twice"),
+        // One of its later bursts has a redelivery, which must not take the blame from the faults.
+        ("disturbed-burst/out", 1, "FAIL: events are processed twice ("),
+        ("expect/out", 1, "an --expect query returns rows"),
+    ] {
+        let dir = saved.path(name);
+        run(&["verify", &dir]).expect_exit_code(0);
+        assert_stdout(&run(&["judge", &dir]), code, text);
+    }
+}
+
+#[test]
 fn a_saved_run_of_scripts_verifies_and_keeps_its_violation() {
     let saved = SavedRuns::unpack();
     let dir = saved.path("scripts");
@@ -262,7 +279,7 @@ fn rerun_plans_the_failed_cells_in_the_current_revision() {
         without_engine(&["rerun", &saved.path(name), "--out", &out]).expect_exit_code(3);
         let written = |file: &str| read_json(&Path::new(&out).join(file));
         assert_eq!(written("plan.json")["cells"].as_array().unwrap().len(), cells);
-        assert_eq!(written("run.json")["revision"], 4);
+        assert_eq!(written("run.json")["revision"], 5);
     }
 }
 

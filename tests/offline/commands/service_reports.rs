@@ -137,7 +137,8 @@ fn a_run_without_facts_gets_its_matrix_from_the_plan() {
 
 #[test]
 fn verify_covers_the_result_and_the_facts_but_not_the_logs() {
-    let saved = SavedRun::with_facts();
+    // Text is compared only in the current revision.
+    let saved = SavedRun::unpack("saved-runs-revision-5", "child-rows/out");
     saved.run("judge", 1);
     fs::remove_dir_all(saved.dir.join("logs")).unwrap();
     saved.run("verify", 0);
@@ -184,6 +185,8 @@ fn the_optional_objects_fit_the_schema_and_the_released_type() {
     for (saved, key) in [
         (SavedRun::with_facts(), "service"),
         (SavedRun::unpack("recordings/kafka-swallow", "out"), "service"),
+        (SavedRun::unpack("saved-runs-revision-5", "burst-fails/out"), "service"),
+        (SavedRun::unpack("saved-runs-revision-5", "expect/out"), "service"),
         (SavedRun::unpack("saved-runs-4119861", "sweep"), "crash_map"),
     ] {
         saved.run("judge", 1);

@@ -7,6 +7,7 @@ pub const LAYERS: &[&str] = &[
     "wait",
     "wire",
     "evidence",
+    "completion",
     "spec",
     "checks",
     "suite",
@@ -48,8 +49,19 @@ pub const LIVE: &[&str] = &[
 
 /// Modules whose output depends only on their input, so that a saved run can be judged again.
 pub const PURE: &[&str] = &[
-    "erased", "names", "wire", "evidence", "spec", "checks", "suite", "plan", "crash", "verdict",
-    "reports", "saved",
+    "erased",
+    "names",
+    "wire",
+    "evidence",
+    "completion",
+    "spec",
+    "checks",
+    "suite",
+    "plan",
+    "crash",
+    "verdict",
+    "reports",
+    "saved",
 ];
 
 /// The only file of a pure module that may read the clock, because it timestamps each record.

@@ -319,6 +319,18 @@ fn shortened_wait_is_inconclusive_and_says_why() {
 }
 
 #[test]
+fn recorded_stall_is_not_measured_again() {
+    let judge_stall =
+        |stall: Value| judge_pause(15, from_value(json!({"decided": {"stalled": stall}})).unwrap());
+    let pause = judge_stall(json!({"pause": {"quiet_ms": 71_000}}));
+    assert_outcome(&pause, Outcome::Fail, None, "no progress on e-0002 for 71 s");
+    let looping = judge_stall(json!({"redelivery_loop": {"quiet_ms": 71_000, "redeliveries": 70}}));
+    assert_outcome(&looping, Outcome::Fail, None, "gets the same events again and again");
+    let shortened = judge_stall(json!({"at_bad_message": {"quiet_ms": 21_000}}));
+    assert_late(&shortened, "the workload has a bad message");
+}
+
+#[test]
 fn worker_that_starves_after_sigterm_has_not_hung() {
     let judge_stop = |starved_s: u64| {
         let mut fixture = RunFixture::new();

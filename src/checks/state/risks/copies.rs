@@ -9,7 +9,6 @@ use crate::checks::state::dead_letters::redriven_events;
 use crate::checks::state::diff::{ColumnMask, rows};
 use crate::checks::state::failed_requests::sent_requests;
 use crate::checks::state::times::{RunPeriod, TimedValue};
-use crate::checks::state::written_tables;
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::evidence::event::table::{Row, Table, TableKind};
@@ -17,7 +16,7 @@ use crate::names::interaction::{Dependency, Operation};
 
 pub(super) fn assess(run: &RiskRun<'_>) -> Assessment {
     let is_output = |table: &Table| table.kind == TableKind::Output && run.spec.judges(table);
-    let tables = written_tables(run.histories);
+    let tables = run.spec.written_tables(run.histories);
     let outputs = tables.iter().filter(|versions| is_output(&versions[1]));
     Assessment::strongest(outputs.map(|versions| assess_topic(run, versions)))
 }

@@ -3,7 +3,7 @@
 mod copies;
 mod reordering;
 #[cfg(test)]
-mod tests;
+pub(super) mod tests;
 mod waiting;
 
 use std::collections::BTreeSet;
@@ -12,8 +12,8 @@ use std::fmt;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::StateSpec;
 use super::bad_message::{BadMessage, Standstill};
-use super::{StateSpec, written_tables};
 use crate::checks::format_ids;
 use crate::evidence::History;
 use crate::evidence::event::table::{Table, TableKind};
@@ -159,10 +159,18 @@ impl RiskRun<'_> {
         if !self.histories[0].published_positions().contains_key(&bad.event) {
             return Assessment::NoEvidence;
         }
-        if let Some(waiting) = bad.unfinished_events(self.spec, self.histories) {
-            return bad.standstill.map_or(Assessment::NoEvidence, |standstill| {
-                Assessment::Observed(Evidence::Stopped { standstill, waiting })
-            });
+        let unfinished = bad.unfinished_events(self.spec, self.histories);
+        // A pause with every effect in place only leaves the message unacknowledged. A loop counts
+        // whatever the rows show.
+        let is_harmful = |kind: &Standstill| unfinished.is_some() || *kind != Standstill::Stall;
+        if let Some(standstill) = bad.standstill.filter(is_harmful) {
+            let candidates = [unfinished.unwrap_or_default(), bad.unacknowledged];
+            let waiting = candidates.into_iter().find(|events| !events.is_empty());
+            let waiting = waiting.unwrap_or_else(|| BTreeSet::from([bad.event]));
+            return Assessment::Observed(Evidence::Stopped { standstill, waiting });
+        }
+        if unfinished.is_some() {
+            return Assessment::NoEvidence;
         }
         if risk == Risk::Malformed && bad.dropped.contains(&bad.event) && self.has_unused_dlq() {
             return Assessment::Observed(Evidence::Vanished { event: bad.event });
@@ -177,7 +185,7 @@ impl RiskRun<'_> {
             table.writes > reference.writes && (is_dlq(table) || reference.writes == 0)
         };
         super::recorded_tables(self.histories[0]).any(is_dlq)
-            && !written_tables(self.histories).iter().any(may_have_copy)
+            && !self.spec.written_tables(self.histories).iter().any(may_have_copy)
     }
 }
 
@@ -206,8 +214,7 @@ impl fmt::Display for Evidence {
                     Standstill::RedeliveryLoop => String::from("was in a redelivery loop"),
                     Standstill::Stall => String::from("stalled"),
                 };
-                let waiting = ids_or(waiting, "the good events");
-                write!(f, "the service {reaction}, and did not finish {waiting}")
+                write!(f, "the service {reaction}, and did not finish {}", format_ids(waiting))
             }
             Self::Vanished { event } => {
                 write!(f, "the unparsable message {event} was acknowledged, but is not in the DLQ")

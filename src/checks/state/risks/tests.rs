@@ -19,7 +19,7 @@ fn process() -> Value {
 }
 
 /// Every event is published and delivered at once. Odd and even events have different keys.
-fn history(events: u32, extra: &[Timed]) -> History {
+pub(in crate::checks::state) fn history(events: u32, extra: &[Timed]) -> History {
     let mut records: Vec<Timed> = Vec::new();
     for ordinal in 1..=events {
         let event = event_id(ordinal);
@@ -52,7 +52,7 @@ fn stored(kind: TableKind, name: &str, rows: &str) -> Timed {
     (90, json!({"table": table}))
 }
 
-fn payments(rows: &str) -> Timed {
+pub(in crate::checks::state) fn payments(rows: &str) -> Timed {
     stored(TableKind::Database, "payments", rows)
 }
 
@@ -60,7 +60,7 @@ fn output(rows: &str) -> Timed {
     stored(TableKind::Output, "out", rows)
 }
 
-fn offset(next: i64) -> Timed {
+pub(in crate::checks::state) fn offset(next: i64) -> Timed {
     let cursor = json!({"committed": [[0, next]]});
     let read = json!({"topic": "source", "destination": "work", "why": "final", "cursor": cursor});
     (90, json!({"stands": read}))
@@ -137,6 +137,8 @@ fn stopping_at_a_bad_message_is_a_risk_and_harming_a_neighbour_is_a_failure() {
     assert_eq!(judge(&[payments(ALL_PAID), offset(4)]), (Holds, Some(false)));
     assert_eq!(judge(&[payments(ALL_PAID), offset(1), timeout(30)]), (Holds, Some(false)));
     assert_eq!(judge(&[first(), offset(1), crash(), crash(), timeout(2)]), (Holds, Some(true)));
+    let crashing = [payments(ALL_PAID), offset(1), crash(), crash(), timeout(2)];
+    assert_eq!(judge(&crashing), (Holds, Some(true)));
     assert_eq!(judge(&[first(), offset(1), timeout(30)]), (Holds, Some(true)));
     assert_eq!(judge(&[first(), offset(1), timeout(2)]), (Indeterminate, None));
     assert_eq!(judge(&[first(), offset(4)]), (Violated, None));

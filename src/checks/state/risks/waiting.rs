@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use super::{Assessment, Evidence};
+use crate::completion::limits::REACTION;
 use crate::evidence::History;
 use crate::evidence::event::trace::TracedAction;
 use crate::evidence::event::{Event, FaultStage, Record};
@@ -12,7 +13,7 @@ use crate::names::interaction::{Dependency, Operation};
 use crate::spec::interaction::{Action, InteractionFault};
 
 /// A client that outlasts a shorter hold may well have a timeout.
-const MIN_HOLD_S: u64 = 10;
+const MIN_HOLD_S: u64 = REACTION.as_secs();
 
 fn rounded_seconds(us: u64) -> u64 {
     us.saturating_add(500_000) / 1_000_000

@@ -23,6 +23,9 @@ const WORKLOADS: [(&str, &str); 10] = [
     ("redrive-fault-free", "Valid events are in the DLQ, and --redrive moves them back."),
 ];
 
+const WRITE_METHODS: [&str; 9] =
+    ["insert", "update", "delete", "merge", "copy", "replace", "truncate", "refresh", "create"];
+
 const FIRST_STATEMENT: &str = "An event's first SQL statement.";
 const FIRST_WRITE: &str = "An event's first SQL write.";
 const COMMIT: &str = "A database commit.";
@@ -180,10 +183,17 @@ fn describe_request(operation: Operation, object: &str) -> String {
         Operation::Deliver => ("The delivery of the event", "from", &[]),
         Operation::Acknowledge => ("The ACK or offset commit", "on", &[]),
         Operation::Publish => ("A publish", "to the topic", &[]),
-        Operation::Read => ("A read", "of the table or HTTP endpoint", &[]),
-        Operation::Write => {
-            ("An SQL write", "to the table", &["insert", "update", "delete", "merge", "copy"])
+        Operation::Read => (
+            "A read",
+            "of the table or HTTP endpoint",
+            &["lock", "declare", "fetch", "move", "explain"],
+        ),
+        Operation::Write if object == "schema-ddl" => return String::from("A DDL statement."),
+        Operation::Write if object == "statement-sql" => {
+            return String::from("An SQL statement with an unusual command, such as VACUUM.");
         }
+        Operation::Write if object == "channel-notify" => return String::from("A NOTIFY."),
+        Operation::Write => ("An SQL write", "to the table", &WRITE_METHODS),
         Operation::Commit if object == "transaction" => {
             return String::from("The commit of a Kafka transaction.");
         }

@@ -9,6 +9,7 @@ use crate::drivers::service::description::Service;
 use crate::names::interaction::{Dependency, Interaction, Operation};
 use crate::spec::interaction::InteractionFault;
 use crate::spec::outage::Interruption;
+use crate::wire::postgres::fallback::READ_COMMANDS;
 
 pub(in crate::drivers::service) const POISON_PREFIX: &str = "dlq-";
 pub(in crate::drivers::service) const REDRIVE_PREFIX: &str = "redrive-";
@@ -160,7 +161,9 @@ impl Matrix<'_> {
         };
         let server = interaction.server.as_str();
         // A store can have several commands that read the same object.
-        let is_plain_read = interaction.operation == Operation::Read && server.is_empty();
+        let is_plain_read = interaction.operation == Operation::Read
+            && server.is_empty()
+            && !READ_COMMANDS.contains(&interaction.method.as_str());
         let method = if is_plain_read { "" } else { &interaction.method };
         let number = if step.nth > 1 { step.nth.to_string() } else { String::new() };
         let position =

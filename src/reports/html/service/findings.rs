@@ -119,9 +119,11 @@ fn heading(badge: &Markup, headline: &str, other_scenarios: usize) -> Markup {
 
 pub(super) fn failure_fields(failure: &Failure) -> Markup {
     let result = html! {
-        (prose(&failure.short_result()))
+        (prose(&failure.result))
+        @if let Some(legend) = failure.kind.legend() {
+            " " small { (legend) }
+        }
         @if !failure.diff.is_empty() {
-            " " small { "(- without faults, + in this scenario)" }
             pre.diff {
                 @for line in &failure.diff {
                     span.fail[line.starts_with('-')].pass[line.starts_with('+')] {

@@ -68,13 +68,13 @@ impl Page<'_> {
         let summary = &self.report.summary;
         let denied = risks.iter().filter(|risk| risk.is_denied).count();
         let problems = (findings.len() + denied) as u64;
+        let inconclusive = self.count_without_not_run(Outcome::Inconclusive, summary.inconclusive);
         let outcome = if problems > 0 && !wording::ran_only_controls(self.report) {
             format!("{} found", format_count(problems, "problem"))
-        } else if summary.fail + summary.known == 0 && summary.inconclusive > 0 && summary.pass > 0
-        {
-            format!("no failures, {}", format_count(summary.inconclusive, "inconclusive scenario"))
+        } else if summary.fail + summary.known == 0 && inconclusive > 0 && summary.pass > 0 {
+            format!("no failures, {}", format_count(inconclusive, "inconclusive scenario"))
         } else {
-            wording::headline(self.report).to_owned()
+            wording::service_headline(self.report).to_owned()
         };
         match risks.len() - denied {
             0 => outcome,
@@ -82,16 +82,28 @@ impl Page<'_> {
         }
     }
 
+    fn count_without_not_run(&self, outcome: Outcome, count: u64) -> u64 {
+        match outcome {
+            Outcome::Inconclusive => count.saturating_sub(wording::count_not_run(self.report)),
+            _ => count,
+        }
+    }
+
     fn header(&self, name: &str, headline: &str) -> Markup {
         let RunReport { run, summary, .. } = self.report;
+        let not_run = wording::count_not_run(self.report);
+        let counts = super::outcome_counts(self.report)
+            .map(|(outcome, count)| (outcome, self.count_without_not_run(outcome, count)))
+            .filter(|(_, count)| *count > 0);
         html! {
             header {
                 p.brand { "ackproof · " code { (name) } }
                 h1 { (headline) }
                 ul.sum aria-label="Scenarios by outcome" {
-                    @for (outcome, count) in super::outcome_counts(self.report) {
+                    @for (outcome, count) in counts {
                         li { (badge(outcome, &count.to_string())) }
                     }
+                    @if not_run > 0 { li { (not_run_badge(&format!("{not_run} "))) } }
                     li.soft {
                         (format_count(summary.cells, "scenario")) " in "
                         (format_duration(run.duration_ms)) ", started " (start_time(self.report))
@@ -140,6 +152,8 @@ impl Page<'_> {
         let has_risk = !self.risks_of(&scenario.cell).is_empty();
         if has_risk && scenario.outcome == Outcome::Pass {
             risk_badge()
+        } else if scenario.is_not_run {
+            not_run_badge("")
         } else {
             badge(scenario.outcome, "")
         }
@@ -148,6 +162,10 @@ impl Page<'_> {
 
 fn risk_badge() -> Markup {
     html! { span.badge.known { span aria-hidden="true" { "!" } " risk" } }
+}
+
+fn not_run_badge(prefix: &str) -> Markup {
+    html! { span.badge.unsupported { span aria-hidden="true" { "–" } " " (prefix) "not run" } }
 }
 
 /// An entry of a description list, unless it would be empty.

@@ -10,6 +10,12 @@ const MAX_PHRASES: usize = 6;
 const MAX_SENTENCES: usize = 4;
 
 pub(super) fn describe(cause: &LikelyCause, symptom: Symptom) -> String {
+    if cause.kind == CauseKind::DependsOnArrival {
+        let tables = format_ids(&cause.targets);
+        return format!(
+            "Both serial runs agree on {tables}, and a burst of their events does not."
+        );
+    }
     let turns: Vec<&[Step]> =
         cause.steps.chunk_by(|step, next| step.process == next.process).collect();
     let mut sentences = Vec::new();
@@ -96,6 +102,7 @@ fn phrase(step: &Step) -> String {
     let (request, action) = match step.operation {
         Operation::Deliver => ("a fetch", "receives it"),
         Operation::Acknowledge => ("an ACK", "acknowledges it"),
+        Operation::Publish if step.ends_transaction => ("a transaction commit", "commits"),
         Operation::Publish => ("a publish", "publishes"),
         Operation::Read | Operation::Write => ("a statement", "runs a statement"),
         Operation::Commit => ("a commit", "commits no change for it"),

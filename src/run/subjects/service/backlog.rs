@@ -2,23 +2,19 @@
 
 use std::time::{Duration, Instant};
 
-use super::workers_in_role;
+use super::{serial, workers_in_role};
+use crate::completion::rules::start_up::stands_by;
 use crate::env::EnvError;
 use crate::evidence::event::Process;
 use crate::faults::target::{Proxy, Target};
 use crate::names::{BrokerKind, Cause, Role};
 use crate::run::context::{LOCAL_POLL_INTERVAL, UnitContext, abort};
 use crate::run::subjects::start_worker;
-use crate::run::workload;
 use crate::spec::cut::{NetworkFault, ServerRole};
 use crate::wait::{self, PollOutcome};
 
 /// Longer than the 500 ms for which a Kafka broker usually keeps a fetch waiting.
 const FETCH_TIMEOUT: Duration = Duration::from_secs(2);
-/// An instance that rests for this long without subscribing stands by, as with leader election.
-const STANDBY_REST: Duration = Duration::from_secs(30);
-/// The same for a group member. A cooperative rebalance gives it partitions in a second round.
-const MEMBER_REST: Duration = Duration::from_secs(10);
 
 /// Runs the producers among `workers` while no message is delivered, and removes them.
 pub(super) async fn build_up(
@@ -30,8 +26,7 @@ pub(super) async fn build_up(
         workers.clear();
         return Ok(());
     }
-    // In a backlog, the service would choose the order of the topics.
-    if workload::goes_topic_by_topic(&context.unit) {
+    if serial::is_paced(context) {
         return Ok(());
     }
     let consumers = running_consumers(context);
@@ -96,9 +91,9 @@ async fn wait_for_all_instances(context: &UnitContext) {
 /// Whether an instance fetches with its latest assignment, or stands by.
 fn has_its_share(context: &UnitContext, process: &Process) -> bool {
     let supervisor = &context.progress().supervisor;
-    let rest = if supervisor.consumption.has_joined(process) { MEMBER_REST } else { STANDBY_REST };
+    let is_member = supervisor.consumption.has_joined(process);
     !supervisor.consumption.awaits_assignment(process)
-        && (context.progress().is_ready(process) || supervisor.has_paused_for(rest))
+        && (context.progress().is_ready(process) || stands_by(&supervisor.status(), is_member))
 }
 
 async fn block_deliveries(context: &UnitContext, consumer: &Process) {

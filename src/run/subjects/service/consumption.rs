@@ -1,5 +1,5 @@
-//! Learns from a service's traffic how it consumes, and decides when one that acknowledges nothing
-//! has caught up. Such a service keeps its offsets elsewhere, or reads without a group.
+//! Learns from a service's traffic how it consumes. One that acknowledges nothing keeps its offsets
+//! elsewhere, or reads without a group.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -7,21 +7,13 @@ use std::time::Duration;
 
 use super::{consumers_of, find_starting};
 use crate::brokers::UnitNames;
+use crate::completion::rules::acks::{self, Habits};
 use crate::evidence::History;
 use crate::evidence::event::{Event, Process};
 use crate::names::{ACK, BrokerKind, Cause, TopicRole, kind_matches};
 use crate::run::context::{UnitContext, abort};
 use crate::wait::PollOutcome;
 use crate::wire::{self, Frame};
-
-/// How long a consumer may delay its first ACK. One that ignores the group's offsets gets twice the
-/// usual auto-commit interval.
-const FIRST_ACK_WITHIN: Duration = Duration::from_secs(70);
-const FIRST_ACK_WITHOUT_OFFSET_FETCH: Duration = Duration::from_secs(10);
-/// Longer than the above, so that a service without ACKs is recognised first.
-const UNREAD_AFTER: Duration = Duration::from_secs(75);
-/// Longer than a client's reconnect backoff.
-const DELIVERY_WITHIN: Duration = Duration::from_secs(70);
 
 /// Kafka responses that admit a member to its group.
 const JOIN_RESPONSES: [&str; 4] = [
@@ -290,8 +282,8 @@ pub(super) fn detect_self_managed(context: &UnitContext, destination: &str) {
     let has_worked = !context.unit.takes_requests()
         && counters.received > 0
         && counters.received >= counters.confirmed;
-    let idle_for = context.progress().supervisor.idle_for();
-    if has_worked && first_ack_timeout(context, destination).is_some_and(|time| idle_for >= time) {
+    let worker = consumers_of(context, destination).next();
+    if has_worked && worker.is_some_and(|worker| seems_self_managed(context, worker)) {
         note_self_managed(context, destination);
     }
 }
@@ -303,40 +295,41 @@ pub(super) fn is_first_reference(context: &UnitContext) -> bool {
 /// How long a service may be idle without an ACK before it counts as self-managed. `None` if it
 /// must acknowledge, or an earlier run has decided that.
 pub(super) fn first_ack_timeout(context: &UnitContext, destination: &str) -> Option<Duration> {
-    first_ack_timeout_of(context, consumers_of(context, destination).next()?)
+    habits_of(context, consumers_of(context, destination).next()?)?.first_ack_timeout()
 }
 
 /// Whether the first fault-free run has waited long enough for any ACK of this worker.
 pub(super) fn never_acknowledges(context: &UnitContext, worker: &str) -> bool {
-    let idle_for = context.progress().supervisor.idle_for();
-    find_starting(context).is_none()
-        && first_ack_timeout_of(context, worker).is_some_and(|time| idle_for >= time)
+    find_starting(context).is_none() && seems_self_managed(context, worker)
 }
 
-fn first_ack_timeout_of(context: &UnitContext, worker: &str) -> Option<Duration> {
-    if !is_first_reference(context) {
-        return None;
-    }
-    let programs = &context.progress().supervisor;
-    let has_seen = |activity| programs.consumption.has_seen(worker, activity);
-    match context.unit.broker {
-        // A reader acknowledges on a non-durable subscription. On a durable one, a consumer that
-        // never acknowledges makes the backlog grow for ever.
-        BrokerKind::Pulsar if programs.requested_groups(worker).is_empty() => Some(Duration::ZERO),
-        BrokerKind::Pulsar => None,
-        BrokerKind::Kafka if has_seen(Activity::Acknowledges) => None,
-        BrokerKind::Kafka if has_seen(Activity::FetchesOffsets) => Some(FIRST_ACK_WITHIN),
-        BrokerKind::Kafka => Some(FIRST_ACK_WITHOUT_OFFSET_FETCH),
-    }
+fn seems_self_managed(context: &UnitContext, worker: &str) -> bool {
+    let status = context.progress().supervisor.status();
+    habits_of(context, worker).is_some_and(|habits| habits.is_self_managed(&status))
+}
+
+/// `None` after the first fault-free run, which decides for all others.
+fn habits_of(context: &UnitContext, worker: &str) -> Option<Habits> {
+    let supervisor = &context.progress().supervisor;
+    is_first_reference(context).then(|| Habits {
+        broker: context.unit.broker,
+        has_named_group: !supervisor.requested_groups(worker).is_empty(),
+        acknowledges: supervisor.consumption.has_seen(worker, Activity::Acknowledges),
+        fetches_offsets: supervisor.consumption.has_seen(worker, Activity::FetchesOffsets),
+    })
 }
 
 /// In the first fault-free run, aborts if the service leaves one of its further input topics
 /// unread. That is a mistake in its settings, which must not be reported as lost events.
-pub(super) async fn detect_unread_topic(context: &UnitContext, destination: &str, group: &str) {
+pub(super) async fn abort_if_topic_is_unread(
+    context: &UnitContext,
+    destination: &str,
+    group: &str,
+) {
     let supervisor = &context.progress().supervisor;
     let Some(inputs) = context.progress().feed.inputs.get() else { return };
     if !is_first_reference(context)
-        || supervisor.idle_for() < UNREAD_AFTER
+        || !acks::is_backlog_unread(supervisor.idle_for())
         || supervisor.consumption.is_self_managed(destination)
     {
         return;
@@ -361,8 +354,8 @@ pub(super) fn has_caught_up(context: &UnitContext, settle_time: Duration) -> Pol
     }
     let counters = context.progress().event_counts();
     let undelivered = counters.confirmed.saturating_sub(counters.received);
-    let required = if undelivered > 0 { settle_time.max(DELIVERY_WITHIN) } else { settle_time };
-    PollOutcome::when(context.progress().supervisor.idle_for() >= required, || {
+    let status = context.progress().supervisor.status();
+    PollOutcome::when(acks::has_caught_up(&status, settle_time, undelivered > 0), || {
         format!("the service is active, with {undelivered} events to fetch")
     })
 }

@@ -5,20 +5,13 @@ use std::time::Duration;
 use super::pipeline::{is_fed_by_services, start};
 use super::topics::usage::Usage;
 use super::{compose, rejection, topics, workers_in_role};
+use crate::completion::rules::start_up::have_names_settled;
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::names::{BrokerKind, Cause, Role};
 use crate::run::context::{UnitContext, abort};
 use crate::run::supervisor::error_output;
 use crate::wire::Resource;
-
-/// How long a service's names must stay the same before a discovery ends. It may start its
-/// consumers one after another.
-const SUBSCRIPTIONS_SETTLE: Duration = Duration::from_secs(3);
-/// The same if it only reads without a group, as when it loads a cache, or has found no topic.
-const PREPARATIONS_SETTLE: Duration = Duration::from_secs(15);
-/// A service that computes without a pause gets this many times as long.
-const BUSY_FACTOR: u32 = 5;
 
 /// Call it regularly while the unit's workers run.
 pub(in crate::run) async fn abort_if_unusable(context: &UnitContext) {
@@ -32,22 +25,20 @@ pub(in crate::run) async fn abort_if_unusable(context: &UnitContext) {
 /// Why the unit need not go on: it has shown that the service uses other names than its own.
 fn end_of_discovery(context: &UnitContext) -> Option<String> {
     let since = topics::since_last_new_name(context).filter(|_| topics::is_discovery(context))?;
-    let has_settled = |time: Duration| {
-        since.rested(context) >= time || since.unstarved(context) >= time * BUSY_FACTOR
-    };
+    let unchanged = since.span(context);
     let reads = topics::collect_at_source(context, Usage::reads);
     let knows_source = topics::has_looked_up_source(context);
     let has_other_names = if !topics::seeks_input(context) {
-        has_other_group(context) && has_settled(SUBSCRIPTIONS_SETTLE)
+        has_other_group(context) && have_names_settled(unchanged, true)
     } else if reads.is_empty() {
         let detail = "the service lists the topics but subscribes to none, as if its pattern had \
                       no match: name a matching topic with `try --topic`";
         let lacks_match = awaits_match(context) && !knows_source;
-        return (lacks_match && has_settled(PREPARATIONS_SETTLE)).then(|| detail.into());
+        return (lacks_match && have_names_settled(unchanged, false)).then(|| detail.into());
     } else {
         let has_group = reads.iter().any(|read| read.group.is_some());
         let is_clear = has_group && !knows_source;
-        has_settled(if is_clear { SUBSCRIPTIONS_SETTLE } else { PREPARATIONS_SETTLE })
+        have_names_settled(unchanged, is_clear)
     };
     has_other_names.then(|| {
         let fallback = || String::from("the service reads another topic, or in another group");

@@ -5,13 +5,13 @@ use std::time::{Duration, Instant};
 
 use super::consumption::{Activity, RebalanceStage};
 use super::pipeline::is_peer;
-use super::requests;
 use crate::brokers::kafka::members;
+use crate::completion::limits::DEFAULT_SETTLE;
+use crate::completion::rules::handover::{Arrival, Peer, Successor, Takeover, is_waiting};
 use crate::env::EnvError;
 use crate::evidence::event::{Event, Process};
 use crate::faults::target::{Outcome, Progress, Proxy, Target};
 use crate::names::{BrokerKind, Role, TopicRole};
-use crate::run::activity;
 use crate::run::context::UnitContext;
 use crate::run::subjects::start_process;
 use crate::spec::FaultSpec;
@@ -21,15 +21,6 @@ use crate::spec::interaction::Action;
 use crate::wait::{self, PollOutcome};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
-/// A second instance that rests for this much longer than the first one did is waiting for it, for
-/// example behind a lock in another system.
-const REST_LIMIT: Duration = Duration::from_secs(10);
-/// The same after its request has shown how far it has got.
-const REST_AFTER_REQUEST: Duration = Duration::from_secs(3);
-/// The most rest of the first instance that is added to those limits.
-const MAX_USUAL_REST: Duration = Duration::from_secs(60);
-/// Longer than the default heartbeat interval of each group protocol.
-const HEARTBEAT_WITHIN: Duration = Duration::from_secs(6);
 
 /// Empties the Kafka groups that a service has joined.
 pub(in crate::run) async fn evict(context: &UnitContext, worker: &str) {
@@ -193,7 +184,7 @@ pub(in crate::run) fn is_rebalancing(context: &UnitContext, busy: &Process) -> b
 
 async fn wait_for_peer(context: &UnitContext, peer: &Process) -> Outcome {
     let progress = context.progress();
-    let usual_rest = activity::rested_for(context).min(MAX_USUAL_REST);
+    let usual_rest = progress.supervisor.status().time.rested;
     let arrived =
         if context.role(peer) == Some(Role::Consumer) { "subscribed" } else { "connected" };
     context.deadline.note_progress();
@@ -203,20 +194,18 @@ async fn wait_for_peer(context: &UnitContext, peer: &Process) -> Outcome {
         }
         let has_asked = progress.supervisor.consumption.has_asked_to_join(peer);
         let has_queried = progress.statements().contains_key(peer);
-        let rested = progress.supervisor.rested_for();
-        let is_waiting = rested > REST_AFTER_REQUEST;
-        let is_blocked =
-            is_waiting && has_queried && context.postgres().has_lock_wait().await.unwrap_or(false);
-        let ending = if progress.exit_status(peer).is_some() {
-            "exited"
-        } else if is_blocked {
-            "waited for a database lock"
-        } else if has_asked && is_waiting || rested > REST_LIMIT + usual_rest {
-            "stood by"
-        } else if let Some(reason) = progress.halt_reason() {
-            return PollOutcome::Done(Err(reason));
-        } else {
-            return PollOutcome::NotYet(format!("{peer} was still starting"));
+        let status = progress.supervisor.status();
+        let awaits_lock = is_waiting(&status)
+            && has_queried
+            && context.postgres().has_lock_wait().await.unwrap_or(false);
+        let has_exited = progress.exit_status(peer).is_some();
+        let seen = Peer { has_exited, has_asked_to_join: has_asked, awaits_lock, usual_rest };
+        let ending = match (seen.arrival(&status), progress.halt_reason()) {
+            (Some(Arrival::Exited), _) => "exited",
+            (Some(Arrival::Blocked), _) => "waited for a database lock",
+            (Some(Arrival::StoodBy), _) => "stood by",
+            (None, Some(reason)) => return PollOutcome::Done(Err(reason)),
+            (None, None) => return PollOutcome::NotYet(format!("{peer} was still starting")),
         };
         PollOutcome::Done(if has_asked || has_queried {
             Ok(format!("{peer} connected and {ending}"))
@@ -230,7 +219,7 @@ async fn wait_for_peer(context: &UnitContext, peer: &Process) -> Outcome {
 /// Waits until `busy` knows of a rebalance that has begun. Returns the end of the receipt.
 async fn wait_for_announcement(context: &UnitContext, busy: &Process) -> String {
     let stage = || context.progress().supervisor.consumption.rebalance_stage(busy);
-    let timer = context.deadline.timer(Instant::now() + HEARTBEAT_WITHIN);
+    let timer = context.deadline.timer(Instant::now() + DEFAULT_SETTLE);
     // Some clients send heartbeats only between messages, or behind the held request.
     let _ = wait::until("a heartbeat", timer, POLL_INTERVAL, || async {
         let is_unaware = is_rebalancing(context, busy) && stage() == Some(RebalanceStage::Begun);
@@ -331,62 +320,60 @@ async fn wait_for_takeover(
     let group = destination.and_then(|name| context.names.destinations.get(name));
     let group = group.cloned().unwrap_or_default();
     let position = super::position_of_event(context, event).await;
-    let consumption = &progress.supervisor.consumption;
-    let runs_ddl = consumption.has_seen(context.worker_name(slow), Activity::MigratesAtStart);
-    // A handler that sleeps, or calls a system that the proxy cannot see, will do so again.
-    let usual_rest = requests::rest_while_handling(context).min(MAX_USUAL_REST);
+    let supervisor = &progress.supervisor;
+    let migrates_at_start =
+        supervisor.consumption.has_seen(context.worker_name(slow), Activity::MigratesAtStart);
+    let usual_rest = supervisor.status().rest_while_handling;
     context.deadline.note_progress();
-    let not_redelivered = || format!("{event} was not redelivered to a second instance");
     let outcome =
         wait::until("a handover", context.deadline(), context.poll_interval(), || async {
             let cursor = context.broker.cursor(&context.names, TopicRole::Source, &group).await;
-            let is_acknowledged = match (cursor, &position) {
+            let has_acknowledged = match (cursor, &position) {
                 (Ok(cursor), Some(position)) => cursor.acknowledges(position),
                 _ => false,
             };
             let receivers = successors(context, slow, event);
-            let is_blocked = context.postgres().has_lock_wait().await.unwrap_or(false);
-            let has_reached =
-                receivers.iter().any(|receiver| requests::has_reached(context, receiver, event));
-            let rest_limit = if has_reached { REST_AFTER_REQUEST } else { REST_LIMIT };
-            let is_idle = requests::standstill(context) > rest_limit + usual_rest
-                && (requests::is_retrying(context) || !activity::is_computing(context));
-            // A new instance can prefetch the event while its start-up waits for the lock.
-            let is_starting = receivers.is_empty()
-                || runs_ddl
-                    && !has_reached
-                    && receivers.iter().all(|receiver| !standbys.contains(receiver));
-            let received = |then| Ok(format!("a second instance received {event} and {then}"));
-            // A service that stores its own offsets may lock them when it gets its partitions.
-            let has_successor = has_other_member(context, slow);
-            PollOutcome::Done(if is_blocked && receivers.is_empty() && has_successor && !runs_ddl {
-                Ok(String::from(
-                    "a second instance joined the group and waited for a database lock",
-                ))
-            } else if is_blocked && is_starting && is_idle {
-                Err(String::from(
-                    "the start-up of a second instance waited for the held transaction",
-                ))
-            } else if receivers.is_empty() {
-                if !is_acknowledged && progress.halt_reason().is_none() {
-                    return PollOutcome::NotYet(not_redelivered());
+            let awaits_lock = context.postgres().has_lock_wait().await.unwrap_or(false);
+            let successor = Successor {
+                has_joined: has_other_member(context, slow),
+                has_received: !receivers.is_empty(),
+                has_reached: receivers.iter().any(|other| supervisor.has_reached(other, event)),
+                has_acknowledged,
+                awaits_lock,
+                migrates_at_start,
+                is_standby: receivers.iter().any(|other| standbys.contains(other)),
+                is_unit_halted: progress.halt_reason().is_some(),
+                usual_rest,
+            };
+            match successor.takeover(&supervisor.status()) {
+                Some(takeover) => PollOutcome::Done(describe_takeover(context, takeover, event)),
+                None if receivers.is_empty() => PollOutcome::NotYet(not_redelivered(event)),
+                None => {
+                    PollOutcome::NotYet(format!("a second instance was still handling {event}"))
                 }
-                Err(not_redelivered())
-            } else if is_acknowledged {
-                received("acknowledged it")
-            } else if is_blocked && !is_starting {
-                received("waited for a database lock")
-            } else if has_reached && (is_idle || progress.halt_reason().is_some()) {
-                received("sent a request for it")
-            } else if is_idle {
-                received("came to rest")
-            } else if let Some(reason) = progress.halt_reason() {
-                Err(reason)
-            } else {
-                return PollOutcome::NotYet(format!(
-                    "a second instance was still handling {event}"
-                ));
-            })
+            }
         });
     outcome.await.unwrap_or_else(|timeout| Err(timeout.last_seen))
+}
+
+fn not_redelivered(event: &str) -> String {
+    format!("{event} was not redelivered to a second instance")
+}
+
+fn describe_takeover(context: &UnitContext, takeover: Takeover, event: &str) -> Outcome {
+    let received = |then: &str| Ok(format!("a second instance received {event} and {then}"));
+    match takeover {
+        Takeover::BlockedAfterJoin => {
+            Ok(String::from("a second instance joined the group and waited for a database lock"))
+        }
+        Takeover::BlockedAtStart => {
+            Err(String::from("the start-up of a second instance waited for the held transaction"))
+        }
+        Takeover::NotRedelivered => Err(not_redelivered(event)),
+        Takeover::Acknowledged => received("acknowledged it"),
+        Takeover::Blocked => received("waited for a database lock"),
+        Takeover::SentRequest => received("sent a request for it"),
+        Takeover::Rested => received("came to rest"),
+        Takeover::Halted => Err(context.progress().halt_reason().unwrap_or_default()),
+    }
 }

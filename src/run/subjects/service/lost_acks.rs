@@ -3,6 +3,8 @@
 
 use super::backlog::running_consumers;
 use super::{consumption, position_of_event, quiescence};
+use crate::completion::decision::Decision;
+use crate::completion::rules::acks::Recovery;
 use crate::env::EnvError;
 use crate::faults::injection::Injection;
 use crate::faults::target::{Probes, Processes};
@@ -10,6 +12,7 @@ use crate::faults::terminate;
 use crate::names::event_id::event_id;
 use crate::names::{Cause, Role, TopicRole};
 use crate::run::context::{UnitContext, abort};
+use crate::run::supervisor::note_decision;
 use crate::run::workload;
 use crate::suite::model::PhaseEndCondition;
 
@@ -18,11 +21,12 @@ const RESTART_ID: &str = "restart to repeat a lost ACK";
 
 /// Restarts the consumers of a group with a backlog once, if they lack nothing but older ACKs.
 pub(super) async fn restart_if_only_acks_remain(context: &UnitContext, group: &str) {
-    let is_due = !context.progress().is_triggered(RESTART_ID)
-        && may_have_uncovered_ack(context)
-        && !consumption::acknowledges_individually(context, &running_consumers(context))
-        && has_recovered(context, group).await;
-    if is_due
+    if context.progress().is_triggered(RESTART_ID) || !may_have_uncovered_ack(context) {
+        return;
+    }
+    let decision = read_recovery(context, group).await.decide();
+    note_decision(context, &decision);
+    if matches!(decision, Decision::Restart(_))
         && context.progress().mark_triggered(RESTART_ID)
         && let Err(error) = restart_consumers(context).await
     {
@@ -42,18 +46,27 @@ fn may_have_uncovered_ack(context: &UnitContext) -> bool {
         && context.progress().has_phase_begun(&last.name)
 }
 
-/// A restart would hide a stall, so the service must have done all of its work, and the broker
-/// must have its ACK of the event after the fault.
-async fn has_recovered(context: &UnitContext, group: &str) -> bool {
+async fn read_recovery(context: &UnitContext, group: &str) -> Recovery {
     let counts = context.progress().event_counts();
-    if counts.received < counts.confirmed || !quiescence::is_idle(context) {
-        return false;
-    }
+    let consumers = running_consumers(context);
+    let mut recovery = Recovery {
+        acknowledges_individually: consumption::acknowledges_individually(context, &consumers),
+        has_received_all: counts.received >= counts.confirmed,
+        is_idle: quiescence::is_idle(context),
+        ..Recovery::default()
+    };
+    recovery.has_acknowledged_last_event =
+        recovery.may_need_restart() && is_last_event_acknowledged(context, group).await;
+    recovery.has_written_all = recovery.has_acknowledged_last_event
+        && quiescence::has_written_all(context, &context.fault_free_runs()).await;
+    recovery
+}
+
+async fn is_last_event_acknowledged(context: &UnitContext, group: &str) -> bool {
     let last_event = event_id(context.unit.workload.events);
     let Some(position) = position_of_event(context, &last_event).await else { return false };
     let cursor = context.broker.cursor(&context.names, TopicRole::Source, group).await;
     cursor.is_ok_and(|cursor| cursor.acknowledges(&position))
-        && quiescence::has_written_all(context, &context.fault_free_runs()).await
 }
 
 /// All stop first, so that no session of an old member delays the new ones.

@@ -20,6 +20,7 @@ pub(in crate::run) mod redriver;
 pub(in crate::run) mod rejection;
 pub(in crate::run) mod requests;
 mod sequence;
+pub(in crate::run) mod serial;
 pub(in crate::run) mod stall;
 pub(in crate::run) mod store_commands;
 pub(in crate::run) mod topics;
@@ -34,6 +35,7 @@ use tokio::sync::Mutex;
 pub(in crate::run) use self::diagnosis::abort_if_unusable;
 use self::pipeline::subscriptions;
 use super::{Subject, register, spawn};
+use crate::completion::observation::Observation;
 use crate::effects;
 use crate::env::EnvError;
 use crate::evidence::event::{Event, Exit, FailpointHit, Process};
@@ -70,6 +72,7 @@ impl Subject for Service<'_> {
         }
         consumption::inherit_self_managed(context, &references);
         activity::inherit_idle_level(context, &references);
+        quiescence::inherit_pauses(context, &references);
         provision::commit_initial_offsets(context).await?;
         provision::prepare_inputs(context).await
     }
@@ -217,18 +220,8 @@ impl Subject for Service<'_> {
         if !events.is_empty() && topics::note_delivery(context, process) {
             rejection::note_first_delivery(context, process);
         }
-        for event in events {
-            let is_repeated = context.progress().has_received(process, &event);
-            requests::note_delivery(context, is_repeated);
-            if !is_repeated {
-                context.progress().supervisor.note_progress();
-            } else if are_requests_failing(context) {
-                // Retries without a pause would reach the delivery cap during the outage.
-                continue;
-            }
-            let delivery = Event::Delivered { process: process.clone(), event: event.clone() };
-            context.recorder.record(delivery);
-            count_delivery(context, process.clone(), &event);
+        for event in &events {
+            note_delivery(context, process, event);
         }
     }
 
@@ -252,26 +245,26 @@ impl Subject for Service<'_> {
     async fn has_consumed(&self, destination: &str, group: &str) -> PollOutcome<()> {
         let context = self.context;
         consumption::detect_self_managed(context, destination);
-        consumption::detect_unread_topic(context, destination, group).await;
         let Some(check) = context.unit.state_check() else {
             return backlog_is_empty(context, TopicRole::Source, destination, group).await;
         };
+        let query = stall::begin_query(context).await;
         let outcome = if context.unit.takes_requests() {
             PollOutcome::Done(())
         } else if context.progress().supervisor.consumption.is_self_managed(destination) {
-            consumption::has_caught_up(context, quiescence::settle_time(check))
+            consumption::has_caught_up(context, quiescence::learned_settle_time(context, check))
         } else {
             // The user of `try` knows the group, but not the suite's name for it.
             backlog_is_empty(context, TopicRole::Source, group, group).await
         };
+        drop(query);
         if matches!(outcome, PollOutcome::Done(())) {
             return match subscriptions::are_drained(context).await {
                 PollOutcome::Done(()) => topics::error_paths::are_retries_drained(context).await,
                 not_yet => not_yet,
             };
         }
-        lost_acks::restart_if_only_acks_remain(context, group).await;
-        stall::halt_if_stalled(context, Some(destination));
+        stall::note_backlog(context, Some(destination));
         interaction::wait_for_traffic(context).await;
         outcome
     }
@@ -292,7 +285,7 @@ impl Subject for Service<'_> {
         });
         let timeout_s = context.unit.programs().find_map(|program| program.publish_timeout_s);
         let timeout = Duration::from_secs(timeout_s.unwrap_or(DEFAULT_PUBLISH_TIMEOUT_S).into());
-        let is_late = progress.supervisor.has_paused_for(timeout);
+        let is_late = progress.supervisor.status().idle.has_paused_for(timeout);
         receivers.iter().map(|worker| &worker.process).any(|process| {
             progress.exit_status(process).is_some()
                 || is_late && has_asked_for_dlq(context, process, timeout)
@@ -320,6 +313,22 @@ impl<'a> Service<'a> {
         let mut workers = context.unit.workers.iter();
         workers_in_role(context, Role::Consumer).any(will_run)
             && workers.any(|(name, spec)| spec.role.has_workload() && will_run(name))
+    }
+}
+
+fn note_delivery(context: &UnitContext, process: &Process, event: &str) {
+    let progress = context.progress();
+    let is_repeated = progress.has_received(process, event);
+    progress.supervisor.observe(Observation::Delivery { event, is_repeated });
+    // Retries without a pause would reach the delivery cap during the outage.
+    if is_repeated && are_requests_failing(context) {
+        return;
+    }
+    let may_reach_cap = is_repeated && progress.halt_reason().is_none();
+    context.recorder.record(Event::Delivered { process: process.clone(), event: event.to_owned() });
+    count_delivery(context, process.clone(), event);
+    if may_reach_cap && progress.halt_reason().is_some() {
+        stall::note_delivery_cap(context);
     }
 }
 

@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use super::consumption::Activity;
 use super::{handover, workers_in_role};
 use crate::brokers::{BrokerError, UnitNames};
+use crate::completion::limits::CRASH_LOOP_EXITS;
 use crate::evidence::event::{Exit, Process};
 use crate::names::{Cause, Role, TopicRole};
 use crate::plan::external::cluster_file_of;
@@ -20,7 +21,7 @@ use crate::wire::Frame;
 pub(in crate::run) const SUBSCRIBE_PAUSE: &str = "<subscribe>";
 /// Runs in a row that get the same dead letters, after which the redriver is not run again. A fault
 /// can spoil the first, and the third shows that the second acknowledged nothing either.
-const FUTILE_RUNS_MAX: usize = 3;
+const FUTILE_RUNS_MAX: usize = CRASH_LOOP_EXITS;
 
 /// The groups or subscriptions that the redriver has requested.
 pub(in crate::run) fn groups(context: &UnitContext) -> Vec<String> {

@@ -6,10 +6,9 @@ use std::time::Duration;
 use redis::Value;
 use serde_json::{Map, Value as Json};
 
+use crate::completion::limits::SHORT_KEY_LIFE;
 use crate::stores::redis::keys::is_word;
 
-/// A key with no longer to live can expire during a run.
-const SHORT_LIFE: Duration = Duration::from_secs(300);
 /// The response to `PTTL`.
 const NO_SUCH_KEY: i64 = -2;
 /// `PFCOUNT` keeps its last result in these bytes of a HyperLogLog.
@@ -115,7 +114,7 @@ impl Entry {
     }
 
     pub fn is_short_lived(&self) -> bool {
-        self.expires_within(SHORT_LIFE)
+        self.expires_within(SHORT_KEY_LIFE)
     }
 }
 

@@ -1,19 +1,15 @@
 //! Tells caches, locks and rate limits from effects, by how their keys are used. Names play no
 //! part, and keys that fit no rule are effects.
 
-use std::time::Duration;
-
 use serde_json::Value;
 
 use super::entry::{DataType, Entry};
 use super::keyspace::ChangedKey;
+use crate::completion::limits::RATE_WINDOW;
 use crate::evidence::event::table::Purpose;
 use crate::stores::redis::keys::Key;
 use crate::stores::redis::usage::TableUsage;
 use crate::wire::find_events;
-
-/// A count that lasts longer is taken for a statistic.
-const LONGEST_RATE_WINDOW: Duration = Duration::from_secs(3_600);
 
 /// The notifications show the writes of scripts, and `traffic` stands in if there are none.
 pub(super) fn of_changed(keys: &[(&Key, &ChangedKey)], traffic: TableUsage) -> Option<Purpose> {
@@ -29,7 +25,7 @@ pub(super) fn of_changed(keys: &[(&Key, &ChangedKey)], traffic: TableUsage) -> O
     let increments = traffic.increments.max(changes().map(|changed| changed.increments).sum());
     if increments > 0 || traffic.is_sliding {
         let has_sum = increments > 0 && entries().any(|entry| is_sum(entry, increments));
-        let is_window = entries().all(|entry| entry.expires_within(LONGEST_RATE_WINDOW));
+        let is_window = entries().all(|entry| entry.expires_within(RATE_WINDOW));
         return (expires && is_window && !has_sum).then_some(Purpose::RateLimit);
     }
     if is_per_event && has_one_value(entries()) {

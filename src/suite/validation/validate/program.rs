@@ -3,6 +3,7 @@
 
 use crate::checks::CheckSpec;
 use crate::checks::state::StateSpec;
+use crate::checks::state::expectations::{QueryError, statement_of};
 use crate::names::Role;
 use crate::spec::republish::RepublishSpec;
 use crate::suite::model::WorkerSpec;
@@ -98,6 +99,12 @@ pub(super) fn validate_state_check(validator: &mut Validator, route: &YamlPath, 
     if let Some(successor) = spec.bad_message_before {
         validate_bad_message(validator, &route.key("bad_message_before"), successor);
     }
+    for (index, query) in spec.expect.iter().enumerate() {
+        if let Err(error) = statement_of(query) {
+            let rule = if error == QueryError::Empty { Rule::EmptyText } else { Rule::OutOfBounds };
+            validator.report(rule, &route.key("expect").item(index), error.to_string());
+        }
+    }
     let check_names = || validator.checks().map(CheckSpec::name);
     let programs = || validator.consumers().filter_map(|(_, consumer)| consumer.program.as_ref());
     let counts_effects = check_names().any(|name| matches!(name, "effects" | "conserved" | "lost"));
@@ -109,6 +116,8 @@ pub(super) fn validate_state_check(validator: &mut Validator, route: &YamlPath, 
         "checks that count effects beside `state` require `effects` in the program"
     } else if !spec.references.is_empty() || spec.withheld.is_some() || !spec.unsent.is_empty() {
         "`references`, `withheld` and `unsent` are set by the planner: remove them"
+    } else if spec.is_serial || spec.burst.is_some() {
+        "`is_serial` and `burst` are set by the planner: remove them"
     } else {
         return;
     };

@@ -71,7 +71,9 @@ fn contents(words: &[&str], event: &str, at_us: u64) -> Vec<Value> {
         "deliver" => json!({"delivered": {"process": process, "event": event}}),
         "write" => traced(json!("statement")),
         "error" => traced(json!({"sql_error": arguments[0]})),
-        "ack" | "publish" => traced(json!(words[1])),
+        "ack" => traced(json!("offset_commit")),
+        "ack-singly" => traced(json!("ack")),
+        "publish" => traced(json!("publish")),
         "call" => json!({"http_call": {"process": process, "endpoint": "pay", "method": "POST",
             "events": [event], "is_write": true, "status": 200, "is_effect": true}}),
         "send" => {
@@ -91,7 +93,7 @@ fn contents(words: &[&str], event: &str, at_us: u64) -> Vec<Value> {
         "killed" => exited(json!({"signal": 9})),
         "exit" => exited(json!({"code": 0})),
         "new-group" => fault(json!({"withheld": {"piece": "", "proof": "", "absent": true}})),
-        _ => fault(json!({"frame_struck": {"process": process, "frame": "", "bytes": 1,
-            "events": [event], "passed": 0}})),
+        _ => fault(json!({"frame_struck": {"process": process, "bytes": 1,
+            "frame": arguments.first().unwrap_or(&""), "events": [event], "passed": 0}})),
     }]
 }

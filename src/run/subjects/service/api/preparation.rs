@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use super::connection::{self, patience, wait_for};
 use super::error::ApiError;
 use super::{POLL_INTERVAL, RETRY_DELAY, Route, routes, state_of, template};
+use crate::completion::limits::BUSY_FACTOR;
 use crate::evidence::event::{Event, Process};
 use crate::run::activity::Stopwatch;
 use crate::run::context::UnitContext;
@@ -17,8 +18,6 @@ use crate::wait;
 
 /// Reading the socket tables takes CPU time from a service that is starting.
 const LISTEN_POLL_INTERVAL: Duration = Duration::from_millis(200);
-/// A service that computes without a pause gets this many times as long to listen.
-const BUSY_FACTOR: u32 = 5;
 /// The ids of start requests differ from those of set-up requests, and between restarts.
 const IDS_PER_START: usize = 10_000;
 const CONFLICT: u16 = 409;

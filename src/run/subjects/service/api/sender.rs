@@ -10,6 +10,7 @@ use base64::engine::general_purpose::STANDARD;
 use super::connection::{self, wait_for};
 use super::error::ApiError;
 use super::{POLL_INTERVAL, RETRY_DELAY, Route, routes, state_of, template};
+use crate::completion::limits::SHORT_REACTION;
 use crate::effects::http::client::{Request, Response};
 use crate::evidence::event::Event;
 use crate::evidence::event::request::SentRequest;
@@ -26,7 +27,7 @@ use crate::wait::{self, PollOutcome};
 /// Each connection of a pool can fail once after an outage.
 const MAX_ATTEMPTS: u32 = 12;
 /// A request can wait for the very statement that a fault holds.
-const LATER_REQUESTS_TIMEOUT: Duration = Duration::from_secs(3);
+const LATER_REQUESTS_TIMEOUT: Duration = SHORT_REACTION;
 
 pub(in crate::run) fn start_producer(context: &UnitContext, name: &str) {
     state_of(context).sending.push(name.to_owned());
@@ -98,6 +99,10 @@ async fn serve_producer(context: &UnitContext, name: &str) -> Result<(), ApiErro
         routes(context, |program| program.request.as_slice()).pop().ok_or(ApiError::Ended)?;
     for publish in workload::publishes(unit, unit.workers[name].publishes.as_ref()) {
         send_event(context, route, publish).await?;
+    }
+    // The scenario must not end before the last footprint of a serial run is recorded.
+    while context.progress().feed.is_publishing_singly() {
+        wait::sleep_until(Instant::now() + POLL_INTERVAL).await;
     }
     state_of(context).sending.remove(0);
     Ok(())

@@ -5,15 +5,11 @@ pub(in crate::run) mod copies;
 pub(super) mod start;
 pub(in crate::run) mod subscriptions;
 
-use std::time::Duration;
-
 use super::{topics, workers_in_role};
 use crate::evidence::event::Process;
 use crate::names::Role;
 use crate::run::context::UnitContext;
 use crate::suite::model::WorkerSpec;
-
-const FIRST_WORK_WITHIN: Duration = Duration::from_secs(20);
 
 /// Whether the topics that this worker reads are those of other services.
 pub(in crate::run) fn is_fed_by_services(context: &UnitContext, worker: &str) -> bool {
@@ -41,12 +37,11 @@ pub(super) fn is_peer(context: &UnitContext, spec: &WorkerSpec, process: &Proces
     })
 }
 
-/// How long a discovery waits for a service that has done nothing so far. It may sleep before it
-/// subscribes, or between its polls, and would then stay untested.
-pub(super) fn pause_of_unknown_service(context: &UnitContext) -> Option<Duration> {
-    let requests = &context.proxies()?.requests;
-    let has_unknown_service = context.unit.is_pipeline()
+/// Whether a discovery has a service that has done nothing so far.
+pub(super) fn has_unknown_service(context: &UnitContext) -> bool {
+    let Some(proxies) = context.proxies() else { return false };
+    let mut relays = workers_in_role(context, Role::Relay);
+    context.unit.is_pipeline()
         && topics::is_discovery(context)
-        && workers_in_role(context, Role::Relay).any(|name| !requests.has_durable_request(name));
-    has_unknown_service.then_some(FIRST_WORK_WITHIN)
+        && relays.any(|name| !proxies.requests.has_durable_request(name))
 }

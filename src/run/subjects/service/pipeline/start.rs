@@ -1,17 +1,11 @@
 //! Decides in which order the services of a pipeline start, and when they are ready.
 
-use std::time::Duration;
-
+use crate::completion::rules::start_up;
 use crate::names::Role;
 use crate::process::sockets::Transport;
 use crate::run::context::UnitContext;
 use crate::run::subjects::service::{compose, note_ready, topics, workers_in_role};
 use crate::wait::{self, PollOutcome};
-
-/// A service that has connected has finished its start-up when it has rested for this long.
-const REST: Duration = Duration::from_secs(1);
-/// After this long, computing may be how a service idles.
-const LONGEST_START: Duration = Duration::from_secs(60);
 
 /// Removes the services from `workers`. Each comes in a later stage than its `depends_on`.
 pub(in crate::run) fn take_stages(
@@ -72,8 +66,7 @@ pub(in crate::run) async fn wait_for_start_up(context: &UnitContext, stage: &[St
     let progress = context.progress();
     progress.supervisor.note_progress();
     let has_started = || async {
-        let is_over = progress.supervisor.rested_for() >= REST
-            || progress.supervisor.idle_for() >= LONGEST_START
+        let is_over = start_up::has_started(&progress.supervisor.status())
             || progress.halt_reason().is_some();
         context.deadline.note_progress();
         PollOutcome::when(is_over, String::new)

@@ -140,7 +140,6 @@ pub(in crate::run) fn count_acknowledged(context: &UnitContext) -> u64 {
     state_of(context).acknowledged
 }
 
-/// Halts the unit if a service has stalled.
 pub(in crate::run) async fn are_drained(context: &UnitContext) -> PollOutcome<()> {
     let mut observations = Vec::new();
     for reader in readers_in_use(context) {
@@ -161,7 +160,7 @@ pub(in crate::run) async fn are_drained(context: &UnitContext) -> PollOutcome<()
     if observations.is_empty() {
         return PollOutcome::Done(());
     }
-    stall::halt_if_stalled(context, None);
+    stall::note_backlog(context, None);
     interaction::wait_for_traffic(context).await;
     PollOutcome::NotYet(observations.join("; "))
 }

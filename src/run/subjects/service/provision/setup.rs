@@ -8,6 +8,7 @@ use tokio::sync::mpsc::unbounded_channel;
 
 use super::is_new_group;
 use crate::checks::state::StateSpec;
+use crate::completion::rules::start_up::SetUp;
 use crate::effects;
 use crate::env::EnvError;
 use crate::evidence::History;
@@ -189,7 +190,7 @@ async fn wait_until_handled(
     expected_writes: Option<u64>,
     quiet_time_with_backlog: fn(&UnitContext) -> Option<Duration>,
 ) -> Result<u64, String> {
-    let settle_time = quiescence::settle_time(check);
+    let settle_time = quiescence::learned_settle_time(context, check);
     let mut last_seen = None;
     let mut quiet_since = Stopwatch::start(context);
     loop {
@@ -200,12 +201,14 @@ async fn wait_until_handled(
             context.deadline.note_progress();
         }
         if let Ok((backlog, writes)) = observed {
-            let required = match backlog {
-                0 if expected_writes.is_some_and(|count| writes >= count) => Some(Duration::ZERO),
-                0 => Some(settle_time),
-                _ => quiet_time_with_backlog(context).map(|time| time.max(settle_time)),
+            let set_up = SetUp {
+                quiet: quiet_since.unstarved(context),
+                settle_time,
+                has_backlog: backlog > 0,
+                has_expected_writes: expected_writes.is_some_and(|count| writes >= count),
+                ack_timeout: quiet_time_with_backlog(context),
             };
-            if required.is_some_and(|time| quiet_since.unstarved(context) >= time) {
+            if set_up.is_handled() {
                 // The wait must not count as idle time, after which faults are given up.
                 context.progress().supervisor.note_progress();
                 return Ok(writes);

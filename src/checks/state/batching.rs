@@ -1,0 +1,265 @@
+//! Learns from a fault-free burst which parts of the state depend on how events are grouped or on
+//! their order across keys. A serial run has one event in each batch, so its rows cannot be
+//! expected there. Every other difference stays a failure.
+
+mod columns;
+#[cfg(test)]
+mod tests;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::diff::{ColumnMask, rows};
+use super::totals::KEY_COLUMN;
+use super::{StateSpec, footprints, recorded_tables};
+use crate::evidence::History;
+use crate::evidence::event::PlannedEvent;
+use crate::evidence::event::table::{Row, Table, TableKind};
+use crate::evidence::secrets::TIME_MARK;
+
+/// Stands for the key of the rows that have none.
+const ALL_ROWS: &str = "all rows";
+const MESSAGE_KEY: &str = "key";
+
+/// What a burst has shown. The default compares everything.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct Batching {
+    /// By the label of a table.
+    pub(crate) dependences: Vec<(String, Dependence)>,
+    /// The tables that get another number of writes in a burst.
+    uncounted: Vec<String>,
+}
+
+/// How a table depends on batching.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Dependence {
+    /// These columns label a batch, or show which key came last.
+    Columns(BTreeSet<String>),
+    /// Its rows are batches or windows, which keep the sums of these columns.
+    Totals(BTreeSet<String>),
+    /// Of the messages with one key, the service may publish only the latest.
+    LatestPerKey,
+    /// It has a row for each batch, and nothing of any event.
+    Rows,
+}
+
+/// The fault-free runs of one workload.
+pub(crate) struct Burst<'a> {
+    pub(crate) tables: Vec<&'a Table>,
+    pub(crate) references: [&'a History; 2],
+    pub(crate) event_count: usize,
+    /// The events that ran alone.
+    pub(crate) owners: Vec<PlannedEvent>,
+    /// Whether the broker delivers the events of one key in order.
+    pub(crate) keeps_key_order: bool,
+}
+
+impl<'a> Burst<'a> {
+    /// The histories must be whole.
+    pub(crate) fn of(history: &'a History, references: [&'a History; 2], is_ordered: bool) -> Self {
+        let alone = Vec::from_iter(footprints::of(references[0]).map(|one| &one.event));
+        let owners = history.planned_events().filter(|planned| alone.contains(&&planned.event));
+        Self {
+            tables: recorded_tables(history).collect(),
+            references,
+            event_count: history.planned_events().count(),
+            owners: owners.cloned().collect(),
+            keeps_key_order: is_ordered,
+        }
+    }
+}
+
+impl StateSpec {
+    /// A copy that leaves out what depends on batching in this burst.
+    pub(crate) fn learn_from(&self, burst: &Burst<'_>) -> Self {
+        let plain = Self { batching: Batching::default(), ..self.clone() };
+        let compared = burst.tables.iter().filter(|table| table.writes > 0 && !self.ignores(table));
+        let tables = Vec::from_iter(compared.map(|table| Versions::new(&plain, burst, table)));
+        let has_event_rows = tables.iter().any(Versions::has_exact_event_rows);
+        let regroupings = Vec::from_iter(tables.iter().map(|one| one.regrouping(has_event_rows)));
+        let has_batch_table = regroupings.iter().any(Option::is_some);
+        let mut batching = Batching::default();
+        for (versions, regrouping) in tables.iter().zip(regroupings) {
+            let label = versions.table.label();
+            let [actual, first, _] = &versions.readable;
+            if actual.writes != first.writes && versions.is_same {
+                batching.uncounted.push(label.clone());
+            }
+            if matches!(regrouping, Some(Dependence::Totals(_))) {
+                batching.uncounted.push(label.clone());
+            }
+            let dependence = regrouping.or_else(|| columns::find(versions, has_batch_table));
+            batching.dependences.extend(dependence.map(|dependence| (label, dependence)));
+        }
+        Self { batching, ..plain }
+    }
+}
+
+impl Batching {
+    fn dependence_of(&self, table: &Table) -> Option<&Dependence> {
+        let label = table.label();
+        self.dependences.iter().find(|(name, _)| *name == label).map(|(_, dependence)| dependence)
+    }
+
+    pub(super) fn varies_writes(&self, table: &Table) -> bool {
+        self.uncounted.contains(&table.label())
+    }
+
+    /// Reduces the versions of a table to the part that is compared.
+    pub(super) fn apply(&self, versions: &mut [Table; 3]) {
+        if let Some(dependence) = self.dependence_of(&versions[0]) {
+            versions.iter_mut().for_each(|table| dependence.apply(table));
+        }
+    }
+
+    /// The table or its columns, as far as they are not compared at all.
+    pub(super) fn left_out_of(&self, table: &Table) -> Vec<String> {
+        let label = table.label();
+        match self.dependence_of(table) {
+            Some(Dependence::Columns(names)) => {
+                names.iter().map(|column| format!("{label}.{column}")).collect()
+            }
+            Some(Dependence::Rows) => vec![label],
+            Some(Dependence::Totals(_) | Dependence::LatestPerKey) | None => Vec::new(),
+        }
+    }
+}
+
+impl Dependence {
+    fn apply(&self, table: &mut Table) {
+        let Some(rows) = &mut table.rows else { return };
+        match self {
+            Self::Columns(names) => {
+                for row in rows {
+                    row.values.retain(|column, _| !names.contains(column));
+                }
+            }
+            Self::Totals(names) => {
+                *rows = std::mem::take(&mut table.totals);
+                for row in rows.iter_mut() {
+                    row.values.retain(|column, _| names.contains(column) || column == KEY_COLUMN);
+                    row.values.entry(KEY_COLUMN.to_owned()).or_insert_with(|| ALL_ROWS.to_owned());
+                }
+                table.primary_key = vec![KEY_COLUMN.to_owned()];
+                table.clocks.clear();
+            }
+            Self::LatestPerKey => {
+                let mut keys = BTreeSet::new();
+                rows.reverse();
+                rows.retain(|row| keys.insert(row.values.get(MESSAGE_KEY).cloned()));
+                rows.reverse();
+            }
+            Self::Rows => rows.clear(),
+        }
+    }
+}
+
+/// One table of a burst.
+struct Versions<'a> {
+    spec: &'a StateSpec,
+    burst: &'a Burst<'a>,
+    table: &'a Table,
+    /// In the burst and in the references, with the values that the burst discloses.
+    readable: [Table; 3],
+    /// Whether the burst has the rows of the references.
+    is_same: bool,
+}
+
+impl<'a> Versions<'a> {
+    fn new(spec: &'a StateSpec, burst: &'a Burst<'a>, table: &'a Table) -> Self {
+        let readable = spec.readable_versions(table, burst.references);
+        let mut versions = Self { spec, burst, table, readable, is_same: false };
+        versions.is_same = versions.has_same_rows(&versions.readable);
+        versions
+    }
+
+    fn has_same_rows(&self, [actual, first, second]: &[Table; 3]) -> bool {
+        let mask = ColumnMask::of(first, second, &self.spec.ignore);
+        let differences = mask.differences(actual, [first, second], self.burst.references[0]);
+        differences.is_ok_and(|differences| differences.is_empty())
+    }
+
+    /// Whether it has a row with the id of each event that has one in the serial run.
+    fn has_exact_event_rows(&self) -> bool {
+        let [actual, first, _] = self.readable.each_ref().map(|table| {
+            let mut events = Vec::from_iter(rows(table).iter().flat_map(|row| &row.events));
+            events.sort_unstable();
+            events
+        });
+        !first.is_empty() && actual == first && self.spec.judges(self.table)
+    }
+
+    /// How the table's rows are formed from batches, if they are.
+    fn regrouping(&self, has_event_rows: bool) -> Option<Dependence> {
+        if self.readable.iter().any(|table| table.rows.is_none() || table.seed.is_some()) {
+            return None;
+        }
+        let is_same = self.is_same;
+        let [burst_rows, first_rows, second_rows] = self.readable.each_ref().map(rows);
+        let has_other_count = [first_rows, second_rows].iter().any(|r| r.len() != burst_rows.len());
+        let has_fewer_rows = !is_same && burst_rows.len() < first_rows.len();
+        if has_fewer_rows && self.keeps_latest_messages() {
+            return Some(Dependence::LatestPerKey);
+        }
+        let sums = self.conserved_sums();
+        let is_merged = !is_same && has_other_count && sums.iter().any(|sum| self.is_merged(sum));
+        if is_merged || !sums.is_empty() && self.has_windows() {
+            return Some(Dependence::Totals(sums));
+        }
+        let is_batch_log = has_fewer_rows && has_event_rows && columns::describe_only_batches(self);
+        is_batch_log.then_some(Dependence::Rows)
+    }
+
+    fn keeps_latest_messages(&self) -> bool {
+        let has_key = |row: &Row| row.values.contains_key(MESSAGE_KEY);
+        let mut latest = self.readable.clone();
+        latest.iter_mut().for_each(|table| Dependence::LatestPerKey.apply(table));
+        self.table.kind == TableKind::Output
+            && rows(&self.readable[1]).iter().all(has_key)
+            && self.has_same_rows(&latest)
+    }
+
+    /// The columns whose sums for each key are the same in all three runs.
+    fn conserved_sums(&self) -> BTreeSet<String> {
+        let sums_of = |table: &Table, column: &String| -> BTreeMap<String, String> {
+            let sum_of = |total: &Row| {
+                let key = total.values.get(KEY_COLUMN).cloned().unwrap_or_default();
+                Some((key, total.values.get(column)?.clone()))
+            };
+            table.totals.iter().filter_map(sum_of).collect()
+        };
+        let [actual, first, second] = &self.readable;
+        let mut columns =
+            BTreeSet::from_iter(first.totals.iter().flat_map(|row| row.values.keys()));
+        columns.retain(|column| {
+            let expected = sums_of(first, column);
+            *column != KEY_COLUMN
+                && [actual, second].iter().all(|table| sums_of(table, column) == expected)
+        });
+        columns.into_iter().cloned().collect()
+    }
+
+    /// A sum also stays the same if only rows with zeros are lost. Merged rows have new values.
+    fn is_merged(&self, column: &String) -> bool {
+        let [actual, first, second] = self.readable.each_ref().map(|table| {
+            BTreeSet::from_iter(rows(table).iter().filter_map(|row| row.values.get(column)))
+        });
+        !actual.is_subset(&first) || !actual.is_subset(&second)
+    }
+
+    /// Whether the clock decides which events share a row. Three runs can agree on that by chance.
+    fn has_windows(&self) -> bool {
+        let [_, readable_first, second] = &self.readable;
+        let is_aggregate = |row: &Row| row.owners.len() > 1 || row.events.is_empty();
+        if !rows(readable_first).iter().any(is_aggregate) {
+            return false;
+        }
+        let [_, first, _] = self.spec.versions_of(self.table, self.burst.references);
+        let is_time = |column: &String| {
+            let mut values = rows(&first).iter().filter_map(|row| row.values.get(column));
+            first.clocks.contains(column) || values.any(|value| value.ends_with(TIME_MARK))
+        };
+        let mask = ColumnMask::of(readable_first, second, &[]);
+        let varies = |column: &&String| mask.columns().any(|masked| masked == *column);
+        first.primary_key.iter().filter(varies).any(is_time)
+    }
+}

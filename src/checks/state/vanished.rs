@@ -1,0 +1,68 @@
+//! Finds events that one fault-free run acknowledged without a trace, although the same message has
+//! rows of its own in another. That needs no agreement between the two serial runs.
+
+use std::collections::BTreeSet;
+
+use super::bad_message::{acknowledged_events, events_with_effects};
+use super::diff::rows;
+use super::{EventAttribution, StateSpec, recorded_tables, unfinished_reason};
+use crate::checks::{Examination, format_count};
+use crate::evidence::History;
+use crate::evidence::event::table::{Table, TableKind};
+use crate::names::setting_names::SettingNames;
+
+impl StateSpec {
+    /// Takes a burst and its serial runs. `None` if no event has vanished.
+    pub(crate) fn vanished_events(
+        &self,
+        histories: [&History; 3],
+    ) -> Option<(Examination, EventAttribution)> {
+        let has_event_rows = |table: &&Table| {
+            let label = table.label();
+            let is_regrouped = self.batching.dependences.iter().any(|(name, _)| *name == label);
+            self.judges(table) && table.kind != TableKind::Dlq && !is_regrouped
+        };
+        let tables = histories.into_iter().flat_map(recorded_tables).filter(has_event_rows);
+        let with_rows: BTreeSet<&String> =
+            tables.flat_map(rows).flat_map(|row| &row.events).collect();
+        let mut lost = BTreeSet::new();
+        for history in histories {
+            if unfinished_reason(history, SettingNames::KEYS).is_none() {
+                let without_effect = &acknowledged_events(history) - &events_with_effects(history);
+                lost.extend(without_effect.into_iter().filter(|event| with_rows.contains(event)));
+            }
+        }
+        if lost.is_empty() {
+            return None;
+        }
+        let mut tally = self.tally();
+        for event in &lost {
+            tally.count_item();
+            tally.fail_with_reason(
+                event,
+                "acknowledged without the effect that it has in another run",
+            );
+        }
+        let examination = tally.finish(format_count(lost.len() as u64, "lost event"));
+        Some((examination, EventAttribution { lost, ..EventAttribution::default() }))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::risks::tests::{history, offset, payments};
+    use super::*;
+
+    #[test]
+    fn an_event_has_vanished_if_it_is_acknowledged_and_has_a_row_only_in_another_run() {
+        let run = |rows, next_offset| history(2, &[payments(rows), offset(next_offset)]);
+        let lost = |runs: [&History; 3]| {
+            let (_, events) = StateSpec::default().vanished_events(runs)?;
+            Some(Vec::from_iter(events.lost))
+        };
+        let [complete, partial] = ["o=e-0001,o=e-0002", "o=e-0001"].map(|rows| run(rows, 3));
+        assert_eq!(lost([&complete, &complete, &partial]), Some(vec![String::from("e-0002")]));
+        assert_eq!(lost([&partial, &partial, &partial]), None);
+        assert_eq!(lost([&run("o=e-0001", 1), &complete, &complete]), None);
+    }
+}

@@ -1,0 +1,46 @@
+//! Finds the versions of a table in a run and its two references, and makes them comparable.
+
+use std::collections::BTreeSet;
+
+use super::{StateSpec, disclosure, recorded_tables, seeded};
+use crate::evidence::History;
+use crate::evidence::event::table::Table;
+
+impl StateSpec {
+    /// A table and its versions in the references, without the parts that depend on batching.
+    pub(crate) fn versions_of(&self, table: &Table, references: [&History; 2]) -> [Table; 3] {
+        let [first, second] = references.map(|history| version_in(history, table));
+        let mut versions = seeded::align([table.clone(), first, second]);
+        self.batching.apply(&mut versions);
+        versions
+    }
+
+    /// The same with the values that the table discloses.
+    pub(super) fn readable_versions(&self, table: &Table, references: [&History; 2]) -> [Table; 3] {
+        let mut versions = self.versions_of(table, references);
+        disclosure::restore(&mut versions);
+        versions
+    }
+
+    /// The readable versions of each table that any of the runs wrote to.
+    pub(super) fn written_tables(&self, histories: [&History; 3]) -> Vec<[Table; 3]> {
+        let [run, first, second] = histories;
+        let mut seen = BTreeSet::new();
+        let all_tables = histories.into_iter().flat_map(recorded_tables);
+        let written = all_tables.filter(|table| table.writes > 0 && seen.insert(table.label()));
+        let versions = |table| self.readable_versions(&version_in(run, table), [first, second]);
+        written.map(versions).collect()
+    }
+}
+
+/// The table as it is in this run. A missing table counts as empty.
+pub(super) fn version_in(history: &History, table: &Table) -> Table {
+    let version = recorded_tables(history).find(|version| version.label() == table.label());
+    version.cloned().unwrap_or_else(|| Table {
+        rows: Some(Vec::new()),
+        totals: Vec::new(),
+        seed: None,
+        writes: 0,
+        ..table.clone()
+    })
+}

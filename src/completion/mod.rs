@@ -1,0 +1,14 @@
+//! Decides when an unmodified service has started, finished or stalled.
+//!
+//! The runner reports what it sees to a [`tracker::Tracker`], passes its status to one of the
+//! [`rules`], and acts on the [`decision::Decision`]. Nothing here reads a clock.
+#![cfg_attr(not(feature = "servers"), allow(dead_code))]
+
+pub(crate) mod clock;
+pub(crate) mod decision;
+pub(crate) mod limits;
+pub(crate) mod observation;
+pub(crate) mod rules;
+#[cfg(test)]
+mod simulation;
+pub(crate) mod tracker;

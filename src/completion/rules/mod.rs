@@ -1,0 +1,11 @@
+//! One module for each question about a service. A rule takes the tracker's status, and the facts
+//! that the runner has read for it.
+
+pub(crate) mod acks;
+pub(crate) mod handover;
+pub(crate) mod pending;
+pub(crate) mod rejection;
+pub(crate) mod rest;
+pub(crate) mod serial;
+pub(crate) mod stall;
+pub(crate) mod start_up;

@@ -1,0 +1,168 @@
+//! Decides when a serial run may publish its next event.
+//!
+//! The first event with a write is watched for the whole settle time. A later one is finished soon
+//! after it has had the writes that all earlier ones had.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use crate::completion::limits::{
+    BRIEF_REST, PAUSE_PERCENT, SERIAL_BUDGET, SERIAL_EVENTS, SERIAL_SILENCE,
+};
+
+/// By table, the number of writes since an event was published. No entry is zero.
+pub(crate) type Writes = BTreeMap<String, u64>;
+
+/// What the service has done since the latest publish.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Step {
+    pub(crate) is_delivered: bool,
+    pub(crate) is_acknowledged: bool,
+    pub(crate) writes: Writes,
+    /// Since the delivery or the latest write, without the waits for a CPU.
+    pub(crate) quiet: Duration,
+    /// The part of `quiet` in which the service did not compute.
+    pub(crate) rested: Duration,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Next {
+    Wait,
+    PublishOne,
+    /// The event may be unfinished, but the time for single events is over.
+    PublishAll,
+}
+
+/// What the earlier events of a serial run have shown.
+#[derive(Debug, Clone)]
+pub(crate) struct Pacer {
+    settle_time: Duration,
+    /// The writes that every event with a write had.
+    usual: Option<Writes>,
+    are_alike: bool,
+    longest_pause: Duration,
+    steps: usize,
+}
+
+impl Pacer {
+    pub(crate) fn new(settle_time: Duration) -> Self {
+        Self { settle_time, usual: None, are_alike: true, longest_pause: Duration::ZERO, steps: 0 }
+    }
+
+    /// Learns from a finished event of this run or of an earlier one.
+    pub(crate) fn learn(&mut self, writes: &Writes, longest_pause: Duration) {
+        self.longest_pause = self.longest_pause.max(longest_pause);
+        if writes.is_empty() {
+            self.are_alike = false;
+            return;
+        }
+        let usual = self.usual.get_or_insert_with(|| writes.clone());
+        self.are_alike &= usual == writes;
+        usual.retain(|table, count| {
+            *count = writes.get(table).copied().unwrap_or(0).min(*count);
+            *count > 0
+        });
+    }
+
+    /// Whether every event has had the same writes.
+    pub(crate) fn are_alike(&self) -> bool {
+        self.are_alike && self.usual.is_some()
+    }
+
+    /// `elapsed` is the time of the serial run so far, and `step_time` that of the current event.
+    pub(crate) fn decide(&mut self, step: &Step, elapsed: Duration, step_time: Duration) -> Next {
+        if !self.is_finished(step) {
+            // An event that has begun to write gets as long again, so that its footprint is whole.
+            let limit = if step.writes.is_empty() { SERIAL_BUDGET } else { SERIAL_BUDGET * 2 };
+            return if elapsed > limit { Next::PublishAll } else { Next::Wait };
+        }
+        self.steps += 1;
+        let next_time = step_time.saturating_sub(step.quiet);
+        let has_room = self.steps < SERIAL_EVENTS && elapsed + next_time <= SERIAL_BUDGET;
+        if has_room { Next::PublishOne } else { Next::PublishAll }
+    }
+
+    fn is_finished(&self, step: &Step) -> bool {
+        if !step.is_delivered {
+            return false;
+        }
+        // A service that spins never rests.
+        let has_rested = |time: Duration| step.rested >= time || step.quiet >= time * 2;
+        let pause = self.longest_pause * PAUSE_PERCENT / 100;
+        let Some(usual) = &self.usual else {
+            if !step.writes.is_empty() {
+                return has_rested(self.settle_time);
+            }
+            // Without an ACK, the service may be waiting for a timer or a full batch.
+            let time = if self.steps == 0 { self.settle_time } else { BRIEF_REST };
+            return step.is_acknowledged && has_rested(time);
+        };
+        let has_usual = |(table, count): (&String, &u64)| step.writes.get(table) >= Some(count);
+        if step.writes.is_empty() || !usual.iter().all(has_usual) {
+            let is_skipped = step.writes.is_empty() && step.is_acknowledged && !self.are_alike;
+            return has_rested(pause.max(if is_skipped { BRIEF_REST } else { self.settle_time }));
+        }
+        // More writes may follow the usual ones, unless there have never been any others.
+        let may_write_more = !self.are_alike || step.writes != *usual;
+        step.quiet >= if may_write_more { pause.max(SERIAL_SILENCE) } else { SERIAL_SILENCE }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Next::{PublishAll, PublishOne, Wait};
+    use super::*;
+
+    const SETTLE: Duration = Duration::from_secs(6);
+
+    fn writes(counts: &[(&str, u64)]) -> Writes {
+        counts.iter().map(|(table, count)| ((*table).to_owned(), *count)).collect()
+    }
+
+    fn step(counts: &[(&str, u64)], quiet_ms: u64) -> Step {
+        let quiet = Duration::from_millis(quiet_ms);
+        let writes = writes(counts);
+        Step { is_delivered: true, is_acknowledged: false, writes, quiet, rested: quiet }
+    }
+
+    /// For an event that took `work_s` until its last write, at the start of the run.
+    fn decide(pacer: &Pacer, step: &Step, work_s: u64) -> Next {
+        let time = Duration::from_secs(work_s) + step.quiet;
+        pacer.clone().decide(step, time, time)
+    }
+
+    #[test]
+    fn only_the_first_event_waits_for_the_settle_time() {
+        let mut pacer = Pacer::new(SETTLE);
+        assert_eq!(decide(&pacer, &step(&[("jobs", 1)], 5000), 0), Wait);
+        assert_eq!(decide(&pacer, &step(&[("jobs", 2)], 6000), 0), PublishOne);
+        pacer.learn(&writes(&[("jobs", 2)]), Duration::from_secs(1));
+        assert_eq!(decide(&pacer, &step(&[("jobs", 2)], 100), 0), PublishOne);
+        assert_eq!(decide(&pacer, &step(&[("jobs", 1)], 5000), 0), Wait);
+        assert!(pacer.are_alike());
+    }
+
+    #[test]
+    fn unlike_events_get_their_longest_pause() {
+        let mut pacer = Pacer::new(SETTLE);
+        pacer.learn(&writes(&[("orders", 1), ("mails", 1)]), Duration::from_secs(2));
+        pacer.learn(&writes(&[("orders", 1)]), Duration::ZERO);
+        assert!(!pacer.are_alike());
+        assert_eq!(decide(&pacer, &step(&[("orders", 1)], 2900), 0), Wait);
+        assert_eq!(decide(&pacer, &step(&[("orders", 1)], 3000), 0), PublishOne);
+    }
+
+    #[test]
+    fn a_slow_flush_gets_one_event_alone_and_a_full_batch_none() {
+        let pacer = Pacer::new(SETTLE);
+        assert_eq!(decide(&pacer, &step(&[], 19_000), 0), Wait);
+        assert_eq!(decide(&pacer, &step(&[("totals", 1)], 6000), 20), PublishAll);
+        assert_eq!(decide(&pacer, &step(&[], 31_000), 0), PublishAll);
+    }
+
+    #[test]
+    fn an_event_without_a_write_ends_with_its_ack() {
+        let acknowledged = Step { is_acknowledged: true, ..step(&[], 6000) };
+        assert_eq!(decide(&Pacer::new(SETTLE), &acknowledged, 0), PublishOne);
+    }
+}

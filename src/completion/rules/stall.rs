@@ -1,0 +1,174 @@
+//! Ends the wait for a service's backlog once more time would add no evidence.
+
+use std::time::Duration;
+
+use crate::completion::decision::{Decision, Wait};
+use crate::completion::limits::{
+    BACKGROUND_WORK, CRASH_LOOP_EXITS, DEADLINE_SHARE, REACTION, RETRY_ATTEMPTS, SLOWNESS_FACTOR,
+    UNKNOWN_TIMER,
+};
+use crate::completion::tracker::Status;
+use crate::evidence::event::decision::Stall;
+
+/// A service may count its attempts, and set an event aside after the last.
+const PROVING_EXITS: usize = RETRY_ATTEMPTS + 1;
+
+/// A unit with a backlog, which no later phase and no end of a fault can help.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Situation {
+    pub(crate) deadline: Duration,
+    /// If so, a stall is expected, and needs no proof.
+    pub(crate) has_bad_message: bool,
+    pub(crate) is_first_reference: bool,
+    pub(crate) is_self_managed: bool,
+    pub(crate) is_starting: bool,
+    /// A fault without a known end may explain exits.
+    pub(crate) has_unfinished_fault: bool,
+}
+
+/// The pause that neither an unknown timer nor a slow handler explains.
+pub(crate) fn proof_time(slowest_step: Duration, deadline: Duration) -> Duration {
+    UNKNOWN_TIMER.max(slowest_step * SLOWNESS_FACTOR).max(deadline / DEADLINE_SHARE)
+}
+
+/// How long the deadline must leave a service with a backlog, so that a stall can be proven.
+pub(crate) fn longest_wait(status: &Status, deadline: Duration) -> Duration {
+    proof_time(status.slowest_step, deadline) + REACTION
+}
+
+pub(crate) fn decide(status: &Status, situation: &Situation) -> Decision {
+    if let Some(stall) = crash_loop(status, situation) {
+        return Decision::Stalled(stall);
+    }
+    // Other rules decide what the pauses of these mean.
+    let may_never_acknowledge = situation.is_self_managed
+        || situation.is_first_reference && status.looping_redeliveries.is_none();
+    if situation.is_starting || may_never_acknowledge && !situation.has_bad_message {
+        return Decision::Wait(Wait::Backlog);
+    }
+    let pause = pause_of(status);
+    let quiet_ms = pause.as_millis() as u64;
+    let slow_step = status.slowest_step * SLOWNESS_FACTOR;
+    if pause > proof_time(status.slowest_step, situation.deadline) {
+        Decision::Stalled(redelivery_loop(status).unwrap_or(Stall::Pause { quiet_ms }))
+    } else if situation.has_bad_message && pause > BACKGROUND_WORK.max(slow_step) {
+        Decision::Stalled(Stall::AtBadMessage { quiet_ms })
+    } else if pause > REACTION {
+        Decision::Wait(Wait::ProofOfStall)
+    } else {
+        Decision::Wait(Wait::Backlog)
+    }
+}
+
+/// The loop that a service is in. It is a stall once it has lasted, or reached the delivery cap.
+pub(crate) fn redelivery_loop(status: &Status) -> Option<Stall> {
+    let redeliveries = status.looping_redeliveries?;
+    Some(Stall::RedeliveryLoop { quiet_ms: pause_of(status).as_millis() as u64, redeliveries })
+}
+
+fn pause_of(status: &Status) -> Duration {
+    status.standstill.min(status.unchanged)
+}
+
+fn crash_loop(status: &Status, situation: &Situation) -> Option<Stall> {
+    let is_lasting = status.exits >= PROVING_EXITS && status.unchanged >= BACKGROUND_WORK;
+    if is_lasting || situation.has_bad_message && status.exits >= CRASH_LOOP_EXITS {
+        return Some(Stall::CrashLoop { exits: status.exits });
+    }
+    // Without ACKs, the position is unknown.
+    let are_exits_unexplained = !situation.is_self_managed && !situation.has_unfinished_fault;
+    // A write before each exit may be the count of attempts, or the same work once more.
+    let is_repeating = are_exits_unexplained && status.exits_in_place >= 2 * PROVING_EXITS;
+    is_repeating.then_some(Stall::RepeatingCrashLoop { exits: status.exits_in_place })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::completion::observation::Observation;
+    use crate::completion::simulation::{Simulation, seconds};
+
+    fn scenario() -> Situation {
+        Situation { deadline: seconds(180), ..Situation::default() }
+    }
+
+    /// Repeats a step until the service has stalled.
+    fn stall_of(
+        mut service: Simulation,
+        situation: Situation,
+        step: fn(&mut Simulation),
+    ) -> Option<Stall> {
+        (0..300).find_map(|_| {
+            step(&mut service);
+            match decide(&service.status(), &situation) {
+                Decision::Stalled(stall) => Some(stall),
+                _ => None,
+            }
+        })
+    }
+
+    fn stall(situation: Situation, step: fn(&mut Simulation)) -> Option<Stall> {
+        stall_of(Simulation::with_delivery(), situation, step)
+    }
+
+    fn rest(service: &mut Simulation) {
+        service.rest(1);
+    }
+
+    #[test]
+    fn a_stall_outlasts_a_nack_delay_a_slow_step_and_a_third_of_the_deadline() {
+        assert_eq!(stall(scenario(), rest), Some(Stall::Pause { quiet_ms: 71_000 }));
+        let patient = Situation { deadline: seconds(600), ..scenario() };
+        assert_eq!(stall(patient, rest), Some(Stall::Pause { quiet_ms: 201_000 }));
+        let mut slow = Simulation::with_delivery();
+        slow.rest(30);
+        slow.write();
+        let mut flushing = Simulation::with_delivery();
+        flushing.observe(Observation::FootprintPause(seconds(30)));
+        for service in [slow, flushing] {
+            assert_eq!(
+                stall_of(service, scenario(), rest),
+                Some(Stall::Pause { quiet_ms: 91_000 })
+            );
+        }
+    }
+
+    #[test]
+    fn a_service_that_computes_starves_or_starts_has_not_stalled() {
+        assert_eq!(stall(scenario(), |service| service.run(1, 100, 0)), None);
+        assert_eq!(stall(scenario(), |service| service.run(1, 0, 1)), None);
+        assert_eq!(stall(Situation { is_starting: true, ..scenario() }, rest), None);
+    }
+
+    #[test]
+    fn the_first_fault_free_run_may_pause_but_not_loop() {
+        let first = Situation { is_first_reference: true, ..scenario() };
+        assert_eq!(stall(first, rest), None);
+        let looping = Stall::RedeliveryLoop { quiet_ms: 71_000, redeliveries: 71 };
+        assert_eq!(stall(first, |service| service.spin_on_redeliveries(1)), Some(looping));
+        assert!(looping.to_string().contains("the same events again and again"));
+    }
+
+    #[test]
+    fn a_bad_message_needs_no_proof() {
+        let crash = |service: &mut Simulation| {
+            service.rest(5);
+            service.crash();
+        };
+        let bad = Situation { has_bad_message: true, ..scenario() };
+        assert_eq!(stall(bad, rest), Some(Stall::AtBadMessage { quiet_ms: 21_000 }));
+        assert_eq!(stall(bad, crash), Some(Stall::CrashLoop { exits: 3 }));
+        assert_eq!(stall(scenario(), crash), Some(Stall::CrashLoop { exits: 6 }));
+    }
+
+    #[test]
+    fn writes_excuse_only_so_many_crashes_at_one_position() {
+        let write_and_crash = |service: &mut Simulation| {
+            service.write();
+            service.crash();
+        };
+        let repeating = Stall::RepeatingCrashLoop { exits: 12 };
+        assert_eq!(stall(scenario(), write_and_crash), Some(repeating));
+        assert_eq!(stall(Situation { is_self_managed: true, ..scenario() }, write_and_crash), None);
+    }
+}

@@ -1,0 +1,375 @@
+//! Polls a service until it rests, and then for as long as its state suggests pending work.
+
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+use super::state::{Rows, Writes, current_writes, has_written_all, writes_of_control};
+use super::{has_active_fault, learned_settle_time};
+use crate::checks::state::StateSpec;
+use crate::checks::state::dead_letters::diverted_events;
+use crate::completion::decision::Decision;
+use crate::completion::limits::{BACKGROUND_WORK, LONGEST_PAUSE, SLOWNESS_FACTOR};
+use crate::completion::rules::pending::{Circumstances, Pause, Review};
+use crate::completion::rules::rest::{Rest, is_snapshot_due};
+use crate::env::EnvError;
+use crate::evidence::History;
+use crate::evidence::event::Event;
+use crate::evidence::event::decision::{Finish, GiveUp, Work};
+use crate::names::Cause;
+use crate::run::activity::{self, Stopwatch};
+use crate::run::context::{UnitContext, abort};
+use crate::run::subjects::service::api::{attribution, sender};
+use crate::run::subjects::service::find_starting;
+use crate::run::subjects::service::pipeline::{has_unknown_service, subscriptions};
+use crate::run::supervisor::note_decision;
+use crate::run::triggers::interaction;
+use crate::run::user_data;
+use crate::spec::FaultSpec;
+use crate::spec::admin::AdminAction;
+use crate::wait::{self, Deadline, PollOutcome};
+
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+
+/// A period in which the service wrote nothing.
+#[derive(Clone)]
+pub(super) struct QuietPeriod {
+    writes: Writes,
+    since: Stopwatch,
+    /// Since 1970.
+    began_ms: i64,
+    statements_before: u64,
+    /// `None` until a snapshot was taken.
+    has_expected_state: Option<bool>,
+}
+
+impl QuietPeriod {
+    pub(super) fn from_now(context: &UnitContext, writes: Writes) -> Self {
+        Self {
+            writes,
+            since: Stopwatch::start(context),
+            began_ms: user_data::now_ms(),
+            statements_before: count_statements(context),
+            has_expected_state: None,
+        }
+    }
+
+    fn is_interrupted(&self, context: &UnitContext, writes: &Writes) -> bool {
+        *writes != self.writes || find_starting(context).is_some() || has_active_fault(context)
+    }
+
+    /// Keeps the period up to date until this is cancelled.
+    pub(super) async fn follow(&mut self, context: &UnitContext, spec: &StateSpec) {
+        loop {
+            if let Ok(writes) = current_writes(context, spec).await
+                && self.is_interrupted(context, &writes)
+            {
+                *self = Self::from_now(context, writes);
+            }
+            wait::sleep_until(Instant::now() + POLL_INTERVAL).await;
+            interaction::wait_for_traffic(context).await;
+        }
+    }
+
+    /// Whether the service has sent SQL statements during the period.
+    fn has_polled(&self, context: &UnitContext) -> bool {
+        count_statements(context) > self.statements_before
+    }
+}
+
+fn count_statements(context: &UnitContext) -> u64 {
+    context.progress().statements().values().sum()
+}
+
+fn has_duplicates(context: &UnitContext) -> bool {
+    let is_rewind = |fault: &FaultSpec| match fault {
+        FaultSpec::Admin(spec) => spec.action == AdminAction::Rewind,
+        _ => false,
+    };
+    !context.unit.workload.again.is_empty()
+        || context.unit.faults.iter().any(is_rewind)
+        || !context.progress().supervisor.copies.is_empty()
+        || context.progress().feed.has_sent_duplicates()
+}
+
+fn longest_outage(context: &UnitContext) -> Option<Duration> {
+    let faults = context.unit.faults.iter().filter_map(FaultSpec::as_interaction);
+    let lasting =
+        faults.filter(|fault| !fault.action.ends_process() && !fault.action.completes_request());
+    lasting.filter_map(|fault| fault.lasts?.to_millis(None)).max().map(Duration::from_millis)
+}
+
+/// How the wait for pending work ended.
+enum PauseEnd {
+    Write,
+    Halt,
+    Decided(Decision),
+}
+
+/// One wait for the end of a service's work.
+pub(super) struct Finishing<'a> {
+    context: &'a UnitContext,
+    spec: &'a StateSpec,
+    /// With what the fault-free runs have taught.
+    learned_spec: StateSpec,
+    references: &'a [History],
+    control_writes: Option<Writes>,
+    quiet: Mutex<QuietPeriod>,
+}
+
+impl<'a> Finishing<'a> {
+    pub(super) fn new(
+        context: &'a UnitContext,
+        spec: &'a StateSpec,
+        references: &'a [History],
+        so_far: QuietPeriod,
+    ) -> Self {
+        Self {
+            context,
+            spec,
+            learned_spec: user_data::learned_spec(context).unwrap_or_else(|| spec.clone()),
+            references,
+            control_writes: references
+                .first()
+                .and_then(|run| writes_of_control(context, spec, run)),
+            quiet: Mutex::new(so_far),
+        }
+    }
+
+    pub(super) async fn run(&self) -> Result<(), EnvError> {
+        let context = self.context;
+        let mut has_resumed = false;
+        loop {
+            let Some(reason) = self.wait_until_all_rest().await? else { return Ok(()) };
+            let is_final = reason == Finish::ExpectedState;
+            let pause = if is_final { None } else { self.allowed_pause().await? };
+            let Some(pause) = pause else {
+                note_decision(context, &Decision::Finished(reason));
+                return Ok(());
+            };
+            match self.wait_for_write(&pause).await? {
+                PauseEnd::Write => {}
+                PauseEnd::Halt => return Ok(()),
+                PauseEnd::Decided(decision) => {
+                    self.record_polling();
+                    note_decision(context, &decision);
+                    return Ok(());
+                }
+            }
+            context.deadline.note_progress();
+            // One pause may outlast the deadline, but a service can also retry for ever.
+            if has_resumed && Instant::now() > context.deadline.at() {
+                let reason = GiveUp::StillWriting;
+                let detail = format!("the service {reason} at the deadline");
+                note_decision(context, &Decision::GiveUp(reason));
+                return Err(EnvError::new("settle", detail));
+            }
+            has_resumed = true;
+            *self.lock_quiet() = QuietPeriod::from_now(context, Writes::new());
+        }
+    }
+
+    fn lock_quiet(&self) -> MutexGuard<'_, QuietPeriod> {
+        self.quiet.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn quiet(&self) -> QuietPeriod {
+        self.lock_quiet().clone()
+    }
+
+    fn rest(&self) -> Rest {
+        let context = self.context;
+        let quiet = self.quiet();
+        Rest {
+            quiet: quiet.since.span(context),
+            settle_time: learned_settle_time(context, self.spec),
+            may_be_brief: self.spec.settle_s.is_none() && !has_duplicates(context),
+            is_serial_run: context.unit.is_serial(),
+            has_expected_state: quiet.has_expected_state == Some(true),
+            has_expected_writes: self.control_writes.as_ref() == Some(&quiet.writes),
+        }
+    }
+
+    /// The unit's deadline, or a later one that leaves this much time.
+    fn deadline_after(&self, time: Duration) -> Deadline {
+        let deadline = &self.context.deadline;
+        deadline.timer(deadline.at().max(Instant::now() + time + BACKGROUND_WORK))
+    }
+
+    /// Makes the unit inconclusive, because the work that is missing may only be late.
+    fn give_up(&self, reason: GiveUp) -> EnvError {
+        let detail = format!(
+            "at the deadline, the service {reason}; raise the time limit or lower `--jobs`"
+        );
+        note_decision(self.context, &Decision::GiveUp(reason));
+        abort(self.context, Cause::Deadline, "settle", detail.clone());
+        EnvError::new("settle", detail)
+    }
+
+    /// `None` if the unit was halted.
+    async fn wait_until_all_rest(&self) -> Result<Option<Finish>, EnvError> {
+        loop {
+            let reason = self.wait_for_rest().await?;
+            // A relay may have published since the topics between the services were last drained.
+            if !subscriptions::wait_until_drained(self.context).await? {
+                return Ok(reason);
+            }
+        }
+    }
+
+    async fn wait_for_rest(&self) -> Result<Option<Finish>, EnvError> {
+        let deadline = self.deadline_after(self.rest().settle_time * SLOWNESS_FACTOR);
+        let condition = "the service to stop writing";
+        let waited = wait::until(condition, deadline, POLL_INTERVAL, || self.poll_rest()).await;
+        waited.map_err(|timeout| {
+            match self.rest().at_deadline(&self.context.progress().supervisor.status()) {
+                GiveUp::StillWriting => {
+                    note_decision(self.context, &Decision::GiveUp(GiveUp::StillWriting));
+                    EnvError::new("settle", timeout)
+                }
+                reason => self.give_up(reason),
+            }
+        })
+    }
+
+    async fn poll_rest(&self) -> PollOutcome<Option<Finish>> {
+        let context = self.context;
+        let supervisor = &context.progress().supervisor;
+        self.compare_state_if_due().await;
+        let rest = self.rest();
+        let status = supervisor.status();
+        // This comes first, so that a transaction is seen either as open or by its writes.
+        if rest.finish(&status).is_some() || rest.is_overdue() {
+            activity::sample_transactions(context).await;
+        } else if rest.shortcut(&status).is_none() && !self.may_find_shortcut(&rest) {
+            let until_due = rest.settle_time.saturating_sub(rest.quiet.rested + POLL_INTERVAL);
+            let _ = tokio::time::timeout(until_due, interaction::wait_for_traffic(context)).await;
+        }
+        let status = supervisor.status();
+        let writes = match current_writes(context, self.spec).await {
+            _ if context.progress().halt_reason().is_some() => return PollOutcome::Done(None),
+            Ok(writes) => writes,
+            Err(error) => return PollOutcome::NotYet(error.to_string()),
+        };
+        let observation = format!("writes by table: {writes:?}");
+        if self.quiet().is_interrupted(context, &writes) {
+            *self.lock_quiet() = QuietPeriod::from_now(context, writes);
+            return PollOutcome::NotYet(observation);
+        }
+        let may_matter = rest.is_overdue() && status.work == Some(Work::Transaction);
+        let lacks_nothing = may_matter && self.lacks_nothing().await;
+        let Decision::Finished(reason) = rest.decide(&status, lacks_nothing) else {
+            return PollOutcome::NotYet(observation);
+        };
+        if reason == Finish::IdleActivity && rest.is_serial_run {
+            activity::accept_as_idle(context);
+        }
+        PollOutcome::Done(Some(reason))
+    }
+
+    /// The runs with which a snapshot is still to be compared in this quiet period.
+    fn uncompared_references(&self, rest: &Rest) -> Option<[&'a History; 2]> {
+        let [first, second] = self.references else { return None };
+        let can_match = rest.may_be_brief && self.spec.withheld.is_none();
+        (can_match && self.quiet().has_expected_state.is_none()).then_some([first, second])
+    }
+
+    fn may_find_shortcut(&self, rest: &Rest) -> bool {
+        self.quiet().writes.is_empty() || self.uncompared_references(rest).is_some()
+    }
+
+    /// The result holds only if the next poll finds the writes unchanged.
+    async fn compare_state_if_due(&self) {
+        let rest = self.rest();
+        if is_snapshot_due(rest.quiet)
+            && let Some(references) = self.uncompared_references(&rest)
+        {
+            let rows = Rows::read(self.context, self.spec).await;
+            let review = rows.map(|rows| rows.review(&self.learned_spec, references, None));
+            self.lock_quiet().has_expected_state = Some(matches!(review, Ok(Review::Expected)));
+        }
+    }
+
+    async fn lacks_nothing(&self) -> bool {
+        self.spec.withheld.is_some()
+            || !sender::failed_requests(self.context).is_empty()
+            || has_written_all(self.context, self.references).await
+    }
+
+    /// How long the service may pause, if work is missing that it may still do.
+    async fn allowed_pause(&self) -> Result<Option<Pause>, EnvError> {
+        let context = self.context;
+        let [first, second] = self.references else {
+            return Ok(has_unknown_service(context).then(Pause::for_unknown_service));
+        };
+        if self.spec.withheld.is_some() {
+            return Ok(None);
+        }
+        // A job table is often ignored, because its attempt counters vary.
+        let every_table = StateSpec { ignore: Vec::new(), ..self.spec.clone() };
+        let rows = Rows::read(context, &every_table).await?;
+        // A dead letter of a later service is redriven only after this wait.
+        let may_be_redriven = !context.unit.subscriptions().is_empty()
+            && context.progress().supervisor.copies.is_empty();
+        if may_be_redriven && !diverted_events(rows.tables.iter(), first).is_empty() {
+            return Ok(None);
+        }
+        let without_absent = attribution::runs_without_absent(context, &rows.tables);
+        let expected = match without_absent.as_deref() {
+            None => [first, second],
+            Some([first, second]) => [first, second],
+            Some(_) => return Ok(Pause::without_reference(self.circumstances())),
+        };
+        Ok(match rows.review(&self.learned_spec, expected, Some(self.quiet().began_ms)) {
+            Review::Unfinished(work) => Pause::for_work(&work, self.circumstances()),
+            Review::Expected | Review::Different => None,
+        })
+    }
+
+    fn circumstances(&self) -> Circumstances {
+        let context = self.context;
+        let consumption = &context.progress().supervisor.consumption;
+        let mut destinations = context.names.destinations.keys();
+        Circumstances {
+            has_polled: self.quiet().has_polled(context),
+            is_self_managed: destinations.any(|name| consumption.is_self_managed(name)),
+            longest_outage: longest_outage(context),
+        }
+    }
+
+    async fn wait_for_write(&self, pause: &Pause) -> Result<PauseEnd, EnvError> {
+        let context = self.context;
+        let began = Instant::now();
+        let deadline = self.deadline_after(pause.length.max(LONGEST_PAUSE));
+        let poll = || self.poll_pause(pause);
+        let waited = wait::until("pending work", deadline, POLL_INTERVAL, poll).await;
+        // The steps after a due time need the time that was left before it.
+        context.deadline.postpone(began.elapsed().saturating_sub(LONGEST_PAUSE));
+        let work = context.progress().supervisor.status().work;
+        waited.map_err(|_| self.give_up(work.map_or(GiveUp::Starved, GiveUp::Busy)))
+    }
+
+    async fn poll_pause(&self, pause: &Pause) -> PollOutcome<PauseEnd> {
+        let context = self.context;
+        interaction::wait_for_traffic(context).await;
+        let quiet = self.quiet();
+        let status = context.progress().supervisor.status();
+        let decision = pause.decide(&status, quiet.since.span(context));
+        match current_writes(context, self.spec).await {
+            Ok(writes) if writes != quiet.writes => PollOutcome::Done(PauseEnd::Write),
+            _ if context.progress().halt_reason().is_some() => PollOutcome::Done(PauseEnd::Halt),
+            _ if matches!(decision, Decision::Wait(_)) => {
+                note_decision(context, &decision);
+                PollOutcome::NotYet(String::from("no write"))
+            }
+            _ => PollOutcome::Done(PauseEnd::Decided(decision)),
+        }
+    }
+
+    fn record_polling(&self) {
+        let quiet = self.quiet();
+        if quiet.has_polled(self.context) {
+            let quiet_s = quiet.since.unstarved(self.context).as_secs();
+            self.context.recorder.record(Event::StillPolling { quiet_s });
+        }
+    }
+}

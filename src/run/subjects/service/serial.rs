@@ -1,0 +1,255 @@
+//! Publishes the events of a serial run one at a time, and records the footprint of each.
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+use super::api::sender;
+use super::{plain, quiescence, workers_in_role};
+use crate::checks::state::ownership::Ownership;
+use crate::checks::state::{StateSpec, footprints};
+use crate::completion::limits::SERIAL_SILENCE;
+use crate::completion::rules::serial::{Next, Pacer, Step, Writes};
+use crate::effects;
+use crate::env::EnvError;
+use crate::evidence::event::Event;
+use crate::evidence::event::footprint::{Footprint, TableFootprint};
+use crate::evidence::event::table::{Table, TableKind};
+use crate::names::Role;
+use crate::names::event_id::event_id;
+use crate::run::activity::Stopwatch;
+use crate::run::context::UnitContext;
+use crate::run::triggers::interaction;
+use crate::run::{feed, references, workload};
+use crate::wait::{self, PollOutcome};
+
+/// The rows of a serial run after its latest event, with their owners.
+#[derive(Debug, Default)]
+pub(in crate::run) struct SerialRows(Mutex<Ownership>);
+
+fn ownership_of(context: &UnitContext) -> MutexGuard<'_, Ownership> {
+    context.progress().serial_rows.0.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// Whether the unit publishes one event at a time. That needs a streaming producer.
+pub(in crate::run) fn is_paced(context: &UnitContext) -> bool {
+    let unit = &context.unit;
+    let is_streamed = unit.workers.values().any(|spec| feed::streams_to(context, spec));
+    unit.is_serial() && (is_streamed || unit.takes_requests())
+}
+
+/// Holds the events back, before any producer starts.
+pub(in crate::run) fn prepare(context: &Arc<UnitContext>) {
+    if !is_paced(context) {
+        return;
+    }
+    context.progress().feed.publish_singly();
+    context.spawn(|context| async move {
+        if let Err(error) = publish_singly(&context).await {
+            tracing::warn!(%error, "the remaining events of the serial run are published together");
+        }
+        context.progress().feed.release_all();
+    });
+}
+
+/// Gives the final rows the events during which they were written.
+pub(in crate::run) fn add_owners(context: &UnitContext, tables: &mut [Table]) {
+    ownership_of(context).assign(tables);
+}
+
+async fn publish_singly(context: &UnitContext) -> Result<(), EnvError> {
+    let Some(spec) = context.unit.state_check() else { return Ok(()) };
+    wait_for_producer(context).await?;
+    if context.progress().halt_reason().is_some() {
+        return Ok(());
+    }
+    let mut run = SerialRun::begin(context, spec).await?;
+    let ordinals = workload::publishes(&context.unit, None).map(|publish| publish.ordinal);
+    let mut ordinals = ordinals.enumerate().peekable();
+    while let Some((index, ordinal)) = ordinals.next() {
+        let is_last = ordinals.peek().is_none();
+        if run.publish(ordinal, index + 1).await? != Next::PublishOne && !is_last {
+            return Ok(());
+        }
+    }
+    if run.pacer.are_alike() {
+        quiescence::note_footprints_alike(context);
+    }
+    Ok(())
+}
+
+/// It starts once the services have subscribed, and have handled their set-up messages.
+async fn wait_for_producer(context: &UnitContext) -> Result<(), EnvError> {
+    let has_started = || async {
+        let mut producers = context.unit.workers.iter().filter(|(_, s)| s.role == Role::Producer);
+        let is_sending = matches!(sender::has_finished(context, None), PollOutcome::NotYet(_));
+        let is_over = is_sending
+            || producers.any(|(name, _)| context.was_started(name))
+            || context.progress().halt_reason().is_some();
+        PollOutcome::when(is_over, String::new)
+    };
+    let started = wait::until("a producer", context.deadline.clone(), SERIAL_SILENCE, has_started);
+    started.await.map_err(|timeout| EnvError::new("serial run", timeout))
+}
+
+struct SerialRun<'a> {
+    context: &'a UnitContext,
+    spec: &'a StateSpec,
+    pacer: Pacer,
+    since_start: Stopwatch,
+    /// The tables before the current event.
+    tables: Vec<Table>,
+    /// Only the first run of a pair gives rows their owners.
+    reads_rows: bool,
+    has_written: bool,
+}
+
+impl<'a> SerialRun<'a> {
+    async fn begin(context: &'a UnitContext, spec: &'a StateSpec) -> Result<Self, EnvError> {
+        let mut pacer = Pacer::new(quiescence::settle_time(spec));
+        for footprint in context.fault_free_runs().iter().flat_map(footprints::of) {
+            let counts = footprint.tables.iter().map(|table| (table.label.clone(), table.writes));
+            pacer.learn(&counts.collect(), Duration::from_micros(footprint.longest_pause_us));
+        }
+        let mut run = Self {
+            context,
+            spec,
+            pacer,
+            since_start: Stopwatch::start(context),
+            tables: judged_tables(context, spec).await?,
+            reads_rows: spec.references.is_empty() && spec.unsent.is_empty(),
+            has_written: false,
+        };
+        run.describe_tables(None, &Writes::new()).await?;
+        run.since_start = Stopwatch::start(context);
+        Ok(run)
+    }
+
+    /// Publishes the `count`-th event, and waits until the service has finished with it.
+    async fn publish(&mut self, ordinal: u32, count: usize) -> Result<Next, EnvError> {
+        let context = self.context;
+        let began_us = context.recorder.now_us();
+        let since_publish = Stopwatch::start(context);
+        let mut since_change = since_publish;
+        let mut longest_pause = Duration::ZERO;
+        let mut step = Step::default();
+        context.progress().feed.release(ordinal);
+        let (next, tables) = loop {
+            wait::sleep_until(Instant::now() + SERIAL_SILENCE).await;
+            if context.progress().halt_reason().is_some() {
+                return Ok(Next::PublishAll);
+            }
+            if step.quiet > SERIAL_SILENCE {
+                interaction::wait_for_traffic(context).await;
+            }
+            let pause = since_change.unstarved(context);
+            let tables = judged_tables(context, self.spec).await?;
+            let writes = new_writes(self.spec, &self.tables, &tables);
+            // The proxy does not recognise every delivery.
+            let is_delivered = count_delivered(context) >= count || !writes.is_empty();
+            if writes != step.writes && step.is_delivered {
+                longest_pause = longest_pause.max(pause);
+            }
+            if writes != step.writes {
+                self.note_write();
+            }
+            if writes != step.writes || is_delivered != step.is_delivered {
+                since_change = Stopwatch::start(context);
+            }
+            step = Step {
+                is_delivered,
+                is_acknowledged: is_acknowledged(context, count),
+                writes,
+                quiet: since_change.unstarved(context),
+                rested: since_change.rested(context),
+            };
+            context.deadline.note_progress();
+            let elapsed = self.since_start.unstarved(context);
+            match self.pacer.decide(&step, elapsed, since_publish.unstarved(context)) {
+                Next::Wait => {}
+                next => break (next, tables),
+            }
+        };
+        if next == Next::PublishAll && step.writes.is_empty() {
+            return Ok(next);
+        }
+        self.tables = tables;
+        self.pacer.learn(&step.writes, longest_pause);
+        quiescence::note_footprint_pause(context, longest_pause);
+        let event = event_id(ordinal);
+        let tables = self.describe_tables(Some(&event), &step.writes).await?;
+        context.recorder.record(Event::Footprint(Footprint {
+            event,
+            began_us,
+            ended_us: context.recorder.now_us(),
+            longest_pause_us: wait::micros(longest_pause),
+            tables,
+        }));
+        Ok(next)
+    }
+
+    /// Other units may start from the first write on, if the service is plain so far.
+    fn note_write(&mut self) {
+        let is_first = !std::mem::replace(&mut self.has_written, true);
+        if is_first && plain::is_plain(self.context) {
+            references::note_settling_plainly(self.context);
+        }
+    }
+
+    /// Without an event, it only reads the rows that precede the first one.
+    async fn describe_tables(
+        &self,
+        event: Option<&str>,
+        writes: &Writes,
+    ) -> Result<Vec<TableFootprint>, EnvError> {
+        let mut row_counts = Vec::new();
+        if self.reads_rows {
+            let snapshot = effects::snapshot(&self.context.effect_sources(), self.spec).await?;
+            row_counts = ownership_of(self.context).advance(snapshot, event);
+        }
+        let describe = |table: &Table| {
+            let label = table.label();
+            let writes = *writes.get(&label)?;
+            let rows = row_counts.iter().find(|(name, _)| *name == label).map(|(_, rows)| *rows);
+            Some(TableFootprint { label, kind: table.kind, writes, rows })
+        };
+        Ok(self.tables.iter().filter_map(describe).collect())
+    }
+}
+
+/// A heartbeat in any other table must not look like work.
+async fn judged_tables(context: &UnitContext, spec: &StateSpec) -> Result<Vec<Table>, EnvError> {
+    let mut tables = effects::activity(&context.effect_sources()).await?;
+    tables.retain(|table| spec.judges(table));
+    Ok(tables)
+}
+
+fn new_writes(spec: &StateSpec, before: &[Table], after: &[Table]) -> Writes {
+    let count = |table: &Table| {
+        let earlier = before.iter().find(|earlier| earlier.label() == table.label());
+        let writes = match table.kind {
+            // A probe cannot count its writes.
+            TableKind::Probe => {
+                let fingerprint = |probe: &Table| spec.fingerprint(probe);
+                u64::from(earlier.map(fingerprint) != Some(fingerprint(table)))
+            }
+            _ => table.writes.saturating_sub(earlier.map_or(0, |earlier| earlier.writes)),
+        };
+        (writes > 0).then(|| (table.label(), writes))
+    };
+    after.iter().filter_map(count).collect()
+}
+
+fn count_delivered(context: &UnitContext) -> usize {
+    if context.unit.takes_requests() {
+        return sender::sent_count(context);
+    }
+    context.progress().events_received() as usize
+}
+
+/// The response to a request is its acknowledgment.
+fn is_acknowledged(context: &UnitContext, count: usize) -> bool {
+    let readers = workers_in_role(context, Role::Consumer);
+    let groups = readers.filter(|name| !context.unit.workers[*name].is_downstream()).count();
+    context.unit.takes_requests()
+        || context.progress().event_counts().acknowledged >= (count * groups) as u64
+}

@@ -1,0 +1,55 @@
+//! Finds the failures that need no fault. A cell that has one reports that run instead of its
+//! subject, so that no fault is blamed.
+
+use std::collections::BTreeSet;
+
+use super::CellReport;
+use super::pass_rate::Repetitions;
+use super::unit::{JudgedUnit, JudgedUnits, UnitStatus};
+use crate::checks::state::expectations;
+use crate::names::Outcome;
+use crate::plan::{Cell, Plan, Unit};
+
+/// The fault-free run that fails a cell, and the reason.
+pub(super) fn failed_run<'a>(
+    cell: &Cell,
+    units: &'a JudgedUnits<'_>,
+) -> Option<(&'a JudgedUnit<'a>, String)> {
+    let burst_id = cell.burst_id().filter(|_| cell.unsupported.is_none())?;
+    let mut ids = Vec::from_iter(cell.baseline_ids());
+    // The control of a long workload has short runs of its own, in which every event is alone.
+    let controls = cell.controls.iter().filter_map(|control| units.get(control.unit.as_str()));
+    ids.extend(controls.filter_map(|control| control.unit.state_check()?.burst.clone()));
+    // A race may show in only some bursts, so more of them follow a failure.
+    let subject = Repetitions::new(cell, units).representative();
+    if subject.is_some_and(|subject| subject.failed_findings().next().is_some()) {
+        // A redelivery is a fault of its own, for example after a timeout on a busy machine.
+        let repeats = units.iter().filter(|(id, _)| id.starts_with(&burst_id));
+        let undisturbed = repeats.filter(|(_, run)| !run.details.is_redelivered);
+        ids.extend(undisturbed.map(|(id, _)| (*id).to_owned()));
+    }
+    ids.iter().find_map(|id| {
+        let run = units.get(id.as_str())?;
+        Some((run, failure_of(run, units)?))
+    })
+}
+
+/// A serial run that does not work shows a wrong setting as often as a bug, and only prevents a
+/// verdict. It fails only by the user's own expectations.
+pub(super) fn failure_of(run: &JudgedUnit<'_>, units: &JudgedUnits<'_>) -> Option<String> {
+    let UnitStatus::Failed(reason) = run.status(&BTreeSet::new()) else { return None };
+    let counts = if run.unit.is_burst() {
+        let first = units.get(run.unit.state_check()?.references.first()?.as_str())?;
+        first.status(&BTreeSet::new()) == UnitStatus::Passed
+    } else {
+        let mut failed = run.failed_findings();
+        run.unit.is_serial() && failed.any(|finding| finding.check == expectations::CHECK)
+    };
+    counts.then(|| format!("without any fault: {reason}"))
+}
+
+/// The fault-free unit that has failed a cell. Its history is the first in the report.
+pub(crate) fn failed_unit<'a>(plan: &'a Plan, cell: &CellReport) -> Option<&'a Unit> {
+    let first = cell.histories.first().filter(|_| cell.outcome == Outcome::Fail)?;
+    plan.units.iter().find(|unit| unit.id == first.unit && unit.is_reference())
+}
