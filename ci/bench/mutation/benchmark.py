@@ -1,7 +1,12 @@
 """Runs `ackproof try` on correct services and their mutants, and prints the share that it catches.
 
 Skips the names that DIR/results.tsv already has. Exits with 1 if under 95% of the harmful mutants
-are caught, if an original does not pass, or if a harmless mutant fails.
+are caught, if under 45 in 48 get the right cause, if an original does not pass, or if a harmless
+mutant fails.
+
+A failure of the scenario `fault-free` is a catch too: a burst has ended differently from the serial
+run. A mutant gets the right cause if the report gives a cause for each finding, and causes.tsv
+lists all of those and all denied risks that were observed.
 """
 
 import argparse
@@ -17,21 +22,31 @@ from collections import Counter
 from dataclasses import dataclass
 from enum import Enum
 from pathlib import Path
+from typing import Any
 
 from subjects import HERE, SERVICES, Kind, Subject, all_subjects
 
 TARGET_RATE = 0.95
+TARGET_CAUSE_RATE = 45 / 48
 NO_SCENARIO = "-"
+# Stands for a finding without a cause, or a report without findings.
+NO_CAUSE = "-"
 
 
 class Outcome(Enum):
     PASS = "pass"
     FAIL = "fail"
-    # It fails without any fault.
-    BROKEN = "broken"
     INCONCLUSIVE = "inconclusive"
     # ackproof wrote no report.
     ERROR = "error"
+
+
+@dataclass(frozen=True)
+class Result:
+    outcome: Outcome
+    # The report's first failing scenario.
+    scenario: str = NO_SCENARIO
+    causes: tuple[str, ...] = (NO_CAUSE,)
 
 
 @dataclass
@@ -42,30 +57,43 @@ class Run:
     began: float
 
 
-def expected_outcome(subject: Subject) -> Outcome:
-    return Outcome.FAIL if subject.kind is Kind.HARMFUL else Outcome.PASS
+def is_expected(subject: Subject, result: Result) -> bool:
+    if subject.kind is Kind.HARMFUL:
+        return result.outcome is Outcome.FAIL and subject.right_causes.issuperset(result.causes)
+    return result.outcome is Outcome.PASS
 
 
-def classify(exit_code: int, report_file: Path) -> tuple[Outcome, str]:
-    """Returns the outcome, and the report's first failing scenario."""
+def reported_causes(report: dict[str, Any]) -> tuple[str, ...]:
+    service = report.get("service") or {}
+    causes = {
+        finding["cause"]["kind"] if finding.get("cause") else NO_CAUSE
+        for finding in service.get("findings", [])
+    }
+    causes |= {f"risk:{risk['risk']}" for risk in service.get("risks", []) if risk["is_denied"]}
+    return tuple(sorted(causes)) or (NO_CAUSE,)
+
+
+def classify(exit_code: int, report_file: Path) -> Result:
     if not report_file.exists():
-        return Outcome.ERROR, NO_SCENARIO
+        return Result(Outcome.ERROR)
     if exit_code != 1:
-        return Outcome.PASS if exit_code == 0 else Outcome.INCONCLUSIVE, NO_SCENARIO
-    cells = json.loads(report_file.read_bytes())["cells"]
-    failing_cells = [cell for cell in cells if cell["outcome"] == "fail"]
+        return Result(Outcome.PASS if exit_code == 0 else Outcome.INCONCLUSIVE)
+    report = json.loads(report_file.read_bytes())
+    failing_cells = [cell for cell in report["cells"] if cell["outcome"] == "fail"]
     scenarios = [cell["scenario"].removeprefix("try/") for cell in failing_cells]
-    if "fault-free" in scenarios:
-        return Outcome.BROKEN, "fault-free"
-    return Outcome.FAIL, next(iter(scenarios), NO_SCENARIO)
+    return Result(Outcome.FAIL, next(iter(scenarios), NO_SCENARIO), reported_causes(report))
 
 
-def read_results(directory: Path) -> dict[str, Outcome]:
-    """The last line of a name counts."""
+def read_results(directory: Path) -> dict[str, Result]:
+    """The last line of a name counts. A line without causes, from an older benchmark, does not."""
     file = directory / "results.tsv"
     lines = file.read_text().splitlines() if file.exists() else []
-    rows = [line.split("\t") for line in lines]
-    return {name: Outcome(outcome) for name, outcome, _scenario, _seconds in rows}
+    results = {}
+    for line in lines:
+        match line.split("\t"):
+            case [name, outcome, scenario, _seconds, causes]:
+                results[name] = Result(Outcome(outcome), scenario, tuple(causes.split(",")))
+    return results
 
 
 def start(subject: Subject, binary: Path, directory: Path) -> Run:
@@ -89,13 +117,14 @@ def start(subject: Subject, binary: Path, directory: Path) -> Run:
 
 
 def record(run: Run, directory: Path) -> None:
-    outcome, scenario = classify(run.process.wait(), run.folder / "try/out/report.json")
+    result = classify(run.process.wait(), run.folder / "try/out/report.json")
     seconds = time.monotonic() - run.began
-    line = f"{run.subject.name}\t{outcome.value}\t{scenario}\t{seconds:.0f}"
+    causes = ",".join(result.causes)
+    line = f"{run.subject.name}\t{result.outcome.value}\t{result.scenario}\t{seconds:.0f}\t{causes}"
     with (directory / "results.tsv").open("a") as results:
         print(line, file=results)
     print(line, flush=True)
-    if outcome is expected_outcome(run.subject) and run.subject.kind is not Kind.HARMLESS:
+    if is_expected(run.subject, result) and run.subject.kind is not Kind.HARMLESS:
         # The log stays, because it shows why a mutant failed.
         shutil.rmtree(run.folder / "try")
 
@@ -117,41 +146,55 @@ def run_all(subjects: list[Subject], binary: Path, directory: Path, jobs: int) -
             run.process.wait()
 
 
-def summarize(subjects: list[Subject], results: dict[str, Outcome]) -> bool:
-    """Prints the unexpected results and the rate. Returns whether all targets are met."""
+def describe_wrong_cause(subject: Subject, result: Result) -> str:
+    wrong_causes = sorted(set(result.causes) - subject.right_causes - {NO_CAUSE})
+    problem = f"wrong cause {', '.join(wrong_causes)}" if wrong_causes else "missing cause"
+    expected = " or ".join(sorted(subject.right_causes))
+    return f"{problem}: {subject.name} ({result.scenario}), expected {expected}"
+
+
+def summarize(subjects: list[Subject], results: dict[str, Result]) -> bool:
+    """Prints the unexpected results and the rates. Returns whether all targets are met."""
     is_met = True
     failing_designs = set()
     for design in sorted({subject.design.name for subject in subjects}):
         original = results.get(f"{design}/original")
         if original is None:
             print(f"unchecked: {design}/original has not run")
-        elif original is not Outcome.PASS:
-            print(f"original does not pass: {design} ({original.value})")
+        elif original.outcome is not Outcome.PASS:
+            print(f"original does not pass: {design} ({original.outcome.value})")
             is_met = False
-            if original in (Outcome.FAIL, Outcome.BROKEN):
+            if original.outcome is Outcome.FAIL:
                 failing_designs.add(design)
 
     counts: Counter[Outcome] = Counter()
+    right_causes = 0
     for subject in subjects:
-        outcome = results[subject.name]
+        result = results[subject.name]
+        outcome = result.outcome
         if subject.kind is Kind.HARMFUL:
             if outcome is Outcome.FAIL and subject.design.name in failing_designs:
                 outcome = Outcome.INCONCLUSIVE
             counts[outcome] += 1
             if outcome is not Outcome.FAIL:
                 print(f"not caught: {subject.name} ({outcome.value})")
-        elif subject.kind is Kind.HARMLESS and outcome in (Outcome.FAIL, Outcome.BROKEN):
+            elif is_expected(subject, result):
+                right_causes += 1
+            else:
+                print(describe_wrong_cause(subject, result))
+        elif subject.kind is Kind.HARMLESS and outcome is Outcome.FAIL:
             print(f"possible false failure: {subject.name}")
             is_met = False
         elif subject.kind is Kind.HARMLESS and outcome is not Outcome.PASS:
             print(f"no verdict: {subject.name} ({outcome.value})")
 
-    print(f"broken without faults, and not counted: {counts.pop(Outcome.BROKEN, 0)}")
     if not counts:
         return is_met
     rate = counts[Outcome.FAIL] / counts.total()
     print(f"caught {counts[Outcome.FAIL]} of {counts.total()} harmful mutants: {rate:.1%}")
-    return is_met and rate >= TARGET_RATE
+    cause_rate = right_causes / counts.total()
+    print(f"right cause for {right_causes} of {counts.total()} harmful mutants: {cause_rate:.1%}")
+    return is_met and rate >= TARGET_RATE and cause_rate >= TARGET_CAUSE_RATE
 
 
 def make_parser() -> argparse.ArgumentParser:
@@ -162,7 +205,7 @@ def make_parser() -> argparse.ArgumentParser:
     add("--list", action="store_true", help="print the names, and run nothing")
     add("--jobs", type=int, default=1, help="parallel runs, each with its own servers (default: 1)")
     add("--harmful-only", action="store_true", help="skip the originals and harmless mutants")
-    add("--retry", action="store_true", help="also run the names whose result was unexpected")
+    add("--retry", action="store_true", help="also repeat the unexpected results and wrong causes")
     default_directory = HERE.parents[2] / "target/mutation"
     add("--dir", type=Path, default=default_directory, help="default: target/mutation")
     return parser
@@ -192,10 +235,10 @@ def main() -> int:
     results = read_results(options.dir)
 
     def is_pending(subject: Subject) -> bool:
-        outcome = results.get(subject.name, Outcome.ERROR)
+        result = results.get(subject.name, Result(Outcome.ERROR))
         if options.retry:
-            return outcome is not expected_outcome(subject)
-        return outcome is Outcome.ERROR
+            return not is_expected(subject, result)
+        return result.outcome is Outcome.ERROR
 
     pending = [subject for subject in subjects if is_pending(subject)]
     run_all(pending, options.binary.resolve(), options.dir, options.jobs)

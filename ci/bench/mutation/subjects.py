@@ -82,16 +82,28 @@ class Subject:
     design: Design
     # The source of each file that differs from the original.
     changed_files: dict[str, str]
+    # For a harmful mutant, the causes that lead to its mistake.
+    right_causes: frozenset[str] = frozenset()
+
+
+def read_labels(file: str) -> list[list[str]]:
+    lines = (HERE / file).read_text().splitlines()
+    return [line.split("\t") for line in lines if not line.startswith("#")]
 
 
 def harmless_names() -> set[str]:
-    lines = (HERE / "harmless.tsv").read_text().splitlines()
-    return {line.split("\t")[0] for line in lines if not line.startswith("#")}
+    return {name for name, _argument in read_labels("harmless.tsv")}
+
+
+def labelled_causes() -> dict[str, frozenset[str]]:
+    rows = read_labels("causes.tsv")
+    return {name: frozenset(causes.split(",")) for name, causes, _argument in rows}
 
 
 def all_subjects() -> Iterator[Subject]:
     """The originals come first, because a mutant's result counts only if its original passes."""
     harmless = harmless_names()
+    causes = labelled_causes()
     for design in DESIGNS:
         yield Subject(f"{design.name}/original", Kind.ORIGINAL, design, {})
     for design in DESIGNS:
@@ -99,4 +111,4 @@ def all_subjects() -> Iterator[Subject]:
             for mutation, source in mutate((SERVICES / file).read_text()):
                 name = f"{design.name}/{role}/{mutation}"
                 kind = Kind.HARMLESS if name in harmless else Kind.HARMFUL
-                yield Subject(name, kind, design, {file: source})
+                yield Subject(name, kind, design, {file: source}, causes.get(name, frozenset()))

@@ -1,5 +1,7 @@
 """Checks how the runner counts and resumes, with a script in the place of ackproof."""
 
+import contextlib
+import io
 import json
 import subprocess
 import sys
@@ -7,7 +9,8 @@ import tempfile
 import unittest
 from pathlib import Path
 
-from subjects import HERE
+from benchmark import Outcome, Result, summarize
+from subjects import HERE, Kind, all_subjects
 
 HARMFUL = "http/consumer/post/swap"
 HARMLESS = "http/consumer/commit-offsets/swallow"
@@ -19,8 +22,18 @@ class BenchmarkTest(unittest.TestCase):
         self.addCleanup(directory.cleanup)
         self.directory = Path(directory.name)
 
-    def benchmark(self, exit_code: int, *arguments: str, scenario: str = "replay") -> str:
-        report = json.dumps({"cells": [{"scenario": f"try/{scenario}", "outcome": "fail"}]})
+    def benchmark(
+        self,
+        exit_code: int,
+        *arguments: str,
+        scenario: str = "replay",
+        causes: tuple[str | None, ...] = ("ack_before_work",),
+        is_risk_denied: bool = False,
+    ) -> str:
+        cells = [{"scenario": f"try/{scenario}", "outcome": "fail"}]
+        findings = [{"cause": {"kind": kind} if kind else None} for kind in causes]
+        risks = [{"risk": "output_copies", "is_denied": is_risk_denied}]
+        report = json.dumps({"cells": cells, "service": {"findings": findings, "risks": risks}})
         binary = self.directory / "ackproof"
         binary.write_text(
             f"#!/bin/sh\nmkdir -p try/out\necho '{report}' >try/out/report.json\nexit {exit_code}"
@@ -42,11 +55,42 @@ class BenchmarkTest(unittest.TestCase):
         self.benchmark(0, HARMFUL)
         self.assertIn("caught 3 of 4", self.benchmark(1, "^http", "--harmful-only", "--jobs=2"))
 
-    def test_a_failure_without_faults_is_counted_separately(self) -> None:
-        self.assertIn("not counted: 1", self.benchmark(1, HARMFUL, scenario="fault-free"))
+    def test_a_failure_without_faults_is_a_catch(self) -> None:
+        self.assertIn("caught 1 of 1", self.benchmark(1, HARMFUL, scenario="fault-free"))
+
+    def test_a_wrong_or_missing_cause_fails_and_keeps_the_output(self) -> None:
+        for causes, problem in [
+            (("no_retry",), "wrong cause no_retry"),
+            (("ack_before_work", "no_retry"), "wrong cause no_retry"),
+            (("ack_before_work", None), "missing cause"),
+            ((), "missing cause"),
+        ]:
+            with self.subTest(causes):
+                output = self.benchmark(1, HARMFUL, "--retry", causes=causes)
+                self.assertIn(f"{problem}: {HARMFUL} (replay), expected ack_before_work", output)
+                self.assertRegex(output, "caught 1 of 1.*\nright cause for 0 of 1.*\nexit 1")
+                self.assertTrue((self.directory / HARMFUL.replace("/", ".") / "try").exists())
+
+    def test_only_a_denied_risk_is_a_cause(self) -> None:
+        name = "transactions/consumer/publish/split"
+        self.assertIn("missing cause", self.benchmark(1, name, causes=()))
+        output = self.benchmark(1, name, "--retry", causes=(), is_risk_denied=True)
+        self.assertIn("right cause for 1 of 1", output)
+        results = (self.directory / "results.tsv").read_text()
+        self.assertTrue(results.endswith("\trisk:output_copies\n"))
+
+    def test_three_wrong_causes_in_48_meet_the_target(self) -> None:
+        mutants = [subject for subject in all_subjects() if subject.kind is Kind.HARMFUL][:48]
+        for wrong_causes, is_met in [(3, True), (4, False)]:
+            results = {mutant.name: Result(Outcome.FAIL) for mutant in mutants}
+            for mutant in mutants[wrong_causes:]:
+                results[mutant.name] = Result(Outcome.FAIL, causes=tuple(mutant.right_causes))
+            with contextlib.redirect_stdout(io.StringIO()):
+                self.assertEqual(summarize(mutants, results), is_met)
 
     def test_a_failing_original_voids_the_catches_of_its_mutants(self) -> None:
-        self.assertIn("caught 0 of 1", self.benchmark(1, f"http/original|{HARMFUL}"))
+        output = self.benchmark(1, f"http/original|{HARMFUL}")
+        self.assertRegex(output, "caught 0 of 1.*\nright cause for 0 of 1")
 
     def test_a_harmless_mutant_must_not_fail(self) -> None:
         self.assertRegex(self.benchmark(1, HARMLESS), "(?s)possible false failure.*exit 1")

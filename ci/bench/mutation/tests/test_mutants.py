@@ -1,17 +1,26 @@
 """Checks the generated mutants and their labels, without ackproof or a server."""
 
 import ast
+import re
 import threading
 import unittest
 
 from operators import OPERATORS, mutate
 from services.runtime import Client, request
-from subjects import SERVICES, Kind, Subject, all_subjects, harmless_names
+from subjects import HERE, SERVICES, Kind, Subject, all_subjects, harmless_names, read_labels
 from tests.fakes import Servers
 
 SUBJECTS = list(all_subjects())
 MUTANTS = [subject for subject in SUBJECTS if subject.kind is not Kind.ORIGINAL]
 ORIGINALS = {subject.design.name: subject for subject in SUBJECTS if subject not in MUTANTS}
+
+
+def cause_kinds() -> set[str]:
+    """The variants of `CauseKind`, as report.json spells them."""
+    source = (HERE.parents[2] / "src/verdict/diagnosis/cause.rs").read_text()
+    [body] = re.findall(r"enum CauseKind \{(.*?)\n\}", source, re.DOTALL)
+    variants = re.findall(r"^ +(\w+),$", body, re.MULTILINE)
+    return {re.sub(r"\B([A-Z])", r"_\1", variant).lower() for variant in variants}
 
 
 def is_harmed_by_a_fault(subject: Subject) -> bool:
@@ -35,6 +44,17 @@ class MutantsTest(unittest.TestCase):
         names = {mutant.name for mutant in MUTANTS}
         self.assertEqual(len(names), len(MUTANTS))
         self.assertLessEqual(harmless_names(), names)
+
+    def test_exactly_the_harmful_mutants_have_one_row_of_causes(self) -> None:
+        harmful = [mutant.name for mutant in MUTANTS if mutant.kind is Kind.HARMFUL]
+        self.assertCountEqual([name for name, *_ in read_labels("causes.tsv")], harmful)
+
+    def test_each_cause_is_a_kind_or_a_risk_that_the_design_denies(self) -> None:
+        kinds = cause_kinds()
+        for mutant in MUTANTS:
+            risks = {f"risk:{risk.replace('-', '_')}" for risk in mutant.design.denied_risks}
+            with self.subTest(mutant.name):
+                self.assertLessEqual(mutant.right_causes, kinds | risks)
 
     def test_each_mutant_differs_from_all_other_programs(self) -> None:
         sources = [file.read_text() for file in SERVICES.glob("*.py")]
