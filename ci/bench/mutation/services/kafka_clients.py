@@ -19,6 +19,15 @@ def next_offsets(*messages: Message) -> list[kafka.TopicPartition]:
     ]
 
 
+def without_errors(records: list[kafka.Message]) -> list[kafka.Message]:
+    """The client recovers from the errors that a poll reports, unless one is fatal."""
+    for record in records:
+        error = record.error()
+        if error and error.fatal():
+            raise kafka.KafkaException(error)
+    return [record for record in records if not record.error()]
+
+
 def produce_and_wait(producer: kafka.Producer, topic: str, key: str, value: str) -> None:
     errors: list[object] = []
     producer.produce(topic, value, key, on_delivery=lambda error, _: errors.append(error))

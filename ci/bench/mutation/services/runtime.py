@@ -17,10 +17,21 @@ Input = TypeVar("Input")
 AnyClient = TypeVar("AnyClient", bound="Client")
 
 PAUSE_SECONDS = 0.5
+POLL_SECONDS = 0.2
 
 
 class RetriableError(Exception):
     """The handler can run again. Any other error ends the process."""
+
+
+def parse_order(value: bytes | None) -> Row:
+    """Empty for a tombstone or an invalid value."""
+    try:
+        fields = json.loads(value or b"")
+        order = {name: fields[name] for name in ("id", "customer", "cents")}
+        return order if order["cents"] > 0 else {}
+    except (ValueError, KeyError, TypeError):
+        return {}
 
 
 @dataclass
@@ -32,13 +43,7 @@ class Message:
 
     @functools.cached_property
     def order(self) -> Row:
-        """Empty for a tombstone or an invalid value."""
-        try:
-            fields = json.loads(self.value)
-            order = {name: fields[name] for name in ("id", "customer", "cents")}
-            return order if order["cents"] > 0 else {}
-        except (ValueError, KeyError, TypeError):
-            return {}
+        return parse_order(self.value)
 
 
 class Client:
