@@ -6,7 +6,8 @@ mutant fails.
 
 A failure of the scenario `fault-free` is a catch too: a burst has ended differently from the serial
 run. A mutant gets the right cause if the report gives a cause for each finding, and causes.tsv
-lists all of those and all denied risks that were observed.
+lists all of those and all denied risks that were observed. Mutants for which it expects no cause
+are left out of that count. The rates are also printed for each group of operators.
 """
 
 import argparse
@@ -18,12 +19,13 @@ import signal
 import subprocess
 import sys
 import time
-from collections import Counter
+from collections import defaultdict
 from dataclasses import dataclass
 from enum import Enum
 from pathlib import Path
 from typing import Any
 
+from operators import Group
 from subjects import HERE, SERVICES, Kind, Subject, all_subjects
 
 TARGET_RATE = 0.95
@@ -57,10 +59,26 @@ class Run:
     began: float
 
 
+@dataclass
+class Tally:
+    harmful: int = 0
+    caught: int = 0
+    with_expected_cause: int = 0
+    with_right_cause: int = 0
+
+    def add(self, mutant: Subject, result: Result) -> None:
+        self.harmful += 1
+        self.caught += result.outcome is Outcome.FAIL
+        if mutant.right_causes:
+            self.with_expected_cause += 1
+            self.with_right_cause += is_expected(mutant, result)
+
+
 def is_expected(subject: Subject, result: Result) -> bool:
-    if subject.kind is Kind.HARMFUL:
-        return result.outcome is Outcome.FAIL and subject.right_causes.issuperset(result.causes)
-    return result.outcome is Outcome.PASS
+    if subject.kind is not Kind.HARMFUL:
+        return result.outcome is Outcome.PASS
+    is_cause_accepted = not subject.right_causes or subject.right_causes.issuperset(result.causes)
+    return result.outcome is Outcome.FAIL and is_cause_accepted
 
 
 def reported_causes(report: dict[str, Any]) -> tuple[str, ...]:
@@ -153,6 +171,30 @@ def describe_wrong_cause(subject: Subject, result: Result) -> str:
     return f"{problem}: {subject.name} ({result.scenario}), expected {expected}"
 
 
+def format_rate(count: int, total: int) -> str:
+    return f"{count} of {total} ({count / total:.1%})"
+
+
+def describe_group(group: Group, tally: Tally) -> str:
+    line = f"{group.value}: {format_rate(tally.caught, tally.harmful)} caught"
+    if tally.with_expected_cause:
+        cause_rate = format_rate(tally.with_right_cause, tally.with_expected_cause)
+        line += f", {cause_rate} with the right cause"
+    return line
+
+
+def summarize_total(total: Tally) -> bool:
+    """Prints the overall rates, and returns whether they meet the targets."""
+    rate = total.caught / total.harmful
+    print(f"caught {total.caught} of {total.harmful} harmful mutants: {rate:.1%}")
+    if not total.with_expected_cause:
+        return rate >= TARGET_RATE
+    cause_rate = total.with_right_cause / total.with_expected_cause
+    counts = f"{total.with_right_cause} of {total.with_expected_cause}"
+    print(f"right cause for {counts} harmful mutants with an expected cause: {cause_rate:.1%}")
+    return rate >= TARGET_RATE and cause_rate >= TARGET_CAUSE_RATE
+
+
 def summarize(subjects: list[Subject], results: dict[str, Result]) -> bool:
     """Prints the unexpected results and the rates. Returns whether all targets are met."""
     is_met = True
@@ -167,20 +209,19 @@ def summarize(subjects: list[Subject], results: dict[str, Result]) -> bool:
             if original.outcome is Outcome.FAIL:
                 failing_designs.add(design)
 
-    counts: Counter[Outcome] = Counter()
-    right_causes = 0
+    total = Tally()
+    tallies: defaultdict[Group | None, Tally] = defaultdict(Tally)
     for subject in subjects:
         result = results[subject.name]
         outcome = result.outcome
         if subject.kind is Kind.HARMFUL:
             if outcome is Outcome.FAIL and subject.design.name in failing_designs:
-                outcome = Outcome.INCONCLUSIVE
-            counts[outcome] += 1
-            if outcome is not Outcome.FAIL:
-                print(f"not caught: {subject.name} ({outcome.value})")
-            elif is_expected(subject, result):
-                right_causes += 1
-            else:
+                result = Result(Outcome.INCONCLUSIVE)
+            total.add(subject, result)
+            tallies[subject.group].add(subject, result)
+            if result.outcome is not Outcome.FAIL:
+                print(f"not caught: {subject.name} ({result.outcome.value})")
+            elif not is_expected(subject, result):
                 print(describe_wrong_cause(subject, result))
         elif subject.kind is Kind.HARMLESS and outcome is Outcome.FAIL:
             print(f"possible false failure: {subject.name}")
@@ -188,13 +229,13 @@ def summarize(subjects: list[Subject], results: dict[str, Result]) -> bool:
         elif subject.kind is Kind.HARMLESS and outcome is not Outcome.PASS:
             print(f"no verdict: {subject.name} ({outcome.value})")
 
-    if not counts:
+    if not total.harmful:
         return is_met
-    rate = counts[Outcome.FAIL] / counts.total()
-    print(f"caught {counts[Outcome.FAIL]} of {counts.total()} harmful mutants: {rate:.1%}")
-    cause_rate = right_causes / counts.total()
-    print(f"right cause for {right_causes} of {counts.total()} harmful mutants: {cause_rate:.1%}")
-    return is_met and rate >= TARGET_RATE and cause_rate >= TARGET_CAUSE_RATE
+    for group in Group:
+        if group in tallies:
+            print(describe_group(group, tallies[group]))
+    are_rates_met = summarize_total(total)
+    return is_met and are_rates_met
 
 
 def make_parser() -> argparse.ArgumentParser:

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from enum import Enum
 from pathlib import Path
 
-from operators import mutate
+from operators import Group, mutate
 
 HERE = Path(__file__).resolve().parent
 SERVICES = HERE / "services"
@@ -15,6 +15,10 @@ MESSAGE = '{"id":"{event}","customer":"{key}","cents":{amount}}'
 POISON = MESSAGE.replace("{amount}", "-1")
 SCHEMA = "--schema schema.sql"
 OUTPUT = "--output {topic}-out --env OUTPUT={output}"
+HTTP = "--http api --env API_URL={http:api}"
+LOOPS_AND_SETTINGS = (Group.LOOP, Group.RETRY, Group.SETTING)
+# In causes.tsv: none of ackproof's causes clearly fits the mutant.
+NO_EXPECTED_CAUSE = "none"
 
 
 @dataclass(frozen=True)
@@ -26,6 +30,7 @@ class Design:
     options: str
     # The risks that the design rules out, besides the two that every service here does.
     denied_risks: tuple[str, ...] = ()
+    groups: tuple[Group, ...] = (Group.HANDLER,)
 
     def arguments(self) -> list[str]:
         risks = ",".join(["tombstone", "malformed", *self.denied_risks])
@@ -59,13 +64,16 @@ DESIGNS = [
         {"consumer": "dlq.py", "redriver": "redriver.py"},
         f"{SCHEMA} --dlq {{topic}}-dlq --poison '{POISON}' --redrive 'python3 redriver.py'",
     ),
+    Design("http", "kafka", {"consumer": "charges.py"}, HTTP, ("no-timeout",)),
+    Design("bulk", "kafka", {"consumer": "bulk.py"}, SCHEMA, groups=LOOPS_AND_SETTINGS),
     Design(
-        "http",
+        "receipts",
         "kafka",
-        {"consumer": "charges.py"},
-        "--http api --env API_URL={http:api}",
-        ("no-timeout",),
+        {"consumer": "receipts.py"},
+        f"{HTTP} {OUTPUT}",
+        groups=LOOPS_AND_SETTINGS,
     ),
+    Design("buffer", "pulsar", {"consumer": "buffer.py"}, SCHEMA, groups=LOOPS_AND_SETTINGS),
 ]
 
 
@@ -82,8 +90,10 @@ class Subject:
     design: Design
     # The source of each file that differs from the original.
     changed_files: dict[str, str]
-    # For a harmful mutant, the causes that lead to its mistake.
+    # For a harmful mutant, the causes that lead to its mistake. Empty if none is expected.
     right_causes: frozenset[str] = frozenset()
+    # None for an original.
+    group: Group | None = None
 
 
 def read_labels(file: str) -> list[list[str]]:
@@ -97,7 +107,20 @@ def harmless_names() -> set[str]:
 
 def labelled_causes() -> dict[str, frozenset[str]]:
     rows = read_labels("causes.tsv")
-    return {name: frozenset(causes.split(",")) for name, causes, _argument in rows}
+    return {
+        name: frozenset(causes.split(","))
+        for name, causes, _argument in rows
+        if causes != NO_EXPECTED_CAUSE
+    }
+
+
+def mutations(design: Design) -> Iterator[tuple[str, Group, dict[str, str]]]:
+    """Yields each mutant's name, group and changed files."""
+    for role, file in design.programs.items():
+        original = (SERVICES / file).read_text()
+        for group in design.groups:
+            for mutation, source in mutate(original, group):
+                yield f"{design.name}/{role}/{mutation}", group, {file: source}
 
 
 def all_subjects() -> Iterator[Subject]:
@@ -107,8 +130,7 @@ def all_subjects() -> Iterator[Subject]:
     for design in DESIGNS:
         yield Subject(f"{design.name}/original", Kind.ORIGINAL, design, {})
     for design in DESIGNS:
-        for role, file in design.programs.items():
-            for mutation, source in mutate((SERVICES / file).read_text()):
-                name = f"{design.name}/{role}/{mutation}"
-                kind = Kind.HARMLESS if name in harmless else Kind.HARMFUL
-                yield Subject(name, kind, design, {file: source}, causes.get(name, frozenset()))
+        for name, group, changed_files in mutations(design):
+            kind = Kind.HARMLESS if name in harmless else Kind.HARMFUL
+            right_causes = causes.get(name, frozenset())
+            yield Subject(name, kind, design, changed_files, right_causes, group)

@@ -88,6 +88,19 @@ class BenchmarkTest(unittest.TestCase):
             with contextlib.redirect_stdout(io.StringIO()):
                 self.assertEqual(summarize(mutants, results), is_met)
 
+    def test_a_mutant_without_an_expected_cause_counts_only_as_a_catch(self) -> None:
+        name = "bulk/consumer/loop/offset-ahead"
+        self.assertRegex(self.benchmark(1, name), "caught 1 of 1.*\nexit 0")
+        output = self.benchmark(1, f"{name}|{HARMFUL}")
+        self.assertRegex(output, "caught 2 of 2.*\nright cause for 1 of 1.*\nexit 0")
+
+    def test_each_group_has_its_own_rates(self) -> None:
+        self.benchmark(0, "bulk/consumer/loop/offset-ahead")
+        output = self.benchmark(1, f"bulk/consumer/loop/(offset-ahead|ack-first)|{HARMFUL}")
+        right_cause = "1 of 1 (100.0%) with the right cause"
+        self.assertIn(f"handler: 1 of 1 (100.0%) caught, {right_cause}\n", output)
+        self.assertIn(f"loop: 1 of 2 (50.0%) caught, {right_cause}\n", output)
+
     def test_a_failing_original_voids_the_catches_of_its_mutants(self) -> None:
         output = self.benchmark(1, f"http/original|{HARMFUL}")
         self.assertRegex(output, "caught 0 of 1.*\nright cause for 0 of 1")

@@ -5,7 +5,8 @@ import re
 import threading
 import unittest
 
-from operators import OPERATORS, mutate
+import handler_operators
+from operators import PROGRAM_OPERATORS, Group, mutate
 from services.runtime import Client, request
 from subjects import HERE, SERVICES, Kind, Subject, all_subjects, harmless_names, read_labels
 from tests.fakes import Servers
@@ -13,6 +14,8 @@ from tests.fakes import Servers
 SUBJECTS = list(all_subjects())
 MUTANTS = [subject for subject in SUBJECTS if subject.kind is not Kind.ORIGINAL]
 ORIGINALS = {subject.design.name: subject for subject in SUBJECTS if subject not in MUTANTS}
+# test_loop_mutants.py runs the others.
+HANDLER_SUBJECTS = [subject for subject in SUBJECTS if Group.HANDLER in subject.design.groups]
 
 
 def cause_kinds() -> set[str]:
@@ -37,8 +40,9 @@ def is_harmed_by_a_fault(subject: Subject) -> bool:
 
 class MutantsTest(unittest.TestCase):
     def test_there_are_enough_mutants_of_every_operator(self) -> None:
-        self.assertGreaterEqual(len(MUTANTS), 60)
-        self.assertEqual({mutant.name.split("/")[-1] for mutant in MUTANTS}, set(OPERATORS))
+        self.assertGreaterEqual(len(MUTANTS), 100)
+        operators = set(handler_operators.OPERATORS).union(*PROGRAM_OPERATORS.values())
+        self.assertEqual({mutant.name.split("/")[-1] for mutant in MUTANTS}, operators)
 
     def test_names_are_unique_and_include_the_harmless_ones(self) -> None:
         names = {mutant.name for mutant in MUTANTS}
@@ -63,17 +67,19 @@ class MutantsTest(unittest.TestCase):
 
     def test_an_unsupported_statement_is_refused(self) -> None:
         with self.assertRaisesRegex(ValueError, "cannot mutate"):
-            list(mutate("def handle():\n    while True: db.commit()"))
+            list(mutate("def handle():\n    while True: db.commit()", Group.HANDLER))
+        with self.assertRaisesRegex(ValueError, "cannot mutate"):
+            list(mutate("def receive():\n  while True:\n    for item in poll(): pass", Group.LOOP))
 
     def test_without_faults_a_mutant_works_like_its_original(self) -> None:
-        for mutant in MUTANTS:
-            with self.subTest(mutant.name):
-                expected = Servers().final_state(ORIGINALS[mutant.design.name])
+        for subject in HANDLER_SUBJECTS:
+            with self.subTest(subject.name):
+                expected = Servers().final_state(ORIGINALS[subject.design.name])
                 self.assertIsNotNone(expected)
-                self.assertEqual(Servers().final_state(mutant), expected)
+                self.assertEqual(Servers().final_state(subject), expected)
 
     def test_a_fault_harms_exactly_the_harmful_mutants(self) -> None:
-        for subject in SUBJECTS:
+        for subject in HANDLER_SUBJECTS:
             with self.subTest(subject.name):
                 self.assertEqual(is_harmed_by_a_fault(subject), subject.kind is Kind.HARMFUL)
 
