@@ -22,10 +22,10 @@ impl Exploration {
     /// What the reports need besides the plan and the histories.
     pub(super) fn facts(&self) -> ServiceFacts {
         let test = &self.test;
-        let exploration = self.traffic.as_ref().map(|traffic| {
-            let entries = test.entries(traffic);
+        let exploration = self.behaviour.as_ref().map(|behaviour| {
+            let entries = test.entries(behaviour);
             let mut explored =
-                Coverage { scenarios: test.scenarios(traffic), entries: &entries }.explored();
+                Coverage { scenarios: test.scenarios(behaviour), entries: &entries }.explored();
             explored.gaps.splice(..0, test.selection.unmatched.iter().map(ToString::to_string));
             explored
         });
@@ -86,7 +86,7 @@ impl Coverage<'_> {
     }
 
     fn matrices(&self) -> Vec<Matrix<'_>> {
-        Matrix::all(self.scenarios.service, self.scenarios.traffic)
+        Matrix::all(self.scenarios.service, self.scenarios.behaviour)
     }
 
     pub(super) fn gaps(&self) -> Vec<String> {
@@ -112,18 +112,18 @@ impl Coverage<'_> {
     }
 
     fn compared_stores(&self) -> BTreeSet<String> {
-        let Scenarios { service, traffic } = self.scenarios;
+        let Scenarios { service, behaviour } = self.scenarios;
         let is_compared = |request: &&Interaction| {
             request.dependency == Dependency::Database
                 && request.is_with_store()
                 && !service.consumer.has_probe_of(&request.server)
         };
-        let requests = traffic.normal.steps.iter().map(|step| &step.interaction);
+        let requests = behaviour.normal.steps.iter().map(|step| &step.interaction);
         requests.filter(is_compared).map(|request| request.server.clone()).collect()
     }
 
     fn unread_stores(&self) -> BTreeSet<String> {
-        let Scenarios { service, traffic } = self.scenarios;
+        let Scenarios { service, behaviour } = self.scenarios;
         let program = &service.consumer;
         let is_unread = |request: &&Interaction| {
             let may_be_probed =
@@ -132,14 +132,14 @@ impl Coverage<'_> {
                 && request.operation.is_durable()
                 && !may_be_probed
         };
-        let writes = traffic.normal.steps.iter().map(|step| &step.interaction).filter(is_unread);
+        let writes = behaviour.normal.steps.iter().map(|step| &step.interaction).filter(is_unread);
         writes.map(|write| format!("the state of {} (add --probe)", write.server)).collect()
     }
 
     /// What a user may expect to be tested, although the service does not do it or cannot show it.
     fn missing_interactions(&self) -> Vec<(&'static str, &'static str)> {
-        let Scenarios { service, traffic } = self.scenarios;
-        let interactions = || traffic.normal.steps.iter().map(|step| &step.interaction);
+        let Scenarios { service, behaviour } = self.scenarios;
+        let interactions = || behaviour.normal.steps.iter().map(|step| &step.interaction);
         let lacks = |dependency| interactions().all(|one| one.dependency != dependency);
         let lacks_calls = !service.consumer.http.is_empty() && lacks(Dependency::Http);
         let lacks_store = lacks(Dependency::Database) && lacks(Dependency::Tcp);
@@ -150,7 +150,7 @@ impl Coverage<'_> {
             (lacks_store, "faults at the database", "no statement was seen"),
             (lacks_calls, "faults at HTTP calls", "no event led to a call"),
             (has_one_message, "code that only other messages reach", "add --samples"),
-            (!traffic.acknowledges, "faults at the ACK", "the service acknowledges nothing"),
+            (!behaviour.acknowledges, "faults at the ACK", "the service acknowledges nothing"),
             (
                 !has_later_events,
                 "traffic after most faults",
@@ -166,18 +166,18 @@ impl Coverage<'_> {
     }
 
     fn untargeted_requests(&self) -> Vec<String> {
-        let Scenarios { service, traffic } = self.scenarios;
-        let steps = || traffic.normal.steps.iter();
+        let Scenarios { service, behaviour } = self.scenarios;
+        let steps = || behaviour.normal.steps.iter();
         let looped = steps().filter(|step| step.nth == MAX_REPETITIONS);
         let unaimed = steps().filter(|step| step.event_near(service.target_event()).is_none());
         let groups: [(Vec<&Interaction>, &str); 5] = [
-            (traffic.mock_calls.iter().collect(), "taken for a mock: add --http or a probe"),
+            (behaviour.mock_calls.iter().collect(), "taken for a mock: add --http or a probe"),
             (
-                traffic.normal.irregular.iter().collect(),
+                behaviour.normal.irregular.iter().collect(),
                 "only at start-up or shutdown, or not in every run",
             ),
             (
-                traffic.sporadic.iter().collect(),
+                behaviour.sporadic.iter().collect(),
                 "only after a fault that is not combined with others",
             ),
             (looped.map(|step| &step.interaction).collect(), "after the eighth for one event"),
@@ -191,13 +191,13 @@ impl Coverage<'_> {
     }
 
     fn pipeline_gaps(&self) -> Vec<String> {
-        let Scenarios { service, traffic } = self.scenarios;
+        let Scenarios { service, behaviour } = self.scenarios;
         let mut gaps = Vec::new();
         if !service.is_pipeline() {
             return gaps;
         }
         for (name, _) in service.members() {
-            let mut requests = traffic.normal.steps.iter().map(|step| &step.interaction);
+            let mut requests = behaviour.normal.steps.iter().map(|step| &step.interaction);
             if !requests.any(|request| request.worker == name && is_effect(request)) {
                 gaps.push(format!(
                     "the work of {name} (no commit, publish or call of it was seen)"

@@ -4,13 +4,13 @@ use std::collections::BTreeSet;
 use std::sync::{Mutex, PoisonError};
 
 use super::ServiceTest;
+use super::behaviour::Behaviour;
 use super::discovery::{Discovery, Repeat};
 use super::last_failed::LastFailed;
 use super::matrix::Prelude;
 use super::matrix::names::{self, POISON_PREFIX, RECOVERY_PREFIX, REDRIVE_PREFIX};
 use super::scenarios::{MISSING_DLQ, PLAIN_REDRIVE};
 use super::selection::{Choice, Entry};
-use super::traffic::Traffic;
 use crate::checks::FindingResult;
 use crate::checks::state::StateSpec;
 use crate::drivers::pipeline::guide::Guide;
@@ -44,7 +44,7 @@ pub(super) struct Exploration {
     poison_unit: Option<Unit>,
     redrive_unit: Option<Unit>,
     /// `None` until the fault-free runs have agreed.
-    pub traffic: Option<Traffic>,
+    pub behaviour: Option<Behaviour>,
     fails_without_faults: bool,
     pub last_failed: LastFailed,
     /// Of the options as they were given, before any discovery.
@@ -62,8 +62,8 @@ impl Guide for Mutex<Exploration> {
 
     fn first_scenarios(&self) -> BTreeSet<String> {
         let exploration = self.lock().unwrap_or_else(PoisonError::into_inner);
-        let Exploration { test, traffic, last_failed, .. } = &*exploration;
-        let entries = traffic.iter().flat_map(|traffic| test.entries(traffic));
+        let Exploration { test, behaviour, last_failed, .. } = &*exploration;
+        let entries = behaviour.iter().flat_map(|behaviour| test.entries(behaviour));
         let failed = entries.filter(|entry| last_failed.contains(&entry.candidate.name));
         failed.map(|entry| entry.planned_id()).collect()
     }
@@ -100,7 +100,7 @@ impl Exploration {
             stage: Stage::FaultFree,
             poison_unit,
             redrive_unit,
-            traffic: None,
+            behaviour: None,
             fails_without_faults: false,
             last_failed: LastFailed::default(),
         }
@@ -111,9 +111,11 @@ impl Exploration {
     }
 
     pub(super) fn remember_failures(&mut self, report: &RunReport) {
-        let Some(traffic) = self.traffic.as_ref().filter(|_| self.has_scenarios()) else { return };
+        let Some(behaviour) = self.behaviour.as_ref().filter(|_| self.has_scenarios()) else {
+            return;
+        };
         let test = &self.test;
-        self.last_failed.update(report, &test.entries(traffic), &test.selection);
+        self.last_failed.update(report, &test.entries(behaviour), &test.selection);
         if let Err(error) = self.last_failed.write(&test.workspace.dir) {
             stderr::message(&format!("cannot save the failures for --last-failed: {error}"));
         }
@@ -154,14 +156,14 @@ impl Exploration {
         let draft = self.discovery.with_free_ids(self.test.plan_draft()?.plan, finished);
         [self.poison_unit, self.redrive_unit] = role_units(&self.test, &draft);
         self.stage = Stage::FaultFree;
-        self.traffic = None;
+        self.behaviour = None;
         super::fault_free_stage(draft)
     }
 
     /// Adds the new scenarios, and repeats those that lacked a name.
     fn plan_again(&self, finished: &FinishedStages) -> Result<Option<Plan>, String> {
-        let Some(traffic) = &self.traffic else { return Ok(None) };
-        let plan = plan_selected(&self.test, &self.test.entries(traffic))?;
+        let Some(behaviour) = &self.behaviour else { return Ok(None) };
+        let plan = plan_selected(&self.test, &self.test.entries(behaviour))?;
         Ok(Some(self.discovery.keep_finished_cells(plan, finished, Repeat::Concerned)))
     }
 
@@ -174,7 +176,7 @@ impl Exploration {
         if self.fails_without_faults || !agree(&spec, &histories) {
             return None;
         }
-        self.traffic = Some(Traffic::of(&self.test.service, &histories));
+        self.behaviour = Some(Behaviour::of(&self.test.service, &histories));
         let mut plan = finished.plan.clone();
         plan.units.extend(self.poison_unit.iter().chain(&self.redrive_unit).cloned());
         Some(plan)
@@ -182,28 +184,28 @@ impl Exploration {
 
     fn plan_matrix(&mut self, finished: &FinishedStages) -> Result<Option<Plan>, String> {
         self.observe_roles(|unit| finished.history(unit));
-        let Some(traffic) = &self.traffic else { return Ok(None) };
+        let Some(behaviour) = &self.behaviour else { return Ok(None) };
         let test = &mut self.test;
-        resolve_selectors(test, traffic, |selector| !is_of_recovery(selector));
-        let observed = test.scenarios(traffic).candidates();
+        resolve_selectors(test, behaviour, |selector| !is_of_recovery(selector));
+        let observed = test.scenarios(behaviour).candidates();
         test.selection.divide(observed);
-        let plan = plan_selected(test, &test.entries(traffic))?;
+        let plan = plan_selected(test, &test.entries(behaviour))?;
         Ok(Some(self.discovery.with_free_ids(plan, finished)))
     }
 
     pub(super) fn observe_roles(&mut self, history_of: impl Fn(&Unit) -> Option<History>) {
-        let Some(traffic) = &mut self.traffic else { return };
+        let Some(behaviour) = &mut self.behaviour else { return };
         if let Some(history) = self.poison_unit.as_ref().and_then(&history_of) {
-            traffic.observe_poison(&history, self.test.service.poison_event());
+            behaviour.observe_poison(&history, self.test.service.poison_event());
         }
         if let Some(history) = self.redrive_unit.as_ref().and_then(&history_of) {
-            traffic.observe_redrive(&history);
+            behaviour.observe_redrive(&history);
         }
     }
 
     fn plan_recoveries(&mut self, finished: &FinishedStages) -> Result<Option<Plan>, String> {
-        let Some(traffic) = &mut self.traffic else { return Ok(None) };
-        let entries = self.test.entries(traffic);
+        let Some(behaviour) = &mut self.behaviour else { return Ok(None) };
+        let entries = self.test.entries(behaviour);
         let candidates = entries.iter().map(|entry| &entry.candidate);
         // What a service does with a bad message is not judged.
         for candidate in candidates.filter(|one| !one.has_bad_message) {
@@ -213,10 +215,10 @@ impl Exploration {
             // After a failure, a second fault would only show the first bug again.
             let is_prelude = candidate.is_prelude && !finished.has_failed(cell);
             let prelude = is_prelude.then(|| Prelude(candidate.scenario.clone()));
-            traffic.observe_recovery(&history, prelude.as_ref());
+            behaviour.observe_recovery(&history, prelude.as_ref());
         }
-        resolve_selectors(&mut self.test, traffic, is_of_recovery);
-        let extended = self.test.entries(traffic);
+        resolve_selectors(&mut self.test, behaviour, is_of_recovery);
+        let extended = self.test.entries(behaviour);
         if extended.len() == entries.len() || !self.test.selection.may_select(RECOVERY_PREFIX) {
             return Ok(Some(finished.plan.clone()));
         }
@@ -235,8 +237,8 @@ fn is_of_recovery(selector: &str) -> bool {
     names::overlaps(selector, RECOVERY_PREFIX)
 }
 
-fn resolve_selectors(test: &mut ServiceTest, traffic: &Traffic, is_due: fn(&str) -> bool) {
-    let observed = test.scenarios(traffic).candidates();
+fn resolve_selectors(test: &mut ServiceTest, behaviour: &Behaviour, is_due: fn(&str) -> bool) {
+    let observed = test.scenarios(behaviour).candidates();
     for unmatched in test.selection.resolve(observed, is_due) {
         stderr::message(&format!("warning: {unmatched}"));
     }

@@ -1,6 +1,7 @@
 //! `ackproof try`: crash-tests an unmodified service. It runs the service without faults, and then
 //! crosses the interactions that it saw with every disruption.
 
+mod behaviour;
 mod coverage;
 pub(crate) mod description;
 pub(super) mod discovery;
@@ -14,11 +15,11 @@ mod scenarios;
 pub(crate) mod selection;
 mod steps;
 mod successors;
-mod traffic;
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
 
+use self::behaviour::Behaviour;
 use self::coverage::save_matrix;
 use self::description::Service;
 use self::exploration::Exploration;
@@ -26,7 +27,6 @@ use self::last_failed::LastFailed;
 pub(crate) use self::matrix::glossary;
 use self::scenarios::Scenarios;
 use self::selection::{Choice, Entry, Selection};
-use self::traffic::Traffic;
 use super::Error;
 use super::generated::scenario::Scenario;
 use super::generated::{self, Workspace, yaml};
@@ -116,7 +116,7 @@ impl ServiceTest {
         // The name of the file is a hash of the samples.
         let samples_file = service.consumer.samples_file.take().unwrap_or_default();
         let samples = samples_file.rsplit('/').next().unwrap_or_default();
-        let typical = Scenarios { service: &service, traffic: &Traffic::typical(&service) };
+        let typical = Scenarios { service: &service, behaviour: &Behaviour::typical(&service) };
         let entries = Selection::default().apply(typical.candidates());
         let suite = yaml::suite_with_merges("try", &saved_scenarios(&entries));
         let saved_pins = std::fs::read_to_string(dir.join("pins.yaml")).unwrap_or_default();
@@ -148,12 +148,12 @@ impl ServiceTest {
         Ok(scenarios.map(|scenario| (scenario.id, scenario.title.unwrap_or_default())).collect())
     }
 
-    fn scenarios<'a>(&'a self, traffic: &'a Traffic) -> Scenarios<'a> {
-        Scenarios { service: &self.service, traffic }
+    fn scenarios<'a>(&'a self, behaviour: &'a Behaviour) -> Scenarios<'a> {
+        Scenarios { service: &self.service, behaviour }
     }
 
-    fn entries(&self, traffic: &Traffic) -> Vec<Entry> {
-        self.selection.apply(self.scenarios(traffic).candidates())
+    fn entries(&self, behaviour: &Behaviour) -> Vec<Entry> {
+        self.selection.apply(self.scenarios(behaviour).candidates())
     }
 
     /// Saves and plans the suite for typical traffic. This finds mistakes before any server starts,
@@ -165,23 +165,25 @@ impl ServiceTest {
     fn draft_scenarios(&self) -> Result<Vec<Scenario>, String> {
         let mut scenarios = saved_scenarios(&self.draft_entries()?);
         // If the run ends after its first stage, its only cell is reproduced from this scenario.
-        scenarios.push(self.scenarios(&Traffic::typical(&self.service)).fault_free());
+        scenarios.push(self.scenarios(&Behaviour::typical(&self.service)).fault_free());
         Ok(scenarios)
     }
 
     /// Saves and plans a suite with as many scenarios as one can have.
     #[cfg(test)]
     pub(crate) fn plan_largest(&self) -> Result<RunnablePlan, String> {
-        let mut traffic = Traffic::typical(&self.service);
-        let steps = traffic.normal.steps.clone();
+        let mut behaviour = Behaviour::typical(&self.service);
+        let steps = behaviour.normal.steps.clone();
         for nth in 2..=4 {
-            traffic
+            behaviour
                 .normal
                 .steps
                 .extend(steps.iter().map(|step| steps::Step { nth, ..step.clone() }));
         }
         let thorough = Selection { is_thorough: true, ..Selection::default() };
-        self.save_and_plan(&saved_scenarios(&thorough.apply(self.scenarios(&traffic).candidates())))
+        self.save_and_plan(&saved_scenarios(
+            &thorough.apply(self.scenarios(&behaviour).candidates()),
+        ))
     }
 
     /// The suite that follows from the fault-free runs in the output of an earlier run.
@@ -199,19 +201,20 @@ impl ServiceTest {
         let fault_free = first_stage.filter(|unit| unit.is_reference());
         let histories: Vec<History> = fault_free.filter_map(history_of).collect();
         let mut exploration = Exploration::new(self.clone(), &self.plan_draft().ok()?.plan);
-        exploration.traffic = Some(Traffic::of(&self.service, &histories));
+        exploration.behaviour = Some(Behaviour::of(&self.service, &histories));
         exploration.observe_roles(history_of);
-        let entries = self.entries(&exploration.traffic?);
+        let entries = self.entries(&exploration.behaviour?);
         Some(yaml::suite_with_merges("try", &saved_scenarios(&entries)))
     }
 
     fn draft_entries(&self) -> Result<Vec<Entry>, String> {
-        let candidates = self.scenarios(&Traffic::typical(&self.service)).candidates();
+        let candidates = self.scenarios(&Behaviour::typical(&self.service)).candidates();
         if self.selection.validate(&candidates, &self.service).is_err() {
             // `--only` may name a scenario of an output that is yet to be discovered.
             let mut service = self.service.clone();
             service.consumer.outputs.push(String::from("output"));
-            let with_output = Scenarios { service: &service, traffic: &Traffic::typical(&service) };
+            let with_output =
+                Scenarios { service: &service, behaviour: &Behaviour::typical(&service) };
             self.selection.validate(&with_output.candidates(), &service)?;
         }
         Ok(self.selection.apply(candidates))

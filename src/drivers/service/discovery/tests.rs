@@ -81,12 +81,12 @@ fn a_rejected_message_goes_to_the_next_topic_but_never_to_a_dlq_listener() {
 
 #[test]
 fn every_topic_that_the_events_cause_is_an_output() {
-    let mut traffic = usage("{topic}:{group}", "totals heartbeat parked labels payment-failed");
-    traffic.written[0].has_events = false;
-    traffic.written[1].has_events = false;
-    traffic.written[1].before_delivery = true;
-    traffic.written[2].only_poison = true;
-    let rules = learned(Names { outputs: words("labels"), ..Names::default() }, &traffic);
+    let mut behaviour = usage("{topic}:{group}", "totals heartbeat parked labels payment-failed");
+    behaviour.written[0].has_events = false;
+    behaviour.written[1].has_events = false;
+    behaviour.written[1].before_delivery = true;
+    behaviour.written[2].only_poison = true;
+    let rules = learned(Names { outputs: words("labels"), ..Names::default() }, &behaviour);
     assert_eq!(rules.names.outputs, words("labels totals payment-failed"));
     assert_eq!(rules.names.dlq.as_deref(), Some("parked"));
     assert_eq!(Vec::from_iter(rules.ordinary_topics), ["heartbeat"]);
@@ -94,11 +94,11 @@ fn every_topic_that_the_events_cause_is_an_output() {
 
 #[test]
 fn a_learned_output_with_few_messages_and_no_event_follows_the_batches() {
-    let mut traffic = usage("{topic}:{group}", "alerts checkpoints totals digests");
-    traffic.written[1..].iter_mut().for_each(|written| written.has_events = false);
-    traffic.sparse_outputs = words("alerts checkpoints digests").into_iter().collect();
-    let rules = learned(Names { outputs: words("digests"), ..Names::default() }, &traffic);
-    assert_eq!(Vec::from_iter(rules.batch_outputs(&traffic)), ["checkpoints"]);
+    let mut behaviour = usage("{topic}:{group}", "alerts checkpoints totals digests");
+    behaviour.written[1..].iter_mut().for_each(|written| written.has_events = false);
+    behaviour.sparse_outputs = words("alerts checkpoints digests").into_iter().collect();
+    let rules = learned(Names { outputs: words("digests"), ..Names::default() }, &behaviour);
+    assert_eq!(Vec::from_iter(rules.batch_outputs(&behaviour)), ["checkpoints"]);
 }
 
 #[test]

@@ -3,9 +3,9 @@
 use super::flow::{is_database_commit, is_statement};
 use super::{Combination, Disruption, Matrix, Position, Setting};
 use crate::drivers::generated::scenario::PRODUCER;
+use crate::drivers::service::behaviour::Behaviour;
 use crate::drivers::service::description::{REDRIVER, Service};
 use crate::drivers::service::pipeline::Intake;
-use crate::drivers::service::traffic::Traffic;
 use crate::names::interaction::{Dependency, Operation};
 use crate::suite::program::SampleMessage;
 
@@ -31,10 +31,10 @@ fn tested_if(is_met: bool, subject: &'static str, reason: &'static str) -> Resul
 
 pub(in crate::drivers::service) fn can_partition(
     service: &Service,
-    traffic: &Traffic,
+    behaviour: &Behaviour,
 ) -> Result<(), Obstacle> {
     let subject = "several partitions";
-    tested_if(traffic.has_group, subject, NO_GROUP)?;
+    tested_if(behaviour.has_group, subject, NO_GROUP)?;
     // Related samples, such as those of one order, would get different keys and be reordered.
     let has_key = |sample: &SampleMessage| sample.key.is_some() || sample.key_base64.is_some();
     let has_keys = match service.samples.messages.as_slice() {
@@ -42,7 +42,7 @@ pub(in crate::drivers::service) fn can_partition(
         samples => samples.iter().all(has_key),
     };
     tested_if(has_keys, subject, "the samples have no keys")?;
-    tested_if(traffic.keys > 1, subject, "all messages have the same key")
+    tested_if(behaviour.keys > 1, subject, "all messages have the same key")
 }
 
 impl Matrix<'_> {
@@ -92,7 +92,7 @@ impl Matrix<'_> {
     }
 
     fn check_second_instance(&self, combination: Combination) -> Result<(), Obstacle> {
-        let Self { service, traffic, flow } = self;
+        let Self { service, behaviour, flow } = self;
         tested_if(
             flow.intake != Intake::Requests,
             "a second instance of the API",
@@ -103,12 +103,12 @@ impl Matrix<'_> {
             occurs_if(is_join, "only a consumer's work is reassigned")?;
             let is_job = [PRODUCER, REDRIVER].contains(&flow.worker);
             tested_if(!is_job, "a second producer or redriver", "each is one job")?;
-            let can_share = !service.consumer.single_instance && !traffic.has_fixed_port;
+            let can_share = !service.consumer.single_instance && !behaviour.has_fixed_port;
             return tested_if(can_share, "a second relay", "the service runs as one instance");
         }
-        tested_if(traffic.has_group, "a second instance", NO_GROUP)?;
+        tested_if(behaviour.has_group, "a second instance", NO_GROUP)?;
         if flow.intake == Intake::Subscriptions {
-            let mut steps = traffic.normal.steps.iter().map(|step| &step.interaction);
+            let mut steps = behaviour.normal.steps.iter().map(|step| &step.interaction);
             let acknowledges = steps
                 .any(|one| one.worker == flow.worker && one.operation == Operation::Acknowledge);
             tested_if(acknowledges, "a second instance", "no ACK of a traceable event was seen")?;
@@ -133,11 +133,11 @@ impl Matrix<'_> {
 
     fn check_sharing(&self) -> Result<(), Obstacle> {
         let subject = "instances that work side by side";
-        tested_if(!self.traffic.is_exclusive, subject, "the subscription is exclusive")
+        tested_if(!self.behaviour.is_exclusive, subject, "the subscription is exclusive")
     }
 
     fn check_position(&self, combination: Combination) -> Result<(), Obstacle> {
-        let Self { service, traffic, flow } = self;
+        let Self { service, behaviour, flow } = self;
         occurs_if(!flow.is_detour(), "only one event has this step")?;
         match combination.position {
             Position::NewGroup | Position::Backlog if flow.intake == Intake::Subscriptions => {
@@ -154,7 +154,7 @@ impl Matrix<'_> {
             Position::NewGroup => occurs_if(flow.is_main(), "only the consumer has a new group"),
             Position::Backlog => {
                 occurs_if(flow.is_main(), "only the consumer polls the partitions")?;
-                can_partition(service, traffic)?;
+                can_partition(service, behaviour)?;
                 if combination.disruption == Disruption::Slow {
                     self.check_sharing()
                 } else {

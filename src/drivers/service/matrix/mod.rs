@@ -17,9 +17,9 @@ mod tests;
 pub(super) use self::disruption::{Disruption, Position};
 pub(super) use self::feasibility::{Obstacle, can_partition};
 pub(super) use self::flow::{Flow, Prelude, Setting, is_effect};
+use super::behaviour::Behaviour;
 use super::description::Service;
 use super::steps::Step;
-use super::traffic::Traffic;
 
 /// One possible fault.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -43,7 +43,7 @@ pub(super) enum Status {
 /// The combinations of one flow.
 pub(super) struct Matrix<'a> {
     pub service: &'a Service,
-    pub traffic: &'a Traffic,
+    pub behaviour: &'a Behaviour,
     pub flow: Flow<'a>,
 }
 
@@ -59,9 +59,9 @@ impl Combination {
 }
 
 impl<'a> Matrix<'a> {
-    pub(super) fn all(service: &'a Service, traffic: &'a Traffic) -> Vec<Self> {
-        let flows = traffic.flows(service).into_iter();
-        flows.map(|flow| Self { service, traffic, flow }).collect()
+    pub(super) fn all(service: &'a Service, behaviour: &'a Behaviour) -> Vec<Self> {
+        let flows = behaviour.flows(service).into_iter();
+        flows.map(|flow| Self { service, behaviour, flow }).collect()
     }
 
     pub(super) fn combinations(&self) -> Vec<Combination> {

@@ -43,13 +43,13 @@ fn step(worker: &str, dependency: Dependency, operation: Operation, object: &str
     Step::typical(Interaction { object: object.to_owned(), ..any }, (1..=10).collect())
 }
 
-fn random_traffic(service: &Service, seed: u64) -> Traffic {
+fn random_behaviour(service: &Service, seed: u64) -> Behaviour {
     let mut random = SplitMix64(seed);
     let mut pick = |count: usize| random.below(count as _) as usize;
-    let mut traffic = Traffic::typical(service);
-    traffic.has_group = pick(4) > 0;
-    traffic.is_exclusive = pick(4) == 0;
-    traffic.normal.steps.clear();
+    let mut behaviour = Behaviour::typical(service);
+    behaviour.has_group = pick(4) > 0;
+    behaviour.is_exclusive = pick(4) == 0;
+    behaviour.normal.steps.clear();
     for index in 0..=pick(8) {
         let worker = ["consumer", "consumer", "consumer", "relay", "producer"][pick(5)];
         let dependency = [Broker, Database, Http, Tcp][pick(4)];
@@ -59,22 +59,22 @@ fn random_traffic(service: &Service, seed: u64) -> Traffic {
             step.interaction.server = String::from("store");
         }
         let nth = index as u32 + 1;
-        traffic.normal.steps.push(Step {
+        behaviour.normal.steps.push(Step {
             nth,
             has_ids: pick(4) > 0,
             is_per_event: pick(2) > 0,
             ..step
         });
     }
-    traffic
+    behaviour
 }
 
 #[test]
 fn each_combination_runs_has_an_equivalent_that_runs_cannot_occur_or_is_listed() {
     let service = service(true);
     for seed in 0..60 {
-        let traffic = random_traffic(&service, seed);
-        let scenarios = Scenarios { service: &service, traffic: &traffic };
+        let behaviour = random_behaviour(&service, seed);
+        let scenarios = Scenarios { service: &service, behaviour: &behaviour };
         let entries = Selection::default().apply(scenarios.candidates());
         let choice_of = |name: String| {
             entries.iter().find(|entry| entry.candidate.name == name).map(|entry| entry.choice)
@@ -82,11 +82,11 @@ fn each_combination_runs_has_an_equivalent_that_runs_cannot_occur_or_is_listed()
         let ids: BTreeSet<_> = entries.iter().map(|entry| &entry.candidate.scenario.id).collect();
         assert_eq!(ids.len(), entries.len(), "seed {seed}");
         let untested = Coverage { scenarios, entries: &entries }.gaps();
-        let matrices = Matrix::all(&service, &traffic);
+        let matrices = Matrix::all(&service, &behaviour);
         let normal =
             matrices.iter().filter(|matrix| matches!(matrix.flow.setting, Setting::Normal));
         let steps: usize = normal.map(|matrix| matrix.flow.steps.len()).sum();
-        assert_eq!(steps, traffic.normal.steps.len());
+        assert_eq!(steps, behaviour.normal.steps.len());
         for matrix in matrices {
             for combination in matrix.combinations() {
                 let choice = choice_of(matrix.name(combination));
@@ -122,8 +122,8 @@ fn every_action_but_late_delivery_is_in_the_matrix() {
 /// An object in a store is `SERVER/OBJECT`.
 fn candidates(requests: &[(Operation, &str)]) -> Vec<Candidate> {
     let service = service(false);
-    let mut traffic = Traffic::typical(&service);
-    let steps = &mut traffic.normal.steps;
+    let mut behaviour = Behaviour::typical(&service);
+    let steps = &mut behaviour.normal.steps;
     *steps = vec![step("consumer", Broker, Deliver, "")];
     for (operation, target) in requests {
         let (server, object) = target.split_once('/').unwrap_or(("", target));
@@ -132,7 +132,7 @@ fn candidates(requests: &[(Operation, &str)]) -> Vec<Candidate> {
         steps.push(request);
     }
     steps.push(step("consumer", Broker, Acknowledge, ""));
-    Scenarios { service: &service, traffic: &traffic }.candidates()
+    Scenarios { service: &service, behaviour: &behaviour }.candidates()
 }
 
 fn only(selectors: &str) -> Selection {
@@ -192,9 +192,9 @@ fn every_name_is_explained_and_its_short_id_has_the_same_fault() {
     for has_roles in [false, true] {
         let mut service = service(has_roles);
         service.consumer.outputs.push(String::from("out"));
-        let random = (0..10).map(|seed| random_traffic(&service, seed));
-        for traffic in random.chain([Traffic::typical(&service)]) {
-            let scenarios = Scenarios { service: &service, traffic: &traffic };
+        let random = (0..10).map(|seed| random_behaviour(&service, seed));
+        for behaviour in random.chain([Behaviour::typical(&service)]) {
+            let scenarios = Scenarios { service: &service, behaviour: &behaviour };
             for candidate in scenarios.candidates() {
                 let id = candidate.released_id.as_ref().unwrap_or(&candidate.name);
                 assert_eq!(fault_of(id), fault_of(&candidate.name), "{id}");
@@ -272,15 +272,15 @@ fn a_pipeline_gets_the_essential_faults_of_each_service_and_copies_between_them(
     service.others[1].program.subscriptions =
         serde_json::from_value(subscriptions).expect("a list");
     service.consumer.outputs.push(String::from("shop.placed"));
-    let mut traffic = Traffic::typical(&service);
-    traffic.normal.steps = vec![
+    let mut behaviour = Behaviour::typical(&service);
+    behaviour.normal.steps = vec![
         step("relay", Broker, Operation::Publish, "shop.placed"),
         step("billing", Broker, Operation::Deliver, ""),
         step("billing", Database, Operation::Commit, "seen"),
         step("billing", Database, Operation::Commit, "totals"),
         step("billing", Broker, Operation::Acknowledge, ""),
     ];
-    let scenarios = Scenarios { service: &service, traffic: &traffic };
+    let scenarios = Scenarios { service: &service, behaviour: &behaviour };
     let entries = Selection::default().apply(scenarios.candidates());
     let selected = entries.iter().filter(|entry| entry.choice == Choice::Selected);
     let ids = Vec::from_iter(selected.map(|entry| entry.candidate.scenario.id.as_str()));

@@ -111,7 +111,7 @@ impl Builder<'_> {
                     program.backlog = true;
                 }
             }
-            (Setting::Normal, Position::NewGroup) if matrix.traffic.acknowledges => {
+            (Setting::Normal, Position::NewGroup) if matrix.behaviour.acknowledges => {
                 scenario.faults.push(withhold("no-offsets", WithheldResource::Subscription, None));
             }
             (Setting::Normal, _) => {}
@@ -120,8 +120,8 @@ impl Builder<'_> {
     }
 
     fn has_partitions(&self) -> bool {
-        let Matrix { service, traffic, flow } = self.matrix;
-        flow.is_main() && can_partition(service, traffic).is_ok()
+        let Matrix { service, behaviour, flow } = self.matrix;
+        flow.is_main() && can_partition(service, behaviour).is_ok()
     }
 
     fn fault(&self, scenario: &Scenario) -> InteractionFault {
@@ -147,12 +147,12 @@ impl Builder<'_> {
     /// The kill must follow an ACK that covers unprocessed records if the service acknowledges its
     /// whole poll early. One Kafka request has all partitions, whereas Pulsar has a frame for each.
     fn waits_for_second_ack(&self) -> bool {
-        let Matrix { service, traffic, .. } = self.matrix;
+        let Matrix { service, behaviour, .. } = self.matrix;
         let Combination { disruption, position, .. } = self.combination;
         (disruption, position) == (Disruption::KilledAfter, Position::Backlog)
             && self.matrix.step(self.combination).interaction.operation == Operation::Acknowledge
             && service.broker == BrokerKind::Pulsar
-            && traffic.keys >= KEYS as usize
+            && behaviour.keys >= KEYS as usize
     }
 
     /// `None` stands for the first request, while the rest of the workload is still waiting.
@@ -204,12 +204,12 @@ impl Builder<'_> {
     }
 
     fn duration_ms(&self) -> Option<u64> {
-        let Matrix { service, traffic, flow } = self.matrix;
+        let Matrix { service, behaviour, flow } = self.matrix;
         let Combination { step, disruption, position } = self.combination;
         let interaction = &flow.steps[step].interaction;
         let outage_ms = u64::from(service.outage_s) * 1000;
         let beyond_next_ack_ms =
-            LONG_HOLD_MS.max(traffic.ack_delay_ms.div_ceil(1000) * 1000 + SHORT_HOLD_MS);
+            LONG_HOLD_MS.max(behaviour.ack_delay_ms.div_ceil(1000) * 1000 + SHORT_HOLD_MS);
         let ack = flow.first_of(Operation::Acknowledge);
         let acks_in_background = ack.is_some_and(|ack| !flow.steps[ack].is_per_event);
         let denies_silence = service.state.deny.contains(&Risk::NoTimeout);

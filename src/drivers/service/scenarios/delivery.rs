@@ -75,7 +75,7 @@ impl Scenarios<'_> {
 
     fn replay(&self) -> Scenario {
         // The runner cannot reset offsets that the service keeps itself.
-        if !self.traffic.acknowledges {
+        if !self.behaviour.acknowledges {
             return self.republish(
                 "replay",
                 "Every event is published again",

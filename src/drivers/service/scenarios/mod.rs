@@ -11,14 +11,14 @@ mod topology;
 
 pub(super) use self::other_topics::without_topic;
 pub(super) use self::roles::{MISSING_DLQ, PLAIN_REDRIVE};
+use super::behaviour::Behaviour;
 use super::description::Service;
 use super::matrix::Matrix;
-use super::traffic::Traffic;
 use crate::drivers::generated::scenario::Scenario;
 
 pub(super) struct Scenarios<'a> {
     pub service: &'a Service,
-    pub traffic: &'a Traffic,
+    pub behaviour: &'a Behaviour,
 }
 
 /// A scenario that can run. Its id is its name until it is selected.
@@ -94,7 +94,7 @@ impl Scenarios<'_> {
             candidates.extend(planned.into_iter().flatten().map(to_candidate));
         }
         candidates.extend(self.for_inner_topics());
-        for matrix in Matrix::all(self.service, self.traffic) {
+        for matrix in Matrix::all(self.service, self.behaviour) {
             candidates.extend(self.candidates_of(&matrix).into_iter().map(|(_, one)| one));
             if matrix.flow.is_main() {
                 candidates.extend(self.for_other_topics());

@@ -18,7 +18,7 @@ impl Scenarios<'_> {
             let topics = service.consumer.topics.iter();
             let suffix =
                 format!("{TOPIC_INFIX}{}", 1 + topics.take_while(|name| *name != topic).count());
-            let scenarios = Scenarios { service: &service, traffic: self.traffic };
+            let scenarios = Scenarios { service: &service, behaviour: self.behaviour };
             for mut candidate in scenarios.of_handler() {
                 candidate.name += &suffix;
                 candidate.released_id = candidate.released_id.map(|id| id + &suffix);
@@ -32,7 +32,7 @@ impl Scenarios<'_> {
 
     fn of_handler(&self) -> Vec<Candidate> {
         let mut candidates = vec![Candidate::prelude(self.published_twice())];
-        let matrices = Matrix::all(self.service, self.traffic);
+        let matrices = Matrix::all(self.service, self.behaviour);
         for matrix in matrices.iter().filter(|matrix| matrix.flow.is_main()) {
             for (combination, candidate) in self.candidates_of(matrix) {
                 let step = matrix.step(combination);

@@ -21,7 +21,7 @@ impl Scenarios<'_> {
         if !self.service.takes_requests() {
             return Some(self.service.entry);
         }
-        let ack = self.traffic.normal.steps.iter().find(|step| {
+        let ack = self.behaviour.normal.steps.iter().find(|step| {
             step.interaction.operation == Operation::Acknowledge
                 && step.events.contains(&self.undelayed_event())
         });
@@ -31,7 +31,7 @@ impl Scenarios<'_> {
     pub(super) fn broker_restart(&self) -> Planned {
         let consumer = self.first_consumer().ok_or("no service acknowledges a traceable event")?;
         let broker = self.service.broker;
-        let frame = match (self.traffic.acknowledges, broker) {
+        let frame = match (self.behaviour.acknowledges, broker) {
             (true, _) => ACK,
             (false, BrokerKind::Kafka) => "FetchResponse",
             (false, BrokerKind::Pulsar) => "Message",
@@ -57,7 +57,7 @@ impl Scenarios<'_> {
     /// One key has an event before each handover and after the last.
     pub(super) fn rebalance_and_back(&self) -> Planned {
         self.require_source()?;
-        require(self.traffic.has_group, "the service has no group or subscription")?;
+        require(self.behaviour.has_group, "the service has no group or subscription")?;
         require(self.service.events >= 3, "moving the work and back needs three samples")?;
         let title = "The work moves to a second instance and back, while both keep running";
         let mut scenario = self.without_fault("rebalance-and-back", title);

@@ -19,7 +19,7 @@ use crate::run::admission::fixed_port;
 use crate::run::subjects::service::consumption::has_group;
 
 #[derive(Debug)]
-pub(super) struct Traffic {
+pub(super) struct Behaviour {
     /// The consumer, relay and producer, with valid events and without faults.
     pub normal: Observation,
     /// The further steps for a poison message.
@@ -45,7 +45,7 @@ pub(super) struct Traffic {
     pub is_exclusive: bool,
 }
 
-impl Traffic {
+impl Behaviour {
     /// Assumed until the fault-free runs have ended: one request of each kind that the options
     /// imply.
     pub(super) fn typical(service: &Service) -> Self {
