@@ -272,7 +272,7 @@ mod tests {
         for service in [project.services.get("app"), None] {
             let draft = Drafter::new(&project, root.path()).draft(&["a.yaml".into()], service);
             let file = root.path().join(FILE_NAMES[0]);
-            fs::write(&file, draft.text.replace("# deny:", "deny:")).expect("a file");
+            fs::write(&file, &draft.text).expect("a file");
             let problems = service_file::validate(&command::definition(), &file);
             assert!(problems.is_empty(), "{problems:#?}\n{}", draft.text);
         }

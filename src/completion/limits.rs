@@ -66,6 +66,9 @@ limits! {
     REDELIVERY_LOOP: usize = 10;
     /// The most events that a serial run publishes one at a time.
     SERIAL_EVENTS: usize = 20;
+    /// The events that the fault-free runs of a large volume get at a time. It is below the size of
+    /// the usual buffers.
+    GROUP_EVENTS: usize = 50;
     /// Requests and redeliveries without a new event, after which computing is not work.
     RETRY_LOOP: usize = 50;
 }

@@ -148,6 +148,8 @@ pub enum Event {
     HttpCall(http::HttpCall),
     /// The TCP ports on which the unit's programs listen.
     Listening { ports: Vec<u16> },
+    /// A service asked to join its Kafka group with these timeouts, for its session and its polls.
+    GroupTimeouts { worker: String, timeouts_ms: Vec<u32> },
     /// The runner removed members from a Kafka group before their sessions expired.
     Evicted { group: String, members: u32 },
     /// Writes were missing, and the service kept querying its database for `quiet_s` seconds

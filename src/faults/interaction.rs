@@ -3,15 +3,16 @@
 
 use std::time::{Duration, Instant};
 
-use super::injection::Injection;
+use super::injection::{Injection, last_for};
 use super::outage::ActiveOutage;
 use super::target::{Outcome, Target};
 use super::{kill, terminate};
+use crate::completion::limits::REACTION;
 use crate::env::EnvError;
 use crate::evidence::event::{ProbeTiming, Process};
 use crate::names::event_id::event_id;
-use crate::names::interaction::Operation;
-use crate::spec::cut::ServerRole;
+use crate::names::interaction::{Dependency, Operation};
+use crate::spec::cut::{NetworkFault, ServerRole};
 use crate::spec::interaction::{Action, InteractionFault};
 use crate::wait::PollOutcome;
 
@@ -42,7 +43,10 @@ pub(crate) async fn inject(
         Action::Error | Action::LoseResponse => Ok(()),
         Action::LastingError | Action::Outage => fault.keep_failing().await,
         Action::KillBefore | Action::KillAfter => fault.kill().await,
+        Action::ColdStart => fault.start_cold().await,
         Action::Delay => fault.delay().await,
+        Action::Pause => fault.pause().await,
+        Action::Outlast => fault.outlast().await,
         Action::NoResponse | Action::Timeout => fault.withhold_response().await,
         Action::DeliverLate => fault.deliver_late().await,
         Action::Terminate => fault.terminate().await,
@@ -109,6 +113,10 @@ impl ActiveFault<'_> {
             min_attempts: if spec.then.is_none() { OUTAGE_ATTEMPTS } else { 0 },
             since,
         };
+        if spec.until_exit {
+            outage.run_until_exit().await;
+            return Ok(());
+        }
         outage.run(spec.then).await
     }
 
@@ -130,6 +138,38 @@ impl ActiveFault<'_> {
         if was_killed { unit.restart(process).await } else { Ok(()) }
     }
 
+    async fn start_cold(&self) -> Result<(), EnvError> {
+        let Self { spec, injection, process, duration, .. } = *self;
+        let unit = injection.unit;
+        let is_broker = spec.at.dependency == Dependency::Broker;
+        let server = if is_broker { ServerRole::Broker } else { ServerRole::Database };
+        let successor = Process { incarnation: process.incarnation + 1, ..process.clone() };
+        unit.cut(server, Some(&successor), NetworkFault::Refused);
+        let was_killed = kill::unless_exited(injection, process).await?;
+        self.release();
+        let refused_before = unit.traffic(server).met;
+        let outage = async {
+            let was_refused = || unit.traffic(server).met > refused_before;
+            // A service that connects on demand needs an event first.
+            self.continue_traffic().await;
+            let has_tried = || async {
+                PollOutcome::when(was_refused() || unit.has_exited(&successor), String::new)
+            };
+            let _ = injection.wait_for("a refused connection", has_tried).await;
+            let since = Instant::now();
+            injection.let_run(duration, || unit.has_exited(&successor)).await;
+            unit.heal(server, Some(&successor));
+            let outcome = if was_refused() {
+                Ok(format!("{successor} could connect or had exited"))
+            } else {
+                Err(format!("{successor} did not try to connect"))
+            };
+            injection.record_hold(&successor, since.elapsed(), outcome);
+        };
+        let restart = async { if was_killed { unit.restart(process).await } else { Ok(()) } };
+        tokio::join!(restart, outage).0
+    }
+
     /// The broker has to agree that the ACK did not arrive.
     async fn probe_event(&self) -> Result<(), EnvError> {
         let unit = self.injection.unit;
@@ -149,6 +189,29 @@ impl ActiveFault<'_> {
         } else {
             Err(String::from("the time ran out while the service was busy"))
         });
+        Ok(())
+    }
+
+    /// A service with a backlog need not come to rest.
+    async fn pause(&self) -> Result<(), EnvError> {
+        last_for(self.duration).await;
+        self.end_hold(Ok(String::from("the server responded again")));
+        Ok(())
+    }
+
+    /// The trigger holds the second attempt for the same time, and counts it as failed.
+    async fn outlast(&self) -> Result<(), EnvError> {
+        let Injection { id, unit } = self.injection;
+        last_for(self.duration).await;
+        self.end_hold(Ok(String::from("the first attempt was applied")));
+        let is_repeated = || unit.failed_requests(id) > 0;
+        self.injection.let_run(REACTION, is_repeated).await;
+        if is_repeated() {
+            last_for(self.duration).await;
+            let outcome = Ok(String::from("the second attempt was applied"));
+            self.injection.record_hold(self.process, self.duration, outcome);
+        }
+        unit.deadline().note_progress();
         Ok(())
     }
 

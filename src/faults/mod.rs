@@ -108,6 +108,9 @@ impl Injector for SkewSpec {}
 /// Only the subject knows the end of its work, so `run::subjects::service` injects this fault.
 impl Injector for crate::spec::republish::RepublishSpec {}
 
+/// It paces the workload, so `run::subjects::service` injects it too.
+impl Injector for crate::spec::rolling_restart::RollingRestartSpec {}
+
 impl FaultSpec {
     pub(crate) fn injector(&self) -> &dyn Injector {
         match self {
@@ -127,6 +130,7 @@ impl FaultSpec {
             Self::Outage(spec) => spec,
             Self::Handover(spec) => spec,
             Self::Republish(spec) => spec,
+            Self::RollingRestart(spec) => spec,
             Self::Http(spec) => spec,
             Self::Interaction(spec) => spec,
         }

@@ -72,6 +72,29 @@ impl ActiveOutage<'_> {
         self.end();
     }
 
+    /// A process that has exited has given up. One that still fails in the second half has not.
+    pub(super) async fn run_until_exit(&self) {
+        let Injection { id, unit } = self.injection;
+        let has_exited = || unit.has_exited(self.process);
+        self.wait_at_most(self.duration / 2, has_exited).await;
+        let early_attempts = unit.failed_requests(id);
+        self.wait_at_most(self.duration / 2, has_exited).await;
+        let attempts = unit.failed_requests(id);
+        self.end();
+        if attempts > early_attempts && !has_exited() {
+            self.injection.record(FaultStage::StillRetrying { attempts });
+        }
+    }
+
+    /// A service that retries without a pause never rests, so only the clock counts.
+    async fn wait_at_most(&self, time: Duration, is_over: impl Fn() -> bool) {
+        let _ = wait::until("an exit", Instant::now() + time, ACK_POLL_INTERVAL, || async {
+            self.injection.unit.deadline().note_progress();
+            PollOutcome::when(is_over(), String::new)
+        })
+        .await;
+    }
+
     /// Whether a slow or starved service has had its attempts, or has given the event up.
     fn has_exhausted_retries(&self) -> bool {
         let Injection { id, unit } = self.injection;

@@ -2,6 +2,7 @@
 //! event at a time, and a burst, which gets all at once. Cells with the same service and workload
 //! share them, and the control that withholds an event.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use serde_json::json;
@@ -12,11 +13,14 @@ use crate::checks::state::StateSpec;
 use crate::checks::{CheckSpec, PinSubject};
 use crate::evidence::hashing::sha256_of;
 use crate::names::Role;
+use crate::spec::FaultSpec;
+use crate::spec::admin::AdminAction;
 use crate::suite::handler::EventSelector;
 use crate::suite::model::{Phase, PhaseEndCondition, ResourcePresence, WorkerSpec};
+use crate::suite::workload::PublishAttribute;
 
 const ID_PREFIX: &str = "reference-";
-/// Up to release 0.3.0, the reference was a pair of bursts.
+/// For two runs without a burst: those of a large volume and, up to 0.3.0, of any workload.
 const PAIR_PREFIX: &str = "fault-free-";
 const SECOND_RUN_SUFFIX: &str = "+again";
 const BURST_SUFFIX: &str = "+burst";
@@ -46,6 +50,40 @@ impl Unit {
     /// Whether the last event of the workload is a message that the service need not handle.
     pub(crate) fn has_bad_message(&self) -> bool {
         self.state_check().is_some_and(|spec| spec.bad_message_before.is_some())
+    }
+
+    /// The number of events that precede the bad messages.
+    pub(crate) fn good_events(&self) -> u32 {
+        let bad_messages = self.state_check().map_or(0, StateSpec::bad_message_count);
+        self.workload.events.saturating_sub(bad_messages)
+    }
+
+    /// Whether a fault deletes records of the source topic.
+    pub(crate) fn removes_records(&self) -> bool {
+        self.faults.iter().any(|fault| match fault {
+            FaultSpec::Admin(spec) => {
+                matches!(spec.action, AdminAction::DeleteRecords | AdminAction::Compact)
+            }
+            _ => false,
+        })
+    }
+
+    /// Whether its workload is too large for a serial run.
+    pub(crate) fn is_scaled(&self) -> bool {
+        self.state_check().is_some_and(|spec| spec.scaled_from.is_some())
+    }
+
+    /// The same unit with the small workload that it is scaled from, if there is one.
+    pub(crate) fn scaled_down(&self) -> Cow<'_, Self> {
+        let Some(size) = self.state_check().and_then(|spec| spec.scaled_from) else {
+            return Cow::Borrowed(self);
+        };
+        let mut unit = self.clone();
+        unit.workload.events = size.events;
+        unit.workload.keys = size.keys;
+        unit.workload.attributes.retain(|rule| rule.has != PublishAttribute::FirstKey);
+        unit.update_state_check(|spec| spec.scaled_from = None);
+        Cow::Owned(unit)
     }
 
     /// Whether this is a fault-free run that other units are compared with.
@@ -80,37 +118,89 @@ pub(super) fn add_reference_units(mut plan: Plan) -> Plan {
     let mut added = BTreeMap::new();
     for cell in &mut plan.cells {
         let subject = plan.units.iter().find(|unit| unit.id == cell.subject);
-        let Some(first) = subject.and_then(|unit| reference_unit(unit, &cell.baseline)) else {
-            continue;
-        };
-        cell.baseline.clone_from(&first.id);
-        let mut second =
-            Unit { id: first.id.clone() + SECOND_RUN_SUFFIX, seed: 2, ..first.clone() };
-        second.update_state_check(|spec| spec.references = vec![first.id.clone()]);
-        let reference_ids = vec![first.id.clone(), second.id.clone()];
-        let burst = burst_unit(&first, &reference_ids);
+        let references = subject.and_then(|unit| References::of(unit, &cell.baseline));
+        let Some(references) = references else { continue };
+        cell.baseline.clone_from(&references.grouped.as_ref().unwrap_or(&references.serial)[0].id);
         for unit in &mut plan.units {
             let is_subject = cell.subject_ids().any(|id| *id == unit.id);
             let control = cell.controls.iter_mut().find(|control| control.unit == unit.id);
             if !is_subject && control.is_none() {
                 continue;
             }
-            unit.update_state_check(|spec| {
-                spec.references.clone_from(&reference_ids);
-                spec.burst = Some(burst.id.clone());
-            });
-            if let Some(replacement) = withholding_control(unit, &first) {
+            references.attach_to(unit);
+            if let Some(replacement) = references.withholding_control(unit) {
                 let unit_id = control.map_or(&mut cell.subject, |control| &mut control.unit);
                 unit_id.clone_from(&replacement.id);
                 added.insert(replacement.id.clone(), replacement);
             }
         }
-        added.extend([first, second, burst].map(|unit| (unit.id.clone(), unit)));
+        let References { serial, burst, grouped } = references;
+        let units = serial.into_iter().chain([burst]).chain(grouped.into_iter().flatten());
+        added.extend(units.map(|unit| (unit.id.clone(), unit)));
     }
     plan.units.splice(..0, added.into_values());
     plan.units.iter_mut().filter(|unit| unit.state_check().is_some()).for_each(adapt_service_unit);
     plan.add_units_without_endangered_requests();
     plan.without_unused_units()
+}
+
+/// The fault-free units of one subject.
+struct References {
+    serial: [Unit; 2],
+    burst: Unit,
+    /// For a large volume, two runs of all its events. The others then have its small workload.
+    grouped: Option<[Unit; 2]>,
+}
+
+impl References {
+    fn of(subject: &Unit, baseline_id: &str) -> Option<Self> {
+        let serial = with_second_run(reference_unit(&subject.scaled_down(), baseline_id)?);
+        let burst = burst_unit(&serial[0], &ids_of(&serial));
+        let grouped = subject.is_scaled().then(|| reference_unit(subject, baseline_id)).flatten();
+        Some(Self { serial, burst, grouped: grouped.map(with_second_run) })
+    }
+
+    fn attach_to(&self, unit: &mut Unit) {
+        let has_other_offsets = unit.removes_records()
+            || unit.workload.uses(PublishAttribute::Copied)
+            || unit.workload.uses(PublishAttribute::AbortedCopy);
+        unit.update_state_check(|spec| {
+            spec.references = ids_of(self.grouped.as_ref().unwrap_or(&self.serial));
+            if self.grouped.is_some() {
+                spec.small_references = ids_of(&self.serial);
+            }
+            spec.burst = Some(self.burst.id.clone());
+            spec.has_other_offsets = has_other_offsets;
+        });
+    }
+
+    /// For a control that withholds an event, a copy of the first serial run that withholds it.
+    fn withholding_control(&self, control: &Unit) -> Option<Unit> {
+        let state = control.state_check()?;
+        let event = state.withheld?;
+        let reference = &self.serial[0];
+        let id = format!("{}~without-{event}", reference.id);
+        let mut unit = Unit { id, kind: control.kind.clone(), records: None, ..reference.clone() };
+        unit.update_state_check(|spec| {
+            *spec = StateSpec {
+                references: ids_of(&self.serial),
+                scaled_from: None,
+                small_references: Vec::new(),
+                ..state.without_allowances()
+            };
+        });
+        Some(unit)
+    }
+}
+
+fn ids_of(units: &[Unit]) -> Vec<String> {
+    units.iter().map(|unit| unit.id.clone()).collect()
+}
+
+fn with_second_run(first: Unit) -> [Unit; 2] {
+    let mut second = Unit { id: first.id.clone() + SECOND_RUN_SUFFIX, seed: 2, ..first.clone() };
+    second.update_state_check(|spec| spec.references = vec![first.id.clone()]);
+    [first, second]
 }
 
 fn burst_unit(serial: &Unit, reference_ids: &[String]) -> Unit {
@@ -129,16 +219,6 @@ fn burst_unit(serial: &Unit, reference_ids: &[String]) -> Unit {
         }
     }
     unit
-}
-
-/// For a control that withholds an event, a copy of the reference unit that withholds it.
-fn withholding_control(control: &Unit, reference: &Unit) -> Option<Unit> {
-    let state = control.state_check()?;
-    let event = state.withheld?;
-    let id = format!("{}~without-{event}", reference.id);
-    let mut unit = Unit { id, kind: control.kind.clone(), records: None, ..reference.clone() };
-    unit.update_state_check(|spec| *spec = StateSpec { bad_message_before: None, ..state.clone() });
-    Some(unit)
 }
 
 fn adapt_service_unit(unit: &mut Unit) {
@@ -160,14 +240,13 @@ fn reference_unit(subject: &Unit, baseline_id: &str) -> Option<Unit> {
         is_serial: true,
         burst: None,
         withheld: None,
-        bad_message_before: None,
-        ..subject.state_check()?.clone()
+        small_references: Vec::new(),
+        ..subject.state_check()?.without_allowances()
     };
     let mut unit = subject.clone();
     keep_essential_workers(&mut unit);
-    if subject.has_bad_message() {
-        remove_bad_message(&mut unit);
-    }
+    remove_bad_messages(&mut unit);
+    remove_traffic(&mut unit);
     if let Some(dlq) = &mut unit.topology.dead_letter {
         dlq.topic = ResourcePresence::Created;
         dlq.subscription = ResourcePresence::Created;
@@ -176,7 +255,6 @@ fn reference_unit(subject: &Unit, baseline_id: &str) -> Option<Unit> {
     if unit.programs().all(|program| program.poison.is_none()) && unit.workload.bytes.is_empty() {
         unit.workload.poison.clear();
     }
-    unit.workload.again.clear();
     unit.workload.marked.clear();
     let start = unit.workers.keys().cloned().collect();
     unit.phases =
@@ -206,19 +284,29 @@ fn reference_unit(subject: &Unit, baseline_id: &str) -> Option<Unit> {
     }
     let hash = sha256_of(content.to_string().as_bytes());
     let target = baseline_id.split_once('@').map_or("", |(_, target)| target);
-    let id = format!("{ID_PREFIX}{}@{target}", &hash[..8]);
+    let prefix = if unit.is_scaled() { PAIR_PREFIX } else { ID_PREFIX };
+    let id = format!("{prefix}{}@{target}", &hash[..8]);
     Some(Unit { id, kind: UnitKind::Baseline, seed: 1, ..unit })
 }
 
-fn remove_bad_message(unit: &mut Unit) {
+fn remove_bad_messages(unit: &mut Unit) {
+    let last_good = unit.good_events();
     let workload = &mut unit.workload;
-    let bad_event = workload.events;
-    let selector = EventSelector::Events(vec![bad_event]);
-    workload.events = bad_event.saturating_sub(1);
-    workload.bytes.retain(|raw| raw.event != bad_event);
-    workload.attributes.retain(|rule| rule.of != selector);
-    workload.poison.retain(|event| *event != bad_event);
-    // In one partition, a backlog only serves to put good events into the poll of the bad message.
+    workload.events = last_good;
+    workload.bytes.retain(|raw| raw.event <= last_good);
+    workload.poison.retain(|event| *event <= last_good);
+    workload.attributes.retain(|rule| match &rule.of {
+        EventSelector::Events(events) => events.iter().any(|event| *event <= last_good),
+        _ => true,
+    });
+}
+
+/// Leaves the events, without their copies and the way in which they arrive.
+fn remove_traffic(unit: &mut Unit) {
+    let copies = [PublishAttribute::Copied, PublishAttribute::AbortedCopy];
+    unit.workload.attributes.retain(|rule| !copies.contains(&rule.has));
+    unit.workload.again.clear();
+    // In one partition, a backlog only serves to put several events into one poll.
     if unit.topology.partitions == 1 {
         for program in unit.workers.values_mut().filter_map(|worker| worker.program.as_mut()) {
             program.backlog = false;

@@ -65,6 +65,8 @@ pub enum ProxyAction {
     NamedError(&'static str),
     /// Resets the worker's side of the connection, holds the request, and then forwards it.
     DeliverLate,
+    /// Like `SqlError`, but PostgreSQL denies the permission, which no retry cures.
+    Deny,
 }
 
 impl ProxyAction {
@@ -107,8 +109,15 @@ impl ProxyAction {
             Action::KillAfter => Self::PartBefore,
             Action::LoseResponse | Action::Timeout if side == Side::OneWay => Self::SeverAfter,
             Action::LoseResponse => Self::SeverBefore,
-            Action::Delay | Action::Terminate | Action::Join | Action::TakeOver => Self::Pause,
-            Action::KillBefore | Action::NoResponse | Action::Timeout => Self::HoldAndSever,
+            Action::Delay
+            | Action::Pause
+            | Action::Outlast
+            | Action::Terminate
+            | Action::Join
+            | Action::TakeOver => Self::Pause,
+            Action::KillBefore | Action::ColdStart | Action::NoResponse | Action::Timeout => {
+                Self::HoldAndSever
+            }
             Action::DeliverLate => Self::DeliverLate,
         }
     }
@@ -170,11 +179,12 @@ impl Connection<'_> {
                 return Err(ErrorKind::ConnectionAborted.into());
             }
             ProxyAction::SqlError(error) => {
-                let Some(request) = self.inject_sql_error(frame, error) else {
-                    return self.write(direction, &frame.bytes).await.map(|()| None);
-                };
-                self.defer_receipt(Some(SqlError::RESPONSE_ID), injection, frame, 0).await;
-                return self.write(direction, &request).await.map(|()| None);
+                let failing = self.inject_sql_error(frame, error);
+                return self.fail_statement(injection, frame, failing).await;
+            }
+            ProxyAction::Deny => {
+                let failing = self.parser.as_ref().and_then(|parser| lock(parser).deny(frame));
+                return self.fail_statement(injection, frame, failing).await;
             }
             ProxyAction::Refuse => return self.refuse(injection, frame).await,
             ProxyAction::Forget => match self.success_response(frame) {
@@ -218,6 +228,20 @@ impl Connection<'_> {
             None => self.write(direction, &frame.bytes).await?,
         }
         Ok(None)
+    }
+
+    /// Sends `failing` in place of a statement, or else forwards a frame that cannot fail.
+    async fn fail_statement(
+        &self,
+        injection: &FrameInjection,
+        statement: &Frame,
+        failing: Option<Vec<u8>>,
+    ) -> Result<Option<u32>> {
+        if failing.is_some() {
+            self.defer_receipt(Some(SqlError::RESPONSE_ID), injection, statement, 0).await;
+        }
+        let request = failing.as_ref().unwrap_or(&statement.bytes);
+        self.write(Direction::ToServer, request).await.map(|()| None)
     }
 
     async fn refuse(&self, injection: &FrameInjection, request: &Frame) -> Result<Option<u32>> {

@@ -305,8 +305,12 @@ pub(super) fn fault_free_runs(unit: &Unit, out: &Path) -> Vec<History> {
 }
 
 pub(super) fn finished_runs(unit: &Unit, ids: &[String], out: &Path) -> Vec<History> {
-    // They have the same workload as the unit.
-    let paths = ids.iter().map(|id| out.join(history_path(id, unit.workload.events)));
+    let path_of = |id: &String| {
+        let spec = unit.state_check().filter(|spec| !spec.references.contains(id));
+        let small = spec.and_then(|spec| spec.scaled_from);
+        history_path(id, small.map_or(unit.workload.events, |size| size.events))
+    };
+    let paths = ids.iter().map(|id| out.join(path_of(id)));
     paths.filter_map(|path| History::read_global(&path).ok()).collect()
 }
 

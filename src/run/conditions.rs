@@ -6,6 +6,7 @@ use super::context::UnitContext;
 use super::subjects::service::api::sender;
 use super::waiting::{self, backlog_is_empty, has_exited};
 use super::{outbox, subjects};
+use crate::completion::limits::BACKGROUND_WORK;
 use crate::env::EnvError;
 use crate::names::{Role, TopicRole};
 use crate::spec::FaultSpec;
@@ -49,6 +50,10 @@ async fn evaluate(
         PhaseEndCondition::AfterMs(ms) => {
             // A planned wait is not a stall.
             context.deadline.note_progress();
+            let is_long = u128::from(*ms) > BACKGROUND_WORK.as_millis();
+            if is_long && context.unit.state_check().is_some() {
+                context.progress().supervisor.note_long_wait();
+            }
             let elapsed = started.elapsed().as_millis();
             PollOutcome::when(elapsed >= u128::from(*ms), || {
                 format!("{elapsed} of {ms} ms have passed")

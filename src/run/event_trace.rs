@@ -13,6 +13,8 @@ use crate::wire;
 
 /// A larger workload is not traced, because that would multiply the size of its history.
 const MAX_TRACED_EVENTS: u32 = 1000;
+/// The default volume of `try` must be traced, so that its failures have a cause.
+const MAX_TRACED_VOLUME: u32 = 2000;
 const MAX_STEPS_PER_EVENT: usize = 40;
 
 #[derive(Debug, Default)]
@@ -25,7 +27,8 @@ struct State {
 }
 
 pub(super) fn is_traced(unit: &Unit) -> bool {
-    unit.programs().next().is_some() && unit.workload.events <= MAX_TRACED_EVENTS
+    let limit = if unit.is_scaled() { MAX_TRACED_VOLUME } else { MAX_TRACED_EVENTS };
+    unit.programs().next().is_some() && unit.workload.events <= limit
 }
 
 impl EventTrace {

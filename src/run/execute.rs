@@ -38,6 +38,7 @@ use crate::names::BrokerKind;
 use crate::plan::{Plan, Unit, UnitKind};
 use crate::process::spawner::{ProcessSpec, Spawner};
 use crate::spec::FaultSpec;
+use crate::suite::model::PhaseEndCondition;
 use crate::verdict::{ServerRun, UnitRun, WorkerRun};
 
 /// The caller's decision after a unit has ended.
@@ -55,10 +56,10 @@ pub type UnitEndedHook = Box<dyn Fn(&str) -> NextAction + Send + Sync>;
 /// histories and run on the same servers.
 pub type NextStageHook = Box<dyn FnOnce() -> Result<Vec<Unit>, EnvError> + Send + Sync>;
 
-/// Called whenever every unit has ended. Returns the next stage's units in the order of their
-/// start, or `None` to end the run.
+/// Called whenever every unit has ended, with the last decision of `after_unit`. Returns the next
+/// stage's units in the order of their start, or `None` to end the run.
 pub(crate) type StagePlanner<'a> =
-    Box<dyn FnMut() -> Result<Option<Vec<Unit>>, EnvError> + Send + 'a>;
+    Box<dyn FnMut(NextAction) -> Result<Option<Vec<Unit>>, EnvError> + Send + 'a>;
 
 /// The order in which the units of a later stage start.
 #[derive(Debug, Clone, Copy)]
@@ -244,8 +245,9 @@ pub async fn execute(
 
 fn one_more_stage(hook: NextStageHook) -> StagePlanner<'static> {
     let mut remaining = Some(hook);
-    Box::new(move || {
-        let units = remaining.take().map(|plan_stage| plan_stage()).transpose()?;
+    Box::new(move |decision| {
+        let hook = remaining.take().filter(|_| decision == NextAction::Continue);
+        let units = hook.map(|plan_stage| plan_stage()).transpose()?;
         Ok(units.as_deref().map(longest_first))
     })
 }
@@ -304,11 +306,14 @@ async fn run_later_stages(
     mut plan_stage: StagePlanner<'_>,
     save: &impl Fn(Checkpoint),
 ) -> Result<(), EnvError> {
-    while !shared.is_ending() {
-        let stage = plan_stage()?;
+    while !shared.is_cancelled() {
+        let was_stopped = *shared.start_no_more.borrow();
+        let stage =
+            plan_stage(if was_stopped { NextAction::StartNoMore } else { NextAction::Continue })?;
         // The plan may have been replaced even if no stage follows.
         save(shared.snapshot());
         let Some(added_units) = stage else { break };
+        shared.start_no_more.send_replace(false);
         for (server, kind) in added_units.iter().flat_map(Unit::used_leases) {
             shared.servers.add(&(server.clone(), kind));
         }
@@ -343,13 +348,16 @@ fn longest_first(units: &[Unit]) -> Vec<Unit> {
     units
 }
 
-/// The quick scenarios whose fault-free runs have ended start first. Controls come last,
-/// because a failure needs none, and so does a unit that needs a server of its own.
+/// The quick scenarios whose fault-free runs have ended start first, after the errors that outlast
+/// all retries, which only wait. Controls come last, because a failure needs none, and so does a
+/// unit that needs a server of its own.
 fn first_failure_soonest(mut units: Vec<Unit>) -> Vec<Unit> {
     units.sort_by_key(|unit| {
         let restarts_broker = unit.faults.iter().any(|fault| fault.takes_down(unit.server.kind));
         let is_control = matches!(unit.kind, UnitKind::Control(_));
-        (is_control, restarts_broker, unit.is_reference(), expected_wait_ms(unit))
+        let only_waits =
+            unit.faults.iter().filter_map(FaultSpec::as_interaction).any(|fault| fault.until_exit);
+        (is_control, restarts_broker, !only_waits, unit.is_reference(), expected_wait_ms(unit))
     });
     units
 }
@@ -358,6 +366,7 @@ fn first_failure_soonest(mut units: Vec<Unit>) -> Vec<Unit> {
 fn expected_wait_ms(unit: &Unit) -> u64 {
     const SERVER_RESTART_MS: u64 = 40_000;
     const PROCESS_START_MS: u64 = 5_000;
+    const EVENT_MS: u64 = 10;
     let planned_ms: u64 = unit.waits.iter().map(|wait| wait.ms).sum();
     if unit.state_check().is_none() {
         return planned_ms;
@@ -373,8 +382,14 @@ fn expected_wait_ms(unit: &Unit) -> u64 {
             faults_ms += spec.lasts.and_then(|lasts| lasts.to_millis(None)).unwrap_or(0);
         }
     }
+    let idle_times_ms = unit.phases.iter().map(|phase| match phase.until {
+        PhaseEndCondition::AfterMs(ms) => u64::from(ms),
+        _ => 0,
+    });
     // The planned waits can include the durations of the faults.
-    planned_ms.max(faults_ms) + starts * PROCESS_START_MS
+    planned_ms.max(faults_ms + idle_times_ms.sum::<u64>())
+        + starts * PROCESS_START_MS
+        + u64::from(unit.workload.events) * EVENT_MS
 }
 
 /// Makes `units[first..]` known to each other, before any of them starts.

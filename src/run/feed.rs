@@ -18,6 +18,7 @@ use crate::evidence::Recorder;
 use crate::evidence::event::{Event, PlannedEvent, Process};
 use crate::names::{Cause, Role};
 use crate::plan::Unit;
+use crate::spec::FaultSpec;
 use crate::suite::model::WorkerSpec;
 use crate::suite::workload::PublishAttribute;
 use crate::wait;
@@ -170,11 +171,11 @@ pub(super) fn is_streamed(unit: &Unit) -> bool {
 fn is_sent_in_parts(unit: &Unit) -> bool {
     let mut later_events =
         unit.faults.iter().filter_map(|fault| fault.as_interaction()?.later_events);
-    is_streamed(unit) || unit.is_serial() || later_events.next().is_some()
+    let rolls = unit.faults.iter().any(|fault| matches!(fault, FaultSpec::RollingRestart(_)));
+    is_streamed(unit) || unit.is_serial() || later_events.next().is_some() || rolls
 }
 
 pub(super) fn streams_to(context: &UnitContext, spec: &WorkerSpec) -> bool {
-    let attribute_rules = &context.unit.workload.attributes;
     // A redrive starts a copy of a producer, with a short list of its own.
     let is_planned = context.unit.workers.values().any(|planned| planned == spec);
     spec.role == Role::Producer
@@ -182,7 +183,7 @@ pub(super) fn streams_to(context: &UnitContext, spec: &WorkerSpec) -> bool {
         && spec.program.is_none()
         && is_sent_in_parts(&context.unit)
         && context.worker_build(spec).capabilities.contains(STREAMED_WORKLOAD)
-        && attribute_rules.iter().all(|rule| rule.has != PublishAttribute::AbortedCopy)
+        && !context.unit.workload.uses(PublishAttribute::AbortedCopy)
 }
 
 /// Whether events are recorded only as they are sent. Only then can the workload end early.
@@ -192,6 +193,7 @@ fn plans_lazily(unit: &Unit) -> bool {
         && !unit.takes_requests()
         && unit.script().is_none()
         && unit.workload.again.is_empty()
+        && !unit.workload.uses(PublishAttribute::Copied)
         && publishers.all(|spec| spec.publishes.is_none())
 }
 
@@ -220,7 +222,7 @@ fn record_all(
     for ordinal in 1..=unit.workload.events {
         recorder.record(Event::Planned(to_planned(workload::generate(unit, ordinal))));
     }
-    for repeat in workload::repeat_publishes(unit) {
+    for repeat in workload::adjacent_copies(unit).chain(workload::repeat_publishes(unit)) {
         recorder.record(Event::PlannedAgain(to_planned(repeat)));
     }
 }

@@ -37,7 +37,8 @@ pub(super) async fn watch(context: Arc<UnitContext>) {
 
 async fn report_status(context: &UnitContext) {
     let unit = &context.unit;
-    if !feed::is_streamed(unit) {
+    // A volume is one of many short scenarios.
+    if !feed::is_streamed(unit) || unit.is_scaled() {
         return;
     }
     let started = Instant::now();

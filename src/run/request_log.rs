@@ -42,6 +42,8 @@ struct Entry {
     first_event: Option<String>,
     /// The length of the worker's event sequence at the latest request.
     events_seen: usize,
+    /// The processes that sent it during their start-up.
+    starting: BTreeSet<Process>,
 }
 
 impl RequestLog {
@@ -118,6 +120,9 @@ impl RequestLog {
         let entry = state.entries.entry(interaction.clone()).or_insert_with_key(Entry::new);
         if state.working.contains(process) {
             entry.count(events, &sequence.ordered, now_us);
+        } else if !entry.starting.contains(process) {
+            entry.starting.insert(process.clone());
+            entry.observed.start_ups += 1;
         }
     }
 
@@ -136,8 +141,9 @@ impl Entry {
             requests_by_event: BTreeMap::new(),
             first_times_us: Vec::new(),
             last_us: 0,
+            start_ups: 0,
         };
-        Self { observed, first_event: None, events_seen: 0 }
+        Self { observed, first_event: None, events_seen: 0, starting: BTreeSet::new() }
     }
 
     fn count(&mut self, own_events: &[String], worker_events: &[String], now_us: u64) {

@@ -69,10 +69,10 @@ pub(super) fn learned_spec(context: &UnitContext) -> Option<StateSpec> {
     let spec = context.unit.state_check()?;
     let bursts = context.finished_runs(spec.burst.as_slice());
     let Some(burst) = bursts.first() else { return Some(spec.clone()) };
-    let references = context.fault_free_runs();
+    let references = context.finished_runs(spec.references_of_burst());
     let [first, second] = references.as_slice() else { return Some(spec.clone()) };
     Some(spec.learn_from(&to_burst(
-        &context.unit,
+        &context.unit.scaled_down(),
         recorded_tables(burst).collect(),
         [first, second],
     )))
@@ -84,7 +84,7 @@ fn to_burst<'a>(unit: &Unit, tables: Vec<&'a Table>, references: [&'a History; 2
     Burst {
         tables,
         references,
-        event_count: unit.workload.events as usize - usize::from(unit.has_bad_message()),
+        event_count: unit.good_events() as usize,
         owners: alone.map(|ordinal| workload::generate(unit, ordinal).0).collect(),
         keeps_key_order: keeps_key_order(unit, references[0]),
     }

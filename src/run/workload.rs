@@ -1,6 +1,8 @@
 //! Generates a unit's events, with their keys, payloads and properties. It uses only the plan and
 //! its seed, so every call gives the same bytes.
 
+pub(crate) mod fields;
+
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
@@ -108,6 +110,10 @@ pub(super) fn publishes<'a>(
         .filter(move |ordinal| includes_first_publish(subset, *ordinal, &unit.workload))
         .filter(move |ordinal| withheld != Some(*ordinal))
         .filter(move |ordinal| unsent.is_none_or(|unsent| !unsent.contains(ordinal)))
+        .flat_map(|ordinal| {
+            let is_copied = unit.workload.has(ordinal, PublishAttribute::Copied);
+            std::iter::repeat_n(ordinal, 1 + usize::from(is_copied))
+        })
         .map(move |ordinal| (ordinal, generate(unit, ordinal)));
     let repeats = unit.workload.again.iter().map(|repeat| repeat.event).zip(repeat_publishes(unit));
     let messages = originals.chain(repeats.take_while(move |_| includes_repeat_publishes(subset)));
@@ -126,16 +132,14 @@ fn is_second_reference(unit: &Unit) -> bool {
 
 /// If the n-th event is a bad message, the good event that follows it.
 fn successor_of_bad_message(unit: &Unit, ordinal: u32) -> Option<u32> {
-    if ordinal != unit.workload.events {
-        return None;
-    }
-    unit.state_check()?.bad_message_before
+    unit.state_check()?.bad_message_before.filter(|_| ordinal > unit.good_events())
 }
 
 fn publish_order(unit: &Unit) -> Box<dyn Iterator<Item = u32> + Send> {
     let last = unit.workload.events;
     if let Some(successor) = successor_of_bad_message(unit, last) {
-        return Box::new((1..successor).chain([last]).chain(successor..last));
+        let last_good = unit.good_events();
+        return Box::new((1..successor).chain(last_good + 1..=last).chain(successor..=last_good));
     }
     if !goes_topic_by_topic(unit) {
         return order_of_keys(unit);
@@ -149,11 +153,13 @@ fn publish_order(unit: &Unit) -> Box<dyn Iterator<Item = u32> + Send> {
     Box::new(ordinals.into_iter())
 }
 
-/// Partitions keep only the order within each key. The second fault-free run of a partitioned topic
-/// therefore reverses the keys, which shows the columns that depend on their order.
+/// Partitions and concurrent requests keep only the order within each key. Their second fault-free
+/// run therefore reverses the keys, which shows the columns that depend on their order.
 fn order_of_keys(unit: &Unit) -> Box<dyn Iterator<Item = u32> + Send> {
     let ordinals = 1..=unit.workload.events;
-    if !is_second_reference(unit) || unit.topology.partitions == 1 || is_large(unit) {
+    let is_ordered =
+        unit.topology.partitions == 1 && !unit.workload.uses(PublishAttribute::Concurrent);
+    if !is_second_reference(unit) || is_ordered || is_large(unit) {
         return Box::new(ordinals);
     }
     let mut ordinals: Vec<u32> = ordinals.collect();
@@ -179,11 +185,20 @@ pub fn repeat_publishes(unit: &Unit) -> impl Iterator<Item = (PlannedEvent, Work
     })
 }
 
+/// The copies that directly follow their originals.
+pub(super) fn adjacent_copies(unit: &Unit) -> impl Iterator<Item = (PlannedEvent, WorkItem)> {
+    let workload = &unit.workload;
+    let ordinals = (1..=workload.events).take_while(|_| workload.uses(PublishAttribute::Copied));
+    let copied = ordinals.filter(|ordinal| workload.has(*ordinal, PublishAttribute::Copied));
+    copied.map(|ordinal| generate(unit, ordinal))
+}
+
 /// The n-th event, as the history records it and as the producer receives it.
 pub(super) fn generate(unit: &Unit, ordinal: u32) -> (PlannedEvent, WorkItem) {
     let workload = &unit.workload;
     let id = event_id(ordinal);
     let is_bad = successor_of_bad_message(unit, ordinal).is_some();
+    let has_no_key = workload.has(ordinal, PublishAttribute::NoKey);
     let key = if is_bad { nth_key(ordinal) } else { key_of(unit, ordinal) };
     let amount = amount(unit, ordinal);
     let raw_payload = workload.bytes.iter().find(|raw| raw.event == ordinal);
@@ -191,18 +206,18 @@ pub(super) fn generate(unit: &Unit, ordinal: u32) -> (PlannedEvent, WorkItem) {
     let is_tombstone = raw_payload.is_none()
         && poison_template(unit, ordinal).is_none()
         && sample.is_some_and(|sample| sample.null_value);
-    let is_null = is_tombstone
-        || workload
-            .attributes_of(ordinal)
-            .any(|attribute| attribute == PublishAttribute::NullValue);
+    let is_null = is_tombstone || workload.has(ordinal, PublishAttribute::NullValue);
     let payload = match raw_payload {
         _ if is_null => Vec::new(),
         // Planning has rejected invalid Base64.
         Some(raw) => STANDARD.decode(&raw.base64).unwrap_or_default(),
-        None => payload(unit, ordinal, &key, amount),
+        None => workload
+            .attributes_of(ordinal)
+            .fold(payload(unit, ordinal, &key, amount), fields::spoil),
     };
     let properties = properties(unit, ordinal, &key, amount);
     let text_key = match sample {
+        _ if has_no_key => None,
         _ if is_bad => Some(fill_template(unit, unused_key(sample), ordinal, &key, amount)),
         Some(sample) if sample.null_key || sample.key_base64.is_some() => None,
         Some(SampleMessage { key: Some(template), .. }) => {
@@ -210,7 +225,8 @@ pub(super) fn generate(unit: &Unit, ordinal: u32) -> (PlannedEvent, WorkItem) {
         }
         _ => Some(key),
     };
-    let key_base64 = sample.filter(|_| !is_bad).and_then(|sample| sample.key_base64.clone());
+    let key_base64 =
+        sample.filter(|_| !is_bad && !has_no_key).and_then(|sample| sample.key_base64.clone());
     let binary_key = key_base64.as_ref().and_then(|encoded| STANDARD.decode(encoded).ok());
     // The runner reads a binary key back in this form. No key is recorded as an empty one.
     let binary_key = String::from_utf8_lossy(&binary_key.unwrap_or_default()).into_owned();
@@ -293,6 +309,9 @@ fn generate_conflicting(unit: &Unit, ordinal: u32) -> (PlannedEvent, WorkItem) {
 
 /// The value of `{key}` in the n-th event.
 pub(super) fn key_of(unit: &Unit, ordinal: u32) -> String {
+    if unit.workload.has(ordinal, PublishAttribute::FirstKey) {
+        return nth_key(1);
+    }
     nth_key((ordinal - 1) % unit.workload.keys.max(1) + 1)
 }
 

@@ -33,6 +33,9 @@ pub struct InteractionFault {
     /// for `event`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) without_id: bool,
+    /// Counts only the requests that a restarted process sends before it has work.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) at_restart: bool,
     /// Selects the n-th of those requests. Default: 1.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1))]
@@ -46,6 +49,9 @@ pub struct InteractionFault {
     /// error lasts this long, or up to twice as long until four attempts have failed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) lasts: Option<DurationSpec>,
+    /// Ends a `lasting_error` early if the process exits.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) until_exit: bool,
     /// Interrupts the program during a `lasting_error`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) then: Option<Interruption>,
@@ -121,6 +127,12 @@ pub(crate) enum Action {
     TakeOver,
     /// Close the client's connection, and apply the request only after `lasts`.
     DeliverLate,
+    /// Hold this request, and all others to its server, for `lasts`. They are then applied.
+    Pause,
+    /// Hold the request for `lasts`, and likewise its next attempt for the same event.
+    Outlast,
+    /// Kill the process. The server then refuses the connections of its successor for `lasts`.
+    ColdStart,
 }
 
 /// How a request fails.
@@ -136,9 +148,52 @@ pub(crate) enum RequestError {
     RateLimit,
     /// This PostgreSQL error, or the nearest one of another database.
     Sql(SqlError),
+    /// Status 401.
+    Unauthorized,
+    /// Status 403, or SQLSTATE 42501 in PostgreSQL. At a Kafka delivery, the connection closes and
+    /// later fetches get `TOPIC_AUTHORIZATION_FAILED`.
+    Forbidden,
+    /// Status 404.
+    NotFound,
+}
+
+impl RequestError {
+    /// The status with which an HTTP endpoint responds.
+    pub(crate) fn http_status(self) -> Option<u16> {
+        match self {
+            Self::Unauthorized => Some(401),
+            Self::Forbidden => Some(403),
+            Self::NotFound => Some(404),
+            Self::RateLimit => Some(429),
+            Self::Refuse => Some(503),
+            Self::Disconnect | Self::Sql(_) => None,
+        }
+    }
 }
 
 impl InteractionFault {
+    /// At the first such request, without any further setting.
+    pub(crate) fn new(id: &str, at: Interaction, action: Action) -> Self {
+        Self {
+            id: id.to_owned(),
+            at,
+            event: None,
+            without_id: false,
+            at_restart: false,
+            nth: None,
+            action,
+            error: None,
+            lasts: None,
+            until_exit: false,
+            then: None,
+            later_events: None,
+        }
+    }
+
+    pub(crate) fn refuses_fetches(&self) -> bool {
+        self.at.operation == Operation::Deliver && self.error == Some(RequestError::Forbidden)
+    }
+
     pub(super) fn describe(&self) -> Descriptor<'_> {
         let is_ended = matches!(self.then, Some(Interruption::Terminate | Interruption::Kill));
         Descriptor {
@@ -167,6 +222,10 @@ impl InteractionFault {
 
     /// What happens to the request, as the predicate of a sentence.
     pub(crate) fn describe_handling(&self) -> String {
+        let status = self.request_error().and_then(RequestError::http_status);
+        if let Some(status) = status.filter(|_| self.at.dependency == Dependency::Http) {
+            return format!("gets status {status}");
+        }
         let text = match self.request_error() {
             Some(RequestError::Sql(error)) if self.at.is_with_store() => match error {
                 SqlError::Deadlock | SqlError::SerializationFailure => "gets a transient error",
@@ -174,12 +233,12 @@ impl InteractionFault {
                 SqlError::ReadOnly => "gets a read-only error",
             },
             Some(RequestError::Sql(error)) => return format!("gets {error}"),
-            Some(RequestError::Refuse) if self.at.dependency == Dependency::Http => {
-                "gets status 503"
+            Some(RequestError::Forbidden) if self.refuses_fetches() => {
+                "is lost, and the next fetches are not authorized"
             }
-            Some(RequestError::Refuse) => "is refused",
-            Some(RequestError::RateLimit) => "gets status 429",
+            Some(RequestError::Forbidden) => "gets SQLSTATE 42501 (permission denied)",
             Some(RequestError::Disconnect) => "is lost with its connection",
+            Some(_) => "is refused",
             None if self.action.acts_on_response() => "is applied but gets no response",
             None if self.action.completes_request() => "is held back",
             None if self.action == Action::DeliverLate => "is held back and loses its connection",
@@ -254,6 +313,7 @@ impl Action {
     pub(crate) fn needs_duration(self) -> bool {
         self.keeps_failing()
             || matches!(self, Self::Delay | Self::NoResponse | Self::Timeout | Self::DeliverLate)
+            || matches!(self, Self::Pause | Self::Outlast | Self::ColdStart)
     }
 
     /// Whether it begins at this half of an exchange.
@@ -267,7 +327,7 @@ impl Action {
     }
 
     pub(crate) fn ends_process(self) -> bool {
-        matches!(self, Self::KillBefore | Self::KillAfter | Self::Terminate)
+        matches!(self, Self::KillBefore | Self::KillAfter | Self::Terminate | Self::ColdStart)
     }
 
     pub(crate) fn fails_request(self) -> bool {
@@ -285,7 +345,8 @@ impl Action {
 
     /// Whether the request is only late, and then gets its usual response.
     pub(crate) fn completes_request(self) -> bool {
-        matches!(self, Self::Delay | Self::Terminate | Self::Join | Self::TakeOver)
+        matches!(self, Self::Delay | Self::Pause | Self::Outlast)
+            || matches!(self, Self::Terminate | Self::Join | Self::TakeOver)
     }
 
     /// Whether the server gets the request when the fault releases it.
@@ -296,7 +357,7 @@ impl Action {
     /// Whether the request or its response waits until the fault releases it.
     pub(crate) fn holds_request(self) -> bool {
         self.applies_after_hold()
-            || matches!(self, Self::KillBefore | Self::NoResponse | Self::Timeout)
+            || matches!(self, Self::KillBefore | Self::ColdStart | Self::NoResponse | Self::Timeout)
     }
 }
 

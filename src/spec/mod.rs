@@ -18,6 +18,7 @@ pub mod kill;
 pub(crate) mod outage;
 pub(crate) mod republish;
 pub mod restart;
+pub(crate) mod rolling_restart;
 pub(crate) mod scalar;
 #[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) mod script;
@@ -79,6 +80,8 @@ pub enum FaultSpec {
     Interaction(interaction::InteractionFault),
     /// Publish messages of a program again, for the programs that read its topic.
     Republish(republish::RepublishSpec),
+    /// Restart the instances of an unmodified consumer one after another, while events arrive.
+    RollingRestart(rolling_restart::RollingRestartSpec),
 }
 
 impl FaultSpec {
@@ -102,6 +105,7 @@ impl FaultSpec {
             Self::Http(spec) => spec.describe(),
             Self::Interaction(spec) => spec.describe(),
             Self::Republish(spec) => spec.describe(),
+            Self::RollingRestart(spec) => spec.describe(),
         }
     }
 
@@ -223,6 +227,7 @@ impl FaultSpec {
                 Some(&spec.at.worker)
             }
             Self::Handover(spec) => Some(&spec.worker),
+            Self::RollingRestart(spec) => Some(&spec.worker),
             Self::Interaction(spec) if spec.starts_second_instance() => Some(&spec.at.worker),
             _ => None,
         }

@@ -16,6 +16,8 @@ use crate::plan::{Unit, UnitKind};
 use crate::spec::FaultSpec;
 use crate::spec::admin::AdminAction;
 
+const RISK_COUNT: usize = Risk::ALL.len();
+
 /// The kind of a finding that is not the result of a check.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Notice {
@@ -83,7 +85,7 @@ pub(super) fn of_unit(
             let is_confirmed = unit.chaos().is_some() || faults.iter().all(|fault| fault.landed);
             let is_usable = is_confirmed && final_reads_done(history);
             let assessments = if is_usable { assess(unit, history, source) } else { None };
-            let assessments = assessments.unwrap_or([const { Assessment::NoEvidence }; 6]);
+            let assessments = assessments.unwrap_or([const { Assessment::NoEvidence }; RISK_COUNT]);
             let by_risk = Risk::ALL.into_iter().zip(assessments);
             Vec::from_iter(by_risk.filter_map(|(risk, assessment)| {
                 risk_notice(risk, &assessment, spec.deny.contains(&risk))
@@ -95,7 +97,11 @@ pub(super) fn of_unit(
 }
 
 /// In the order of [`Risk::ALL`]. `None` without both fault-free runs.
-fn assess(unit: &Unit, history: &History, source: HistorySource<'_>) -> Option<[Assessment; 6]> {
+fn assess(
+    unit: &Unit,
+    history: &History,
+    source: HistorySource<'_>,
+) -> Option<[Assessment; RISK_COUNT]> {
     let spec = &super::state::learned_spec(unit, source)?;
     let [first, second] = super::state::references(unit, history, source)?;
     let mut raw_payloads = unit.workload.bytes.iter().filter(|raw| !raw.base64.is_empty());
@@ -105,7 +111,7 @@ fn assess(unit: &Unit, history: &History, source: HistorySource<'_>) -> Option<[
         spec,
         histories: [history, first.as_ref(), second.as_ref()],
         faults: &unit.faults,
-        bad_message: unit.has_bad_message().then_some(bad_message),
+        bad_message: spec.may_stop.or(unit.has_bad_message().then_some(bad_message)),
         is_partitioned: unit.topology.partitions > 1,
         disturbs_input: disturbs_input(unit),
     };

@@ -35,6 +35,7 @@ pub(super) fn compare(
     let is_producer = workers.any(|spec| spec.program.is_some() && spec.role == Role::Producer);
     if is_producer
         || unit.takes_requests()
+        || unit.removes_records()
         || unit.topology.dead_letter.is_some()
         || !spec.dead_letter_tables.is_empty()
         || unit.retry_topic_destination().is_some()
@@ -51,7 +52,8 @@ pub(super) fn compare(
     }
     // A service that crashes on a bad message may be stopped before it has connected again. No
     // fault depends on the proxy there.
-    let may_be_stopped = spec.rests_at_bad_message(history) && unit.faults.is_empty();
+    let may_be_stopped = spec.rests_at_bad_message(history)
+        && unit.faults.iter().all(|fault| fault.triggering_worker().is_none());
     // An idle API need not have any connection.
     if may_be_stopped || unit.is_pipeline() || unit.takes_requests() {
         examinations.retain(|Examination { finding, .. }| {
@@ -111,7 +113,9 @@ fn compare_state(
     let references = [first.as_ref(), second.as_ref()];
     let is_ordered = is_order_binding(unit, history);
     let comparison = spec.compare(history, references, is_ordered, setting_names);
-    if unit.is_burst() && comparison.0.finding.result == FindingResult::Indeterminate {
+    // The groups of a volume can lose events too, and then differ from each other.
+    let may_have_lost = unit.is_burst() || unit.is_scaled() && unit.kind == UnitKind::Subject;
+    if may_have_lost && comparison.0.finding.result == FindingResult::Indeterminate {
         return spec.vanished_events([history, &first, &second]).or(Some(comparison));
     }
     Some(comparison)
@@ -123,7 +127,7 @@ pub(crate) fn learned_spec(unit: &Unit, source: HistorySource<'_>) -> Option<Sta
     let Some(burst_id) = spec.burst.as_ref().or(unit.is_burst().then_some(&unit.id)) else {
         return Some(spec.clone());
     };
-    let [first, second] = spec.references.as_slice() else { return None };
+    let [first, second] = spec.references_of_burst() else { return None };
     let [burst, first, second] = [burst_id, first, second].map(|id| source.load_whole(id)?.ok());
     let (burst, first, second) = (burst?, first?, second?);
     let is_ordered = keeps_key_order(unit, &first);

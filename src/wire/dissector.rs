@@ -95,6 +95,11 @@ pub(crate) trait Dissector: Send {
         None
     }
 
+    /// Like `inject_sql_error`, for a missing permission. Only PostgreSQL supports it.
+    fn deny(&mut self, _request: &Frame) -> Option<Vec<u8>> {
+        None
+    }
+
     /// Whether a store has uncommitted writes of this connection, or has yet to answer a write.
     fn has_open_work(&self) -> bool {
         false

@@ -36,6 +36,8 @@ use error::Failure;
 pub(crate) use error::possible_error;
 pub(crate) use event_filter::EventFrameFilter;
 pub use event_index::EventIndex;
+#[cfg(feature = "servers")]
+pub(crate) use kafka::group_timeouts_ms;
 use operation::InterceptedFrame;
 pub use postgres::SqlError;
 #[cfg(feature = "servers")]
@@ -328,6 +330,11 @@ impl ConnectionParser {
     /// Makes a statement or a commit fail. Returns the request to send in its place.
     pub(crate) fn inject_sql_error(&mut self, request: &Frame, error: SqlError) -> Option<Vec<u8>> {
         self.dissector.inject_sql_error(request, error)
+    }
+
+    /// The same for a missing permission.
+    pub(crate) fn deny(&mut self, request: &Frame) -> Option<Vec<u8>> {
+        self.dissector.deny(request)
     }
 
     #[cfg_attr(not(feature = "servers"), allow(dead_code))]

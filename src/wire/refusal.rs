@@ -1,8 +1,11 @@
-//! Refuses a publish or a Kafka commit with an error that clients pass to the application.
+//! Refuses a publish, or a Kafka commit or fetch, with an error that reaches the application.
 
 use super::catalog::pulsar::QUOTA_EXCEEDED;
 use super::{Frame, kafka, pulsar};
 use crate::names::ServerKind;
+
+/// Only an `interaction` fault refuses it.
+pub(crate) const FETCH: &str = "FetchRequest";
 
 /// How the proxy refuses a request.
 pub(crate) enum Refusal {
@@ -31,7 +34,8 @@ pub(crate) fn is_possible_for(request: &Frame) -> bool {
 
 impl Refusal {
     pub(crate) fn of(request: &Frame) -> Option<Self> {
-        if request_kinds(ServerKind::Kafka).contains(&request.kind.as_str()) {
+        let kind = request.kind.as_str();
+        if kind == FETCH || request_kinds(ServerKind::Kafka).contains(&kind) {
             return kafka::refusal(&request.bytes).map(Self::Response);
         }
         let id = pulsar::producer_id(&request.bytes).filter(|_| request.kind == "Send")?;

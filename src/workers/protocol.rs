@@ -218,9 +218,9 @@ impl ItemAttributes {
         for attribute in attributes {
             match attribute {
                 PublishAttribute::NullValue => item.null_value = true,
-                PublishAttribute::PayloadBytes(_) => {}
                 PublishAttribute::DeliverAfterMs(ms) => item.deliver_after_ms = Some(ms),
                 PublishAttribute::AbortedCopy => item.aborted_copy = true,
+                _ => {}
             }
         }
         (item != Self::default()).then_some(item)

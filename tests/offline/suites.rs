@@ -10,6 +10,7 @@ mod input_variations;
 mod project;
 mod rules;
 mod servers;
+mod traffic;
 
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;

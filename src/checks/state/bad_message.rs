@@ -1,5 +1,6 @@
 //! Compares a run that has a bad message with fault-free runs that lack it. The service may write
-//! anything about that message, and may stop at it. Only harm to the good events counts.
+//! anything about that message, and may stop at it. Only harm to the good events counts. The same
+//! goes for a run in which it may stop for another reason.
 
 use std::collections::BTreeSet;
 
@@ -8,11 +9,12 @@ use super::comparison::Comparison;
 use super::dead_letters::diverted_events;
 use super::diff::{Difference, rows};
 use super::metadata::contains_any;
+use super::risks::Risk;
 use super::{StateSpec, footprints, recorded_tables};
 use crate::checks::queries::{final_reads_done, retry_topic_backlog, source_positions};
 use crate::evidence::History;
 use crate::evidence::event::table::Table;
-use crate::evidence::event::{Event, ReadKind, Record, SettleStep};
+use crate::evidence::event::{Event, FaultStage, ReadKind, Record, SettleStep};
 use crate::evidence::secrets::is_generated;
 use crate::names::TopicRole;
 use crate::names::event_id::ordinal_of;
@@ -20,6 +22,8 @@ use crate::names::event_id::ordinal_of;
 /// Parts of the names of columns that one more message rightly changes: it shifts the offsets of
 /// the events behind it, and may be counted.
 const BOOKKEEPING_WORDS: &str = "offset error fail invalid skip reject malformed tombstone";
+/// The same for copies and gaps in the log.
+const OFFSET_WORDS: &str = "offset position entryid";
 /// One exit is a way to skip a message, if the client commits when it closes.
 const MIN_EXITS: usize = 2;
 /// A service that acknowledged a message more recently than this was only slow.
@@ -33,9 +37,10 @@ pub(crate) enum Standstill {
     Stall,
 }
 
-/// The bad message of a run, and what became of the work around it.
+/// The bad messages of a run, and what became of the work around them.
 pub(super) struct BadMessage {
-    pub(super) event: String,
+    /// Empty if the service may stop for another reason.
+    pub(super) events: BTreeSet<String>,
     /// Set if good events may still be waiting.
     pub(super) standstill: Option<Standstill>,
     /// Whether good events are waiting or in the DLQ, so that their rows cannot be expected.
@@ -47,29 +52,44 @@ pub(super) struct BadMessage {
 }
 
 impl StateSpec {
-    fn bad_event<'a>(&self, history: &'a History) -> Option<&'a String> {
-        self.bad_message_before?;
-        history.planned_events().last().map(|planned| &planned.event)
+    pub(crate) fn bad_message_count(&self) -> u32 {
+        self.bad_message_before.map_or(0, |_| self.bad_messages.unwrap_or(1))
     }
 
-    /// Whether the run has a bad message, and more time would not have changed its state.
+    /// Whether a service that stops working shows a risk, instead of failing.
+    pub(crate) fn excuses_stop(&self) -> bool {
+        self.bad_message_before.is_some() || self.may_stop.is_some()
+    }
+
+    pub(super) fn bad_events(&self, history: &History) -> BTreeSet<String> {
+        let planned = Vec::from_iter(history.planned_events());
+        let last = planned.into_iter().rev().take(self.bad_message_count() as usize);
+        last.map(|planned| planned.event.clone()).collect()
+    }
+
+    /// Whether the service has stopped where it may, so that more time would change nothing.
     pub(crate) fn rests_at_bad_message(&self, history: &History) -> bool {
-        self.bad_message_before.is_some() && standstill(history).is_some()
+        self.standstill(history).is_some()
+    }
+
+    /// Exits during a fault are no standstill if the service went on to finish its work.
+    fn standstill(&self, history: &History) -> Option<Standstill> {
+        let has_timed_out = || history.global_events().any(is_unmet_wait);
+        let is_possible =
+            self.bad_message_before.is_some() || self.may_stop.is_some() && has_timed_out();
+        is_possible.then(|| standstill(history)).flatten()
     }
 
     /// The good events that are in the DLQ only in this run.
     pub(super) fn diverted(&self, history: &History, reference: &History) -> BTreeSet<String> {
-        let mut events = diverted_events(recorded_tables(history), reference);
-        if let Some(bad_event) = self.bad_event(history) {
-            events.remove(bad_event);
-        }
-        events
+        &diverted_events(recorded_tables(history), reference) - &self.bad_events(history)
     }
 
     /// Compares one table. Both arrays hold the run first, and then its two references.
     pub(super) fn comparison(&self, versions: &[Table; 3], histories: [&History; 3]) -> Comparison {
-        let Some(bad) = BadMessage::of(self, histories) else {
-            return Comparison::of(versions, histories, &self.ignore);
+        let bad = BadMessage::of(self, histories);
+        let Some(bad) = bad.filter(|bad| !bad.events.is_empty() || bad.standstill.is_some()) else {
+            return self.compare_all_events(versions, histories);
         };
         let mut comparison = bad.compare_good_events(self, versions, histories);
         if bad.is_state_partial
@@ -81,21 +101,61 @@ impl StateSpec {
         }
         comparison
     }
+
+    fn compare_all_events(&self, versions: &[Table; 3], histories: [&History; 3]) -> Comparison {
+        let mut comparison = if self.has_other_offsets {
+            self.compare_without(OFFSET_WORDS, "in other traffic", versions, histories)
+        } else {
+            Comparison::of(versions, histories, &self.ignore)
+        };
+        if comparison.differences.as_ref().is_ok_and(Vec::is_empty)
+            && let Some(reason) = self.unsteady_column(versions)
+        {
+            comparison.differences = Err(reason);
+        }
+        comparison
+    }
+
+    /// Leaves out the columns whose names have one of these words, and lists them with `when`.
+    fn compare_without(
+        &self,
+        words: &str,
+        when: &str,
+        versions: &[Table; 3],
+        histories: [&History; 3],
+    ) -> Comparison {
+        let columns = versions.iter().flat_map(rows).flat_map(|row| row.values.keys());
+        let left_out: BTreeSet<String> = columns
+            .filter(|column| contains_any(column, &[words]))
+            .map(|column| format!("{}.{column}", versions[1].label()))
+            .collect();
+        let ignore: Vec<String> = self.ignore.iter().chain(&left_out).cloned().collect();
+        let mut comparison = Comparison::of(versions, histories, &ignore);
+        // Reports list ignored columns for the whole run, whose other scenarios compare these.
+        for column in &mut comparison.ignored {
+            let is_listed = |names: &[String]| names.iter().any(|n| n.eq_ignore_ascii_case(column));
+            if is_listed(&ignore[self.ignore.len()..]) && !is_listed(&self.ignore) {
+                *column = format!("{column} {when}");
+            }
+        }
+        comparison
+    }
 }
 
 impl BadMessage {
     pub(super) fn of(spec: &StateSpec, histories: [&History; 3]) -> Option<Self> {
         let history = histories[0];
-        let event = spec.bad_event(history)?.clone();
+        let events = spec.excuses_stop().then(|| spec.bad_events(history))?;
         let acknowledged = acknowledged_events(history);
         let with_effects = events_with_effects(history);
         let mut unacknowledged =
             BTreeSet::from_iter(history.planned_events().map(|planned| planned.event.clone()));
-        unacknowledged.retain(|id| *id != event && !acknowledged.contains(id));
+        unacknowledged.retain(|id| !events.contains(id) && !acknowledged.contains(id));
         let has_backlog = !unacknowledged.is_empty();
 
         // Work that waits in a table, or behind the service's own offsets, leaves no backlog.
-        let is_behind = |id: &String| *id != event && ordinal_of(id) >= spec.bad_message_before;
+        let is_behind =
+            |id: &String| !events.contains(id) && ordinal_of(id) >= spec.bad_message_before;
         let is_self_managed = history.self_managed_destinations().next().is_some();
         let may_wait_unseen = if is_self_managed {
             !with_effects.iter().any(is_behind)
@@ -103,8 +163,10 @@ impl BadMessage {
             history.events().any(|event| matches!(event, Event::StillPolling { .. }))
         };
         let tables: Vec<Table> = recorded_tables(history).cloned().collect();
-        let waits_unseen = may_wait_unseen && spec.lacks_writes(&tables, &histories[1..]);
-        let standstill = standstill(history)
+        let waits_unseen =
+            may_wait_unseen && !events.is_empty() && spec.lacks_writes(&tables, &histories[1..]);
+        let standstill = spec
+            .standstill(history)
             .filter(|kind| has_backlog || *kind != Standstill::Stall)
             .or(waits_unseen.then_some(Standstill::Stall));
         let has_dead_letters = !spec.diverted(history, histories[1]).is_empty();
@@ -113,7 +175,7 @@ impl BadMessage {
             unacknowledged.clear();
         }
         let dropped = &acknowledged - &with_effects;
-        Some(Self { event, standstill, is_state_partial, unacknowledged, dropped })
+        Some(Self { events, standstill, is_state_partial, unacknowledged, dropped })
     }
 
     /// The good events whose rows are missing. `None` if the state is that of the fault-free runs,
@@ -139,25 +201,19 @@ impl BadMessage {
         versions: &[Table; 3],
         histories: [&History; 3],
     ) -> Comparison {
-        let reference = &versions[1];
-        let columns = versions.iter().flat_map(rows).flat_map(|row| row.values.keys());
-        let bookkeeping: BTreeSet<String> = columns
-            .filter(|column| contains_any(column, &[BOOKKEEPING_WORDS]))
-            .map(|column| format!("{}.{column}", reference.label()))
-            .collect();
-        let ignore: Vec<String> = spec.ignore.iter().chain(&bookkeeping).cloned().collect();
-        let mut comparison = Comparison::of(versions, histories, &ignore);
-        // Reports list ignored columns for the whole run, whose other scenarios compare these.
-        for column in &mut comparison.ignored {
-            let is_listed = |names: &[String]| names.iter().any(|n| n.eq_ignore_ascii_case(column));
-            if is_listed(&ignore[spec.ignore.len()..]) && !is_listed(&spec.ignore) {
-                column.push_str(" after a bad message");
-            }
+        if self.events.is_empty() {
+            return spec.compare_all_events(versions, histories);
         }
+        let reference = &versions[1];
+        let mut comparison =
+            spec.compare_without(BOOKKEEPING_WORDS, "after a bad message", versions, histories);
         if let Ok(differences) = &mut comparison.differences {
             let has_all_owners =
                 footprints::of(histories[1]).count() == histories[1].planned_events().count();
             differences.retain(|difference| !self.explains(&difference.change, has_all_owners));
+            if spec.may_stop == Some(Risk::BadField) {
+                differences.retain(|difference| self.harms_neighbour(difference, histories[0]));
+            }
             if reference.writes == 0 || counts_one_more_message(differences) {
                 differences.clear();
             }
@@ -169,11 +225,24 @@ impl BadMessage {
     fn explains(&self, change: &RowChange, has_all_owners: bool) -> bool {
         match change {
             RowChange::Count { expected, events, .. } => {
-                *expected == 0 && events.iter().all(|event| *event == self.event)
+                *expected == 0 && events.is_subset(&self.events)
             }
             // No good event writes this row, so it may count the bad ones.
             RowChange::Value { owners, .. } => has_all_owners && owners.is_empty(),
         }
+    }
+
+    /// A service may accept a message with one bad field, which then changes totals and sequences.
+    /// It cannot explain that a good event is lost or repeated, or has the amount of another.
+    fn harms_neighbour(&self, difference: &Difference, history: &History) -> bool {
+        let is_good = |event: &String| !self.events.contains(event);
+        let RowChange::Value { actual, owners, off_by_event, .. } = &difference.change else {
+            return difference.events.lost.iter().chain(&difference.events.duplicated).any(is_good);
+        };
+        let mut others = history.planned_events().filter(|other| !owners.contains(&other.event));
+        let is_misplaced = owners.len() == 1
+            && others.any(|other| other.amount.is_some_and(|amount| actual.parse() == Ok(amount)));
+        is_misplaced || off_by_event.as_ref().is_some_and(is_good)
     }
 }
 
@@ -194,12 +263,24 @@ fn counts_one_more_message(differences: &[Difference]) -> bool {
     are_increments && keys.len() <= 1
 }
 
+fn is_unmet_wait(event: &Event) -> bool {
+    matches!(
+        event,
+        Event::Waited { met: false, .. }
+            | Event::Settle { step: SettleStep::Expected, done: false, .. }
+    )
+}
+
 /// What the service did between its last acknowledgment and the end of the wait for it.
 fn standstill(history: &History) -> Option<Standstill> {
     if !final_reads_done(history) {
         return None;
     }
-    let is_delivery = |record: &Record| matches!(record.event, Event::Delivered { .. });
+    // A fault can take the place of the first delivery.
+    let is_delivery = |record: &Record| match &record.event {
+        Event::Fault { stage, .. } => matches!(stage, FaultStage::FrameStruck { .. }),
+        other => matches!(other, Event::Delivered { .. }),
+    };
     let mut records = history.records().iter().skip_while(|record| !is_delivery(record));
     let mut progress_us = records.next()?.at_us;
     let mut most_acknowledged = 0;
@@ -214,8 +295,7 @@ fn standstill(history: &History) -> Option<Standstill> {
             }
             Event::ProgramExited { .. } => exits += 1,
             Event::CapReached { .. } => return Some(Standstill::RedeliveryLoop),
-            Event::Waited { met: false, .. }
-            | Event::Settle { step: SettleStep::Expected, done: false, .. } => {
+            _ if is_unmet_wait(event) => {
                 is_stalled = at_us.saturating_sub(progress_us) >= MIN_PAUSE_US;
             }
             _ => {}

@@ -27,6 +27,8 @@ pub(crate) struct Batching {
     pub(crate) dependences: Vec<(String, Dependence)>,
     /// The tables that get another number of writes in a burst.
     uncounted: Vec<String>,
+    /// By the label of a table, the columns that already vary between the serial runs.
+    pub(super) noise: BTreeMap<String, BTreeSet<String>>,
 }
 
 /// How a table depends on batching.
@@ -80,7 +82,11 @@ impl StateSpec {
         let mut batching = Batching::default();
         for (versions, regrouping) in tables.iter().zip(regroupings) {
             let label = versions.table.label();
-            let [actual, first, _] = &versions.readable;
+            let [actual, first, second] = &versions.readable;
+            if self.scaled_from.is_some() {
+                let mask = ColumnMask::of(first, second, &self.ignore);
+                batching.noise.insert(label.clone(), mask.columns().cloned().collect());
+            }
             if actual.writes != first.writes && versions.is_same {
                 batching.uncounted.push(label.clone());
             }

@@ -95,11 +95,8 @@ fn is_complete(spec: &StateSpec, history: &History) -> bool {
 /// Whether a valid event is in the DLQ, so that its rows cannot be expected.
 fn awaits_redrive(spec: &StateSpec, history: &History) -> bool {
     let waiting = &dlq_events(recorded_tables(history)) - &redriven_events(history);
-    let mut planned = Vec::from_iter(history.planned_events());
-    if spec.bad_message_before.is_some() {
-        planned.pop();
-    }
-    planned.iter().any(|planned| !planned.poison && waiting.contains(&planned.event))
+    let waiting = &waiting - &spec.bad_events(history);
+    history.planned_events().any(|planned| !planned.poison && waiting.contains(&planned.event))
 }
 
 #[cfg(test)]

@@ -28,12 +28,14 @@ pub(crate) mod pending;
 #[cfg(test)]
 mod request_tests;
 pub(crate) mod risks;
+mod scale;
 mod seeded;
 #[cfg(test)]
 mod seeded_tests;
 #[cfg(test)]
 mod source_tests;
 pub(crate) mod sources;
+mod stored_failures;
 #[cfg(test)]
 mod tests;
 mod timed_columns;
@@ -53,6 +55,7 @@ use self::batching::Batching;
 use self::dead_letters::{dlq_events, redriven_events};
 use self::diff::{Difference, rows};
 use self::risks::Risk;
+pub(crate) use self::scale::WorkloadSize;
 use self::times::{RunPeriod, TimedValue};
 use self::versions::version_in;
 use super::caveat::Caveat;
@@ -93,6 +96,29 @@ pub struct StateSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1))]
     pub(crate) bad_message_before: Option<u32>,
+    /// Treats this many events at the end of the workload as bad messages. Defaults to 1.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1))]
+    pub(crate) bad_messages: Option<u32>,
+    /// Reports this risk instead of a failure if the service stops working: `bad_field`,
+    /// `expired_offset` or `refused_fetch`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) may_stop: Option<Risk>,
+    /// Accepts an event without its effects if the service has stored that it failed.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) allow_stored_failures: bool,
+    /// For a workload that is too large for a serial run: a small one, which has the negative
+    /// control and shows the varying columns. The large one is published in groups instead.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) scaled_from: Option<WorkloadSize>,
+    /// Set by the planner: the serial runs of that small workload.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(skip)]
+    pub(crate) small_references: Vec<String>,
+    /// Set by the planner if copies or gaps move the events to other offsets than without faults.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[schemars(skip)]
+    pub(crate) has_other_offsets: bool,
     /// Set by the planner: the serial runs that precede this unit.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(skip)]
@@ -194,7 +220,19 @@ impl StateSpec {
 
     /// The ids of the serial runs, and then that of the burst.
     pub(crate) fn fault_free_ids(&self) -> impl Iterator<Item = &String> {
-        self.references.iter().chain(&self.burst)
+        self.references.iter().chain(&self.small_references).chain(&self.burst)
+    }
+
+    /// The same comparison, without what one scenario allows.
+    pub(crate) fn without_allowances(&self) -> Self {
+        Self {
+            bad_message_before: None,
+            bad_messages: None,
+            may_stop: None,
+            allow_stored_failures: false,
+            has_other_offsets: false,
+            ..self.clone()
+        }
     }
 
     pub(crate) fn ignores(&self, table: &Table) -> bool {
@@ -354,6 +392,7 @@ impl StateSpec {
                 Ok(diffs) => differences.extend(diffs),
             }
         }
+        notes.extend(self.excuse_stored_failures(&mut differences, histories));
         let diverted = &self.diverted(history, references[0]) - &redriven;
         notes.extend(dlq_warnings(&diverted, &redriven, &differences));
         let summary = format_count(differences.len() as u64, "difference");

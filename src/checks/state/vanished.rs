@@ -12,7 +12,7 @@ use crate::evidence::event::table::{Table, TableKind};
 use crate::names::setting_names::SettingNames;
 
 impl StateSpec {
-    /// Takes a burst and its serial runs. `None` if no event has vanished.
+    /// Takes a run and its two references. `None` if no event has vanished.
     pub(crate) fn vanished_events(
         &self,
         histories: [&History; 3],

@@ -18,6 +18,7 @@ use crate::cli::try_command::{ServiceOptions, TryArguments};
 use crate::drivers::chaos::ChaosTest;
 use crate::drivers::chaos::reference::ReferenceWorkers;
 use crate::drivers::chaos::suite::{ChaosSuite, Subject};
+use crate::drivers::generated::traffic::Property;
 use crate::drivers::planning::worker_dirs::all_clients_have;
 use crate::drivers::service::description::Service;
 use crate::names::{BrokerKind, serialized_name};
@@ -54,6 +55,9 @@ pub(crate) struct ChaosArguments {
     /// Inject only these kinds of fault, separated by commas. Defaults to all that apply.
     #[arg(long, value_name = "KINDS", value_delimiter = ',', value_parser = fault_kind_parser())]
     faults: Vec<StepKind>,
+    /// Give a service's events these properties, separated by commas. The schedule stays the same.
+    #[arg(long, value_name = "PROPERTIES", value_delimiter = ',', value_parser = property_parser())]
+    traffic: Vec<Property>,
     /// Schedule this many faults. Defaults to 30, or to more in a long run.
     #[arg(long, value_name = "N")]
     #[arg(value_parser = value_parser!(u32).range(1..=i64::from(MAX_STEPS)))]
@@ -151,6 +155,7 @@ impl ChaosArguments {
             events,
             duration_ms: is_paced.then_some(duration_ms),
             faults: self.faults.clone(),
+            traffic: self.traffic.iter().copied().collect(),
             fault_count: self.fault_count,
             outage_s: service_options.outage.map(Into::into),
             can_stream: all_clients_have(manifests, broker, STREAMED_WORKLOAD),
@@ -204,7 +209,13 @@ impl ChaosArguments {
         reference: &ReferenceWorkers,
     ) -> Result<(), String> {
         let lacks_poison = service.is_some_and(|service| service.consumer.poison.is_none());
+        let lacks_default_producer = service.is_some_and(|service| !service.has_default_producer);
         let conflicts = [
+            (!self.traffic.is_empty() && service.is_none(), "--traffic needs a service"),
+            (
+                self.traffic.contains(&Property::Batches) && lacks_default_producer,
+                "--traffic batches needs `--workers rust`",
+            ),
             (
                 fixed_samples(service).is_some_and(|samples| events > samples),
                 "--events exceeds the number of --samples: pass --event-id to repeat them",
@@ -285,7 +296,7 @@ fn adapt_try_option(argument: Arg) -> Arg {
         "fail_fast" => argument.help("With --vary, end the search at the first new violation"),
         // The key of a hidden option is skipped, and the messages would then be published.
         "request" | "retry_requests" => argument.help("Only `try` supports this option"),
-        "only" | "list" | "thorough" | "redrive" | "producer" | "publish_timeout" => {
+        "only" | "list" | "thorough" | "volume" | "redrive" | "producer" | "publish_timeout" => {
             argument.hide(true)
         }
         _ => argument,
@@ -297,6 +308,11 @@ fn fault_kind_parser() -> impl TypedValueParser<Value = StepKind> {
         LazyLock::new(|| StepKind::ALL.iter().map(serialized_name).collect());
     PossibleValuesParser::new(NAMES.iter().map(String::as_str))
         .try_map(|name: String| serde_json::from_value::<StepKind>(name.into()))
+}
+
+fn property_parser() -> impl TypedValueParser<Value = Property> {
+    PossibleValuesParser::new(Property::IN_CHAOS.map(Property::name))
+        .try_map(|name: String| Property::named(&name).ok_or("unknown property"))
 }
 
 fn parse_milliseconds(text: &str) -> Result<u64, &'static str> {

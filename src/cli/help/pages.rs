@@ -60,7 +60,10 @@ pub(super) const PAGES: &[Page] = &[
             HTTP,
             STORES,
             VERDICT,
-            ("Scenarios", "only last-failed watch list thorough shard fail-fast outage timeout"),
+            (
+                "Scenarios",
+                "only last-failed watch list thorough shard fail-fast volume outage timeout",
+            ),
             ("Run", "pin images workers jobs"),
             OUTPUT,
         ],
@@ -88,7 +91,7 @@ pub(super) const PAGES: &[Page] = &[
         command: "chaos",
         groups: &[
             ("Faults", "seed faults fault-count outage recover-within nodes"),
-            ("Workload", "duration events partitions consumers keys poison-events"),
+            ("Workload", "duration events partitions consumers keys poison-events traffic"),
             ("Shrinking", "shrink-for replays no-shrink"),
             ("Upgrade", "vary pin against budget for client-config fail-fast"),
             (

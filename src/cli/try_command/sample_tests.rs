@@ -250,6 +250,7 @@ fn assert_chaos_suite_is_valid(test: &ServiceTest, seeds: u64) {
         events: test.service.events,
         duration_ms: Some(30_000),
         faults: Vec::new(),
+        traffic: Default::default(),
         fault_count: None,
         outage_s: None,
         can_stream: true,

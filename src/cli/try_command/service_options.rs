@@ -133,6 +133,10 @@ pub(crate) struct ServiceOptions {
     /// Let each outage last this long, to outlast the service's retries [default: 10].
     #[arg(long, value_name = "SECONDS")]
     pub(crate) outage: Option<NonZeroU16>,
+    /// Publish this many events in the test of a large volume, or none with 0 [default: 2000, or
+    /// fewer for a slow service].
+    #[arg(long, value_name = "EVENTS", value_parser = clap::value_parser!(u32).range(..=50_000))]
+    volume: Option<u32>,
     /// Allow this long for each scenario, including start-up [default: 180].
     #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u32).range(10..=3600))]
     pub(crate) timeout: Option<u32>,
@@ -199,6 +203,7 @@ impl ServiceOptions {
             ("--list", self.list),
             ("a second --service", self.compose.service.len() > 1),
             ("--thorough", self.thorough),
+            ("--volume", self.volume.is_some()),
             ("--fail-fast", self.fail_fast),
             ("--redrive", self.redrive.is_some()),
             ("--producer", self.producer.is_some()),
@@ -263,6 +268,8 @@ impl ServiceOptions {
             others: Vec::new(),
             can_hold_back: consumer.request.is_some()
                 || producer.is_none() && producer_has(arguments, broker, STREAMED_WORKLOAD),
+            has_default_producer: producer.is_none() && is_rust_worker(arguments),
+            volume: self.volume,
             consumer,
             redriver,
             relay,
@@ -390,6 +397,11 @@ fn risk_parser() -> PossibleValuesParser {
 fn producer_has(arguments: &TryArguments, broker: BrokerKind, capability: &str) -> bool {
     let manifests = worker_dirs::manifests(&arguments.workers, "--workers").unwrap_or_default();
     worker_dirs::all_clients_have(&manifests, broker, capability)
+}
+
+fn is_rust_worker(arguments: &TryArguments) -> bool {
+    let manifests = worker_dirs::manifests(&arguments.workers, "--workers").unwrap_or_default();
+    manifests.iter().all(|(manifest, _)| manifest.language == "rust")
 }
 
 /// The schema must define every table and column that `--effects` names.

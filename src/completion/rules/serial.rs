@@ -7,8 +7,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use crate::completion::limits::{
-    BRIEF_REST, PAUSE_PERCENT, SERIAL_BUDGET, SERIAL_EVENTS, SERIAL_SILENCE,
+    BRIEF_REST, PAUSE_PERCENT, SERIAL_BUDGET, SERIAL_EVENTS, SERIAL_SILENCE, SHORT_REACTION,
 };
+use crate::completion::tracker::Status;
 
 /// By table, the number of writes since an event was published. No entry is zero.
 pub(crate) type Writes = BTreeMap<String, u64>;
@@ -31,6 +32,13 @@ pub(crate) enum Next {
     PublishOne,
     /// The event may be unfinished, but the time for single events is over.
     PublishAll,
+}
+
+/// Whether a run that gets its events in groups may get the next group. Requests without an event
+/// id do not show that the service has reached the end of the previous one.
+pub(crate) fn is_group_done(status: &Status, has_reached_last: bool) -> bool {
+    let rest = if status.work.is_some() { SHORT_REACTION } else { BRIEF_REST };
+    has_reached_last || status.standstill > rest.max(status.footprint_pause)
 }
 
 /// What the earlier events of a serial run have shown.
@@ -112,6 +120,9 @@ impl Pacer {
 mod tests {
     use super::Next::{PublishAll, PublishOne, Wait};
     use super::*;
+    use crate::completion::observation::Observation;
+    use crate::completion::simulation::Simulation;
+    use crate::evidence::event::Process;
 
     const SETTLE: Duration = Duration::from_secs(6);
 
@@ -158,6 +169,21 @@ mod tests {
         assert_eq!(decide(&pacer, &step(&[], 19_000), 0), Wait);
         assert_eq!(decide(&pacer, &step(&[("totals", 1)], 6000), 20), PublishAll);
         assert_eq!(decide(&pacer, &step(&[], 31_000), 0), PublishAll);
+    }
+
+    #[test]
+    fn a_group_lasts_while_the_service_reaches_new_events() {
+        let mut service = Simulation::with_delivery();
+        let process = Process { worker: String::from("consumer"), incarnation: 1 };
+        for event in ["e-0001", "e-0002", "e-0003"] {
+            service.rest(1);
+            assert!(!is_group_done(&service.status(), false));
+            let events = [String::from(event)];
+            service.observe(Observation::Request { process: &process, events: &events });
+        }
+        assert!(is_group_done(&service.status(), true));
+        service.rest(2);
+        assert!(is_group_done(&service.status(), false));
     }
 
     #[test]

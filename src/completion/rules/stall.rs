@@ -17,8 +17,8 @@ const PROVING_EXITS: usize = RETRY_ATTEMPTS + 1;
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Situation {
     pub(crate) deadline: Duration,
-    /// If so, a stall is expected, and needs no proof.
-    pub(crate) has_bad_message: bool,
+    /// A stop is only a risk, as at a bad message, so it needs no proof.
+    pub(crate) may_stop: bool,
     pub(crate) is_first_reference: bool,
     pub(crate) is_self_managed: bool,
     pub(crate) is_starting: bool,
@@ -43,7 +43,7 @@ pub(crate) fn decide(status: &Status, situation: &Situation) -> Decision {
     // Other rules decide what the pauses of these mean.
     let may_never_acknowledge = situation.is_self_managed
         || situation.is_first_reference && status.looping_redeliveries.is_none();
-    if situation.is_starting || may_never_acknowledge && !situation.has_bad_message {
+    if situation.is_starting || may_never_acknowledge && !situation.may_stop {
         return Decision::Wait(Wait::Backlog);
     }
     let pause = pause_of(status);
@@ -51,7 +51,7 @@ pub(crate) fn decide(status: &Status, situation: &Situation) -> Decision {
     let slow_step = status.slowest_step * SLOWNESS_FACTOR;
     if pause > proof_time(status.slowest_step, situation.deadline) {
         Decision::Stalled(redelivery_loop(status).unwrap_or(Stall::Pause { quiet_ms }))
-    } else if situation.has_bad_message && pause > BACKGROUND_WORK.max(slow_step) {
+    } else if situation.may_stop && pause > BACKGROUND_WORK.max(slow_step) {
         Decision::Stalled(Stall::AtBadMessage { quiet_ms })
     } else if pause > REACTION {
         Decision::Wait(Wait::ProofOfStall)
@@ -72,7 +72,7 @@ fn pause_of(status: &Status) -> Duration {
 
 fn crash_loop(status: &Status, situation: &Situation) -> Option<Stall> {
     let is_lasting = status.exits >= PROVING_EXITS && status.unchanged >= BACKGROUND_WORK;
-    if is_lasting || situation.has_bad_message && status.exits >= CRASH_LOOP_EXITS {
+    if is_lasting || situation.may_stop && status.exits >= CRASH_LOOP_EXITS {
         return Some(Stall::CrashLoop { exits: status.exits });
     }
     // Without ACKs, the position is unknown.
@@ -155,7 +155,7 @@ mod tests {
             service.rest(5);
             service.crash();
         };
-        let bad = Situation { has_bad_message: true, ..scenario() };
+        let bad = Situation { may_stop: true, ..scenario() };
         assert_eq!(stall(bad, rest), Some(Stall::AtBadMessage { quiet_ms: 21_000 }));
         assert_eq!(stall(bad, crash), Some(Stall::CrashLoop { exits: 3 }));
         assert_eq!(stall(scenario(), crash), Some(Stall::CrashLoop { exits: 6 }));

@@ -8,7 +8,8 @@ use super::shrink::{Case, SMALL_WORKLOAD};
 use crate::checks::CheckSpec;
 use crate::checks::offsets::OffsetsSpec;
 use crate::checks::recovery::RecoverySpec;
-use crate::drivers::generated::scenario::{CONSUMER, FLOW, Limits, Scenario};
+use crate::drivers::generated::scenario::{CONSUMER, FLOW, Limits, PRODUCER, Scenario};
+use crate::drivers::generated::traffic::Traffic;
 use crate::drivers::generated::yaml;
 use crate::drivers::service::description::Service;
 use crate::names::BrokerKind;
@@ -17,6 +18,7 @@ use crate::spec::chaos::{
     COVERING_STEPS, COVERING_STEPS_WITH_HTTP, ChaosSpec, Environment, MAX_STEPS, StepKind,
 };
 use crate::spec::duration::DurationSpec;
+use crate::suite::handler::EventSelector;
 
 /// Below the size limit of a suite file, with room for edits.
 const MAX_PRINTED_BYTES: usize = 1_000_000;
@@ -43,6 +45,8 @@ const DEFAULT_KINDS: [StepKind; 20] = [
     StepKind::Duplicate,
     StepKind::Http,
 ];
+/// With `near-copy`, one in this many events has a copy.
+const COPY_INTERVAL: u32 = 7;
 const DEFAULT_KEYS: u32 = 1024;
 /// The `order` check needs two events of a key, also in a run that is interrupted early.
 const KEYS_REPEAT_MS: u64 = 8000;
@@ -65,6 +69,7 @@ pub(crate) struct ChaosSuite {
     pub duration_ms: Option<u64>,
     /// Empty allows every kind that applies.
     pub faults: Vec<StepKind>,
+    pub traffic: Traffic,
     pub fault_count: Option<u32>,
     pub outage_s: Option<u16>,
     /// Whether every selected worker has the `streamed_workload` capability.
@@ -184,6 +189,7 @@ impl ChaosSuite {
         scenario.workload.events = events;
         scenario.workload.keys = (events / 4).max(1).min(self.max_keys());
         scenario.workload.poison = self.poison(events);
+        self.traffic.shape(&mut scenario, EventSelector::Every(COPY_INTERVAL), PRODUCER);
         scenario.limits = self.deadline_s.map(|deadline_s| Limits { deadline_s, deliveries: None });
         let is_single = self.service().is_some_and(|service| service.consumer.single_instance);
         if let Some(consumer) = scenario.workers.get_mut(CONSUMER) {

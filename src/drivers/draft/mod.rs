@@ -24,6 +24,16 @@ use crate::containers::compose::kind::ServiceKind;
 use crate::containers::compose::project::{Project, Service};
 use crate::containers::compose::purpose::Purpose;
 
+/// Few teams would choose these.
+const UNWANTED_RISKS: [Risk; 6] = [
+    Risk::Tombstone,
+    Risk::Malformed,
+    Risk::NoTimeout,
+    Risk::OutputCopies,
+    Risk::BadField,
+    Risk::RefusedFetch,
+];
+
 pub(crate) struct Drafter<'a> {
     project: &'a Project,
     repository: Repository,
@@ -75,7 +85,7 @@ impl<'a> Drafter<'a> {
         suggest_migrations(&mut draft, &subject);
         addresses::add_endpoints(&mut draft, &subject);
         probes::add_probes(&mut draft, &subject);
-        suggest_deny(&mut draft);
+        add_deny(&mut draft);
         draft
     }
 }
@@ -112,9 +122,13 @@ fn suggest_migrations(draft: &mut Draft, subject: &Subject) {
     draft.suggest("schema", example.as_deref().unwrap_or("migrations"));
 }
 
-fn suggest_deny(draft: &mut Draft) {
-    draft.explain("These risks are reported, but fail the test only if you deny them");
-    draft.comment(&format!("deny: [{}]", Risk::ALL.map(Risk::name).join(", ")));
+fn add_deny(draft: &mut Draft) {
+    let (unwanted, others): (Vec<Risk>, Vec<Risk>) =
+        Risk::ALL.into_iter().partition(|risk| UNWANTED_RISKS.contains(risk));
+    let names = |risks: Vec<Risk>| Vec::from_iter(risks.into_iter().map(Risk::name));
+    draft.explain("These risks fail the test. Remove one that you have chosen");
+    draft.comment(&format!("The others are only reported: {}.", names(others).join(", ")));
+    draft.set("deny", &names(unwanted));
 }
 
 impl<'a> Subject<'a> {

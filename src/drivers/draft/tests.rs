@@ -82,12 +82,13 @@ fn a_draft_has_no_topic_group_or_database() {
         "registry": "http://registry:8081",
         "http": "payment",
         "env": {"PAYMENT_API_URL": "{http:payment}/v1"},
+        "deny": [
+            "tombstone", "malformed", "no-timeout", "output-copies", "bad-field", "refused-fetch",
+        ],
     });
     assert_eq!(keys, expected);
     assert_eq!((draft.tasks, draft.scripts.len()), (0, 0), "{}", draft.text);
-    for suggestion in ["\n# schema: db/migrations\n", "\n# deny: [tombstone, "] {
-        assert!(draft.text.contains(suggestion), "{}", draft.text);
-    }
+    assert!(draft.text.contains("\n# schema: db/migrations\n"), "{}", draft.text);
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! The suites that `try` and `chaos` generate. This file saves them without losing a user's edits.
 
 pub(crate) mod scenario;
+pub(crate) mod traffic;
 pub(super) mod yaml;
 
 use std::path::{Path, PathBuf};

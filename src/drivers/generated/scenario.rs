@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 
 use crate::checks::CheckSpec;
+use crate::checks::state::StateSpec;
 use crate::names::{BrokerKind, EventSet, Level, Role};
 use crate::spec::FaultSpec;
 use crate::spec::swap::UpgradeSide;
@@ -94,6 +95,21 @@ impl Scenario {
             checks: Vec::new(),
             limits: None,
             controls: Vec::new(),
+        }
+    }
+
+    pub(crate) fn state_check(&self) -> Option<&StateSpec> {
+        self.checks.iter().find_map(|check| match check {
+            CheckSpec::State(spec) => Some(spec),
+            _ => None,
+        })
+    }
+
+    pub(crate) fn update_state_check(&mut self, change: impl Fn(&mut StateSpec)) {
+        for check in &mut self.checks {
+            if let CheckSpec::State(spec) = check {
+                change(spec);
+            }
         }
     }
 

@@ -26,6 +26,10 @@ struct State {
     histories: HistoryFiles,
     ended_units: BTreeSet<String>,
     failed_cell: Option<String>,
+    /// The scenarios that a later stage separates into their parts.
+    mixed_scenarios: BTreeSet<String>,
+    /// Such a cell, whose failure has ended only its stage.
+    failed_mix: Option<String>,
 }
 
 /// The callback that decides, after each unit, whether to start more units.
@@ -46,6 +50,8 @@ impl FirstFailure {
             histories,
             ended_units: BTreeSet::new(),
             failed_cell: None,
+            mixed_scenarios: BTreeSet::new(),
+            failed_mix: None,
         };
         Self { run, state: Mutex::new(state) }
     }
@@ -56,7 +62,24 @@ impl FirstFailure {
 
     /// The id of the cell that failed first.
     pub fn failed_cell(&self) -> Option<String> {
-        self.state().failed_cell.clone()
+        let state = self.state();
+        state.failed_cell.clone().or_else(|| state.failed_mix.clone())
+    }
+
+    pub(super) fn set_mixed_scenarios(&self, scenarios: BTreeSet<String>) {
+        self.state().mixed_scenarios = scenarios;
+    }
+
+    /// Whether another stage may run. One follows a failed mix, to show the part that matters.
+    pub(super) fn allows_stage(&self) -> bool {
+        let mut state = self.state();
+        let Some(failed_id) = &state.failed_cell else { return true };
+        let failed = state.plan.cells.iter().find(|cell| cell.id == *failed_id);
+        let is_mixed = failed.is_some_and(|cell| state.mixed_scenarios.contains(&cell.scenario));
+        if is_mixed {
+            state.failed_mix = state.failed_cell.take();
+        }
+        is_mixed
     }
 
     /// Watches an extended plan, and judges its new cells whose units have already ended.
@@ -84,6 +107,7 @@ impl State {
         let source = HistorySource::Disk(&self.histories);
         let failed = self.plan.cells.iter().find(|cell| {
             is_selected(cell)
+                && !(self.failed_mix.is_some() && self.mixed_scenarios.contains(&cell.scenario))
                 && deciding_units(cell).all(|id| self.ended_units.contains(&id))
                 && verdict::cell_has_failed_from(&self.plan, cell, run, source)
         });

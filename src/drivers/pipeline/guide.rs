@@ -13,6 +13,9 @@ pub(crate) trait Guide: Sync {
     fn has_failed(&self) -> bool;
 
     fn first_scenarios(&self) -> BTreeSet<String>;
+
+    /// The scenarios that a later stage separates into their parts if they fail.
+    fn mixed_scenarios(&self) -> BTreeSet<String>;
 }
 
 /// Moves the units of these scenarios to the front, and keeps the order otherwise.

@@ -228,7 +228,10 @@ impl<'a> Pipeline<'a> {
         let out = record_writer.out;
         let mut known_cells = self.runnable.plan.cells.clone();
         let mut shows_verdicts = self.staging == Staging::ReferencesFirst;
-        Some(Box::new(move || {
+        Some(Box::new(move |_| {
+            if !first_failure.allows_stage() {
+                return Ok(None);
+            }
             let Some(stage) = extend_plan(out, &record_writer.initial)? else { return Ok(None) };
             if let Some(sha256) = stage.plan_sha256 {
                 record_writer.set_plan_sha256(sha256);
@@ -238,6 +241,7 @@ impl<'a> Pipeline<'a> {
             if let Ok(plan) = saved::read_plan(out) {
                 if let Some(guide) = guide {
                     guide::start_first(&guide.first_scenarios(), &plan, &mut units);
+                    first_failure.set_mixed_scenarios(guide.mixed_scenarios());
                 }
                 // A stage without new cells only records traffic, and has no verdicts to show.
                 let ids = plan.cells.iter().map(|cell| &cell.id);
@@ -250,7 +254,7 @@ impl<'a> Pipeline<'a> {
                     first_failure.follow(plan, out);
                 }
             }
-            Ok(first_failure.failed_cell().is_none().then_some(units))
+            Ok(first_failure.allows_stage().then_some(units))
         }))
     }
 

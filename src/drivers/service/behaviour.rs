@@ -1,15 +1,17 @@
 //! What the runs so far have shown of a service: the steps of each role, and how it consumes.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use super::description::{REDRIVER, Service};
+use super::habits;
 use super::matrix::{Flow, Prelude, Setting};
 use super::pipeline::Intake;
 use super::steps::{self, Observation, Step};
 use crate::drivers::generated::scenario::{KEYS, PRODUCER};
 use crate::evidence::History;
-use crate::evidence::event::Event;
 use crate::evidence::event::names::Consumed;
+use crate::evidence::event::{Event, FaultStage};
 use crate::names::interaction::Dependency::{Broker, Database, Http};
 use crate::names::interaction::Operation::{
     Acknowledge, Call, Commit, Deliver, Publish, Read, Write,
@@ -17,6 +19,12 @@ use crate::names::interaction::Operation::{
 use crate::names::interaction::{Dependency, Interaction, Operation, tcp};
 use crate::run::admission::fixed_port;
 use crate::run::subjects::service::consumption::has_group;
+use crate::spec::FaultSpec;
+
+/// A longer timeout is outlasted only if `--outage` is as long.
+const LONGEST_DEFAULT_TIMEOUT_S: u16 = 20;
+/// A migration tool can read many tables at each start.
+const MAX_START_UP_STEPS: usize = 4;
 
 #[derive(Debug)]
 pub(super) struct Behaviour {
@@ -27,6 +35,8 @@ pub(super) struct Behaviour {
     redriver: Vec<Step>,
     /// The steps that appeared only after a fault, with the first such fault.
     recoveries: Vec<(Prelude, Vec<Step>)>,
+    /// The requests with which a process starts again, with the scenario that killed it.
+    start_ups: Vec<(Prelude, Vec<Step>)>,
     /// The interactions that appeared only after a fault, and cannot be brought about again.
     pub sporadic: BTreeSet<Interaction>,
     /// They get no faults, because a correct service may use a fallback when a mock fails.
@@ -43,6 +53,19 @@ pub(super) struct Behaviour {
     pub has_group: bool,
     /// Whether its Pulsar subscription admits only one consumer at a time.
     pub is_exclusive: bool,
+    /// Those of its Kafka group, the shortest first.
+    pub timeouts_ms: Vec<u32>,
+    /// Whether it can handle keys that the fault-free runs lack.
+    pub may_add_keys: bool,
+    /// Whether its rows have the runner's event ids.
+    pub stores_ids: bool,
+    pub time_per_event: Duration,
+    /// The requests that it still retried when their error ended, with the number of attempts.
+    pub unending_retries: BTreeMap<Interaction, u32>,
+    /// The scenarios of other traffic in which it could have stopped, and did not.
+    pub survived: BTreeSet<String>,
+    /// The failed scenarios of mixed traffic, whose properties now run alone.
+    pub separated: BTreeSet<String>,
 }
 
 impl Behaviour {
@@ -82,6 +105,7 @@ impl Behaviour {
                 .collect(),
             redriver: service.redriver.iter().flat_map(|_| redrive.clone()).collect(),
             recoveries: Vec::new(),
+            start_ups: Vec::new(),
             sporadic: BTreeSet::new(),
             mock_calls: BTreeSet::new(),
             ack_delay_ms: 0,
@@ -90,6 +114,15 @@ impl Behaviour {
             acknowledges: true,
             has_group: true,
             is_exclusive: false,
+            timeouts_ms: Vec::from_iter(
+                service.broker.semantics().assigns_partitions.then_some(10_000),
+            ),
+            may_add_keys: true,
+            stores_ids: true,
+            time_per_event: Duration::ZERO,
+            unending_retries: BTreeMap::new(),
+            survived: BTreeSet::new(),
+            separated: BTreeSet::new(),
         }
     }
 
@@ -118,7 +151,7 @@ impl Behaviour {
         });
         let mock_steps = normal.steps.extract_if(.., |step| is_mock_call(service, step));
         let mock_calls = mock_steps.map(|step| step.interaction).collect();
-        Self {
+        let mut behaviour = Self {
             normal,
             mock_calls,
             ack_delay_ms: ack_delays_ms.max().unwrap_or(0),
@@ -128,6 +161,48 @@ impl Behaviour {
             has_group: has_group(histories, service.broker),
             is_exclusive: histories.iter().flat_map(History::events).any(is_exclusive),
             ..Self::typical(service)
+        };
+        if let [serial, .., burst] = histories {
+            behaviour.timeouts_ms = habits::timeouts_ms(serial, service.entry);
+            behaviour.may_add_keys =
+                habits::may_add_keys(serial) && service.consumer.probes.is_empty();
+            behaviour.stores_ids = habits::stores_ids(serial);
+            behaviour.time_per_event = habits::time_per_event(serial, burst, service.events);
+        }
+        behaviour
+    }
+
+    /// The longest of its timeouts that a scenario may wait for.
+    pub(super) fn testable_timeout_ms(&self, service: &Service) -> Option<u32> {
+        let limit_ms = u32::from(service.outage_s.max(LONGEST_DEFAULT_TIMEOUT_S)) * 1000;
+        self.timeouts_ms.iter().copied().rfind(|timeout_ms| *timeout_ms <= limit_ms)
+    }
+
+    /// Takes a scenario with a kill. A request must be part of both starts to be relied on.
+    pub(super) fn observe_start_up(&mut self, history: &History, prelude: Prelude) {
+        let repeated = steps::interactions(history).filter(|observed| observed.start_ups > 1);
+        let requests = repeated.map(|observed| &observed.interaction);
+        let own = requests
+            .filter(|request| self.normal.irregular.contains(request) && loads_data(request));
+        let to_step = |request: &Interaction| Step {
+            has_ids: false,
+            is_per_event: false,
+            ..Step::typical(request.clone(), BTreeSet::new())
+        };
+        let steps = Vec::from_iter(own.take(MAX_START_UP_STEPS).map(to_step));
+        self.normal
+            .irregular
+            .retain(|request| steps.iter().all(|step| step.interaction != *request));
+        self.start_ups.push((prelude, steps));
+    }
+
+    pub(super) fn observe_retries(&mut self, history: &History, faults: &[FaultSpec]) {
+        for fault in faults.iter().filter_map(FaultSpec::as_interaction) {
+            for (_, stage) in history.fault_steps(&fault.id) {
+                if let FaultStage::StillRetrying { attempts } = stage {
+                    self.unending_retries.insert(fault.at.clone(), *attempts);
+                }
+            }
         }
     }
 
@@ -177,7 +252,11 @@ impl Behaviour {
     fn new_steps(&self, history: &History) -> Vec<Step> {
         let events = history.planned_events().count().max(1) as u32;
         let mut steps = Observation::of(std::slice::from_ref(history), events).steps;
-        steps.retain(|step| !self.normal.has_seen(&step.interaction));
+        let at_start_up = || self.start_ups.iter().flat_map(|(_, steps)| steps);
+        steps.retain(|step| {
+            !self.normal.has_seen(&step.interaction)
+                && at_start_up().all(|known| known.interaction != step.interaction)
+        });
         // In an unknown protocol, a new request without an id may be part of reconnecting.
         steps.retain(|Step { interaction, has_ids, .. }| {
             let mut usual = self.normal.steps.iter().map(|step| &step.interaction);
@@ -201,6 +280,9 @@ impl Behaviour {
         settings.extend(
             self.recoveries.iter().map(|(prelude, steps)| (Setting::Recovery(prelude), steps)),
         );
+        settings.extend(
+            self.start_ups.iter().map(|(prelude, steps)| (Setting::StartUp(prelude), steps)),
+        );
         let mut flows = Vec::new();
         for (setting, steps) in settings {
             for worker in service.workers_and(PRODUCER).into_iter().chain([REDRIVER]) {
@@ -216,6 +298,18 @@ impl Behaviour {
         }
         flows.retain(|flow| !flow.steps.is_empty());
         flows
+    }
+}
+
+/// A driver reads the catalog for itself, and a migration that fails halfway needs an operator.
+fn loads_data(request: &Interaction) -> bool {
+    let object = request.object.as_str();
+    let is_catalog =
+        object.is_empty() || object.starts_with("pg_") || object.starts_with("information_schema");
+    match request.dependency {
+        Http => true,
+        Database => request.operation == Read && !is_catalog,
+        Broker | Dependency::Tcp => false,
     }
 }
 

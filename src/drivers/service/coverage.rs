@@ -8,6 +8,7 @@ use super::matrix::{Combination, Matrix, Obstacle, Setting, Status, is_effect};
 use super::scenarios::Scenarios;
 use super::selection::{Choice, Entry};
 use super::steps::MAX_REPETITIONS;
+use crate::checks::format_count;
 use crate::drivers::generated::scenario::CONSUMER;
 use crate::drivers::pipeline::FinishedRun;
 use crate::drivers::stderr;
@@ -98,6 +99,7 @@ impl Coverage<'_> {
                 }
             }
         }
+        reasons.extend(self.scenarios.missing_traffic());
         reasons.extend(self.missing_interactions());
         let mut listed = BTreeSet::new();
         reasons.retain(|gap| listed.insert(*gap));
@@ -106,9 +108,30 @@ impl Coverage<'_> {
         self.pipeline_gaps()
             .into_iter()
             .chain(lines)
+            .chain(self.long_timeouts())
+            .chain(self.unending_retries())
             .chain(self.untargeted_requests())
             .chain(self.unread_stores())
             .collect()
+    }
+
+    fn long_timeouts(&self) -> Option<String> {
+        let Scenarios { service, behaviour } = self.scenarios;
+        let longest_ms = *behaviour.timeouts_ms.last()?;
+        let seconds = longest_ms.div_ceil(1000);
+        (behaviour.testable_timeout_ms(service) != Some(longest_ms)).then(|| {
+            format!(
+                "a handler that outlasts the group's timeout of {seconds} s (pass --only outlasts \
+                 --outage {seconds})"
+            )
+        })
+    }
+
+    fn unending_retries(&self) -> impl Iterator<Item = String> {
+        self.scenarios.behaviour.unending_retries.iter().map(|(request, attempts)| {
+            let attempts = format_count((*attempts).into(), "attempt");
+            format!("giving up on {request} (still retried after {attempts}; raise --outage)")
+        })
     }
 
     fn compared_stores(&self) -> BTreeSet<String> {
@@ -241,21 +264,24 @@ impl Coverage<'_> {
             Status::LeftOut(Obstacle::Untested { reason, .. }) => {
                 (facts::Coverage::NotTested, reason.to_owned())
             }
+            Status::LeftOut(Obstacle::LongTimeout) => {
+                (facts::Coverage::NotTested, String::from("the timeout is longer than --outage"))
+            }
         };
         let setting = match matrix.flow.setting {
             Setting::Normal | Setting::Redrive => String::new(),
             Setting::Poison => String::from(" (poison message)"),
+            Setting::StartUp(_) => String::from(" (at start-up)"),
             Setting::Recovery(prelude) => format!(" (after {})", prelude.0.id),
         };
         let step = matrix.step(combination);
-        let disruption = combination.disruption;
-        let error = disruption.error(step.interaction.dependency);
+        let fault = combination.disruption.fault_at("", &step.interaction);
         let name = matrix.name(combination);
         facts::Combination {
             id: self.id_of(name.clone()),
             name,
             interaction: interaction_label(&step.interaction, step.nth) + &setting,
-            action: action_label(disruption.action(), error, disruption.interruption()).to_owned(),
+            action: action_label(&fault).to_owned(),
             coverage,
             detail,
         }

@@ -34,6 +34,10 @@ pub(crate) struct Service {
     pub is_template: bool,
     /// Whether the producer can publish some events only during and after a fault.
     pub can_hold_back: bool,
+    /// Whether the Rust worker publishes, whose options for batches and transactions are known.
+    pub has_default_producer: bool,
+    /// `--volume`. Without it, the speed of the service decides.
+    pub volume: Option<u32>,
     pub deadline_s: u32,
     /// How long requests keep failing in an outage.
     pub outage_s: u16,

@@ -3,14 +3,13 @@
 use std::collections::BTreeSet;
 use std::sync::{Mutex, PoisonError};
 
-use super::ServiceTest;
 use super::behaviour::Behaviour;
 use super::discovery::{Discovery, Repeat};
 use super::last_failed::LastFailed;
-use super::matrix::Prelude;
-use super::matrix::names::{self, POISON_PREFIX, RECOVERY_PREFIX, REDRIVE_PREFIX};
+use super::matrix::names::{self, POISON_PREFIX, RECOVERY_PREFIX, REDRIVE_PREFIX, START_UP_PREFIX};
 use super::scenarios::{MISSING_DLQ, PLAIN_REDRIVE};
 use super::selection::{Choice, Entry};
+use super::{ServiceTest, follow_ups};
 use crate::checks::FindingResult;
 use crate::checks::state::StateSpec;
 use crate::drivers::pipeline::guide::Guide;
@@ -28,7 +27,7 @@ enum Stage {
     /// A poison message and a redrive, without faults.
     Roles,
     Matrix,
-    /// The matrix of the interactions that appeared only after a fault.
+    /// The scenarios that follow from the results of the matrix.
     Recoveries,
     /// The scenarios whose fault did not fire.
     Repeats,
@@ -67,9 +66,16 @@ impl Guide for Mutex<Exploration> {
         let failed = entries.filter(|entry| last_failed.contains(&entry.candidate.name));
         failed.map(|entry| entry.planned_id()).collect()
     }
+
+    fn mixed_scenarios(&self) -> BTreeSet<String> {
+        let exploration = self.lock().unwrap_or_else(PoisonError::into_inner);
+        let Exploration { test, behaviour, .. } = &*exploration;
+        let entries = behaviour.iter().flat_map(|behaviour| test.entries(behaviour));
+        entries.filter(|entry| entry.candidate.is_mixed()).map(|entry| entry.planned_id()).collect()
+    }
 }
 
-fn cell_of<'a>(plan: &'a Plan, scenario_id: &str) -> Option<&'a Cell> {
+pub(super) fn cell_of<'a>(plan: &'a Plan, scenario_id: &str) -> Option<&'a Cell> {
     plan.cells.iter().find(|cell| cell.scenario == format!("try/{scenario_id}"))
 }
 
@@ -206,20 +212,12 @@ impl Exploration {
     fn plan_recoveries(&mut self, finished: &FinishedStages) -> Result<Option<Plan>, String> {
         let Some(behaviour) = &mut self.behaviour else { return Ok(None) };
         let entries = self.test.entries(behaviour);
-        let candidates = entries.iter().map(|entry| &entry.candidate);
-        // What a service does with a bad message is not judged.
-        for candidate in candidates.filter(|one| !one.has_bad_message) {
-            let Some(cell) = cell_of(&finished.plan, &candidate.scenario.id) else { continue };
-            let unit = unit_of(&finished.plan, &cell.subject);
-            let Some(history) = unit.and_then(|unit| finished.history(unit)) else { continue };
-            // After a failure, a second fault would only show the first bug again.
-            let is_prelude = candidate.is_prelude && !finished.has_failed(cell);
-            let prelude = is_prelude.then(|| Prelude(candidate.scenario.clone()));
-            behaviour.observe_recovery(&history, prelude.as_ref());
-        }
+        follow_ups::observe(behaviour, &entries, finished);
         resolve_selectors(&mut self.test, behaviour, is_of_recovery);
-        let extended = self.test.entries(behaviour);
-        if extended.len() == entries.len() || !self.test.selection.may_select(RECOVERY_PREFIX) {
+        let count_selected = |entries: &[Entry]| {
+            entries.iter().filter(|entry| entry.choice == Choice::Selected).count()
+        };
+        if count_selected(&self.test.entries(behaviour)) == count_selected(&entries) {
             return Ok(Some(finished.plan.clone()));
         }
         self.plan_again(finished)
@@ -234,7 +232,7 @@ fn agree(spec: &StateSpec, histories: &[History]) -> bool {
 }
 
 fn is_of_recovery(selector: &str) -> bool {
-    names::overlaps(selector, RECOVERY_PREFIX)
+    [RECOVERY_PREFIX, START_UP_PREFIX].iter().any(|prefix| names::overlaps(selector, prefix))
 }
 
 fn resolve_selectors(test: &mut ServiceTest, behaviour: &Behaviour, is_due: fn(&str) -> bool) {

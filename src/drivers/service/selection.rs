@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use super::description::Service;
-use super::matrix::names::{self, RECOVERY_PREFIX};
+use super::matrix::names::{self, RECOVERY_PREFIX, START_UP_PREFIX};
 use super::scenarios::{Candidate, without_topic};
 use super::successors::{is_misspelled, nearest, successors, without_number};
 use crate::evidence::hashing::sha256_of;
@@ -193,13 +193,18 @@ impl Selection {
     }
 
     fn choose(&self, candidates: &[Candidate]) -> Vec<Choice> {
-        let runs_unasked = |candidate: &Candidate| candidate.is_default || self.is_thorough;
+        let runs_unasked = |candidate: &Candidate| {
+            candidate.is_default || self.is_thorough && !candidate.is_premature
+        };
         let is_successor =
             |name: &String| self.unmatched.iter().any(|lost| lost.successors.contains(name));
         let without_selectors = |candidate: &Candidate| match candidate.is_default {
             _ if self.only.is_empty() && runs_unasked(candidate) => Choice::Selected,
             _ if is_successor(&candidate.name) => Choice::Selected,
             true if candidate.is_prelude && self.may_select(RECOVERY_PREFIX) => Choice::Selected,
+            true if candidate.shows_start_up && self.may_select(START_UP_PREFIX) => {
+                Choice::Selected
+            }
             true => Choice::NotSelected,
             false => Choice::Equivalent,
         };

@@ -51,7 +51,7 @@ impl Step {
     }
 }
 
-fn interactions(history: &History) -> impl Iterator<Item = &ObservedInteraction> {
+pub(super) fn interactions(history: &History) -> impl Iterator<Item = &ObservedInteraction> {
     history.events().filter_map(|event| match event {
         Event::Interacted(observed) => Some(observed),
         _ => None,
@@ -179,6 +179,7 @@ mod tests {
             requests_by_event: (1..).map(event_id).zip(counts).filter(|(_, n)| *n > 0).collect(),
             first_times_us: vec![1],
             last_us: 2,
+            start_ups: 0,
         });
         let steps = steps_of(&runs.each_ref(), 3);
         steps.into_iter().map(|(_, step)| Vec::from_iter(step.events)).collect()

@@ -123,6 +123,8 @@ pub enum FaultStage {
     Signalled { process: Process, signal: i32 },
     /// The proxy stopped failing the requests of an outage.
     OutageEnded { lasted_ms: u64 },
+    /// The process had not given up when its error ended, after this many failed attempts.
+    StillRetrying { attempts: u32 },
     /// The broker acknowledged a second publish of an event, at this position.
     Republished { event: String, position: Option<Position> },
 }

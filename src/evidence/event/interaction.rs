@@ -20,4 +20,11 @@ pub struct ObservedInteraction {
     /// The times of the first requests for its first event, on the clock of `Record::at_us`.
     pub(crate) first_times_us: Vec<u64>,
     pub(crate) last_us: u64,
+    /// How many processes sent it during their start-up.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub(crate) start_ups: u32,
+}
+
+fn is_zero(count: &u32) -> bool {
+    *count == 0
 }

@@ -7,7 +7,7 @@ use super::result::{MatrixEntry, ServiceResult};
 use super::{ServiceRun, scenario_id};
 use crate::names::interaction::Interaction;
 use crate::spec::FaultSpec;
-use crate::spec::interaction::{Action, RequestError};
+use crate::spec::interaction::{Action, InteractionFault, RequestError};
 use crate::spec::outage::Interruption;
 use crate::wire::SqlError;
 
@@ -39,7 +39,7 @@ impl ServiceRun<'_> {
             name: id.to_owned(),
             id: id.to_owned(),
             interaction: interaction_label(&fault.at, fault.nth.unwrap_or(1)),
-            action: action_label(fault.action, fault.error, fault.then).to_owned(),
+            action: action_label(fault).to_owned(),
             coverage: Coverage::Runs,
             detail: String::new(),
         };
@@ -54,19 +54,19 @@ pub(crate) fn interaction_label(interaction: &Interaction, nth: u32) -> String {
 }
 
 /// The column of the matrix.
-pub(crate) fn action_label(
-    action: Action,
-    error: Option<RequestError>,
-    then: Option<Interruption>,
-) -> &'static str {
-    match (action, error) {
+pub(crate) fn action_label(fault: &InteractionFault) -> &'static str {
+    match (fault.action, fault.error) {
         (Action::KillBefore, _) => "killed before",
         (Action::KillAfter, _) => "killed after",
         (Action::Error, Some(RequestError::Disconnect)) => "disconnected",
         (Action::Error, Some(RequestError::Sql(SqlError::StatementTimeout))) => "cancelled",
         (Action::Error, Some(RequestError::RateLimit)) => "rate limited",
         (Action::Error, _) => "error",
-        (Action::LastingError, _) => match then {
+        (Action::LastingError, Some(RequestError::Unauthorized)) => "unauthorized",
+        (Action::LastingError, Some(RequestError::Forbidden)) => "forbidden",
+        (Action::LastingError, Some(RequestError::NotFound)) => "not found",
+        (Action::LastingError, _) if fault.until_exit => "retries exhausted",
+        (Action::LastingError, _) => match fault.then {
             None => "keeps failing",
             Some(Interruption::Terminate) => "failing, then SIGTERM",
             Some(Interruption::Kill) => "failing, then killed",
@@ -82,6 +82,9 @@ pub(crate) fn action_label(
         (Action::Join, _) => "rebalance",
         (Action::TakeOver, _) => "takeover",
         (Action::DeliverLate, _) => "applied late",
+        (Action::Pause, _) => "server paused",
+        (Action::Outlast, _) => "outlasts timeout",
+        (Action::ColdStart, _) => "cold start",
     }
 }
 

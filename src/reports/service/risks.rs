@@ -44,6 +44,25 @@ pub(crate) fn advice(risk: Risk) -> Advice {
             fix: "Derive the id of a message from its event, or store it in the outbox. With Kafka \
                 transactions, commit the consumer's offsets in the transaction.",
         },
+        Risk::BadField => Advice {
+            headline: "a message with one bad field stops the events behind it",
+            fix: "Validate each message before you handle it. Send one that is invalid, or whose \
+                values the store rejects, to a DLQ, and then acknowledge it.",
+        },
+        Risk::ExpiredOffset => Advice {
+            headline: "the service does not go on after retention has passed its offset",
+            fix: "Continue at the earliest retained record, and report the gap. If the service \
+                must stop instead, make sure that this raises an alert.",
+        },
+        Risk::RefusedFetch => Advice {
+            headline: "one refused fetch ends consumption, but not the process",
+            fix: "Retry after an authorization error, or exit so that the service is restarted.",
+        },
+        Risk::SlowHandler => Advice {
+            headline: "an event that outlasts the group's timeout is repeated without end",
+            fix: "Raise the timeout above the time of your slowest batch, or keep polling and \
+                sending heartbeats while a handler runs.",
+        },
     }
 }
 

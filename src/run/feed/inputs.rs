@@ -102,7 +102,8 @@ impl Inputs {
         Ok(())
     }
 
-    /// Encodes an event whose topic has a schema. A poison event that does not fit stays as it is.
+    /// Encodes an event whose topic has a schema. A poison event or bad message that does not fit
+    /// stays as it is.
     pub(crate) fn encode_event(
         &self,
         unit: &Unit,
@@ -115,7 +116,7 @@ impl Inputs {
         }
         match self.encode(item) {
             Ok(payload) => planned.payload_sha256 = sha256_of(&payload),
-            Err(_) if planned.poison => {}
+            Err(_) if planned.poison || ordinal_of(&item.event) > Some(unit.good_events()) => {}
             Err(problem) => return Err(problem),
         }
         Ok(())

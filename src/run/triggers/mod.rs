@@ -15,7 +15,7 @@ use crate::names::Cause;
 use crate::reports::progress::ProgressEvent;
 
 /// Aborts the unit if an injector failed, because the effect of its fault is unknown.
-fn check_injection(context: &UnitContext, fault: &str, outcome: Result<(), EnvError>) {
+pub(super) fn check_injection(context: &UnitContext, fault: &str, outcome: Result<(), EnvError>) {
     if let Err(error) = outcome {
         abort(context, Cause::RunnerError, fault, error.to_string());
     }

@@ -49,8 +49,17 @@ pub struct Workload {
     pub script: Option<Script>,
 }
 
-#[cfg(feature = "servers")]
 impl Workload {
+    /// Whether any rule gives this attribute.
+    pub(crate) fn uses(&self, attribute: PublishAttribute) -> bool {
+        self.attributes.iter().any(|rule| rule.has == attribute)
+    }
+
+    #[cfg(feature = "servers")]
+    pub(crate) fn has(&self, ordinal: u32, attribute: PublishAttribute) -> bool {
+        self.attributes_of(ordinal).any(|own| own == attribute)
+    }
+
     /// The attributes of the n-th event (1-based), in rule order.
     pub(crate) fn attributes_of(&self, ordinal: u32) -> impl Iterator<Item = PublishAttribute> {
         let rules = self.attributes.iter().filter(move |rule| rule.of.matches(ordinal, self));
@@ -81,6 +90,22 @@ pub(crate) enum PublishAttribute {
     DeliverAfterMs(#[schemars(range(min = 1, max = 3_600_000))] u32),
     /// A copy is written first, in a transaction that is then aborted.
     AbortedCopy,
+    /// The message is published twice in a row. This and all later attributes need `state`.
+    Copied,
+    /// The event has the first key instead of its own, which makes that key hot.
+    FirstKey,
+    /// The message has no key.
+    NoKey,
+    /// This field of the JSON value is null. Fields count from 1, in alphabetical order.
+    NullField(#[schemars(range(min = 1))] u32),
+    /// This field is missing.
+    MissingField(#[schemars(range(min = 1))] u32),
+    /// This field has another type.
+    RetypedField(#[schemars(range(min = 1))] u32),
+    /// This field is a very long string, or a very large number.
+    LongField(#[schemars(range(min = 1))] u32),
+    /// Its `request` is sent together with the preceding ones of other keys, and with its copy.
+    Concurrent,
 }
 
 impl PublishAttribute {
@@ -88,10 +113,31 @@ impl PublishAttribute {
     pub(crate) fn required_capability(self) -> Option<&'static str> {
         match self {
             Self::NullValue => Some("null_value"),
-            Self::PayloadBytes(_) => None,
             Self::DeliverAfterMs(_) => Some("delayed_delivery"),
             Self::AbortedCopy => Some("aborted_copy"),
+            _ => None,
         }
+    }
+
+    /// The field of the value that it changes.
+    pub(crate) fn field(self) -> Option<u32> {
+        match self {
+            Self::NullField(field)
+            | Self::MissingField(field)
+            | Self::RetypedField(field)
+            | Self::LongField(field) => Some(field),
+            _ => None,
+        }
+    }
+
+    /// Whether a service may reject a message that has it.
+    pub(crate) fn spoils_message(self) -> bool {
+        matches!(self, Self::NullValue | Self::NoKey) || self.field().is_some()
+    }
+
+    pub(crate) fn needs_state_check(self) -> bool {
+        matches!(self, Self::Copied | Self::FirstKey | Self::NoKey | Self::Concurrent)
+            || self.field().is_some()
     }
 }
 

@@ -34,7 +34,7 @@ use self::trace::Trace;
 use super::{CellReport, fault_free};
 use crate::checks::state::changes::{RowChange, StateChanges, TableChanges};
 use crate::evidence::source::HistorySource;
-use crate::plan::Plan;
+use crate::plan::{Plan, Unit};
 
 /// Bounds the work for a failure that affects a whole workload.
 const MAX_SUSPECTS: usize = 50;
@@ -69,6 +69,8 @@ struct Complexity {
     /// Handling that message would make the scenario pass, and leave the bug.
     has_bad_message: bool,
     faults: usize,
+    /// A scenario that mixes several properties of traffic does not show which one matters.
+    traffic: usize,
     changed_rows: usize,
 }
 
@@ -93,6 +95,7 @@ impl Diagnosis {
             complexity: Complexity {
                 has_bad_message: false,
                 faults: cell.faults.len(),
+                traffic: 0,
                 changed_rows,
             },
         }
@@ -114,6 +117,7 @@ pub(crate) fn diagnose(
     let Some(unit) = fault_free_unit.or(unit) else { return diagnosis };
     diagnosis.needs_no_fault = fault_free_unit.is_some();
     diagnosis.complexity.has_bad_message = unit.has_bad_message();
+    diagnosis.complexity.traffic = traffic_complexity(unit);
     // Such a history is judged in slices, and may not fit in memory.
     if unit.state_check().is_none() && source.compressed_file(&unit.id).is_some() {
         return diagnosis;
@@ -163,6 +167,15 @@ pub(crate) fn diagnose(
         diagnosis.cause = traces.iter().find_map(cause_in);
     }
     diagnosis
+}
+
+fn traffic_complexity(unit: &Unit) -> usize {
+    let workload = &unit.workload;
+    let has_more_keys = unit.scaled_down().workload.keys != workload.keys;
+    let has_options = unit.workers.values().any(|worker| !worker.options.is_empty());
+    let has_far_copy = unit.is_scaled() && !workload.again.is_empty();
+    let properties = [unit.is_scaled(), has_more_keys, has_options, has_far_copy];
+    workload.attributes.len() + properties.into_iter().filter(|has| *has).count()
 }
 
 /// The events that the checks name, or else the one that departs from its footprint.

@@ -5,12 +5,14 @@ use crate::checks::format_ids;
 use crate::evidence::History;
 use crate::evidence::event::{Event, FaultStage};
 use crate::spec::interaction::{Action, InteractionFault};
+use crate::wire::refusal;
 
 pub(super) fn describe_trigger(spec: &InteractionFault) -> String {
     let number = spec.nth.map(|nth| format!(", number {nth}")).unwrap_or_default();
     let relation = if spec.without_id { "after" } else { "for" };
     let event = spec.event.map(|event| format!(" {relation} event {event}")).unwrap_or_default();
-    format!("{}{event}{number}", spec.at)
+    let start_up = if spec.at_restart { " during a restart" } else { "" };
+    format!("{}{event}{number}{start_up}", spec.at)
 }
 
 pub(super) fn confirm(spec: &InteractionFault, stages: &Stages<'_>, history: &History) -> Receipt {
@@ -54,8 +56,14 @@ fn confirm_consequence(
         Action::LastingError | Action::Outage => confirm_outage(spec, stages),
         _ if own_exit.is_some() => return Ok(own_exit),
         Action::KillBefore | Action::KillAfter => confirm_kill(spec, stages, history),
+        Action::ColdStart => {
+            let killed = kill::confirm_step(stages)?;
+            confirm_hold(spec.action, stages).map(|outage| format!("{killed}; {outage}"))
+        }
         Action::Terminate => terminate::confirm_step(stages),
         Action::Delay
+        | Action::Pause
+        | Action::Outlast
         | Action::DeliverLate
         | Action::NoResponse
         | Action::Timeout
@@ -67,6 +75,13 @@ fn confirm_consequence(
 
 fn confirm_outage(spec: &InteractionFault, stages: &Stages<'_>) -> Receipt {
     let lasted_ms = outage::duration_ms(stages).ok_or("the error did not end")?;
+    let is_refused_fetch = |(_, stage): &(u64, &FaultStage)| match stage {
+        FaultStage::FrameStruck { frame, .. } => frame == refusal::FETCH,
+        _ => false,
+    };
+    if spec.refuses_fetches() && !stages.iter().any(is_refused_fetch) {
+        return Err(String::from("the consumer sent no further fetch"));
+    }
     let receipt = format!("the error lasted {lasted_ms} ms");
     let Some(interruption) = spec.then else { return Ok(receipt) };
     Ok(format!("{receipt}; {}", outage::confirm_interruption(interruption, stages)?))
@@ -93,7 +108,7 @@ fn confirm_hold(action: Action, stages: &Stages<'_>) -> Receipt {
     let holds = stall::holds(stages);
     let hold = holds.first().ok_or("the hold did not end")?;
     // A client need not give up a request that gets no response.
-    if action.applies_after_hold() && !hold.is_complete {
+    if (action.applies_after_hold() || action == Action::ColdStart) && !hold.is_complete {
         return Err(hold.until.to_owned());
     }
     let forced = if action == Action::TakeOver { " and a forced handover" } else { "" };

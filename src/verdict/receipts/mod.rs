@@ -16,6 +16,7 @@ mod interaction;
 mod kill;
 mod outage;
 mod restart;
+mod rolling_restart;
 mod service_kill;
 mod stall;
 mod swap;
@@ -80,6 +81,9 @@ fn reports_of(fault: &FaultSpec, history: &History, scope: &Scope) -> Vec<FaultR
             (spec.at.worker.clone(), outage::confirm(spec, &stages, history))
         }
         FaultSpec::Republish(spec) => (spec.topic.clone(), admin::confirm_republish(&stages)),
+        FaultSpec::RollingRestart(spec) => {
+            (spec.worker.clone(), rolling_restart::confirm(&stages, history))
+        }
         FaultSpec::Handover(spec) => (spec.worker.clone(), handover::confirm(&stages, history)),
         FaultSpec::Http(spec) => (spec.worker.clone(), http::confirm(spec, &stages)),
         FaultSpec::Interaction(spec) => {
@@ -123,9 +127,11 @@ fn healed(fault: &FaultSpec, stages: &Stages<'_>, history: &History) -> Option<b
         FaultSpec::Kill(_) | FaultSpec::Terminate(_) | FaultSpec::Frame(_) => {
             fault.restarted_worker().and_then(|_| kill::has_restarted(stages, history))
         }
-        FaultSpec::Freeze(_) | FaultSpec::Cut(_) | FaultSpec::Restart(_) | FaultSpec::Swap(_) => {
-            Some(is_verified)
-        }
+        FaultSpec::Freeze(_)
+        | FaultSpec::Cut(_)
+        | FaultSpec::Restart(_)
+        | FaultSpec::RollingRestart(_)
+        | FaultSpec::Swap(_) => Some(is_verified),
         FaultSpec::Withhold(spec) => spec.heal_in.is_some().then_some(is_verified),
         FaultSpec::Outage(_) | FaultSpec::Http(_) | FaultSpec::Interaction(_)
             if stages.is_empty() =>

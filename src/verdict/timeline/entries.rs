@@ -315,6 +315,7 @@ fn describe_stage(stage: &FaultStage) -> String {
         }
         FaultStage::Killed { process, exit, .. } => format!("{process} {}", describe_exit(*exit)),
         FaultStage::OutageEnded { lasted_ms } => format!("the outage ends after {lasted_ms} ms"),
+        FaultStage::StillRetrying { attempts } => format!("{attempts} attempts have failed"),
         FaultStage::Republished { event, .. } => format!("{event} is published again"),
         FaultStage::Signalled { process, signal: SIGTERM } => format!("{process} gets SIGTERM"),
         FaultStage::Signalled { process, signal } => format!("{process} gets signal {signal}"),

@@ -59,7 +59,7 @@ pub(in crate::wire) fn refusal(request: &[u8]) -> Option<Vec<u8>> {
     let (api, id, rest) = split_request(request)?;
     let commits_transaction = || matches!(acks::end_txn_request(api, rest), Some((_, true)));
     let error = match api.key {
-        api::PRODUCE => errors::TOPIC_AUTHORIZATION_FAILED,
+        api::PRODUCE | api::FETCH => errors::TOPIC_AUTHORIZATION_FAILED,
         api::END_TXN if !commits_transaction() => return None,
         // After these four, the application has to abort its transaction.
         api::END_TXN if api.version >= 4 => errors::TRANSACTION_ABORTABLE,

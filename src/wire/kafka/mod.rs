@@ -100,6 +100,14 @@ pub(super) fn response_id(frame_start: &[u8]) -> Option<u32> {
     take_array(&mut frame_start.get(4..)?).map(u32::from_be_bytes)
 }
 
+/// The timeouts with which a consumer joins its group: that of its session, if the client chooses
+/// it, and that of a rebalance, which most clients set to the longest time between two polls.
+#[cfg(feature = "servers")]
+pub(crate) fn group_timeouts_ms(request: &[u8]) -> Option<Vec<u32>> {
+    let (api, _, rest) = split_request(request)?;
+    names::group_timeouts_ms(api, rest)
+}
+
 /// A request's API, its correlation id, and the bytes that follow the id.
 fn split_request(frame: &[u8]) -> Option<(Api, u32, &[u8])> {
     let mut rest = frame.get(4..)?;

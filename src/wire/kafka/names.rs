@@ -77,6 +77,26 @@ fn join_group(body: &mut BodyReader<'_>) -> Option<Vec<NameUse>> {
     subscribed_topics(&mut subscription, &group)
 }
 
+/// A heartbeat has -1 for a timeout that has not changed.
+#[cfg(feature = "servers")]
+pub(super) fn group_timeouts_ms(api: Api, rest: &[u8]) -> Option<Vec<u32>> {
+    let body = &mut BodyReader::of_request(api, rest)?;
+    body.string()?; // group
+    let timeouts = match (api.key, api.version) {
+        (api::JOIN_GROUP, 0) => vec![body.i32()?],
+        (api::JOIN_GROUP, 1..=9) => vec![body.i32()?, body.i32()?],
+        (api::CONSUMER_GROUP_HEARTBEAT, 0..=1) => {
+            body.string()?; // member id
+            body.skip(4)?; // member epoch
+            body.string()?; // instance id
+            body.string()?; // rack
+            vec![body.i32()?]
+        }
+        _ => return None,
+    };
+    timeouts.into_iter().map(|ms| u32::try_from(ms).ok()).collect()
+}
+
 /// Only the first heartbeat, and one after a change, has the subscription.
 fn heartbeat(body: &mut BodyReader<'_>) -> Option<Vec<NameUse>> {
     let group = lossy_string(body.string()?);
@@ -189,6 +209,28 @@ mod tests {
             assert_eq!(uses(&consumer, version), [subscription()]);
             assert!(uses(&consumer.with_protocol_type("connect".into()), version).is_empty());
         }
+    }
+
+    #[test]
+    fn a_consumer_joins_with_its_timeouts() {
+        fn timeouts<R: Request>(request: &R, version: i16) -> Option<Vec<u32>> {
+            let mut frame = Vec::new();
+            RequestHeader::default().encode(&mut frame, R::header_version(version)).unwrap();
+            request.encode(&mut frame, version).unwrap();
+            let parse =
+                |end: usize| group_timeouts_ms(Api { key: R::KEY, version }, &frame[8..end]);
+            (8..frame.len()).for_each(|end| drop(parse(end)));
+            parse(frame.len())
+        }
+        let join = JoinGroupRequest::default().with_session_timeout_ms(6000);
+        assert_eq!(timeouts(&join, 0), Some(vec![6000]));
+        for version in 1..=9 {
+            let join = join.clone().with_rebalance_timeout_ms(9000);
+            assert_eq!(timeouts(&join, version), Some(vec![6000, 9000]));
+        }
+        let routine = ConsumerGroupHeartbeatRequest::default().with_rebalance_timeout_ms(-1);
+        assert_eq!(timeouts(&routine, 1), None);
+        assert_eq!(timeouts(&routine.with_rebalance_timeout_ms(9000), 1), Some(vec![9000]));
     }
 
     #[test]

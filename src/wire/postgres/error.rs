@@ -16,6 +16,13 @@ const HIDDEN_MARKER: &str = "ackproof_hidden_error";
 /// PostgreSQL rejects the id of a prepared transaction from this length.
 const TRANSACTION_ID_LIMIT: usize = 200;
 
+/// The SQLSTATE of an error, and the server's message.
+pub(super) type Definition = (&'static str, &'static str);
+
+/// It concerns one record, but does not say that the record is invalid.
+pub(super) const PERMISSION_DENIED: Definition =
+    ("42501", "new row violates row-level security policy");
+
 /// A transient error that PostgreSQL can return for a statement or a commit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
@@ -34,8 +41,7 @@ impl SqlError {
     /// The `Frame::id` of the injected response. Other PostgreSQL frames have none.
     pub(crate) const RESPONSE_ID: u64 = 0;
 
-    /// The SQLSTATE and the server's message.
-    fn definition(self) -> (&'static str, &'static str) {
+    pub(super) fn definition(self) -> Definition {
         match self {
             Self::SerializationFailure => {
                 ("40001", "could not serialize access due to concurrent update")
@@ -50,11 +56,10 @@ impl SqlError {
     pub(crate) fn is_possible_for(request: &Frame) -> bool {
         failing_request(request).is_some()
     }
+}
 
-    fn response(self) -> Vec<u8> {
-        let (code, message) = self.definition();
-        encode(b'E', &format!("SERROR\0VERROR\0C{code}\0M{message}\0\0"))
-    }
+fn error_response((code, message): Definition) -> Vec<u8> {
+    encode(b'E', &format!("SERROR\0VERROR\0C{code}\0M{message}\0\0"))
 }
 
 impl fmt::Display for SqlError {
@@ -90,14 +95,14 @@ fn failing_commit(marker: &str) -> Vec<u8> {
 /// Waits for the server's rejection of a failing request.
 #[derive(Debug)]
 pub(super) struct PendingError {
-    error: SqlError,
+    error: Definition,
     is_prepared_commit: bool,
     /// A hidden rejection is followed by a `ReadyForQuery` that the client does not expect.
     hides_next: bool,
 }
 
 impl PendingError {
-    pub(super) fn new(request: &Frame, error: SqlError) -> Self {
+    pub(super) fn new(request: &Frame, error: Definition) -> Self {
         let is_prepared_commit = request.kind == "Commit" && request.bytes.starts_with(b"E");
         Self { error, is_prepared_commit, hides_next: false }
     }
@@ -115,7 +120,7 @@ impl PendingError {
             return Some(Rewrite::Hide);
         }
         if rejects(REPLACED_MARKER) || is_unpreparable {
-            return Some(Rewrite::Replace(self.error.response()));
+            return Some(Rewrite::Replace(error_response(self.error)));
         }
         let is_ready_for_query = response.first() == Some(&b'Z');
         (is_ready_for_query && std::mem::take(&mut self.hides_next)).then_some(Rewrite::Hide)

@@ -154,12 +154,11 @@ impl Dissector for PostgresDissector {
     }
 
     fn inject_sql_error(&mut self, request: &Frame, error: SqlError) -> Option<Vec<u8>> {
-        // Without a transaction to commit, PostgreSQL responds with a warning or a rollback.
-        if request.kind == "Commit" && !self.session.last_commit_ends_transaction {
-            return None;
-        }
-        self.pending_error = Some(PendingError::new(request, error));
-        error::failing_request(request)
+        self.fail(request, error.definition())
+    }
+
+    fn deny(&mut self, request: &Frame) -> Option<Vec<u8>> {
+        self.fail(request, error::PERMISSION_DENIED)
     }
 
     fn rewrite_response(&mut self, response: &[u8]) -> Option<Rewrite> {
@@ -168,6 +167,15 @@ impl Dissector for PostgresDissector {
 }
 
 impl PostgresDissector {
+    fn fail(&mut self, request: &Frame, error: error::Definition) -> Option<Vec<u8>> {
+        // Without a transaction to commit, PostgreSQL responds with a warning or a rollback.
+        if request.kind == "Commit" && !self.session.last_commit_ends_transaction {
+            return None;
+        }
+        self.pending_error = Some(PendingError::new(request, error));
+        error::failing_request(request)
+    }
+
     /// Special requests have a code where `StartupMessage` has the protocol version.
     fn parse_startup(&mut self, frame: &[u8]) -> Option<ParsedFrame> {
         let code = u32::from_be_bytes(take_array(&mut frame.get(4..)?)?);

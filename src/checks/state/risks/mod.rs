@@ -38,17 +38,34 @@ pub(crate) enum Risk {
     Reordering,
     /// A message is published again with a new id, or by a transactional producer.
     OutputCopies,
+    /// A message with one bad field, or without a key, stops the events behind it.
+    BadField,
+    /// The service stops if retention has removed the record at its offset.
+    ExpiredOffset,
+    /// The service stops consuming after a fetch was refused, but does not exit.
+    RefusedFetch,
+    /// An event that outlasts the group's timeout is delivered again after each attempt.
+    SlowHandler,
 }
 
 impl Risk {
-    pub(crate) const ALL: [Self; 6] = [
+    pub(crate) const ALL: [Self; 10] = [
         Self::Tombstone,
         Self::Malformed,
         Self::BlockingRetry,
         Self::NoTimeout,
         Self::Reordering,
         Self::OutputCopies,
+        Self::BadField,
+        Self::ExpiredOffset,
+        Self::RefusedFetch,
+        Self::SlowHandler,
     ];
+
+    /// Whether `may_stop` can name it.
+    pub(crate) fn is_about_stopping(self) -> bool {
+        matches!(self, Self::BadField | Self::ExpiredOffset | Self::RefusedFetch)
+    }
 
     /// Its name in `--deny` and in reports.
     pub(crate) fn name(self) -> &'static str {
@@ -59,6 +76,10 @@ impl Risk {
             Self::NoTimeout => "no-timeout",
             Self::Reordering => "reordering",
             Self::OutputCopies => "output-copies",
+            Self::BadField => "bad-field",
+            Self::ExpiredOffset => "expired-offset",
+            Self::RefusedFetch => "refused-fetch",
+            Self::SlowHandler => "slow-handler",
         }
     }
 }
@@ -82,6 +103,10 @@ pub(crate) enum Evidence {
     KeptWaiting {
         request: Interaction,
         waited_s: u64,
+    },
+    Repeated {
+        event: String,
+        held_s: u64,
     },
     Overtaken {
         place: String,
@@ -120,7 +145,7 @@ pub(crate) struct RiskRun<'a> {
     /// The run, and then its two references.
     pub(crate) histories: [&'a History; 3],
     pub(crate) faults: &'a [FaultSpec],
-    /// The risk that its bad message tests.
+    /// The risk that it shows if the service stops.
     pub(crate) bad_message: Option<Risk>,
     pub(crate) is_partitioned: bool,
     /// Whether the scenario itself may repeat or reorder any input, as a replay or redrive does.
@@ -134,7 +159,14 @@ impl RiskRun<'_> {
             _ => None,
         });
         match risk {
-            Risk::Tombstone | Risk::Malformed => self.assess_bad_message(risk),
+            Risk::Tombstone
+            | Risk::Malformed
+            | Risk::BadField
+            | Risk::ExpiredOffset
+            | Risk::RefusedFetch => self.assess_bad_message(risk),
+            Risk::SlowHandler => Assessment::strongest(
+                faults.filter_map(|fault| waiting::slow_handler(fault, self.histories[0])),
+            ),
             Risk::BlockingRetry => Assessment::strongest(
                 faults.filter_map(|fault| waiting::blocking_retry(fault, self.histories)),
             ),
@@ -152,11 +184,13 @@ impl RiskRun<'_> {
     }
 
     fn assess_bad_message(&self, risk: Risk) -> Assessment {
-        let bad = BadMessage::of(self.spec, self.histories);
-        let Some(bad) = bad.filter(|_| self.bad_message == Some(risk)) else {
+        let is_tested = self.bad_message == Some(risk);
+        let Some(bad) = is_tested.then(|| BadMessage::of(self.spec, self.histories)).flatten()
+        else {
             return Assessment::NoEvidence;
         };
-        if !self.histories[0].published_positions().contains_key(&bad.event) {
+        let published = self.histories[0].published_positions();
+        if !bad.events.iter().all(|event| published.contains_key(event)) {
             return Assessment::NoEvidence;
         }
         let unfinished = bad.unfinished_events(self.spec, self.histories);
@@ -166,14 +200,17 @@ impl RiskRun<'_> {
         if let Some(standstill) = bad.standstill.filter(is_harmful) {
             let candidates = [unfinished.unwrap_or_default(), bad.unacknowledged];
             let waiting = candidates.into_iter().find(|events| !events.is_empty());
-            let waiting = waiting.unwrap_or_else(|| BTreeSet::from([bad.event]));
+            let waiting = waiting.unwrap_or(bad.events);
             return Assessment::Observed(Evidence::Stopped { standstill, waiting });
         }
         if unfinished.is_some() {
             return Assessment::NoEvidence;
         }
-        if risk == Risk::Malformed && bad.dropped.contains(&bad.event) && self.has_unused_dlq() {
-            return Assessment::Observed(Evidence::Vanished { event: bad.event });
+        if let Some(event) = bad.events.intersection(&bad.dropped).next()
+            && risk == Risk::Malformed
+            && self.has_unused_dlq()
+        {
+            return Assessment::Observed(Evidence::Vanished { event: event.clone() });
         }
         Assessment::Absent
     }
@@ -193,7 +230,9 @@ impl Evidence {
     pub(crate) fn events(&self) -> BTreeSet<String> {
         match self {
             Self::Stopped { waiting, .. } | Self::Blocked { waiting, .. } => waiting.clone(),
-            Self::Vanished { event } => BTreeSet::from([event.clone()]),
+            Self::Vanished { event } | Self::Repeated { event, .. } => {
+                BTreeSet::from([event.clone()])
+            }
             Self::KeptWaiting { .. } => BTreeSet::new(),
             Self::Overtaken { earlier, later, .. } => [earlier.clone(), later.clone()].into(),
             Self::Copied { events, .. } => events.clone(),
@@ -229,6 +268,10 @@ impl fmt::Display for Evidence {
                 f,
                 "`{}` still waited for the response to {request} after {waited_s} s",
                 request.worker
+            ),
+            Self::Repeated { event, held_s } => write!(
+                f,
+                "two attempts at {event} took {held_s} s each, and it was redelivered after both"
             ),
             Self::Overtaken { place, earlier, later } => {
                 write!(f, "{later} reached {place} before {earlier}, an earlier event of its key")

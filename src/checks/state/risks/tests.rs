@@ -290,3 +290,34 @@ fn a_fault_free_run_gets_warnings_only_for_unusual_behaviour() {
         assert_eq!(found.first().map(Warning::kind), expected, "{found:?}");
     }
 }
+
+#[test]
+fn a_slow_handler_is_a_risk_if_its_event_returns_after_both_attempts() {
+    let held = |at_s| {
+        let held =
+            json!({"process": process(), "held_us": 9_000_000, "until": "", "reached": true});
+        stage(at_s, json!({"held": held}))
+    };
+    let again = |at_s| (at_s, json!({"delivered": {"process": process(), "event": "e-0001"}}));
+    let judge = |run: &[Timed]| after_fault(Risk::SlowHandler, "outlast", [run, &[], &[]]);
+    assert_eq!(judge(&[held(9), again(10), held(19), again(20)]), Some(true));
+    assert_eq!(judge(&[held(9), again(10), held(19)]), Some(false));
+    assert_eq!(judge(&[held(9)]), Some(false));
+    assert_eq!(judge(&[]), None);
+}
+
+#[test]
+fn a_stop_that_is_allowed_is_a_risk_and_skipping_events_is_a_failure() {
+    let spec = StateSpec { may_stop: Some(Risk::ExpiredOffset), ..StateSpec::default() };
+    let reference = history(3, &[payments(ALL_PAID)]);
+    let judge = |records: &[Timed]| {
+        let run = history(3, records);
+        let finding = spec.compare(&run, [&reference; 2], true, SettingNames::KEYS).0.finding;
+        (finding.result, shows(Risk::ExpiredOffset, &spec, "error", [&run, &reference, &reference]))
+    };
+    let first = || payments("order=e-0001");
+    let finished = (90, json!({"settle": {"step": "expected", "done": true, "detail": ""}}));
+    assert_eq!(judge(&[payments(ALL_PAID), offset(4), finished.clone()]), (Holds, Some(false)));
+    assert_eq!(judge(&[first(), offset(1), timeout(30)]), (Holds, Some(true)));
+    assert_eq!(judge(&[first(), offset(4), finished]).0, Violated);
+}

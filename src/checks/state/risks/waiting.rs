@@ -1,4 +1,5 @@
-//! The risks `no-timeout` and `blocking-retry`: how a service waits while a fault lasts.
+//! The risks `no-timeout`, `slow-handler` and `blocking-retry`: how a service waits while a fault
+//! lasts.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -33,6 +34,23 @@ pub(super) fn no_timeout(fault: &InteractionFault, history: &History) -> Option<
         }
         _ => None,
     })
+}
+
+/// Observed if the event came again after both slow attempts, as it would after any number.
+pub(super) fn slow_handler(fault: &InteractionFault, history: &History) -> Option<Assessment> {
+    let event = event_id(fault.event.filter(|_| fault.action == Action::Outlast)?);
+    let holds_us = history.fault_steps(&fault.id).filter_map(|(_, stage)| match stage {
+        FaultStage::Held { held_us, .. } => Some(*held_us),
+        _ => None,
+    });
+    match (Vec::from_iter(holds_us).as_slice(), history.delivery_times(&event).len()) {
+        ([_, held_us], 3..) => {
+            let held_s = rounded_seconds(*held_us);
+            Some(Assessment::Observed(Evidence::Repeated { event, held_s }))
+        }
+        ([_], 1) | ([_, _], _) => Some(Assessment::Absent),
+        _ => None,
+    }
 }
 
 /// Observed if other keys had work throughout the second half of the errors, and finished none.

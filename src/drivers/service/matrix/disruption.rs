@@ -1,7 +1,7 @@
 //! The two axes of the matrix that are the same for every service.
 
-use crate::names::interaction::Dependency;
-use crate::spec::interaction::{Action, RequestError};
+use crate::names::interaction::{Dependency, Interaction};
+use crate::spec::interaction::{Action, InteractionFault, RequestError};
 use crate::spec::outage::Interruption;
 use crate::wire::SqlError;
 
@@ -25,6 +25,12 @@ pub(in crate::drivers::service) enum Disruption {
     Rebalance,
     Takeover,
     FailingThen(Interruption),
+    RetriesExhausted,
+    Unauthorized,
+    Forbidden,
+    NotFound,
+    Outlasts,
+    ColdStart,
 }
 
 /// Where in the workload a fault is injected.
@@ -41,7 +47,7 @@ pub(in crate::drivers::service) enum Position {
 }
 
 impl Disruption {
-    pub const ALL: [Self; 19] = [
+    pub const ALL: [Self; 25] = [
         Self::KilledBefore,
         Self::KilledAfter,
         Self::Error,
@@ -61,6 +67,12 @@ impl Disruption {
         Self::FailingThen(Interruption::Terminate),
         Self::FailingThen(Interruption::Kill),
         Self::FailingThen(Interruption::Rebalance),
+        Self::RetriesExhausted,
+        Self::Unauthorized,
+        Self::Forbidden,
+        Self::NotFound,
+        Self::Outlasts,
+        Self::ColdStart,
     ];
 
     /// The first is the usual one.
@@ -73,6 +85,7 @@ impl Disruption {
             Self::KeepsFailing => &[WithSuccessors, LastOfKey],
             Self::Slow => &[WithSuccessors, LastOfKey, Backlog],
             Self::Rebalance | Self::FailingThen(Interruption::Rebalance) => &[Backlog],
+            Self::Forbidden => &[LastOfKey, Backlog],
             _ => &[LastOfKey],
         }
     }
@@ -84,7 +97,14 @@ impl Disruption {
             Self::Error | Self::Disconnected | Self::Cancelled | Self::RateLimited => Action::Error,
             Self::ResponseLost => Action::LoseResponse,
             Self::Sigterm => Action::Terminate,
-            Self::KeepsFailing | Self::FailingThen(_) => Action::LastingError,
+            Self::KeepsFailing
+            | Self::FailingThen(_)
+            | Self::RetriesExhausted
+            | Self::Unauthorized
+            | Self::Forbidden
+            | Self::NotFound => Action::LastingError,
+            Self::Outlasts => Action::Outlast,
+            Self::ColdStart => Action::ColdStart,
             Self::Outage | Self::Unreachable => Action::Outage,
             Self::Slow => Action::Delay,
             Self::NoResponse => Action::NoResponse,
@@ -94,18 +114,39 @@ impl Disruption {
         }
     }
 
+    /// The fault at the first such request, without a duration.
+    pub fn fault_at(self, id: &str, request: &Interaction) -> InteractionFault {
+        InteractionFault {
+            error: self.error(request.dependency),
+            until_exit: self == Self::RetriesExhausted,
+            then: self.interruption(),
+            ..InteractionFault::new(id, request.clone(), self.action())
+        }
+    }
+
+    /// Whether a service is right to give the event up, if it leaves a trace of that.
+    pub fn is_incurable(self) -> bool {
+        matches!(
+            self,
+            Self::RetriesExhausted | Self::Unauthorized | Self::Forbidden | Self::NotFound
+        )
+    }
+
     /// `None` if it has no error, or the dependency's usual one.
-    pub fn error(self, dependency: Dependency) -> Option<RequestError> {
+    fn error(self, dependency: Dependency) -> Option<RequestError> {
         match (self, dependency) {
             (Self::Disconnected | Self::Unreachable, _) => Some(RequestError::Disconnect),
             (Self::Cancelled, _) => Some(RequestError::Sql(SqlError::StatementTimeout)),
             (Self::RateLimited, _) => Some(RequestError::RateLimit),
+            (Self::Unauthorized, _) => Some(RequestError::Unauthorized),
+            (Self::Forbidden, _) => Some(RequestError::Forbidden),
+            (Self::NotFound, _) => Some(RequestError::NotFound),
             (Self::Outage, Dependency::Database) => Some(RequestError::Sql(SqlError::ReadOnly)),
             _ => None,
         }
     }
 
-    pub fn interruption(self) -> Option<Interruption> {
+    fn interruption(self) -> Option<Interruption> {
         match self {
             Self::FailingThen(interruption) => Some(interruption),
             _ => None,

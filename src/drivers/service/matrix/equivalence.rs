@@ -2,13 +2,16 @@
 //! typical service, so that the default run can leave this one out.
 
 use super::Disruption::{
-    Cancelled, Disconnected, Error, FailingThen, KeepsFailing, KilledAfter, KilledBefore,
-    NoResponse, Outage, RateLimited, Rebalance, ResponseLost, Sigterm, Slow, Takeover, Timeout,
-    Unreachable,
+    Cancelled, ColdStart, Disconnected, Error, FailingThen, Forbidden, KeepsFailing, KilledAfter,
+    KilledBefore, NoResponse, NotFound, Outage, Outlasts, RateLimited, Rebalance, ResponseLost,
+    RetriesExhausted, Sigterm, Slow, Takeover, Timeout, Unauthorized, Unreachable,
 };
 use super::Position::{Backlog, NewGroup, WithSuccessors};
 use super::flow::{has_same_server, is_database_commit, is_statement};
 use super::{Combination, Matrix};
+use crate::drivers::generated::scenario::PRODUCER;
+use crate::drivers::service::description::REDRIVER;
+use crate::drivers::service::pipeline::Intake;
 use crate::names::interaction::Dependency::{Broker, Database, Http, Tcp};
 use crate::names::interaction::Interaction;
 use crate::names::interaction::Operation::{
@@ -34,6 +37,9 @@ impl Matrix<'_> {
             (KilledAfter, WithSuccessors) if flow.is_main() => flow.first_effect(),
             (KilledAfter, Backlog) => flow.first_of(Acknowledge).or_else(|| flow.first_effect()),
             (Error, Backlog) => flow.first(is_statement).or_else(|| flow.first_work()),
+            (Forbidden, Backlog) if is_statement(&flow.steps[step].interaction) => {
+                flow.first_change(step)
+            }
             (KilledBefore, NewGroup) => flow.first_work(),
             (Slow, Backlog) if is_database_commit(&flow.steps[step].interaction) => Some(step),
             _ => None,
@@ -49,19 +55,44 @@ impl Matrix<'_> {
     fn outside_main_flow(&self, combination: Combination) -> Option<Combination> {
         let interaction = &self.step(combination).interaction;
         let is_detour = self.flow.is_detour();
+        // A job ends with its error, and an API can return one. Its relay cannot.
+        let need_not_retry = [PRODUCER, REDRIVER].contains(&self.flow.worker)
+            || self.flow.intake == Intake::Requests && interaction.operation != Publish;
         let disruption = match combination.disruption {
             _ if self.flow.is_main() || interaction.operation == Deliver => return None,
             Cancelled | Disconnected => Error,
             Outage | FailingThen(Interruption::Terminate) => KeepsFailing,
             Slow if interaction.dependency == Database => KilledBefore,
+            RetriesExhausted if need_not_retry => KeepsFailing,
             _ if !is_detour => return None,
             RateLimited => Error,
-            Unreachable | FailingThen(_) => KeepsFailing,
-            Sigterm | Slow | NoResponse | Rebalance => KilledBefore,
+            Unreachable | FailingThen(_) | RetriesExhausted => KeepsFailing,
+            Unauthorized | Forbidden | NotFound => KeepsFailing,
+            Sigterm | Slow | NoResponse | Rebalance | Outlasts | ColdStart => KilledBefore,
             Takeover | Timeout | ResponseLost => KilledAfter,
             KilledBefore | KilledAfter | Error | KeepsFailing => return None,
         };
         Some(Combination::new(combination.step, disruption))
+    }
+
+    /// Such an error occurs once for each server, at its first change.
+    fn for_incurable_error(
+        &self,
+        combination: Combination,
+        first_change: Option<usize>,
+    ) -> Option<Combination> {
+        let Combination { step, disruption, .. } = combination;
+        let interaction = &self.step(combination).interaction;
+        match (disruption, interaction.dependency, interaction.operation) {
+            (RetriesExhausted, _, Deliver | Acknowledge) => {
+                Some(Combination::new(step, KeepsFailing))
+            }
+            (Forbidden, _, Deliver) => None,
+            (Forbidden, Database, _) if first_change == Some(step) => {
+                Some(Combination { position: Backlog, ..combination })
+            }
+            _ => Some(Combination::new(first_change?, disruption)),
+        }
     }
 
     fn at_usual_position(&self, combination: Combination) -> Option<Combination> {
@@ -85,6 +116,10 @@ impl Matrix<'_> {
             }
             (KilledAfter, _, Deliver | Read | Write) => like(KilledBefore),
             (KilledBefore | KilledAfter, ..) => None,
+
+            (RetriesExhausted | Unauthorized | Forbidden | NotFound, ..) => {
+                self.for_incurable_error(combination, first_change)
+            }
 
             // In an unknown protocol, every error is a lost connection.
             (Disconnected, Tcp, _) => like(Error),
@@ -110,7 +145,7 @@ impl Matrix<'_> {
             // Each step gets one error, and each other error occurs once for each server.
             (Cancelled, ..) => at(flow.first(on_its_server(is_statement))),
             (Unreachable, Http, _) => like(Outage),
-            (Unreachable, ..) => at(flow.first(|other| has_same_server(other, interaction))),
+            (Unreachable | ColdStart, ..) => at(flow.first(on_its_server(|_| true))),
             (Timeout, Broker | Database | Tcp, _) => like(ResponseLost),
             // Each HTTP call can have a timeout of its own.
             (NoResponse, Http, _) => None,
@@ -123,7 +158,7 @@ impl Matrix<'_> {
             // These test the consumer loop. A publish or call can also be left to the background.
             (Slow | Sigterm, _, Publish | Call) => None,
             (Slow, _, Write) => at(first_change),
-            (Slow | Sigterm | Rebalance, ..) => at(flow.first_work()),
+            (Slow | Sigterm | Rebalance | Outlasts, ..) => at(flow.first_work()),
             (Takeover, ..) => at(flow.first(is_database_commit).or_else(|| flow.first_effect())),
         }
     }

@@ -6,7 +6,8 @@ use crate::drivers::generated::scenario::PRODUCER;
 use crate::drivers::service::behaviour::Behaviour;
 use crate::drivers::service::description::{REDRIVER, Service};
 use crate::drivers::service::pipeline::Intake;
-use crate::names::interaction::{Dependency, Operation};
+use crate::names::BrokerKind;
+use crate::names::interaction::{Dependency, Interaction, Operation};
 use crate::suite::program::SampleMessage;
 
 const NO_GROUP: &str = "the service has no group or subscription";
@@ -19,13 +20,22 @@ pub(in crate::drivers::service) enum Obstacle {
         subject: &'static str,
         reason: &'static str,
     },
+    /// The summary names the service's timeouts, which a default run cannot wait for.
+    LongTimeout,
 }
 
-fn occurs_if(is_met: bool, otherwise: &'static str) -> Result<(), Obstacle> {
+pub(in crate::drivers::service) fn occurs_if(
+    is_met: bool,
+    otherwise: &'static str,
+) -> Result<(), Obstacle> {
     if is_met { Ok(()) } else { Err(Obstacle::CannotOccur(otherwise)) }
 }
 
-fn tested_if(is_met: bool, subject: &'static str, reason: &'static str) -> Result<(), Obstacle> {
+pub(in crate::drivers::service) fn tested_if(
+    is_met: bool,
+    subject: &'static str,
+    reason: &'static str,
+) -> Result<(), Obstacle> {
     if is_met { Ok(()) } else { Err(Obstacle::Untested { subject, reason }) }
 }
 
@@ -35,6 +45,15 @@ pub(in crate::drivers::service) fn can_partition(
 ) -> Result<(), Obstacle> {
     let subject = "several partitions";
     tested_if(behaviour.has_group, subject, NO_GROUP)?;
+    has_independent_keys(service, behaviour, subject)
+}
+
+/// Whether the events can be handled in any order that keeps the order within each key.
+pub(in crate::drivers::service) fn has_independent_keys(
+    service: &Service,
+    behaviour: &Behaviour,
+    subject: &'static str,
+) -> Result<(), Obstacle> {
     // Related samples, such as those of one order, would get different keys and be reordered.
     let has_key = |sample: &SampleMessage| sample.key.is_some() || sample.key_base64.is_some();
     let has_keys = match service.samples.messages.as_slice() {
@@ -87,17 +106,68 @@ impl Matrix<'_> {
             Disruption::ResponseLost | Disruption::Timeout => {
                 occurs_if(interaction.operation != Operation::Deliver, "a delivery has no response")
             }
+            Disruption::Unauthorized => {
+                occurs_if(interaction.dependency == Dependency::Http, "only HTTP has status 401")
+            }
+            Disruption::NotFound => occurs_if(
+                interaction.dependency == Dependency::Http
+                    && interaction.operation == Operation::Call
+                    && interaction.method != "DELETE",
+                "status 404 is an error only for an HTTP request that stores something",
+            ),
+            Disruption::Forbidden => self.check_refusal(interaction),
+            Disruption::Outlasts => self.check_timeout(combination),
+            Disruption::ColdStart => {
+                occurs_if(
+                    interaction.dependency != Dependency::Http,
+                    "an endpoint is not connected to in advance",
+                )?;
+                let is_job = [PRODUCER, REDRIVER].contains(&self.flow.worker);
+                occurs_if(!is_job, "a job that cannot start fails at once")?;
+                let is_api = self.flow.intake == Intake::Requests;
+                tested_if(!is_api, "a start without a server", "an API may connect on demand")?;
+                let reason = "only the broker and PostgreSQL are withheld";
+                tested_if(!interaction.is_with_store(), "a start without a store", reason)
+            }
             _ => Ok(()),
         }
     }
 
+    fn check_refusal(&self, interaction: &Interaction) -> Result<(), Obstacle> {
+        match (interaction.dependency, interaction.operation) {
+            (Dependency::Http, _) => Ok(()),
+            (Dependency::Broker, Operation::Deliver) => {
+                occurs_if(self.service.broker == BrokerKind::Kafka, "Pulsar has no fetch")?;
+                occurs_if(self.flow.is_main(), "the fetches of the consumer stand for it")
+            }
+            (Dependency::Broker, _) => Err(Obstacle::CannotOccur("`error` is a refusal already")),
+            (_, operation) => occurs_if(
+                operation == Operation::Write && !interaction.is_with_store(),
+                "only PostgreSQL refuses single rows",
+            ),
+        }
+    }
+
+    fn check_timeout(&self, combination: Combination) -> Result<(), Obstacle> {
+        let Self { service, behaviour, flow } = self;
+        let step = self.step(combination);
+        let is_handling =
+            !matches!(step.interaction.operation, Operation::Deliver | Operation::Acknowledge);
+        occurs_if(flow.is_main() && is_handling, "no handler of the consumer has the event")?;
+        occurs_if(behaviour.has_group, NO_GROUP)?;
+        let subject = "a handler that outlasts its own timeout";
+        tested_if(
+            !behaviour.timeouts_ms.is_empty(),
+            subject,
+            "the timeout does not show on the wire",
+        )?;
+        behaviour.testable_timeout_ms(service).ok_or(Obstacle::LongTimeout)?;
+        occurs_if(step.has_ids, "without an event id, a second attempt cannot be recognised")
+    }
+
     fn check_second_instance(&self, combination: Combination) -> Result<(), Obstacle> {
         let Self { service, behaviour, flow } = self;
-        tested_if(
-            flow.intake != Intake::Requests,
-            "a second instance of the API",
-            "all requests go to one",
-        )?;
+        occurs_if(flow.intake != Intake::Requests, "the instances of an API share no group")?;
         if flow.intake == Intake::Other {
             let is_join = combination.disruption == Disruption::Rebalance;
             occurs_if(is_join, "only a consumer's work is reassigned")?;

@@ -21,6 +21,8 @@ pub(in crate::drivers::service) enum Setting<'a> {
     Poison,
     Redrive,
     Recovery(&'a Prelude),
+    /// The requests with which a killed process starts again. They only get errors.
+    StartUp(&'a Prelude),
 }
 
 /// A scenario whose error or duplicate leads to further steps.
@@ -62,7 +64,7 @@ impl Flow<'_> {
 
     /// Whether it is a detour that one event takes.
     pub fn is_detour(&self) -> bool {
-        matches!(self.setting, Setting::Poison | Setting::Recovery(_))
+        matches!(self.setting, Setting::Poison | Setting::Recovery(_) | Setting::StartUp(_))
     }
 
     /// The matching steps of the target event. Background work counts only if there are none.
@@ -88,7 +90,7 @@ impl Flow<'_> {
             .or_else(|| self.first_of(Operation::Deliver))
     }
 
-    pub(super) fn first_effect(&self) -> Option<usize> {
+    pub fn first_effect(&self) -> Option<usize> {
         self.first(is_effect).or_else(|| self.first_work())
     }
 

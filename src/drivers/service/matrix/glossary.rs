@@ -3,6 +3,7 @@
 
 use super::names::name_of;
 use super::{Disruption, Position};
+use crate::drivers::service::scenarios::traffic::{self, CRASH_SUFFIX, MIXES, TRAFFIC_PREFIX};
 use crate::names::interaction::{Dependency, Operation, tcp};
 use crate::spec::outage::Interruption;
 
@@ -64,7 +65,8 @@ const SHORT_IDS: [(&str, Disruption, &str); 24] = [
     ("output-killed-after-publish", Disruption::KilledAfter, FIRST_OUTPUT),
 ];
 
-const ROLES: [(&str, &str); 5] = [
+const ROLES: [(&str, &str); 6] = [
+    ("start-up", "The service, while it starts again after a crash."),
     ("relay", "The outbox relay (--relay)."),
     ("producer", "Your producer (--producer)."),
     ("redrive", "The redriver (--redrive)."),
@@ -101,8 +103,26 @@ pub(crate) fn explain(name: &str) -> Option<Explanation> {
 fn explain_for_first_topic(name: &str) -> Option<Explanation> {
     match WORKLOADS.iter().find(|(workload, _)| *workload == name) {
         Some((_, fault)) => Some(vec![("fault", String::from(*fault))]),
+        None if name.starts_with(TRAFFIC_PREFIX) => explain_traffic(name),
         None => explain_short_id(name).or_else(|| explain_full_name(name)),
     }
+}
+
+fn explain_traffic(name: &str) -> Option<Explanation> {
+    let stem = name.strip_suffix(CRASH_SUFFIX).unwrap_or(name);
+    let stem_of_mix = stem.strip_prefix(TRAFFIC_PREFIX)?;
+    let (properties, part) = MIXES
+        .into_iter()
+        .find_map(|(mix, properties)| Some((properties, after(stem_of_mix, mix)?)))?;
+    let mut properties = properties.to_vec();
+    properties.retain(|property| part.is_empty() || property.name() == part);
+    let fault = if stem == name {
+        "None besides that traffic."
+    } else {
+        "The process gets SIGKILL amid that traffic."
+    };
+    let traffic = format!("{}.", traffic::title(&properties, false));
+    (!properties.is_empty()).then(|| vec![("traffic", traffic), ("fault", fault.to_owned())])
 }
 
 fn explain_short_id(id: &str) -> Option<Explanation> {
@@ -239,6 +259,16 @@ fn describe_fault(disruption: Disruption) -> &'static str {
         Disruption::Timeout => "It takes effect, but gets no response for --outage seconds.",
         Disruption::Rebalance => "A second instance joins, while the first has queued work.",
         Disruption::Takeover => "It waits until a second instance has received the same event.",
+        Disruption::RetriesExhausted => {
+            "It fails for one event for 45 s, or until the process exits."
+        }
+        Disruption::Unauthorized => "It gets status 401 for one event, for --outage seconds.",
+        Disruption::Forbidden => {
+            "It is refused for --outage seconds: with status 403, or for lack of a permission."
+        }
+        Disruption::NotFound => "It gets status 404 for one event, for --outage seconds.",
+        Disruption::Outlasts => "It takes longer than the timeout of the group, in two attempts.",
+        Disruption::ColdStart => "The process gets SIGKILL, and starts while this server is down.",
         Disruption::FailingThen(interruption) => match interruption {
             Interruption::Terminate => "It keeps failing for one event, and then SIGTERM arrives.",
             Interruption::Kill => "It keeps failing for one event, and then SIGKILL arrives.",

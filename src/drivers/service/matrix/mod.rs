@@ -12,10 +12,12 @@ pub(crate) mod glossary;
 pub(super) mod names;
 mod released;
 #[cfg(test)]
-mod tests;
+pub(super) mod tests;
 
 pub(super) use self::disruption::{Disruption, Position};
-pub(super) use self::feasibility::{Obstacle, can_partition};
+pub(super) use self::feasibility::{
+    Obstacle, can_partition, has_independent_keys, occurs_if, tested_if,
+};
 pub(super) use self::flow::{Flow, Prelude, Setting, is_effect};
 use super::behaviour::Behaviour;
 use super::description::Service;
@@ -65,6 +67,10 @@ impl<'a> Matrix<'a> {
     }
 
     pub(super) fn combinations(&self) -> Vec<Combination> {
+        if matches!(self.flow.setting, Setting::StartUp(_)) {
+            let steps = 0..self.flow.steps.len();
+            return steps.map(|step| Combination::new(step, Disruption::Error)).collect();
+        }
         let mut combinations = Vec::new();
         for disruption in Disruption::ALL {
             for &position in disruption.positions() {

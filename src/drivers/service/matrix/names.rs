@@ -14,6 +14,7 @@ use crate::wire::postgres::fallback::READ_COMMANDS;
 pub(in crate::drivers::service) const POISON_PREFIX: &str = "dlq-";
 pub(in crate::drivers::service) const REDRIVE_PREFIX: &str = "redrive-";
 pub(in crate::drivers::service) const RECOVERY_PREFIX: &str = "recovery-";
+pub(in crate::drivers::service) const START_UP_PREFIX: &str = "start-up-";
 /// The scenarios that depend on the topics between services, which only a run shows.
 const LATE_STEMS: [&str; 4] = ["published-twice-", "old-event-", "replay-", "broker-restart"];
 
@@ -60,7 +61,7 @@ pub(in crate::drivers::service) fn is_possible(selector: &str, service: &Service
     if has_inner_topics && LATE_STEMS.iter().any(|stem| overlaps(selector, stem)) {
         return true;
     }
-    let mut roles = vec![String::new(), RECOVERY_PREFIX.to_owned()];
+    let mut roles = vec![String::new(), RECOVERY_PREFIX.to_owned(), START_UP_PREFIX.to_owned()];
     let present = optional_roles(service).into_iter().filter(|role| role.is_present);
     roles.extend(present.map(|role| role.prefix.to_owned()));
     if service.is_pipeline() {
@@ -103,6 +104,12 @@ impl Disruption {
             Self::FailingThen(Interruption::Terminate) => "failing-then-sigterm",
             Self::FailingThen(Interruption::Kill) => "failing-then-killed",
             Self::FailingThen(Interruption::Rebalance) => "failing-then-rebalance",
+            Self::RetriesExhausted => "retries-exhausted",
+            Self::Unauthorized => "unauthorized",
+            Self::Forbidden => "forbidden",
+            Self::NotFound => "not-found",
+            Self::Outlasts => "outlasts",
+            Self::ColdStart => "cold-start",
         }
     }
 }
@@ -151,6 +158,7 @@ impl Matrix<'_> {
             Setting::Poison => POISON_PREFIX,
             Setting::Redrive => REDRIVE_PREFIX,
             Setting::Recovery(_) => RECOVERY_PREFIX,
+            Setting::StartUp(_) => START_UP_PREFIX,
         };
         let is_shared_prefix = self.service.is_pipeline() && self.flow.is_detour();
         let service = if is_shared_prefix { self.flow.worker } else { "" };
@@ -218,6 +226,7 @@ impl Matrix<'_> {
         };
         let role = match self.flow.setting {
             Setting::Recovery(prelude) => format!(" (after {})", prelude.0.id),
+            Setting::StartUp(_) => String::from(", while the service starts again"),
             Setting::Poison => String::from(" (poison message)"),
             _ if self.is_only_service() => String::new(),
             _ => format!(" ({})", self.flow.worker),
@@ -270,6 +279,21 @@ fn describe(disruption: Disruption, fault: &InteractionFault) -> String {
             format!(
                 "A handler outlasts the ACK timeout at {request}, and a second instance takes over"
             )
+        }
+        Disruption::RetriesExhausted => {
+            format!("One event fails at {request} until the service exits, or for {seconds} s")
+        }
+        Disruption::Forbidden if fault.refuses_fetches() => {
+            format!("The broker refuses fetches for {seconds} s")
+        }
+        Disruption::Unauthorized | Disruption::Forbidden | Disruption::NotFound => {
+            format!("One event {} for {seconds} s at {request}", fault.describe_handling())
+        }
+        Disruption::Outlasts => {
+            format!("Each attempt at {request} takes {seconds} s, beyond the group's timeout")
+        }
+        Disruption::ColdStart => {
+            format!("{server} is unreachable for {seconds} s while the service starts again")
         }
         Disruption::FailingThen(interruption) => {
             let start = match interruption {

@@ -17,7 +17,7 @@ use crate::spec::chaos::schedule::SplitMix64;
 use crate::spec::interaction::Action;
 use crate::suite::program::ProgramSpec;
 
-fn service(has_roles: bool) -> Service {
+pub(in crate::drivers::service) fn service(has_roles: bool) -> Service {
     let role = has_roles.then(ProgramSpec::default);
     Service {
         broker: BrokerKind::Kafka,
@@ -32,6 +32,8 @@ fn service(has_roles: bool) -> Service {
         samples: Samples::new(Vec::new(), 10),
         is_template: true,
         can_hold_back: !has_roles,
+        has_default_producer: !has_roles,
+        volume: None,
         deadline_s: 180,
         outage_s: 10,
         secrets: Vec::new(),
@@ -43,12 +45,13 @@ fn step(worker: &str, dependency: Dependency, operation: Operation, object: &str
     Step::typical(Interaction { object: object.to_owned(), ..any }, (1..=10).collect())
 }
 
-fn random_behaviour(service: &Service, seed: u64) -> Behaviour {
+pub(in crate::drivers::service) fn random_behaviour(service: &Service, seed: u64) -> Behaviour {
     let mut random = SplitMix64(seed);
     let mut pick = |count: usize| random.below(count as _) as usize;
     let mut behaviour = Behaviour::typical(service);
     behaviour.has_group = pick(4) > 0;
     behaviour.is_exclusive = pick(4) == 0;
+    behaviour.timeouts_ms = [vec![], vec![6000], vec![6000, 45_000], vec![45_000]][pick(4)].clone();
     behaviour.normal.steps.clear();
     for index in 0..=pick(8) {
         let worker = ["consumer", "consumer", "consumer", "relay", "producer"][pick(5)];
@@ -97,6 +100,9 @@ fn each_combination_runs_has_an_equivalent_that_runs_cannot_occur_or_is_listed()
                             && choice_of(matrix.name(other)) == Some(Choice::Selected)
                     }
                     Status::Deferred => false,
+                    Status::LeftOut(Obstacle::LongTimeout) => {
+                        untested.iter().any(|gap| gap.contains("timeout of 45 s"))
+                    }
                     Status::LeftOut(Obstacle::CannotOccur(_)) => choice.is_none(),
                     Status::LeftOut(Obstacle::Untested { subject, reason }) => {
                         untested.contains(&format!("{subject} ({reason})"))
@@ -109,10 +115,12 @@ fn each_combination_runs_has_an_equivalent_that_runs_cannot_occur_or_is_listed()
 }
 
 #[test]
-fn every_action_but_late_delivery_is_in_the_matrix() {
+fn every_action_is_in_the_matrix_or_has_a_reason() {
     let mut actions: BTreeSet<Action> = Disruption::ALL.map(Disruption::action).into();
     // A late request tests the client library and the broker, which a service cannot fix.
     assert!(actions.insert(Action::DeliverLate));
+    // A slow server matters only to a large volume, whose scenario has it.
+    assert!(actions.insert(Action::Pause));
     let schema = schemars::schema_for!(Action);
     let variants = schema.get("oneOf").and_then(|list| list.as_array()).expect("variants");
     assert_eq!(actions.len(), variants.len());

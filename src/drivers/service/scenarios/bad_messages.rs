@@ -1,4 +1,4 @@
-//! Scenarios in which a tombstone or an unparsable value arrives between good events.
+//! Scenarios in which a tombstone, an unparsable value or a bad field arrives between good events.
 
 use std::collections::BTreeMap;
 
@@ -6,11 +6,15 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
 use super::{Planned, Scenarios, require};
-use crate::checks::CheckSpec;
+use crate::checks::state::risks::Risk;
 use crate::drivers::generated::scenario::{FLOW, PRODUCER, Scenario, phase};
+use crate::drivers::generated::traffic::{Property, Traffic};
 use crate::names::BrokerKind;
+use crate::run::feed::inputs::with_typical_values;
+use crate::run::workload::fields;
 use crate::suite::handler::EventSelector;
 use crate::suite::model::PhaseEndCondition;
+use crate::suite::program::sample_for_event;
 use crate::suite::workload::{AttributeRule, PublishAttribute, RawPayload};
 
 /// Invalid as JSON, Avro and Protobuf. It is plain text, so that an error table can store it.
@@ -18,6 +22,10 @@ const UNPARSABLE: &str = "{\"unparsable";
 const LATE_PRODUCER: &str = "second-producer";
 /// Longer than the usual poll timeout of 1 s, so that the last event is in another poll.
 const LATE_INTERVAL_MS: u32 = 1500;
+/// Of a larger message, this many fields are chosen at even distances.
+const MAX_BAD_FIELDS: u32 = 8;
+/// Those of the JSON order that is published without a template.
+const DEFAULT_FIELDS: u32 = 4;
 
 impl Scenarios<'_> {
     pub(super) fn bad_messages(&self) -> Planned {
@@ -28,7 +36,7 @@ impl Scenarios<'_> {
         let raw = |text: &str| RawPayload { event, base64: STANDARD.encode(text) };
 
         let title = "A message without a value arrives between good events";
-        let mut tombstone = self.with_bad_message("tombstone", title);
+        let mut tombstone = self.with_bad_messages("tombstone", title, 1);
         match self.service.broker {
             BrokerKind::Kafka => tombstone.workload.attributes.push(AttributeRule {
                 of: EventSelector::Events(vec![event]),
@@ -39,21 +47,65 @@ impl Scenarios<'_> {
         }
 
         let title = "An unparsable value arrives between good events";
-        let mut malformed = self.with_bad_message("malformed", title);
+        let mut malformed = self.with_bad_messages("malformed", title, 1);
         malformed.workload.bytes.push(raw(UNPARSABLE));
         Ok(vec![tombstone, malformed])
     }
 
-    /// The bad message is one more event, so the others are those of the usual fault-free runs.
-    fn with_bad_message(&self, id: &str, title: &str) -> Scenario {
-        let successor = self.service.target_event().max(2);
-        let mut scenario = self.without_fault(id, title);
-        scenario.workload.events = self.service.events + 1;
-        for check in &mut scenario.checks {
-            if let CheckSpec::State(spec) = check {
-                spec.bad_message_before = Some(successor);
-            }
+    /// One bad message for each field and each change. `None` if the traffic has no bad content.
+    pub(super) fn with_bad_fields(&self, traffic: &Traffic) -> Option<Scenario> {
+        let count = self.field_count();
+        let chosen = count.min(MAX_BAD_FIELDS);
+        let mut attributes = Vec::new();
+        for field in (0..chosen).map(|index| 1 + index * count / chosen) {
+            let changes = [
+                (Property::NullField, PublishAttribute::NullField(field)),
+                (Property::MissingField, PublishAttribute::MissingField(field)),
+                (Property::OtherType, PublishAttribute::RetypedField(field)),
+                (Property::LongField, PublishAttribute::LongField(field)),
+            ];
+            let wanted = changes.into_iter().filter(|(property, _)| traffic.has(*property));
+            attributes.extend(wanted.map(|(_, attribute)| attribute));
         }
+        attributes.extend(traffic.has(Property::NoKey).then_some(PublishAttribute::NoKey));
+        if attributes.is_empty() {
+            return None;
+        }
+        let mut scenario = self.with_bad_messages("", "", attributes.len() as u32);
+        scenario.update_state_check(|spec| spec.may_stop = Some(Risk::BadField));
+        for (event, has) in (self.service.events + 1..).zip(attributes) {
+            let of = EventSelector::Events(vec![event]);
+            scenario.workload.attributes.push(AttributeRule { of, has });
+        }
+        Some(scenario)
+    }
+
+    /// The fields of the message that the bad ones are made from.
+    pub(super) fn field_count(&self) -> u32 {
+        let service = self.service;
+        let sample = sample_for_event(&service.samples.messages, self.successor());
+        let template = match sample {
+            Some((sample, _)) if !sample.lacks_value() => sample.value.as_ref(),
+            _ if service.consumer.message.is_none() => return DEFAULT_FIELDS,
+            _ => service.consumer.message.as_ref(),
+        };
+        template.map_or(0, |text| fields::count(with_typical_values(text).as_bytes()))
+    }
+
+    /// The good event that follows the bad messages.
+    fn successor(&self) -> u32 {
+        self.service.target_event().max(2)
+    }
+
+    /// The bad messages are further events, so the others are those of the usual fault-free runs.
+    fn with_bad_messages(&self, id: &str, title: &str, count: u32) -> Scenario {
+        let successor = self.successor();
+        let mut scenario = self.without_fault(id, title);
+        scenario.workload.events = self.service.events + count;
+        scenario.update_state_check(|spec| {
+            spec.bad_message_before = Some(successor);
+            spec.bad_messages = Some(count).filter(|count| *count > 1);
+        });
         // A backlog puts the bad message and its neighbours into one poll.
         let consumer = scenario.workers.get_mut(self.service.entry);
         if let Some(program) = consumer.and_then(|consumer| consumer.program.as_mut()) {
@@ -72,7 +124,8 @@ impl Scenarios<'_> {
         let mut late_producer = self.producer_of(first_late..=last);
         let pace = (String::from("publish_every_ms"), LATE_INTERVAL_MS.to_string());
         late_producer.options.insert(self.service.broker, BTreeMap::from([pace]));
-        scenario.workers.insert(PRODUCER, self.producer_of((1..first_late).chain([last + 1])));
+        let bad_events = last + 1..=scenario.workload.events;
+        scenario.workers.insert(PRODUCER, self.producer_of((1..first_late).chain(bad_events)));
         scenario.workers.insert(LATE_PRODUCER, late_producer);
         let start = self.service.workers_and(PRODUCER);
         scenario.phases = vec![

@@ -1,7 +1,7 @@
 //! The parts from which the scenarios of `try` are built: workloads, producers and phases.
 
 use super::Scenarios;
-use crate::drivers::generated::scenario::{FLOW, Limits, PRODUCER, Scenario, phase};
+use crate::drivers::generated::scenario::{FLOW, KEYS, Limits, PRODUCER, Scenario, phase};
 use crate::names::{EventSet, Level};
 use crate::spec::FaultSpec;
 use crate::spec::withhold::{WithheldResource, WithholdSpec};
@@ -10,6 +10,9 @@ use crate::suite::model::{PhaseEndCondition, WorkerSpec, WorkloadSubset};
 use crate::suite::program::ProgramSpec;
 
 pub(super) const FAULT_ID: &str = "fault";
+const PARTITIONS: u32 = 3;
+/// Each partition still has queued work after the few events that a rebalance takes.
+const BACKLOG_EVENTS: u32 = 4 * KEYS;
 
 impl Scenarios<'_> {
     pub(super) fn with_fault(&self, id: &str, title: &str, fault: FaultSpec) -> Scenario {
@@ -40,6 +43,15 @@ impl Scenarios<'_> {
             for control in &mut scenario.controls {
                 control.change.withhold_event = Some(self.service.target_among(events));
             }
+        }
+    }
+
+    /// Several partitions, whose events all wait in one poll.
+    pub(super) fn spread_over_partitions(&self, scenario: &mut Scenario) {
+        self.lengthen(scenario, BACKLOG_EVENTS);
+        scenario.topology.partitions = PARTITIONS;
+        if let Some(program) = self.consumer_program(scenario) {
+            program.backlog = true;
         }
     }
 

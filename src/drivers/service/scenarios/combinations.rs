@@ -16,9 +16,6 @@ use crate::spec::interaction::InteractionFault;
 use crate::spec::outage::Interruption;
 use crate::spec::withhold::WithheldResource;
 
-const PARTITIONS: u32 = 3;
-/// Each partition still has queued work after the few events that a rebalance takes.
-const BACKLOG_EVENTS: u32 = 4 * KEYS;
 /// One event arrives during the fault, and one after it.
 const LATER_EVENTS: u32 = 2;
 const RECOVERY_FAULT_ID: &str = "second-fault";
@@ -30,6 +27,10 @@ const MEDIUM_HOLD_MS: u64 = 5000;
 const LONG_HOLD_MS: u64 = 7000;
 /// A denied risk fails the run, so the common timeouts of 30 s and 60 s must be outlasted.
 const DENIED_SILENCE_MS: u64 = 65_000;
+/// Outlasts the common limits of a retry loop, such as ten attempts or 30 s.
+const EXHAUSTING_MS: u64 = 45_000;
+/// A client notices only at its next heartbeat that a handler has taken too long.
+const BEYOND_TIMEOUT_MS: u64 = 3000;
 
 impl Scenarios<'_> {
     /// Every combination that can run.
@@ -47,6 +48,7 @@ impl Scenarios<'_> {
                 released_id: released.map(|id| id.text),
                 is_default: status == Status::Runs,
                 is_prelude: builder.is_prelude(),
+                shows_start_up: builder.shows_start_up(),
                 ..Candidate::new(builder.scenario())
             };
             candidates.push((combination, candidate));
@@ -83,6 +85,11 @@ impl Builder<'_> {
         } else {
             fault.later_events = self.later_events(&scenario, &fault);
         }
+        if fault.refuses_fetches() {
+            scenario.update_state_check(|spec| spec.may_stop = Some(Risk::RefusedFetch));
+        } else if disruption.is_incurable() {
+            scenario.update_state_check(|spec| spec.allow_stored_failures = true);
+        }
         scenario.faults.push(FaultSpec::Interaction(fault));
         scenario
     }
@@ -94,7 +101,7 @@ impl Builder<'_> {
         match (matrix.flow.setting, combination.position) {
             (Setting::Poison, _) => scenario = scenarios.with_poison(scenario),
             (Setting::Redrive, _) => scenario = scenarios.with_redrive(scenario),
-            (Setting::Recovery(prelude), _) => {
+            (Setting::Recovery(prelude) | Setting::StartUp(prelude), _) => {
                 scenario = prelude.0.clone();
                 scenarios.service.update_names(&mut scenario);
                 if let Some(FaultSpec::Interaction(first)) = scenario.faults.first_mut() {
@@ -105,11 +112,7 @@ impl Builder<'_> {
                 scenarios.lengthen(&mut scenario, matrix.service.earlier_event() + 2 * KEYS);
             }
             (Setting::Normal, Position::Backlog) if self.has_partitions() => {
-                scenarios.lengthen(&mut scenario, BACKLOG_EVENTS);
-                scenario.topology.partitions = PARTITIONS;
-                if let Some(program) = scenarios.consumer_program(&mut scenario) {
-                    program.backlog = true;
-                }
+                scenarios.spread_over_partitions(&mut scenario);
             }
             (Setting::Normal, Position::NewGroup) if matrix.behaviour.acknowledges => {
                 scenario.faults.push(withhold("no-offsets", WithheldResource::Subscription, None));
@@ -127,20 +130,18 @@ impl Builder<'_> {
     fn fault(&self, scenario: &Scenario) -> InteractionFault {
         let disruption = self.combination.disruption;
         let step = self.matrix.step(self.combination);
-        let is_recovery = matches!(self.matrix.flow.setting, Setting::Recovery(_));
+        let setting = self.matrix.flow.setting;
+        let is_recovery = matches!(setting, Setting::Recovery(_) | Setting::StartUp(_));
+        let id = if is_recovery { RECOVERY_FAULT_ID } else { FAULT_ID };
         let event = self.event(scenario.workload.events);
         let nth = if self.waits_for_second_ack() { 2 } else { step.nth };
         InteractionFault {
-            id: if is_recovery { RECOVERY_FAULT_ID } else { FAULT_ID }.to_owned(),
-            at: step.interaction.clone(),
             event,
             without_id: event.is_some() && !step.has_ids,
+            at_restart: matches!(setting, Setting::StartUp(_)),
             nth: Some(nth).filter(|nth| *nth > 1),
-            action: disruption.action(),
-            error: disruption.error(step.interaction.dependency),
             lasts: self.duration_ms().map(DurationSpec::Ms),
-            then: disruption.interruption(),
-            later_events: None,
+            ..disruption.fault_at(id, &step.interaction)
         }
     }
 
@@ -164,8 +165,11 @@ impl Builder<'_> {
         let wanted = match (flow.setting, position, disruption) {
             (Setting::Poison, ..) => service.poison_event(),
             (Setting::Recovery(prelude), ..) => prelude.event().filter(|_| step.has_ids)?,
+            (Setting::StartUp(_), ..) => return None,
             (_, Position::WithSuccessors, _) => service.earlier_event(),
-            (_, Position::Backlog, Disruption::FailingThen(_)) if step.events.contains(&target) => {
+            (_, Position::Backlog, Disruption::FailingThen(_) | Disruption::Forbidden)
+                if step.events.contains(&target) =>
+            {
                 return Some(service.target_among(workload_events));
             }
             (_, Position::Backlog, Disruption::KilledAfter) if !self.waits_for_second_ack() => {
@@ -222,6 +226,11 @@ impl Builder<'_> {
             }
             (Disruption::Slow, _) if position == Position::Backlog => MEDIUM_HOLD_MS,
             (Disruption::FailingThen(_), _) => MEDIUM_HOLD_MS,
+            (Disruption::RetriesExhausted, _) => outage_ms.max(EXHAUSTING_MS),
+            (Disruption::ColdStart, _) => outage_ms,
+            (Disruption::Outlasts, _) => {
+                u64::from(behaviour.testable_timeout_ms(service)?) + BEYOND_TIMEOUT_MS
+            }
             (Disruption::Slow | Disruption::Sigterm, _) => 2 * SHORT_HOLD_MS,
             (Disruption::NoResponse | Disruption::Timeout, _) => match interaction.dependency {
                 Dependency::Http if denies_silence => outage_ms.max(DENIED_SILENCE_MS),
@@ -230,6 +239,14 @@ impl Builder<'_> {
             _ if disruption.action().keeps_failing() => outage_ms,
             _ => return None,
         })
+    }
+
+    fn shows_start_up(&self) -> bool {
+        let flow = &self.matrix.flow;
+        let Combination { step, disruption, position } = self.combination;
+        (disruption, position) == (Disruption::KilledAfter, Position::LastOfKey)
+            && matches!(flow.setting, Setting::Normal)
+            && flow.first_effect() == Some(step)
     }
 
     /// Whether the steps that follow its fault get faults of their own.

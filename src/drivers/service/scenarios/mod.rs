@@ -1,5 +1,5 @@
-//! Builds the scenarios of `ackproof try`: one for each combination of the fault matrix, and a few
-//! that change the workload or the topology instead of a request.
+//! Builds the scenarios of `ackproof try`: one for each combination of the fault matrix, a few
+//! that change the workload or the topology instead of a request, and those of other traffic.
 
 mod bad_messages;
 mod builders;
@@ -8,9 +8,11 @@ mod delivery;
 mod other_topics;
 mod roles;
 mod topology;
+pub(super) mod traffic;
 
 pub(super) use self::other_topics::without_topic;
 pub(super) use self::roles::{MISSING_DLQ, PLAIN_REDRIVE};
+use self::traffic::TrafficRun;
 use super::behaviour::Behaviour;
 use super::description::Service;
 use super::matrix::Matrix;
@@ -31,8 +33,13 @@ pub(super) struct Candidate {
     pub has_bad_message: bool,
     /// False if it is equivalent to another scenario, or a pipeline leaves it to `--thorough`.
     pub is_default: bool,
+    /// Whether it waits for the result of another scenario, even with `--thorough`.
+    pub is_premature: bool,
     /// Whether the interactions that first appear in it get faults of their own.
     pub is_prelude: bool,
+    /// Whether the requests with which its process starts again get errors.
+    pub shows_start_up: bool,
+    pub traffic: Option<TrafficRun>,
 }
 
 /// Some scenarios, or why this service has none of them.
@@ -48,8 +55,16 @@ impl Candidate {
             keeps_released_id: false,
             has_bad_message: false,
             is_default: true,
+            is_premature: false,
             is_prelude: false,
+            shows_start_up: false,
+            traffic: None,
         }
+    }
+
+    /// Whether it combines several properties of traffic.
+    pub(super) fn is_mixed(&self) -> bool {
+        self.traffic.as_ref().is_some_and(|run| run.is_mixed)
     }
 
     fn prelude(scenario: Scenario) -> Self {
@@ -100,6 +115,7 @@ impl Scenarios<'_> {
                 candidates.extend(self.for_other_topics());
             }
         }
+        candidates.extend(self.for_traffic());
         candidates
     }
 

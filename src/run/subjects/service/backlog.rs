@@ -88,6 +88,18 @@ async fn wait_for_all_instances(context: &UnitContext) {
     }
 }
 
+/// Returns once a process that has ended has a successor with its share of the partitions.
+pub(super) async fn wait_for_share(context: &UnitContext, ended: &Process) {
+    let is_back = |process: &Process| {
+        process.worker == ended.worker && process > ended && has_its_share(context, process)
+    };
+    let assigned = wait::until("a successor", context.deadline(), LOCAL_POLL_INTERVAL, || async {
+        PollOutcome::when(running_consumers(context).iter().any(is_back), String::new)
+    });
+    // After a timeout, no later delivery confirms the fault.
+    let _ = assigned.await;
+}
+
 /// Whether an instance fetches with its latest assignment, or stands by.
 fn has_its_share(context: &UnitContext, process: &Process) -> bool {
     let supervisor = &context.progress().supervisor;

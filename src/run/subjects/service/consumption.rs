@@ -177,6 +177,9 @@ pub(super) fn observes(kind: &str) -> bool {
 
 pub(super) fn observe(context: &UnitContext, process: &Process, frame: &Frame) {
     let consumption = &context.progress().supervisor.consumption;
+    if JOIN_REQUESTS.contains(&frame.kind.as_str()) && !consumption.has_asked_to_join(process) {
+        record_timeouts(context, process, frame);
+    }
     consumption.lock().follow_rebalance(process, frame);
     let activity = match frame.kind.as_str() {
         kind if JOIN_RESPONSES.contains(&kind) => {
@@ -195,6 +198,15 @@ pub(super) fn observe(context: &UnitContext, process: &Process, frame: &Frame) {
         _ => return,
     };
     note_activity(context, process, activity);
+}
+
+fn record_timeouts(context: &UnitContext, process: &Process, join: &Frame) {
+    if context.unit.is_serial()
+        && let Some(timeouts_ms) = wire::group_timeouts_ms(&join.bytes)
+    {
+        let worker = context.worker_name(process).to_owned();
+        context.recorder.record(Event::GroupTimeouts { worker, timeouts_ms });
+    }
 }
 
 fn note_ack(context: &UnitContext, process: &Process, ack: &Frame) {

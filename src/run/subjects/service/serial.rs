@@ -4,7 +4,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use super::api::sender;
-use super::{plain, quiescence, workers_in_role};
+use super::{groups, plain, quiescence, workers_in_role};
 use crate::checks::state::ownership::Ownership;
 use crate::checks::state::{StateSpec, footprints};
 use crate::completion::limits::SERIAL_SILENCE;
@@ -42,6 +42,15 @@ pub(in crate::run) fn prepare(context: &Arc<UnitContext>) {
     if !is_paced(context) {
         return;
     }
+    if context.unit.is_scaled() {
+        context.progress().feed.allow_up_to(0);
+        return context.spawn(|context| async move {
+            if let Err(error) = publish_in_groups(&context).await {
+                tracing::warn!(%error, "the remaining groups are published together");
+            }
+            context.progress().feed.allow_up_to(u32::MAX);
+        });
+    }
     context.progress().feed.publish_singly();
     context.spawn(|context| async move {
         if let Err(error) = publish_singly(&context).await {
@@ -54,6 +63,11 @@ pub(in crate::run) fn prepare(context: &Arc<UnitContext>) {
 /// Gives the final rows the events during which they were written.
 pub(in crate::run) fn add_owners(context: &UnitContext, tables: &mut [Table]) {
     ownership_of(context).assign(tables);
+}
+
+async fn publish_in_groups(context: &UnitContext) -> Result<(), EnvError> {
+    wait_for_producer(context).await?;
+    groups::publish(context).await
 }
 
 async fn publish_singly(context: &UnitContext) -> Result<(), EnvError> {

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use tokio::sync::{Mutex as AsyncMutex, MutexGuard as AsyncMutexGuard};
 
 use super::{consumption, find_starting, lost_acks, quiescence};
+use crate::checks::state::StateSpec;
 use crate::completion::decision::Decision;
 use crate::completion::observation::{Observation, Sample};
 use crate::completion::rules::stall::{self, Situation};
@@ -130,7 +131,7 @@ fn halt_if_stalled(context: &UnitContext, destination: Option<&str>) {
     note_sample(context, false);
     let situation = Situation {
         deadline: time_limit(context),
-        has_bad_message: unit.has_bad_message(),
+        may_stop: unit.state_check().is_some_and(StateSpec::excuses_stop),
         is_first_reference: consumption::is_first_reference(context),
         is_self_managed: destination
             .is_some_and(|name| progress.supervisor.consumption.is_self_managed(name)),

@@ -19,6 +19,7 @@ use crate::run::triggers::chaos;
 use crate::run::waiting::{all_processes_have, backlog_is_empty};
 use crate::run::{activity, feed};
 use crate::suite::model::WorkerSpec;
+use crate::suite::workload::PublishAttribute;
 use crate::suite::workload_subset::includes_repeat_publishes;
 use crate::wait::PollOutcome;
 use crate::workers::protocol::{ToWorker, message_limit};
@@ -129,8 +130,15 @@ impl Subject for ProtocolWorker<'_> {
     }
 }
 
-/// An event that a started producer has yet to publish again (`workload.again`).
+/// An event that a started producer has yet to publish again.
 fn unpublished_duplicate(context: &UnitContext) -> Option<String> {
+    // Copies precede the next event, so only that of the last can still be missing.
+    let last = context.unit.workload.events;
+    if context.unit.workload.has(last, PublishAttribute::Copied)
+        && context.progress().confirmations(&event_id(last)) < 2
+    {
+        return Some(event_id(last));
+    }
     let is_publisher = |spec: &WorkerSpec| {
         spec.role.has_workload() && includes_repeat_publishes(spec.publishes.as_ref())
     };

@@ -12,9 +12,6 @@ use crate::run::context::UnitContext;
 use crate::spec::interaction::{Action, InteractionFault, RequestError};
 use crate::wire::operation::Side;
 
-const TOO_MANY_REQUESTS: u16 = 429;
-const SERVICE_UNAVAILABLE: u16 = 503;
-
 /// Handles the call if a fault applies to it, and otherwise returns it.
 pub(in crate::run) async fn offer(
     context: &Arc<UnitContext>,
@@ -67,11 +64,10 @@ async fn disrupt(
     if fault.action.holds_request() || fault.action == Action::KillAfter {
         hold(context, fault, request.process, &mut call).await;
     }
-    match fault.request_error() {
-        Some(RequestError::RateLimit) => call.reject(TOO_MANY_REQUESTS),
-        Some(RequestError::Refuse) => call.reject(SERVICE_UNAVAILABLE),
+    match fault.request_error().and_then(RequestError::http_status) {
+        Some(status) => call.reject(status),
         None if fault.action.completes_request() => return call.complete().await,
-        _ => call.disconnect(),
+        None => call.disconnect(),
     };
     Ok(())
 }

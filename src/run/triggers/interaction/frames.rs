@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::{Request, drops_publishes, is_service, note_failure, on_request};
+use super::{Request, drops_publishes, faults_of, is_service, note_failure, on_request};
 use crate::brokers::UnitNames;
 use crate::evidence::event::Process;
 use crate::faults::target::Proxy;
@@ -26,6 +26,9 @@ pub(in crate::run) fn on_frame(
     frame: &Frame,
     meaning: &Meaning,
 ) -> Option<FrameInjection> {
+    if let Some(fault) = fault_refusing(context, process, frame) {
+        return Some(FrameInjection { fault: fault.id.clone(), does: ProxyAction::Refuse });
+    }
     if meaning.operations.is_empty() || !is_service(context, process) {
         return None;
     }
@@ -41,6 +44,20 @@ pub(in crate::run) fn on_frame(
             proxy_action(fault, frame, operation.side)
         };
         Some(FrameInjection { fault: fault.id.clone(), does: action })
+    })
+}
+
+/// A fetch names no event, so it is no operation. Its fault has begun at a delivery.
+fn fault_refusing<'a>(
+    context: &'a UnitContext,
+    process: &Process,
+    frame: &Frame,
+) -> Option<&'a InteractionFault> {
+    faults_of(context).find(|fault| {
+        fault.refuses_fetches()
+            && frame.kind == refusal::FETCH
+            && process.belongs_to(&fault.at.worker)
+            && context.progress().is_frame_held(&fault.id)
     })
 }
 
@@ -99,6 +116,7 @@ fn local_name(topic: &str) -> &str {
 fn proxy_action(fault: &InteractionFault, frame: &Frame, side: Side) -> ProxyAction {
     let error_response = match fault.request_error() {
         Some(RequestError::Sql(error)) => Some(ProxyAction::SqlError(error)),
+        Some(RequestError::Forbidden) if !fault.refuses_fetches() => Some(ProxyAction::Deny),
         Some(RequestError::Refuse) if refusal::is_possible_for(frame) => Some(ProxyAction::Refuse),
         _ => None,
     };

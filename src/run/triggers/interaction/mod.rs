@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 
 use super::outage::RECORDED_FAILURES;
 use super::{announce, check_injection};
+use crate::completion::limits::BACKGROUND_WORK;
 use crate::evidence::event::{FaultStage, Process};
 use crate::faults;
 use crate::faults::injection::Injection;
@@ -125,6 +126,9 @@ fn is_due(
         return false;
     }
     let is_counted = match fault.event.map(event_id) {
+        None if fault.at_restart => {
+            request.process.incarnation > 1 && !log.is_working(request.process)
+        }
         None => log.is_working(request.process),
         Some(event) if fault.without_id => log.has_worked_on(&fault.at.worker, &event),
         Some(event) => request.events.contains(&event),
@@ -157,6 +161,10 @@ fn still_applies(context: &UnitContext, fault: &InteractionFault, request: &Requ
             is_held && is_same_kind && is_same_process && (names_event || is_any_publish)
         }
         Action::Outage => is_held && shares_outage(&fault.at, &request.interaction),
+        Action::Pause => is_held && has_same_server(&fault.at, &request.interaction),
+        Action::Outlast => {
+            is_same_kind && names_event && !is_held && progress.count_failure(&fault.id) == 1
+        }
         Action::Join => {
             let keeps_busy = is_same_kind && is_same_process && !is_held;
             keeps_busy
@@ -179,10 +187,13 @@ fn drops_publishes(context: &UnitContext, fault: &InteractionFault) -> bool {
         && fault.at.operation == Operation::Publish
 }
 
+fn has_same_server(first: &Interaction, other: &Interaction) -> bool {
+    first.dependency == other.dependency && first.server == other.server
+}
+
 /// An endpoint fails as a whole. Other servers fail one operation, on every table or topic.
 fn shares_outage(first: &Interaction, other: &Interaction) -> bool {
-    first.dependency == other.dependency
-        && first.server == other.server
+    has_same_server(first, other)
         && match first.dependency {
             Dependency::Http => first.object.is_empty() || first.object == other.object,
             Dependency::Tcp => true,
@@ -202,6 +213,10 @@ fn start(context: &Arc<UnitContext>, fault: &InteractionFault, request: &Request
     injection.record(FaultStage::Triggered { process: Some(process.clone()), point: None, event });
     injection.record(receipt(fault, request));
 
+    if duration_of(fault) > BACKGROUND_WORK {
+        context.progress().supervisor.note_long_wait();
+    }
+
     let fault = fault.clone();
     context.spawn(|context| async move {
         context.wait_until_registered(&process).await;
@@ -212,6 +227,10 @@ fn start(context: &Arc<UnitContext>, fault: &InteractionFault, request: &Request
         context.progress().release_frame(&fault.id);
         context.progress().note_fault_finished(&fault.id);
     });
+}
+
+fn duration_of(fault: &InteractionFault) -> Duration {
+    Duration::from_millis(fault.lasts.and_then(|time| time.to_millis(None)).unwrap_or(0))
 }
 
 fn receipt(fault: &InteractionFault, request: &Request<'_>) -> FaultStage {
@@ -241,6 +260,9 @@ pub(in crate::run) async fn wait_for_release(
     process: &Process,
 ) {
     let is_held = || context.progress().is_frame_held(&fault.id);
+    if fault.action == Action::Outlast && !is_held() {
+        return wait::sleep_until(Instant::now() + duration_of(fault)).await;
+    }
     let is_paced = fault.action == Action::Join && !is_held();
     let deadline =
         if is_paced { (Instant::now() + PACED_WAIT).into() } else { context.deadline.clone() };

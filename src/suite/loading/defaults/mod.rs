@@ -34,6 +34,7 @@ pub(in crate::suite) const DEFAULTED_KEYS: &[(&str, &[&str])] = &[
     ("InteractionFault", &["id"]),
     ("HandoverSpec", &["id", "worker"]),
     ("RepublishSpec", &["id"]),
+    ("RollingRestartSpec", &["id"]),
     ("RestartSpec", &["id", "in_phase"]),
     ("ChaosSpec", &["id", "worker", "in_phase"]),
     ("SwapSpec", &["id", "in_phase"]),

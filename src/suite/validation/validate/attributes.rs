@@ -36,7 +36,10 @@ pub(super) fn validate(validator: &mut Validator) {
                 let bounds = Bounds { label: "milliseconds", min: 1, max: 3_600_000, help };
                 bounds.enforce(validator, &route, ms.into());
             }
-            PublishAttribute::NullValue | PublishAttribute::AbortedCopy => {}
+            attribute if attribute.field() == Some(0) => {
+                validator.report(Rule::OutOfBounds, &route, "fields are counted from 1");
+            }
+            _ => {}
         }
         if let Some((violated, message)) = find_conflict(validator, rule) {
             validator.report(violated, &route, message);
@@ -55,7 +58,19 @@ fn find_conflict(validator: &Validator, rule: &AttributeRule) -> Option<(Rule, &
     let has_application = validator.workers().any(|(_, spec)| spec.role == Role::Application);
     let lacks_coordinator = validator.runs_on(BrokerKind::Pulsar)
         && !validator.scenario.topology.has_transaction_coordinator();
+    let has_state_check = validator.checks().any(|check| check.name() == "state");
+    let mut programs = validator.workers().filter_map(|(_, spec)| spec.program.as_ref());
+    let api = programs.find(|program| program.request.is_some());
     Some(match rule.has {
+        attribute if attribute.needs_state_check() && !has_state_check => {
+            (Rule::NothingToExamine, "this attribute requires the `state` check")
+        }
+        PublishAttribute::Concurrent if api.is_none() => {
+            (Rule::WrongForRole, "`concurrent` requires a program with `request`")
+        }
+        PublishAttribute::Copied if api.is_some_and(|program| !program.retry_requests) => {
+            (Rule::Contradiction, "`copied` repeats a request: set `retry_requests`")
+        }
         PublishAttribute::DeliverAfterMs(_) if validator.runs_on(BrokerKind::Kafka) => {
             (Rule::BrokerCannot, "Kafka has no delayed delivery: remove kafka from `brokers`")
         }

@@ -210,6 +210,9 @@ fn validate_during(validator: &mut Validator, check_route: &YamlPath, id: &str) 
         | FaultSpec::Frame(_) => {
             format!("fault `{id}` is instantaneous, so nothing can happen during it")
         }
+        FaultSpec::RollingRestart(_) => {
+            format!("`{id}` is a `rolling_restart` fault, which `during` does not support")
+        }
         FaultSpec::Interaction(_) => {
             format!("`{id}` is an `interaction` fault, which `during` does not support")
         }

@@ -53,6 +53,9 @@ pub(super) fn validate(validator: &mut Validator) {
             FaultSpec::Republish(spec) => {
                 super::program::validate_republish(validator, &route, spec)
             }
+            FaultSpec::RollingRestart(spec) => {
+                super::program::validate_rolling_restart(validator, &route, spec)
+            }
             FaultSpec::Skew(spec) => {
                 validator.require_worker(&route.key("worker"), &spec.worker);
             }

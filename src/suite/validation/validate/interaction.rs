@@ -1,8 +1,8 @@
 //! Validates an `interaction` fault: its keys must fit its action, its dependency and its worker.
 
 use super::http::require_endpoint;
-use crate::names::interaction::{Dependency, Operation};
-use crate::names::{Role, serialized_name};
+use crate::names::interaction::{Dependency, Interaction, Operation};
+use crate::names::{BrokerKind, Role, serialized_name};
 use crate::spec::duration::DurationSpec;
 use crate::spec::interaction::{Action, InteractionFault, RequestError};
 use crate::spec::outage::Interruption;
@@ -34,6 +34,10 @@ pub(super) fn validate(validator: &mut Validator, route: &YamlPath, spec: &Inter
     for (key, message) in misfits(spec) {
         validator.report(Rule::OutOfBounds, &route.key(key), message);
     }
+    if spec.refuses_fetches() && validator.runs_on(BrokerKind::Pulsar) {
+        let message = "a Pulsar consumer does not fetch: remove pulsar from `brokers`";
+        validator.report(Rule::BrokerCannot, &route.key("error"), message);
+    }
     if let Some(count) = spec.later_events {
         validate_later_events(validator, &route.key("later_events"), count, spec.event);
     }
@@ -64,10 +68,27 @@ fn misfits(spec: &InteractionFault) -> Vec<Misfit> {
     if spec.action == Action::DeliverLate && spec.at.operation == Operation::Deliver {
         misfits.push(("action", "`deliver_late` requires a request: use `delay` for a delivery"));
     }
+    if spec.until_exit && (spec.action != Action::LastingError || spec.then.is_some()) {
+        misfits
+            .push(("until_exit", "`until_exit` requires `action: lasting_error` without `then`"));
+    }
+    if spec.at_restart && spec.event.is_some() {
+        misfits.push(("at_restart", "a process that is starting has no event: remove `event`"));
+    }
+    if spec.action == Action::Outlast && (spec.event.is_none() || spec.without_id) {
+        misfits.push(("action", "`outlast` requires `event`, and a request with its id"));
+    }
+    if spec.action == Action::ColdStart && !is_own_server(&spec.at) {
+        misfits.push(("action", "`cold_start` requires the broker or PostgreSQL"));
+    }
     if spec.without_id && spec.event.is_none() {
         misfits.push(("without_id", "`without_id` requires `event`"));
     }
     misfits
+}
+
+fn is_own_server(request: &Interaction) -> bool {
+    request.dependency != Dependency::Http && !request.is_with_store()
 }
 
 fn duration_misfit(spec: &InteractionFault) -> Option<Misfit> {
@@ -90,6 +111,19 @@ fn error_misfit(spec: &InteractionFault) -> Option<&'static str> {
         }
         RequestError::RateLimit if spec.at.dependency != Dependency::Http => {
             Some("`rate_limit` requires `dependency: http`")
+        }
+        RequestError::Unauthorized | RequestError::NotFound
+            if spec.at.dependency != Dependency::Http =>
+        {
+            Some("this error requires `dependency: http`")
+        }
+        RequestError::Forbidden if spec.refuses_fetches() => {
+            (spec.action != Action::LastingError).then_some("fetches need a `lasting_error`")
+        }
+        RequestError::Forbidden
+            if spec.at.dependency == Dependency::Broker || spec.at.is_with_store() =>
+        {
+            Some("`forbidden` requires HTTP, PostgreSQL or a delivery")
         }
         RequestError::Sql(_) if spec.at.dependency != Dependency::Database => {
             Some("`sql` requires `dependency: database`")

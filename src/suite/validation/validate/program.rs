@@ -2,16 +2,17 @@
 //! judges it. Worker settings are rejected, because nothing would pass them to the program.
 
 use crate::checks::CheckSpec;
-use crate::checks::state::StateSpec;
 use crate::checks::state::expectations::{QueryError, statement_of};
+use crate::checks::state::{StateSpec, WorkloadSize};
 use crate::names::Role;
+use crate::spec::FaultSpec;
 use crate::spec::republish::RepublishSpec;
+use crate::spec::rolling_restart::RollingRestartSpec;
 use crate::suite::model::WorkerSpec;
 use crate::suite::program::ProgramSpec;
 use crate::suite::rule::Rule;
 use crate::suite::source::YamlPath;
 use crate::suite::validator::Validator;
-use crate::suite::workload::PublishAttribute;
 
 pub(super) fn validate(
     validator: &mut Validator,
@@ -97,7 +98,17 @@ pub(super) fn validate_republish(
 
 pub(super) fn validate_state_check(validator: &mut Validator, route: &YamlPath, spec: &StateSpec) {
     if let Some(successor) = spec.bad_message_before {
-        validate_bad_message(validator, &route.key("bad_message_before"), successor);
+        validate_bad_messages(validator, &route.key("bad_message_before"), spec, successor);
+    } else if spec.bad_messages.is_some() {
+        let message = "`bad_messages` requires `bad_message_before`";
+        validator.report(Rule::OutOfBounds, &route.key("bad_messages"), message);
+    }
+    if spec.may_stop.is_some_and(|risk| !risk.is_about_stopping()) {
+        let message = "this risk is not about a service that stops";
+        validator.report(Rule::OutOfBounds, &route.key("may_stop"), message);
+    }
+    if let Some(size) = spec.scaled_from {
+        validate_scale(validator, &route.key("scaled_from"), spec, size);
     }
     for (index, query) in spec.expect.iter().enumerate() {
         if let Err(error) = statement_of(query) {
@@ -118,25 +129,84 @@ pub(super) fn validate_state_check(validator: &mut Validator, route: &YamlPath, 
         "`references`, `withheld` and `unsent` are set by the planner: remove them"
     } else if spec.is_serial || spec.burst.is_some() {
         "`is_serial` and `burst` are set by the planner: remove them"
+    } else if spec.has_other_offsets || !spec.small_references.is_empty() {
+        "`has_other_offsets` and `small_references` are set by the planner: remove them"
     } else {
         return;
     };
     validator.report(Rule::NothingToExamine, route, message);
 }
 
-fn validate_bad_message(validator: &mut Validator, route: &YamlPath, successor: u32) {
+fn validate_bad_messages(
+    validator: &mut Validator,
+    route: &YamlPath,
+    spec: &StateSpec,
+    successor: u32,
+) {
     let workload = &validator.scenario.workload;
     let last = workload.events;
-    let mut rules = workload.attributes.iter().filter(|rule| rule.of.matches(last, workload));
-    let is_null = rules.any(|rule| rule.has == PublishAttribute::NullValue);
-    let message = if !(1..last).contains(&successor) {
+    let first_bad = (last + 1).saturating_sub(spec.bad_message_count());
+    let is_bad = |event: &u32| {
+        workload.attributes_of(*event).any(|attribute| attribute.spoils_message())
+            || workload.bytes.iter().any(|raw| raw.event == *event)
+    };
+    let message = if spec.bad_messages == Some(0) {
+        String::from("`bad_messages` must be at least 1")
+    } else if !(1..first_bad).contains(&successor) {
         format!("unknown good event {successor}: the bad message is the last one, event {last}")
-    } else if !is_null && workload.bytes.iter().all(|raw| raw.event != last) {
-        format!("event {last} is not a bad message: give it `bytes` or the attribute `null_value`")
-    } else if validator.faults().next().is_some() {
+    } else if let Some(event) = (first_bad..=last).find(|event| !is_bad(event)) {
+        format!("event {event} is not a bad message: add `bytes`, `null_value` or a bad field")
+    } else if validator.faults().next().is_some() && spec.may_stop.is_none() {
         String::from("a bad message would excuse a stall that a fault causes: remove `faults`")
     } else {
         return;
     };
     validator.report(Rule::OutOfBounds, route, message);
+}
+
+fn validate_scale(
+    validator: &mut Validator,
+    route: &YamlPath,
+    spec: &StateSpec,
+    size: WorkloadSize,
+) {
+    let workload = &validator.scenario.workload;
+    let has_chaos = validator.faults().any(|fault| matches!(fault, FaultSpec::Chaos(_)));
+    let mut programs = validator.workers().filter_map(|(_, worker)| worker.program.as_ref());
+    let message = if !(1..workload.events).contains(&size.events) {
+        format!("`events` is {}: expected fewer than the workload has, and at least 1", size.events)
+    } else if !(1..=size.events).contains(&size.keys) {
+        format!("`keys` is {}: expected 1 to {}", size.keys, size.events)
+    } else if has_chaos || spec.bad_message_before.is_some() || !workload.poison.is_empty() {
+        String::from("`scaled_from` cannot be used with `chaos`, bad messages or `poison`")
+    } else if programs.any(|program| program.request.is_some()) {
+        String::from("`scaled_from` needs a topic instead of `request`")
+    } else {
+        return;
+    };
+    validator.report(Rule::OutOfBounds, route, message);
+}
+
+pub(super) fn validate_rolling_restart(
+    validator: &mut Validator,
+    route: &YamlPath,
+    spec: &RollingRestartSpec,
+) {
+    let route = route.key("worker");
+    let Some(worker) = validator.require_worker(&route, &spec.worker) else { return };
+    let has_own_producer =
+        validator.workers().any(|(_, spec)| spec.role == Role::Producer && spec.program.is_some());
+    let reads_topic = worker.program.as_ref().is_some_and(|program| program.request.is_none());
+    let message = if worker.role != Role::Consumer || !reads_topic || worker.count < 2 {
+        "`rolling_restart` requires a consumer with `program` and a `count` of at least 2"
+    } else if validator.checks().all(|check| check.name() != "state") {
+        "`rolling_restart` requires the `state` check"
+    } else if has_own_producer {
+        "a producer with `program` cannot spread its events over a `rolling_restart`"
+    } else if validator.scenario.workload.events < worker.count.saturating_add(2) {
+        "`rolling_restart` needs an event for each restart, and one before and after them"
+    } else {
+        return;
+    };
+    validator.report(Rule::WrongForRole, &route, message);
 }

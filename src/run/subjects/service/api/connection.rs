@@ -10,6 +10,7 @@ use super::error::ApiError;
 use super::{POLL_INTERVAL, Route, state_of};
 use crate::effects::http::client::{Request, Response};
 use crate::evidence::event::Process;
+use crate::faults::target::Progress;
 use crate::process::sockets::{Transport, listening_addresses};
 use crate::run::activity::Stopwatch;
 use crate::run::context::UnitContext;
@@ -78,17 +79,20 @@ pub(super) async fn open(
     .ok()
 }
 
-/// Connects to the first process of the route's worker that is ready for requests.
+/// Connects to a process of the route's worker that is ready for requests. The instances that the
+/// scenario starts take turns, and a peer that a fault has started comes last.
 pub(super) async fn open_any(
     context: &UnitContext,
     route: Route<'_>,
+    turn: usize,
 ) -> Option<(Process, TcpStream)> {
     let progress = context.progress();
     let mut instances = context.running_instances(route.worker);
     instances.retain(|process| state_of(context).serving.contains(process));
     instances.retain(|process| progress.signal_sent(process).is_none());
     instances.sort_by_key(|process| progress.supervisor.is_retired(process));
-    let process = instances.into_iter().next()?;
+    let planned = instances.len().min(context.process_count(route.worker) as usize);
+    let process = instances.into_iter().nth(turn.checked_rem(planned)?)?;
     let stream = open(context, route, &process).await?;
     Some((process, stream))
 }

@@ -139,7 +139,7 @@ async fn send_setup_requests(context: &UnitContext) -> Result<(), ApiError> {
             number += 1;
             let key = workload::nth_key(key_number);
             let request = template::for_preparation(context, route, &key, number)?;
-            let (_, stream) = wait_for(context, || connection::open_any(context, route)).await?;
+            let (_, stream) = wait_for(context, || connection::open_any(context, route, 0)).await?;
             let response = connection::send(context, &request, stream).await?;
             let Some(success) = response.as_ref().filter(|response| response.is_success()) else {
                 return Err(ApiError::rejected(

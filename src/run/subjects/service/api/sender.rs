@@ -1,11 +1,12 @@
-//! Sends the events of each producer as requests. It sends one at a time, and none while a fault
-//! would make it fail, so that few requests have an unknown outcome.
+//! Sends the events of each producer as requests. Unless they are concurrent, it sends one at a
+//! time. It sends none while a fault would make it fail, so that few have an unknown outcome.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use futures_util::future::try_join_all;
 
 use super::connection::{self, wait_for};
 use super::error::ApiError;
@@ -16,12 +17,14 @@ use crate::evidence::event::Event;
 use crate::evidence::event::request::SentRequest;
 use crate::names::event_id::event_id;
 use crate::names::interaction::Dependency;
+use crate::plan::{Unit, UnitKind};
 use crate::run::context::UnitContext;
 use crate::run::subjects::service::requests;
 use crate::run::workload::{self, Publish};
 use crate::spec::FaultSpec;
 use crate::spec::cut::ServerRole;
 use crate::spec::interaction::Action;
+use crate::suite::workload::PublishAttribute;
 use crate::wait::{self, PollOutcome};
 
 /// Each connection of a pool can fail once after an outage.
@@ -97,8 +100,16 @@ async fn serve_producer(context: &UnitContext, name: &str) -> Result<(), ApiErro
     let unit = &context.unit;
     let route =
         routes(context, |program| program.request.as_slice()).pop().ok_or(ApiError::Ended)?;
-    for publish in workload::publishes(unit, unit.workers[name].publishes.as_ref()) {
-        send_event(context, route, publish).await?;
+    let mut publishes = workload::publishes(unit, unit.workers[name].publishes.as_ref()).peekable();
+    let mut turns = 0..;
+    while let Some(first) = publishes.next() {
+        let mut wave = vec![first];
+        while let Some(next) = publishes.next_if(|next| joins_wave(unit, next, &wave)) {
+            wave.push(next);
+        }
+        let numbered = wave.into_iter().zip(turns.by_ref());
+        try_join_all(numbered.map(|(publish, turn)| send_event(context, route, publish, turn)))
+            .await?;
     }
     // The scenario must not end before the last footprint of a serial run is recorded.
     while context.progress().feed.is_publishing_singly() {
@@ -108,10 +119,26 @@ async fn serve_producer(context: &UnitContext, name: &str) -> Result<(), ApiErro
     Ok(())
 }
 
+/// A fault-free run must have every request succeed, so it sends them one at a time.
+fn is_concurrent(unit: &Unit) -> bool {
+    unit.workload.uses(PublishAttribute::Concurrent) && unit.kind == UnitKind::Subject
+}
+
+/// The requests of one key stay in order.
+fn joins_wave(unit: &Unit, next: &Publish, wave: &[Publish]) -> bool {
+    let is_independent =
+        |other: &Publish| other.planned.key != next.planned.key || other.ordinal == next.ordinal;
+    is_concurrent(unit)
+        && unit.workload.has(next.ordinal, PublishAttribute::Concurrent)
+        && wave.iter().all(is_independent)
+}
+
+/// `turn` chooses the instance.
 async fn send_event(
     context: &UnitContext,
     route: Route<'_>,
     publish: Publish,
+    turn: usize,
 ) -> Result<(), ApiError> {
     let Publish { ordinal, item, .. } = publish;
     let payload = STANDARD.decode(&item.payload).unwrap_or_default();
@@ -120,13 +147,13 @@ async fn send_event(
     let must_succeed = context.unit.is_reference()
         && context.unit.state_check().is_some_and(|check| check.unsent.is_empty());
     let attempts = if route.program.retry_requests && !must_succeed { MAX_ATTEMPTS } else { 1 };
-    let mut response = attempt(context, route, ordinal, &request).await?;
+    let mut response = attempt(context, route, ordinal, turn, &request).await?;
     for _ in 1..attempts {
         if response.as_ref().is_some_and(|response| !response.is_transient()) {
             break;
         }
         wait::sleep_until(Instant::now() + RETRY_DELAY).await;
-        response = attempt(context, route, ordinal, &request).await?;
+        response = attempt(context, route, ordinal, turn, &request).await?;
     }
     let has_succeeded = response.as_ref().is_some_and(Response::is_success);
     *state_of(context).results.entry(ordinal).or_default() |= has_succeeded;
@@ -144,12 +171,13 @@ async fn attempt(
     context: &UnitContext,
     route: Route<'_>,
     ordinal: u32,
+    turn: usize,
     request: &Request,
 ) -> Result<Option<Response>, ApiError> {
     let progress = context.progress();
     let connect = || async {
         let must_wait = progress.feed.holds_back(ordinal) || is_disrupted(context);
-        if must_wait { None } else { connection::open_any(context, route).await }
+        if must_wait { None } else { connection::open_any(context, route, turn).await }
     };
     let (process, stream) = wait_for(context, connect).await?;
     let event = event_id(ordinal);
@@ -160,7 +188,10 @@ async fn attempt(
     let ids = &progress.api.ids;
     ids.exclude(&request.body);
     request.headers.values().chain([&request.target]).for_each(|text| ids.exclude(text.as_bytes()));
-    ids.begin_request(ordinal, route.line.path());
+    // An id that the API generates belongs to a request only if that is the only one in flight.
+    if !is_concurrent(&context.unit) {
+        ids.begin_request(ordinal, route.line.path());
+    }
 
     let sent_us = context.recorder.now_us();
     let outcome = connection::send(context, request, stream).await;

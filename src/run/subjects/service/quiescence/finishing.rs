@@ -26,6 +26,7 @@ use crate::run::triggers::interaction;
 use crate::run::user_data;
 use crate::spec::FaultSpec;
 use crate::spec::admin::AdminAction;
+use crate::suite::workload::PublishAttribute;
 use crate::wait::{self, Deadline, PollOutcome};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -86,6 +87,7 @@ fn has_duplicates(context: &UnitContext) -> bool {
         _ => false,
     };
     !context.unit.workload.again.is_empty()
+        || context.unit.workload.uses(PublishAttribute::Copied)
         || context.unit.faults.iter().any(is_rewind)
         || !context.progress().supervisor.copies.is_empty()
         || context.progress().feed.has_sent_duplicates()

@@ -1,0 +1,61 @@
+//! Compares a large volume. Its fault-free runs get their events in groups, so only the serial runs
+//! of a small workload show which columns may vary.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::StateSpec;
+use super::diff::ColumnMask;
+use crate::evidence::event::table::Table;
+
+/// The size of a workload.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct WorkloadSize {
+    /// Number of events.
+    #[schemars(range(min = 1))]
+    pub(crate) events: u32,
+    /// Number of message keys.
+    #[schemars(range(min = 1))]
+    pub(crate) keys: u32,
+}
+
+impl StateSpec {
+    /// The serial runs that have the workload of the burst.
+    pub(crate) fn references_of_burst(&self) -> &[String] {
+        if self.small_references.is_empty() { &self.references } else { &self.small_references }
+    }
+
+    /// Why the references of a volume do not agree: a race within their groups is no noise.
+    pub(super) fn unsteady_column(&self, [_, first, second]: &[Table; 3]) -> Option<String> {
+        let label = first.label();
+        let noise = self.batching.noise.get(&label).filter(|_| self.scaled_from.is_some())?;
+        let mask = ColumnMask::of(first, second, &self.ignore);
+        let column = mask.columns().find(|column| !noise.contains(*column))?;
+        Some(format!(
+            "{label}.{column} differs between two fault-free runs with many events, but not \
+             between two with one event at a time, which suggests a race"
+        ))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::super::tests::table;
+    use super::*;
+
+    #[test]
+    fn a_column_may_vary_in_a_volume_only_if_it_varies_in_the_serial_runs() {
+        let size = WorkloadSize { events: 10, keys: 5 };
+        let mut spec = StateSpec { scaled_from: Some(size), ..StateSpec::default() };
+        spec.batching.noise.insert(String::from("t"), BTreeSet::from([String::from("at")]));
+        let unsteady = |second| {
+            let first = "key=k-1 total=5 at=a";
+            spec.unsteady_column(&[first, first, second].map(|rows| table("t", rows)))
+        };
+        assert_eq!(unsteady("key=k-1 total=5 at=b"), None);
+        assert!(unsteady("key=k-1 total=4 at=b").is_some_and(|why| why.starts_with("t.total")));
+    }
+}

@@ -1,0 +1,120 @@
+//! Excuses the events that a service has given up and stored as failed. After an error that no
+//! retry cures, only work that vanishes without a trace is a failure.
+
+use std::collections::BTreeSet;
+
+use super::changes::RowChange;
+use super::diff::{Difference, rows};
+use super::{StateSpec, recorded_tables};
+use crate::checks::format_ids;
+use crate::evidence::History;
+use crate::evidence::event::table::{Table, TableKind};
+
+impl StateSpec {
+    /// Removes the differences that stored failures explain. Returns a note if there were any.
+    pub(super) fn excuse_stored_failures(
+        &self,
+        differences: &mut Vec<Difference>,
+        histories: [&History; 3],
+    ) -> Option<String> {
+        if !self.allow_stored_failures || differences.is_empty() {
+            return None;
+        }
+        let failed = self.stored_failures(histories);
+        let count = differences.len();
+        differences.retain(|difference| failed.is_empty() || !is_explained(difference, &failed));
+        (differences.len() < count).then(|| {
+            format!("; warning: {} was given up, and stored as failed", format_ids(&failed))
+        })
+    }
+
+    /// The events that have a row or message which they lack without faults.
+    fn stored_failures(&self, histories: [&History; 3]) -> BTreeSet<String> {
+        let mut events = BTreeSet::new();
+        for versions in self.written_tables(histories) {
+            let [table, reference, _] = &versions;
+            // A call leaves nothing with the service, and a dead letter is redriven.
+            if matches!(table.kind, TableKind::Http | TableKind::Dlq) {
+                continue;
+            }
+            if is_only_for_failures(table, histories) {
+                let named = BTreeSet::from_iter(rows(table).iter().flat_map(|row| &row.events));
+                if named.is_empty() {
+                    events.extend(histories[0].affected_events().into_keys());
+                }
+                events.extend(named.into_iter().cloned());
+            } else if !self.ignores(reference) {
+                let differences = self.comparison(&versions, histories).differences;
+                events
+                    .extend(differences.iter().flatten().flat_map(|one| traced_events(one, table)));
+            }
+        }
+        events
+    }
+}
+
+fn is_only_for_failures(table: &Table, histories: [&History; 3]) -> bool {
+    let mut usual = recorded_tables(histories[1]).filter(|other| other.label() == table.label());
+    table.writes > 0 && usual.all(|other| other.writes == 0)
+}
+
+/// The events in a row that is new or has changed. A row that is missing is no trace.
+fn traced_events(difference: &Difference, table: &Table) -> Vec<String> {
+    match &difference.change {
+        RowChange::Count { events, expected: 0, .. } => events.iter().cloned().collect(),
+        RowChange::Count { .. } => Vec::new(),
+        RowChange::Value { owners, key, .. } => {
+            let named = rows(table).iter().flat_map(|row| &row.events);
+            let is_own =
+                |event: &&String| *event == key || owners.len() == 1 && owners.contains(*event);
+            named.filter(is_own).cloned().collect()
+        }
+    }
+}
+
+fn is_explained(Difference { change, events, .. }: &Difference, failed: &BTreeSet<String>) -> bool {
+    if !events.duplicated.is_empty() {
+        return false;
+    }
+    match change {
+        RowChange::Count { events, .. } => events.is_subset(failed),
+        RowChange::Value { off_by_event: Some(event), .. } => failed.contains(event),
+        RowChange::Value { owners, .. } => owners.is_empty() || !owners.is_disjoint(failed),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::tests::{history_from, table};
+    use super::*;
+    use crate::checks::FindingResult::{self, Holds, Violated};
+    use crate::names::setting_names::SettingNames;
+
+    const BOTH_PAID: &str = "order=e-1 state=paid,order=e-2 state=paid";
+
+    fn judge(allow_stored_failures: bool, payments: &str, failures: &str) -> FindingResult {
+        let run = |payments, failures| {
+            history_from(&[table("payments", payments), table("failures", failures)], None, &[])
+        };
+        let reference = run(BOTH_PAID, "");
+        let spec = StateSpec { allow_stored_failures, ..StateSpec::default() };
+        let actual = run(payments, failures);
+        spec.compare(&actual, [&reference; 2], true, SettingNames::KEYS).0.finding.result
+    }
+
+    #[test]
+    fn an_event_may_be_given_up_only_with_a_trace_of_its_own() {
+        let first_paid = "order=e-1 state=paid";
+        assert_eq!(judge(true, first_paid, "order=e-2"), Holds);
+        assert_eq!(judge(true, "order=e-1 state=paid,order=e-2 state=failed", ""), Holds);
+        assert_eq!(judge(true, first_paid, ""), Violated);
+        assert_eq!(judge(true, "", "order=e-2"), Violated);
+        assert_eq!(judge(false, first_paid, "order=e-2"), Violated);
+    }
+
+    #[test]
+    fn a_stored_failure_does_not_excuse_a_duplicate() {
+        let repeated = format!("{BOTH_PAID},order=e-2 state=paid");
+        assert_eq!(judge(true, &repeated, "order=e-2"), Violated);
+    }
+}

@@ -1,0 +1,31 @@
+//! Publishes a large volume to a fault-free run in small groups, so that no buffer of the service
+//! fills. One event at a time would take too long.
+
+use super::backlog::running_consumers;
+use crate::completion::limits::GROUP_EVENTS;
+use crate::completion::rules::serial::is_group_done;
+use crate::env::EnvError;
+use crate::names::event_id::event_id;
+use crate::run::context::{LOCAL_POLL_INTERVAL, UnitContext};
+use crate::wait::{self, PollOutcome};
+
+/// Returns when only the last group is left.
+pub(super) async fn publish(context: &UnitContext) -> Result<(), EnvError> {
+    let progress = context.progress();
+    for last in (0..context.unit.workload.events).step_by(GROUP_EVENTS).skip(1) {
+        progress.feed.allow_up_to(last);
+        progress.supervisor.note_progress();
+        let event = event_id(last);
+        let is_done = || async {
+            let consumers = running_consumers(context);
+            let has_reached =
+                consumers.iter().any(|one| progress.supervisor.has_reached(one, &event));
+            let is_done = consumers.iter().any(|one| progress.has_received(one, &event))
+                && is_group_done(&progress.supervisor.status(), has_reached);
+            PollOutcome::when(is_done || progress.halt_reason().is_some(), String::new)
+        };
+        let done = wait::until("a group", context.deadline.clone(), LOCAL_POLL_INTERVAL, is_done);
+        done.await.map_err(|timeout| EnvError::new("serial run", timeout))?;
+    }
+    Ok(())
+}

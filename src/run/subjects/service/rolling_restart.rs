@@ -1,0 +1,106 @@
+//! Injects a `rolling_restart`: replaces each instance of a consumer in turn, and spreads the
+//! workload over the restarts.
+
+use std::ops::RangeInclusive;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use super::{backlog, handover};
+use crate::env::EnvError;
+use crate::evidence::event::{Exit, Process};
+use crate::faults::injection::Injection;
+use crate::faults::target::Processes;
+use crate::faults::{kill, terminate};
+use crate::run::context::UnitContext;
+use crate::run::triggers::check_injection;
+use crate::spec::FaultSpec;
+use crate::spec::rolling_restart::RollingRestartSpec;
+use crate::wait::{self, PollOutcome};
+
+/// The events of one restart then last about as long as a shutdown and a rebalance.
+const EVENT_INTERVAL: Duration = Duration::from_millis(400);
+
+/// Holds most of the workload back, before any producer starts.
+pub(in crate::run) fn prepare(context: &Arc<UnitContext>) {
+    let spec = context.unit.faults.iter().find_map(|fault| match fault {
+        FaultSpec::RollingRestart(spec) => Some(spec.clone()),
+        _ => None,
+    });
+    let Some(spec) = spec else { return };
+    let instances = context.unit.workers.get(&spec.worker).map_or(0, |worker| worker.count);
+    // One share precedes the restarts, and at least one event follows them.
+    let share = context.unit.workload.events.saturating_sub(1) / (instances + 1);
+    context.progress().feed.allow_up_to(share);
+    context.spawn(move |context| async move {
+        let outcome = inject(&context, &spec, share).await;
+        check_injection(&context, &spec.id, outcome);
+        context.progress().note_fault_finished(&spec.id);
+        context.progress().feed.allow_up_to(u32::MAX);
+    });
+}
+
+async fn inject(
+    context: &UnitContext,
+    spec: &RollingRestartSpec,
+    share: u32,
+) -> Result<(), EnvError> {
+    let injection = Injection::new(&spec.id, context);
+    let has_begun = || async {
+        PollOutcome::when(context.progress().events_received() > 0, || "no event was delivered")
+    };
+    if injection.wait_for("the first delivery", has_begun).await.is_err() {
+        return Ok(());
+    }
+    context.progress().mark_triggered(&spec.id);
+    injection.record_trigger(None);
+    for (turn, instance) in (1..).zip(context.running_instances(&spec.worker)) {
+        if context.progress().feed.is_fully_sent() {
+            let reason = "the producer cannot spread its events over the restarts";
+            injection.record_action("restart", Err(reason.to_owned()));
+            return Ok(());
+        }
+        let events = turn * share + 1..=(turn + 1) * share;
+        let (replaced, ()) =
+            tokio::join!(replace(context, spec, &instance), publish_steadily(context, events));
+        replaced?;
+    }
+    injection.record_healing(Ok::<_, EnvError>(String::from("every instance is running again")));
+    Ok(())
+}
+
+async fn replace(
+    context: &UnitContext,
+    spec: &RollingRestartSpec,
+    instance: &Process,
+) -> Result<(), EnvError> {
+    let injection = Injection::new(&spec.id, context);
+    // It may have exited by itself, and been restarted, since the fault began.
+    let mut running = context.running_instances(&spec.worker).into_iter();
+    let Some(process) = running.find(|other| other.worker == instance.worker) else {
+        return Ok(());
+    };
+    if spec.kill {
+        kill::inject(injection, &process).await?;
+    } else {
+        terminate::signal(injection, &process)?;
+        terminate::reap(injection, &process).await?;
+    }
+    // A member that has not left its group would keep its partitions until its session expires.
+    if context.progress().exit_status(&process) != Some(Exit::Code(0)) {
+        handover::evict(context, &spec.worker).await;
+    }
+    // A standby never fetches, so it would not count as ready.
+    tokio::select! {
+        restarted = context.restart(&process) => restarted?,
+        () = backlog::wait_for_share(context, &process) => {}
+    }
+    context.deadline.note_progress();
+    Ok(())
+}
+
+async fn publish_steadily(context: &UnitContext, events: RangeInclusive<u32>) {
+    for ordinal in events {
+        context.progress().feed.allow_up_to(ordinal);
+        wait::sleep_until(Instant::now() + EVENT_INTERVAL).await;
+    }
+}

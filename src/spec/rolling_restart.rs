@@ -1,0 +1,32 @@
+//! The `rolling_restart` fault: the instances of a consumer are replaced while events arrive.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::descriptor::{Descriptor, Trigger};
+use crate::names::ID_PATTERN;
+
+/// Restarts the instances of an unmodified consumer one after another, as a deployment does. The
+/// workload is spread over the restarts, which needs a producer with `streamed_workload`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct RollingRestartSpec {
+    /// Fault id, unique within the scenario.
+    #[schemars(regex(pattern = ID_PATTERN))]
+    pub(crate) id: String,
+    /// A consumer with a `count` of at least 2.
+    #[schemars(regex(pattern = ID_PATTERN))]
+    pub(crate) worker: String,
+    /// Sends SIGKILL instead of SIGTERM.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) kill: bool,
+}
+
+impl RollingRestartSpec {
+    pub(super) fn describe(&self) -> Descriptor<'_> {
+        Descriptor {
+            affects_any_event: true,
+            ..Descriptor::new("rolling_restart", &self.id, Trigger::Schedule, "LIFE-2")
+        }
+    }
+}

@@ -1,0 +1,41 @@
+//! Tests how scenarios with other traffic are validated and planned.
+
+use ackproof::cli::validate::validate;
+
+use super::project::Project;
+
+const SUITE: &str = include_str!("../../../fixtures/suites/valid/traffic.yaml");
+
+#[test]
+fn a_volume_has_fault_free_runs_of_its_own_size_and_of_a_small_one() {
+    let plan = Project::new(SUITE).plan(".");
+    let units = plan["units"].as_array().unwrap();
+    let size_of = |id: &serde_json::Value| {
+        let unit = units.iter().find(|unit| unit["id"] == *id).unwrap();
+        unit["workload"]["events"].as_u64().unwrap()
+    };
+    let volume = units.iter().find(|unit| unit["id"].to_string().contains("volume@")).unwrap();
+    let checks = volume["checks"].as_array().unwrap();
+    let state = checks.iter().find_map(|check| check.get("state")).unwrap();
+    assert_eq!(size_of(&state["references"][0]), 500);
+    assert_eq!(size_of(&state["small_references"][0]), 10);
+    assert_eq!(size_of(&state["burst"]), 10);
+}
+
+#[test]
+fn impossible_traffic_is_rejected() {
+    for (valid, invalid, message) in [
+        ("count: 2", "count: 1", "a `count` of at least 2"),
+        ("events: 10, keys: 5", "events: 500, keys: 5", "expected fewer than the workload has"),
+        ("events: 10, keys: 5", "events: 10, keys: 11", "`keys` is 11"),
+        ("has: copied", "has: concurrent", "requires a program with `request`"),
+        ("null_field: 2", "null_field: 0", "counted from 1"),
+        ("bad_messages: 2", "bad_messages: 3", "event 10 is not a bad message"),
+        ("bad_message_before: 7, ", "", "requires `bad_message_before`"),
+        ("may_stop: bad_field", "may_stop: reordering", "not about a service that stops"),
+    ] {
+        let project = Project::new(SUITE.replace(valid, invalid));
+        let text = validate(&[project.path("suite.yaml")]).text();
+        assert!(text.contains(message), "{invalid}: {text}");
+    }
+}
