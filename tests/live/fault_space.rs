@@ -1,5 +1,5 @@
-//! Runs the scenarios of `try` for errors, outages and ownership. `ci/faults` runs them all, with a
-//! faulty and a correct program for each.
+//! Runs the scenarios of `try` for errors, outages, ownership and traffic. `ci/faults` runs them
+//! all, with a faulty and a correct program for each.
 
 use serde_json::{Value, json};
 
@@ -7,8 +7,8 @@ use super::consumers::run_with_python;
 use super::try_and_chaos::{expect_cell, run_and_verify};
 
 /// The fault kinds that need a service. These tests or `systems` confirm each in a passing cell.
-pub(super) const SERVICE_FAULT_KINDS: [&str; 5] =
-    ["interaction", "outage", "handover", "http", "republish"];
+pub(super) const SERVICE_FAULT_KINDS: [&str; 6] =
+    ["interaction", "outage", "handover", "http", "republish", "rolling_restart"];
 
 fn try_program(options: &str, program: &str, exit_code: i32) -> Vec<Value> {
     let directory = "fixtures/services/faults";
@@ -27,7 +27,8 @@ fn state_observation(cell: &Value) -> &str {
 #[test]
 #[ignore = "needs a container engine"]
 fn a_service_that_dead_letters_passes_after_a_redrive() {
-    let only = "commit-fails,keeps-failing,ack-refused,replay,rebalance,failing-then-sigterm";
+    let only = "commit-fails,keeps-failing,ack-refused,replay,rebalance,failing-then-sigterm,\
+        forbidden-delivery,traffic-log,traffic-rolling-restart";
     // The default outage outlasts the program's attempts on a busy machine too.
     let options = format!("--broker kafka --dlq {{topic}}-dlq --only {only}");
     let cells = try_program(&options, "policies.py dlq-topic fixed", 0);
@@ -36,6 +37,9 @@ fn a_service_that_dead_letters_passes_after_a_redrive() {
     expect_cell(&cells, "try/replay", "pass", &["admin"]);
     expect_cell(&cells, "try/rebalance-and-back", "pass", &["handover", "handover"]);
     expect_cell(&cells, "try/failing-then-sigterm", "pass", &["interaction"]);
+    expect_cell(&cells, "try/forbidden-delivery", "pass", &["interaction"]);
+    expect_cell(&cells, "try/traffic-log", "pass", &[]);
+    expect_cell(&cells, "try/traffic-rolling-restart", "pass", &["rolling_restart"]);
     let dead_lettered = expect_cell(&cells, "try/keeps-failing", "pass", &["interaction"]);
     assert!(
         state_observation(dead_lettered).contains("e-0002 went to the DLQ"),
