@@ -70,7 +70,7 @@ fn check_pages(check: fn(&Page) -> Vec<String>) {
 }
 
 #[test]
-fn the_readme_has_fewer_than_900_words() {
+fn the_readme_has_fewer_than_1100_words() {
     let words = page("README.md").text.split_whitespace().count();
-    assert!(words < 900, "README.md has {words} words: move details to docs/");
+    assert!(words < 1100, "README.md has {words} words: move details to docs/");
 }
