@@ -23,6 +23,9 @@ const REPLACED_SERVERS: &str = "kafka redpanda redpandadata pulsar postgres conf
 /// An image such as `redis-consumer` or `kafka-to-mongo` is named after what it uses.
 const CLIENT_WORDS: &str = "consumer producer worker listener processor subscriber writer sink \
     indexer service app api to";
+/// A project's own service or folder with one of these in its name shows data to people.
+const DASHBOARD_WORDS: &str = "dashboard dashboards console ui webui gui frontend viewer streamlit";
+const CONSUMER_WORDS: &str = "consumer worker processor listener subscriber sink projector";
 /// Redis, MySQL, SQL Server, MongoDB, Cassandra, Memcached and AMQP.
 const SERVER_PORTS: [u16; 7] = [6379, 3306, 1433, 27017, 9042, 11211, 5672];
 
@@ -94,6 +97,13 @@ impl Service {
         let role = words.rfind(|word| !is_listed(word, "service app"));
         role.is_some_and(|word| is_listed(&word, producers))
     }
+}
+
+/// Whether the name of a service or a path is that of a dashboard, a console or a monitoring tool.
+/// It is too weak a sign to decide what starts, so [`Purpose`] does not depend on it.
+pub(crate) fn names_dashboard(name: &str) -> bool {
+    let is_known_tool = is_listed(name, CONSOLES) || is_listed(name, TELEMETRY);
+    is_known_tool || has_word(name, DASHBOARD_WORDS) && !has_word(name, CONSUMER_WORDS)
 }
 
 #[cfg(test)]

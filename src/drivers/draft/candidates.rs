@@ -1,6 +1,7 @@
 //! Ranks the applications of a Compose project by how likely each is the consumer to test.
 
 use std::cmp::Reverse;
+use std::path::Path;
 
 use super::connects;
 use super::names::has_word;
@@ -9,28 +10,24 @@ use super::repository::Repository;
 use super::sources::Sources;
 use crate::containers::compose::kind::ServiceKind;
 use crate::containers::compose::project::{Project, Service};
-use crate::containers::compose::purpose::Purpose;
+use crate::containers::compose::purpose::{Purpose, names_dashboard};
 
 const CONSUMER_WORDS: [&str; 7] =
     ["consumer", "worker", "processor", "listener", "subscriber", "sink", "projector"];
-const OTHER_ROLE_WORDS: [&str; 10] = [
-    "producer",
-    "publisher",
-    "generator",
-    "simulator",
-    "gateway",
-    "frontend",
-    "dashboard",
-    "ui",
-    "test",
-    "dlq",
-];
+const OTHER_ROLE_WORDS: [&str; 7] =
+    ["producer", "publisher", "generator", "simulator", "gateway", "test", "dlq"];
 /// Their workers take tasks from a scheduler, not from the broker.
 const SCHEDULER_WORDS: [&str; 5] = ["spark", "flink", "airflow", "celery", "sidekiq"];
 /// Flink and Spark run these in the project's own image, with its code mounted beside them.
 const CLUSTER_DAEMONS: [&str; 5] =
     ["jobmanager", "taskmanager", "start-master.sh", "start-worker.sh", "spark-class"];
+const DASHBOARD_PROGRAMS: [&str; 3] = ["streamlit", "gradio", "jupyter"];
 const APPLICATION_WORDS: [&str; 4] = ["app", "application", "service", "backend"];
+
+pub(super) struct Application<'a> {
+    pub(super) service: &'a Service,
+    sources: Sources,
+}
 
 /// What speaks for and against one service.
 struct Signs {
@@ -49,20 +46,36 @@ struct Signs {
     needs_profile: bool,
 }
 
-pub(super) fn applications(project: &Project) -> Vec<&Service> {
-    let services = project.services.values();
-    services.filter(|service| project.purpose(service) == Purpose::Application).collect()
+pub(super) fn applications<'a>(
+    project: &'a Project,
+    repository: &Repository,
+) -> Vec<Application<'a>> {
+    let mut services: Vec<&Service> = project.services.values().collect();
+    services.retain(|service| project.purpose(service) == Purpose::Application);
+    let with_sources =
+        |service: &'a Service| Application { service, sources: Sources::of(service, repository) };
+    services.into_iter().map(with_sources).collect()
+}
+
+pub(super) fn sources_of_others<'s>(
+    applications: &'s [Application<'_>],
+    service: &Service,
+) -> Vec<&'s Sources> {
+    let others = applications.iter().filter(|other| other.service.name != service.name);
+    others.map(|other| &other.sources).collect()
 }
 
 /// Empty if the consumer seems to run outside of Compose.
-pub(super) fn rank<'a>(project: &'a Project, repository: &Repository) -> Vec<&'a Service> {
-    let mut services = applications(project);
-    services.retain(|service| !runs_cluster_daemon(service));
-    let all_sources: Vec<Sources> =
-        services.iter().map(|service| Sources::of(service, repository)).collect();
+pub(super) fn rank<'a>(
+    applications: &[Application<'a>],
+    project: &Project,
+    repository: &Repository,
+) -> Vec<&'a Service> {
     let mut ranked = Vec::new();
-    for (service, sources) in services.into_iter().zip(&all_sources) {
-        ranked.push((service, Signs::of(service, project, repository, sources, &all_sources)));
+    for application in applications.iter().filter(|application| application.may_be_tested()) {
+        let Application { service, sources } = application;
+        let others = sources_of_others(applications, service);
+        ranked.push((*service, Signs::of(service, project, repository, sources, &others)));
     }
     if ranked.iter().any(|(_, signs)| signs.show_consumer()) {
         ranked.retain(|(_, signs)| signs.show_consumer());
@@ -74,9 +87,15 @@ pub(super) fn rank<'a>(project: &'a Project, repository: &Repository) -> Vec<&'a
     ranked.into_iter().map(|(service, _)| service).collect()
 }
 
-fn runs_cluster_daemon(service: &Service) -> bool {
-    let program = service.arguments().next().and_then(|path| path.rsplit('/').next());
-    program.is_some_and(|program| CLUSTER_DAEMONS.contains(&program))
+impl Application<'_> {
+    /// A dashboard may consume too, but it only displays the events.
+    pub(super) fn may_be_tested(&self) -> bool {
+        let program = self.service.arguments().next().and_then(|path| path.rsplit('/').next());
+        let is_cluster_daemon = program.is_some_and(|program| CLUSTER_DAEMONS.contains(&program));
+        let is_dashboard = names_dashboard(&self.service.name)
+            || has_word(&self.sources.command, &DASHBOARD_PROGRAMS);
+        !is_cluster_daemon && !is_dashboard
+    }
 }
 
 impl Signs {
@@ -85,18 +104,15 @@ impl Signs {
         project: &Project,
         repository: &Repository,
         sources: &Sources,
-        all_sources: &[Sources],
+        others: &[&Sources],
     ) -> Self {
         let has_variable =
             |wanted: &[&str]| service.variables().any(|(name, _)| has_word(name, wanted));
         let mut servers: Vec<&Service> = project.services.values().collect();
         servers.retain(|server| connects(project, service, server));
         let kinds: Vec<ServiceKind> = servers.iter().map(|server| server.kind()).collect();
-        let owns_consumer_code = repository.consumer_files().any(|file| {
-            let closeness = sources.closeness(file);
-            sources.is_specific(file)
-                && all_sources.iter().all(|other| other.closeness(file) <= closeness)
-        });
+        let is_own = |file: &Path| sources.is_specific(file) && sources.owns(file, others);
+        let owns_consumer_code = repository.consumer_files().any(is_own);
         // An option such as `--no-consumer` does not count.
         let mut command = service.arguments().flat_map(str::split_whitespace);
         let runs_consumer =

@@ -2,29 +2,27 @@
 
 use std::path::Path;
 
-use super::names::has_word;
 use super::repository::{has_extension, read};
 use super::{Draft, Subject};
 
-const TOOL_WORDS: [&str; 4] = ["tool", "script", "dlq", "debug"];
-
 pub(super) fn add_command(draft: &mut Draft, subject: &Subject) {
-    let repository = subject.repository;
-    let mut files = subject.consumer_files();
-    files.sort_by_key(|file| has_word(&repository.relative(file), &TOOL_WORDS));
-    let first = files.first().map(|&file| (file, repository.relative(file)));
-    if let Some((file, path)) = &first
+    let files = subject.consumer_files.as_slice();
+    if let [file] = files
         && let Some(interpreter) = interpreter_of(file)
     {
-        draft.guess("no service of the file consumes, but this script does. It runs on the host");
+        let path = subject.repository.relative(file);
+        draft.guess("this script is the consumer. It runs on the host");
         draft.set("command", &[interpreter, path.as_str()]);
         return;
     }
-    draft.add_task("no service of the file consumes. Build your consumer, and write its command");
-    let example = match &first {
-        Some((file, _)) if has_extension(file, &["java", "kt", "scala"]) => "java -jar app.jar",
-        Some((file, _)) if has_extension(file, &["ts", "js"]) => "npm start",
-        Some((file, _)) if has_extension(file, &["py"]) => "python3 -m app",
+    draft.add_task("build your consumer, and write the command that starts it on the host");
+    if !files.is_empty() {
+        draft.comment(&format!("Messages are consumed in {}.", subject.list(files)));
+    }
+    let example = match files.first() {
+        Some(file) if has_extension(file, &["java", "kt", "scala"]) => "java -jar app.jar",
+        Some(file) if has_extension(file, &["ts", "js"]) => "npm start",
+        Some(file) if has_extension(file, &["py"]) => "python3 -m app",
         _ => "./consumer",
     };
     draft.suggest("command", example);

@@ -27,7 +27,7 @@ pub(super) fn add_messages(draft: &mut Draft, subject: &Subject) {
         draft.set("message", &[&message_type.template]);
     } else {
         draft.add_task("write a message that the service accepts, or set `samples` to an export");
-        if let Some(file) = subject.consumer_files().first() {
+        if let Some(file) = subject.consumer_files.first() {
             draft.comment(&format!("The consumer is in {}.", subject.repository.relative(file)));
         }
         draft.comment("{event} is a unique id, {key} a shared key and {amount} a number.");
@@ -92,7 +92,7 @@ fn may_decode(subject: &Subject, encoding: Encoding) -> bool {
         let text = read(file).to_ascii_lowercase();
         marks.iter().any(|mark| text.contains(mark))
     };
-    subject.consumer_files().is_empty() || files.into_iter().any(mentions_format)
+    subject.consumer_files.is_empty() || files.into_iter().any(mentions_format)
 }
 
 /// Set-up messages name their topic, and are no events.

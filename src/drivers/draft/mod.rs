@@ -16,13 +16,15 @@ mod writer;
 
 use std::path::Path;
 
+use self::candidates::Application;
+use self::names::has_word;
 use self::repository::Repository;
 use self::sources::Sources;
 pub(crate) use self::writer::Draft;
 use crate::checks::state::risks::Risk;
 use crate::containers::compose::kind::ServiceKind;
 use crate::containers::compose::project::{Project, Service};
-use crate::containers::compose::purpose::Purpose;
+use crate::containers::compose::purpose::{Purpose, names_dashboard};
 
 /// Few teams would choose these.
 const UNWANTED_RISKS: [Risk; 6] = [
@@ -34,9 +36,14 @@ const UNWANTED_RISKS: [Risk; 6] = [
     Risk::RefusedFetch,
 ];
 
+/// A file with one of these in its path is rarely the consumer to test.
+const TOOL_WORDS: [&str; 4] = ["tool", "script", "dlq", "debug"];
+const MAX_LISTED_FILES: usize = 5;
+
 pub(crate) struct Drafter<'a> {
     project: &'a Project,
     repository: Repository,
+    applications: Vec<Application<'a>>,
 }
 
 /// The consumer that is being described.
@@ -46,27 +53,26 @@ struct Subject<'a> {
     /// `None` for a command on the host.
     service: Option<&'a Service>,
     sources: Sources,
+    /// Its source files that consume messages. Other services may have the same ones.
+    consumer_files: Vec<&'a Path>,
 }
 
 impl<'a> Drafter<'a> {
     /// `root` is the directory of the service file, to which all paths in it are relative.
     pub(crate) fn new(project: &'a Project, root: &Path) -> Self {
-        Self { project, repository: Repository::scan(root, project) }
+        let repository = Repository::scan(root, project);
+        let applications = candidates::applications(project, &repository);
+        Self { project, repository, applications }
     }
 
     /// The services that may be the consumer, the likeliest first.
     pub(crate) fn candidates(&self) -> Vec<&'a Service> {
-        candidates::rank(self.project, &self.repository)
+        candidates::rank(&self.applications, self.project, &self.repository)
     }
 
     /// Without a service, the consumer is a command on the host.
     pub(crate) fn draft(&self, compose_files: &[String], service: Option<&Service>) -> Draft {
-        let repository = &self.repository;
-        let sources = match service {
-            Some(service) => Sources::of(service, repository),
-            None => Sources::whole(repository),
-        };
-        let subject = Subject { project: self.project, repository, service, sources };
+        let subject = Subject::new(self, service);
         let mut draft = Draft::new();
         draft.set("compose", compose_files);
         if let Some(service) = service {
@@ -75,7 +81,9 @@ impl<'a> Drafter<'a> {
             draft.name_alternatives(&others);
             draft.set("service", &[&service.name]);
         } else {
-            draft.name_alternatives(&candidates::applications(self.project));
+            let testable = self.applications.iter().filter(|other| other.may_be_tested());
+            let others: Vec<&Service> = testable.map(|other| other.service).collect();
+            draft.name_alternatives(&others);
         }
         add_broker(&mut draft, &subject);
         if service.is_none() {
@@ -87,6 +95,13 @@ impl<'a> Drafter<'a> {
         probes::add_probes(&mut draft, &subject);
         add_deny(&mut draft);
         draft
+    }
+}
+
+/// Keeps the preferred items, or all if there is none.
+fn prefer<T>(items: &mut Vec<T>, is_preferred: impl Fn(&T) -> bool) {
+    if items.iter().any(&is_preferred) {
+        items.retain(is_preferred);
     }
 }
 
@@ -132,6 +147,22 @@ fn add_deny(draft: &mut Draft) {
 }
 
 impl<'a> Subject<'a> {
+    fn new(drafter: &'a Drafter<'_>, service: Option<&'a Service>) -> Self {
+        let repository = &drafter.repository;
+        let sources = match service {
+            Some(service) => Sources::of(service, repository),
+            None => Sources::whole(repository),
+        };
+        let mut consumer_files: Vec<&Path> = repository.consumer_files().collect();
+        consumer_files.retain(|file| sources.contains(file));
+        if service.is_none() {
+            consumer_files.retain(|file| !names_dashboard(&repository.relative(file)));
+        }
+        prefer(&mut consumer_files, |file| sources.is_specific(file));
+        prefer(&mut consumer_files, |file| !has_word(&repository.relative(file), &TOOL_WORDS));
+        Self { project: drafter.project, repository, service, sources, consumer_files }
+    }
+
     fn variables(&self) -> impl Iterator<Item = (&'a str, &'a str)> + use<'a> {
         self.service.into_iter().flat_map(|service| service.variables())
     }
@@ -157,13 +188,11 @@ impl<'a> Subject<'a> {
         files
     }
 
-    /// Its source files that consume messages. Those beside its entry point win over shared ones.
-    fn consumer_files(&self) -> Vec<&'a Path> {
-        let mut files: Vec<&Path> = self.repository.consumer_files().collect();
-        files.retain(|file| self.sources.contains(file));
-        if files.iter().any(|file| self.sources.is_specific(file)) {
-            files.retain(|file| self.sources.is_specific(file));
-        }
-        files
+    /// The first few paths, for a comment.
+    fn list(&self, files: &[&Path]) -> String {
+        let shown = files.iter().take(MAX_LISTED_FILES);
+        let paths: Vec<String> = shown.map(|file| self.repository.relative(file)).collect();
+        let ending = if files.len() > MAX_LISTED_FILES { " and others" } else { "" };
+        paths.join(", ") + ending
     }
 }

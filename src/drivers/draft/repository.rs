@@ -53,6 +53,8 @@ const CONSUMER_MARKS: [&str; 12] = [
     "streamsbuilder",
     ".agent(",
 ];
+/// A dashboard may consume too, but it only displays the events.
+const DASHBOARD_MARKS: [&str; 3] = ["import streamlit", "import gradio", "from dash import"];
 
 pub(super) struct Repository {
     pub(super) root: PathBuf,
@@ -130,7 +132,9 @@ pub(super) fn read(file: &Path) -> String {
 fn consumes(source: &str) -> bool {
     let source = source.to_ascii_lowercase();
     let has_any = |marks: &[&str]| marks.iter().any(|mark| source.contains(mark));
-    has_any(&HANDLER_MARKS) || has_any(&CLIENT_MARKS) && has_any(&CONSUMER_MARKS)
+    let has_consumer =
+        has_any(&HANDLER_MARKS) || has_any(&CLIENT_MARKS) && has_any(&CONSUMER_MARKS);
+    has_consumer && !has_any(&DASHBOARD_MARKS)
 }
 
 /// The regular files, breadth first and without hidden ones. Symlinks are not followed.

@@ -16,11 +16,14 @@ pub(super) struct Sources {
     available: Vec<PathBuf>,
     /// Its entry point, and the folders that have its name or its Dockerfile.
     specific: Vec<PathBuf>,
+    /// Its command, or else the start instructions of its Dockerfile.
+    pub(super) command: String,
 }
 
 impl Sources {
     pub(super) fn whole(repository: &Repository) -> Self {
-        Self { available: vec![repository.root.clone()], specific: Vec::new() }
+        let available = vec![repository.root.clone()];
+        Self { available, specific: Vec::new(), command: String::new() }
     }
 
     pub(super) fn of(service: &Service, repository: &Repository) -> Self {
@@ -52,7 +55,7 @@ impl Sources {
         if service.build.is_none() && available.is_empty() {
             available = named_folders(service, &repository.root, &code);
         }
-        Self { available, specific }
+        Self { available, specific, command }
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -67,6 +70,12 @@ impl Sources {
     pub(super) fn is_specific(&self, file: &Path) -> bool {
         let paths = if self.specific.is_empty() { &self.available } else { &self.specific };
         paths.iter().any(|path| file.starts_with(path))
+    }
+
+    /// A build context that several services share makes a file the own of none of them.
+    pub(super) fn owns(&self, file: &Path, others: &[&Self]) -> bool {
+        let closeness = self.closeness(file);
+        closeness.is_some() && others.iter().all(|other| other.closeness(file) < closeness)
     }
 
     /// The depth of the deepest of its paths that has the file.

@@ -129,6 +129,48 @@ fn servers_and_unknown_tools_get_a_command_on_the_host() {
 }
 
 #[test]
+fn a_dashboard_is_not_the_consumer() {
+    let files = [("charts/app.py", CONSUMER), ("depot/main.py", CONSUMER)];
+    for (name, command) in [
+        ("dashboard", "serve"),
+        ("admin-console", "serve"),
+        ("grafana", "serve"),
+        ("charts", "streamlit"),
+    ] {
+        let mut services = with_servers(json!({"depot": {"build": {"context": "depot"}}}));
+        services[name] = json!({
+            "build": {"context": "charts"}, "command": [command], "depends_on": {"postgres": {}},
+        });
+        let (keys, draft) = drafted(&services, &files);
+        assert_eq!(keys["service"], "depot", "{name}");
+        assert!(draft.alternatives.is_empty(), "{name}");
+    }
+    let services = with_servers(json!({"dashboard-worker": {"build": {"context": "charts"}}}));
+    assert_eq!(drafted(&services, &files).0["service"], "dashboard-worker");
+}
+
+#[test]
+fn a_shared_build_context_counts_less_than_own_code() {
+    let services = with_servers(json!({
+        "admin": {"build": {"context": "."}},
+        "depot": {"build": {"context": "."}},
+    }));
+    let files = [("shared/client.py", CONSUMER), ("depot/main.py", CONSUMER)];
+    assert_eq!(drafted(&services, &files).0["service"], "depot");
+}
+
+#[test]
+fn a_script_is_the_command_only_if_no_other_may_be_the_consumer() {
+    let services = with_servers(json!({}));
+    let chart = format!("import streamlit\n{CONSUMER}");
+    let files = [("app.py", chart.as_str()), ("dashboard.py", CONSUMER), ("work/run.py", CONSUMER)];
+    assert_eq!(drafted(&services, &files).0["command"], json!(["python3", "work/run.py"]));
+    let (keys, draft) = drafted(&services, &[("bill.py", CONSUMER), ("ship.py", CONSUMER)]);
+    assert_eq!(keys["command"], Value::Null);
+    assert!(draft.text.contains("consumed in bill.py, ship.py."), "{}", draft.text);
+}
+
+#[test]
 fn a_cluster_daemon_is_no_consumer_although_its_image_has_the_code() {
     for (program, expected) in [("jobmanager", Value::Null), ("serve", json!("jobs"))] {
         let jobs = json!({"build": {"context": "."}, "command": [program]});

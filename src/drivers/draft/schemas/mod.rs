@@ -113,7 +113,7 @@ pub(super) fn find(subject: &Subject) -> Vec<MessageType> {
 }
 
 fn rank(subject: &Subject, mut found: Vec<MessageType>) -> Vec<MessageType> {
-    let code: String = subject.consumer_files().into_iter().map(read).collect();
+    let code: String = subject.consumer_files.iter().copied().map(read).collect();
     let mut code_words = words(&code);
     let topics = subject.variables().filter(|(name, _)| has_word(name, &["topic"]));
     code_words.extend(topics.flat_map(|(_, value)| words(value)));
