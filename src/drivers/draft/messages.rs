@@ -1,98 +1,98 @@
-//! Drafts a message from a schema, and points to files that may have samples.
+//! Drafts a message from the schema that the service decodes, and points to files that may have
+//! samples.
 
 use std::path::Path;
 
 use serde_json::Value;
 
 use super::names::{has_word, words};
-use super::repository::{SOURCE_EXTENSIONS, has_extension, read, stem};
-use super::schemas::{self, Encoding, MessageType};
+use super::repository::{has_extension, read, stem};
+use super::schemas::{self, Encoding, Input, MessageType};
 use super::{Draft, Subject, addresses};
 use crate::suite::template::has_event_id;
 
-const DEFAULT_TEMPLATE: &str = r#"{"id":"{event}","customer":"{key}","amount":{amount}}"#;
+pub(super) const DEFAULT_TEMPLATE: &str =
+    r#"{"id":"{event}","customer":"{key}","amount":{amount}}"#;
 const SAMPLE_WORDS: [&str; 4] = ["sample", "example", "event", "message"];
-const SETTINGS_EXTENSIONS: [&str; 7] = ["yaml", "yml", "properties", "xml", "gradle", "kts", "txt"];
-const MAX_ALTERNATIVES: usize = 5;
+/// More types than this are not a useful choice, so only their files are named.
+const MAX_SUGGESTED_TYPES: usize = 3;
 
 pub(super) fn add_messages(draft: &mut Draft, subject: &Subject) {
-    let message_types = schemas::find(subject);
-    let likeliest = message_types.first();
-    let samples = find_samples(subject);
-    if let Some(message_type) = likeliest {
-        draft.guess(&format!("the service consumes {}", message_type.describe(subject)));
-        for other in message_types.iter().skip(1).take(MAX_ALTERNATIVES) {
-            draft.comment(&format!("The project also has {}.", other.describe(subject)));
+    match schemas::find_input(subject) {
+        Input::Known(message_type) => {
+            draft.guess(&format!("the service consumes {}", message_type.describe(subject)));
+            draft.set("message", &[&message_type.template]);
+            if message_type.encoding != Encoding::Json {
+                add_schema(draft, subject, &message_type);
+            }
         }
-        draft.set("message", &[&message_type.template]);
-    } else {
-        draft.add_task("write a message that the service accepts, or set `samples` to an export");
-        if let Some(file) = subject.consumer_files.first() {
-            draft.comment(&format!("The consumer is in {}.", subject.repository.relative(file)));
+        Input::Unknown(message_types) => {
+            ask_for_message(draft, subject);
+            suggest_types(draft, subject, &message_types);
         }
-        draft.comment("{event} is a unique id, {key} a shared key and {amount} a number.");
-        draft.set("message", &[DEFAULT_TEMPLATE]);
     }
-    if let Some(file) = samples {
+    if let Some(file) = find_samples(subject) {
         draft.explain("If this file has messages for the service, use it instead of `message`");
         draft.suggest("samples", &subject.repository.relative(file));
         if let Some(field) = sample_id_field(&read(file)) {
             draft.suggest("event-id", &field);
         }
     }
-    add_encoding(draft, subject, likeliest);
     if let Some(file) = find_setup(subject) {
         draft.explain("If the events need these messages first, list all input topics in `topic`");
         draft.suggest("setup", &subject.repository.relative(file));
     }
 }
 
-fn add_encoding(draft: &mut Draft, subject: &Subject, message_type: Option<&MessageType>) {
-    let registry = addresses::registry_url(subject);
-    let encoded = message_type.filter(|found| found.encoding != Encoding::Json);
-    let Some(message_type) = encoded else {
-        if let Some(url) = registry {
-            draft.explain("If the messages are Avro or Protobuf, name their schema and registry");
-            draft.suggest("message-schema", "order.avsc");
-            draft.suggest("registry", &url);
+fn ask_for_message(draft: &mut Draft, subject: &Subject) {
+    draft.add_task("write a message that the service accepts, or set `samples` to an export");
+    let files = subject.own_consumer_files();
+    if !files.is_empty() {
+        draft.comment(&format!("The consumer is in {}.", subject.list(&files)));
+    }
+    draft.comment("{event} is a unique id, {key} a shared key and {amount} a number.");
+    draft.set("message", &[DEFAULT_TEMPLATE]);
+}
+
+fn suggest_types(draft: &mut Draft, subject: &Subject, message_types: &[MessageType]) {
+    if message_types.len() > MAX_SUGGESTED_TYPES {
+        let mut files: Vec<&Path> =
+            message_types.iter().map(|found| found.file.as_path()).collect();
+        files.sort();
+        files.dedup();
+        draft.explain(&format!("Its type may be defined in {}", subject.list(&files)));
+    } else {
+        for message_type in message_types {
+            let description = message_type.describe(subject);
+            draft.explain(&format!("If it consumes {description}, use this instead"));
+            draft.suggest("message", &message_type.template);
+            if message_type.encoding != Encoding::Json {
+                let path = subject.repository.relative(&message_type.file);
+                draft.suggest("message-schema", &message_type.source(&path));
+            }
         }
-        return;
-    };
-    let source = message_type.source(&subject.repository.relative(&message_type.file));
+    }
+    if let Some(url) = addresses::registry_url(subject) {
+        draft.explain("For Avro or Protobuf, set `message-schema` and this registry");
+        draft.suggest("registry", &url);
+    }
+}
+
+fn add_schema(draft: &mut Draft, subject: &Subject, message_type: &MessageType) {
     if !message_type.can_be_loaded() {
         draft.add_task("correct the schema, or add the folder of its types to message-schema");
         draft.suggest("message-schema", "order.avsc");
         return;
     }
-    if registry.is_none() && !may_decode(subject, message_type.encoding) {
-        draft.explain("The service's files do not mention this format, so it gets JSON");
-        draft.suggest("message-schema", &source);
-        return;
-    }
+    let source = message_type.source(&subject.repository.relative(&message_type.file));
     draft.guess("all input topics have this schema. If only one has it, write TOPIC=FILE");
     draft.set("message-schema", &[source]);
-    if let Some(url) = registry {
+    if let Some(url) = addresses::registry_url(subject) {
         draft.set("registry", &[url]);
     } else if subject.variables().any(|(name, _)| has_word(name, &["registry"])) {
         draft.add_task("add a schema registry to the Compose file, and point the service at it");
         draft.suggest("registry", "http://registry:8081");
     }
-}
-
-/// False if the consumer's code is here, and none of its files mentions the format.
-fn may_decode(subject: &Subject, encoding: Encoding) -> bool {
-    let marks: &[&str] = match encoding {
-        Encoding::Json => return true,
-        Encoding::Avro => &["avro", "avsc"],
-        Encoding::Protobuf => &["protobuf", "_pb", "prost", "parsefrom"],
-    };
-    let mut files = subject.files(&[&SOURCE_EXTENSIONS[..], &SETTINGS_EXTENSIONS[..]].concat());
-    files.retain(|file| subject.sources.contains(file));
-    let mentions_format = |file: &Path| {
-        let text = read(file).to_ascii_lowercase();
-        marks.iter().any(|mark| text.contains(mark))
-    };
-    subject.consumer_files.is_empty() || files.into_iter().any(mentions_format)
 }
 
 /// Set-up messages name their topic, and are no events.

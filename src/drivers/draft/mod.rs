@@ -53,6 +53,8 @@ struct Subject<'a> {
     /// `None` for a command on the host.
     service: Option<&'a Service>,
     sources: Sources,
+    /// Those of the project's other applications. Empty for a command on the host.
+    other_sources: Vec<&'a Sources>,
     /// Its source files that consume messages. Other services may have the same ones.
     consumer_files: Vec<&'a Path>,
 }
@@ -149,9 +151,12 @@ fn add_deny(draft: &mut Draft) {
 impl<'a> Subject<'a> {
     fn new(drafter: &'a Drafter<'_>, service: Option<&'a Service>) -> Self {
         let repository = &drafter.repository;
-        let sources = match service {
-            Some(service) => Sources::of(service, repository),
-            None => Sources::whole(repository),
+        let (sources, other_sources) = match service {
+            Some(service) => (
+                Sources::of(service, repository),
+                candidates::sources_of_others(&drafter.applications, service),
+            ),
+            None => (Sources::whole(repository), Vec::new()),
         };
         let mut consumer_files: Vec<&Path> = repository.consumer_files().collect();
         consumer_files.retain(|file| sources.contains(file));
@@ -160,7 +165,14 @@ impl<'a> Subject<'a> {
         }
         prefer(&mut consumer_files, |file| sources.is_specific(file));
         prefer(&mut consumer_files, |file| !has_word(&repository.relative(file), &TOOL_WORDS));
-        Self { project: drafter.project, repository, service, sources, consumer_files }
+        Self {
+            project: drafter.project,
+            repository,
+            service,
+            sources,
+            other_sources,
+            consumer_files,
+        }
     }
 
     fn variables(&self) -> impl Iterator<Item = (&'a str, &'a str)> + use<'a> {
@@ -186,6 +198,23 @@ impl<'a> Subject<'a> {
         let mut files = self.repository.with_extension(extensions);
         files.sort_by_key(|file| std::cmp::Reverse(self.sources.closeness(file)));
         files
+    }
+
+    /// Whether the file is known to be its own. A command on the host may be any of the
+    /// repository's consumers, so it owns nothing if there are several.
+    fn owns(&self, file: &Path) -> bool {
+        let is_identified = self.service.is_some() || self.consumer_files.len() <= 1;
+        is_identified && self.sources.owns(file, &self.other_sources)
+    }
+
+    /// Whether the file is closer to another application. A shared file is not foreign.
+    fn is_foreign(&self, file: &Path) -> bool {
+        let closeness = self.sources.closeness(file);
+        self.other_sources.iter().any(|other| other.closeness(file) > closeness)
+    }
+
+    fn own_consumer_files(&self) -> Vec<&'a Path> {
+        self.consumer_files.iter().copied().filter(|file| self.owns(file)).collect()
     }
 
     /// The first few paths, for a comment.

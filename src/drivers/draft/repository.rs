@@ -101,7 +101,7 @@ impl Repository {
     }
 
     /// A package below `src/main` may have any name.
-    fn is_test(&self, file: &Path) -> bool {
+    pub(super) fn is_test(&self, file: &Path) -> bool {
         let path = self.relative(file);
         has_word(&path, &["test", "spec", "e2e"]) && !path.contains("src/main/")
     }

@@ -15,6 +15,8 @@ const ORDER_SCHEMA: &str = r#"{"type": "record", "name": "Order", "fields": [
     {"name": "customerId", "type": "string"}, {"name": "orderId", "type": "string"},
     {"name": "cents", "type": ["null", "long"]}]}"#;
 const CONSUMER: &str = "import kafka\nc = kafka.KafkaConsumer('orders')\nfor m in c: pass\n";
+const AVRO_CONSUMER: &str =
+    "consumer.subscribe(['orders'])\nAvroDeserializer(load('schemas/order.avsc'))\n";
 const PRODUCER: &str = "import kafka\nkafka.KafkaProducer().send('orders')\n";
 
 fn with_servers(mut services: Value) -> Value {
@@ -55,8 +57,18 @@ fn drafted(services: &Value, files: &[(&str, &str)]) -> (Value, Draft) {
     (keys, draft)
 }
 
-fn keys_with(files: &[(&str, &str)]) -> Value {
-    drafted(&project(json!({})), files).0
+/// The keys for a service that has these files, and a consumer that ends with these lines.
+fn keys_with(code: &str, files: &[(&str, &str)]) -> Value {
+    let consumer = format!("{CONSUMER}{code}\n");
+    let mut all_files = vec![("main.py", consumer.as_str())];
+    all_files.extend_from_slice(files);
+    drafted(&project(json!({})), &all_files).0
+}
+
+#[track_caller]
+fn assert_message_is_open(keys: &Value) {
+    assert_eq!(keys["message"], messages::DEFAULT_TEMPLATE);
+    assert_eq!(keys["message-schema"], Value::Null);
 }
 
 #[test]
@@ -70,7 +82,11 @@ fn a_draft_has_no_topic_group_or_database() {
         "PAYMENT_API_URL": "https://pay.example.com/v1",
         "ASPNETCORE_URLS": "http://*:8080",
     }));
-    let files = [("schemas/order.avsc", ORDER_SCHEMA), ("db/migrations/001_init.sql", "")];
+    let files = [
+        ("main.py", AVRO_CONSUMER),
+        ("schemas/order.avsc", ORDER_SCHEMA),
+        ("db/migrations/001_init.sql", ""),
+    ];
     let (keys, draft) = drafted(&services, &files);
     let expected = json!({
         "kind": "service",
@@ -180,6 +196,53 @@ fn a_cluster_daemon_is_no_consumer_although_its_image_has_the_code() {
 }
 
 #[test]
+fn a_type_that_the_code_does_not_decode_is_only_suggested() {
+    let receipt = ORDER_SCHEMA.replace("Order", "Receipt");
+    let files = [("order.avsc", ORDER_SCHEMA), ("receipt.avsc", receipt.as_str())];
+    for code in [
+        "",
+        "AvroDeserializer(registry)\nAvroSerializer(registry, load('receipt.avsc'))",
+        "AvroDeserializer(Order)\nAvroDeserializer(Receipt)",
+        "JsonDeserializer(Order)",
+    ] {
+        assert_message_is_open(&keys_with(code, &files));
+    }
+    let keys = keys_with("AvroSerializer(Receipt)\nAvroDeserializer(Order)", &files);
+    assert_eq!(keys["message-schema"], "order.avsc");
+
+    let (_, draft) = drafted(&project(json!({})), &files[..1]);
+    assert_eq!(draft.tasks, 1, "{}", draft.text);
+    assert!(draft.text.contains("\n# message-schema: order.avsc\n"), "{}", draft.text);
+}
+
+#[test]
+fn the_code_and_the_schemas_of_other_services_draft_no_message() {
+    let separate = with_servers(json!({
+        "consumer": {"build": {"context": "consumer"}},
+        "mail": {"build": {"context": "mail"}},
+    }));
+    let shared = with_servers(json!({
+        "consumer": {"build": {"context": "."}},
+        "web": {"build": {"context": "."}},
+    }));
+    let own_code = ("consumer/main.py", AVRO_CONSUMER);
+    let other_code = ("mail/main.py", AVRO_CONSUMER);
+    let schema = ("schemas/order.avsc", ORDER_SCHEMA);
+    for (services, files) in [
+        (&separate, [("consumer/main.py", CONSUMER), other_code, schema]),
+        (&separate, [own_code, other_code, ("mail/order.avsc", ORDER_SCHEMA)]),
+        (&separate, [own_code, other_code, ("consumer/tests/order.avsc", ORDER_SCHEMA)]),
+        (&shared, [("run.py", CONSUMER), other_code, schema]),
+    ] {
+        let (keys, _) = drafted(services, &files);
+        assert_eq!(keys["service"], "consumer", "{files:?}");
+        assert_message_is_open(&keys);
+    }
+    let (keys, _) = drafted(&separate, &[own_code, other_code, schema]);
+    assert_eq!(keys["message-schema"], "schemas/order.avsc");
+}
+
+#[test]
 fn named_recursive_and_logical_avro_types_are_filled() {
     let schema = r#"{"type": "record", "name": "Order", "namespace": "shop", "fields": [
         {"name": "id", "type": "long"}, {"name": "parent", "type": ["null", "Order"]},
@@ -187,12 +250,10 @@ fn named_recursive_and_logical_avro_types_are_filled() {
         {"name": "past", "type": {"type": "array", "items": "shop.State"}},
         {"name": "sum", "type":
             {"type": "bytes", "logicalType": "decimal", "precision": 4, "scale": 2}}]}"#;
-    let keys = keys_with(&[("order.avsc", schema)]);
+    let keys = keys_with("AvroDeserializer(Order)", &[("order.avsc", schema)]);
     let expected = r#"{"id":{integer},"parent":null,"state":"NEW","past":["NEW"],"sum":1}"#;
     assert_eq!(keys["message"], expected);
     assert_eq!(keys["message-schema"], "order.avsc");
-    let without_avro = keys_with(&[("order.avsc", schema), ("main.py", CONSUMER)]);
-    assert_eq!(without_avro["message-schema"], Value::Null);
 }
 
 #[test]
@@ -202,14 +263,14 @@ fn a_protobuf_event_is_drafted_but_not_a_grpc_request() {
         message Order { string id = 1; repeated Item items = 2; Order parent = 3;
             oneof payment { int64 cents = 4; string voucher = 5; }
             google.protobuf.Timestamp at = 6; }"#;
-    let keys = keys_with(&[("shop.proto", schema)]);
+    let keys = keys_with("Order.parseFrom(m)", &[("shop.proto", schema)]);
     assert_eq!(
         keys["message"],
         r#"{"id":"{event}","items":[{"sku":"{key}"}],"cents":{amount},"at":"2025-01-01T00:00:00Z"}"#
     );
     assert_eq!(keys["message-schema"], "shop.proto#Order");
     let api = format!("{schema} service Shop {{ rpc Get(Item) returns (Order); }}");
-    assert_eq!(keys_with(&[("shop.proto", &api)])["message-schema"], Value::Null);
+    assert_message_is_open(&keys_with("shop.Get(Item())", &[("shop.proto", &api)]));
 }
 
 #[test]
@@ -219,10 +280,11 @@ fn a_json_schema_is_filled_within_its_limits_unless_it_describes_settings() {
         "cycle": {"$ref": "#/properties/cycle"}, "gone": {"$ref": "missing.json"},
         "type": {"const": "{key}"}}}"##;
     let base = r#"{"$defs": {"event": {"properties": {"id": {"type": "string"}}}}}"#;
-    let keys = keys_with(&[("order.schema.json", schema), ("base.json", base)]);
+    let code = "JSONDeserializer(load('order.schema.json', 'config.schema.json'))";
+    let keys = keys_with(code, &[("order.schema.json", schema), ("base.json", base)]);
     assert_eq!(keys["message"], r#"{"id":"{event}","count":2,"type":"{!key}"}"#);
     let files = [("config.schema.json", schema), ("base.json", base)];
-    assert_eq!(keys_with(&files), keys_with(&[]));
+    assert_message_is_open(&keys_with(code, &files));
 }
 
 #[test]
@@ -244,7 +306,7 @@ operations:
   a: {action: send, messages: [{$ref: '#/channels/a/messages/out'}]}
   b: {action: receive, channel: {$ref: '#/channels/b'}}";
     for head in [version_2, version_3] {
-        let keys = keys_with(&[("api.yaml", &format!("{head}{components}"))]);
+        let keys = keys_with("", &[("api.yaml", &format!("{head}{components}"))]);
         assert_eq!(keys["message"], r#"{"orderId":"{uuid}"}"#);
     }
 }
@@ -268,7 +330,8 @@ fn neither_a_secret_nor_an_outside_registry_is_drafted() {
         "HOOK_URL": "https://me:PRIVATE@chat.example.com/hooks/PRIVATE?token=PRIVATE",
         "SCHEMA_REGISTRY_URL": "https://registry.example.com",
     }));
-    let (keys, result) = drafted(&services, &[("order.avsc", ORDER_SCHEMA)]);
+    let (keys, result) =
+        drafted(&services, &[("main.py", AVRO_CONSUMER), ("order.avsc", ORDER_SCHEMA)]);
     assert_eq!(keys["env"], json!({"HOOK_URL": "{http:hook}/hooks"}));
     assert!(!result.text.contains("PRIVATE") && !result.text.contains("example.com"));
     assert_eq!(keys["registry"], Value::Null);

@@ -1,26 +1,27 @@
-//! Finds the message types that a repository defines, and ranks them for a service.
+//! Finds the message types that a repository defines, and the one that a service consumes.
 
 mod asyncapi;
 mod avro;
+mod code;
 mod documents;
 mod json_schema;
 mod protobuf;
 mod shape;
 
-use std::cmp::Reverse;
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use self::code::Names;
 use self::documents::{Documents, Node};
 use self::shape::Shape;
-use super::Subject;
-use super::names::{has_word, words};
-use super::repository::{has_extension, read, stem};
+use super::names::words;
+use super::repository::{SOURCE_EXTENSIONS, has_extension, read, stem};
+use super::{Subject, prefer};
 use crate::brokers::schemas::{TopicSchemas, linked_schema};
 
 /// Bounds the time that a repository full of schemas takes.
 const MAX_FILES: usize = 500;
-/// These parts of a name say nothing about the content.
-const GENERIC_WORDS: [&str; 6] = ["schema", "value", "event", "message", "payload", "v1"];
+const SETTINGS_EXTENSIONS: [&str; 7] = ["yaml", "yml", "properties", "xml", "gradle", "kts", "txt"];
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Encoding {
@@ -29,8 +30,8 @@ pub(super) enum Encoding {
     Protobuf,
 }
 
-/// What its definition says about the use of a type, from the least likely input to the likeliest.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+/// What its definition says about the use of a type.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Usage {
     /// Defined beside a gRPC service.
     Rpc,
@@ -39,6 +40,13 @@ enum Usage {
     Sent,
     Unknown,
     Received,
+}
+
+pub(super) enum Input {
+    /// The service's own files show that it consumes this type, and no other.
+    Known(MessageType),
+    /// It may consume one of these, or none of them.
+    Unknown(Vec<MessageType>),
 }
 
 pub(super) struct MessageType {
@@ -77,18 +85,55 @@ impl MessageType {
         TopicSchemas::load(&[self.source(&self.file.to_string_lossy())], &[]).is_ok()
     }
 
-    /// How many words of its name a text has in a row: all of them, or zero.
-    fn words_mentioned_in(&self, text_words: &[String]) -> usize {
-        let mut name = words(&self.name);
-        name.retain(|word| !GENERIC_WORDS.contains(&word.as_str()));
-        let is_mentioned =
-            !name.is_empty() && text_words.windows(name.len()).any(|window| window == name);
-        if is_mentioned { name.len() } else { 0 }
+    /// Whether these include its name or that of its file.
+    fn is_among(&self, names: &BTreeSet<String>) -> bool {
+        let file_name = self.file.file_name().and_then(|name| name.to_str()).unwrap_or_default();
+        names.contains(&self.name) || names.contains(file_name)
     }
 }
 
-/// The likeliest input of the service comes first.
-pub(super) fn find(subject: &Subject) -> Vec<MessageType> {
+pub(super) fn find_input(subject: &Subject) -> Input {
+    let mut types = defined_types(subject);
+    let own_names = Names::in_files(&subject.own_consumer_files());
+    let is_input = |found: &MessageType| {
+        let is_declared = found.usage == Usage::Received && subject.owns(&found.file);
+        is_declared || found.is_among(&own_names.decoded) && !subject.is_foreign(&found.file)
+    };
+    let has_input = types.iter().any(is_input);
+    if has_input {
+        types.retain(is_input);
+    } else {
+        let names = Names::in_files(&subject.consumer_files).all;
+        types.retain(|found| matches!(found.usage, Usage::Unknown | Usage::Received));
+        types.retain(|found| found.is_among(&names) || !subject.is_foreign(&found.file));
+        prefer(&mut types, |found| found.is_among(&names));
+    }
+    // A producer and its consumer often have a copy of the schema each.
+    types.sort_by_cached_key(|found| found.name.clone());
+    types.dedup_by(|a, b| a.name == b.name && a.encoding == b.encoding && a.template == b.template);
+    if has_input && types.len() == 1 && uses_format(subject, types[0].encoding) {
+        return Input::Known(types.remove(0));
+    }
+    Input::Unknown(types)
+}
+
+/// A class for JSON may have the same name as the type of a schema.
+fn uses_format(subject: &Subject, encoding: Encoding) -> bool {
+    let marks: &[&str] = match encoding {
+        Encoding::Json => return true,
+        Encoding::Avro => &["avro", "avsc"],
+        Encoding::Protobuf => &["protobuf", "_pb", "prost", "parsefrom"],
+    };
+    let mut files = subject.files(&[&SOURCE_EXTENSIONS[..], &SETTINGS_EXTENSIONS[..]].concat());
+    files.retain(|file| subject.owns(file));
+    files.into_iter().any(|file| {
+        let text = read(file).to_ascii_lowercase();
+        marks.iter().any(|mark| text.contains(mark))
+    })
+}
+
+/// Those of the service's own files come first.
+fn defined_types(subject: &Subject) -> Vec<MessageType> {
     let mut documents = Documents::new(subject.repository);
     let mut found = Vec::new();
     for file in subject.files(&["avsc", "proto"]).into_iter().take(MAX_FILES) {
@@ -109,33 +154,6 @@ pub(super) fn find(subject: &Subject) -> Vec<MessageType> {
             found.extend(json_schema::message_type(&mut documents, file));
         }
     }
-    rank(subject, found)
-}
-
-fn rank(subject: &Subject, mut found: Vec<MessageType>) -> Vec<MessageType> {
-    let code: String = subject.consumer_files.iter().copied().map(read).collect();
-    let mut code_words = words(&code);
-    let topics = subject.variables().filter(|(name, _)| has_word(name, &["topic"]));
-    code_words.extend(topics.flat_map(|(_, value)| words(value)));
-    code_words.retain(|word| !GENERIC_WORDS.contains(&word.as_str()));
-    let decodes_protobuf = protobuf::is_decoded_by(&code);
-    found.retain(|found| found.usage != Usage::Rpc || decodes_protobuf);
-    found.sort_by_cached_key(|found| {
-        let closeness = subject.sources.closeness(&found.file);
-        let is_declared_input = found.usage == Usage::Received && closeness.is_some();
-        let mentioned = found.words_mentioned_in(&code_words);
-        // A consumer often names the types that it publishes too, but usually after its input.
-        let position = Reverse(first_use(&code, &found.name));
-        Reverse((is_declared_input, mentioned > 0, found.usage, position, mentioned, closeness))
-    });
+    found.retain(|found| !subject.repository.is_test(&found.file));
     found
-}
-
-/// The first line that has a name and is no import.
-fn first_use(code: &str, name: &str) -> usize {
-    let is_use = |line: &str| {
-        let mut identifiers = line.split(|c: char| !c.is_alphanumeric());
-        !line.contains("import ") && identifiers.any(|identifier| identifier == name)
-    };
-    code.lines().position(is_use).unwrap_or(usize::MAX)
 }

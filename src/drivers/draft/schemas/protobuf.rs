@@ -8,15 +8,6 @@ use super::shape::{Expansion, Shape, TIMESTAMP};
 use super::{Encoding, MessageType, Usage};
 use crate::brokers::schemas::compile_protobuf;
 
-const DECODING_MARKS: [&str; 4] =
-    ["proto.unmarshal", "parsefrom", "protobufdeserializer", "deserializebinary"];
-
-/// A gRPC client uses the generated types too, but does not decode them itself.
-pub(super) fn is_decoded_by(code: &str) -> bool {
-    let code = code.to_ascii_lowercase();
-    DECODING_MARKS.iter().any(|mark| code.contains(mark))
-}
-
 pub(super) fn message_types(file: &Path) -> Vec<MessageType> {
     let Ok(descriptor) = compile_protobuf(file, &[]) else { return Vec::new() };
     let describe = |message: MessageDescriptor| {
