@@ -5,6 +5,7 @@ mod addresses;
 mod candidates;
 mod host_command;
 mod messages;
+mod migrations;
 mod names;
 mod probes;
 mod repository;
@@ -22,7 +23,6 @@ use self::repository::Repository;
 use self::sources::Sources;
 pub(crate) use self::writer::Draft;
 use crate::checks::state::risks::Risk;
-use crate::containers::compose::kind::ServiceKind;
 use crate::containers::compose::project::{Project, Service};
 use crate::containers::compose::purpose::{Purpose, names_dashboard};
 
@@ -92,7 +92,7 @@ impl<'a> Drafter<'a> {
             host_command::add_command(&mut draft, &subject);
         }
         messages::add_messages(&mut draft, &subject);
-        suggest_migrations(&mut draft, &subject);
+        migrations::suggest_schema(&mut draft, &subject);
         addresses::add_endpoints(&mut draft, &subject);
         probes::add_probes(&mut draft, &subject);
         add_deny(&mut draft);
@@ -124,19 +124,6 @@ fn add_broker(draft: &mut Draft, subject: &Subject) {
         "the project has both brokers. Write kafka or pulsar"
     });
     draft.set("broker", &[if mentions_pulsar { "pulsar" } else { "kafka" }]);
-}
-
-/// Only a suggestion, because a service that applies its own migrations would find them applied.
-fn suggest_migrations(draft: &mut Draft, subject: &Subject) {
-    if subject.project.services.values().all(|other| other.kind() != ServiceKind::Postgres) {
-        return;
-    }
-    let example = subject.files(&["sql"]).first().map(|&file| {
-        let folder = file.parent().filter(|folder| folder.ends_with("migrations"));
-        subject.repository.relative(folder.unwrap_or(file))
-    });
-    draft.explain("Unless an init script, a job or the service creates the tables, name the SQL");
-    draft.suggest("schema", example.as_deref().unwrap_or("migrations"));
 }
 
 fn add_deny(draft: &mut Draft) {

@@ -22,6 +22,7 @@ const SKIPPED_FOLDERS: [&str; 10] = [
     "ackproof-try",
     "ackproof-chaos",
 ];
+const TEST_WORDS: [&str; 6] = ["test", "testing", "testdata", "fixture", "spec", "e2e"];
 pub(super) const SOURCE_EXTENSIONS: [&str; 14] =
     ["py", "js", "mjs", "cjs", "ts", "go", "java", "kt", "scala", "cs", "rs", "rb", "php", "ex"];
 
@@ -103,7 +104,7 @@ impl Repository {
     /// A package below `src/main` may have any name.
     pub(super) fn is_test(&self, file: &Path) -> bool {
         let path = self.relative(file);
-        has_word(&path, &["test", "spec", "e2e"]) && !path.contains("src/main/")
+        has_word(&path, &TEST_WORDS) && !path.contains("src/main/")
     }
 }
 

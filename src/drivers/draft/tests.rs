@@ -17,6 +17,7 @@ const ORDER_SCHEMA: &str = r#"{"type": "record", "name": "Order", "fields": [
 const CONSUMER: &str = "import kafka\nc = kafka.KafkaConsumer('orders')\nfor m in c: pass\n";
 const AVRO_CONSUMER: &str =
     "consumer.subscribe(['orders'])\nAvroDeserializer(load('schemas/order.avsc'))\n";
+const TABLE: &str = "CREATE TABLE orders (id text);";
 const PRODUCER: &str = "import kafka\nkafka.KafkaProducer().send('orders')\n";
 
 fn with_servers(mut services: Value) -> Value {
@@ -85,7 +86,7 @@ fn a_draft_has_no_topic_group_or_database() {
     let files = [
         ("main.py", AVRO_CONSUMER),
         ("schemas/order.avsc", ORDER_SCHEMA),
-        ("db/migrations/001_init.sql", ""),
+        ("db/migrations/001_init.sql", TABLE),
     ];
     let (keys, draft) = drafted(&services, &files);
     let expected = json!({
@@ -308,6 +309,34 @@ operations:
     for head in [version_2, version_3] {
         let keys = keys_with("", &[("api.yaml", &format!("{head}{components}"))]);
         assert_eq!(keys["message"], r#"{"orderId":"{uuid}"}"#);
+    }
+}
+
+#[test]
+fn only_sql_that_creates_the_tables_of_the_service_is_suggested() {
+    let services = with_servers(json!({
+        "depot": {"build": {"context": "depot"}},
+        "till": {"build": {"context": "till"}},
+    }));
+    let unrelated = [
+        ("depot/main.py", CONSUMER),
+        ("depot/report.sql", "SELECT 1"),
+        ("depot/src/test/resources/schema.sql", TABLE),
+        ("depot/testdata/schema.sql", TABLE),
+        ("till/main.py", PRODUCER),
+        ("till/schema.sql", TABLE),
+    ];
+    for (paths, expected) in [
+        (vec![], "FILE_OR_FOLDER"),
+        (vec!["a.sql", "b.sql"], "FILE_OR_FOLDER"),
+        (vec!["a.sql", "depot/b.sql"], "depot/b.sql"),
+        (vec!["db/migration/V1__a.sql", "db/migration/V2__b.sql"], "db/migration"),
+        (vec!["migrations/1_a/migration.sql", "migrations/2_b/migration.sql"], "migrations"),
+    ] {
+        let mut files = unrelated.to_vec();
+        files.extend(paths.into_iter().map(|path| (path, TABLE)));
+        let (_, draft) = drafted(&services, &files);
+        assert!(draft.text.contains(&format!("\n# schema: {expected}\n")), "{}", draft.text);
     }
 }
 
