@@ -148,6 +148,7 @@ fn validate_with_service_files(mut paths: Vec<PathBuf>, workers: Option<&Path>) 
         validation.problems.retain(|problem| !is_its_directory(problem));
         validation.problems.extend(service_file::validate(&command::parser(), file));
         validation.problems.extend(service_file::refusal(&command::parser(), file));
+        validation.problems.extend(service_file::open_todos(file));
         validation.files += 1;
     }
     validation

@@ -170,3 +170,21 @@ fn try_rejects_typos_before_it_writes_or_starts_anything() {
         assert!(!dir.path().join("ackproof-try").exists(), "{error}");
     }
 }
+
+#[test]
+fn validate_warns_about_each_open_todo() {
+    let dir = tempfile::tempdir().unwrap();
+    let keys = "kind: service\nbroker: kafka\ncommand: ['true']\n";
+    let comments = "# Complete each TODO.\n# TODO: write a message.\n  #TODO add a probe\r\n";
+    fs::write(dir.path().join("ackproof.yaml"), format!("{keys}{comments}")).unwrap();
+    let warned = run_in(dir.path(), &["validate"], 0);
+    for expected in [
+        "open TODO: write a message.",
+        "ackproof.yaml:5:3",
+        "ackproof.yaml:6:4",
+        "1 file: 2 warnings",
+    ] {
+        assert_contains(&warned.stdout, expected);
+    }
+    run_in(dir.path(), &["validate", "--deny-warnings"], 2);
+}

@@ -8,6 +8,7 @@ mod schema;
 mod settings;
 #[cfg(test)]
 mod tests;
+mod todos;
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
@@ -19,6 +20,7 @@ use self::keys::SUBCOMMANDS;
 use self::merge::Selection;
 pub(super) use self::refusal::refusal;
 use self::settings::Setting;
+pub(super) use self::todos::open_todos;
 use super::output;
 use crate::drivers::Error;
 use crate::suite::problem::ProblemDetails;

@@ -45,7 +45,7 @@ fn check_beside(path: &Path) -> Option<Result<(), String>> {
     if output.status.success() {
         return Some(Ok(()));
     }
-    let mut problems = serde_json::Deserializer::from_slice(&output.stdout).into_iter::<Value>();
-    let problem = problems.next()?.ok()?;
+    let problems = serde_json::Deserializer::from_slice(&output.stdout).into_iter::<Value>();
+    let problem = problems.map_while(Result::ok).find(|problem| problem["severity"] == "error")?;
     Some(Err(problem["message"].as_str()?.to_owned()))
 }
