@@ -1,11 +1,11 @@
 //! `ackproof init`: writes a starter suite, pins and a profile into a new or empty directory, or
-//! drafts a service file from a Compose file.
+//! drafts a service file.
 
 mod question;
 
 use std::fmt::Write as _;
 use std::io::IsTerminal as _;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use clap::Args;
@@ -43,6 +43,10 @@ pub(super) struct DraftArguments {
     /// Draft it for this service of the Compose file, instead of the likeliest consumer.
     #[arg(long, value_name = "NAME", requires = "compose")]
     service: Option<String>,
+    /// Draft ./ackproof.yaml for a consumer that runs on the host. It needs no Compose file; with
+    /// --compose, that file supplies the servers.
+    #[arg(long, conflicts_with_all = ["dir", "broker", "partitions", "service"])]
+    host_command: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -54,8 +58,8 @@ pub struct InitOptions {
 
 /// Creates a suite or a service file, and returns the exit code.
 pub(super) fn run(dir: &Path, options: InitOptions, arguments: &DraftArguments) -> u8 {
-    let result = if let Some(files) = &arguments.compose {
-        write_service_file(files, arguments.service.as_deref())
+    let result = if arguments.compose.is_some() || arguments.host_command {
+        write_service_file(arguments)
     } else {
         let summary = init(dir, options).map_err(|problem| problem.rendered.to_string());
         summary.map(|text| text + &compose_hint())
@@ -86,24 +90,26 @@ fn compose_hint() -> String {
 }
 
 /// Writes the draft and the scripts of its probes, and returns a summary.
-fn write_service_file(
-    named_files: &[String],
-    service_name: Option<&str>,
-) -> Result<String, String> {
+fn write_service_file(arguments: &DraftArguments) -> Result<String, String> {
     if let Some(name) = existing_service_file() {
         return Err(format!(
             "{name} already exists: move it away, as `init` never overwrites files"
         ));
     }
-    let compose_files = match (named_files, default_compose_file()) {
-        ([], Some(name)) => with_override(&[name.to_owned()]),
-        ([], None) => return Err(String::from("no Compose file is here: pass --compose FILE")),
-        _ => with_override(named_files),
+    let compose_files = match (arguments.compose.as_deref(), default_compose_file()) {
+        (None, _) => Vec::new(),
+        (Some([]), Some(name)) => with_override(&[name.to_owned()]),
+        (Some([]), None) => return Err(missing_compose_file()),
+        (Some(named_files), _) => with_override(named_files),
     };
-    let project = Project::read(compose_files.as_slice())?;
+    let project = match compose_files.as_slice() {
+        [] => Project::default(),
+        files => Project::read(files)?,
+    };
     let drafter = Drafter::new(&project, Path::new("."));
-    let service = match service_name {
+    let service = match &arguments.service {
         Some(name) => Some(named_service(&project, name)?),
+        None if arguments.host_command => None,
         None => choose_service(&drafter.candidates())?,
     };
     let drafted = drafter.draft(&compose_files, service);
@@ -117,11 +123,13 @@ fn write_service_file(
         create_file(path, content).map_err(|error| write_problem(path, &error).to_string())?;
         let _ = writeln!(summary, "wrote {name}");
     }
+    let origin = compose_files.join(" and ");
     let subject = match service {
-        Some(service) => format!("the service `{}`", service.name),
-        None => String::from("a command on the host, with the servers"),
+        Some(service) => format!("the service `{}` of {origin}", service.name),
+        None if compose_files.is_empty() => String::from("a command on the host"),
+        None => format!("a command on the host, with the servers of {origin}"),
     };
-    let _ = writeln!(summary, "\nIt tests {subject} of {}.", compose_files.join(" and "));
+    let _ = writeln!(summary, "\nIt tests {subject}.");
     if !drafted.alternatives.is_empty() {
         let names = drafted.alternatives.join(", ");
         let _ = writeln!(summary, "Other candidates for --service: {names}.");
@@ -134,6 +142,43 @@ fn write_service_file(
     };
     let _ = writeln!(summary, "{task}, then test the service:\n  ackproof try");
     Ok(summary)
+}
+
+/// Names the Compose files nearby, but chooses none: many are fragments, or only for tests.
+fn missing_compose_file() -> String {
+    let mut message = format!(
+        "no Compose file is here ({}): pass --compose FILE, or run `ackproof init \
+         --host-command` to draft without one",
+        DEFAULT_NAMES.join(", ")
+    );
+    let nearby = nearby_compose_files();
+    if !nearby.is_empty() {
+        let _ = write!(message, "\nnote: found {}", nearby.join(", "));
+    }
+    message
+}
+
+/// The YAML files with `compose` in their name, in this directory and directly below it.
+fn nearby_compose_files() -> Vec<String> {
+    let mut paths = entries_of(Path::new("."));
+    let nested: Vec<PathBuf> = paths.iter().flat_map(|path| entries_of(path)).collect();
+    paths.extend(nested);
+    let mut names = Vec::new();
+    for path in paths {
+        let name = path.file_name().unwrap_or_default().to_string_lossy();
+        let is_yaml = name.ends_with(".yaml") || name.ends_with(".yml");
+        if is_yaml && name.contains("compose") {
+            names.push(path.strip_prefix(".").unwrap_or(&path).display().to_string());
+        }
+    }
+    names.sort();
+    names
+}
+
+/// Empty for a file.
+fn entries_of(dir: &Path) -> Vec<PathBuf> {
+    let entries = fs::read_dir(dir).into_iter().flatten();
+    entries.flatten().map(|entry| entry.path()).collect()
 }
 
 fn named_service<'a>(project: &'a Project, name: &str) -> Result<&'a Service, String> {

@@ -2,6 +2,7 @@
 //! find mistakes in a new project. No test here needs a server.
 
 use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::process::{Command, Output};
 
@@ -10,7 +11,7 @@ use ackproof::names::BrokerKind;
 use ackproof::suite;
 use ackproof::suite::pins::PinsFile;
 use ackproof::suite::schema::{FileKind, schema};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 #[track_caller]
 fn run_in(dir: &Path, arguments: &[&str], expected_code: i32) -> Output {
@@ -187,4 +188,56 @@ fn validate_warns_about_each_open_todo() {
         assert_contains(&warned.stdout, expected);
     }
     run_in(dir.path(), &["validate", "--deny-warnings"], 2);
+}
+
+#[test]
+fn without_a_compose_file_a_command_on_the_host_is_drafted() {
+    let dir = tempfile::tempdir().unwrap();
+    let script = "import pulsar\nconsumer = client.subscribe('orders')\nwhile True: pass\n";
+    fs::write(dir.path().join("billing.py"), script).unwrap();
+    let drafted = run_in(dir.path(), &["init", "--host-command"], 0);
+    assert_contains(&drafted.stdout, "It tests a command on the host.");
+    assert_contains(&drafted.stdout, "2 TODOs");
+    let text = fs::read_to_string(dir.path().join("ackproof.yaml")).unwrap();
+    let keys: Value = serde_saphyr::from_str(&text).unwrap();
+    assert_eq!(keys["broker"], "pulsar");
+    assert_eq!(keys["command"], json!(["python3", "billing.py"]));
+    assert_eq!(keys["compose"], Value::Null);
+    assert_contains(&run_in(dir.path(), &["validate"], 0).stdout, "1 file: 2 warnings");
+
+    let refused = run_in(dir.path(), &["init", "--host-command"], 2);
+    assert_contains(&refused.stderr, "ackproof.yaml already exists");
+}
+
+#[test]
+fn a_bare_compose_flag_names_other_files_but_chooses_none() {
+    let dir = tempfile::tempdir().unwrap();
+    fs::create_dir(dir.path().join("docker")).unwrap();
+    for name in ["compose.test.yaml", "docker/docker-compose.yml", "docker/compose.md"] {
+        fs::write(dir.path().join(name), "").unwrap();
+    }
+    let refused = run_in(dir.path(), &["init", "--compose"], 2);
+    assert_contains(&refused.stderr, "ackproof init --host-command");
+    assert_contains(&refused.stderr, "found compose.test.yaml, docker/docker-compose.yml");
+    assert!(!dir.path().join("ackproof.yaml").exists());
+}
+
+/// A script stands in for Compose, which the offline tests do not need.
+#[test]
+fn a_bare_compose_flag_finds_each_usual_name() {
+    let programs = tempfile::tempdir().unwrap();
+    let docker = programs.path().join("docker");
+    let project = r#"{"services": {"kafka": {"image": "apache/kafka"}}}"#;
+    fs::write(&docker, format!("#!/bin/sh\necho '{project}'\n")).unwrap();
+    fs::set_permissions(&docker, fs::Permissions::from_mode(0o755)).unwrap();
+    for name in ["compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.yml"] {
+        let dir = tempfile::tempdir().unwrap();
+        fs::write(dir.path().join(name), "").unwrap();
+        let mut command = Command::new(env!("CARGO_BIN_EXE_ackproof"));
+        command.current_dir(dir.path()).env("PATH", programs.path()).args(["init", "--compose"]);
+        let output = command.output().unwrap();
+        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+        let draft = fs::read(dir.path().join("ackproof.yaml")).unwrap();
+        assert_contains(&draft, &format!("\ncompose: {name}\nbroker: kafka\n"));
+    }
 }

@@ -1,9 +1,28 @@
-//! Drafts the command of a consumer that runs on the host, beside a Compose file of servers.
+//! Drafts the command of a consumer that runs on the host, and its connections if no Compose file
+//! describes the servers.
 
 use std::path::Path;
 
 use super::repository::{has_extension, read};
 use super::{Draft, Subject};
+
+pub(super) fn add_connections(draft: &mut Draft, subject: &Subject) {
+    let code: String = subject.consumer_files.iter().copied().map(read).collect();
+    let code = code.to_ascii_lowercase();
+    let mut brokers = vec!["kafka", "pulsar"];
+    brokers.retain(|broker| code.contains(broker));
+    if let [broker] = brokers.as_slice() {
+        draft.guess("the consumer's code names this broker");
+        draft.set("broker", &[broker]);
+    } else {
+        draft.add_task("write kafka or pulsar");
+        draft.set("broker", &["kafka"]);
+    }
+    draft.add_task("pass ackproof's servers in the variables that the consumer reads");
+    draft.comment("It is not isolated, so any other address in its settings is a real server.");
+    draft.comment("BROKER and DATABASE_URL are always set.");
+    draft.comment("env: {BOOTSTRAP_SERVERS: '{broker}', DSN: '{database}'}");
+}
 
 pub(super) fn add_command(draft: &mut Draft, subject: &Subject) {
     let files = subject.consumer_files.as_slice();

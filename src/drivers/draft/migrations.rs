@@ -9,7 +9,8 @@ use crate::containers::compose::kind::ServiceKind;
 
 /// Only a suggestion, because a service that applies its own migrations would find them applied.
 pub(super) fn suggest_schema(draft: &mut Draft, subject: &Subject) {
-    if subject.project.services.values().all(|other| other.kind() != ServiceKind::Postgres) {
+    let mut services = subject.project.services.values();
+    if subject.has_compose() && services.all(|other| other.kind() != ServiceKind::Postgres) {
         return;
     }
     draft.explain("Unless an init script, a job or the service creates the tables, name the SQL");

@@ -1,5 +1,5 @@
-//! Drafts a service file from a Compose project and the files of its repository. It leaves out
-//! topics, groups and databases, because `try` learns them from the service's traffic.
+//! Drafts a service file from the files of a repository, and its Compose project if it has one. It
+//! leaves out topics, groups and databases, because `try` learns them from the service's traffic.
 
 mod addresses;
 mod candidates;
@@ -61,6 +61,7 @@ struct Subject<'a> {
 
 impl<'a> Drafter<'a> {
     /// `root` is the directory of the service file, to which all paths in it are relative.
+    /// Without a Compose file, `project` has no services.
     pub(crate) fn new(project: &'a Project, root: &Path) -> Self {
         let repository = Repository::scan(root, project);
         let applications = candidates::applications(project, &repository);
@@ -76,7 +77,9 @@ impl<'a> Drafter<'a> {
     pub(crate) fn draft(&self, compose_files: &[String], service: Option<&Service>) -> Draft {
         let subject = Subject::new(self, service);
         let mut draft = Draft::new();
-        draft.set("compose", compose_files);
+        if !compose_files.is_empty() {
+            draft.set("compose", compose_files);
+        }
         if let Some(service) = service {
             let mut others = self.candidates();
             others.retain(|other| other.name != service.name);
@@ -87,7 +90,11 @@ impl<'a> Drafter<'a> {
             let others: Vec<&Service> = testable.map(|other| other.service).collect();
             draft.name_alternatives(&others);
         }
-        add_broker(&mut draft, &subject);
+        if subject.has_compose() {
+            add_broker(&mut draft, &subject);
+        } else {
+            host_command::add_connections(&mut draft, &subject);
+        }
         if service.is_none() {
             host_command::add_command(&mut draft, &subject);
         }
@@ -160,6 +167,10 @@ impl<'a> Subject<'a> {
             other_sources,
             consumer_files,
         }
+    }
+
+    fn has_compose(&self) -> bool {
+        !self.project.services.is_empty()
     }
 
     fn variables(&self) -> impl Iterator<Item = (&'a str, &'a str)> + use<'a> {
