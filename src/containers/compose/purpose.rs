@@ -25,7 +25,6 @@ const CLIENT_WORDS: &str = "consumer producer worker listener processor subscrib
     indexer service app api to";
 /// A project's own service or folder with one of these in its name shows data to people.
 const DASHBOARD_WORDS: &str = "dashboard dashboards console ui webui gui frontend viewer streamlit";
-const CONSUMER_WORDS: &str = "consumer worker processor listener subscriber sink projector";
 /// Redis, MySQL, SQL Server, MongoDB, Cassandra, Memcached and AMQP.
 const SERVER_PORTS: [u16; 7] = [6379, 3306, 1433, 27017, 9042, 11211, 5672];
 
@@ -102,8 +101,7 @@ impl Service {
 /// Whether the name of a service or a path is that of a dashboard, a console or a monitoring tool.
 /// It is too weak a sign to decide what starts, so [`Purpose`] does not depend on it.
 pub(crate) fn names_dashboard(name: &str) -> bool {
-    let is_known_tool = is_listed(name, CONSOLES) || is_listed(name, TELEMETRY);
-    is_known_tool || has_word(name, DASHBOARD_WORDS) && !has_word(name, CONSUMER_WORDS)
+    is_listed(name, CONSOLES) || is_listed(name, TELEMETRY) || has_word(name, DASHBOARD_WORDS)
 }
 
 #[cfg(test)]

@@ -87,12 +87,17 @@ pub(super) fn rank<'a>(
     ranked.into_iter().map(|(service, _)| service).collect()
 }
 
+/// A `dashboard-worker` prepares the data of a dashboard.
+pub(super) fn is_named_as_dashboard(name: &str) -> bool {
+    names_dashboard(name) && !has_word(name, &CONSUMER_WORDS)
+}
+
 impl Application<'_> {
     /// A dashboard may consume too, but it only displays the events.
     pub(super) fn may_be_tested(&self) -> bool {
         let program = self.service.arguments().next().and_then(|path| path.rsplit('/').next());
         let is_cluster_daemon = program.is_some_and(|program| CLUSTER_DAEMONS.contains(&program));
-        let is_dashboard = names_dashboard(&self.service.name)
+        let is_dashboard = is_named_as_dashboard(&self.service.name)
             || has_word(&self.sources.command, &DASHBOARD_PROGRAMS);
         !is_cluster_daemon && !is_dashboard
     }

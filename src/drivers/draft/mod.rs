@@ -17,14 +17,14 @@ mod writer;
 
 use std::path::Path;
 
-use self::candidates::Application;
+use self::candidates::{Application, is_named_as_dashboard};
 use self::names::has_word;
 use self::repository::Repository;
 use self::sources::Sources;
 pub(crate) use self::writer::Draft;
 use crate::checks::state::risks::Risk;
 use crate::containers::compose::project::{Project, Service};
-use crate::containers::compose::purpose::{Purpose, names_dashboard};
+use crate::containers::compose::purpose::Purpose;
 
 /// Few teams would choose these.
 const UNWANTED_RISKS: [Risk; 6] = [
@@ -155,7 +155,7 @@ impl<'a> Subject<'a> {
         let mut consumer_files: Vec<&Path> = repository.consumer_files().collect();
         consumer_files.retain(|file| sources.contains(file));
         if service.is_none() {
-            consumer_files.retain(|file| !names_dashboard(&repository.relative(file)));
+            consumer_files.retain(|file| !is_named_as_dashboard(&repository.relative(file)));
         }
         prefer(&mut consumer_files, |file| sources.is_specific(file));
         prefer(&mut consumer_files, |file| !has_word(&repository.relative(file), &TOOL_WORDS));
