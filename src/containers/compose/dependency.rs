@@ -12,14 +12,16 @@ use bollard::query_parameters::{
 };
 use futures_util::StreamExt;
 
+use super::health::HealthProbe;
 use super::images::Image;
 use super::network::Anchor;
-use super::project::{Condition, Service};
+use super::project::Condition;
 use super::stack::Stack;
 use crate::containers::engine::log_text;
 use crate::env::EnvError;
 use crate::env::docker::queries::inspect;
 use crate::evidence::secrets::{StoreLogFilter, redact_log};
+use crate::process::sockets::Transport;
 use crate::wait::{self, PollOutcome};
 
 /// Compose does not wait for a port, so a dependency that opens none is used after this time.
@@ -37,6 +39,7 @@ pub(crate) struct RunningDependency {
     pub anchor: Arc<Anchor>,
     docker: Docker,
     config: Box<ContainerCreateBody>,
+    started: Instant,
 }
 
 impl RunningDependency {
@@ -53,8 +56,14 @@ impl RunningDependency {
         let created = docker.create_container(None::<CreateContainerOptions>, config.clone()).await;
         let container = created.map_err(failed)?.id;
         docker.start_container(&container, None::<StartContainerOptions>).await.map_err(failed)?;
-        let config = Box::new(config);
-        Ok(Self { name: name.to_owned(), container, anchor, docker: docker.clone(), config })
+        Ok(Self {
+            name: name.to_owned(),
+            container,
+            anchor,
+            docker: docker.clone(),
+            config: Box::new(config),
+            started: Instant::now(),
+        })
     }
 
     /// Starts a new container with the same settings. This one must have been removed.
@@ -78,11 +87,11 @@ impl RunningDependency {
     ) -> Result<(), EnvError> {
         let service = &stack.project.services[&self.name];
         let condition = stack.condition_of(service);
-        let health_command = health_command(service, image);
-        if condition == Condition::Healthy && health_command.is_none() {
+        let ports = stack.project.ports_of(service);
+        let probe = HealthProbe::of(service, &image.health_check, ports.clone());
+        if condition == Condition::Healthy && probe.is_none() {
             return Err(self.error("must be healthy, but has no health check").await);
         }
-        let ports = stack.project.ports_of(service);
         let is_presumed_job = stack.is_presumed_job(service);
         let started = Instant::now();
         let goal = match condition {
@@ -95,11 +104,9 @@ impl RunningDependency {
             if let Some(code) = self.exit_code().await {
                 return PollOutcome::Done(Some(code));
             }
-            let is_ready = match (condition, &health_command) {
+            let is_ready = match (condition, &probe) {
                 (Condition::Completed, _) => false,
-                (Condition::Healthy, Some(command)) => {
-                    self.succeeds(command).await.unwrap_or(false)
-                }
+                (Condition::Healthy, Some(probe)) => self.passes(probe).await,
                 _ if is_presumed_job => started.elapsed() > JOB_TIMEOUT,
                 _ => {
                     ports.is_empty()
@@ -164,6 +171,13 @@ impl RunningDependency {
         if state.running == Some(true) { None } else { state.exit_code }
     }
 
+    /// Runs the check only if it is due.
+    async fn passes(&self, probe: &HealthProbe) -> bool {
+        let open_ports = self.anchor.reachable_ports(Transport::Tcp);
+        probe.is_due(self.started.elapsed(), &open_ports)
+            && self.succeeds(&probe.command).await.unwrap_or(false)
+    }
+
     async fn succeeds(&self, command: &[String]) -> Result<bool, Error> {
         let docker = &self.docker;
         let config = ExecConfig {
@@ -178,17 +192,5 @@ impl RunningDependency {
             while let Some(Ok(_)) = output.next().await {}
         }
         Ok(docker.inspect_exec(&exec.id).await?.exit_code == Some(0))
-    }
-}
-
-/// The health check of the Compose file, or else that of the image.
-fn health_command(service: &Service, image: &Image) -> Option<Vec<String>> {
-    let declared = service.healthcheck.clone().unwrap_or_default();
-    let test = if declared.test.is_empty() { &image.health_test } else { &declared.test };
-    let (form, words) = test.split_first().filter(|_| !declared.disable)?;
-    match form.as_str() {
-        "CMD" => Some(words.to_vec()),
-        "CMD-SHELL" => Some(vec![String::from("/bin/sh"), String::from("-c"), words.join(" ")]),
-        _ => None,
     }
 }

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::io::{self, Write};
 
+use bollard::models::HealthConfig;
 use tokio::process::Command;
 use tokio::sync::Mutex;
 
@@ -22,8 +23,8 @@ pub(crate) type Images = BTreeMap<String, Image>;
 pub(crate) struct Image {
     /// An id stays valid if another run builds the same name.
     pub id: String,
-    /// The test of its `HEALTHCHECK`, or empty.
-    pub(super) health_test: Vec<String>,
+    /// Its `HEALTHCHECK`, or the default.
+    pub(super) health_check: HealthConfig,
 }
 
 pub(crate) async fn obtain(engine: &DockerEngine, stack: &Stack) -> Result<Images, EnvError> {
@@ -67,10 +68,10 @@ async fn build_or_pull(
     obtained.map_err(|error| EnvError::new(&context, redact_log(&error.to_string())))?;
     let inspected = engine.docker().inspect_image(name).await;
     let image = inspected.map_err(|error| EnvError::new(&context, error))?;
-    let health_test = image.config.and_then(|config| config.healthcheck?.test);
+    let config = image.config.unwrap_or_default();
     Ok(Image {
         id: image.id.unwrap_or_else(|| name.to_owned()),
-        health_test: health_test.unwrap_or_default(),
+        health_check: config.healthcheck.unwrap_or_default(),
     })
 }
 

@@ -8,6 +8,7 @@ mod copies;
 pub(crate) mod database;
 pub(crate) mod dependency;
 pub(crate) mod files;
+mod health;
 pub(crate) mod host_ports;
 pub(crate) mod images;
 mod jobs;

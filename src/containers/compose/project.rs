@@ -4,7 +4,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
+use jiff::SignedDuration;
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -120,6 +122,9 @@ pub(crate) struct HealthCheck {
     /// Starts with `CMD`, `CMD-SHELL` or `NONE`.
     pub test: Vec<String>,
     pub disable: bool,
+    pub interval: Option<String>,
+    pub start_period: Option<String>,
+    pub start_interval: Option<String>,
 }
 
 #[derive(Clone, Default, Deserialize)]
@@ -276,6 +281,12 @@ impl Build {
     }
 }
 
+/// Compose prints a duration as Go does, such as `1m30s`.
+pub(super) fn parse_duration(text: &str) -> Option<Duration> {
+    let duration: SignedDuration = text.parse().ok()?;
+    Duration::try_from(duration).ok()
+}
+
 fn keys_of(object: &Value) -> impl Iterator<Item = &String> {
     let entries = object.as_object().into_iter().flatten();
     entries.filter(|(_, value)| !value.is_null()).map(|(key, _)| key)
@@ -309,6 +320,15 @@ mod tests {
         assert_eq!(app.variables().collect::<Vec<_>>(), [("PRICE", "5$")]);
         assert_eq!(app.depends_on["db"].condition, Condition::Healthy);
         assert!(app.keys.contains("build.ssh") && !app.keys.contains("command"));
+    }
+
+    #[test]
+    fn durations_are_read_as_compose_prints_them() {
+        let cases = [("0s", 0), ("200ms", 200), ("1.5s", 1500), ("1h0m30s", 3_630_000)];
+        for (text, millis) in cases {
+            assert_eq!(parse_duration(text), Some(Duration::from_millis(millis)), "{text}");
+        }
+        assert_eq!(parse_duration("-1s"), None);
     }
 
     #[test]
