@@ -124,6 +124,33 @@ impl RunningDependency {
         }
     }
 
+    /// Runs a health check that no service waits for, because it may finish the server's set-up, as
+    /// the one that initiates a MongoDB replica set does. Returns it if it has yet to pass.
+    pub(crate) async fn try_unawaited_check(
+        &self,
+        stack: &Stack,
+        image: &Image,
+    ) -> Option<HealthProbe> {
+        let service = &stack.project.services[&self.name];
+        if stack.condition_of(service) != Condition::Started {
+            return None;
+        }
+        let probe = HealthProbe::of(service, &image.health_check, stack.project.ports_of(service))?;
+        if self.passes(&probe).await { None } else { Some(probe) }
+    }
+
+    /// As under Compose, the unit goes on meanwhile, and even if the check never passes.
+    pub(crate) async fn retry_check(self: Arc<Self>, probe: HealthProbe) {
+        let failing_since = Instant::now();
+        loop {
+            let pause = probe.pause_after(failing_since.elapsed()).max(POLL_INTERVAL);
+            wait::sleep_until(Instant::now() + pause).await;
+            if !self.is_running().await || self.passes(&probe).await {
+                return;
+            }
+        }
+    }
+
     /// Fails if it has crashed, because the service must not be blamed for that.
     pub(crate) async fn check(&self, stack: &Stack) -> Result<(), EnvError> {
         let service = &stack.project.services[&self.name];
@@ -174,8 +201,11 @@ impl RunningDependency {
     /// Runs the check only if it is due.
     async fn passes(&self, probe: &HealthProbe) -> bool {
         let open_ports = self.anchor.reachable_ports(Transport::Tcp);
-        probe.is_due(self.started.elapsed(), &open_ports)
-            && self.succeeds(&probe.command).await.unwrap_or(false)
+        if !probe.is_due(self.started.elapsed(), &open_ports) {
+            return false;
+        }
+        let outcome = tokio::time::timeout(probe.timeout, self.succeeds(&probe.command)).await;
+        matches!(outcome, Ok(Ok(true)))
     }
 
     async fn succeeds(&self, command: &[String]) -> Result<bool, Error> {

@@ -12,10 +12,14 @@ const DEFAULT_INTERVAL: Duration = Duration::from_secs(30);
 const DEFAULT_START_INTERVAL: Duration = Duration::from_secs(5);
 /// Every unit waits this long for a dependency without a port.
 const MAX_FIRST_DELAY: Duration = Duration::from_secs(30);
+/// A project's timeout is meant for a machine that runs one copy of it.
+const MIN_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// It has no `Debug`, because the command can hold a password.
 pub(crate) struct HealthProbe {
     pub(super) command: Vec<String>,
+    pub(super) timeout: Duration,
+    interval: Duration,
     first_delay: Duration,
     /// The ports that the project declares or uses.
     ports: BTreeSet<u16>,
@@ -40,8 +44,11 @@ impl HealthProbe {
             Some(_) => start_interval.unwrap_or(DEFAULT_START_INTERVAL),
             None => interval,
         };
+        let timeout = setting(declared.timeout.as_deref(), image.timeout).unwrap_or_default();
         Some(Self {
             command: command_of(test)?,
+            timeout: timeout.max(MIN_TIMEOUT),
+            interval,
             first_delay: first_delay.min(MAX_FIRST_DELAY),
             ports,
         })
@@ -52,6 +59,11 @@ impl HealthProbe {
     pub(super) fn is_due(&self, age: Duration, open_ports: &BTreeSet<u16>) -> bool {
         let is_expected = |port: &u16| self.ports.is_empty() || self.ports.contains(port);
         age >= self.first_delay || open_ports.iter().any(is_expected)
+    }
+
+    /// A check that can never pass must cost little, so the pause grows to its own interval.
+    pub(super) fn pause_after(&self, failing_for: Duration) -> Duration {
+        (failing_for / 2).min(self.interval)
     }
 }
 
@@ -114,6 +126,13 @@ mod tests {
             assert!(!probe.is_due(Duration::from_secs(seconds - 1), &BTreeSet::new()), "{seconds}");
             assert!(probe.is_due(Duration::from_secs(seconds), &BTreeSet::new()), "{seconds}");
         }
+    }
+
+    #[test]
+    fn the_pause_grows_to_the_interval() {
+        let probe = probe(Value::Null, &[]).expect("a check");
+        let pauses = [2, 60].map(|seconds| probe.pause_after(Duration::from_secs(seconds)));
+        assert_eq!(pauses, [1, 10].map(Duration::from_secs));
     }
 
     #[test]

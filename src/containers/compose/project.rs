@@ -123,6 +123,7 @@ pub(crate) struct HealthCheck {
     pub test: Vec<String>,
     pub disable: bool,
     pub interval: Option<String>,
+    pub timeout: Option<String>,
     pub start_period: Option<String>,
     pub start_interval: Option<String>,
 }

@@ -226,7 +226,8 @@ impl Sandbox {
         // The engine takes an empty list for "unchanged".
         let cleared = || vec![String::new()];
         let entrypoint = service.entrypoint.clone();
-        // The runner runs health checks itself, and only until they pass.
+        // The runner runs health checks itself, and only until they pass. Later writes of a check,
+        // as in `redis-cli incr ping`, would count as the service's effects.
         let test = Some(vec![String::from("NONE")]);
         ContainerCreateBody {
             entrypoint: entrypoint.map(|words| if words.is_empty() { cleared() } else { words }),

@@ -332,7 +332,12 @@ impl ComposeUnit {
         dependency.wait_until_ready(&self.stack, image, context.deadline.at()).await?;
         if self.stack.is_proxied(service) {
             let context = self.listeners.weak_context();
-            Box::pin(self.stores.add(context, &self.stack.project, dependency, sandbox)).await?;
+            let server = Arc::clone(&dependency);
+            Box::pin(self.stores.add(context, &self.stack.project, server, sandbox)).await?;
+        }
+        let failing_check = Box::pin(dependency.try_unawaited_check(&self.stack, image)).await;
+        if let Some(probe) = failing_check {
+            self.listeners.spawn(dependency.retry_check(probe));
         }
         Ok(())
     }
