@@ -227,13 +227,17 @@ fn confine(config: &mut HostConfig, memory_mb: Option<u32>, network: Option<&str
     }
 }
 
+fn is_port_taken(engine_message: &str) -> bool {
+    let phrases = ["port is already allocated", "address already in use"];
+    phrases.iter().any(|phrase| engine_message.contains(phrase))
+}
+
 fn classify_start_error(
     context: &str,
     error: &testcontainers::TestcontainersError,
 ) -> ContainerStartError {
     let message = error_chain(error);
-    let port_taken_phrases = ["port is already allocated", "address already in use"];
-    if port_taken_phrases.iter().any(|phrase| message.contains(phrase)) {
+    if is_port_taken(&message) {
         return ContainerStartError::PortTaken(message);
     }
     ContainerStartError::Env(EnvError::new(context, message))

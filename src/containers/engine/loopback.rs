@@ -1,7 +1,7 @@
 //! Checks that the ports an engine publishes appear on this process's 127.0.0.1.
 //! They do not with a remote engine, with docker:dind, or in a container with its own network.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::io::ErrorKind;
 use std::net::{Ipv4Addr, TcpListener};
 use std::time::{Duration, Instant};
@@ -11,17 +11,21 @@ use bollard::models::{ContainerCreateBody, HostConfig, PortBinding};
 use bollard::query_parameters::{CreateContainerOptions, ListImagesOptions, StartContainerOptions};
 use tokio::net::{TcpStream, lookup_host};
 
-use super::DockerEngine;
+use super::{DockerEngine, is_port_taken};
 use crate::env::EnvError;
 use crate::env::docker::RUNNER_IMAGE_ADVICE;
 use crate::env::docker::queries::inspect;
+use crate::env::ports::PortAllocator;
 use crate::env::run_lock::{Keep, RunLock};
+use crate::env::settings::ServerSettings;
 use crate::wait::{self, PollOutcome};
 
 /// An engine in a virtual machine forwards a port shortly after the container starts.
 const FORWARDING_TIMEOUT: Duration = Duration::from_secs(3);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const PROBE_PORT: &str = "9/tcp";
+/// Another process can take a port between its allocation and its use.
+const PORT_ATTEMPTS: u32 = 5;
 
 impl DockerEngine {
     /// Connects, and rejects an engine on another host before any image is pulled.
@@ -47,28 +51,31 @@ impl DockerEngine {
             return Ok(false);
         };
         let lock = RunLock::acquire(Keep::Nothing)?;
-        let body = probe_container(image, &lock);
-        let created = self.docker.create_container(None::<CreateContainerOptions>, body).await;
-        let id = created.map_err(failed)?.id;
-        let result = self.start_probe(&id).await;
+        // Invalid settings have their own error.
+        let settings = ServerSettings::from_environment().ok();
+        let ports = PortAllocator::new(settings.and_then(|settings| settings.ports));
+        let mut attempts = 1;
+        loop {
+            let port = ports.allocate()?;
+            match self.is_published(probe_container(image, port, lock.labels()), port).await {
+                Ok(true) => return Ok(true),
+                Ok(false) => return Err(self.not_local_error()),
+                Err(error) if attempts < PORT_ATTEMPTS && is_port_taken(&error.to_string()) => {
+                    attempts += 1;
+                }
+                Err(error) => return Err(failed(error)),
+            }
+        }
+    }
+
+    async fn is_published(&self, probe: ContainerCreateBody, port: u16) -> Result<bool, Error> {
+        let id = self.docker.create_container(None::<CreateContainerOptions>, probe).await?.id;
+        let started = self.docker.start_container(&id, None::<StartContainerOptions>).await;
+        let has_appeared = started.is_ok() && port_appears(port, FORWARDING_TIMEOUT).await;
         if let Err(error) = self.remove_container(&id).await {
             tracing::warn!(%error, "cannot remove a container; run `ackproof clean`");
         }
-        result
-    }
-
-    async fn start_probe(&self, id: &str) -> Result<bool, EnvError> {
-        self.docker.start_container(id, None::<StartContainerOptions>).await.map_err(failed)?;
-        let network = inspect(&self.docker, id).await.map_err(failed)?.network_settings;
-        let port = network.and_then(|network| {
-            let binding = network.ports?.remove(PROBE_PORT)??.pop()?;
-            binding.host_port?.parse::<u16>().ok()
-        });
-        match port {
-            Some(port) if port_appears(port, FORWARDING_TIMEOUT).await => Ok(true),
-            Some(_) => Err(self.not_local_error()),
-            None => Err(EnvError::new("the test container has no published port", id)),
-        }
+        started.map(|()| has_appeared)
     }
 
     /// Fails if the container is running but its published port is not on this loopback.
@@ -110,19 +117,25 @@ fn is_server_image(name: &str) -> bool {
     ["kafka:", "pulsar:", "postgres:"].iter().any(|server| last_segment.starts_with(server))
 }
 
-fn probe_container(image: &str, lock: &RunLock) -> ContainerCreateBody {
-    let any_port =
-        PortBinding { host_ip: Some("127.0.0.1".to_owned()), host_port: Some(String::new()) };
+/// The port is explicit, like a server's. Docker Desktop does not bind a random one inside its
+/// virtual machine, where the launcher runs.
+fn probe_container(
+    image: &str,
+    port: u16,
+    labels: BTreeMap<String, String>,
+) -> ContainerCreateBody {
+    let binding =
+        PortBinding { host_ip: Some("127.0.0.1".to_owned()), host_port: Some(port.to_string()) };
     ContainerCreateBody {
         image: Some(image.to_owned()),
         entrypoint: Some(vec!["sleep".to_owned()]),
         cmd: Some(vec!["120".to_owned()]),
         // Podman sends this signal and waits, even for a forced removal.
         stop_signal: Some("SIGKILL".to_owned()),
-        labels: Some(lock.labels().into_iter().collect()),
+        labels: Some(labels.into_iter().collect()),
         exposed_ports: Some(vec![PROBE_PORT.to_owned()]),
         host_config: Some(HostConfig {
-            port_bindings: Some(HashMap::from([(PROBE_PORT.to_owned(), Some(vec![any_port]))])),
+            port_bindings: Some(HashMap::from([(PROBE_PORT.to_owned(), Some(vec![binding]))])),
             ..HostConfig::default()
         }),
         ..ContainerCreateBody::default()
@@ -156,6 +169,15 @@ mod tests {
             let port = listener.local_addr().expect("an address").port();
             assert_eq!(port_appears(port, POLL_INTERVAL).await, expected, "{address}");
         }
+    }
+
+    #[test]
+    fn the_probe_publishes_an_explicit_port() {
+        let host_config = probe_container("postgres:17", 20_001, BTreeMap::new()).host_config;
+        let bindings = host_config.and_then(|config| config.port_bindings).expect("bindings");
+        let binding = &bindings[PROBE_PORT].as_ref().expect("a binding")[0];
+        assert_eq!(binding.host_ip.as_deref(), Some("127.0.0.1"));
+        assert_eq!(binding.host_port.as_deref(), Some("20001"));
     }
 
     #[test]
