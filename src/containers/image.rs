@@ -8,6 +8,7 @@ mod releases;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+pub(super) use self::platform::is_foreign;
 use self::registry::pull;
 pub(crate) use self::releases::list_releases;
 use super::engine::DockerEngine;
@@ -62,7 +63,7 @@ pub async fn resolve(
     recipes: Option<&Path>,
 ) -> Result<ResolvedImage, EnvError> {
     if is_pinned(spec) {
-        return find_or_pull(engine, &spec.local_image, PINNED).await;
+        return find_or_pull(engine, &spec.local_image, PINNED, None).await;
     }
     let local = &spec.local_image;
     let upstream = upstream_name(spec);
@@ -116,12 +117,12 @@ async fn pull_upstream(
     spec: &ServerSpec,
     name: &str,
 ) -> Result<String, String> {
-    let Err(error) = pull(engine, name).await else { return Ok(name.to_owned()) };
+    let Err(error) = pull(engine, name, None).await else { return Ok(name.to_owned()) };
     let newest = releases::newest_of_line(spec.kind, &spec.pin).await;
     let newest = newest.map_err(|reason| format!("{error}; {reason}; or pin a full version"))?;
     let Some(newest) = newest else { return Err(error) };
     let Some(repository) = name.strip_suffix(spec.pin.as_str()) else { return Err(error) };
-    let image = find_or_pull(engine, &format!("{repository}{newest}"), "upstream").await;
+    let image = find_or_pull(engine, &format!("{repository}{newest}"), "upstream", None).await;
     image.map(|image| image.name).map_err(|error| error.to_string())
 }
 
@@ -141,19 +142,25 @@ pub async fn resolve_for_worker(
     engine: &DockerEngine,
     name: &str,
 ) -> Result<ResolvedImage, EnvError> {
-    find_or_pull(engine, name, "worker").await
+    find_or_pull(engine, name, "worker", None).await
 }
 
-async fn find_or_pull(
+/// `other_platform` is pulled only if the engine's own fails, because emulation is slow.
+pub(super) async fn find_or_pull(
     engine: &DockerEngine,
     name: &str,
     source: &'static str,
+    other_platform: Option<&str>,
 ) -> Result<ResolvedImage, EnvError> {
     let failed = |reason: String| EnvError::new(format!("image {name} is not available"), reason);
     if let Some(image) = find(engine, name, source).await.map_err(failed)? {
         return Ok(image);
     }
-    pull(engine, name).await.map_err(|e| failed(format!("pull failed: {e}")))?;
+    let mut pulled = pull(engine, name, None).await;
+    if pulled.is_err() && other_platform.is_some() {
+        pulled = pull(engine, name, other_platform).await;
+    }
+    pulled.map_err(|e| failed(format!("pull failed: {e}")))?;
     let image = find(engine, name, source).await.map_err(failed)?;
     image.ok_or_else(|| failed("the image is missing after a successful pull".to_owned()))
 }
@@ -179,7 +186,7 @@ async fn find_candidate(
 }
 
 /// The engine's image of this name, if it has one. An image that it cannot execute is an error.
-async fn find(
+pub(super) async fn find(
     engine: &DockerEngine,
     name: &str,
     source: &'static str,

@@ -40,6 +40,7 @@ impl Project {
     /// `dependents` are the services whose builds need this one, and which it cannot need in turn.
     fn resolved_build(&self, service: &Service, dependents: &[&str]) -> Option<Build> {
         let mut build = service.build.clone()?;
+        build.platform.clone_from(&service.platform);
         for secret in &build.secrets {
             let id = secret.target.as_ref().unwrap_or(&secret.source);
             let source = self.secrets.get(&secret.source).cloned().unwrap_or_default();
@@ -71,7 +72,8 @@ impl Build {
     pub(super) fn image_name(&self) -> String {
         let Self { context, dockerfile, dockerfile_inline, args, target, .. } = self;
         let settings = (context, dockerfile, dockerfile_inline, args, target);
-        let text = format!("{settings:?} {:?}", self.additional_contexts);
+        let platform = self.platform.as_deref().unwrap_or_default();
+        let text = format!("{settings:?} {:?}{platform}", self.additional_contexts);
         format!("ackproof/compose:{}", &sha256_of(text.as_bytes())[..16])
     }
 
@@ -174,5 +176,18 @@ mod tests {
         assert_eq!(build("by-default-name").with_bases().len(), 2);
         assert!(build("api").bases.is_empty() && build("staged").bases.is_empty());
         assert!(project.services["released"].build.is_none());
+    }
+
+    #[test]
+    fn a_build_has_the_platform_of_its_service() {
+        let build = json!({"context": "/app", "dockerfile_inline": "FROM python"});
+        let config = json!({"services": {
+            "emulated": {"build": build, "platform": "linux/amd64"},
+            "native": {"build": build},
+        }});
+        let project = Project::parse(&config.to_string()).expect("a project");
+        let build = |name: &str| project.services[name].build.clone().expect("a build");
+        assert_eq!(build("emulated").platform.as_deref(), Some("linux/amd64"));
+        assert_ne!(build("emulated").image_name(), build("native").image_name());
     }
 }

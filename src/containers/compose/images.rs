@@ -11,10 +11,12 @@ use tokio::sync::Mutex;
 use super::project::{Build, Service};
 use super::stack::Stack;
 use crate::containers::engine::DockerEngine;
-use crate::containers::image::{resolve_for_worker, unique_tag};
+use crate::containers::image::{find, find_or_pull, is_foreign, unique_tag};
 use crate::env::{EnvError, round};
 use crate::evidence::secrets::redact_log;
 use crate::process::tool;
+
+const SOURCE: &str = "compose";
 
 /// The image of each started service, by the service's name.
 pub(crate) type Images = BTreeMap<String, Image>;
@@ -62,8 +64,8 @@ async fn build_or_pull(
 ) -> Result<Image, EnvError> {
     let context = format!("image of Compose service `{}`", service.name);
     let obtained = match &service.build {
-        Some(build) => build_with_bases(build).await,
-        None => resolve_for_worker(engine, name).await.map(drop),
+        Some(build) => build_with_bases(engine, build).await,
+        None => pull(engine, name, service.platform.as_deref()).await,
     };
     obtained.map_err(|error| EnvError::new(&context, redact_log(&error.to_string())))?;
     let inspected = engine.docker().inspect_image(name).await;
@@ -75,17 +77,49 @@ async fn build_or_pull(
     })
 }
 
-async fn build_with_bases(build: &Build) -> Result<(), EnvError> {
+async fn pull(engine: &DockerEngine, name: &str, platform: Option<&str>) -> Result<(), EnvError> {
+    let platform = if_foreign(engine, platform).await;
+    find_or_pull(engine, name, SOURCE, platform).await.map(drop)
+}
+
+async fn build_with_bases(engine: &DockerEngine, build: &Build) -> Result<(), EnvError> {
     for step in build.with_bases() {
-        let command = build_command(step).map_err(|error| EnvError::new("build", error))?;
-        tool::run("build", unique_tag("compose"), command).await?;
+        let platform = if_foreign(engine, step.platform.as_deref()).await;
+        let Err(error) = build_for(engine, step, platform).await else { continue };
+        // A file that was written on Apple silicon may name a platform that CI cannot emulate.
+        if platform.is_none() || build_for(engine, step, None).await.is_err() {
+            return Err(error);
+        }
     }
     Ok(())
 }
 
-fn build_command(build: &Build) -> io::Result<Command> {
+async fn if_foreign<'a>(engine: &DockerEngine, platform: Option<&'a str>) -> Option<&'a str> {
+    let platform = platform?;
+    is_foreign(engine, platform).await.then_some(platform)
+}
+
+/// Also fails if the engine cannot execute the result.
+async fn build_for(
+    engine: &DockerEngine,
+    build: &Build,
+    platform: Option<&str>,
+) -> Result<(), EnvError> {
+    let command = build_command(build, platform).map_err(|error| EnvError::new("build", error))?;
+    tool::run("build", unique_tag("compose"), command).await?;
+    if platform.is_some() {
+        let found = find(engine, &build.image_name(), SOURCE).await;
+        found.map_err(|reason| EnvError::new("build", reason))?;
+    }
+    Ok(())
+}
+
+fn build_command(build: &Build, platform: Option<&str>) -> io::Result<Command> {
     let mut command = Command::new("docker");
     command.args(["build", "--force-rm", "--tag"]).arg(build.image_name());
+    if let Some(platform) = platform {
+        command.arg("--platform").arg(platform);
+    }
     if let Some(dockerfile) = build.dockerfile_inline.clone() {
         let (reader, mut writer) = io::pipe()?;
         // A long Dockerfile does not fit in the pipe.

@@ -43,6 +43,7 @@ pub(crate) struct Service {
     #[serde(skip)]
     pub named_in_files: Arc<OnceLock<NamedServices>>,
     pub image: Option<String>,
+    pub platform: Option<String>,
     /// Its own, or that of the service that builds its image.
     pub build: Option<Build>,
     pub entrypoint: Option<Vec<String>>,
@@ -86,6 +87,9 @@ pub(crate) struct Build {
     pub tags: Vec<String>,
     pub ssh: Vec<String>,
     pub secrets: Vec<FileMount>,
+    /// That of the service that builds it.
+    #[serde(skip)]
+    pub platform: Option<String>,
     /// The definitions of `secrets`, by their ids in the Dockerfile.
     #[serde(skip)]
     pub secret_sources: BTreeMap<String, FileSource>,

@@ -10,8 +10,7 @@ pub(super) async fn check(
     image: &str,
     architecture: &str,
 ) -> Result<(), String> {
-    let version = engine.docker().version().await;
-    let native = version.ok().and_then(|version| version.arch).unwrap_or_default();
+    let native = native_architecture(engine).await;
     if architecture.is_empty() || native.is_empty() || architecture == native {
         return Ok(());
     }
@@ -27,4 +26,16 @@ pub(super) async fn check(
     }
     tracing::warn!("{mismatch}; it needs emulation, which can make scenarios time out");
     Ok(())
+}
+
+/// Whether a platform such as `linux/arm64/v8` has another architecture than the engine.
+pub(in crate::containers) async fn is_foreign(engine: &DockerEngine, platform: &str) -> bool {
+    let native = native_architecture(engine).await;
+    !platform.split('/').any(|part| part == native)
+}
+
+/// Empty if the engine does not tell.
+async fn native_architecture(engine: &DockerEngine) -> String {
+    let version = engine.docker().version().await;
+    version.ok().and_then(|version| version.arch).unwrap_or_default()
 }

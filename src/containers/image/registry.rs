@@ -13,8 +13,13 @@ use crate::env::docker::endpoint::cli_config;
 /// The domain that an image name without one implies. It is used only to look up credentials.
 const DEFAULT_DOMAIN: &str = "docker.io";
 
-/// An error includes the registry's response and whether credentials were sent.
-pub(super) async fn pull(engine: &DockerEngine, name: &str) -> Result<(), String> {
+/// `platform` defaults to the engine's. An error includes the registry's response and whether
+/// credentials were sent.
+pub(super) async fn pull(
+    engine: &DockerEngine,
+    name: &str,
+    platform: Option<&str>,
+) -> Result<(), String> {
     let domain = domain_of(name).to_owned();
     let lookup = tokio::task::spawn_blocking(move || credentials(&domain)).await;
     // A broken credential helper must not prevent the pull of a public image.
@@ -23,7 +28,8 @@ pub(super) async fn pull(engine: &DockerEngine, name: &str) -> Result<(), String
         Ok(None) => (None, "no `docker login` credentials for this registry".to_owned()),
         Err(reason) => (None, format!("no credentials were used: {reason}")),
     };
-    let options = CreateImageOptionsBuilder::new().from_image(&tagged(name)).build();
+    let options = CreateImageOptionsBuilder::new().from_image(&tagged(name));
+    let options = options.platform(platform.unwrap_or_default()).build();
     let docker = engine.docker().clone().with_request_modifier(url_safe_credentials);
     let mut progress = docker.create_image(Some(options), None, login);
     while let Some(step) = progress.next().await {
