@@ -122,13 +122,21 @@ impl Relays {
         body.stop_signal = Some(String::from("SIGKILL"));
         let executable = self.owner.volume(EXECUTABLE_VOLUME, relay::FOLDER);
         let files = self.owner.volume(FILES_VOLUME, FILES_FOLDER);
-        body.host_config.get_or_insert_default().mounts = Some(vec![executable, files, sockets]);
+        let host_config = body.host_config.get_or_insert_default();
+        host_config.mounts = Some(vec![executable, files, sockets]);
+        allow_relay(host_config);
         let docker = self.owner.docker();
         let created = docker.create_container(None::<CreateContainerOptions>, body).await;
         let id = created.map_err(io::Error::other)?.id;
         let relay = start_relay(docker, &id, listener).await?;
         Ok((id, relay))
     }
+}
+
+/// SELinux forbids a labelled container to connect to the Unix socket of the runner or of another
+/// container, even on the host's network. Other engines ignore the option.
+pub(super) fn allow_relay(host_config: &mut HostConfig) {
+    host_config.security_opt = Some(vec![String::from("label=disable")]);
 }
 
 /// Returns the image's name. It stays as a cache.
