@@ -1,10 +1,13 @@
 //! Reads the files of a project with `docker compose config`, which needs no engine.
 
 use std::collections::BTreeMap;
+use std::io::{self, Write};
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use super::project::Project;
+use serde_json::{Value, json};
+
+use super::project::{Project, invalid_output};
 use crate::evidence::secrets::redact;
 
 /// In the order in which Compose looks for them.
@@ -28,8 +31,8 @@ impl Project {
         if let Some(file) = files.iter().find(|file| !file.is_file()) {
             return Err(format!("Compose file `{}` not found", file.display()));
         }
-        let mut project = match config(&files, &["*"], AS_JSON) {
-            Ok(json) => Self::parse(&json)?,
+        let mut project = match read_document(&files, &["*"]) {
+            Ok(document) => project_of(document, &files)?,
             Err(_) => read_valid_profiles(&files)?,
         };
         if project.services.values().any(|service| !service.profiles.is_empty()) {
@@ -53,18 +56,44 @@ fn read_valid_profiles(files: &[&Path]) -> Result<Project, String> {
         let mut errors = BTreeMap::new();
         for profile in &pending {
             valid.push(*profile);
-            if let Err(error) = config(files, &valid, AS_JSON) {
+            if let Err(error) = read_document(files, &valid) {
                 valid.pop();
                 errors.insert((*profile).to_owned(), error);
             }
         }
         if errors.len() == pending.len() {
-            let project = Project::parse(&config(files, &valid, AS_JSON)?)?;
+            let project = project_of(read_document(files, &valid)?, files)?;
             return Ok(Project { invalid_profiles: errors, ..project });
         }
         // A profile can depend on a service of one that has just been added.
         pending.retain(|profile| errors.contains_key(*profile));
     }
+}
+
+fn read_document(files: &[&Path], profiles: &[&str]) -> Result<Value, String> {
+    let json = config(files, profiles, AS_JSON)?;
+    serde_json::from_str(&json).map_err(invalid_output)
+}
+
+fn project_of(document: Value, files: &[&Path]) -> Result<Project, String> {
+    let look_up = |name: &str| std::env::var(name).ok().or_else(|| project_variable(files, name));
+    Project::from_document(document, &look_up)
+}
+
+/// Only Compose knows the syntax and the location of `.env`. So it gets a project in the same
+/// folder, whose one service inherits the variable.
+fn project_variable(files: &[&Path], name: &str) -> Option<String> {
+    let first_file = std::path::absolute(files.first()?).ok()?;
+    let service = json!({"image": "none", "environment": [name]});
+    let definition = json!({"name": "variables", "services": {"reader": service}});
+    let (reader, mut writer) = io::pipe().ok()?;
+    writer.write_all(definition.to_string().as_bytes()).ok()?;
+    drop(writer);
+    let mut command = compose_command().ok()?;
+    command.arg("--project-directory").arg(first_file.parent()?);
+    command.args(["--file", "-", "config", AS_JSON]).stdin(reader);
+    let project = Project::parse(&output_of(command).ok()?).ok()?;
+    project.services.get("reader")?.owned_variables().remove(name)
 }
 
 fn config(files: &[&Path], profiles: &[&str], option: &str) -> Result<String, String> {
@@ -76,6 +105,10 @@ fn config(files: &[&Path], profiles: &[&str], option: &str) -> Result<String, St
         command.arg("--profile").arg(profile);
     }
     command.args(["config", option]).stdin(Stdio::null());
+    output_of(command)
+}
+
+fn output_of(mut command: Command) -> Result<String, String> {
     let output = command.output().map_err(|error| format!("cannot run Compose: {error}"))?;
     if !output.status.success() {
         let message = String::from_utf8_lossy(&output.stderr);

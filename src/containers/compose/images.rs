@@ -150,6 +150,10 @@ fn build_command(build: &Build, platform: Option<&str>) -> io::Result<Command> {
             Some(file) => format!("src={}", file.display()),
             None => format!("env={}", secret.environment.as_ref().unwrap_or(id)),
         };
+        if let (Some(variable), Some(value)) = (&secret.environment, &secret.content) {
+            // Docker does not read `.env`.
+            command.env(variable, value);
+        }
         command.arg("--secret").arg(format!("id={id},{source}"));
     }
     command.arg(&build.context);

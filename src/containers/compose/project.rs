@@ -2,6 +2,7 @@
 //! the files, substituted the variables, read each `env_file` and made all paths absolute.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Display;
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -179,14 +180,19 @@ pub(crate) struct FileSource {
 }
 
 impl Project {
+    /// A secret or config that comes from a variable gets no value.
     pub(crate) fn parse(json: &str) -> Result<Self, String> {
-        let invalid = |error: serde_json::Error| {
-            let reason = error.to_string();
-            format!("cannot read the output of `docker compose config`: {}", redact(&reason))
-        };
-        let mut document: Value = serde_json::from_str(json).map_err(invalid)?;
+        let document = serde_json::from_str(json).map_err(invalid_output)?;
+        Self::from_document(document, &|_| None)
+    }
+
+    /// Compose omits the values of secrets and configs, so `look_up` supplies their variables.
+    pub(super) fn from_document(
+        mut document: Value,
+        look_up: &dyn Fn(&str) -> Option<String>,
+    ) -> Result<Self, String> {
         unescape_dollars(&mut document);
-        let mut project = Self::deserialize(&document).map_err(invalid)?;
+        let mut project = Self::deserialize(&document).map_err(invalid_output)?;
         for (name, service) in &mut project.services {
             let definition = &document["services"][name.as_str()];
             let build_keys = keys_of(&definition["build"]).map(|key| format!("build.{key}"));
@@ -194,8 +200,9 @@ impl Project {
             service.name.clone_from(name);
         }
         for source in project.secrets.values_mut().chain(project.configs.values_mut()) {
-            let value = source.environment.as_ref().and_then(|name| std::env::var(name).ok());
-            source.content = source.content.take().or(value);
+            if source.content.is_none() {
+                source.content = source.environment.as_deref().and_then(look_up);
+            }
         }
         project.resolve_builds();
         Ok(project)
@@ -286,6 +293,10 @@ impl Build {
     }
 }
 
+pub(super) fn invalid_output(error: impl Display) -> String {
+    format!("cannot read the output of `docker compose config`: {}", redact(&error.to_string()))
+}
+
 /// Compose prints a duration as Go does, such as `1m30s`.
 pub(super) fn parse_duration(text: &str) -> Option<Duration> {
     let duration: SignedDuration = text.parse().ok()?;
@@ -325,6 +336,26 @@ mod tests {
         assert_eq!(app.variables().collect::<Vec<_>>(), [("PRICE", "5$")]);
         assert_eq!(app.depends_on["db"].condition, Condition::Healthy);
         assert!(app.keys.contains("build.ssh") && !app.keys.contains("command"));
+    }
+
+    #[test]
+    fn secrets_and_configs_get_the_values_of_their_variables() {
+        let document = serde_json::json!({
+            "services": {"app": {"build": {"context": "/app", "secrets": [{"source": "token"}]}}},
+            "secrets": {"token": {"environment": "TOKEN"}, "unset": {"environment": "UNSET"}},
+            "configs": {"settings": {"environment": "TOKEN"}},
+        });
+        let look_up = |name: &str| (name == "TOKEN").then(|| String::from("a$$b"));
+        let project = Project::from_document(document, &look_up).expect("a project");
+        let build = project.services["app"].build.as_ref().expect("a build");
+        for source in [
+            &project.secrets["token"],
+            &project.configs["settings"],
+            &build.secret_sources["token"],
+        ] {
+            assert_eq!(source.content.as_deref(), Some("a$$b"));
+        }
+        assert_eq!(project.secrets["unset"].content, None);
     }
 
     #[test]
