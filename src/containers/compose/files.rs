@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 
 use super::project::{Project, invalid_output};
 use crate::evidence::secrets::redact;
+use crate::suite::parse::parse_document;
 
 /// In the order in which Compose looks for them.
 pub(crate) const DEFAULT_NAMES: [&str; 4] =
@@ -22,6 +23,7 @@ const OVERRIDE_NAMES: [&str; 4] = [
 /// The Docker plugin, and the stand-alone program.
 const COMPOSE_COMMANDS: [&[&str]; 2] = [&["docker", "compose"], &["docker-compose"]];
 const AS_JSON: &str = "--format=json";
+const AS_YAML: &str = "--format=yaml";
 
 impl Project {
     /// Reads the services of every profile that Compose can load. A later file overrides an earlier
@@ -70,9 +72,12 @@ fn read_valid_profiles(files: &[&Path]) -> Result<Project, String> {
     }
 }
 
+/// Compose cannot print a project as JSON if a key in `build.ssh` has a path.
 fn read_document(files: &[&Path], profiles: &[&str]) -> Result<Value, String> {
-    let json = config(files, profiles, AS_JSON)?;
-    serde_json::from_str(&json).map_err(invalid_output)
+    match config(files, profiles, AS_JSON) {
+        Ok(json) => serde_json::from_str(&json).map_err(invalid_output),
+        Err(_) => parse_document(&config(files, profiles, AS_YAML)?).map_err(invalid_output),
+    }
 }
 
 fn project_of(document: Value, files: &[&Path]) -> Result<Project, String> {
@@ -151,6 +156,29 @@ pub(super) fn missing_override(files: &[String]) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_yaml_of_compose_gives_a_project_too() {
+        let yaml = "
+services:
+  app:
+    build:
+      context: /app
+      ssh:
+        - 'key: /app/id'
+    environment:
+      DEBUG: 'on'
+      UNSET: null
+    ports:
+      - target: 80
+        published: \"8080\"
+";
+        let project = project_of(parse_document(yaml).expect("YAML"), &[]).expect("a project");
+        let app = &project.services["app"];
+        assert_eq!(app.variables().collect::<Vec<_>>(), [("DEBUG", "on")]);
+        assert_eq!(app.published_ports().collect::<Vec<_>>(), [(8080, 80)]);
+        assert_eq!(app.build.as_ref().expect("a build").ssh, ["key: /app/id"]);
+    }
 
     #[test]
     fn only_a_lone_default_file_gets_the_override() {

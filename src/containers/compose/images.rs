@@ -143,7 +143,8 @@ fn build_command(build: &Build, platform: Option<&str>) -> io::Result<Command> {
         command.arg("--build-context").arg(format!("{name}={context}"));
     }
     for agent in &build.ssh {
-        command.arg("--ssh").arg(agent);
+        // Compose prints `ID=PATH` as `ID: PATH`.
+        command.arg("--ssh").arg(agent.replacen(": ", "=", 1));
     }
     for (id, secret) in &build.secret_sources {
         let source = match &secret.file {
@@ -158,4 +159,35 @@ fn build_command(build: &Build, platform: Option<&str>) -> io::Result<Command> {
     }
     command.arg(&build.context);
     Ok(command)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::ffi::OsStr;
+
+    use super::*;
+    use crate::containers::compose::project::FileSource;
+
+    #[test]
+    fn a_build_gets_its_platform_its_keys_and_its_secrets() {
+        let secret = FileSource {
+            file: None,
+            content: Some(String::from("private")),
+            environment: Some(String::from("TOKEN")),
+        };
+        let build = Build {
+            context: String::from("/app"),
+            ssh: ["default", "key: /app/id"].map(String::from).into(),
+            secret_sources: BTreeMap::from([(String::from("token"), secret)]),
+            ..Build::default()
+        };
+        let command = build_command(&build, Some("linux/amd64")).expect("a command");
+        let arguments = Vec::from_iter(command.as_std().get_args().filter_map(OsStr::to_str));
+        let line = arguments.join(" ");
+        assert!(line.contains(" --platform linux/amd64 "), "{line}");
+        let end = "--ssh default --ssh key=/app/id --secret id=token,env=TOKEN /app";
+        assert!(line.ends_with(end), "{line}");
+        let variables = Vec::from_iter(command.as_std().get_envs());
+        assert_eq!(variables, [(OsStr::new("TOKEN"), Some(OsStr::new("private")))]);
+    }
 }
