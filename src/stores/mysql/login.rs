@@ -46,6 +46,16 @@ impl Greeting {
         Some(Self { version, capabilities, offsets: [low_offset, high_offset] })
     }
 
+    /// The nonce in the frame that this was parsed from.
+    pub fn nonce(&self, frame: &[u8]) -> Option<Vec<u8>> {
+        let [low_offset, high_offset] = self.offsets;
+        // A filler separates the first part from the capabilities.
+        let first_part = frame.get(low_offset - 9..low_offset - 1)?;
+        // The capabilities, the nonce's length and ten reserved bytes precede the second.
+        let second_part = frame.get(high_offset + 2 + 1 + 10..)?.get(..12)?;
+        Some([first_part, second_part].concat())
+    }
+
     /// Removes capabilities from the frame that this was parsed from.
     pub fn withdraw(&self, flags: u32, frame: &mut [u8]) {
         let remaining = (self.capabilities.0 & !flags).to_le_bytes();

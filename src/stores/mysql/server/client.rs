@@ -106,6 +106,10 @@ fn logins(variables: &BTreeMap<String, String>) -> Vec<(&str, Option<&str>)> {
     logins
 }
 
+pub(super) fn passwords(variables: &BTreeMap<String, String>) -> Vec<&str> {
+    logins(variables).into_iter().filter_map(|(_, password)| password).collect()
+}
+
 /// A user may be limited to the loopback, and an old server may share no cipher with rustls.
 fn connection_options(server: &StoreServer) -> Vec<MySqlConnectOptions> {
     let mut all = Vec::new();

@@ -4,7 +4,7 @@
 use std::io::{Error, Result};
 use std::sync::{Arc, LazyLock};
 
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio_rustls::rustls::client::Resumption;
 use tokio_rustls::rustls::client::danger::{
@@ -17,6 +17,7 @@ use tokio_rustls::rustls::{
 };
 use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
 
+use super::certificate_proof::CertificateProof;
 use crate::proxy::transport::OpenConnection;
 use crate::stores::mysql::dissector::MysqlDissector;
 use crate::stores::mysql::login::{Capabilities, Greeting, Login};
@@ -25,17 +26,41 @@ use crate::wire::Direction;
 
 type TlsResult<T> = std::result::Result<T, rustls::Error>;
 
-static TLS: LazyLock<TlsResult<(TlsAcceptor, TlsConnector)>> =
-    LazyLock::new(|| Ok((acceptor()?, connector()?)));
+const AUTH_SWITCH: u8 = 0xfe;
 
+static TLS: LazyLock<TlsResult<Tls>> = LazyLock::new(Tls::new);
+
+#[derive(Clone)]
+struct Tls {
+    acceptor: TlsAcceptor,
+    connector: TlsConnector,
+    /// The one that the acceptor presents.
+    certificate: CertificateDer<'static>,
+}
+
+impl Tls {
+    fn new() -> TlsResult<Self> {
+        let identity = rcgen::generate_simple_self_signed([String::from("localhost")])
+            .map_err(|error| rustls::Error::General(error.to_string()))?;
+        let certificate = identity.cert.der().clone();
+        let key = PrivateKeyDer::Pkcs8(identity.signing_key.serialize_der().into());
+        let acceptor = acceptor(certificate.clone(), key)?;
+        Ok(Self { acceptor, connector: connector()?, certificate })
+    }
+}
+
+/// `passwords` are those of the server's known accounts.
 pub(super) async fn open(
     mut client: TcpStream,
     mut server: TcpStream,
     mut dissector: MysqlDissector,
+    passwords: &[&str],
 ) -> Result<OpenConnection> {
     let mut greeting = read_packet(&mut server).await?;
+    let mut mariadb_nonce = None;
     if let Some(parsed) = Greeting::parse(&greeting) {
         parsed.withdraw(unsupported_capabilities(&parsed.version), &mut greeting);
+        mariadb_nonce = parsed.nonce(&greeting).filter(|_| parsed.version.contains("MariaDB"));
     }
     dissector.read(Direction::ToWorker, &greeting);
     client.write_all(&greeting).await?;
@@ -45,15 +70,52 @@ pub(super) async fn open(
         dissector.read(Direction::ToServer, &login);
         return Ok(OpenConnection::plain(client, server, Box::new(dissector)));
     }
-    let (acceptor, connector) = TLS.clone().map_err(Error::other)?;
+    let Tls { acceptor, connector, certificate } = TLS.clone().map_err(Error::other)?;
     let name = ServerName::from(server.peer_addr()?.ip());
     let (client, server) =
         tokio::try_join!(acceptor.accept(client), connector.connect(name, server))?;
+    let server_certificate =
+        server.get_ref().1.peer_certificates().and_then(|chain| chain.first()).cloned();
+    let mut client = TlsStream::Server(client);
+    let mut server = TlsStream::Client(server);
+    if let (Some(nonce), Some(server_certificate)) = (&mariadb_nonce, &server_certificate) {
+        let proof = CertificateProof {
+            nonce,
+            passwords,
+            server_certificate,
+            proxy_certificate: &certificate,
+        };
+        forward_login(&mut client, &mut server, &mut dissector, &proof).await?;
+    }
     Ok(OpenConnection {
-        client: Box::new(TlsStream::Server(client)),
-        server: Box::new(TlsStream::Client(server)),
+        client: Box::new(client),
+        server: Box::new(server),
         dissector: Box::new(dissector),
     })
+}
+
+/// Forwards the credentials and the server's response, and once more if that names another plugin.
+/// The proxy forwards any further exchange as usual.
+async fn forward_login(
+    client: &mut TlsStream<TcpStream>,
+    server: &mut TlsStream<TcpStream>,
+    dissector: &mut MysqlDissector,
+    proof: &CertificateProof<'_>,
+) -> Result<()> {
+    loop {
+        let request = read_packet(client).await?;
+        dissector.read(Direction::ToServer, &request);
+        server.write_all(&request).await?;
+        server.flush().await?;
+        let mut response = read_packet(server).await?;
+        proof.replace_in(&mut response);
+        dissector.read(Direction::ToWorker, &response);
+        client.write_all(&response).await?;
+        client.flush().await?;
+        if response.get(HEADER_BYTES) != Some(&AUTH_SWITCH) {
+            return Ok(());
+        }
+    }
 }
 
 /// Many builds of MySQL 5 share no cipher with rustls. Its default authentication needs no TLS.
@@ -63,7 +125,7 @@ fn unsupported_capabilities(version: &str) -> u32 {
 }
 
 /// Reads no further, because a TLS handshake may follow at once.
-async fn read_packet(stream: &mut TcpStream) -> Result<Vec<u8>> {
+async fn read_packet(stream: &mut (impl AsyncRead + Unpin)) -> Result<Vec<u8>> {
     let mut header = [0; HEADER_BYTES];
     stream.read_exact(&mut header).await?;
     let mut frame = header.to_vec();
@@ -72,14 +134,14 @@ async fn read_packet(stream: &mut TcpStream) -> Result<Vec<u8>> {
     Ok(frame)
 }
 
-fn acceptor() -> TlsResult<TlsAcceptor> {
-    let identity = rcgen::generate_simple_self_signed([String::from("localhost")])
-        .map_err(|error| rustls::Error::General(error.to_string()))?;
-    let key = PrivateKeyDer::Pkcs8(identity.signing_key.serialize_der().into());
+fn acceptor(
+    certificate: CertificateDer<'static>,
+    key: PrivateKeyDer<'static>,
+) -> TlsResult<TlsAcceptor> {
     let mut config = ServerConfig::builder_with_provider(Arc::new(default_provider()))
         .with_safe_default_protocol_versions()?
         .with_no_client_auth()
-        .with_single_cert(vec![identity.cert.der().clone()], key)?;
+        .with_single_cert(vec![certificate], key)?;
     config.send_tls13_tickets = 0;
     Ok(TlsAcceptor::from(Arc::new(config)))
 }
@@ -146,11 +208,22 @@ mod tests {
         Ok((near, listener.accept().await?.0))
     }
 
+    #[test]
+    fn the_nonce_has_two_parts() {
+        let before = b"\x0a11.4.2-MariaDB\0\x07\0\0\0".as_slice();
+        let between = [0xff_u8; 1 + 2 + 3 + 2 + 1 + 10];
+        let payload =
+            [before, b"01234567", &between, b"890123456789\0mysql_native_password\0"].concat();
+        let frame = packet::encode(0, &payload);
+        let greeting = Greeting::parse(&frame).expect("a greeting");
+        assert_eq!(greeting.nonce(&frame), Some(b"01234567890123456789".to_vec()));
+    }
+
     #[tokio::test]
     async fn the_proxy_reads_inside_tls_and_offers_no_compression() -> Result<()> {
         let (mut client, from_client) = socket_pair().await?;
         let (to_server, mut server) = socket_pair().await?;
-        let (acceptor, connector) = TLS.clone().map_err(Error::other)?;
+        let Tls { acceptor, connector, .. } = TLS.clone().map_err(Error::other)?;
         let client_side = async {
             let greeting = Greeting::parse(&read_packet(&mut client).await?).expect("a greeting");
             assert_eq!(greeting.capabilities.0, !Capabilities::COMPRESSION);
@@ -164,7 +237,7 @@ mod tests {
             read_packet(&mut server).await?;
             acceptor.accept(server).await
         };
-        let proxy = open(from_client, to_server, MysqlDissector::default());
+        let proxy = open(from_client, to_server, MysqlDissector::default(), &[]);
         let (mut client, mut server, mut opened) =
             tokio::try_join!(client_side, server_side, proxy)?;
         client.write_u8(1).await?;

@@ -1,6 +1,7 @@
 //! One running MySQL or MariaDB server, as an effect source.
 
 mod catalog;
+mod certificate_proof;
 mod changes;
 mod client;
 mod handshake;
@@ -88,6 +89,8 @@ impl Store for MysqlStore {
     }
 
     async fn open(&self, client: TcpStream, server: TcpStream) -> io::Result<OpenConnection> {
-        handshake::open(client, server, MysqlDissector::new(Arc::clone(&self.writes))).await
+        let dissector = MysqlDissector::new(Arc::clone(&self.writes));
+        let passwords = self::client::passwords(&self.server.variables);
+        handshake::open(client, server, dissector, &passwords).await
     }
 }
