@@ -15,6 +15,8 @@ pub const NOT_LEADER_OR_FOLLOWER: ErrorKind = ErrorKind::retriable("NOT_LEADER_O
 pub const REQUEST_TIMED_OUT: ErrorKind =
     ErrorKind::retriable("REQUEST_TIMED_OUT", 7).with_effect(Effect::Applied);
 pub const MESSAGE_TOO_LARGE: ErrorKind = ErrorKind::reported("MESSAGE_TOO_LARGE", 10);
+pub const OFFSET_METADATA_TOO_LARGE: ErrorKind =
+    ErrorKind::reported("OFFSET_METADATA_TOO_LARGE", 12);
 pub const COORDINATOR_LOAD_IN_PROGRESS: ErrorKind =
     ErrorKind::retriable("COORDINATOR_LOAD_IN_PROGRESS", 14);
 pub const COORDINATOR_NOT_AVAILABLE: ErrorKind =

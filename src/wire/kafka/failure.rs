@@ -61,7 +61,8 @@ pub(in crate::wire) fn refusal(request: &[u8]) -> Option<Vec<u8>> {
     let error = match api.key {
         api::PRODUCE | api::FETCH => errors::TOPIC_AUTHORIZATION_FAILED,
         api::END_TXN if !commits_transaction() => return None,
-        // After these four, the application has to abort its transaction.
+        // After these four, the application has to abort its transaction. A broker gives the first
+        // for a write, not for `EndTxn`. But Java 4 takes all that it does give there as fatal.
         api::END_TXN if api.version >= 4 => errors::TRANSACTION_ABORTABLE,
         api::END_TXN => errors::INVALID_PRODUCER_ID_MAPPING,
         api::TXN_OFFSET_COMMIT if api.version >= 3 => errors::ILLEGAL_GENERATION,
@@ -70,7 +71,7 @@ pub(in crate::wire) fn refusal(request: &[u8]) -> Option<Vec<u8>> {
         _ if is_classic_member(BodyReader::of_request(api, rest)?)? => {
             errors::REBALANCE_IN_PROGRESS
         }
-        _ => errors::INVALID_COMMIT_OFFSET_SIZE,
+        _ => errors::OFFSET_METADATA_TOO_LARGE,
     };
     response::build(api, id, rest, Some(error))
 }
