@@ -10,8 +10,8 @@ use crate::evidence::event::{ContainerState, FaultStage};
 use crate::spec::restart::ShutdownMode;
 use crate::wait::{self, PollOutcome};
 
-/// The time for a server to become ready again. It does not depend on the unit's deadline, because
-/// later units need the same server.
+/// The time for a server to become ready again, unless its boot deadline is longer. It does not
+/// depend on the unit's deadline, because later units need the same server.
 pub(crate) const READY_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// The response to a probe during an outage. A confirmed outage has none.

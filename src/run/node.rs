@@ -170,6 +170,10 @@ impl Node {
         }
     }
 
+    pub(super) fn boot_deadline(&self) -> Duration {
+        self.config.setup.settings.boot_deadline
+    }
+
     pub(super) fn observer_port(&self) -> u16 {
         self.config.addresses.observer
     }
@@ -260,7 +264,7 @@ impl Node {
         match &self.port {
             ObserverClient::Broker(broker) => {
                 let container = self.container();
-                let timeout = self.config.setup.settings.boot_deadline;
+                let timeout = self.boot_deadline();
                 if let Some(probed) = probe_version(&self.config.key, &container, timeout).await? {
                     return Ok(probed);
                 }

@@ -1,7 +1,7 @@
 //! Lets faults stop, restart, upgrade and probe a node. The probes bypass the proxy, so they show
 //! the state of the server and not that of the workers' connections.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
 
@@ -9,6 +9,7 @@ use super::node::{Node, ObserverClient};
 use crate::brokers::Attestation;
 use crate::effects::postgres::dump;
 use crate::env::EnvError;
+use crate::env::settings::BOOT_DEADLINE;
 use crate::evidence::event::ContainerState;
 use crate::faults::target::ServerControl;
 use crate::spec::restart::ShutdownMode;
@@ -64,7 +65,18 @@ impl ServerControl for Node {
         }
     }
 
+    /// A server that may take longer to boot may take as long to come back.
     async fn ready(&self, timeout: Duration) -> Result<(), EnvError> {
-        self.wait_until_ready(timeout).await
+        let timeout = timeout.max(self.boot_deadline());
+        let started = Instant::now();
+        let outcome = self.wait_until_ready(timeout).await;
+        if outcome.is_err() && started.elapsed() >= timeout {
+            // The unit's later reads fail too, and their errors come first in its result.
+            let seconds = timeout.as_secs();
+            tracing::warn!(
+                "a server was not ready {seconds} s after a fault: raise {BOOT_DEADLINE}"
+            );
+        }
+        outcome
     }
 }
