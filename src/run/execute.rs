@@ -264,7 +264,7 @@ pub(crate) async fn execute_with_checkpoints(
 ) -> Result<ExecutedRun, EnvError> {
     create_folder(&setup.out.join("histories"))?;
     create_folder(&setup.out.join("logs"))?;
-    let leases = distinct_leases(plan);
+    let leases = pooled_leases(&plan.units);
     let logs = ServerLogs::in_folder(setup.out.join("logs"));
     let servers = match shortcuts.kept_servers {
         Some(kept) => kept.pool(&setup.boot, &progress, logs.clone()),
@@ -314,9 +314,7 @@ async fn run_later_stages(
         save(shared.snapshot());
         let Some(added_units) = stage else { break };
         shared.start_no_more.send_replace(false);
-        for (server, kind) in added_units.iter().flat_map(Unit::used_leases) {
-            shared.servers.add(&(server.clone(), kind));
-        }
+        pooled_leases(&added_units).iter().for_each(|lease| shared.servers.add(lease));
         let first = units.len();
         units.extend(added_units);
         announce(shared, units, first);
@@ -325,9 +323,17 @@ async fn run_later_stages(
     Ok(())
 }
 
-fn distinct_leases(plan: &Plan) -> BTreeSet<Lease> {
-    let leases = plan.units.iter().flat_map(Unit::used_leases);
-    leases.map(|(server, kind)| (server.clone(), kind)).collect()
+/// A Compose unit always gets a private copy of its database, often of the project's own image.
+fn pooled_leases(units: &[Unit]) -> BTreeSet<Lease> {
+    let mut leases = BTreeSet::new();
+    for unit in units {
+        if unit.programs().any(|program| program.compose.is_some()) {
+            leases.insert((unit.server.clone(), unit.lease));
+        } else {
+            leases.extend(unit.used_leases().map(|(server, kind)| (server.clone(), kind)));
+        }
+    }
+    leases
 }
 
 fn create_folder(path: &Path) -> Result<(), EnvError> {
