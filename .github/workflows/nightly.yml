@@ -49,3 +49,33 @@ jobs:
       - run: sudo apt-get -q update && sudo apt-get -q install -y debian-archive-keyring
       # Root can build the base image and install the missing packages.
       - run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" ci/extended "$PART"
+
+  # `ci/extended` runs only local images. These are the ones that users get.
+  published-images:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 75
+    env:
+      CARGO_INCREMENTAL: '0'
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - run: sudo apt-get -q update && sudo apt-get -q install -y protobuf-compiler
+      - id: build
+        run: cargo build --locked --bins && echo "$PWD/target/debug" >>"$GITHUB_PATH"
+      - name: The quick profile
+        run: ackproof run --images upstream --workers rust --profile quick --out target/out/quick
+      - name: A restart of each server
+        if: ${{ !cancelled() && steps.build.outcome == 'success' }}
+        run: >-
+          ackproof run --images upstream --workers rust --out target/out/restarts
+          --filter 'id(at-least-once/broker-killed) or id(at-least-once/database-killed)'
+      - name: The Compose example
+        if: ${{ !cancelled() && steps.build.outcome == 'success' }}
+        working-directory: fixtures/services/compose
+        run: ackproof try --images upstream --dir "$GITHUB_WORKSPACE/target/out/compose"
+      - if: failure()
+        uses: actions/upload-artifact@v7
+        with:
+          name: published-images
+          path: target/out
