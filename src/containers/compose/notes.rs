@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+use crate::spec::terminate::GRACE;
+
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Note {
     /// A dependency is left out.
@@ -33,6 +35,10 @@ pub(crate) enum Note {
     },
     MissingOverride {
         file: String,
+    },
+    /// A service under test has a longer `stop_grace_period` than it gets.
+    ShorterGracePeriod {
+        service: String,
     },
     /// No host name leads to the broker, and the user passes no address.
     NoBroker,
@@ -76,6 +82,12 @@ impl fmt::Display for Note {
                 f,
                 "{file} is not applied, although `docker compose up` would apply it; add it as a \
                  second Compose file"
+            ),
+            Self::ShorterGracePeriod { service } => write!(
+                f,
+                "`{service}` is killed {} s after it is told to stop, before its \
+                 `stop_grace_period` ends, so the rest of a longer shutdown is not tested",
+                GRACE.as_secs()
             ),
             Self::NoBroker => f.write_str(
                 "no service is a broker, so yours can reach one only at $BROKER; add the Compose \

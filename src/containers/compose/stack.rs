@@ -11,13 +11,14 @@ use super::host_ports::{self, HostPort};
 use super::kind::ServiceKind;
 use super::needs::{Needs, in_stages};
 use super::notes::Note;
-use super::project::{Build, Condition, FileSource, Project, Service};
+use super::project::{Build, Condition, FileSource, Project, Service, parse_duration};
 use super::purpose::Purpose;
 use super::sources::read_small;
 use super::support::refuse_missing_dockerfile;
 use crate::env::round::PerRound;
 use crate::evidence::secrets::{register_arguments, register_process, register_variable};
 use crate::names::BrokerKind;
+use crate::spec::terminate::GRACE;
 
 /// Pulsar's admin API, which the proxy does not serve.
 const PULSAR_HTTP_PORTS: [u16; 2] = [8080, 8443];
@@ -145,6 +146,7 @@ impl Stack {
         if !servers.any(|server| matches!(server, Replacement::Broker(_))) {
             notes.push(Note::NoBroker);
         }
+        notes.extend(services.iter().copied().filter_map(grace_period_note));
         let database = (!databases.is_empty()).then(|| DatabaseSettings::of(&project, &databases));
         let mut stack = Self {
             project: Arc::clone(&project),
@@ -256,6 +258,11 @@ impl Stack {
             database.register_secrets();
         }
     }
+}
+
+fn grace_period_note(service: &Service) -> Option<Note> {
+    let declared = parse_duration(service.stop_grace_period.as_deref()?)?;
+    (declared > GRACE).then(|| Note::ShorterGracePeriod { service: service.name.clone() })
 }
 
 /// Logs are redacted line by line, so each line is registered. No log quotes a large file.

@@ -255,3 +255,13 @@ fn the_content_of_a_secret_is_redacted_in_logs() {
     Stack::select(Arc::new(project), &selection).expect("a stack").register_secrets();
     assert_eq!(redact_log("loaded file-9Kd4sW7qZp2m"), "loaded ***");
 }
+
+#[test]
+fn only_a_longer_grace_period_gets_a_note() {
+    let note = Note::ShorterGracePeriod { service: String::from("app") };
+    for (period, has_note) in [("10s", false), ("30s", false), ("1m30s", true)] {
+        let services = json!({"app": {"image": "app", "stop_grace_period": period}});
+        let stack = select(services, &[]).expect("a stack");
+        assert_eq!(stack.notes.contains(&note), has_note, "{period}");
+    }
+}
