@@ -13,6 +13,7 @@ use crate::evidence::event::{
 use crate::spec::cut::{NetworkFault, ServerRole};
 use crate::spec::restart::ShutdownMode;
 use crate::spec::swap::ServerUpgradePath;
+use crate::spec::terminate::SIGTERM;
 use crate::suite::model::Topology;
 use crate::wait::Deadline;
 
@@ -28,7 +29,11 @@ pub(crate) trait Target: Processes + Proxy + Servers + Probes + Progress + Reque
 pub(crate) trait Processes: Send + Sync {
     /// Sends SIGKILL and waits for the exit status.
     async fn kill(&self, process: &Process) -> Result<Exit, EnvError>;
-    /// Sends SIGTERM to the process and its children. Fails if the process has exited.
+    /// The signal that asks the process to shut down.
+    fn stop_signal(&self, _process: &Process) -> i32 {
+        SIGTERM
+    }
+    /// Sends that signal to the process and its children. Fails if the process has exited.
     fn terminate(&self, process: &Process) -> Result<(), EnvError>;
     /// The exit status, if the process and its children exit within the grace period.
     async fn exit_within(&self, process: &Process, grace: Duration) -> Option<Exit>;

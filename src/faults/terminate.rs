@@ -9,12 +9,14 @@ use crate::env::EnvError;
 use crate::evidence::event::{FailpointHit, FaultStage, ProbeTiming, Process};
 use crate::names::Failpoint;
 use crate::spec::kill::AfterKill;
-use crate::spec::terminate::{GRACE, SIGTERM, TerminateSpec};
+use crate::spec::terminate::{GRACE, TerminateSpec};
 
-/// Sends SIGTERM. The trigger then releases the process, so that it can shut down.
+/// Sends SIGTERM, or a Compose service's own stop signal. The trigger then releases the process, so
+/// that it can shut down.
 pub(crate) fn signal(injection: Injection<'_>, process: &Process) -> Result<(), EnvError> {
     injection.unit.terminate(process)?;
-    injection.record(FaultStage::Signalled { process: process.clone(), signal: SIGTERM });
+    let signal = injection.unit.stop_signal(process);
+    injection.record(FaultStage::Signalled { process: process.clone(), signal });
     Ok(())
 }
 
@@ -23,7 +25,8 @@ pub(crate) async fn reap(injection: Injection<'_>, process: &Process) -> Result<
     let Some(exit) = injection.unit.exit_within(process, GRACE).await else {
         return kill::inject(injection, process).await;
     };
-    injection.record(FaultStage::Killed { process: process.clone(), signal: SIGTERM, exit });
+    let signal = injection.unit.stop_signal(process);
+    injection.record(FaultStage::Killed { process: process.clone(), signal, exit });
     Ok(())
 }
 

@@ -300,7 +300,7 @@ impl SignalHandle {
         self.send(Signal::TERM)
     }
 
-    fn send(&self, signal: Signal) -> io::Result<()> {
+    pub(crate) fn send(&self, signal: Signal) -> io::Result<()> {
         match &self.target {
             SignalTarget::Pidfd(pidfd) => Ok(pidfd_send_signal(pidfd.as_fd(), signal)?),
             SignalTarget::Container(container) => {

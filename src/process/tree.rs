@@ -81,7 +81,7 @@ impl Drop for KillTreeOnDrop {
 }
 
 /// Returns the number of processes that were signalled.
-fn signal_all(tag: &str, signal: Signal) -> usize {
+pub(crate) fn signal_all(tag: &str, signal: Signal) -> usize {
     if let Some(container) = processes::with_tag(tag) {
         return container.signal_all(signal);
     }

@@ -7,6 +7,7 @@ use async_trait::async_trait;
 
 use super::activity;
 use super::context::{LOCAL_POLL_INTERVAL, UnitContext};
+use super::subjects::service::compose;
 use super::subjects::service::handover;
 use super::subjects::service::pipeline::{self, subscriptions};
 use super::subjects::service::redriver;
@@ -23,7 +24,6 @@ use crate::names::{Position, Role, TopicRole};
 use crate::spec::cut::{NetworkFault, ServerRole};
 use crate::spec::kill::SIGKILL;
 use crate::spec::swap::ServerUpgradePath;
-use crate::spec::terminate::SIGTERM;
 use crate::suite::model::{Topology, WorkerSpec};
 use crate::wait::{self, Deadline, PollOutcome};
 use crate::workers::live::LiveWorker;
@@ -111,7 +111,8 @@ impl Target for UnitContext {
 impl Processes for UnitContext {
     async fn kill(&self, process: &Process) -> Result<Exit, EnvError> {
         let worker = self.signal_target(process, "kill")?;
-        let was_terminated = self.progress().signal_sent(process) == Some(SIGTERM);
+        let was_terminated =
+            self.progress().signal_sent(process) == Some(self.stop_signal(process));
         self.progress().note_signalled(process.clone(), SIGKILL);
         // After SIGTERM, children can outlive their launcher.
         if was_terminated && let Some(exit) = self.progress().exit_status(process) {
@@ -122,11 +123,16 @@ impl Processes for UnitContext {
         self.wait_for_exit(process, Instant::now() + SIGNAL_TIMEOUT).await
     }
 
+    fn stop_signal(&self, process: &Process) -> i32 {
+        compose::stop_signal(self, process).as_raw()
+    }
+
     fn terminate(&self, process: &Process) -> Result<(), EnvError> {
         let worker = self.signal_target(process, "terminate")?;
+        let signal = compose::stop_signal(self, process);
         // Noted first, so that the supervisor leaves the restart to the fault.
-        self.progress().note_signalled(process.clone(), SIGTERM);
-        let sent = worker.terminate();
+        self.progress().note_signalled(process.clone(), signal.as_raw());
+        let sent = worker.stop_with(signal);
         sent.map_err(|error| EnvError::new(format!("cannot terminate {process}"), error))
     }
 

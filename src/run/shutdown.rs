@@ -4,10 +4,10 @@ use std::time::{Duration, Instant};
 
 use super::activity::Stopwatch;
 use super::context::UnitContext;
+use super::subjects::service::compose::stop_signal;
 use crate::env::EnvError;
 use crate::evidence::event::Event;
 use crate::faults::target::{Probes, Processes, Progress};
-use crate::spec::terminate::SIGTERM;
 use crate::wait::{self, PollOutcome};
 use crate::workers::live::LiveWorker;
 
@@ -37,13 +37,13 @@ pub async fn stop_workers(context: &UnitContext, only: Option<&str>) -> Result<S
     // After the unit's work, a grace period is of no use to a service that never sees the signal.
     let mut without_grace = Vec::new();
     for worker in &workers {
-        if only.is_none() && !context.reports_progress(&worker.process) && worker.discards_sigterm()
-        {
+        let signal = stop_signal(context, &worker.process);
+        if only.is_none() && !context.reports_progress(&worker.process) && worker.discards(signal) {
             without_grace.push(&worker.process);
         }
-        context.progress().note_signalled(worker.process.clone(), SIGTERM);
+        context.progress().note_signalled(worker.process.clone(), signal.as_raw());
         // A worker that has just been reaped needs no signal.
-        let _ = worker.terminate();
+        let _ = worker.stop_with(signal);
     }
     let since_signal = Stopwatch::start(context);
     let grace_end = Instant::now() + GRACE;
@@ -53,7 +53,7 @@ pub async fn stop_workers(context: &UnitContext, only: Option<&str>) -> Result<S
         let process = &worker.process;
         let is_unaware = without_grace.contains(&process)
             && context.wait_for_exit(process, Instant::now() + WAKE_UP_TIME).await.is_err()
-            && worker.discards_sigterm();
+            && worker.discards(stop_signal(context, process));
         let grace_end = if is_unaware { Instant::now() } else { grace_end };
         let mut has_exited = context.wait_for_exit(process, grace_end).await.is_ok();
         if !has_exited && worker.process_states().is_empty() {

@@ -12,6 +12,7 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
+use rustix::process::Signal;
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::sync::oneshot;
 
@@ -219,17 +220,22 @@ impl LiveWorker {
 
     /// Sends SIGTERM to its process tree. Fails if it was already reaped and has no descendants.
     pub fn terminate(&self) -> std::io::Result<()> {
-        self.record_peak_memory();
-        if self.process_tree().iter().any(|pid| *pid != self.pid) {
-            tree::terminate(&self.tag);
-            return Ok(());
-        }
-        self.signals.terminate()
+        self.stop_with(Signal::TERM)
     }
 
-    /// Whether SIGTERM is known to have no effect on it.
-    pub(crate) fn discards_sigterm(&self) -> bool {
-        self.pids().into_iter().all(processes::discards_sigterm)
+    /// Like [`Self::terminate`], with any signal.
+    pub(crate) fn stop_with(&self, signal: Signal) -> std::io::Result<()> {
+        self.record_peak_memory();
+        if self.process_tree().iter().any(|pid| *pid != self.pid) {
+            tree::signal_all(&self.tag, signal);
+            return Ok(());
+        }
+        self.signals.send(signal)
+    }
+
+    /// Whether the signal is known to have no effect on it.
+    pub(crate) fn discards(&self, signal: Signal) -> bool {
+        self.pids().into_iter().all(|pid| processes::discards(pid, signal))
     }
 
     /// Its peak resident memory in KiB, if it was alive when it was killed or terminated.

@@ -55,6 +55,7 @@ pub(crate) struct Service {
     pub user: Option<String>,
     pub group_add: Vec<String>,
     pub restart: Option<String>,
+    pub stop_signal: Option<String>,
     pub stop_grace_period: Option<String>,
     pub network_mode: Option<String>,
     pub init: Option<bool>,

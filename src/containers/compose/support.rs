@@ -11,10 +11,10 @@ use super::words::is_listed;
 const APPLIED: &str = "image build entrypoint command environment working_dir user init depends_on \
     healthcheck hostname container_name networks links volumes tmpfs secrets configs group_add \
     build.context build.dockerfile build.args build.target build.network \
-    build.dockerfile_inline build.additional_contexts build.secrets build.ssh platform";
+    build.dockerfile_inline build.additional_contexts build.secrets build.ssh platform stop_signal";
 /// These concern the host, resources or the life cycle, all of which the runner controls.
 const IGNORED: &str = "ports expose env_file profiles restart deploy scale labels label_file \
-    annotations logging attach develop pull_policy stdin_open tty read_only stop_signal \
+    annotations logging attach develop pull_policy stdin_open tty read_only \
     stop_grace_period extra_hosts dns dns_opt dns_search domainname cap_drop security_opt ulimits \
     shm_size pids_limit oom_score_adj oom_kill_disable cpus cpu_count cpu_percent cpu_period \
     cpu_quota cpu_shares cpuset mem_limit mem_reservation mem_swappiness memswap_limit \

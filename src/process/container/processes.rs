@@ -91,29 +91,29 @@ pub(crate) fn folder_of(id: u32) -> PathBuf {
     member(id).map_or_else(|| format!("/proc/{id}").into(), |member| member.folder())
 }
 
-/// Whether the kernel would discard a SIGTERM for this process: it ignores the signal, or is the
+/// Whether the kernel would discard a signal for this process: it ignores the signal, or is the
 /// pid 1 of a container and has no handler.
-pub(crate) fn discards_sigterm(id: u32) -> bool {
+pub(crate) fn discards(id: u32, signal: Signal) -> bool {
     let is_init = member(id).is_some_and(|member| member.pid == INIT_PID);
     // Only the main thread's mask counts. The threads of librdkafka block every signal.
     let read = |name: &str| fs::read_to_string(folder_of(id).join(name));
     let Ok(status) = read("status") else { return false };
-    let is_ignored = has_sigterm(&status, "SigIgn:") == Some(true);
+    let is_ignored = mask_has(&status, "SigIgn:", signal) == Some(true);
     // During `sigwait`, the mask lacks the awaited signals.
     let is_in_sigwait = read("wchan").is_ok_and(|function| function.contains("sigtimedwait"));
-    (is_init || is_ignored) && !awaits_sigterm(&status) && !is_in_sigwait
+    (is_init || is_ignored) && !awaits(&status, signal) && !is_in_sigwait
 }
 
 /// Whether a thread has a handler, or blocks the signal in order to receive it in another way.
-fn awaits_sigterm(status: &str) -> bool {
-    ["SigCgt:", "SigBlk:"].into_iter().any(|field| has_sigterm(status, field) != Some(false))
+fn awaits(status: &str, signal: Signal) -> bool {
+    ["SigCgt:", "SigBlk:"].into_iter().any(|field| mask_has(status, field, signal) != Some(false))
 }
 
-/// Whether a signal mask in a thread's status has SIGTERM.
-fn has_sigterm(status: &str, field: &str) -> Option<bool> {
+/// Whether a signal mask in a thread's status has this signal.
+fn mask_has(status: &str, field: &str, signal: Signal) -> Option<bool> {
     let digits = status.lines().find_map(|line| line.strip_prefix(field))?;
     let mask = u64::from_str_radix(digits.trim(), 16).ok()?;
-    Some(mask & (1 << (Signal::TERM.as_raw() - 1)) != 0)
+    Some(mask & (1 << (signal.as_raw() - 1)) != 0)
 }
 
 /// The kernel's state code of the process with this folder in `/proc`.
@@ -220,9 +220,11 @@ mod tests {
 
     #[test]
     fn a_handler_a_blocked_signal_or_an_unknown_status_keeps_the_grace_period() {
-        assert!(!awaits_sigterm("SigBlk:\t0000\nSigCgt:\t0002\n"));
+        let with_sigint_handler = "SigBlk:\t0000\nSigCgt:\t0002\n";
+        assert!(!awaits(with_sigint_handler, Signal::TERM));
+        assert!(awaits(with_sigint_handler, Signal::INT));
         for status in ["SigBlk:\t0000\nSigCgt:\t4002\n", "SigBlk:\t4000\nSigCgt:\t0000\n", ""] {
-            assert!(awaits_sigterm(status), "{status}");
+            assert!(awaits(status, Signal::TERM), "{status}");
         }
     }
 
@@ -235,7 +237,7 @@ mod tests {
             shell.args(["-c", &format!("trap {action} TERM; echo; read line")]);
             let mut child = shell.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().expect("sh");
             child.stdout.as_mut().expect("a pipe").read_exact(&mut [0]).expect("a line");
-            assert_eq!(discards_sigterm(child.id()), is_discarded, "{action}");
+            assert_eq!(discards(child.id(), Signal::TERM), is_discarded, "{action}");
             child.wait().expect("it exits at the end of its input");
         }
     }

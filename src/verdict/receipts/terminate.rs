@@ -1,9 +1,10 @@
-//! Confirms that SIGTERM reached the intended process, which then exited.
+//! Confirms that SIGTERM, or a Compose service's own stop signal, reached the intended process,
+//! which then exited.
 
 use super::{NO_EFFECT, Receipt, Stages, trigger};
 use crate::evidence::History;
 use crate::evidence::event::{Exit, FaultStage, Process};
-use crate::spec::terminate::{GRACE, SIGTERM, TerminateSpec};
+use crate::spec::terminate::{GRACE, TerminateSpec, signal_name};
 
 pub(super) fn confirm(spec: &TerminateSpec, stages: &Stages<'_>, history: &History) -> Receipt {
     let fired = trigger::at_failpoint(&spec.when, stages, history)?;
@@ -19,8 +20,9 @@ pub(super) fn confirm_at_frame(stages: &Stages<'_>) -> Receipt {
     });
     let (release_seq, process) = frame.ok_or("no frame was held")?;
     let shutdown = confirm_shutdown(process, stages)?;
-    if release_seq < shutdown.sigterm_seq {
-        return Err(String::from("the frame was released before SIGTERM was sent"));
+    if release_seq < shutdown.signal_seq {
+        let signal = signal_name(shutdown.signal);
+        return Err(format!("the frame was released before {signal} was sent"));
     }
     Ok(shutdown.describe())
 }
@@ -32,11 +34,13 @@ pub(super) fn confirm_step(stages: &Stages<'_>) -> Receipt {
     });
     let process = target.ok_or(NO_EFFECT)?;
     let shutdown = confirm_shutdown(process, stages)?;
-    Ok(format!("{process} received SIGTERM and exited with {}", shutdown.exit))
+    let signal = signal_name(shutdown.signal);
+    Ok(format!("{process} received {signal} and exited with {}", shutdown.exit))
 }
 
 struct Shutdown {
-    sigterm_seq: u64,
+    signal: i32,
+    signal_seq: u64,
     /// SIGKILL if the process outlasted its grace period.
     last_signal: i32,
     exit: Exit,
@@ -44,25 +48,29 @@ struct Shutdown {
 
 impl Shutdown {
     fn describe(&self) -> String {
-        if self.last_signal == SIGTERM {
-            format!("exited with {} after SIGTERM", self.exit)
+        let signal = signal_name(self.signal);
+        if self.last_signal == self.signal {
+            format!("exited with {} after {signal}", self.exit)
         } else {
-            format!("killed {} s after SIGTERM", GRACE.as_secs())
+            format!("killed {} s after {signal}", GRACE.as_secs())
         }
     }
 }
 
 fn confirm_shutdown(target: &Process, stages: &Stages<'_>) -> Result<Shutdown, String> {
     let mut remaining = stages.iter().copied();
-    let sigterm = FaultStage::Signalled { process: target.clone(), signal: SIGTERM };
-    let Some((sigterm_seq, _)) = remaining.find(|(_, stage)| **stage == sigterm) else {
+    let signalled = remaining.find_map(|(seq, stage)| match stage {
+        FaultStage::Signalled { process, signal } if process == target => Some((seq, *signal)),
+        _ => None,
+    });
+    let Some((signal_seq, signal)) = signalled else {
         return Err(format!("{target} was not sent SIGTERM"));
     };
     let shutdown = remaining.find_map(|(_, stage)| match stage {
-        FaultStage::Killed { process, signal, exit } if process == target => {
-            Some(Shutdown { sigterm_seq, last_signal: *signal, exit: *exit })
+        FaultStage::Killed { process, signal: last_signal, exit } if process == target => {
+            Some(Shutdown { signal, signal_seq, last_signal: *last_signal, exit: *exit })
         }
         _ => None,
     });
-    shutdown.ok_or_else(|| format!("{target} was not seen to exit after SIGTERM"))
+    shutdown.ok_or_else(|| format!("{target} was not seen to exit after {}", signal_name(signal)))
 }

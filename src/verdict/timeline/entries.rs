@@ -14,7 +14,7 @@ use crate::evidence::event::{
 };
 use crate::names::{CallOutcome, Failpoint, Operation, Role};
 use crate::spec::kill::SIGKILL;
-use crate::spec::terminate::SIGTERM;
+use crate::spec::terminate::signal_name;
 
 const BROKER: &str = "broker";
 const DATABASE: &str = "database";
@@ -317,8 +317,9 @@ fn describe_stage(stage: &FaultStage) -> String {
         FaultStage::OutageEnded { lasted_ms } => format!("the outage ends after {lasted_ms} ms"),
         FaultStage::StillRetrying { attempts } => format!("{attempts} attempts have failed"),
         FaultStage::Republished { event, .. } => format!("{event} is published again"),
-        FaultStage::Signalled { process, signal: SIGTERM } => format!("{process} gets SIGTERM"),
-        FaultStage::Signalled { process, signal } => format!("{process} gets signal {signal}"),
+        FaultStage::Signalled { process, signal } => {
+            format!("{process} gets {}", signal_name(*signal))
+        }
         FaultStage::Frozen { process, proof, .. } => format!("{process} is frozen: {proof}"),
         FaultStage::Held { process, held_us, until, .. } => {
             format!("{process} was held for {} ms, until {until}", held_us / 1000)

@@ -163,6 +163,10 @@ fn sigterm_must_precede_the_frame_and_end_its_process() {
         judge(vec![sigterm("consumer/1"), commit(1), consumer_killed(), successor_ready()]);
     assert_passes(&report);
     assert!(report.faults[0].receipt.ends_with("killed 30 s after SIGTERM"));
+    let sigint =
+        fault_step("f", FaultStage::Signalled { process: process("consumer/1"), signal: 2 });
+    let report = judge(vec![sigint, commit(1), consumer_killed(), successor_ready()]);
+    assert!(report.faults[0].receipt.ends_with("killed 30 s after SIGINT"));
     for (events, reason) in [
         (
             vec![commit(1), sigterm("consumer/1"), consumer_killed(), successor_ready()],
