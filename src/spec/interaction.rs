@@ -283,7 +283,7 @@ impl RequestFault {
             }
         };
         let Some(name) = self.error.clone() else { return Ok(()) };
-        let errors = requests.iter().flat_map(|request| request.errors);
+        let errors = requests.iter().flat_map(catalog::RequestKind::accepted_errors);
         let known: BTreeSet<_> = errors.map(|error| error.name).collect();
         if !matches!(self.action, Action::Error | Action::LastingError) {
             Err(RequestFaultError::NoFailure)

@@ -134,11 +134,11 @@ pub(super) const REQUESTS: &[RequestKind] = &[
             COORDINATOR_LOAD_IN_PROGRESS,
             COORDINATOR_NOT_AVAILABLE,
             NOT_COORDINATOR,
-            REQUEST_TIMED_OUT,
             REBALANCE_IN_PROGRESS,
             UNKNOWN_TOPIC_OR_PARTITION,
-            INVALID_COMMIT_OFFSET_SIZE,
-        ]),
+            OFFSET_METADATA_TOO_LARGE,
+        ])
+        .formerly_failed_with(&[REQUEST_TIMED_OUT, INVALID_COMMIT_OFFSET_SIZE]),
     RequestKind::write("JoinGroup", JOINS)
         .only_with(Needs::ClassicGroup)
         .fails_with(COORDINATOR_ERRORS),
@@ -183,9 +183,9 @@ pub(super) const REQUESTS: &[RequestKind] = &[
             COORDINATOR_LOAD_IN_PROGRESS,
             COORDINATOR_NOT_AVAILABLE,
             NOT_COORDINATOR,
-            REQUEST_TIMED_OUT,
             GROUP_AUTHORIZATION_FAILED,
-        ]),
+        ])
+        .formerly_failed_with(&[REQUEST_TIMED_OUT]),
     RequestKind::write("EndTxn", &[CommitTransaction, AbortTransaction])
         .only_with(Needs::Transactions)
         .fails_with(TRANSACTION_ERRORS),

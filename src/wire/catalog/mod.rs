@@ -15,6 +15,8 @@ pub(crate) struct RequestKind {
     /// The protocol's name for it, without `Request`.
     pub method: &'static str,
     pub errors: &'static [ErrorKind],
+    /// Kafka 4 does not give these. Suites and saved plans may still name them.
+    pub former_errors: &'static [ErrorKind],
     /// The calls of a script that make a client send it. Empty if none does so reliably.
     pub caused_by: &'static [Action],
     pub needs: Needs,
@@ -70,7 +72,7 @@ pub(crate) fn request(broker: BrokerKind, method: &str) -> Option<&'static Reque
 
 /// The name of an error code, if any request lists it.
 pub(crate) fn error_name(broker: BrokerKind, code: i16) -> Option<&'static str> {
-    let mut errors = requests(broker).iter().flat_map(|request| request.errors);
+    let mut errors = requests(broker).iter().flat_map(RequestKind::accepted_errors);
     errors.find(|error| error.code == code).map(|error| error.name)
 }
 
@@ -86,7 +88,14 @@ pub(crate) fn abnormal_error(broker: BrokerKind, code: i16) -> Option<&'static s
 
 impl RequestKind {
     const fn read(method: &'static str, caused_by: &'static [Action]) -> Self {
-        Self { method, errors: &[], caused_by, needs: Needs::Nothing, is_write: false }
+        Self {
+            method,
+            errors: &[],
+            former_errors: &[],
+            caused_by,
+            needs: Needs::Nothing,
+            is_write: false,
+        }
     }
 
     const fn write(method: &'static str, caused_by: &'static [Action]) -> Self {
@@ -101,8 +110,17 @@ impl RequestKind {
         Self { errors, ..self }
     }
 
+    const fn formerly_failed_with(self, former_errors: &'static [ErrorKind]) -> Self {
+        Self { former_errors, ..self }
+    }
+
+    /// Those that a script may name. Only `errors` are generated.
+    pub(crate) fn accepted_errors(&self) -> impl Iterator<Item = &'static ErrorKind> + use<> {
+        self.errors.iter().chain(self.former_errors)
+    }
+
     pub(crate) fn error(&self, name: &str) -> Option<ErrorKind> {
-        self.errors.iter().find(|error| error.name == name).copied()
+        self.accepted_errors().find(|error| error.name == name).copied()
     }
 }
 
@@ -125,6 +143,20 @@ impl ErrorKind {
 mod tests {
     use super::*;
     use crate::wire::frame_kinds;
+
+    #[test]
+    fn a_former_error_is_readable_but_not_generated() {
+        for (method, name) in [
+            ("OffsetCommit", "REQUEST_TIMED_OUT"),
+            ("OffsetCommit", "INVALID_COMMIT_OFFSET_SIZE"),
+            ("TxnOffsetCommit", "REQUEST_TIMED_OUT"),
+        ] {
+            let listed = request(BrokerKind::Kafka, method).expect("a request");
+            let error = listed.error(name).expect("an error");
+            assert_eq!(error_name(BrokerKind::Kafka, error.code), Some(name));
+            assert!(!listed.errors.contains(&error), "{method} {name}");
+        }
+    }
 
     #[test]
     fn every_request_is_a_frame_of_its_protocol_and_each_code_has_one_name() {

@@ -10,10 +10,11 @@ use crate::spec::script::Action;
 use crate::wire::catalog;
 
 /// Errors that a client may report, but that concern only one call or one membership.
-const PASSING_ERRORS: [&str; 6] = [
+const PASSING_ERRORS: [&str; 7] = [
     "FENCED_MEMBER_EPOCH",
     "INVALID_COMMIT_OFFSET_SIZE",
     "INVALID_SHARE_SESSION_EPOCH",
+    "OFFSET_METADATA_TOO_LARGE",
     "REBALANCE_IN_PROGRESS",
     "UNKNOWN_MEMBER_ID",
     "UnknownError",
@@ -226,7 +227,8 @@ mod tests {
     fn the_catalog_has_every_named_error() {
         let requests =
             [BrokerKind::Kafka, BrokerKind::Pulsar].into_iter().flat_map(catalog::requests);
-        let names: Vec<_> = requests.flat_map(|one| one.errors).map(|error| error.name).collect();
+        let errors = requests.flat_map(catalog::RequestKind::accepted_errors);
+        let names: Vec<_> = errors.map(|error| error.name).collect();
         for name in PASSING_ERRORS.iter().chain(&MISSING_TOPIC_ERRORS) {
             assert!(names.contains(name), "{name}");
         }
