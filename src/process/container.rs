@@ -13,7 +13,7 @@ use std::time::Duration;
 use bollard::Docker;
 use bollard::container::{AttachContainerResults, LogOutput};
 use bollard::errors::Error;
-use bollard::models::{ContainerCreateBody, ContainerWaitResponse, ImageConfig};
+use bollard::models::{ContainerCreateBody, ContainerWaitResponse, HostConfig, ImageConfig};
 use bollard::query_parameters::{
     AttachContainerOptionsBuilder, CreateContainerOptions, RemoveContainerOptionsBuilder,
     StartContainerOptions, WaitContainerOptions, WaitContainerOptionsBuilder,
@@ -176,6 +176,12 @@ pub(crate) async fn start_relay(
     }
 }
 
+/// SELinux forbids a labelled container to connect to the Unix socket of the runner or of another
+/// container, even on the host's network. Other engines ignore the option.
+pub(crate) fn allow_relay(host_config: &mut HostConfig) {
+    host_config.security_opt = Some(vec![String::from("label=disable")]);
+}
+
 /// Removes a container that failed, and returns the end of its output as a suffix for the error.
 async fn remove_and_read_output(
     docker: &Docker,
@@ -221,6 +227,7 @@ fn container_config(
     let mut host_config = base.host_config.take().unwrap_or_default();
     host_config.network_mode.get_or_insert_with(|| String::from("host"));
     host_config.auto_remove = Some(true);
+    allow_relay(&mut host_config);
     base.labels.get_or_insert_default().extend(labels.clone());
     let env = program.env.iter().map(|(name, value)| format!("{name}={value}"));
     ContainerCreateBody {

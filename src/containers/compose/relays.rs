@@ -15,8 +15,8 @@ use crate::containers::engine::DockerEngine;
 use crate::env::EnvError;
 use crate::env::run_lock::{Keep, RunLock, temp_folder_of};
 use crate::evidence::hashing::sha256_of;
-use crate::process::container::start_relay;
 use crate::process::container::upload::{Entry, write_archive};
+use crate::process::container::{allow_relay, start_relay};
 use crate::process::relay::{self, Relay, RelayListener};
 
 const REPOSITORY: &str = "ackproof/relay";
@@ -131,12 +131,6 @@ impl Relays {
         let relay = start_relay(docker, &id, listener).await?;
         Ok((id, relay))
     }
-}
-
-/// SELinux forbids a labelled container to connect to the Unix socket of the runner or of another
-/// container, even on the host's network. Other engines ignore the option.
-pub(super) fn allow_relay(host_config: &mut HostConfig) {
-    host_config.security_opt = Some(vec![String::from("label=disable")]);
 }
 
 /// Returns the image's name. It stays as a cache.

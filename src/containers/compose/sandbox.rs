@@ -16,7 +16,7 @@ use super::dependency::RunningDependency;
 use super::images::Image;
 use super::network::{Anchor, InternalNetwork};
 use super::project::Service;
-use super::relays::{Relays, allow_relay};
+use super::relays::Relays;
 use super::stack::Stack;
 use crate::env::EnvError;
 use crate::names::BrokerKind;
@@ -155,9 +155,8 @@ impl Sandbox {
     /// For a process of the service under test.
     pub(crate) fn template(&self, service: &Service, anchor: &Anchor) -> ContainerTemplate {
         let mut body = self.container_config(service, anchor);
-        let host_config = body.host_config.get_or_insert_default();
-        host_config.mounts.get_or_insert_default().push(self.relays.executable_mount());
-        allow_relay(host_config);
+        let mounts = body.host_config.get_or_insert_default().mounts.get_or_insert_default();
+        mounts.push(self.relays.executable_mount());
         let docker = self.network.unit.docker().clone();
         ContainerTemplate { docker, anchor: anchor.relay.clone(), body }
     }
