@@ -241,14 +241,15 @@ pub(super) const PAGES: &[Page] = &[
     },
     Page {
         command: "init",
-        groups: &[("Service", "compose service"), ("Suite", "broker partitions")],
+        groups: &[("Service", "compose service host-command"), ("Suite", "broker partitions")],
         common: &[
             ("--compose [FILE]", "Draft ./ackproof.yaml from a Compose file"),
             ("--service NAME", "Draft it for this service"),
+            ("--host-command", "Draft it for a command on the host"),
             BROKER,
             ("--partitions N", "Set the topic's partition count"),
         ],
-        examples: &["init --compose compose.yaml", "init suites --broker pulsar"],
+        examples: &["init --compose", "init --host-command", "init suites --broker pulsar"],
     },
     small(
         "explain",

@@ -63,6 +63,8 @@ pub(super) const NEEDS_SERVERS: &[(&str, &str)] = &[
     ("replays", "chaos"),
     ("all", "clean"),
     ("service", "init"),
+    // It writes to the working directory, as in `init.rs`.
+    ("host_command", "init"),
     // It needs a working directory with a service file, as in `service_file.rs`.
     ("no_file", "try chaos"),
 ];
