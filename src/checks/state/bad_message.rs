@@ -278,7 +278,7 @@ fn standstill(history: &History) -> Option<Standstill> {
     }
     // A fault can take the place of the first delivery.
     let is_delivery = |record: &Record| match &record.event {
-        Event::Fault { stage, .. } => matches!(stage, FaultStage::FrameStruck { .. }),
+        Event::Fault(step) => matches!(step.stage, FaultStage::FrameStruck { .. }),
         other => matches!(other, Event::Delivered { .. }),
     };
     let mut records = history.records().iter().skip_while(|record| !is_delivery(record));
