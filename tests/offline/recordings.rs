@@ -72,7 +72,8 @@ fn each_recording_gets_its_expected_verdicts() {
     assert!(mismatches.is_empty(), "{}", mismatches.join("\n"));
 }
 
-/// For each scenario of a plan, the action of its `interaction` fault, or else its id.
+/// For each scenario of a plan, its mix of traffic, the action of its `interaction` fault, or else
+/// its id.
 fn kinds_by_scenario(plan: &Value) -> BTreeMap<String, String> {
     let mut kinds = BTreeMap::new();
     for cell in plan["cells"].as_array().unwrap() {
@@ -81,7 +82,8 @@ fn kinds_by_scenario(plan: &Value) -> BTreeMap<String, String> {
         let unit = units.find(|unit| unit["id"] == cell["subject"]).unwrap();
         let fault = unit["faults"].as_array().and_then(|faults| faults.last());
         let action = fault.and_then(|fault| fault["interaction"]["action"].as_str());
-        kinds.insert(id.to_owned(), action.unwrap_or(id).to_owned());
+        let mix = id.strip_prefix("traffic-").and_then(|name| name.split('-').next());
+        kinds.insert(id.to_owned(), mix.or(action).unwrap_or(id).to_owned());
     }
     kinds
 }

@@ -5,8 +5,22 @@ use std::path::Path;
 use std::process::Command;
 
 use super::tests::parse;
+use crate::drivers::generated;
 
 const RECORDINGS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/recordings");
+
+/// Packs the unpacked recording in `dir` as `ci/record` does, with another suite.
+fn replace_suite(definition: &Path, dir: &Path, suite: &str) {
+    let file = dir.join("try.yaml");
+    fs::remove_file(&file).expect("a suite");
+    generated::write_file(&file, "try", suite).expect("a writable directory");
+    let options = "--create --format gnu --sort name --mtime @0 --owner 0 --group 0 \
+        --numeric-owner --mode u=rwX,go=rX try.yaml out/plan.json out/run.json out/histories";
+    let mut tar = Command::new("tar");
+    tar.arg("--file").arg(definition.with_extension("tar.gz")).arg("--directory").arg(dir);
+    tar.arg("--use-compress-program=gzip --best --no-name").args(options.split(' '));
+    assert!(tar.status().expect("tar runs").success(), "{tar:?} failed");
+}
 
 fn assert_same_suite(definition: &Path) {
     let dir = tempfile::tempdir().expect("a directory");
@@ -24,6 +38,9 @@ fn assert_same_suite(definition: &Path) {
     let test = parse(dir.path(), &line).expect("a service");
     let derived = test.derive_suite(&dir.path().join("out")).expect("the fault-free runs agree");
 
+    if std::env::var_os("UPDATE_GOLDEN").is_some() && derived != recorded {
+        return replace_suite(definition, dir.path(), &derived);
+    }
     let advice = format!("{}: run ci/record if the change is intended", definition.display());
     for (derived_line, recorded_line) in derived.lines().zip(recorded.lines()) {
         assert_eq!(derived_line, recorded_line, "{advice}");

@@ -64,7 +64,7 @@ pub(super) fn remove_file(file: &Path) -> io::Result<()> {
 }
 
 /// Writes a suite that `subcommand` generated. A file that the user has edited is moved aside.
-pub(super) fn write_file(file: &Path, subcommand: &str, suite: &str) -> Result<(), String> {
+pub(crate) fn write_file(file: &Path, subcommand: &str, suite: &str) -> Result<(), String> {
     let error = |e: io::Error| format!("cannot write {}: {e}", file.display());
     if let Ok(bytes) = fs::read(file)
         && !is_unedited(&bytes)

@@ -30,7 +30,7 @@ fn impossible_traffic_is_rejected() {
         ("events: 10, keys: 5", "events: 10, keys: 11", "`keys` is 11"),
         ("has: copied", "has: concurrent", "requires a program with `request`"),
         ("null_field: 2", "null_field: 0", "counted from 1"),
-        ("bad_messages: 2", "bad_messages: 3", "event 10 is not a bad message"),
+        ("bad_messages: 5", "bad_messages: 6", "event 10 is not a bad message"),
         ("bad_message_before: 7, ", "", "requires `bad_message_before`"),
         ("may_stop: bad_field", "may_stop: reordering", "not about a service that stops"),
     ] {
