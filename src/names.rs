@@ -3,6 +3,7 @@
 
 #[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) mod action;
+pub(crate) mod client_setting;
 pub(crate) mod encoding;
 pub mod event_id;
 pub(crate) mod id_scope;

@@ -15,6 +15,9 @@ use chance::{Rng, peak_rss_kb};
 
 /// Enough for the largest frame, its copy and the captures.
 const MAX_RSS_KB: u64 = 200 * 1024;
+/// A `ConsumerGroupHeartbeat` with which a static member joins. No capture has that protocol.
+const JOINING_HEARTBEAT: &str =
+    ">000000260044000100000001ffff000267026d0000000002690000002328020274000672616e67650100";
 
 fn main() -> ExitCode {
     let numbers: Result<Vec<u64>, _> = std::env::args().skip(1).map(|text| text.parse()).collect();
@@ -95,5 +98,6 @@ fn read_captures() -> std::io::Result<Vec<(ServerKind, Vec<Chunk>)>> {
     if captures.is_empty() {
         return Err(std::io::Error::other("no tapes in fixtures/wire"));
     }
+    captures.push((ServerKind::Kafka, vec![parse_chunk(JOINING_HEARTBEAT)]));
     Ok(captures)
 }

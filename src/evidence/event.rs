@@ -19,6 +19,7 @@ pub(crate) mod query;
 mod read;
 pub(crate) mod request;
 pub(crate) mod script;
+pub(crate) mod setting;
 pub(crate) mod table;
 pub(crate) mod trace;
 
@@ -150,6 +151,8 @@ pub enum Event {
     Listening { ports: Vec<u16> },
     /// A service asked to join its Kafka group with these timeouts, for its session and its polls.
     GroupTimeouts { worker: String, timeouts_ms: Vec<u32> },
+    /// A request version or a group setting that a service used in a fault-free run.
+    UsedSetting(setting::UsedSetting),
     /// The runner removed members from a Kafka group before their sessions expired.
     Evicted { group: String, members: u32 },
     /// Writes were missing, and the service kept querying its database for `quiet_s` seconds

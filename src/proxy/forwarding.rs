@@ -266,6 +266,7 @@ impl<'a> Connection<'a> {
         });
         control.report_frames(direction, parser.take_summaries());
         control.report_resources(parser.take_resources());
+        control.report_settings(parser.take_settings());
         if was_decoding && let Some(error) = parser.oversized_frame() {
             tracing::warn!(%error, "stopped decoding a proxied connection");
         }

@@ -18,6 +18,7 @@ use super::login::{LoginFilter, LoginHook};
 use crate::env::TrafficCounters;
 use crate::evidence::event::Process;
 use crate::names::ServerKind;
+use crate::names::client_setting::ClientSetting;
 use crate::process::sockets::SocketOwner;
 use crate::wire::operation::Meaning;
 use crate::wire::{ConnectionParser, Direction, EventIndex, Frame, FrameSummary, Resource};
@@ -64,6 +65,9 @@ pub(crate) type FrameHook =
 /// Sees every frame of a Compose project's store, and returns the fault to inject at it.
 pub(crate) type StoreHook =
     Box<dyn Fn(&Process, &Frame, &Meaning) -> Option<FrameInjection> + Send + Sync>;
+
+/// Gets each setting of a broker's client once for each connection.
+pub(crate) type SettingHook = Box<dyn Fn(&Process, ClientSetting) + Send + Sync>;
 
 /// Stands for a client that is no worker of the unit.
 const NO_PROCESS: Process = Process { worker: String::new(), incarnation: 0 };
@@ -166,6 +170,7 @@ pub struct UnitConnections {
     pub(super) store_hook: Option<StoreHook>,
     frame_hook: OnceLock<FrameHook>,
     pub(super) login_hook: OnceLock<LoginHook>,
+    setting_hook: OnceLock<SettingHook>,
     adapter: OnceLock<Arc<dyn RequestAdapter>>,
     conditions: watch::Sender<Conditions>,
     /// Shared, because a Kafka client fetches on one connection and commits on another.
@@ -189,6 +194,7 @@ impl UnitConnections {
             store_hook: None,
             frame_hook: OnceLock::new(),
             login_hook: OnceLock::new(),
+            setting_hook: OnceLock::new(),
             adapter: OnceLock::new(),
             conditions: watch::Sender::new(Conditions {
                 unit_wide: NetworkCondition::Whole,
@@ -229,6 +235,11 @@ impl UnitConnections {
     #[cfg(feature = "servers")]
     pub(crate) fn set_login_hook(&self, hook: LoginHook) {
         let _ = self.login_hook.set(hook);
+    }
+
+    #[cfg(feature = "servers")]
+    pub(crate) fn set_setting_hook(&self, hook: SettingHook) {
+        let _ = self.setting_hook.set(hook);
     }
 
     /// Sets the condition of the connections in `scope`. Others keep theirs.
@@ -370,6 +381,13 @@ impl ConnectionControl {
     pub fn report_resources(&self, resources: Vec<Resource>) {
         for resource in resources {
             self.unit.hooks.asked_for(&self.process, resource);
+        }
+    }
+
+    pub fn report_settings(&self, settings: Vec<ClientSetting>) {
+        let Some(hook) = self.unit.setting_hook.get() else { return };
+        for setting in settings {
+            hook(&self.process, setting);
         }
     }
 

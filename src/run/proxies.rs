@@ -71,6 +71,7 @@ impl UnitProxies {
                 }));
             }
             service::topics::attach(context, &broker);
+            service::client_settings::attach(context, &broker);
             service::logins::attach(context, &database);
             let requests = RequestLog::default();
             let (frames, trace) = (FrameBuffer::default(), EventTrace::default());

@@ -6,6 +6,7 @@ use super::operation::{InterceptedFrame, Meaning};
 use super::{
     Direction, EventIndex, Frame, FrameSummary, Resource, SqlError, is_delivery, primitives,
 };
+use crate::names::client_setting::ClientSetting;
 
 pub(crate) enum FrameLength {
     NeedsMoreBytes,
@@ -82,6 +83,11 @@ pub(crate) trait Dissector: Send {
         frame: &[u8],
         index: &mut EventIndex,
     ) -> Option<ParsedFrame>;
+
+    /// See `ConnectionParser::take_settings`.
+    fn take_settings(&mut self) -> Vec<ClientSetting> {
+        Vec::new()
+    }
 
     /// See `ConnectionParser::success_response`.
     fn success_response(&self, _request: &[u8]) -> Option<Vec<u8>> {

@@ -22,6 +22,7 @@ pub(crate) mod primitives;
 pub(crate) mod publish;
 pub(crate) mod pulsar;
 pub(crate) mod refusal;
+mod seen_settings;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -36,6 +37,7 @@ use error::Failure;
 pub(crate) use error::possible_error;
 pub(crate) use event_filter::EventFrameFilter;
 pub use event_index::EventIndex;
+pub(crate) use kafka::api_name as kafka_api_name;
 #[cfg(feature = "servers")]
 pub(crate) use kafka::group_timeouts_ms;
 use operation::InterceptedFrame;
@@ -48,6 +50,7 @@ pub use pulsar::batch;
 pub(crate) use pulsar::protobuf;
 
 use crate::names::ServerKind;
+use crate::names::client_setting::ClientSetting;
 
 /// The largest frame that is buffered, in bytes. Pulsar's default limit is 5 MiB, and a Kafka frame
 /// is about the size of a batch.
@@ -286,6 +289,11 @@ impl ConnectionParser {
     /// The topics and groups in the frames that were parsed since the last call.
     pub(crate) fn take_resources(&mut self) -> Vec<Resource> {
         std::mem::take(&mut self.resources)
+    }
+
+    /// The client's settings that this connection has revealed since the last call.
+    pub(crate) fn take_settings(&mut self) -> Vec<ClientSetting> {
+        self.dissector.take_settings()
     }
 
     /// Whether a frame is partly forwarded, so that no other bytes may be inserted.

@@ -24,6 +24,7 @@ pub const CONSUMER_GROUP_HEARTBEAT: i16 = 68;
 pub const SHARE_GROUP_HEARTBEAT: i16 = 76;
 pub const SHARE_FETCH: i16 = 78;
 pub const SHARE_ACKNOWLEDGE: i16 = 79;
+pub const STREAMS_GROUP_HEARTBEAT: i16 = 88;
 
 /// The API key and version in a request header. They also apply to the response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -140,7 +141,7 @@ pub fn name(key: i16) -> Option<&'static str> {
         77 => "ShareGroupDescribe",
         SHARE_FETCH => "ShareFetch",
         SHARE_ACKNOWLEDGE => "ShareAcknowledge",
-        88 => "StreamsGroupHeartbeat",
+        STREAMS_GROUP_HEARTBEAT => "StreamsGroupHeartbeat",
         89 => "StreamsGroupDescribe",
         _ => return None,
     })

@@ -14,11 +14,13 @@ mod record;
 mod response;
 #[cfg(all(test, feature = "servers"))]
 mod response_tests;
+mod settings;
 mod status;
 mod writer;
 
 use std::collections::BTreeMap;
 
+pub(crate) use self::api::name as api_name;
 use self::api::{
     Api, END_TXN, FETCH, METADATA, OFFSET_COMMIT, PRODUCE, SHARE_ACKNOWLEDGE, SHARE_FETCH,
     TXN_OFFSET_COMMIT,
@@ -26,8 +28,10 @@ use self::api::{
 pub(super) use self::failure::{Failure, Replacement, placeholder, refusal};
 use super::event_index::{EventIndex, OffsetCommit, TopicPartition};
 use super::primitives::take_array;
+use super::seen_settings::SeenSettings;
 use super::{Direction, Dissector, ParsedFrame};
 use crate::names::ACK;
+use crate::names::client_setting::ClientSetting;
 use crate::names::interaction::Operation;
 use crate::wire::operation::{Exchange, FrameOperation, Meaning, Side, Status};
 
@@ -51,6 +55,7 @@ pub(super) struct KafkaDissector {
     pending: BTreeMap<u32, PendingRequest>,
     /// An incremental fetch names only the partitions whose offset has changed.
     fetch_offsets: BTreeMap<TopicPartition, i64>,
+    settings: SeenSettings,
 }
 
 #[derive(Debug)]
@@ -82,6 +87,10 @@ impl Dissector for KafkaDissector {
             Direction::ToServer => self.parse_request(frame, index),
             Direction::ToWorker => self.parse_response(frame, index),
         }
+    }
+
+    fn take_settings(&mut self) -> Vec<ClientSetting> {
+        self.settings.take_new()
     }
 
     fn success_response(&self, request: &[u8]) -> Option<Vec<u8>> {
@@ -120,6 +129,7 @@ fn split_request(frame: &[u8]) -> Option<(Api, u32, &[u8])> {
 impl KafkaDissector {
     fn parse_request(&mut self, frame: &[u8], index: &mut EventIndex) -> Option<ParsedFrame> {
         let (api, id, rest) = split_request(frame)?;
+        settings::note_request(api, rest, &mut self.settings);
         let mut events = Vec::new();
         let mut commits = Vec::new();
         let mut transactional_id = String::new();

@@ -10,6 +10,7 @@ mod operations;
 pub(crate) mod protobuf;
 #[cfg(feature = "servers")]
 pub(super) mod publish;
+mod settings;
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -26,7 +27,9 @@ use super::event_index::{EntryId, EventIndex};
 use super::generated_ids::{GeneratedIds, identify_message};
 use super::operation::Meaning;
 use super::primitives::{lossy_string, take, take_length, take_varint};
+use super::seen_settings::SeenSettings;
 use super::{Direction, Dissector, EVENT_ID_HEADER, ParsedFrame, Resource};
+use crate::names::client_setting::ClientSetting;
 
 /// Bounds each map of a connection, because a response or an ACK may never arrive.
 const PENDING_MAX: usize = 1 << 16;
@@ -63,6 +66,7 @@ pub(super) struct PulsarDissector {
     unacknowledged: BTreeMap<(u64, EntryId), Vec<String>>,
     operations: operations::Translator,
     requests: exchanges::PendingRequests,
+    settings: SeenSettings,
 }
 
 impl Dissector for PulsarDissector {
@@ -106,6 +110,9 @@ impl Dissector for PulsarDissector {
             }
             _ => Vec::new(),
         };
+        if let Some(setting) = settings::of_command(command_type, &body) {
+            self.settings.note(setting);
+        }
         let resources = named_resources(command_type, &body);
         let exchange = match direction {
             Direction::ToServer => self.requests.on_request(command_type, &body),
@@ -115,6 +122,10 @@ impl Dissector for PulsarDissector {
         let names = names::of_command(command_type, &body).unwrap_or_default();
         let meaning = Meaning { operations, exchange, names, ..Meaning::default() };
         Some(ParsedFrame { kind: name.to_owned(), id, events, resources, meaning })
+    }
+
+    fn take_settings(&mut self) -> Vec<ClientSetting> {
+        self.settings.take_new()
     }
 
     fn success_response(&self, request: &[u8]) -> Option<Vec<u8>> {

@@ -3,6 +3,7 @@
 
 pub(in crate::run) mod api;
 mod backlog;
+pub(in crate::run) mod client_settings;
 mod command;
 pub(crate) mod compose;
 pub(crate) mod consumption;

@@ -1,0 +1,42 @@
+//! The choices of a client that its requests to the broker reveal. None contains user data.
+
+use serde::{Deserialize, Serialize};
+
+/// One version or group setting that a client has used.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case", deny_unknown_fields)]
+pub(crate) enum ClientSetting {
+    /// The API key and the version in the header of a Kafka request.
+    RequestVersion {
+        api: i16,
+        version: i16,
+    },
+    /// The version of Pulsar's protocol that the client announces when it connects.
+    ProtocolVersion(u64),
+    GroupProtocol(GroupProtocol),
+    /// In the order of preference. Empty if the broker chooses.
+    Assignors(Vec<String>),
+    /// Whether the member has a `group.instance.id`.
+    StaticMembership(bool),
+    SubscriptionType(SubscriptionType),
+}
+
+/// The protocol with which a member joins a Kafka group.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum GroupProtocol {
+    Classic,
+    Consumer,
+    Share,
+    Streams,
+}
+
+/// The type of a durable Pulsar subscription.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum SubscriptionType {
+    Exclusive,
+    Shared,
+    Failover,
+    KeyShared,
+}

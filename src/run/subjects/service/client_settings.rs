@@ -1,0 +1,31 @@
+//! Records the request versions and group settings of the services in a fault-free run, so that two
+//! versions of a service can be compared.
+
+use std::sync::{Arc, Mutex, PoisonError};
+
+use crate::evidence::event::setting::UsedSetting;
+use crate::evidence::event::{Event, Process};
+use crate::names::client_setting::ClientSetting;
+use crate::proxy::UnitConnections;
+use crate::run::context::UnitContext;
+
+pub(in crate::run) fn attach(context: &Arc<UnitContext>, broker: &UnitConnections) {
+    if !context.unit.is_reference() {
+        return;
+    }
+    // The proxy outlives the unit, and must not keep it alive.
+    let weak_context = Arc::downgrade(context);
+    let recorded: Mutex<Vec<UsedSetting>> = Mutex::default();
+    broker.set_setting_hook(Box::new(move |process: &Process, setting: ClientSetting| {
+        let Some(context) = weak_context.upgrade() else { return };
+        if context.worker_spec(process).is_none_or(|spec| spec.program.is_none()) {
+            return;
+        }
+        let used = UsedSetting { worker: context.worker_name(process).to_owned(), setting };
+        let mut recorded = recorded.lock().unwrap_or_else(PoisonError::into_inner);
+        if !recorded.contains(&used) {
+            recorded.push(used.clone());
+            context.recorder.record(Event::UsedSetting(used));
+        }
+    }));
+}

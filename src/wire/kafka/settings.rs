@@ -1,0 +1,166 @@
+//! Reads the version of a request, and the group settings in a request to join. `rest` is the frame
+//! after its correlation id.
+
+use super::api::{self, Api};
+use super::body::BodyReader;
+use crate::names::client_setting::{ClientSetting, GroupProtocol};
+use crate::wire::seen_settings::SeenSettings;
+
+/// No API has as many versions.
+const VERSION_LIMIT: i16 = 32;
+/// The assignors of common clients. Any other name is the user's own, and is not recorded.
+const KNOWN_ASSIGNORS: [&str; 8] = [
+    "range",
+    "roundrobin",
+    "sticky",
+    "cooperative-sticky",
+    "uniform",
+    "stream",
+    "rack-affinity",
+    "RoundRobinAssigner",
+];
+const OTHER_ASSIGNOR: &str = "custom";
+
+pub(super) fn note_request(api: Api, rest: &[u8], seen: &mut SeenSettings) {
+    // After version 0 of `SaslHandshake`, a frame has credentials in place of a header.
+    if !(0..api::KEY_LIMIT).contains(&api.key) || !(0..VERSION_LIMIT).contains(&api.version) {
+        return;
+    }
+    seen.note(ClientSetting::RequestVersion { api: api.key, version: api.version });
+    for setting in group_settings(api, rest).unwrap_or_default() {
+        seen.note(setting);
+    }
+}
+
+fn group_settings(api: Api, rest: &[u8]) -> Option<Vec<ClientSetting>> {
+    let protocol = match (api.key, api.version) {
+        (api::JOIN_GROUP, 0..=9) => return join_group(&mut BodyReader::of_request(api, rest)?),
+        (api::CONSUMER_GROUP_HEARTBEAT, 0..=1) => {
+            return joining_heartbeat(&mut BodyReader::of_request(api, rest)?);
+        }
+        (api::SHARE_GROUP_HEARTBEAT, _) => GroupProtocol::Share,
+        (api::STREAMS_GROUP_HEARTBEAT, _) => GroupProtocol::Streams,
+        _ => return None,
+    };
+    Some(vec![ClientSetting::GroupProtocol(protocol)])
+}
+
+fn join_group(body: &mut BodyReader<'_>) -> Option<Vec<ClientSetting>> {
+    body.string()?; // group
+    body.skip(4)?; // session timeout
+    body.skip_since(1, 4)?; // rebalance timeout
+    body.string()?; // member id
+    let is_static = body.api.version >= 5 && !body.string()?.is_empty();
+    if body.string()? != b"consumer" {
+        return None;
+    }
+    let assignors = body.list(|body| {
+        let name = body.string()?;
+        body.bytes()?; // subscription
+        Some(assignor_name(name))
+    })?;
+    Some(member_settings(GroupProtocol::Classic, assignors, is_static))
+}
+
+/// Only a heartbeat with the epoch 0 has all fields.
+fn joining_heartbeat(body: &mut BodyReader<'_>) -> Option<Vec<ClientSetting>> {
+    if body.epoch_after_member()? != 0 {
+        return None;
+    }
+    let is_static = !body.string()?.is_empty();
+    body.string()?; // rack
+    body.skip(4)?; // rebalance timeout
+    for _ in 0..body.array_length()? {
+        body.string()?; // topic
+    }
+    body.skip_string_since(1)?; // topic pattern
+    let assignor = body.string()?;
+    let assignors = if assignor.is_empty() { Vec::new() } else { vec![assignor_name(assignor)] };
+    Some(member_settings(GroupProtocol::Consumer, assignors, is_static))
+}
+
+fn assignor_name(name: &[u8]) -> String {
+    let known = KNOWN_ASSIGNORS.into_iter().find(|known| known.as_bytes() == name);
+    known.unwrap_or(OTHER_ASSIGNOR).to_owned()
+}
+
+fn member_settings(
+    protocol: GroupProtocol,
+    assignors: Vec<String>,
+    is_static: bool,
+) -> Vec<ClientSetting> {
+    vec![
+        ClientSetting::GroupProtocol(protocol),
+        ClientSetting::Assignors(assignors),
+        ClientSetting::StaticMembership(is_static),
+    ]
+}
+
+#[cfg(all(test, feature = "servers"))]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+
+    use kafka_protocol::messages::join_group_request::JoinGroupRequestProtocol;
+    use kafka_protocol::messages::{
+        ConsumerGroupHeartbeatRequest, JoinGroupRequest, RequestHeader, TopicName,
+    };
+    use kafka_protocol::protocol::{Encodable, Request};
+
+    use super::*;
+
+    /// Also parses every truncation of the request, which must not panic.
+    fn settings<R: Request>(request: &R, version: i16) -> Option<Vec<ClientSetting>> {
+        let mut frame = Vec::new();
+        RequestHeader::default().encode(&mut frame, R::header_version(version)).unwrap();
+        request.encode(&mut frame, version).unwrap();
+        let parse = |end: usize| group_settings(Api { key: R::KEY, version }, &frame[8..end]);
+        for end in 8..frame.len() {
+            parse(end);
+        }
+        parse(frame.len())
+    }
+
+    #[test]
+    fn a_join_has_assignors_and_membership_without_the_users_names() {
+        let protocols = vec![
+            JoinGroupRequestProtocol::default().with_name("range".into()),
+            JoinGroupRequestProtocol::default().with_name("by-tenant".into()),
+        ];
+        let join = JoinGroupRequest::default()
+            .with_protocol_type("consumer".into())
+            .with_protocols(protocols);
+        let expected = |is_static: bool| {
+            let assignors = vec![String::from("range"), String::from("custom")];
+            Some(member_settings(GroupProtocol::Classic, assignors, is_static))
+        };
+        for version in 0..=9 {
+            assert_eq!(settings(&join, version), expected(false));
+        }
+        let static_join = join.with_group_instance_id(Some("billing-0".into()));
+        for version in 5..=9 {
+            assert_eq!(settings(&static_join, version), expected(true));
+        }
+    }
+
+    #[test]
+    fn only_the_first_heartbeat_has_settings() {
+        let first = ConsumerGroupHeartbeatRequest::default()
+            .with_instance_id(Some("billing-0".into()))
+            .with_subscribed_topic_names(Some(vec![TopicName("orders".into())]))
+            .with_server_assignor(Some("uniform".into()));
+        for version in 0..=1 {
+            let assignors = vec![String::from("uniform")];
+            let expected = member_settings(GroupProtocol::Consumer, assignors, true);
+            assert_eq!(settings(&first, version), Some(expected));
+        }
+        assert_eq!(settings(&first.with_member_epoch(3), 1), None);
+    }
+
+    #[test]
+    fn a_version_is_noted_without_a_readable_body_but_credentials_are_not() {
+        let mut seen = SeenSettings::default();
+        note_request(Api { key: 19, version: 0 }, &[], &mut seen);
+        note_request(Api { key: 65, version: i16::from_be_bytes(*b"nn") }, &[], &mut seen);
+        assert_eq!(seen.take_new(), [ClientSetting::RequestVersion { api: 19, version: 0 }]);
+    }
+}
