@@ -4,6 +4,7 @@
 //! `evidence` reads each scenario, and `ServiceResult::new` combines them. `sections` words the
 //! result for the terminal and JUnit (`page`) and for Markdown.
 
+pub(crate) mod changes;
 mod coverage;
 mod diagnoses;
 mod discovered;
