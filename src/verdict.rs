@@ -15,6 +15,7 @@ use crate::suite::control_spec::Defect;
 use crate::suite::deviations::DeviationFrequency;
 use crate::suite::manifest::MissingCapability;
 
+pub(crate) mod against;
 mod cell;
 mod chaos;
 pub mod client_behaviour;
@@ -51,7 +52,8 @@ mod validity;
 pub use run_report::{cell_has_failed, judge};
 #[cfg(feature = "servers")]
 pub(crate) use run_report::{
-    cell_has_failed_from, cell_outcome, fails_without_faults, judge_cell, lacks_only_its_fault,
+    cell_has_failed_from, cell_outcome, fails_without_faults, judge_cell, judge_trials,
+    lacks_only_its_fault,
 };
 pub(crate) use run_report::{count_outcomes, judge_with_notes};
 

@@ -100,6 +100,8 @@ pub struct StoredMessage {
     pub(crate) headers: BTreeMap<String, Vec<u8>>,
     /// `None` for a Kafka tombstone.
     pub(crate) value: Option<Vec<u8>>,
+    /// `None` on Pulsar.
+    pub(crate) partition: Option<i32>,
 }
 
 /// Receives consecutive parts of a log, which can be empty.

@@ -1,6 +1,6 @@
 //! The drivers of `try` (in `service`), `chaos`, `chaos --vary`, `sweep` and `bisect`. Each chooses
 //! what to run, plans it with `planning` and runs it with `pipeline`, as `ackproof run` does.
-//! `draft` writes the service file of `init --compose`, and runs nothing.
+//! `draft` writes the service file of `init`, and runs nothing.
 
 pub(crate) mod bisect;
 pub(crate) mod chaos;

@@ -26,6 +26,13 @@ pub(super) fn to_row(spec: &StateSpec, message: &StoredMessage) -> Row {
             fields.push((column.to_owned(), to_document(bytes)));
         }
     }
+    // A client may put a message without a key into any partition.
+    if let Some(partition) = message.partition
+        && spec.compare_partitions
+        && message.key.is_some()
+    {
+        fields.push((String::from("key.$partition"), Value::from(partition)));
+    }
     for (name, bytes) in &message.headers {
         fields.push((format!("headers.{name}"), to_document(bytes)));
     }
@@ -60,6 +67,7 @@ mod tests {
             key: Some(b"k-2".to_vec()),
             headers: [(String::from("type"), b"reply".to_vec())].into(),
             value: value.map(<[u8]>::to_vec),
+            partition: None,
         };
         to_row(&spec, &message)
     }
@@ -89,6 +97,7 @@ mod tests {
             key: Some(b"\0\0\0\0\x01{\"id\": 7}".to_vec()),
             headers: Default::default(),
             value: Some(b"\0\0\0\0\xff{\"status\": \"paid\"}".to_vec()),
+            partition: None,
         };
         let expected = json!({
             "key.$format": "Confluent", "key.id": "7",

@@ -108,7 +108,10 @@ impl Topics<'_> {
             let mut log =
                 self.broker.read_messages(&self.as_source(topic), TopicRole::Source).await?;
             for copy in (self.copies_in)(topic) {
-                if let Some(index) = log.iter().rposition(|message| *message == copy) {
+                let is_copy = |message: &StoredMessage| {
+                    *message == StoredMessage { partition: message.partition, ..copy.clone() }
+                };
+                if let Some(index) = log.iter().rposition(is_copy) {
                     log.remove(index);
                 }
             }

@@ -33,6 +33,7 @@ mod selection;
 mod server_features;
 pub(crate) mod server_steps;
 pub(crate) mod shard;
+pub(crate) mod trial;
 mod unit;
 mod unsent;
 

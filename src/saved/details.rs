@@ -10,6 +10,7 @@ use crate::evidence::source::HistorySource;
 use crate::evidence::store::is_compressed;
 use crate::reports::RunDetails;
 use crate::reports::service::ServiceRun;
+use crate::reports::service::comparison::read_changes;
 use crate::reports::service::evidence::{ScenarioEvidence, read_footprint, tests_only_services};
 use crate::reports::service::facts::ServiceFacts;
 use crate::reports::service::result::ServiceResult;
@@ -43,6 +44,13 @@ impl SavedRun {
                 footprint: cells.first().and_then(|(cell, part)| {
                     let source = HistorySource::Disk(&part.evidence.files);
                     read_footprint(&part.evidence.plan, cell, source)
+                }),
+                changes: self.parts.first().map_or_else(Default::default, |part| {
+                    read_changes(
+                        dir,
+                        &part.evidence.plan,
+                        HistorySource::Disk(&part.evidence.files),
+                    )
                 }),
             })
         });

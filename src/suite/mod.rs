@@ -9,6 +9,8 @@ mod validation;
 #[cfg(feature = "servers")]
 pub(crate) use definition::compose;
 #[cfg(feature = "servers")]
+pub(crate) use definition::deployment;
+#[cfg(feature = "servers")]
 pub(crate) use definition::template;
 #[cfg(feature = "servers")]
 pub(crate) use definition::vary;

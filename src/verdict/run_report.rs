@@ -9,7 +9,7 @@ use super::cell::{cell_report, fails_without_controls, truncate_event_lists};
 use super::crash_map::build_crash_map;
 use super::notes::{CellNotes, NotesByCell};
 use super::unit::{JudgedUnit, JudgedUnits};
-use super::{CellReport, REPORT_VERSION, RunInfo, RunRecord, RunReport, Summary};
+use super::{CellReport, REPORT_VERSION, RunInfo, RunRecord, RunReport, Summary, against};
 use crate::evidence::History;
 use crate::evidence::source::HistorySource;
 use crate::names::Outcome;
@@ -31,14 +31,15 @@ pub(crate) fn judge_with_notes(
     root_hash: &str,
 ) -> (RunReport, NotesByCell) {
     let units = judge_units(plan, run, source, |_| true);
-    let mut cells: Vec<_> = plan.cells.iter().map(|cell| cell_report(cell, &units, run)).collect();
+    let trials = plan.cells.iter().map(|cell| cell_report(cell, &units, run)).collect();
+    let (planned, mut cells) = against::combine(&plan.cells, trials);
     for cell in &mut cells {
         if cell.histories.iter().any(|history| source.compressed_file(&history.unit).is_some()) {
             truncate_event_lists(cell);
         }
     }
     let mut notes = NotesByCell::new();
-    for (cell, report) in plan.cells.iter().zip(&cells) {
+    for (cell, report) in planned.iter().zip(&cells) {
         notes.insert(cell.id.clone(), CellNotes::of(cell, &units, report.outcome));
     }
     let report = RunReport {
@@ -61,8 +62,8 @@ pub(crate) fn judge_with_notes(
             servers: run.servers.clone(),
             workers: run.workers.clone(),
         },
-        summary: count_outcomes(plan, &cells),
-        crash_map: build_crash_map(&plan.cells, &cells, &units),
+        summary: summarize(&planned, &cells),
+        crash_map: build_crash_map(&planned, &cells, &units),
         cells,
     };
     (report, notes)
@@ -134,6 +135,17 @@ pub(crate) fn judge_cell(
     cell_report(cell, &judge_units_of(plan, cell, run, source), run)
 }
 
+/// The report of each cell, before the trials of a scenario are combined.
+#[cfg(feature = "servers")]
+pub(crate) fn judge_trials(
+    plan: &Plan,
+    run: &RunRecord,
+    source: HistorySource<'_>,
+) -> Vec<CellReport> {
+    let units = judge_units(plan, run, source, |_| true);
+    plan.cells.iter().map(|cell| cell_report(cell, &units, run)).collect()
+}
+
 /// Whether a cell is inconclusive only because a fault of its subject was not confirmed, so that
 /// another attempt cannot hide a failure or a difference.
 #[cfg(feature = "servers")]
@@ -167,10 +179,14 @@ fn judge_units_of<'a>(
 }
 
 pub(crate) fn count_outcomes(plan: &Plan, cells: &[CellReport]) -> Summary {
+    summarize(&plan.cells, cells)
+}
+
+fn summarize(planned: &[Cell], cells: &[CellReport]) -> Summary {
     let count = |outcome| cells.iter().filter(|cell| cell.outcome == outcome).count() as u64;
     // Cells share controls, so each is counted once, by the unit that ran it.
     let mut caught_by_unit: BTreeMap<&str, bool> = BTreeMap::new();
-    for (cell, report) in plan.cells.iter().zip(cells) {
+    for (cell, report) in planned.iter().zip(cells) {
         for control in &cell.controls {
             let results = report.controls.iter().filter(|result| result.id == control.id);
             if let Some(is_caught) = results.map(|result| result.caught).max() {

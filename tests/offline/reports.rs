@@ -403,8 +403,8 @@ fn every_schema_object_is_closed_and_requires_all_its_properties() {
                 "" => &["crash_map", "service"],
                 // Only a pipeline has it.
                 "/$defs/service_finding" => &["at_fault"],
-                // Only a run with a serial run has it.
-                "/$defs/service" => &["footprint"],
+                // They need `--against`, and a serial run.
+                "/$defs/service" => &["comparison", "footprint"],
                 _ => &[],
             };
             assert_eq!(optional, expected, "{path} should require the others");

@@ -116,6 +116,7 @@ fn content(role: TopicRole, topic: &str, record: &BorrowedMessage<'_>) -> Stored
         key: record.key().map(<[u8]>::to_vec),
         headers: headers.collect(),
         value: record.payload().map(<[u8]>::to_vec),
+        partition: Some(record.partition()),
     }
 }
 

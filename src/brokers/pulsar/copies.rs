@@ -83,6 +83,7 @@ mod tests {
             key: Some(b"k-1".to_vec()),
             headers: [(String::from("type"), b"delta".to_vec())].into(),
             value: Some(vec![0, 255]),
+            partition: None,
         };
         let frame = send_frame(&message, Duration::from_secs(1));
         assert_eq!(frame[..4], (frame.len() as u32 - 4).to_be_bytes());

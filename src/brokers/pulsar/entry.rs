@@ -225,6 +225,7 @@ pub(super) fn contents(
             key: entry.key.as_deref().map(as_from_admin_api),
             headers: properties.map(|(name, value)| (name, as_from_admin_api(&value))).collect(),
             value: Some(payload.to_vec()),
+            partition: None,
         });
     }
     Ok(contents)

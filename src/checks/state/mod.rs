@@ -107,6 +107,13 @@ pub struct StateSpec {
     /// Accepts an event without its effects if the service has stored that it failed.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) allow_stored_failures: bool,
+    /// Also compares the Kafka partition of each output message that has a key.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) compare_partitions: bool,
+    /// Set by `try --against`: the entries of `ignore` that the references need not have.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(skip)]
+    pub(crate) accepted: Vec<String>,
     /// For a workload that is too large for a serial run: a small one, which has the negative
     /// control and shows the varying columns. The large one is published in groups instead.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -273,7 +280,9 @@ impl StateSpec {
             (names.dead_letter_tables, &self.dead_letter_tables),
         ] {
             let is_unknown = |name: &&String| {
-                recorded_tables(reference).all(|table| table.resolve_selector(name).is_none())
+                !self.accepted.contains(name)
+                    && recorded_tables(reference)
+                        .all(|table| table.resolve_selector(name).is_none())
             };
             if let Some(name) = selectors.iter().find(is_unknown) {
                 let labels: Vec<String> = recorded_tables(reference).map(Table::label).collect();

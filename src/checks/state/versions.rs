@@ -29,7 +29,15 @@ impl StateSpec {
         let all_tables = histories.into_iter().flat_map(recorded_tables);
         let written = all_tables.filter(|table| table.writes > 0 && seen.insert(table.label()));
         let versions = |table| self.readable_versions(&version_in(run, table), [first, second]);
-        written.map(versions).collect()
+        let mut tables: Vec<[Table; 3]> = written.map(versions).collect();
+        // An accepted column can be one that only the new version of a service has.
+        for [actual, first, second] in tables.iter_mut().filter(|_| !self.accepted.is_empty()) {
+            let added = actual.columns.iter().filter(|column| !first.columns.contains(column));
+            let added = Vec::from_iter(added.cloned());
+            first.columns.extend_from_slice(&added);
+            second.columns.extend(added);
+        }
+        tables
     }
 }
 

@@ -64,6 +64,7 @@ pub(super) const PAGES: &[Page] = &[
                 "Scenarios",
                 "only last-failed watch list thorough shard fail-fast volume outage timeout",
             ),
+            ("Upgrade", "against accept"),
             ("Run", "pin images workers jobs"),
             OUTPUT,
         ],

@@ -13,7 +13,7 @@ pub(super) const SUBCOMMANDS: [&str; 2] = ["try", "chaos"];
 /// These select the file, or make the subcommand test no service.
 const ONLY_FLAGS: [&str; 6] = ["file", "no-file", "list", "print", "help", "version"];
 /// In `try`, these describe one invocation.
-const LOOP_FLAGS: [&str; 3] = ["last-failed", "watch", "shard"];
+const LOOP_FLAGS: [&str; 4] = ["last-failed", "watch", "shard", "against"];
 /// In `chaos`, these belong to `--vary`, which reads no service file.
 const VARY_FLAGS: [&str; 6] = ["vary", "budget", "for", "against", "client-config", "fail-fast"];
 /// clap sees one value, which the option splits at commas itself.

@@ -106,7 +106,8 @@ fn select_file(flags: &ArgMatches, dir: &Path) -> Option<PathBuf> {
     if is_vary || flags.get_flag("no_file") {
         return None;
     }
-    if let Some(path) = flags.get_one::<PathBuf>("file").cloned().or_else(|| default_file(dir)) {
+    let named = flags.get_one::<PathBuf>("file").map(|path| dir.join(path));
+    if let Some(path) = named.or_else(|| default_file(dir)) {
         return Some(path);
     }
     let is_unknown = |path: &PathBuf| {

@@ -1,5 +1,5 @@
-//! The options of `try` that repeat or divide a run. They describe one invocation and not the
-//! service, so a service file cannot have them.
+//! The options of `try` that repeat, divide or compare a run. They describe one invocation and not
+//! the service, so a service file can have only `accept`.
 
 use clap::Args;
 
@@ -18,6 +18,13 @@ pub(crate) struct LoopArguments {
     #[arg(long, value_name = "I/N", value_parser = parse_shard)]
     #[arg(conflicts_with_all = ["last_failed", "watch", "list"])]
     pub(super) shard: Option<Shard>,
+    /// Fail only for what this old version does right: another checkout, `image=IMAGE`, or a server
+    /// such as `kafka=3.9.1` (repeatable).
+    #[arg(long, value_name = "OLD", conflicts_with_all = ["shard", "watch", "fail_fast"])]
+    pub(super) against: Vec<String>,
+    /// With --against, accept that these tables, columns or JSON fields have changed.
+    #[arg(long, value_name = "TABLE[.COLUMN]", value_delimiter = ',')]
+    pub(super) accept: Vec<String>,
 }
 
 fn parse_shard(text: &str) -> Result<Shard, String> {

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::{NonZeroU16, NonZeroUsize};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::Args;
 use clap::builder::PossibleValuesParser;
@@ -23,6 +23,7 @@ use crate::cli::output;
 use crate::drivers::generated::scenario::CONSUMER;
 use crate::drivers::pipeline::programs;
 use crate::drivers::planning::worker_dirs;
+use crate::drivers::service::against::Checkout;
 use crate::drivers::service::description::Service;
 use crate::drivers::service::samples::Samples;
 use crate::evidence::secrets::externalize;
@@ -260,8 +261,7 @@ impl ServiceOptions {
             check_program(program, &state.tables)?;
         }
         let outage_s = self.outage.map_or(DEFAULT_OUTAGE_S, Into::into);
-        let deadline_s =
-            self.deadline_s([consumer.publish_timeout_s, state.settle_s, Some(outage_s)]);
+        let waits_s = [consumer.publish_timeout_s, state.settle_s, Some(outage_s)];
         let service = Service {
             broker,
             entry: CONSUMER,
@@ -270,6 +270,7 @@ impl ServiceOptions {
                 || producer.is_none() && producer_has(arguments, broker, STREAMED_WORKLOAD),
             has_default_producer: producer.is_none() && is_rust_worker(arguments),
             volume: self.volume,
+            old_version: None,
             consumer,
             redriver,
             relay,
@@ -278,11 +279,28 @@ impl ServiceOptions {
             events,
             samples,
             is_template,
-            deadline_s,
+            deadline_s: self.deadline_s(waits_s),
             outage_s,
             secrets: secrets.into_iter().collect(),
         };
         Ok(service.with_others(services.get(1..).unwrap_or_default(), &shared))
+    }
+
+    /// The programs of the checkout in `directory`, which has these options.
+    pub(super) fn to_checkout(
+        &self,
+        arguments: &TryArguments,
+        directory: &Path,
+    ) -> Result<Checkout, String> {
+        self.require_service(&arguments.command)?;
+        Ok(Checkout {
+            directory: directory.to_owned(),
+            commands: self.commands(arguments)?,
+            env: parse_pairs("--env", &arguments.env)?,
+            schema: arguments.schema.clone(),
+            image: self.image.clone(),
+            compose_files: self.compose.compose.clone(),
+        })
     }
 
     /// Those of the service, its migration, redriver, relay and producer.

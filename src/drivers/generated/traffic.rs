@@ -44,7 +44,7 @@ const PROPERTIES: [(Property, &str, &str); 20] = [
     (Property::NearCopy, "near-copy", "a copy next to its original"),
     (Property::FarCopy, "far-copy", "a copy far from its original"),
     (Property::Batches, "batches", "producer batches"),
-    (Property::Transactions, "transactions", "offset gaps from transactions"),
+    (Property::Transactions, "transactions", "transactions with an aborted copy and offset gaps"),
     (Property::Compaction, "compaction", "offset gaps from compaction"),
     (Property::Retention, "retention", "a start that retention has removed"),
     (Property::NullField, "null-field", "a null field"),

@@ -8,6 +8,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use super::output_dir::planned_histories;
 use crate::evidence::source::{HistoryFiles, HistorySource};
 use crate::names::Outcome;
+use crate::plan::trial::Trial;
 use crate::plan::{Cell, Plan};
 use crate::reports::cell_progress::CellVerdict;
 use crate::verdict::{self, RunRecord};
@@ -141,7 +142,9 @@ impl LiveVerdicts {
 
 /// The cells of `try` all have the same versions, and `--only` takes their scenario's name.
 fn display_name(cell: &Cell) -> &str {
-    cell.scenario.strip_prefix("try/").unwrap_or(&cell.id)
+    let is_further_trial = cell.trial() != Trial::New;
+    let full_name = if is_further_trial { &cell.scenario } else { &cell.id };
+    cell.scenario.strip_prefix("try/").unwrap_or(full_name)
 }
 
 #[cfg(test)]

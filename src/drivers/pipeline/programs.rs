@@ -58,8 +58,9 @@ pub(crate) fn check(
     let none = BTreeMap::new();
     check_schema(&program.schema, if program.migrate.is_empty() { effects } else { &none })?;
     if program.runs_on_host() {
-        check_command(&program.command)?;
-        check_command(&program.migrate)?;
+        let directory = Path::new(program.directory.as_deref().unwrap_or_default());
+        check_command_in(directory, &program.command)?;
+        check_command_in(directory, &program.migrate)?;
     }
     program.store_commands().try_for_each(|command| check_command(command))
 }
@@ -75,8 +76,12 @@ pub fn check_command_and_schema(
 }
 
 fn check_command(command: &[String]) -> Result<(), String> {
+    check_command_in(Path::new(""), command)
+}
+
+fn check_command_in(directory: &Path, command: &[String]) -> Result<(), String> {
     match command.first() {
-        Some(program) if !can_be_found(program) => Err(format!(
+        Some(program) if !can_be_found(directory, program) => Err(format!(
             "program `{program}` not found: check PATH, or give its path relative to the current \
              directory"
         )),
@@ -107,12 +112,12 @@ fn check_schema(schema: &str, effects: &BTreeMap<String, String>) -> Result<(), 
 }
 
 /// Searches as a shell does. A name with a placeholder passes, because its value is not known yet.
-fn can_be_found(program: &str) -> bool {
+fn can_be_found(directory: &Path, program: &str) -> bool {
     if program.contains('{') {
         return true;
     }
     if program.contains('/') {
-        return Path::new(program).is_file();
+        return directory.join(program).is_file();
     }
     let search_path = std::env::var_os("PATH").unwrap_or_default();
     std::env::split_paths(&search_path).any(|dir| dir.join(program).is_file())

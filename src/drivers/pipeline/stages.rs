@@ -12,7 +12,7 @@ use crate::evidence::History;
 use crate::evidence::source::{HistoryFiles, HistorySource};
 use crate::plan::{Cell, Plan, Unit};
 use crate::run::execute::NextStageHook;
-use crate::verdict::{self, RunRecord};
+use crate::verdict::{self, CellReport, RunRecord};
 
 /// Including the one that precedes every scenario.
 const BURSTS_AFTER_FAILURE: u32 = 4;
@@ -107,6 +107,21 @@ impl FinishedStages {
 
     pub(crate) fn has_failed(&self, cell: &Cell) -> bool {
         verdict::cell_has_failed_from(&self.plan, cell, &self.run, self.source())
+    }
+
+    /// The selected cells, each with its own result.
+    pub(crate) fn judge(&self, is_selected: impl Fn(&Cell) -> bool) -> Vec<(Cell, CellReport)> {
+        let mut plan = self.plan.clone();
+        plan.cells.retain(is_selected);
+        let reports = verdict::judge_trials(&plan, &self.run, self.source());
+        plan.cells.into_iter().zip(reports).collect()
+    }
+
+    /// The same units, as if only these cells had been planned.
+    pub(crate) fn with_cells(&self, is_kept: impl Fn(&Cell) -> bool) -> Self {
+        let mut plan = self.plan.clone();
+        plan.cells.retain(is_kept);
+        Self { plan, count: self.count, histories: self.histories.clone(), run: self.run.clone() }
     }
 
     pub(crate) fn fails_without_faults(&self) -> bool {

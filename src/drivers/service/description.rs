@@ -1,6 +1,7 @@
 //! The user's service, as the options of `try` and `chaos` describe it, and its fault-free
 //! scenario.
 
+use super::against::OldVersion;
 use super::discovery::Names;
 use super::pipeline::Member;
 use super::samples::Samples;
@@ -38,6 +39,7 @@ pub(crate) struct Service {
     pub has_default_producer: bool,
     /// `--volume`. Without it, the speed of the service decides.
     pub volume: Option<u32>,
+    pub old_version: Option<OldVersion>,
     pub deadline_s: u32,
     /// How long requests keep failing in an outage.
     pub outage_s: u16,

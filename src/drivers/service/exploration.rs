@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::{Mutex, PoisonError};
 
+use super::against::Step;
 use super::behaviour::Behaviour;
 use super::discovery::{Discovery, Repeat};
 use super::last_failed::LastFailed;
@@ -40,11 +41,13 @@ pub(super) struct Exploration {
     pub test: ServiceTest,
     pub discovery: Discovery,
     stage: Stage,
+    /// Used under `--against`.
+    pub step: Step,
     poison_unit: Option<Unit>,
     redrive_unit: Option<Unit>,
     /// `None` until the fault-free runs have agreed.
     pub behaviour: Option<Behaviour>,
-    fails_without_faults: bool,
+    pub fails_without_faults: bool,
     pub last_failed: LastFailed,
     /// Of the options as they were given, before any discovery.
     pub options_sha256: String,
@@ -104,6 +107,7 @@ impl Exploration {
             test,
             discovery,
             stage: Stage::FaultFree,
+            step: Step::default(),
             poison_unit,
             redrive_unit,
             behaviour: None,
@@ -112,7 +116,7 @@ impl Exploration {
         }
     }
 
-    fn has_scenarios(&self) -> bool {
+    pub(super) fn has_scenarios(&self) -> bool {
         !matches!(self.stage, Stage::FaultFree | Stage::Roles)
     }
 
@@ -127,7 +131,7 @@ impl Exploration {
         }
     }
 
-    /// The plan of the whole run with its next stage, or `None` at its end.
+    /// The plan with the next stage of the version under test, or `None` after its last.
     pub(super) fn plan_next(&mut self, finished: &FinishedStages) -> Result<Option<Plan>, String> {
         let service = &mut self.test.service;
         let has_new_names = match self.stage {
@@ -158,7 +162,7 @@ impl Exploration {
         Ok(plan)
     }
 
-    fn start_again(&mut self, finished: &FinishedStages) -> Result<Plan, String> {
+    pub(super) fn start_again(&mut self, finished: &FinishedStages) -> Result<Plan, String> {
         let draft = self.discovery.with_free_ids(self.test.plan_draft()?.plan, finished);
         [self.poison_unit, self.redrive_unit] = role_units(&self.test, &draft);
         self.stage = Stage::FaultFree;

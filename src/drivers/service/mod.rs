@@ -1,6 +1,7 @@
 //! `ackproof try`: crash-tests an unmodified service. It runs the service without faults, and then
 //! crosses the interactions that it saw with every disruption.
 
+pub(crate) mod against;
 mod behaviour;
 mod coverage;
 pub(crate) mod description;
@@ -28,6 +29,7 @@ use self::exploration::Exploration;
 use self::last_failed::LastFailed;
 pub(crate) use self::matrix::glossary;
 use self::scenarios::Scenarios;
+use self::scenarios::upgrade::needs_old_version;
 use self::selection::{Choice, Entry, Selection};
 use super::Error;
 use super::generated::scenario::Scenario;
@@ -38,7 +40,7 @@ use super::planning::{self, RunnablePlan};
 use super::run_command::RunCommand;
 use super::stderr;
 use crate::evidence::hashing::sha256_of;
-use crate::plan::{Cell, Plan};
+use crate::plan::{Cell, Plan, Unit};
 use crate::run::execute::Shortcuts;
 use crate::run::subjects::service::compose;
 use crate::suite::Problem;
@@ -57,14 +59,12 @@ impl ServiceTest {
         let _lock = self.workspace.lock()?;
         let last_failed = self.recall_failures()?;
         let draft = self.plan_draft().map_err(Error::Usage)?;
-        let forecast = self.first_part(&last_failed).forecast(&draft.plan);
         let mut exploration = Exploration::new(self.clone(), &draft.plan);
+        let (fault_free, forecast) = self.first_stage(draft, &last_failed).map_err(Error::Usage)?;
         exploration.last_failed = last_failed;
         let exploration = Arc::new(Mutex::new(exploration));
         let kept_servers = keeper.map(|keeper| &keeper.servers);
         let shortcuts = Shortcuts { forecast, kept_servers };
-        let plan = fault_free_stage(draft.plan).map_err(Error::Usage)?;
-        let fault_free = RunnablePlan { plan, manifests: draft.manifests };
 
         let shared = Arc::clone(&exploration);
         let explored = Arc::clone(&exploration);
@@ -74,7 +74,7 @@ impl ServiceTest {
                 explored.lock().unwrap_or_else(PoisonError::into_inner).facts()
             })
             .with_stages("cannot plan the scenarios", move |finished| {
-                shared.lock().unwrap_or_else(PoisonError::into_inner).plan_next(finished)
+                shared.lock().unwrap_or_else(PoisonError::into_inner).plan_stage(finished)
             })
             .run()
             .await?;
@@ -82,6 +82,21 @@ impl ServiceTest {
         save_matrix(&self.workspace.dir, &run);
         exploration.lock().unwrap_or_else(PoisonError::into_inner).remember_failures(&run.report);
         Ok(run)
+    }
+
+    /// Also returns the units that may have a head start. There are none beside an old version,
+    /// because the times of both versions are compared.
+    fn first_stage(
+        &self,
+        draft: RunnablePlan,
+        last_failed: &LastFailed,
+    ) -> Result<(RunnablePlan, Vec<Unit>), String> {
+        if let Some(old) = &self.service.old_version {
+            return Ok((self.plan_old_fault_free(old)?, Vec::new()));
+        }
+        let forecast = self.first_part(last_failed).forecast(&draft.plan);
+        let plan = fault_free_stage(draft.plan)?;
+        Ok((RunnablePlan { plan, manifests: draft.manifests }, forecast))
     }
 
     /// Selects them under `--last-failed`. Otherwise they only set the order, and need not be read.
@@ -127,13 +142,7 @@ impl ServiceTest {
 
     /// Finds what [`Self::run`] would refuse, but writes and starts nothing.
     pub(crate) fn check(&self) -> Result<(), String> {
-        let Workspace { dir, workers, .. } = &self.workspace;
-        let suite = yaml::suite_with_merges("try", &self.draft_scenarios()?);
-        let saved_pins = std::fs::read_to_string(dir.join("pins.yaml")).ok();
-        let pins = saved_pins.as_deref().unwrap_or(generated::default_pins());
-        let files = [("try.yaml", suite.as_str()), ("pins.yaml", pins)];
-        let planned = planning::plan_texts(&files, workers, self.workspace.request());
-        let plan = planned.map_err(|problems| first_error(&problems))?.plan;
+        let plan = plan_unsaved(&self.workspace, &self.draft_scenarios()?)?.plan;
         // A job that only validates has no secrets.
         for missing in planning::secrets::missing_variables(&plan) {
             stderr::warn_once(&missing);
@@ -192,7 +201,7 @@ impl ServiceTest {
     #[cfg(test)]
     pub(crate) fn derive_suite(&self, out: &std::path::Path) -> Option<String> {
         use crate::evidence::History;
-        let history_of = |unit: &crate::plan::Unit| {
+        let history_of = |unit: &Unit| {
             let path = crate::evidence::store::history_path(&unit.id, unit.workload.events);
             History::read(&out.join(path)).ok()
         };
@@ -225,8 +234,13 @@ impl ServiceTest {
     /// Plans the saved file, so that `ackproof run` on that file repeats this run.
     fn save_and_plan(&self, scenarios: &[Scenario]) -> Result<RunnablePlan, String> {
         let Workspace { dir, workers, .. } = &self.workspace;
-        let files = generated::write(dir, "try", &yaml::suite_with_merges("try", scenarios))?;
+        let mut saved = scenarios.to_vec();
+        saved.retain(|scenario| !needs_old_version(&scenario.id));
+        let files = generated::write(dir, "try", &yaml::suite_with_merges("try", &saved))?;
         self.service.save_samples()?;
+        if let Some(old) = &self.service.old_version {
+            return self.plan_with_old(old, scenarios);
+        }
         let planned = planning::plan_files(&files, workers, self.workspace.request());
         planned.map_err(|problems| first_error(&problems))
     }
@@ -240,6 +254,15 @@ impl ServiceTest {
             .option("--shard", self.selection.shard)
             .into_words()
     }
+}
+
+fn plan_unsaved(workspace: &Workspace, scenarios: &[Scenario]) -> Result<RunnablePlan, String> {
+    let suite = yaml::suite_with_merges("try", scenarios);
+    let saved_pins = std::fs::read_to_string(workspace.dir.join("pins.yaml")).ok();
+    let pins = saved_pins.as_deref().unwrap_or(generated::default_pins());
+    let files = [("try.yaml", suite.as_str()), ("pins.yaml", pins)];
+    let planned = planning::plan_texts(&files, &workspace.workers, workspace.request());
+    planned.map_err(|problems| first_error(&problems))
 }
 
 fn first_error(problems: &[Problem]) -> String {

@@ -55,7 +55,8 @@ pub(super) fn description(diagnostics: &Diagnostics, cell: &CellReport) -> Optio
 
 /// The risks, the warnings and "Not tested", which also a run without failures has.
 pub(super) fn overview(result: &ServiceResult) -> String {
-    let mut sections = Vec::from_iter(result.risks.iter().map(|risk| risk.section(Detail::Full)));
+    let mut sections = Vec::from_iter(result.comparison_section());
+    sections.extend(result.risks.iter().map(|risk| risk.section(Detail::Full)));
     sections.push(result.coverage_section(Detail::Full));
     plain_text(&sections)
 }

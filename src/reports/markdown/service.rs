@@ -10,7 +10,8 @@ use crate::reports::text::{MAX_BLOCK_CHARS, escape_line, escape_line_max};
 
 /// The sections that replace the table and the explanations of the cells.
 pub(super) fn sections(result: &ServiceResult) -> Vec<String> {
-    let mut parts = Vec::from_iter(result.problem_sections(Detail::Full).iter().map(lay_out));
+    let mut parts = Vec::from_iter(result.comparison_section().iter().map(lay_out));
+    parts.extend(result.problem_sections(Detail::Full).iter().map(lay_out));
     parts.push(format!("## Coverage\n\n{}", lay_out(&result.coverage_section(Detail::Full))));
     parts.extend(super::section("Fault matrix", matrix(result)));
     parts.extend(super::section("Scenarios", scenarios(result)));

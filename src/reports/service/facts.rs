@@ -23,6 +23,9 @@ pub(crate) struct ServiceFacts {
     pub exploration: Option<Explored>,
     /// The same in all shards of `try`, whose suites can differ.
     pub options_sha256: Option<String>,
+    /// The values of `try --against`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub against: Option<String>,
 }
 
 impl Default for ServiceFacts {
@@ -34,6 +37,7 @@ impl Default for ServiceFacts {
             discovered: Discovered::default(),
             exploration: None,
             options_sha256: None,
+            against: None,
         }
     }
 }
@@ -44,6 +48,7 @@ impl ServiceFacts {
         let mut merged = Self::default();
         for part in parts {
             merged.suite = merged.suite.or_else(|| part.suite.clone());
+            merged.against = merged.against.or_else(|| part.against.clone());
             add_missing(&mut merged.suite_variables, &part.suite_variables);
             merged.discovered.add(&part.discovered);
             let Some(explored) = &part.exploration else { continue };

@@ -8,7 +8,7 @@ use super::result::{AtFault, CauseAndFix, Failure, ResultKind, ServiceFinding};
 use super::risks::fails_only_by_risks;
 use super::rows::diff_lines;
 use super::stall::StallKind;
-use super::{ServiceRun, queries};
+use super::{ServiceRun, comparison, queries};
 use crate::checks::format_ids;
 use crate::checks::state::expectations::describe_violation;
 use crate::names::Outcome;
@@ -36,6 +36,9 @@ impl ServiceRun<'_> {
         for indexes in group(&Vec::from_iter(failed.iter().map(|one| one.diagnosis))) {
             let failures = Vec::from_iter(indexes.into_iter().map(|index| failed[index]));
             let Some(mut finding) = self.finding(&failures) else { continue };
+            if let Some(simplest) = failures.first() {
+                comparison::reword(&mut finding, &simplest.scenario.changes);
+            }
             let explained = undecided.extract_if(.., |one| {
                 failures.iter().any(|failed| one.is_explained_by(failed.scenario))
             });

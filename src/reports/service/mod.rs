@@ -5,6 +5,7 @@
 //! result for the terminal and JUnit (`page`) and for Markdown.
 
 pub(crate) mod changes;
+pub(crate) mod comparison;
 mod coverage;
 mod diagnoses;
 mod discovered;
@@ -25,6 +26,7 @@ mod stall;
 #[cfg(test)]
 mod tests;
 
+use self::changes::Changes;
 #[cfg(feature = "servers")]
 pub(crate) use self::discovered::Discovered;
 use self::evidence::ScenarioEvidence;
@@ -44,6 +46,7 @@ pub(crate) struct ServiceRun<'a> {
     /// In the order of the report's cells.
     pub scenarios: &'a [ScenarioEvidence<'a>],
     pub footprint: Option<String>,
+    pub changes: Changes,
 }
 
 impl ServiceResult {
@@ -56,6 +59,7 @@ impl ServiceResult {
             matrix: run.matrix(),
             discovered: run.facts.discovered.clone(),
             footprint: run.footprint.clone(),
+            comparison: run.comparison(),
             warnings: run.warnings(),
             not_tested: run.not_tested(),
             suite: run.facts.suite.clone(),
@@ -114,8 +118,9 @@ impl ServiceRun<'_> {
         }
         let arguments = shell_line(&without_selection_options(&self.report.run.command));
         let filter = shell_quote(&format!("id({})", cell.scenario));
+        let against = if self.facts.against.is_some() { " --against …" } else { "" };
         let try_command = if self.facts.exploration.is_some() {
-            Some(format!("ackproof try --only {}", shell_quote(id)))
+            Some(format!("ackproof try{against} --only {}", shell_quote(id)))
         } else {
             // Every run of `try` begins with its fault-free runs.
             self.facts.options_sha256.as_ref().map(|_| String::from("ackproof try"))

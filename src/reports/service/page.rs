@@ -24,6 +24,7 @@ pub(crate) fn render(
 ) -> String {
     let mut sections = result.problem_sections(Detail::Brief);
     sections.push(result.coverage_section(Detail::Brief));
+    sections.extend(result.comparison_section());
     sections.push(result.summary_section(report, output_dir));
     lay_out(&sections, Detail::Brief, style)
 }

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
+use super::comparison::Comparison;
 use super::discovered::Discovered;
 use super::facts::Combination;
 use crate::checks::state::risks::Risk;
@@ -28,6 +29,9 @@ pub(crate) struct ServiceResult {
     /// What one event does in a serial run.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub footprint: Option<String>,
+    /// Set under `try --against`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub comparison: Option<Comparison>,
     /// The tables and columns that were not compared.
     pub ignored_columns: BTreeSet<String>,
     /// The columns that were compared with a tolerance.
@@ -122,6 +126,8 @@ pub(crate) enum ResultKind {
     Comparison,
     /// Rows of a burst that differ from those of the serial runs.
     BurstComparison,
+    /// Rows of the new version that differ from those of the old one.
+    VersionComparison,
     /// Queries, and the rows that they returned.
     Queries,
     /// One sentence about a stall. The cell's reason has the backlog.
@@ -134,6 +140,7 @@ impl ResultKind {
         match self {
             Self::Comparison => Some("(- without faults, + in this scenario)"),
             Self::BurstComparison => Some("(- one at a time, + in a burst)"),
+            Self::VersionComparison => Some("(- old version, + new version)"),
             Self::Reason | Self::Queries | Self::Stall => None,
         }
     }

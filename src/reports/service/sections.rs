@@ -159,6 +159,23 @@ impl ServiceResult {
         section
     }
 
+    /// `None` without `--against`.
+    pub(in crate::reports) fn comparison_section(&self) -> Option<Section> {
+        let comparison = self.comparison.as_ref()?;
+        let (outcome, heading) = comparison.headline();
+        let mut section = Section::with_heading(outcome, heading);
+        for (label, scenarios) in
+            [("New", &comparison.regressions), ("Not new", &comparison.already_there)]
+        {
+            section.limited_text(label, &scenario_names(scenarios), MAX_LIST_LINES);
+        }
+        if !comparison.already_there.is_empty() {
+            section.text("", "(already there: see them with `ackproof try` without --against)");
+        }
+        section.text("Changed", &comparison.all_changes().join("\n"));
+        Some(section)
+    }
+
     /// What the run covered, and what it did not.
     pub(in crate::reports) fn coverage_section(&self, detail: Detail) -> Section {
         let has_failures = self.scenarios.iter().any(|one| one.outcome == Outcome::Fail);
@@ -223,6 +240,7 @@ fn summary(report: &RunReport) -> String {
     );
     for (count, outcome) in [
         (summary.fail, "failed"),
+        (summary.known, "known"),
         (summary.inconclusive.saturating_sub(not_run), "inconclusive"),
         (not_run, "not run"),
         (summary.unsupported, "skipped"),

@@ -149,6 +149,7 @@ impl Run {
         };
         let result = ServiceResult::new(&ServiceRun {
             footprint: None,
+            changes: Default::default(),
             report: &self.report,
             notes: &NotesByCell::new(),
             facts: &self.facts,
@@ -225,6 +226,7 @@ fn a_stall_is_one_sentence_and_only_an_unexplained_pause_suggests_more_time() {
         evidence.diagnosis.as_mut().expect("a diagnosis").cause = cause;
         let result = ServiceResult::new(&ServiceRun {
             footprint: None,
+            changes: Default::default(),
             report: &run.report,
             notes: &NotesByCell::new(),
             facts: &run.facts,

@@ -23,6 +23,9 @@ pub struct ComposeSpec {
     /// runs on the host.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub(crate) service: String,
+    /// Runs the service from this image, instead of the one that the files name or build.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) image: Option<String>,
     /// The project has no PostgreSQL, so a seeded `chaos` schedule aims at the broker instead.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) without_postgres: bool,

@@ -3,6 +3,7 @@
 pub mod client_libraries;
 pub mod compose;
 pub mod control_spec;
+pub(crate) mod deployment;
 pub mod deviations;
 pub mod effective_scenario;
 pub(crate) mod endpoint;

@@ -9,6 +9,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 pub use super::compose::ComposeSpec;
+use super::deployment::Deployment;
 use super::endpoint::EndpointSpec;
 use super::pipeline::Subscription;
 pub use super::template::EVENT_ID_PLACEHOLDERS;
@@ -48,6 +49,9 @@ pub struct ProgramSpec {
     /// arguments of its entrypoint.
     #[serde(default)]
     pub command: Vec<String>,
+    /// Directory in which `command` and `migrate` start, instead of the working directory.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub directory: Option<String>,
     /// Environment variables to set in addition to `BROKER`, `TOPIC`, `GROUP`, `DLQ`,
     /// `DATABASE_URL` and the standard PostgreSQL client variables.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
@@ -166,6 +170,10 @@ pub struct ProgramSpec {
     /// most this long. Defaults to 70.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub publish_timeout_s: Option<u16>,
+    /// Set by `try --against`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(skip)]
+    pub deployment: Option<Deployment>,
     /// Set by the planner: identifies the messages and `env` as written, with literal secrets.
     #[serde(skip)]
     pub written_inputs: Option<String>,

@@ -46,6 +46,8 @@ pub(super) const NEEDS_SERVERS: &[(&str, &str)] = &[
     ("only", "try chaos"),
     ("last_failed", "try"),
     ("watch", "try"),
+    ("against", "try"),
+    ("accept", "try"),
     ("shard", "try"),
     ("compose", "try chaos"),
     ("service", "try chaos"),

@@ -34,6 +34,7 @@ pub(in crate::drivers::service) fn service(has_roles: bool) -> Service {
         can_hold_back: !has_roles,
         has_default_producer: !has_roles,
         volume: None,
+        old_version: None,
         deadline_s: 180,
         outage_s: 10,
         secrets: Vec::new(),

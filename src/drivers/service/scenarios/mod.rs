@@ -9,6 +9,7 @@ mod other_topics;
 mod roles;
 mod topology;
 pub(super) mod traffic;
+pub(super) mod upgrade;
 
 pub(super) use self::other_topics::without_topic;
 pub(super) use self::roles::{MISSING_DLQ, PLAIN_REDRIVE};
@@ -17,6 +18,7 @@ use super::behaviour::Behaviour;
 use super::description::Service;
 use super::matrix::Matrix;
 use crate::drivers::generated::scenario::Scenario;
+use crate::plan::trial::FAULT_FREE;
 
 pub(super) struct Scenarios<'a> {
     pub service: &'a Service,
@@ -116,6 +118,7 @@ impl Scenarios<'_> {
             }
         }
         candidates.extend(self.for_traffic());
+        candidates.extend(self.for_upgrade());
         candidates
     }
 
@@ -130,7 +133,7 @@ impl Scenarios<'_> {
     }
 
     pub(super) fn fault_free(&self) -> Scenario {
-        self.without_fault("fault-free", "The service runs without faults")
+        self.without_fault(FAULT_FREE, "The service runs without faults")
     }
 }
 

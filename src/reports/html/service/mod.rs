@@ -45,6 +45,7 @@ pub(super) fn render(
     let name = tested_service(report, diagnostics).unwrap_or_else(|| String::from("services"));
     let headline = page.headline();
     let overview = html! {
+        (page.comparison())
         (page.findings())
         (page.matrix())
         (crash_points(report))
@@ -79,6 +80,21 @@ impl Page<'_> {
         match risks.len() - denied {
             0 => outcome,
             count => format!("{outcome}, {}", format_count(count as u64, "risk")),
+        }
+    }
+
+    fn comparison(&self) -> Markup {
+        let Some(comparison) = &self.result.comparison else { return html! {} };
+        let (_, headline) = comparison.headline();
+        html! {
+            section aria-labelledby="comparison" {
+                h2 id="comparison" { (escape_line(&headline)) }
+                dl {
+                    (field("Regressions", self.links(&comparison.regressions)))
+                    (field("Already there", self.links(&comparison.already_there)))
+                    (field("Changed", list(&comparison.all_changes())))
+                }
+            }
         }
     }
 

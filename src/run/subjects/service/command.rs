@@ -103,6 +103,7 @@ pub(super) async fn build(
     }
     let folder = std::env::current_dir()
         .map_err(|error| EnvError::new("cannot read the current directory", error))?;
+    let folder = program.directory.as_ref().map_or(folder.clone(), |path| folder.join(path));
     let image = program.image.clone();
     compose::place(context, program, process, ProcessSpec { command, folder, env, image }).await
 }

@@ -7,6 +7,7 @@ pub(in crate::run) mod client_settings;
 mod command;
 pub(crate) mod compose;
 pub(crate) mod consumption;
+mod deployment;
 mod diagnosis;
 mod error_log;
 mod groups;
@@ -180,7 +181,8 @@ impl Subject for Service<'_> {
         if spec.role == Role::Redriver && is_alone {
             redriver::evict_fixed_groups(context).await;
         }
-        let command = command::build(context, spec, program, &process).await?;
+        let version = deployment::program_of(context, program, &process)?;
+        let command = command::build(context, spec, &version, &process).await?;
         let mut spawned = spawn(context, spec, &process, command, None).await?;
         if spec.role == Role::Producer {
             for item in feed::all_items(context, spec) {

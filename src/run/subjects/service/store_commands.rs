@@ -73,7 +73,13 @@ async fn build_once(
     let spec = &context.unit.workers[worker];
     let service = spec.program.clone().unwrap_or_default();
     // The command runs on the host, because the image of a service has no client for its stores.
-    let program = ProgramSpec { command: words.to_vec(), image: None, compose: None, ..service };
+    let program = ProgramSpec {
+        command: words.to_vec(),
+        directory: None,
+        image: None,
+        compose: None,
+        ..service
+    };
     let built = command::build(context, spec, &program, process).await?;
     commands.insert(key, built.clone());
     Ok(built)

@@ -107,7 +107,7 @@ impl Scenarios<'_> {
         occurs_if(can_repeat, "the clients repeat no request")
     }
 
-    fn check_rolling_restart(&self) -> Result<(), Obstacle> {
+    pub(in crate::drivers::service) fn check_rolling_restart(&self) -> Result<(), Obstacle> {
         let Self { service, behaviour } = self;
         let subject = "a rolling restart";
         can_partition(service, behaviour)?;

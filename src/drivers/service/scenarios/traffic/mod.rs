@@ -191,7 +191,7 @@ impl Scenarios<'_> {
         }
     }
 
-    fn add_rolling_restart(&self, scenario: &mut Scenario, kill: bool) {
+    pub(super) fn add_rolling_restart(&self, scenario: &mut Scenario, kill: bool) {
         self.spread_over_partitions(scenario);
         self.double_entry(scenario);
         let worker = self.service.entry.to_owned();
@@ -216,7 +216,7 @@ impl Scenarios<'_> {
 
     /// A kill after the first effect of the target event. In a volume, that is a later event with
     /// the same sample.
-    fn crash(&self, events: u32, is_volume: bool) -> Option<InteractionFault> {
+    pub(super) fn crash(&self, events: u32, is_volume: bool) -> Option<InteractionFault> {
         let step = self.entry_step(|flow| flow.first_effect())?;
         let samples = self.service.samples.messages.len().max(1) as u32;
         let rounds = if is_volume { (events / 2).min(LATEST_CRASH) / samples } else { 0 };

@@ -26,10 +26,11 @@ use self::clients::{Clients, is_running_worker};
 use self::database::ProjectDatabase;
 pub(crate) use self::host::reserve_host_ports;
 use self::listeners::Listeners;
-use self::selection::stack_of;
 pub(crate) use self::selection::{describe, stacks_of};
+use self::selection::{old_service_of, stack_of};
 use self::stores::Stores;
 use self::tunnel::Tunnel;
+use super::deployment;
 use crate::containers::compose::dependency::RunningDependency;
 use crate::containers::compose::host_ports::Target;
 use crate::containers::compose::images::{self, Images};
@@ -62,6 +63,8 @@ pub(in crate::run) struct ComposeUnit {
     pub sandbox: Option<Arc<Sandbox>>,
     pub stores: Stores,
     images: Images,
+    /// The image id of the old version, in a rehearsed deployment.
+    old_image: Option<String>,
     /// By the name of each service under test.
     stop_signals: BTreeMap<String, Signal>,
     listeners: Listeners,
@@ -138,7 +141,8 @@ pub(super) async fn place(
     if spec.command.is_empty() {
         spec.command = service.command.clone().unwrap_or_default();
     }
-    spec.image = Some(compose.images[&service.name].id.clone());
+    let old_image = compose.old_image.as_ref().filter(|_| deployment::runs_old(context, process));
+    spec.image = Some(old_image.unwrap_or(&compose.images[&service.name].id).clone());
 
     let mut by_service = compose.instances.lock().await;
     let instances = by_service.entry(service.name.clone()).or_default();
@@ -170,6 +174,12 @@ impl ComposeUnit {
         stores::check_faults(unit, &stack)?;
         let engine = boot.engine.clone()?;
         let images = images::obtain(&engine, &stack).await?;
+        let old_service =
+            old_service_of(unit).map_err(|problem| EnvError::new("Compose", problem))?;
+        let old_image = match &old_service {
+            Some(service) => Some(images::obtain_for(&engine, service).await?.id),
+            None => None,
+        };
         let stop_signals = stop_signals::of(&stack, &images)?;
         let database = ProjectDatabase::take_from(unit, &stack);
         let tunnels = tunnel::replace_urls(unit, &stack)?;
@@ -179,6 +189,7 @@ impl ComposeUnit {
             sandbox: None,
             stores: Stores::default(),
             images,
+            old_image,
             stop_signals,
             listeners: Listeners::default(),
             tunnels: Mutex::new(tunnels),

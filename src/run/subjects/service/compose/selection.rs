@@ -1,6 +1,7 @@
 //! Finds the Compose service of a unit, and checks that the unit can run it. This starts nothing.
 
 use super::tunnel;
+use crate::containers::compose::project::Service;
 use crate::containers::compose::stack::{Replacement, Selection, Stack};
 use crate::plan::Unit;
 use crate::plan::external::cluster_file_of;
@@ -62,7 +63,14 @@ pub(super) fn stack_of(unit: &Unit) -> Result<Option<Stack>, String> {
         redirected: redirected_servers(unit),
         database_port: unit.programs().find_map(|program| program.database_port),
     };
-    let stack = Stack::load(&spec.files, &selection)?;
+    let mut stack = Stack::load(&spec.files, &selection)?;
+    for spec in unit.programs().filter_map(|program| program.compose.as_ref()) {
+        let service = stack.services.iter_mut().find(|service| service.name == spec.service);
+        if let Some(service) = service.filter(|_| spec.image.is_some()) {
+            service.image.clone_from(&spec.image);
+            service.build = None;
+        }
+    }
     let is_dependency = |name: &str| stack.dependencies().any(|service| service.name == name);
     if let Some(name) = probed.iter().find(|name| !is_dependency(name)) {
         let placeholder = container_placeholder(name);
@@ -75,6 +83,17 @@ pub(super) fn stack_of(unit: &Unit) -> Result<Option<Stack>, String> {
         return Err(format!("the broker of the Compose file is {other}, not {}", unit.broker));
     }
     Ok(Some(stack))
+}
+
+/// The old version of the Compose service whose deployment the unit rehearses.
+pub(super) fn old_service_of(unit: &Unit) -> Result<Option<Service>, String> {
+    let mut old_unit = unit.clone();
+    old_unit.workers.retain(|_, worker| {
+        let deployment = worker.program.take().and_then(|program| program.deployment);
+        worker.program = deployment.and_then(|deployment| deployment.old).map(|old| *old);
+        worker.program.is_some()
+    });
+    Ok(stack_of(&old_unit)?.and_then(|stack| stack.services.into_iter().next()))
 }
 
 fn creates_tables(program: &ProgramSpec) -> bool {

@@ -136,6 +136,7 @@ mod tests {
             key: None,
             headers: BTreeMap::new(),
             value: Some(vec![place]),
+            partition: None,
         });
         of_event(log.collect(), event, 3)
             .into_iter()

@@ -1,0 +1,161 @@
+//! `try --against`: describes the old version of a service, and plans scenarios on it.
+
+mod stages;
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+pub(super) use self::stages::Step;
+use super::description::{REDRIVER, RELAY};
+use super::exploration::unit_of;
+use super::scenarios::upgrade::{direction_of, needs_old_version};
+use super::{Behaviour, ServiceTest};
+use crate::drivers::generated::Workspace;
+use crate::drivers::generated::scenario::{PRODUCER, Scenario};
+use crate::drivers::planning::RunnablePlan;
+use crate::plan::trial::{FAULT_FREE, Renewed, Trial};
+use crate::plan::{Cell, Plan, Unit};
+use crate::suite::deployment::Deployment;
+use crate::suite::program::ProgramSpec;
+
+/// How the old version differs from the service under test. Both get the same messages.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct OldVersion {
+    /// The values of `--against`.
+    pub label: String,
+    pub pins: Vec<String>,
+    pub checkout: Option<Checkout>,
+    pub image: Option<String>,
+    /// The tables and columns that are meant to differ.
+    pub accepted: Vec<String>,
+}
+
+/// The settings that another checkout has for its programs. Paths are relative to it.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Checkout {
+    pub directory: PathBuf,
+    /// Those of the service, its migration, redriver, relay and producer.
+    pub commands: [Vec<String>; 5],
+    pub env: BTreeMap<String, String>,
+    pub schema: Option<String>,
+    pub image: Option<String>,
+    pub compose_files: Vec<String>,
+}
+
+impl Checkout {
+    fn path_of(&self, file: &str) -> String {
+        self.directory.join(file).display().to_string()
+    }
+
+    fn apply_to(&self, program: &mut ProgramSpec, worker: &str, is_entry: bool) {
+        let [command, migrate, redriver, relay, producer] = &self.commands;
+        if is_entry {
+            program.command.clone_from(command);
+            program.migrate.clone_from(migrate);
+            program.schema = self.schema.iter().map(|file| self.path_of(file)).collect();
+        }
+        for (name, command) in [(REDRIVER, redriver), (RELAY, relay), (PRODUCER, producer)] {
+            // A scenario can have a second and a third producer.
+            if !is_entry && worker.ends_with(name) && !command.is_empty() {
+                program.command.clone_from(command);
+            }
+        }
+        program.directory = Some(self.directory.display().to_string());
+        program.env.clone_from(&self.env);
+        program.image.clone_from(&self.image);
+        if let Some(compose) = &mut program.compose {
+            compose.files = self.compose_files.iter().map(|file| self.path_of(file)).collect();
+        }
+    }
+}
+
+impl OldVersion {
+    /// False if only the servers differ.
+    pub(super) fn has_own_code(&self) -> bool {
+        self.checkout.is_some() || self.image.is_some()
+    }
+
+    fn apply_to(&self, scenario: &mut Scenario, entry: &str) {
+        for (worker, spec) in &mut scenario.workers {
+            let Some(program) = &mut spec.program else { continue };
+            if let Some(checkout) = &self.checkout {
+                checkout.apply_to(program, worker, *worker == entry);
+            }
+            match (&self.image, &mut program.compose) {
+                (None, _) => {}
+                (Some(image), None) => program.image = Some(image.clone()),
+                (Some(_), Some(_)) if *worker != entry => {}
+                (Some(image), Some(compose)) => compose.image = Some(image.clone()),
+            }
+        }
+    }
+}
+
+impl ServiceTest {
+    /// Plans these scenarios on the old version, after the one without a fault.
+    fn plan_on_old(&self, old: &OldVersion, wanted: &[Scenario]) -> Result<RunnablePlan, String> {
+        let fault_free = self.scenarios(&Behaviour::typical(&self.service)).fault_free();
+        let mut scenarios = [&[fault_free], wanted].concat();
+        for scenario in &mut scenarios {
+            old.apply_to(scenario, self.service.entry);
+        }
+        let workspace = Workspace { pins: old.pins.clone(), ..self.workspace.clone() };
+        let planned = super::plan_unsaved(&workspace, &scenarios);
+        let RunnablePlan { plan, manifests } =
+            planned.map_err(|error| format!("the old version: {error}"))?;
+        Ok(RunnablePlan { plan: plan.into_trial(Trial::Old, Renewed::Subject), manifests })
+    }
+
+    /// The first stage, which shows that the old version works, and discovers its names.
+    pub(super) fn plan_old_fault_free(&self, old: &OldVersion) -> Result<RunnablePlan, String> {
+        let mut runnable = self.plan_on_old(old, &[])?;
+        super::discovery::mark_first_runs(&mut runnable.plan);
+        Ok(runnable)
+    }
+
+    /// Plans the scenarios, and gives those that need the old version its program or its runs.
+    pub(super) fn plan_with_old(
+        &self,
+        old: &OldVersion,
+        scenarios: &[Scenario],
+    ) -> Result<RunnablePlan, String> {
+        let mut runnable = super::plan_unsaved(&self.workspace, scenarios)?;
+        let mut mixed = scenarios.to_vec();
+        mixed.retain(|scenario| needs_old_version(&scenario.id));
+        let old_plan = self.plan_on_old(old, &mixed)?.plan;
+        let Plan { cells, units, .. } = &mut runnable.plan;
+        for cell in cells.iter_mut().filter(|cell| cell.name() != FAULT_FREE) {
+            let old_cell = old_plan.cell_of_trial(Trial::Old, cell.name());
+            let old_subject = old_cell.and_then(|old_cell| unit_of(&old_plan, &old_cell.subject));
+            let subject = units.iter_mut().find(|unit| unit.id == cell.subject);
+            if let (Some(old_trial), Some(subject)) = (old_cell.zip(old_subject), subject) {
+                self.link(cell, subject, old_trial);
+                subject.update_state_check(|spec| {
+                    spec.ignore.extend_from_slice(&old.accepted);
+                    spec.accepted.clone_from(&old.accepted);
+                });
+            }
+        }
+        runnable.plan.absorb(Plan { cells: Vec::new(), ..old_plan });
+        Ok(runnable)
+    }
+
+    fn link(&self, cell: &mut Cell, subject: &mut Unit, (old_cell, old_subject): (&Cell, &Unit)) {
+        let entry = self.service.entry;
+        if let Some(direction) = direction_of(cell.name()) {
+            let old_worker = old_subject.workers.get(entry);
+            let old = old_worker.and_then(|worker| worker.program.clone()).map(Box::new);
+            let worker = subject.workers.get_mut(entry);
+            if let Some(program) = worker.and_then(|worker| worker.program.as_mut()) {
+                program.deployment = Some(Deployment { direction, old });
+            }
+        } else if let Some(old_spec) = old_subject.state_check() {
+            cell.baseline.clone_from(&old_cell.baseline);
+            cell.controls.clone_from(&old_cell.controls);
+            subject.update_state_check(|spec| {
+                spec.references.clone_from(&old_spec.references);
+                spec.burst.clone_from(&old_spec.burst);
+            });
+        }
+    }
+}

@@ -1,0 +1,129 @@
+//! Puts the stages of the old version before and after those of an ordinary `try`.
+
+use std::collections::BTreeSet;
+
+use super::OldVersion;
+use crate::drivers::pipeline::stages::FinishedStages;
+use crate::drivers::service::exploration::Exploration;
+use crate::names::{Cause, Outcome};
+use crate::plan::trial::{FAULT_FREE, Renewed, Trial};
+use crate::plan::{Cell, Plan};
+use crate::verdict::against::may_be_regression;
+use crate::verdict::{CellReport, fault_free};
+
+/// What the latest stage has run.
+#[derive(Debug, Clone, Default)]
+pub(in crate::drivers::service) enum Step {
+    #[default]
+    OldWithoutFaults,
+    NewVersion,
+    /// The old version, in the scenarios that these cells of the new one did not pass.
+    OldVersion(Vec<(Cell, CellReport)>),
+    Repeats,
+}
+
+fn is_new(cell: &Cell) -> bool {
+    cell.trial() == Trial::New
+}
+
+/// A plan of the new version lacks the cells of the old one.
+fn with_old_cells(mut plan: Plan, finished: &FinishedStages) -> Plan {
+    plan.absorb(finished.plan.with_cells(|cell| !is_new(cell)));
+    plan
+}
+
+impl Exploration {
+    /// The plan of the whole run with its next stage, or `None` at its end.
+    pub(in crate::drivers::service) fn plan_stage(
+        &mut self,
+        finished: &FinishedStages,
+    ) -> Result<Option<Plan>, String> {
+        let Some(old) = self.test.service.old_version.clone() else {
+            return self.plan_next(finished);
+        };
+        if let Step::NewVersion = self.step {
+            return match self.plan_next(&finished.with_cells(is_new))? {
+                Some(plan) => Ok(Some(with_old_cells(plan, finished))),
+                None => self.plan_problems_on_old(&old, finished),
+            };
+        }
+        if let Some(plan) = finished.add_runs_without_failed_requests() {
+            return Ok(Some(plan));
+        }
+        match std::mem::replace(&mut self.step, Step::Repeats) {
+            Step::OldWithoutFaults => self.plan_new_version(&old, finished),
+            Step::OldVersion(problems) => self.plan_repeats(&problems, finished).map(Some),
+            Step::NewVersion | Step::Repeats => Ok(None),
+        }
+    }
+
+    fn plan_new_version(
+        &mut self,
+        old: &OldVersion,
+        finished: &FinishedStages,
+    ) -> Result<Option<Plan>, String> {
+        if self.discovery.after_fault_free_runs(finished, &mut self.test.service)? {
+            self.step = Step::OldWithoutFaults;
+            let plan = self.test.plan_old_fault_free(old)?.plan;
+            return Ok(Some(self.discovery.with_free_ids(plan, finished)));
+        }
+        if finished.judge(|_| true).iter().any(|(_, report)| report.outcome != Outcome::Pass) {
+            return Ok(None);
+        }
+        self.step = Step::NewVersion;
+        Ok(Some(with_old_cells(self.start_again(finished)?, finished)))
+    }
+
+    fn plan_problems_on_old(
+        &mut self,
+        old: &OldVersion,
+        finished: &FinishedStages,
+    ) -> Result<Option<Plan>, String> {
+        let mut problems = finished.judge(is_new);
+        problems.retain(|(_, report)| may_be_regression(report));
+        if problems.is_empty() {
+            return Ok(None);
+        }
+        // A version that does not start is a result too.
+        self.fails_without_faults |= !self.has_scenarios();
+        let names = BTreeSet::from_iter(problems.iter().map(|(cell, _)| cell.name()));
+        let entries = self.behaviour.iter().flat_map(|behaviour| self.test.entries(behaviour));
+        let mut scenarios = Vec::from_iter(entries.map(|entry| entry.candidate.scenario));
+        scenarios.retain(|scenario| names.contains(scenario.id.as_str()));
+        let old_plan = self.test.plan_on_old(old, &scenarios)?.plan;
+        let mut plan = finished.plan.clone();
+        plan.absorb(old_plan.with_cells(|cell| cell.name() != FAULT_FREE));
+        self.step = Step::OldVersion(problems);
+        Ok(Some(plan))
+    }
+
+    /// Repeats each scenario that only the old version has passed, on both versions.
+    fn plan_repeats(
+        &self,
+        problems: &[(Cell, CellReport)],
+        finished: &FinishedStages,
+    ) -> Result<Plan, String> {
+        let mut plan = finished.plan.clone();
+        let alone = |cell: &Cell| finished.plan.with_cells(|other| other.id == cell.id);
+        for (old_cell, old_report) in finished.judge(|cell| cell.trial() == Trial::Old) {
+            let problem = problems.iter().find(|(cell, _)| cell.name() == old_cell.name());
+            let Some((cell, report)) = problem.filter(|_| old_report.outcome == Outcome::Pass)
+            else {
+                continue;
+            };
+            if cell.name() == FAULT_FREE {
+                // That cell cannot pass, unlike the scenario. The old version has run four times.
+                let draft = self.test.plan_draft()?.plan;
+                let repeat = draft.with_cells(|other| other.name() == FAULT_FREE);
+                plan.absorb(repeat.into_trial(Trial::NewAgain, Renewed::AllUnits));
+                continue;
+            }
+            let is_in_reference = report.cause == Some(Cause::BaselineFailed)
+                || fault_free::failed_unit(&finished.plan, report).is_some();
+            let renewed = if is_in_reference { Renewed::AllUnits } else { Renewed::Subject };
+            plan.absorb(alone(cell).into_trial(Trial::NewAgain, renewed));
+            plan.absorb(alone(&old_cell).into_trial(Trial::OldAgain, Renewed::Subject));
+        }
+        Ok(plan)
+    }
+}

@@ -1,0 +1,130 @@
+//! What `try --against` found: the regressions, the failures of both versions, and other changes.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use serde::Serialize;
+
+use super::ServiceRun;
+use super::changes::{self, Changes, VersionRuns};
+use super::result::{ResultKind, Scenario, ServiceFinding};
+use crate::checks::state::changes::{RowChange, StateChanges, TableChanges};
+use crate::evidence::History;
+use crate::evidence::source::HistorySource;
+use crate::names::Outcome;
+use crate::plan::trial::{FAULT_FREE, Trial};
+use crate::plan::{Cell, Plan};
+use crate::verdict::command::shell_quote;
+use crate::verdict::diagnosis::changed_tables;
+
+/// The scenario that has the old version's serial runs as its reference.
+pub(crate) const SAME_RESULTS: &str = "upgrade-same-results";
+/// In these, the new and the old version recover from a crash.
+pub(crate) const KILLED_UPGRADE: &str = "upgrade-killed";
+pub(crate) const KILLED_ROLLBACK: &str = "upgrade-rollback-killed";
+
+#[derive(Debug, Clone, PartialEq, Serialize)]
+pub(crate) struct Comparison {
+    /// The values of `--against`.
+    pub old: String,
+    pub regressions: Vec<Scenario>,
+    pub already_there: Vec<Scenario>,
+    /// Differences that are no failure.
+    pub changes: Vec<String>,
+    /// They quote the service's log, which is not evidence, so `report.json` omits them.
+    #[serde(skip)]
+    pub log_changes: Vec<String>,
+    /// Whether some scenario has no verdict.
+    #[serde(skip)]
+    pub is_incomplete: bool,
+}
+
+impl ServiceRun<'_> {
+    pub(super) fn comparison(&self) -> Option<Comparison> {
+        let with_outcome = |outcome| self.scenarios_of(&self.cells_with(outcome));
+        Some(Comparison {
+            old: self.facts.against.clone()?,
+            regressions: with_outcome(Outcome::Fail),
+            already_there: with_outcome(Outcome::Known),
+            changes: self.changes.measured.clone(),
+            log_changes: self.changes.logged.clone(),
+            is_incomplete: !with_outcome(Outcome::Inconclusive).is_empty(),
+        })
+    }
+}
+
+impl Comparison {
+    pub(crate) fn headline(&self) -> (Outcome, String) {
+        let (outcome, result) = match (self.regressions.is_empty(), self.is_incomplete) {
+            (false, _) => (Outcome::Fail, "REGRESSION"),
+            (true, true) => (Outcome::Inconclusive, "INCOMPLETE COMPARISON"),
+            (true, false) => (Outcome::Pass, "NO REGRESSION"),
+        };
+        (outcome, format!("{result} against {}", self.old))
+    }
+
+    pub(crate) fn all_changes(&self) -> Vec<String> {
+        [self.changes.as_slice(), self.log_changes.as_slice()].concat()
+    }
+}
+
+/// A difference between the versions has none of the causes that a fault can have.
+pub(super) fn reword(finding: &mut ServiceFinding, changes: &StateChanges) {
+    let example = &mut finding.example;
+    if example.scenario.name != SAME_RESULTS || example.kind != ResultKind::Comparison {
+        return;
+    }
+    example.kind = ResultKind::VersionComparison;
+    finding.headline = String::from("the results differ from those of the old version");
+    finding.cause = None;
+    let selectors: BTreeSet<String> =
+        changed_tables(&changes.tables).into_iter().flat_map(changed_columns).collect();
+    let value = shell_quote(&Vec::from_iter(selectors).join(","));
+    finding.hints = vec![format!("If this is intended, pass `--accept {value}`.")];
+}
+
+/// The table itself if it has other rows, and not only other values.
+fn changed_columns(table: &TableChanges) -> Vec<String> {
+    let mut columns = Vec::new();
+    for row in &table.rows {
+        match row {
+            RowChange::Value { column, .. } => columns.push(column),
+            RowChange::Count { differing, .. } => {
+                columns.extend(differing.iter().map(|field| &field.column));
+            }
+        }
+    }
+    if columns.is_empty() {
+        return vec![table.name.clone()];
+    }
+    columns.into_iter().map(|column| format!("{}.{column}", table.name)).collect()
+}
+
+/// Empty unless both versions have run.
+pub(crate) fn read_changes(dir: &Path, plan: &Plan, source: HistorySource<'_>) -> Changes {
+    let Some(old_cell) = plan.cell_of_trial(Trial::Old, FAULT_FREE) else {
+        return Changes::default();
+    };
+    let has_own_runs = |cell: &&Cell| cell.trial() == Trial::New && cell.name() != SAME_RESULTS;
+    let Some(new_cell) = plan.cells.iter().find(has_own_runs) else { return Changes::default() };
+    let load = |id: &str| Some(source.load_whole(id)?.ok()?.into_owned());
+    let [old, new] =
+        [(old_cell, KILLED_ROLLBACK), (new_cell, KILLED_UPGRADE)].map(|(cell, name)| {
+            let fault_free = cell.baseline_ids().filter_map(|id| load(&id).map(|run| (id, run)));
+            let killed = plan.cell_of_trial(Trial::New, name).and_then(|cell| load(&cell.subject));
+            LoadedRuns { fault_free: fault_free.collect(), killed }
+        });
+    changes::describe(dir, &old.borrowed(), &new.borrowed())
+}
+
+struct LoadedRuns {
+    fault_free: Vec<(String, History)>,
+    killed: Option<History>,
+}
+
+impl LoadedRuns {
+    fn borrowed(&self) -> VersionRuns<'_> {
+        let fault_free = self.fault_free.iter().map(|(id, history)| (id.as_str(), history));
+        VersionRuns { fault_free: fault_free.collect(), killed: self.killed.iter().collect() }
+    }
+}
