@@ -40,13 +40,14 @@ impl KeptServers {
         pool
     }
 
-    /// Keeps those of the pool's servers that hold nothing of the user's project.
+    /// Keeps those of the pool's servers that hold nothing of the user's project. An existing
+    /// cluster is not kept, so that each run cleans up after itself.
     pub(in crate::run) async fn take_back(&self, pool: &ServerPool) {
         let mut tasks = Vec::from_iter(pool.boots().tasks.values().cloned());
         tasks.extend(pool.unseeded_copies());
         for task in tasks {
-            let server = task.wait().await;
-            self.idle().extend(server.ok());
+            let server = task.wait().await.ok();
+            self.idle().extend(server.filter(|server| server.first_node().session().is_none()));
         }
     }
 
