@@ -6,6 +6,7 @@
 mod action;
 pub(crate) mod adapter;
 mod capture;
+pub(crate) mod client_tags;
 mod forwarding;
 pub(crate) mod incoming;
 mod late_delivery;
@@ -17,7 +18,7 @@ mod unit_connections;
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
 use std::time::{Duration, Instant};
 
 use tokio::io::copy_bidirectional_with_sizes;
@@ -27,6 +28,7 @@ use tokio::task::JoinSet;
 pub use self::action::{FrameInjection, ProxyAction};
 pub use self::capture::CAPTURE_DIR_VAR;
 use self::capture::TrafficCapture;
+use self::client_tags::ClientTags;
 use self::forwarding::BUFFER_BYTES;
 use self::incoming::{Client, Incoming};
 use self::login::LoginFilter;
@@ -62,6 +64,8 @@ struct ProxyState {
     server_address: SocketAddr,
     connection_count: AtomicU64,
     units: Mutex<Vec<Weak<UnitConnections>>>,
+    /// Set if the server is a gateway.
+    client_tags: OnceLock<Arc<ClientTags>>,
 }
 
 impl ProxyListener {
@@ -89,6 +93,7 @@ impl ProxyListener {
             server_address: SocketAddr::from((Ipv4Addr::LOCALHOST, server_port)),
             connection_count: AtomicU64::new(0),
             units: Mutex::default(),
+            client_tags: OnceLock::new(),
         });
         let incoming = Incoming::from(self.listener);
         let task = tokio::spawn(accept_connections(incoming, Arc::clone(&shared), |_| {
@@ -139,6 +144,12 @@ impl TcpProxy {
     pub(crate) async fn close(mut self) {
         self.task.abort();
         let _ = (&mut self.task).await;
+    }
+
+    /// Lets the server find out which process each connection comes from.
+    #[cfg(feature = "servers")]
+    pub(crate) fn record_tags_in(&self, client_tags: Arc<ClientTags>) {
+        let _ = self.shared.client_tags.set(client_tags);
     }
 
     /// The number of connections accepted so far.
@@ -249,6 +260,9 @@ async fn serve_connection(
     }
     // If the server is down, the worker must see a closed connection, as it would without a proxy.
     let Ok(mut server) = TcpStream::connect(shared.server_address).await else { return };
+    if let Some(client_tags) = shared.client_tags.get() {
+        client_tags.record(&server, || client.socket_owner(&worker)?.mark);
+    }
     let _ = worker.set_nodelay(true);
     let _ = server.set_nodelay(true);
     let capture = TrafficCapture::create_if_enabled(shared.server, shared.port, number);

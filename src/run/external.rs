@@ -2,15 +2,18 @@
 
 use std::io::{self, Error};
 use std::path::Path;
+use std::sync::Arc;
 use std::time::Instant;
 
+use super::context::{UnitContext, abort};
 use super::node::Node;
 use super::servers::{BootSetup, Server};
 use crate::brokers::external::ClusterSession;
 use crate::brokers::external::cluster_file::ClusterFile;
+use crate::brokers::external::fence::Refusal;
 use crate::containers::image::ResolvedImage;
 use crate::env::EnvError;
-use crate::names::{EvidenceSource, ServerKind};
+use crate::names::{Cause, EvidenceSource, ServerKind};
 use crate::plan::external::{EXTERNAL_SOURCE, cluster_file_of, reject_reserved_setting};
 use crate::plan::{Plan, ServerKey};
 use crate::wait::millis;
@@ -61,6 +64,35 @@ async fn open(key: &ServerKey, path: &Path, setup: &BootSetup) -> io::Result<Ser
         attested,
         boot_ms: millis(started.elapsed()),
     })
+}
+
+/// On an existing cluster, ends the unit when one of its processes tries to use another name than
+/// the unit's. That request is not forwarded.
+pub(super) fn confine(context: &Arc<UnitContext>) {
+    let Some(session) = context.server.first_node().session() else { return };
+    // The gateway outlives the unit, and must not keep it alive.
+    let weak_context = Arc::downgrade(context);
+    let on_refusal = Box::new(move |refusal: Refusal| {
+        if let Some(context) = weak_context.upgrade()
+            && !context.progress().is_aborted_at("program")
+        {
+            abort(&context, Cause::NothingExamined, "program", refusal.to_string());
+        }
+    });
+    session.confine(&context.short, &context.mark, on_refusal);
+}
+
+impl UnitContext {
+    /// The text that makes the unit's generated topics and groups unique.
+    pub(super) fn name_prefix(&self) -> String {
+        self.server.external_prefix(&self.short).unwrap_or_else(|| self.mark.clone())
+    }
+
+    /// False for a topic or Kafka group of an existing cluster that is not the unit's own.
+    pub(super) fn may_use(&self, name: &str) -> bool {
+        let session = self.server.first_node().session();
+        session.is_none_or(|session| name.starts_with(&session.unit_scope(&self.short)))
+    }
 }
 
 impl Server {

@@ -16,6 +16,9 @@ use crate::plan::external::BrokerSettings;
 use crate::suite::parse::parse_document_with_line;
 use crate::suite::pins::is_pin;
 
+/// Also that of the runner's own Pulsar.
+pub(crate) const DEFAULT_TENANT: &str = "public";
+
 /// The keys are described in `docs/external-clusters.md`, and listed in `cluster_spelling`.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -29,7 +32,7 @@ pub(crate) struct ClusterFile {
     pub(super) sasl: Option<Sasl>,
     pub(crate) replication_factor: Option<NonZeroU8>,
     admin_address: Option<String>,
-    pub(crate) tenant: Option<String>,
+    tenant: Option<String>,
     token_env: Option<String>,
     token_file: Option<PathBuf>,
     #[serde(default)]
@@ -119,6 +122,10 @@ impl ClusterFile {
             Some((key, broker, _)) => Err(format!("`{key}` applies only to {broker}; remove it")),
             None => Ok(()),
         }
+    }
+
+    pub(crate) fn tenant(&self) -> &str {
+        self.tenant.as_deref().unwrap_or(DEFAULT_TENANT)
     }
 
     fn parse_bootstrap_addresses(&self) -> Result<Vec<Address>, String> {

@@ -14,6 +14,7 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 
 use super::cluster_file::Cluster;
+use super::fence::{Fence, Refusal, Scope};
 use super::kafka_addresses::PendingRequests;
 use super::kafka_topic_creation::forbid_topic_creation;
 use super::transport::{self, Address, Stream, read_frame, write_frame};
@@ -58,6 +59,7 @@ pub(crate) struct Gateway {
     /// `None` once the gateway is closed.
     listeners: Mutex<Option<JoinSet<()>>>,
     failures: watch::Sender<String>,
+    fence: Fence,
 }
 
 #[derive(Default)]
@@ -76,6 +78,7 @@ impl Gateway {
             routes: Mutex::default(),
             listeners: Mutex::new(Some(JoinSet::new())),
             failures: watch::Sender::new(String::new()),
+            fence: Fence::default(),
         })
     }
 
@@ -102,8 +105,20 @@ impl Gateway {
     }
 
     pub(super) fn open_proxy(self: &Arc<Self>, route: Route) -> Result<TcpProxy> {
-        let proxy = ProxyListener::from_listener(self.bind()?)?;
-        Ok(proxy.start(self.cluster.file.broker.into(), self.listen(route)?))
+        let listener = ProxyListener::from_listener(self.bind()?)?;
+        let proxy = listener.start(self.cluster.file.broker.into(), self.listen(route)?);
+        proxy.record_tags_in(Arc::clone(&self.fence.client_tags));
+        Ok(proxy)
+    }
+
+    /// Keeps the processes of the unit with this tag within their scope, and clients without a tag
+    /// within the run's. The refusal of such a client is a failure of the gateway.
+    pub(super) fn confine(&self, tag: &str, unit_scope: Scope, run_prefix: String) {
+        let failures = self.failures.clone();
+        let on_refusal = Box::new(move |refusal: Refusal| {
+            failures.send_replace(refusal.to_string());
+        });
+        self.fence.add_unit(tag, unit_scope, Scope { prefix: run_prefix, on_refusal });
     }
 
     /// Applies a unit's faults to its connections to every broker.
@@ -120,7 +135,7 @@ impl Gateway {
         locked(&self.routes).proxies.iter().map(TcpProxy::port).collect()
     }
 
-    /// Waits for the next connection that the gateway cannot establish or translate.
+    /// Waits for the next connection that the gateway cannot establish, translate or allow.
     pub(crate) async fn next_failure(&self) -> String {
         let mut failures = self.failures.subscribe();
         // This cannot fail, because `self` holds the sender.
@@ -180,15 +195,19 @@ impl Gateway {
             let _ = copy_bidirectional(&mut client, &mut server).await;
             return Ok(());
         }
+        let guard = self.fence.guard(&client, route.traffic);
         match cluster.file.broker {
             BrokerKind::Kafka => {
                 let server = kafka::connect(cluster, &route.address).await?;
                 let requests = PendingRequests::default();
                 let local_port = |address: Address| self.port(Route::new(route.traffic, address));
-                let rewrite = |frame: Bytes| requests.rewrite_response(frame, &local_port);
+                let rewrite = |frame: Bytes| {
+                    guard.note_kafka_response(&frame);
+                    requests.rewrite_response(frame, &local_port)
+                };
                 let rewrite_request = |frame: Bytes| {
                     requests.record(&frame);
-                    forbid_topic_creation(frame)
+                    guard.admits_kafka_request(&frame).then(|| forbid_topic_creation(frame))
                 };
                 relay(client, server, rewrite_request, rewrite).await
             }
@@ -199,23 +218,25 @@ impl Gateway {
                 let tls = cluster.tls.is_some();
                 let local_port = |route: Route| self.port(route);
                 let rewrite = |frame: Bytes| pulsar::rewrite(frame, &route, tls, &local_port);
-                relay(client, server, std::convert::identity, rewrite).await
+                let admit = |frame: Bytes| guard.admits_pulsar_command(&frame).then_some(frame);
+                relay(client, server, admit, rewrite).await
             }
         }
     }
 }
 
+/// Ends the connection at once if `rewrite_request` returns `None`.
 async fn relay(
     client: TcpStream,
     server: Stream,
-    rewrite_request: impl Fn(Bytes) -> Bytes,
+    rewrite_request: impl Fn(Bytes) -> Option<Bytes>,
     rewrite_response: impl Fn(Bytes) -> Result<Bytes>,
 ) -> Result<()> {
     let (mut from_client, mut to_client) = client.into_split();
     let (mut from_server, mut to_server) = tokio::io::split(server);
     let requests = async {
         while let Ok(frame) = read_frame(&mut from_client).await {
-            let frame = rewrite_request(frame);
+            let Some(frame) = rewrite_request(frame) else { return };
             if write_frame(&mut to_server, &frame).await.is_err() {
                 break;
             }

@@ -2,6 +2,7 @@
 
 pub(crate) mod cluster_file;
 mod cluster_spelling;
+pub(crate) mod fence;
 pub(crate) mod gateway;
 pub(super) mod kafka;
 mod kafka_addresses;
@@ -16,6 +17,7 @@ use std::io::{Error, Result};
 use std::sync::Arc;
 
 use self::cluster_file::Cluster;
+use self::fence::{RefusalHandler, Scope};
 use self::gateway::{Gateway, Route, Traffic};
 use self::transport::Address;
 use super::adapters::with_timeouts;
@@ -61,6 +63,30 @@ impl ClusterSession {
     /// Opens the proxy that workers bootstrap from.
     pub(crate) fn open_proxy(&self) -> Result<TcpProxy> {
         self.gateway.open_proxy(Route::new(Traffic::Workers, self.bootstrap.clone()))
+    }
+
+    /// What the topics of the run start with, and on Kafka also its groups.
+    fn run_scope(&self) -> String {
+        let file = &self.gateway.cluster.file;
+        match file.broker {
+            BrokerKind::Kafka => self.prefix.clone(),
+            BrokerKind::Pulsar => format!("{}/{}", file.tenant(), self.prefix),
+        }
+    }
+
+    /// The same for one unit. It ends with a separator, because a short id can start another.
+    pub(crate) fn unit_scope(&self, short_id: &str) -> String {
+        let separator = match self.gateway.cluster.file.broker {
+            BrokerKind::Kafka => '-',
+            BrokerKind::Pulsar => '/',
+        };
+        format!("{}{short_id}{separator}", self.run_scope())
+    }
+
+    /// Refuses the requests of a unit's processes for any name outside its scope.
+    pub(crate) fn confine(&self, short_id: &str, tag: &str, on_refusal: RefusalHandler) {
+        let scope = Scope { prefix: self.unit_scope(short_id), on_refusal };
+        self.gateway.confine(tag, scope, self.run_scope());
     }
 
     /// Checks the permissions and the version, and returns the cluster's observer.

@@ -121,10 +121,15 @@ fn remove(fields: &mut Fields<'_>, numbers: &[u64]) {
     fields.retain(|(number, _)| !numbers.contains(number));
 }
 
-fn decode(frame: &[u8]) -> Option<(u64, Fields<'_>)> {
+/// The type and the fields of a frame's `BaseCommand`.
+pub(super) fn decode_base(frame: &[u8]) -> Option<(u64, Fields<'_>)> {
     let (length, rest) = frame.split_first_chunk::<4>()?;
     let base = protobuf::decode_fields(rest.get(..u32::from_be_bytes(*length) as usize)?)?;
-    let kind = protobuf::varint_field(&base, 1)?;
+    Some((protobuf::varint_field(&base, 1)?, base))
+}
+
+pub(super) fn decode(frame: &[u8]) -> Option<(u64, Fields<'_>)> {
+    let (kind, base) = decode_base(frame)?;
     let command = protobuf::bytes_fields(&base, kind).last()?;
     Some((kind, protobuf::decode_fields(command)?))
 }

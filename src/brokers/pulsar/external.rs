@@ -11,6 +11,7 @@ use super::legacy_properties::SentHeaders;
 use super::{PulsarObserver, parse_version};
 use crate::brokers::BrokerError;
 use crate::brokers::external::ClusterSession;
+use crate::brokers::external::cluster_file::{ClusterFile, DEFAULT_TENANT};
 use crate::brokers::external::gateway::{Gateway, Route, Traffic};
 use crate::brokers::external::transport::Address;
 
@@ -87,7 +88,7 @@ impl PulsarObserver {
     pub(super) fn tenant(&self) -> &str {
         let file =
             self.admin.external_cluster.as_ref().map(|external| &external.gateway.cluster.file);
-        file.and_then(|file| file.tenant.as_deref()).unwrap_or("public")
+        file.map_or(DEFAULT_TENANT, ClusterFile::tenant)
     }
 
     pub(crate) async fn check_permissions(&self, prefix: &str) -> io::Result<()> {

@@ -26,15 +26,16 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 pub(in crate::run) async fn evict(context: &UnitContext, worker: &str) {
     let owns_broker = context.unit.has_fixed_names() || super::topics::is_discovery(context);
     for group in context.progress().supervisor.requested_groups(worker) {
-        if owns_broker || group.contains(&context.mark) {
+        if owns_broker || group.contains(&context.name_prefix()) {
             evict_group(context, group).await;
         }
     }
 }
 
-/// Removes the members of a Kafka group. If that fails, their sessions expire.
+/// Removes the members of a Kafka group. If that fails, their sessions expire. On an existing
+/// cluster, any other group than the unit's may have the user's own members, and is left alone.
 pub(in crate::run) async fn evict_group(context: &UnitContext, group: String) {
-    if context.unit.broker != BrokerKind::Kafka {
+    if context.unit.broker != BrokerKind::Kafka || !context.may_use(&group) {
         return;
     }
     match members::evict(&context.kafka_observer_url(), &group).await {

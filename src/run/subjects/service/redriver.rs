@@ -9,7 +9,6 @@ use crate::brokers::{BrokerError, UnitNames};
 use crate::completion::limits::CRASH_LOOP_EXITS;
 use crate::evidence::event::{Exit, Process};
 use crate::names::{Cause, Role, TopicRole};
-use crate::plan::external::cluster_file_of;
 use crate::proxy::{FrameInjection, ProxyAction};
 use crate::run::context::{UnitContext, abort};
 use crate::run::subjects;
@@ -72,7 +71,8 @@ pub(in crate::run) async fn create_subscriptions(context: &UnitContext) {
 
 /// The redriver's groups whose names are not specific to this unit.
 fn fixed_groups(context: &UnitContext) -> Vec<String> {
-    groups(context).into_iter().filter(|group| !group.contains(&context.mark)).collect()
+    let prefix = context.name_prefix();
+    groups(context).into_iter().filter(|group| !group.contains(&prefix)).collect()
 }
 
 /// Whether other units would use the same group. `None` if the redriver did not get that far.
@@ -82,12 +82,10 @@ pub(in crate::run) fn has_fixed_group(context: &UnitContext) -> Option<bool> {
 }
 
 /// Spares the next redriver the session timeout of a killed one. `run::admission` lets only one
-/// unit at a time use such a group, but on an existing cluster it may have the user's own members.
+/// unit at a time use such a group.
 pub(super) async fn evict_fixed_groups(context: &UnitContext) {
-    if cluster_file_of(&context.unit.server).is_none() {
-        for group in fixed_groups(context) {
-            handover::evict_group(context, group).await;
-        }
+    for group in fixed_groups(context) {
+        handover::evict_group(context, group).await;
     }
 }
 

@@ -1,7 +1,7 @@
 //! Makes topics exist as they would in the user's project, and removes them with the unit.
 //!
 //! The runner creates them instead of the broker, whose setting would apply to all units, and to a
-//! topic that a fault withholds. Nothing here is called for an existing cluster.
+//! topic that a fault withholds. On an existing cluster, it creates only the unit's own topics.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,7 +10,7 @@ use tokio::sync::{Mutex, MutexGuard, OwnedMutexGuard};
 use super::leases::{self, Leases};
 use super::spelling::{is_declared, plain};
 use super::usage::MAX_TOPICS;
-use super::{address_of, pattern};
+use super::{address_of, is_existing_cluster, pattern};
 use crate::brokers::kafka::creation::{TopicCreation, add_partitions};
 use crate::brokers::pulsar::PulsarObserver;
 use crate::containers::compose::broker::BrokerSettings;
@@ -82,8 +82,11 @@ fn declared_resources(context: &UnitContext) -> BTreeSet<String> {
     topics.map(|topic| resource_of(unit.broker, &topic).to_owned()).collect()
 }
 
-/// A client that lists all topics may go on to name those of other units.
-fn is_of_other_unit(context: &UnitContext, name: &str) -> bool {
+/// A client that lists all topics may go on to name those of other units, or of a cluster's users.
+fn is_foreign(context: &UnitContext, name: &str) -> bool {
+    if is_existing_cluster(context) {
+        return !context.may_use(name);
+    }
     let run = context.mark.strip_suffix(context.short.as_str()).unwrap_or(&context.mark);
     name.contains(run) && !name.contains(&context.mark)
 }
@@ -125,7 +128,7 @@ async fn create(
     partitions: Option<u32>,
     settings: &BTreeMap<String, String>,
 ) -> Result<(), EnvError> {
-    if is_declared(context, topic) || is_of_other_unit(context, topic) {
+    if is_declared(context, topic) || is_foreign(context, topic) {
         return Ok(());
     }
     let mut state = state_of(context).await;
@@ -136,7 +139,10 @@ async fn create(
     let default_partitions = project_broker(context).and_then(|broker| broker.default_partitions);
     let partitions = partitions.or(default_partitions).unwrap_or(1).max(1);
     let mut names = address_of(context, topic);
+    let mut topology = Topology { partitions, dead_letter: None, ..context.unit.topology.clone() };
     match context.unit.broker {
+        // `provision` creates it, with the replication factor of the cluster file.
+        BrokerKind::Kafka if is_existing_cluster(context) => topology.settings.clear(),
         BrokerKind::Kafka => {
             let creation = TopicCreation::new(topic, partitions, settings);
             let created = creation.apply(&context.broker_url()).await;
@@ -150,7 +156,6 @@ async fn create(
         }
     }
     // This also waits until the topic accepts messages.
-    let topology = Topology { partitions, dead_letter: None, ..context.unit.topology.clone() };
     context.broker.provision(&names, &topology).await.map_err(|error| failure(topic, error))?;
     state.topics.insert(topic.to_owned());
     Ok(())
@@ -181,9 +186,13 @@ pub(super) async fn ensure_namespace(
     namespace: &str,
     creates_topics: bool,
 ) -> Result<(), EnvError> {
+    // On an existing cluster, a unit may use only the namespace of its source topic.
+    if is_existing_cluster(context) {
+        return Ok(());
+    }
     let is_ready = creates_topics && declared_resources(context).contains(namespace);
     let mut state = state_of(context).await;
-    let is_known = state.namespaces.contains(namespace) || is_of_other_unit(context, namespace);
+    let is_known = state.namespaces.contains(namespace) || is_foreign(context, namespace);
     if is_ready || is_known || state.is_released {
         return Ok(());
     }

@@ -28,6 +28,7 @@ use crate::plan::external::cluster_file_of;
 use crate::proxy::UnitConnections;
 use crate::run::activity::Stopwatch;
 use crate::run::context::UnitContext;
+use crate::run::external;
 
 #[derive(Debug, Default)]
 pub(in crate::run) struct TopicUse {
@@ -66,13 +67,13 @@ fn is_existing_cluster(context: &UnitContext) -> bool {
 }
 
 fn manages_topics(context: &UnitContext) -> bool {
-    context.unit.state_check().is_some() && !is_existing_cluster(context)
+    context.unit.state_check().is_some()
 }
 
 /// Whether the driver learns the service's names from this unit, which has its broker to itself.
+/// On an existing cluster it does not, and can use only its own names.
 pub(super) fn is_discovery(context: &UnitContext) -> bool {
-    let is_marked = context.unit.state_check().is_some_and(|check| check.is_discovery);
-    is_marked && !is_existing_cluster(context)
+    context.unit.state_check().is_some_and(|check| check.is_discovery)
 }
 
 /// Whether no input topic is given, and the service does not read the generated one.
@@ -97,6 +98,7 @@ fn address_of(context: &UnitContext, topic: &str) -> UnitNames {
 pub(in crate::run) fn attach(context: &Arc<UnitContext>, broker: &UnitConnections) {
     if context.unit.state_check().is_some() && context.unit.programs().next().is_some() {
         broker.set_adapter(Arc::new(requests::UnitAdapter(Arc::downgrade(context))));
+        external::confine(context);
     }
 }
 

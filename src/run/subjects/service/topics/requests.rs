@@ -43,9 +43,6 @@ impl RequestAdapter for UnitAdapter {
             context.worker_spec(process)?.program.as_ref()?;
             observe(&context, process, meaning);
         }
-        if is_existing_cluster(&context) {
-            return None;
-        }
         let is_consumer = process.and_then(|process| context.role(process)) == Some(Role::Consumer);
         let is_fed = process
             .is_some_and(|process| is_fed_by_services(&context, context.worker_name(process)));
@@ -61,6 +58,8 @@ impl RequestAdapter for UnitAdapter {
             }
         }
         match frame.kind.as_str() {
+            // The request already fits the user's own cluster.
+            name_use::CREATE_TOPICS if is_existing_cluster(&context) => None,
             name_use::CREATE_TOPICS => creation::create_requested(&context, frame).await,
             name_use::CREATE_PARTITIONS => creation::extend_requested(&context, frame).await,
             _ => None,
@@ -69,7 +68,9 @@ impl RequestAdapter for UnitAdapter {
 }
 
 fn observe(context: &UnitContext, process: &Process, meaning: &Meaning) {
-    let plain_name = |topic: &str| plain(context.unit.broker, topic);
+    // The runner reads the topics that are noted here.
+    let plain_name =
+        |topic: &str| plain(context.unit.broker, topic).filter(|name| context.may_use(name));
     let now = Stopwatch::start(context);
     let has_begun = has_work_begun(context);
     let is_fed = is_fed_by_services(context, context.worker_name(process));

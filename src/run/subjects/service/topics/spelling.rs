@@ -72,7 +72,7 @@ pub(in crate::run) fn topic_setting(context: &UnitContext, topic: &str) -> Strin
         setting = setting.replace(&names.source, "{topic}");
     }
     for group in names.destinations.values() {
-        if group.contains(&context.mark) {
+        if group.contains(&context.name_prefix()) {
             setting = setting.replace(group, "{group}");
         }
     }
@@ -86,7 +86,7 @@ pub(super) fn group_setting(context: &UnitContext, group: &str) -> String {
     };
     let mut generated = context.names.destinations.values().filter(|name| !is_declared(name));
     // Pulsar's generated name is a plain word, which can be part of any other name.
-    let is_part = |name: &str| name.contains(&context.mark) && group.contains(name);
+    let is_part = |name: &str| name.contains(&context.name_prefix()) && group.contains(name);
     match generated.find(|name| *name == group || is_part(name)) {
         Some(name) => group.replace(name, "{group}"),
         None => group.to_owned(),

@@ -1,0 +1,43 @@
+//! Tells a gateway behind the proxy which process each of its connections comes from.
+#![cfg_attr(not(feature = "servers"), allow(dead_code))]
+
+use std::collections::HashMap;
+use std::net::SocketAddr;
+use std::sync::Mutex;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use tokio::net::TcpStream;
+
+use super::lock;
+
+/// The proxy's and the gateway's address of a connection between them.
+pub(crate) type Endpoints = (SocketAddr, SocketAddr);
+
+#[derive(Debug, Default)]
+pub(crate) struct ClientTags {
+    /// Finding a tag can take a search of all processes, so it is done only on demand.
+    is_enabled: AtomicBool,
+    tags: Mutex<HashMap<Endpoints, Option<String>>>,
+}
+
+impl ClientTags {
+    pub(crate) fn enable(&self) {
+        self.is_enabled.store(true, Ordering::SeqCst);
+    }
+
+    /// The proxy calls it before it forwards the first byte.
+    pub(crate) fn record(&self, upstream: &TcpStream, find_tag: impl FnOnce() -> Option<String>) {
+        if self.is_enabled.load(Ordering::SeqCst)
+            && let Ok(proxy) = upstream.local_addr()
+            && let Ok(gateway) = upstream.peer_addr()
+        {
+            let tag = find_tag();
+            lock(&self.tags).insert((proxy, gateway), tag);
+        }
+    }
+
+    /// The gateway calls it once it has read a byte. `None` if the client has no tag.
+    pub(crate) fn take(&self, endpoints: Endpoints) -> Option<String> {
+        lock(&self.tags).remove(&endpoints).flatten()
+    }
+}
