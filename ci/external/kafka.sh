@@ -3,6 +3,8 @@
 # They keep Kafka's default session timeout limits, and create topics on request.
 
 version=${version:-4.3.1}
+# shellcheck disable=SC2034 # read by `check`
+earlier_topic=ap-earlier
 SECRET=$(openssl rand -hex 16)
 WRONG=$(openssl rand -hex 16)
 export SECRET WRONG

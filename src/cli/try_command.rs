@@ -1,6 +1,8 @@
 //! `ackproof try`: reads its options, prompts for missing ones and prints its report.
 
 mod against;
+#[cfg(test)]
+mod cluster_tests;
 mod compose_options;
 mod export;
 mod http_options;
@@ -105,7 +107,13 @@ impl TryArguments {
             ..RunOptions::new(self.dir.join("out"))
         };
         let pins = service_options.pins.clone();
-        Workspace { dir: self.dir.clone(), workers: self.workers.clone(), pins, options }
+        Workspace {
+            dir: self.dir.clone(),
+            workers: self.workers.clone(),
+            pins,
+            cluster: None,
+            options,
+        }
     }
 
     fn to_test(&self, service_options: &ServiceOptions) -> Result<ServiceTest, String> {
@@ -122,7 +130,9 @@ impl TryArguments {
                 is_thorough: service_options.thorough,
                 ..Selection::default()
             },
-            workspace: self.workspace(service_options),
+            workspace: self
+                .workspace(service_options)
+                .with_cluster(service_options.cluster.as_deref(), broker)?,
         })
     }
 }

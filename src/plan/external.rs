@@ -25,7 +25,7 @@ pub(crate) const EXTERNAL_SOURCE: &str = "external";
 const DEFAULT_MIN_SESSION_MS: u64 = 6000;
 
 /// Declared values of the broker settings that scenarios rely on. Absent means Apache's default.
-#[derive(Debug, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct BrokerSettings {
     #[serde(rename = "group.min.session.timeout.ms", skip_serializing_if = "Option::is_none")]

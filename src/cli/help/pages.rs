@@ -65,7 +65,7 @@ pub(super) const PAGES: &[Page] = &[
                 "only last-failed watch list thorough shard fail-fast volume outage timeout",
             ),
             ("Upgrade", "against accept"),
-            ("Run", "pin images workers jobs"),
+            ("Run", "pin cluster images workers jobs"),
             OUTPUT,
         ],
         common: &[

@@ -22,6 +22,7 @@ use crate::checks::state::risks::Risk;
 use crate::cli::output;
 use crate::drivers::generated::scenario::CONSUMER;
 use crate::drivers::pipeline::programs;
+use crate::drivers::planning::cluster::ExistingCluster;
 use crate::drivers::planning::worker_dirs;
 use crate::drivers::service::against::Checkout;
 use crate::drivers::service::description::Service;
@@ -157,6 +158,10 @@ pub(crate) struct ServiceOptions {
     /// your service's requests.
     #[arg(long)]
     pub(super) list: bool,
+    /// Use the existing Kafka or Pulsar cluster that this file describes, and start no broker. The
+    /// service must read its topics and group from `TOPIC`, `DLQ` and `GROUP`.
+    #[arg(long, value_name = "FILE")]
+    pub(super) cluster: Option<String>,
     /// Override a server version, such as `kafka=4.1.2` (repeatable).
     #[arg(long = "pin", value_name = "NAME=VERSION", value_delimiter = ',')]
     pub(super) pins: Vec<String>,
@@ -170,8 +175,11 @@ impl ServiceOptions {
         self.samples.is_some()
     }
 
-    /// Without `--broker`, a Compose file decides.
+    /// Without `--broker`, a cluster file or a Compose file decides.
     pub(crate) fn broker_kind(&self, arguments: &TryArguments) -> Result<BrokerKind, String> {
+        if let (None, Some(path)) = (&arguments.broker, &self.cluster) {
+            return Ok(ExistingCluster::read(path)?.broker);
+        }
         if arguments.broker.is_none()
             && let Some(broker) = self.compose.broker()?
         {
@@ -204,6 +212,7 @@ impl ServiceOptions {
             ("--list", self.list),
             ("a second --service", self.compose.service.len() > 1),
             ("--thorough", self.thorough),
+            ("--cluster", self.cluster.is_some()),
             ("--volume", self.volume.is_some()),
             ("--fail-fast", self.fail_fast),
             ("--redrive", self.redrive.is_some()),

@@ -1,5 +1,6 @@
 //! The suites that `try` and `chaos` generate. This file saves them without losing a user's edits.
 
+mod cluster;
 pub(crate) mod scenario;
 pub(crate) mod traffic;
 pub(super) mod yaml;
@@ -9,6 +10,7 @@ use std::{fs, io};
 
 use super::pipeline::directory_lock::DirectoryLock;
 use super::pipeline::options::RunOptions;
+use super::planning::cluster::ExistingCluster;
 use super::{Error, stderr};
 use crate::env::checkout::embedded;
 use crate::evidence::hashing::sha256_of;
@@ -28,6 +30,8 @@ pub(crate) struct Workspace {
     pub(crate) workers: PathBuf,
     /// The values of `--pin`.
     pub(crate) pins: Vec<String>,
+    /// It takes the place of the runner's own broker.
+    pub(crate) cluster: Option<ExistingCluster>,
     pub(crate) options: RunOptions,
 }
 
@@ -41,8 +45,11 @@ impl Workspace {
         Ok(lock)
     }
 
+    /// With a cluster, the plan of this request also needs [`Self::apply_cluster`].
     pub(super) fn request(&self) -> Request {
-        Request { overrides: self.pins.clone(), ..Request::default() }
+        let mut overrides = self.pins.clone();
+        overrides.extend(self.cluster.as_ref().map(ExistingCluster::pin));
+        Request { overrides, ..Request::default() }
     }
 }
 

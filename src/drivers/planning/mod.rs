@@ -3,6 +3,7 @@
 
 mod built_in;
 pub(crate) mod client_pins;
+pub(crate) mod cluster;
 pub(crate) mod defaults;
 pub(super) mod generated;
 pub(crate) mod secrets;

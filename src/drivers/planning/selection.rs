@@ -1,13 +1,13 @@
 //! Plans the cells that the user selects for `run`, `plan`, `images` or `bisect`.
 
 use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
+use super::cluster::ExistingCluster;
 use super::defaults::Suites;
 use super::{RunnablePlan, unused_pins};
-use crate::brokers::external::cluster_file::ClusterFile;
 use crate::drivers::run_command::RunCommand;
-use crate::plan::{Request, SubjectMode, external};
+use crate::plan::{Request, SubjectMode};
 use crate::suite::Problem;
 use crate::suite::problem::ProblemDetails;
 use crate::suite::rule::Rule;
@@ -59,24 +59,20 @@ impl Selection {
     /// Pins the cluster's version, and restricts the plan to what the cluster can run.
     fn plan_for_cluster(&self, suites: &Suites, path: &str) -> Result<RunnablePlan, Vec<Problem>> {
         let problem = |rule: Rule, message: String| {
-            let details = ProblemDetails::new(format!("--cluster {path}: {message}"));
-            vec![Problem::in_request(rule, details)]
+            vec![Problem::in_request(rule, ProblemDetails::new(message))]
         };
-        let cluster = ClusterFile::read(Path::new(path))
-            .map_err(|message| problem(Rule::BadOption, message))?;
-        let broker = cluster.broker;
-        let prefix = format!("{broker}=");
-        if let Some(pin) = self.request.overrides.iter().find(|pin| pin.starts_with(&prefix)) {
-            let message = format!("the file declares the version; remove --pin {pin}");
-            return Err(problem(Rule::BadPin, message));
-        }
+        let cluster =
+            ExistingCluster::read(path).map_err(|error| problem(Rule::BadOption, error))?;
+        cluster
+            .check_pins(&self.request.overrides)
+            .map_err(|error| problem(Rule::BadPin, error))?;
         let mut request = self.request.clone();
-        request.overrides.push(format!("{prefix}{}", cluster.version));
+        request.overrides.push(cluster.pin());
         let mut runnable = suites.plan(self.workers.as_deref(), &request)?;
-        runnable.plan = external::restrict(runnable.plan, path, broker, &cluster.settings);
+        runnable.plan = cluster.restrict(runnable.plan);
         if runnable.plan.cells.is_empty() {
-            let message = format!("no selected cell uses {broker}; change the selection");
-            return Err(problem(Rule::NoCell, message));
+            let message = format!("no selected cell uses {}; change the selection", cluster.broker);
+            return Err(problem(Rule::NoCell, cluster.error(&message)));
         }
         Ok(runnable)
     }

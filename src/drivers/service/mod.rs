@@ -128,7 +128,8 @@ impl ServiceTest {
 
     /// Identifies the service's options and the pins, whatever the selection and `--dir` are.
     fn options_sha256(&self) -> String {
-        let Workspace { dir, pins, .. } = &self.workspace;
+        let dir = &self.workspace.dir;
+        let pins = self.workspace.request().overrides;
         let mut service = self.service.clone();
         // The name of the file is a hash of the samples.
         let samples_file = service.consumer.samples_file.take().unwrap_or_default();
@@ -242,15 +243,16 @@ impl ServiceTest {
             return self.plan_with_old(old, scenarios);
         }
         let planned = planning::plan_files(&files, workers, self.workspace.request());
-        planned.map_err(|problems| first_error(&problems))
+        self.workspace.apply_cluster(planned.map_err(|problems| first_error(&problems))?)
     }
 
     /// The command that runs the saved suite. Repeating `try` would generate a new one.
     pub(crate) fn run_command(&self) -> Vec<String> {
-        let Workspace { dir, workers, pins, options } = &self.workspace;
+        let Workspace { dir, workers, pins, cluster, options } = &self.workspace;
         RunCommand::new(std::slice::from_ref(dir), Some(workers.as_path()))
             .images(options.images)
             .option("--pin", pins)
+            .option("--cluster", cluster.as_ref().map(|cluster| &cluster.path))
             .option("--shard", self.selection.shard)
             .into_words()
     }
@@ -262,7 +264,7 @@ fn plan_unsaved(workspace: &Workspace, scenarios: &[Scenario]) -> Result<Runnabl
     let pins = saved_pins.as_deref().unwrap_or(generated::default_pins());
     let files = [("try.yaml", suite.as_str()), ("pins.yaml", pins)];
     let planned = planning::plan_texts(&files, &workspace.workers, workspace.request());
-    planned.map_err(|problems| first_error(&problems))
+    workspace.apply_cluster(planned.map_err(|problems| first_error(&problems))?)
 }
 
 fn first_error(problems: &[Problem]) -> String {
@@ -282,7 +284,10 @@ fn saved_scenarios(entries: &[Entry]) -> Vec<Scenario> {
 /// their own, with that scenario's versions, which is the result if the run ends after this stage.
 fn fault_free_stage(mut plan: Plan) -> Result<Plan, String> {
     discovery::mark_first_runs(&mut plan);
-    let first_cell = plan.cells.first().ok_or("the generated suite has no cell")?;
+    // The first scenario of an API can be the broker restart, which has no units on a cluster.
+    let supported = plan.cells.first().filter(|cell| cell.unsupported.is_none());
+    let plain = plan.cells.iter().find(|cell| cell.scenario == FAULT_FREE);
+    let first_cell = supported.or(plain).ok_or("the generated suite has no cell")?;
     let (_, versions) = first_cell.id.split_once('@').unwrap_or_default();
     let cell = Cell {
         id: format!("{FAULT_FREE}@{versions}"),

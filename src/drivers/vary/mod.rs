@@ -215,7 +215,7 @@ impl<'a> Search<'a> {
     /// The command that compares the versions on one seed.
     fn comparison_command(&self, seed: u64) -> Vec<String> {
         let VaryRequest { broker, against, client_config, .. } = self.request;
-        let Workspace { workers, pins, options, dir } = &self.target.workspace;
+        let Workspace { workers, pins, options, dir, .. } = &self.target.workspace;
         RunCommand::vary(workers)
             .option("--broker", [broker])
             .option("--seed", [seed])

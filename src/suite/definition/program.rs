@@ -319,10 +319,16 @@ pub(crate) fn sample_for_event(
 impl ProgramSpec {
     /// Whether it uses a topic or group whose name is the same in every unit.
     pub(crate) fn has_fixed_names(&self) -> bool {
+        self.fixed_group().is_some() || self.fixed_topic().is_some()
+    }
+
+    pub(crate) fn fixed_group(&self) -> Option<&String> {
         let mut groups = self.subscriptions.iter().flat_map(|subscription| &subscription.group);
-        self.group.is_some()
-            || groups.any(|group| !group.contains("{group}"))
-            || self.topic_names().any(|name| !name.starts_with("{topic}"))
+        self.group.as_ref().or_else(|| groups.find(|group| !group.contains("{group}")))
+    }
+
+    pub(crate) fn fixed_topic(&self) -> Option<&String> {
+        self.topic_names().find(|name| !name.starts_with("{topic}"))
     }
 
     pub(crate) fn topic_names(&self) -> impl Iterator<Item = &String> {

@@ -59,3 +59,16 @@ fn a_selection_that_contradicts_the_cluster_is_rejected() {
         assert!(output.stderr.contains(message), "{}", output.stderr);
     }
 }
+
+#[test]
+fn try_refuses_a_fixed_name_before_it_runs_anything() {
+    let directory = tempfile::tempdir().unwrap();
+    let dir = directory.path().to_str().unwrap();
+    for (option, name) in [("--topic", "topic orders"), ("--group", "group orders")] {
+        let output =
+            run(&["try", "--dir", dir, "--cluster", KAFKA_CLUSTER, option, "orders", "--", "true"]);
+        output.expect_exit_code(2);
+        assert!(output.stderr.contains(&format!("the fixed {name} ")), "{}", output.stderr);
+        assert!(!directory.path().join("out/plan.json").exists());
+    }
+}

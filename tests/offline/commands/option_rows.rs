@@ -188,6 +188,7 @@ const TRY: &[Row] = &[
     ("thorough", "--list", "--list --thorough"),
     ("timeout", "", "--timeout 77"),
     ("pins", "", "--pin postgres=15"),
+    ("cluster", "", "--cluster fixtures/clusters/kafka.yaml"),
 ];
 
 const CHAOS: &[Row] = &[
