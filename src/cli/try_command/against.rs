@@ -36,10 +36,14 @@ pub(super) fn old_version(
                 return Err(invalid("the service runs on the host; name another checkout"));
             }
             Some(("image", image)) if !image.is_empty() => old.image = Some(image.to_owned()),
+            Some(("cluster", path)) if !path.is_empty() => old.cluster = Some(path.to_owned()),
             Some((server, _)) if SERVERS.contains(&server) => old_pins.push((server, value)),
             _ if old.checkout.is_some() => return Err(invalid("name only one checkout")),
             _ if Path::new(value).is_dir() => read_checkout(Path::new(value), &mut old)?,
-            _ => return Err(invalid("expected a directory, image=IMAGE or SERVER=VERSION")),
+            _ => {
+                let expected = "expected a directory, image=IMAGE, SERVER=VERSION or cluster=FILE";
+                return Err(invalid(expected));
+            }
         }
     }
     for (server, pin) in old_pins {

@@ -18,8 +18,8 @@ pub(crate) struct LoopArguments {
     #[arg(long, value_name = "I/N", value_parser = parse_shard)]
     #[arg(conflicts_with_all = ["last_failed", "watch", "list"])]
     pub(super) shard: Option<Shard>,
-    /// Fail only for what this old version does right: another checkout, `image=IMAGE`, or a server
-    /// such as `kafka=3.9.1` (repeatable).
+    /// Fail only for what this old version does right: another checkout, `image=IMAGE`, a server
+    /// such as `kafka=3.9.1`, or `cluster=FILE` (repeatable).
     #[arg(long, value_name = "OLD", conflicts_with_all = ["shard", "watch", "fail_fast"])]
     pub(super) against: Vec<String>,
     /// With --against, accept that these tables, columns or JSON fields have changed.

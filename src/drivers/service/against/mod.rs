@@ -26,6 +26,8 @@ pub(crate) struct OldVersion {
     pub pins: Vec<String>,
     pub checkout: Option<Checkout>,
     pub image: Option<String>,
+    /// The path of a cluster file.
+    pub cluster: Option<String>,
     /// The tables and columns that are meant to differ.
     pub accepted: Vec<String>,
 }
@@ -99,7 +101,10 @@ impl ServiceTest {
         for scenario in &mut scenarios {
             old.apply_to(scenario, self.service.entry);
         }
-        let workspace = Workspace { pins: old.pins.clone(), ..self.workspace.clone() };
+        let mut workspace = Workspace { pins: old.pins.clone(), ..self.workspace.clone() };
+        if let Some(path) = &old.cluster {
+            workspace = workspace.with_cluster(Some(path), self.service.broker)?;
+        }
         let planned = super::plan_unsaved(&workspace, &scenarios);
         let RunnablePlan { plan, manifests } =
             planned.map_err(|error| format!("the old version: {error}"))?;
