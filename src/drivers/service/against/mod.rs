@@ -94,6 +94,21 @@ impl OldVersion {
 }
 
 impl ServiceTest {
+    /// The old version's cluster or broker version replaces either of the new one.
+    fn workspace_of(&self, old: &OldVersion) -> Result<Workspace, String> {
+        let mut workspace = Workspace { pins: old.pins.clone(), ..self.workspace.clone() };
+        let broker = self.service.broker;
+        let is_of_broker = |pin: &String| pin.starts_with(&format!("{broker}="));
+        if let Some(path) = &old.cluster {
+            workspace.pins.retain(|pin| !is_of_broker(pin));
+            return workspace.with_cluster(Some(path), broker);
+        }
+        if old.pins.iter().any(is_of_broker) {
+            workspace.cluster = None;
+        }
+        Ok(workspace)
+    }
+
     /// Plans these scenarios on the old version, after the one without a fault.
     fn plan_on_old(&self, old: &OldVersion, wanted: &[Scenario]) -> Result<RunnablePlan, String> {
         let fault_free = self.scenarios(&Behaviour::typical(&self.service)).fault_free();
@@ -101,10 +116,7 @@ impl ServiceTest {
         for scenario in &mut scenarios {
             old.apply_to(scenario, self.service.entry);
         }
-        let mut workspace = Workspace { pins: old.pins.clone(), ..self.workspace.clone() };
-        if let Some(path) = &old.cluster {
-            workspace = workspace.with_cluster(Some(path), self.service.broker)?;
-        }
+        let workspace = self.workspace_of(old)?;
         let planned = super::plan_unsaved(&workspace, &scenarios);
         let RunnablePlan { plan, manifests } =
             planned.map_err(|error| format!("the old version: {error}"))?;
