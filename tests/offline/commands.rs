@@ -3,6 +3,7 @@
 
 pub mod output_dirs;
 
+mod against;
 mod bisect;
 mod chaos;
 mod cluster;

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use super::tests::parse;
+use super::tests::{parse, plan_against, subject_and_reference};
 use crate::drivers::service::ServiceTest;
 use crate::names::BrokerKind;
 use crate::plan::external::cluster_file_of;
@@ -51,5 +51,25 @@ fn fixed_names_and_contradictions_are_refused() {
         let checked = on_cluster(dir.path(), broker, options).and_then(|test| test.check());
         let error = checked.expect_err(options);
         assert!(error.starts_with("--cluster ") && error.contains(expected), "{error}");
+    }
+}
+
+#[test]
+fn the_old_version_runs_on_its_own_cluster() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let new_file = "fixtures/clusters/kafka.yaml";
+    // Two clusters can have the same version, and differ in their vendor or settings.
+    let old_file = dir.path().join("old.yaml").display().to_string();
+    std::fs::copy(new_file, &old_file).expect("a copy");
+    for (options, new_cluster) in [
+        (format!("--cluster {new_file}"), Some(new_file)),
+        (String::from("--broker kafka --pin kafka=4.1.2"), None),
+    ] {
+        let line = format!("{options} --message {{event}} -- true");
+        let test = parse(dir.path(), &line).expect("a test");
+        let plan = plan_against(test, &format!("cluster={old_file}")).expect("a plan");
+        let units = subject_and_reference(&plan, "try/upgrade-same-results");
+        let clusters = units.map(|unit| cluster_file_of(&unit.server));
+        assert_eq!(clusters, [new_cluster, Some(old_file.as_str())], "{options}");
     }
 }

@@ -5,7 +5,7 @@ use std::path::Path;
 use clap::{Command, FromArgMatches};
 
 use super::*;
-use crate::plan::Plan;
+use crate::plan::{Cell, Plan, Unit};
 
 pub(super) fn parse(dir: &Path, line: &str) -> Result<ServiceTest, String> {
     let parser = ServiceOptions::augment_args(TryArguments::augment_args(Command::new("try")));
@@ -17,6 +17,53 @@ pub(super) fn parse(dir: &Path, line: &str) -> Result<ServiceTest, String> {
 
 fn draft_plan(dir: &Path, line: &str) -> Result<Plan, String> {
     Ok(parse(dir, line)?.plan_draft()?.plan)
+}
+
+/// The draft plan with `--against OLD --accept payments.note`.
+pub(super) fn plan_against(mut test: ServiceTest, old: &str) -> Result<Plan, String> {
+    let arguments = LoopArguments {
+        against: vec![old.to_owned()],
+        accept: vec![String::from("payments.note")],
+        ..LoopArguments::default()
+    };
+    let version = against::old_version(&arguments, &test.service.consumer, &test.workspace.pins);
+    test.service.old_version = version.expect("a valid value");
+    Ok(test.plan_draft()?.plan)
+}
+
+/// The subject of a scenario, and the first serial run that it is compared with.
+pub(super) fn subject_and_reference<'a>(plan: &'a Plan, scenario: &str) -> [&'a Unit; 2] {
+    let is_wanted = |cell: &&Cell| cell.scenario == scenario;
+    let cell = plan.cells.iter().find(is_wanted).expect(scenario);
+    [&cell.subject, &cell.baseline]
+        .map(|id| plan.units.iter().find(|unit| unit.id == *id).expect("a planned unit"))
+}
+
+#[test]
+fn only_the_comparison_of_results_has_the_old_version_as_its_reference() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let line = "--broker kafka --message {event} --image billing:2 --pin kafka=4.3.1,postgres=17";
+    let versions_of = |unit: &Unit| {
+        let image = unit.programs().find_map(|program| program.image.clone()).expect("an image");
+        format!("{image} {} {}", unit.server.pin, unit.database.pin)
+    };
+    let new = "billing:2 4.3.1 17";
+    for (value, old) in [
+        ("image=billing:1", "billing:1 4.3.1 17"),
+        ("kafka=4.1.2", "billing:2 4.1.2 17"),
+        ("postgres=15", "billing:2 4.3.1 15"),
+    ] {
+        let plan = plan_against(parse(dir.path(), line).expect("a test"), value).expect("a plan");
+        let compared = subject_and_reference(&plan, "try/upgrade-same-results");
+        assert_eq!(compared.map(versions_of), [new, old], "{value}");
+        let ordinary = subject_and_reference(&plan, "try/published-twice");
+        assert_eq!(ordinary.map(versions_of), [new, new], "{value}");
+
+        // An accepted change must not hide what a fault does to that column.
+        let ignored_in = |unit: &Unit| unit.state_check().expect("a state check").ignore.clone();
+        assert_eq!(ignored_in(compared[0]), ["payments.note"]);
+        assert_eq!(ignored_in(ordinary[0]), [""; 0]);
+    }
 }
 
 #[test]
