@@ -1,5 +1,6 @@
 //! The topics that only `ci/extended` tests.
 
+mod against;
 mod bisect;
 mod chaos;
 mod cluster;
