@@ -261,7 +261,7 @@ fn redrive_command(unit: &Unit) -> Option<String> {
 }
 
 fn identify(program: &ProgramSpec) -> String {
-    format!("{:?} {:?}", program.image, program.command)
+    format!("{:?} {:?} {:?}", program.image, program.directory, program.command)
 }
 
 /// Whether a unit of a plain service needs only a job slot and a share of the servers.

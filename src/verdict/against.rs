@@ -2,6 +2,7 @@
 //! does not now, is a failure.
 
 use super::CellReport;
+use crate::checks::FindingResult;
 use crate::names::{Cause, Outcome};
 use crate::plan::Cell;
 use crate::plan::trial::Trial;
@@ -31,11 +32,19 @@ pub(crate) fn may_be_regression(cell: &CellReport) -> bool {
     is_problem_of_service(result_of(cell))
 }
 
+/// A fault can be aimed at a step that only the new version has. The old one is then right, if no
+/// check fails.
+pub(crate) fn outcome_of_old(cell: &CellReport) -> Outcome {
+    let has_failed_check = cell.findings.iter().any(|one| one.result == FindingResult::Violated);
+    let lacks_step = cell.cause == Some(Cause::FaultNotLanded) && !has_failed_check;
+    if lacks_step { Outcome::Pass } else { cell.outcome }
+}
+
 /// For a scenario that the new version did not pass.
 fn conclude(old: &[Outcome], repeated: Option<TrialResult>) -> Conclusion {
     if old.contains(&Outcome::Fail) {
         Conclusion::AlreadyThere
-    } else if old.iter().any(|outcome| *outcome != Outcome::Pass) {
+    } else if old.is_empty() || old.iter().any(|outcome| *outcome != Outcome::Pass) {
         Conclusion::OldHasNoVerdict
     } else if repeated.is_some_and(is_problem_of_service) {
         Conclusion::Regression
@@ -57,7 +66,7 @@ pub(super) fn combine(cells: &[Cell], reports: Vec<CellReport>) -> (Vec<Cell>, V
             trials.find(|(other, _)| other.trial() == wanted).map(|(_, report)| report)
         };
         let old = Vec::from_iter([Trial::Old, Trial::OldAgain].into_iter().filter_map(trial));
-        if !old.is_empty() && may_be_regression(report) {
+        if !others.is_empty() && may_be_regression(report) {
             compare(report, &old, trial(Trial::NewAgain));
         }
     }
@@ -66,7 +75,7 @@ pub(super) fn combine(cells: &[Cell], reports: Vec<CellReport>) -> (Vec<Cell>, V
 
 /// The run has ended before the new version started.
 fn unusable(mut old: CellReport) -> CellReport {
-    if old.cause != Some(Cause::Cancelled) {
+    if may_be_regression(&old) {
         old.reason = format!("the old version does not work: {}", old.reason);
     }
     old.outcome = Outcome::Inconclusive;
@@ -75,9 +84,12 @@ fn unusable(mut old: CellReport) -> CellReport {
 }
 
 fn compare(new: &mut CellReport, old: &[&CellReport], repeated: Option<&CellReport>) {
-    let outcomes = Vec::from_iter(old.iter().map(|trial| trial.outcome));
+    let outcomes = Vec::from_iter(old.iter().map(|trial| outcome_of_old(trial)));
     let has_failed = new.outcome == Outcome::Fail;
     let (outcome, summary) = match conclude(&outcomes, repeated.map(result_of)) {
+        Conclusion::Regression if old.iter().any(|trial| trial.outcome != Outcome::Pass) => {
+            (Outcome::Fail, "the old version does not reach this fault")
+        }
         Conclusion::Regression => (Outcome::Fail, "the old version passes"),
         Conclusion::AlreadyThere if has_failed => (Outcome::Known, "the old version fails too"),
         Conclusion::AlreadyThere => (Outcome::Inconclusive, "the old version fails"),
@@ -112,6 +124,7 @@ mod tests {
             (&[Pass, Pass], Some((Pass, None)), Conclusion::NotRepeated),
             (&[Pass, Pass], Some(unconfirmed), Conclusion::NotRepeated),
             (&[Pass], None, Conclusion::NotRepeated),
+            (&[], None, Conclusion::OldHasNoVerdict),
             (&[Fail], None, Conclusion::AlreadyThere),
             (&[Pass, Fail], Some((Fail, None)), Conclusion::AlreadyThere),
             (&[Pass, Inconclusive], Some((Fail, None)), Conclusion::OldHasNoVerdict),

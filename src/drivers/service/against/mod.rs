@@ -120,7 +120,7 @@ impl ServiceTest {
         let planned = super::plan_unsaved(&workspace, &scenarios);
         let RunnablePlan { plan, manifests } =
             planned.map_err(|error| format!("the old version: {error}"))?;
-        Ok(RunnablePlan { plan: plan.into_trial(Trial::Old, Renewed::Subject), manifests })
+        Ok(RunnablePlan { plan: plan.into_trial(Trial::Old, Renewed::AllUnits), manifests })
     }
 
     /// The first stage, which shows that the old version works, and discovers its names.

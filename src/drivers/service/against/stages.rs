@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 use super::OldVersion;
 use crate::drivers::pipeline::stages::FinishedStages;
 use crate::drivers::service::exploration::Exploration;
-use crate::names::{Cause, Outcome};
+use crate::names::Outcome;
 use crate::plan::trial::{FAULT_FREE, Renewed, Trial};
 use crate::plan::{Cell, Plan};
-use crate::verdict::against::may_be_regression;
+use crate::verdict::against::{may_be_regression, outcome_of_old};
 use crate::verdict::{CellReport, fault_free};
 
 /// What the latest stage has run.
@@ -107,10 +107,8 @@ impl Exploration {
         let alone = |cell: &Cell| finished.plan.with_cells(|other| other.id == cell.id);
         for (old_cell, old_report) in finished.judge(|cell| cell.trial() == Trial::Old) {
             let problem = problems.iter().find(|(cell, _)| cell.name() == old_cell.name());
-            let Some((cell, report)) = problem.filter(|_| old_report.outcome == Outcome::Pass)
-            else {
-                continue;
-            };
+            let is_right_in_old = outcome_of_old(&old_report) == Outcome::Pass;
+            let Some((cell, report)) = problem.filter(|_| is_right_in_old) else { continue };
             if cell.name() == FAULT_FREE {
                 // That cell cannot pass, unlike the scenario. The old version has run four times.
                 let draft = self.test.plan_draft()?.plan;
@@ -118,9 +116,10 @@ impl Exploration {
                 plan.absorb(repeat.into_trial(Trial::NewAgain, Renewed::AllUnits));
                 continue;
             }
-            let is_in_reference = report.cause == Some(Cause::BaselineFailed)
-                || fault_free::failed_unit(&finished.plan, report).is_some();
-            let renewed = if is_in_reference { Renewed::AllUnits } else { Renewed::Subject };
+            // One glitch in a shared reference or control must not count twice.
+            let is_in_subject = report.outcome == Outcome::Fail
+                && fault_free::failed_unit(&finished.plan, report).is_none();
+            let renewed = if is_in_subject { Renewed::Subject } else { Renewed::AllUnits };
             plan.absorb(alone(cell).into_trial(Trial::NewAgain, renewed));
             plan.absorb(alone(&old_cell).into_trial(Trial::OldAgain, Renewed::Subject));
         }
