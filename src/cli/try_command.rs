@@ -155,8 +155,7 @@ pub(super) async fn run_with(
     let mut test = arguments.to_test(service_options).map_err(Error::Usage)?;
     test.selection.is_last_failed = looping.last_failed;
     test.selection.shard = looping.shard;
-    test.service.old_version =
-        against::old_version(looping, &test.service.consumer, &test.workspace.pins)?;
+    test.service.old_version = against::old_version(looping, &test)?;
     if service_options.list {
         let scenarios = test.list().map_err(Error::Usage)?;
         if scenarios.is_empty() {

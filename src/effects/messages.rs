@@ -6,6 +6,7 @@ use super::formats::{parse_exactly, to_document};
 use super::rows;
 use crate::brokers::StoredMessage;
 use crate::checks::state::StateSpec;
+use crate::checks::state::sources::PARTITION_COLUMN;
 use crate::evidence::event::table::{EVENT_COLUMN, Row};
 use crate::names::event_id::ordinal_of;
 
@@ -31,7 +32,7 @@ pub(super) fn to_row(spec: &StateSpec, message: &StoredMessage) -> Row {
         && spec.compare_partitions
         && message.key.is_some()
     {
-        fields.push((String::from("key.$partition"), Value::from(partition)));
+        fields.push((String::from(PARTITION_COLUMN), Value::from(partition)));
     }
     for (name, bytes) in &message.headers {
         fields.push((format!("headers.{name}"), to_document(bytes)));

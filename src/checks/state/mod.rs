@@ -300,7 +300,11 @@ impl StateSpec {
             let fix = format!("name the keys that have them in {}", names.tables);
             return Some(format!("no effects were found, and {caveat}; {fix}"));
         }
-        if judged.iter().all(|table| table.writes == 0) {
+        // The user may accept a change of the only table.
+        let is_accepted =
+            |table: &Table| self.accepted.iter().any(|name| table.resolve_selector(name).is_some());
+        let mut accepted = recorded_tables(reference).filter(|table| is_accepted(table));
+        if judged.iter().all(|table| table.writes == 0) && accepted.all(|table| table.writes == 0) {
             return Some(String::from(
                 "the service wrote nothing to the judged tables without faults; check the message \
                  template, its database settings and its log",

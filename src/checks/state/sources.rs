@@ -18,6 +18,14 @@ use crate::names::event_id::event_id;
 use crate::names::setting_names::SettingNames;
 
 const STORE_ALIAS_PREFIX: &str = "container:";
+/// The column of a message with a key, if partitions are compared.
+pub(crate) const PARTITION_COLUMN: &str = "key.$partition";
+
+/// The partitions that have each event's messages. They do not depend on the order of the events.
+fn partitions(table: &Table) -> BTreeSet<String> {
+    let placement = |row: &Row| json!([row.events, row.values.get(PARTITION_COLUMN)]).to_string();
+    rows(table).iter().map(placement).collect()
+}
 
 /// Whether the service changed any of its PostgreSQL tables.
 pub(crate) fn uses_database(history: &History) -> bool {
@@ -165,7 +173,8 @@ impl StateSpec {
         };
         let has_other_writes = table.kind == TableKind::Probe
             && (self.withheld.is_some() || differences.iter().any(is_off_by_event));
-        !has_other_writes && is_reordering(table, reference, differences)
+        let has_moved = self.compare_partitions && partitions(table) != partitions(reference);
+        !has_other_writes && !has_moved && is_reordering(table, reference, differences)
     }
 
     /// A hash of a table's rows in any order, without its clocks and ignored columns.

@@ -8,41 +8,44 @@ use clap::FromArgMatches;
 use super::{LoopArguments, ServiceOptions, TryArguments};
 use crate::cli::{command, service_file};
 use crate::drivers::Error;
+use crate::drivers::service::ServiceTest;
 use crate::drivers::service::against::OldVersion;
-use crate::suite::program::ProgramSpec;
 
-const SERVERS: [&str; 3] = ["kafka", "pulsar", "postgres"];
+const DATABASE: &str = "postgres";
 
-/// `program` and `pins` are those of the version under test.
 pub(super) fn old_version(
     arguments: &LoopArguments,
-    program: &ProgramSpec,
-    pins: &[String],
+    new: &ServiceTest,
 ) -> Result<Option<OldVersion>, Error> {
     if arguments.against.is_empty() {
         return Ok(None);
     }
     let mut old = OldVersion {
-        label: arguments.against.join(", "),
-        pins: pins.to_vec(),
+        values: arguments.against.clone(),
+        pins: new.workspace.pins.clone(),
         accepted: arguments.accept.clone(),
         ..OldVersion::default()
     };
+    let broker = new.service.broker.to_string();
     let mut old_pins = Vec::new();
     for value in &arguments.against {
         let invalid = |advice: &str| Error::Usage(format!("invalid --against `{value}`: {advice}"));
         match value.split_once('=') {
-            Some(("image", _)) if program.runs_on_host() => {
+            Some(("image", _)) if new.service.consumer.runs_on_host() => {
                 return Err(invalid("the service runs on the host; name another checkout"));
             }
             Some(("image", image)) if !image.is_empty() => old.image = Some(image.to_owned()),
             Some(("cluster", path)) if !path.is_empty() => old.cluster = Some(path.to_owned()),
-            Some((server, _)) if SERVERS.contains(&server) => old_pins.push((server, value)),
+            Some((server, _)) if server == broker || server == DATABASE => {
+                old_pins.push((server, value));
+            }
             _ if old.checkout.is_some() => return Err(invalid("name only one checkout")),
             _ if Path::new(value).is_dir() => read_checkout(Path::new(value), &mut old)?,
             _ => {
-                let expected = "expected a directory, image=IMAGE, SERVER=VERSION or cluster=FILE";
-                return Err(invalid(expected));
+                return Err(invalid(&format!(
+                    "expected a directory, image=IMAGE, {broker}=VERSION, {DATABASE}=VERSION or \
+                     cluster=FILE"
+                )));
             }
         }
     }

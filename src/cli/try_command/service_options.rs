@@ -302,10 +302,15 @@ impl ServiceOptions {
         directory: &Path,
     ) -> Result<Checkout, String> {
         self.require_service(&arguments.command)?;
+        let mut env = parse_pairs("--env", &arguments.env)?;
+        let mut commands = self.commands(arguments)?;
+        for command in &mut commands {
+            externalize(command, &mut env);
+        }
         Ok(Checkout {
             directory: directory.to_owned(),
-            commands: self.commands(arguments)?,
-            env: parse_pairs("--env", &arguments.env)?,
+            commands,
+            env,
             schema: arguments.schema.clone(),
             image: self.image.clone(),
             compose_files: self.compose.compose.clone(),

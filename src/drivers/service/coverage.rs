@@ -35,7 +35,7 @@ impl Exploration {
             suite_variables: test.service.secrets.clone(),
             discovered: self.discovery.summary(),
             exploration,
-            against: test.service.old_version.as_ref().map(|old| old.label.clone()),
+            against: test.service.old_version.iter().flat_map(|old| old.values.clone()).collect(),
             options_sha256: Some(self.options_sha256.clone()),
             ..ServiceFacts::default()
         }

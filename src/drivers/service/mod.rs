@@ -29,18 +29,18 @@ use self::exploration::Exploration;
 use self::last_failed::LastFailed;
 pub(crate) use self::matrix::glossary;
 use self::scenarios::Scenarios;
-use self::scenarios::upgrade::needs_old_version;
 use self::selection::{Choice, Entry, Selection};
 use super::Error;
 use super::generated::scenario::Scenario;
 use super::generated::{self, Workspace, yaml};
 use super::pipeline::server_keeper::ServerKeeper;
-use super::pipeline::{FinishedRun, Pipeline};
+use super::pipeline::{FinishedRun, Pipeline, programs};
 use super::planning::{self, RunnablePlan};
 use super::run_command::RunCommand;
 use super::stderr;
 use crate::evidence::hashing::sha256_of;
 use crate::plan::{Cell, Plan, Unit};
+use crate::reports::service::comparison::needs_both_versions;
 use crate::run::execute::Shortcuts;
 use crate::run::subjects::service::compose;
 use crate::suite::Problem;
@@ -92,6 +92,11 @@ impl ServiceTest {
         last_failed: &LastFailed,
     ) -> Result<(RunnablePlan, Vec<Unit>), String> {
         if let Some(old) = &self.service.old_version {
+            // The pipeline checks only its first stage, which has none of the new version.
+            if let Some(missing) = planning::secrets::missing_variables(&draft.plan).pop() {
+                return Err(missing);
+            }
+            programs::check_plan(&draft.plan)?;
             return Ok((self.plan_old_fault_free(old)?, Vec::new()));
         }
         let forecast = self.first_part(last_failed).forecast(&draft.plan);
@@ -236,7 +241,7 @@ impl ServiceTest {
     fn save_and_plan(&self, scenarios: &[Scenario]) -> Result<RunnablePlan, String> {
         let Workspace { dir, workers, .. } = &self.workspace;
         let mut saved = scenarios.to_vec();
-        saved.retain(|scenario| !needs_old_version(&scenario.id));
+        saved.retain(|scenario| !needs_both_versions(&scenario.id));
         let files = generated::write(dir, "try", &yaml::suite_with_merges("try", &saved))?;
         self.service.save_samples()?;
         if let Some(old) = &self.service.old_version {

@@ -17,11 +17,23 @@ use crate::plan::{Cell, Plan};
 use crate::verdict::command::shell_quote;
 use crate::verdict::diagnosis::changed_tables;
 
-/// The scenario that has the old version's serial runs as its reference.
+/// These scenarios have the old version's serial runs as their reference.
 pub(crate) const SAME_RESULTS: &str = "upgrade-same-results";
+pub(crate) const SAME_PARTITIONS: &str = "upgrade-same-partitions";
+pub(crate) const ROLLING_UPGRADE: &str = "upgrade-rolling";
+pub(crate) const ROLLING_ROLLBACK: &str = "upgrade-rollback-rolling";
 /// In these, the new and the old version recover from a crash.
 pub(crate) const KILLED_UPGRADE: &str = "upgrade-killed";
 pub(crate) const KILLED_ROLLBACK: &str = "upgrade-rollback-killed";
+
+fn has_old_reference(name: &str) -> bool {
+    [SAME_RESULTS, SAME_PARTITIONS].contains(&name)
+}
+
+pub(crate) fn needs_both_versions(name: &str) -> bool {
+    has_old_reference(name)
+        || [ROLLING_UPGRADE, ROLLING_ROLLBACK, KILLED_UPGRADE, KILLED_ROLLBACK].contains(&name)
+}
 
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub(crate) struct Comparison {
@@ -42,8 +54,8 @@ pub(crate) struct Comparison {
 impl ServiceRun<'_> {
     pub(super) fn comparison(&self) -> Option<Comparison> {
         let with_outcome = |outcome| self.scenarios_of(&self.cells_with(outcome));
-        Some(Comparison {
-            old: self.facts.against.clone()?,
+        (!self.facts.against.is_empty()).then(|| Comparison {
+            old: self.facts.against.join(", "),
             regressions: with_outcome(Outcome::Fail),
             already_there: with_outcome(Outcome::Known),
             changes: self.changes.measured.clone(),
@@ -71,7 +83,7 @@ impl Comparison {
 /// A difference between the versions has none of the causes that a fault can have.
 pub(super) fn reword(finding: &mut ServiceFinding, changes: &StateChanges) {
     let example = &mut finding.example;
-    if example.scenario.name != SAME_RESULTS || example.kind != ResultKind::Comparison {
+    if !has_old_reference(&example.scenario.name) || example.kind != ResultKind::Comparison {
         return;
     }
     example.kind = ResultKind::VersionComparison;
@@ -105,8 +117,16 @@ pub(crate) fn read_changes(dir: &Path, plan: &Plan, source: HistorySource<'_>) -
     let Some(old_cell) = plan.cell_of_trial(Trial::Old, FAULT_FREE) else {
         return Changes::default();
     };
-    let has_own_runs = |cell: &&Cell| cell.trial() == Trial::New && cell.name() != SAME_RESULTS;
-    let Some(new_cell) = plan.cells.iter().find(has_own_runs) else { return Changes::default() };
+    let size_of = |cell: &Cell| {
+        let reference = plan.units.iter().find(|unit| unit.id == cell.baseline)?;
+        Some((reference.workload.events, reference.topology.partitions))
+    };
+    let is_comparable = |cell: &&Cell| {
+        cell.trial() == Trial::New
+            && !has_old_reference(cell.name())
+            && size_of(cell) == size_of(old_cell)
+    };
+    let Some(new_cell) = plan.cells.iter().find(is_comparable) else { return Changes::default() };
     let load = |id: &str| Some(source.load_whole(id)?.ok()?.into_owned());
     let [old, new] =
         [(old_cell, KILLED_ROLLBACK), (new_cell, KILLED_UPGRADE)].map(|(cell, name)| {

@@ -12,6 +12,7 @@ use crate::evidence::event::query::QueryResult;
 use crate::evidence::source::HistorySource;
 use crate::names::setting_names::SettingNames;
 use crate::names::{Cause, Outcome, Role};
+use crate::plan::trial::{FAULT_FREE, Trial};
 use crate::plan::{Cell, Plan, Unit};
 use crate::reports::timeline::{self, EventTimeline};
 use crate::reports::{logs, wording};
@@ -85,7 +86,11 @@ impl<'a> ScenarioEvidence<'a> {
         let history_if = |is_needed: bool| source.load_whole(&unit.filter(|_| is_needed)?.id)?.ok();
         let violated_queries = history_if(of_failure.is_some() && fails_a_query(cell))
             .map(|history| Vec::from_iter(expectations::violations(&history).cloned()));
-        let stall_kind = history_if(of_failure.is_some_and(|one| one.symptom == Symptom::Stuck))
+        // A regression can be a service that does not start, and then its reason says why.
+        let has_reason_only = plan.cell_of_trial(Trial::Old, FAULT_FREE).is_some()
+            && cell.findings.iter().all(|finding| finding.result != FindingResult::Violated);
+        let is_stuck = of_failure.is_some_and(|one| one.symptom == Symptom::Stuck);
+        let stall_kind = history_if(is_stuck && !has_reason_only)
             .map(|history| StallKind::of(&cell.findings, &mut history.events(), event));
         let has_risk =
             cell.findings.iter().any(|one| matches!(Notice::of(one), Some(Notice::Risk(_))));

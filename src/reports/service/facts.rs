@@ -24,8 +24,8 @@ pub(crate) struct ServiceFacts {
     /// The same in all shards of `try`, whose suites can differ.
     pub options_sha256: Option<String>,
     /// The values of `try --against`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub against: Option<String>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub against: Vec<String>,
 }
 
 impl Default for ServiceFacts {
@@ -37,7 +37,7 @@ impl Default for ServiceFacts {
             discovered: Discovered::default(),
             exploration: None,
             options_sha256: None,
-            against: None,
+            against: Vec::new(),
         }
     }
 }
@@ -48,7 +48,9 @@ impl ServiceFacts {
         let mut merged = Self::default();
         for part in parts {
             merged.suite = merged.suite.or_else(|| part.suite.clone());
-            merged.against = merged.against.or_else(|| part.against.clone());
+            if merged.against.is_empty() {
+                merged.against.clone_from(&part.against);
+            }
             add_missing(&mut merged.suite_variables, &part.suite_variables);
             merged.discovered.add(&part.discovered);
             let Some(explored) = &part.exploration else { continue };

@@ -118,9 +118,16 @@ impl ServiceRun<'_> {
         }
         let arguments = shell_line(&without_selection_options(&self.report.run.command));
         let filter = shell_quote(&format!("id({})", cell.scenario));
-        let against = if self.facts.against.is_some() { " --against …" } else { "" };
+        let mut words = vec![String::from("ackproof try")];
+        let against = self.facts.against.iter();
+        words.extend(against.map(|value| format!("--against {}", shell_quote(value))));
+        words.push(format!("--only {}", shell_quote(id)));
+        if comparison::needs_both_versions(id) {
+            // The saved suite has only the new version.
+            return Rerun { try_command: None, run_command: words.join(" ") };
+        }
         let try_command = if self.facts.exploration.is_some() {
-            Some(format!("ackproof try{against} --only {}", shell_quote(id)))
+            Some(words.join(" "))
         } else {
             // Every run of `try` begins with its fault-free runs.
             self.facts.options_sha256.as_ref().map(|_| String::from("ackproof try"))

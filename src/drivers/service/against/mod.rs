@@ -8,13 +8,14 @@ use std::path::PathBuf;
 pub(super) use self::stages::Step;
 use super::description::{REDRIVER, RELAY};
 use super::exploration::unit_of;
-use super::scenarios::upgrade::{direction_of, needs_old_version};
+use super::scenarios::upgrade::direction_of;
 use super::{Behaviour, ServiceTest};
 use crate::drivers::generated::Workspace;
 use crate::drivers::generated::scenario::{PRODUCER, Scenario};
 use crate::drivers::planning::RunnablePlan;
 use crate::plan::trial::{FAULT_FREE, Renewed, Trial};
 use crate::plan::{Cell, Plan, Unit};
+use crate::reports::service::comparison::needs_both_versions;
 use crate::suite::deployment::Deployment;
 use crate::suite::program::ProgramSpec;
 
@@ -22,7 +23,7 @@ use crate::suite::program::ProgramSpec;
 #[derive(Debug, Clone, Default)]
 pub(crate) struct OldVersion {
     /// The values of `--against`.
-    pub label: String,
+    pub values: Vec<String>,
     pub pins: Vec<String>,
     pub checkout: Option<Checkout>,
     pub image: Option<String>,
@@ -138,7 +139,7 @@ impl ServiceTest {
     ) -> Result<RunnablePlan, String> {
         let mut runnable = super::plan_unsaved(&self.workspace, scenarios)?;
         let mut mixed = scenarios.to_vec();
-        mixed.retain(|scenario| needs_old_version(&scenario.id));
+        mixed.retain(|scenario| needs_both_versions(&scenario.id));
         let old_plan = self.plan_on_old(old, &mixed)?.plan;
         let Plan { cells, units, .. } = &mut runnable.plan;
         for cell in cells.iter_mut().filter(|cell| cell.name() != FAULT_FREE) {

@@ -5,13 +5,16 @@ use super::{Candidate, Scenarios};
 use crate::drivers::generated::scenario::Scenario;
 use crate::drivers::service::matrix::can_partition;
 use crate::names::BrokerKind;
-use crate::reports::service::comparison::{KILLED_ROLLBACK, KILLED_UPGRADE, SAME_RESULTS};
+use crate::reports::service::comparison::{
+    KILLED_ROLLBACK, KILLED_UPGRADE, ROLLING_ROLLBACK, ROLLING_UPGRADE, SAME_PARTITIONS,
+    SAME_RESULTS,
+};
 use crate::spec::FaultSpec;
 use crate::suite::deployment::Direction;
 
 const ROLLING_RESTARTS: [(&str, Direction, &str); 2] = [
-    ("upgrade-rolling", Direction::Upgrade, "New instances replace old ones under traffic"),
-    ("upgrade-rollback-rolling", Direction::Rollback, "Old instances return under traffic"),
+    (ROLLING_UPGRADE, Direction::Upgrade, "New instances replace old ones under traffic"),
+    (ROLLING_ROLLBACK, Direction::Rollback, "Old instances return under traffic"),
 ];
 const CRASHES: [(&str, Direction, &str); 2] = [
     (KILLED_UPGRADE, Direction::Upgrade, "The new version finishes the old one's backlog"),
@@ -24,14 +27,12 @@ pub(in crate::drivers::service) fn direction_of(id: &str) -> Option<Direction> {
     rehearsals.find(|(name, ..)| *name == id).map(|(_, direction, _)| direction)
 }
 
-pub(in crate::drivers::service) fn needs_old_version(id: &str) -> bool {
-    id == SAME_RESULTS || direction_of(id).is_some()
-}
-
 impl Scenarios<'_> {
     pub(super) fn for_upgrade(&self) -> Vec<Candidate> {
         let Some(old) = &self.service.old_version else { return Vec::new() };
-        let mut scenarios = vec![self.same_results()];
+        let title = "The new version has the same effects as the old one";
+        let mut scenarios = vec![self.without_fault(SAME_RESULTS, title)];
+        scenarios.extend(self.same_partitions());
         if old.has_own_code() {
             scenarios.extend(self.rolling_deployments());
             scenarios.extend(self.deployments_after_crash());
@@ -40,18 +41,17 @@ impl Scenarios<'_> {
     }
 
     /// Another client library can choose other partitions for the same keys.
-    fn same_results(&self) -> Scenario {
+    fn same_partitions(&self) -> Option<Scenario> {
         let Self { service, behaviour } = self;
-        let title = "The new version has the same effects as the old one";
-        let mut scenario = self.without_fault(SAME_RESULTS, title);
-        if service.broker == BrokerKind::Kafka
-            && !service.consumer.outputs.is_empty()
-            && can_partition(service, behaviour).is_ok()
-        {
-            self.spread_over_partitions(&mut scenario);
-            scenario.update_state_check(|spec| spec.compare_partitions = true);
+        if service.broker != BrokerKind::Kafka || service.consumer.outputs.is_empty() {
+            return None;
         }
-        scenario
+        can_partition(service, behaviour).ok()?;
+        let title = "The new version publishes each key to the same partition";
+        let mut scenario = self.without_fault(SAME_PARTITIONS, title);
+        self.spread_over_partitions(&mut scenario);
+        scenario.update_state_check(|spec| spec.compare_partitions = true);
+        Some(scenario)
     }
 
     fn rolling_deployments(&self) -> Vec<Scenario> {

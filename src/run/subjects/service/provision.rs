@@ -18,11 +18,11 @@ use crate::env::EnvError;
 use crate::evidence::event::{Exit, Process};
 use crate::evidence::hashing::sha256_of;
 use crate::names::id_scope::IdScope;
-use crate::names::{BrokerKind, Role};
+use crate::names::{BrokerKind, Cause, Role};
 use crate::plan::Unit;
 use crate::process::tree::KillTreeOnDrop;
 use crate::proxy::TcpProxy;
-use crate::run::context::UnitContext;
+use crate::run::context::{UnitContext, abort};
 use crate::run::feed::inputs::{self, Inputs};
 use crate::run::feed::record_encoded_workload;
 use crate::run::workload;
@@ -216,7 +216,10 @@ impl Migrator for UnitContext {
             _ => String::from("did not exit before the deadline"),
         };
         let detail = format!("{failure}; its output ends with: {}", worker.log_tail());
-        Err(EnvError::new("migration command", detail))
+        let error = EnvError::new("migration command", detail);
+        // The service is at fault, and not the machine, which matters to `try --against`.
+        abort(self, Cause::NothingExamined, "program", error.to_string());
+        Err(error)
     }
 }
 
