@@ -26,7 +26,7 @@ pub(super) fn plan_against(mut test: ServiceTest, old: &str) -> Result<Plan, Str
         accept: vec![String::from("payments.note")],
         ..LoopArguments::default()
     };
-    let version = against::old_version(&arguments, test);
+    let version = against::old_version(&arguments, &test);
     test.service.old_version = version.expect("a valid value");
     Ok(test.plan_draft()?.plan)
 }

@@ -42,8 +42,11 @@ impl Copies {
     pub fn of(stack: &Stack, images: &Images, originals: String) -> Self {
         let mut mounts_by_service = BTreeMap::new();
         let mut writable = BTreeSet::new();
-        for service in stack.started() {
-            let mounts = mounts::of_service(&stack.project, service, &stack.services);
+        let old = stack.old.as_ref().map(|old| (&old.project, &old.service));
+        let mut under_test = stack.services.clone();
+        under_test.extend(old.map(|(_, service)| service.clone()));
+        for (project, service) in stack.started().map(|one| (&stack.project, one)).chain(old) {
+            let mounts = mounts::of_service(project, service, &under_test);
             for mount in mounts.iter().filter(|mount| !mount.is_read_only) {
                 if let Source::Stored { path, .. } = &mount.source {
                     writable.insert(path.clone());
@@ -52,7 +55,7 @@ impl Copies {
             mounts_by_service.insert(service.name.clone(), mounts);
         }
         let mut subjects = BTreeMap::new();
-        for service in &stack.services {
+        for service in &under_test {
             let image = images[&service.name].id.clone();
             subjects.insert(service.name.clone(), Subject { image, user: service.user.clone() });
         }

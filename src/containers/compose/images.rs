@@ -32,7 +32,8 @@ pub(crate) struct Image {
 
 pub(crate) async fn obtain(engine: &DockerEngine, stack: &Stack) -> Result<Images, EnvError> {
     let mut images = Images::new();
-    let services: Vec<&Service> = stack.started().collect();
+    let old = stack.old.as_ref().map(|old| &old.service);
+    let services: Vec<&Service> = stack.started().chain(old).collect();
     for service in services {
         images.insert(service.name.clone(), obtain_for(engine, service).await?);
     }
@@ -40,10 +41,7 @@ pub(crate) async fn obtain(engine: &DockerEngine, stack: &Stack) -> Result<Image
 }
 
 /// Each image is obtained once in a round, and so is a failure.
-pub(crate) async fn obtain_for(
-    engine: &DockerEngine,
-    service: &Service,
-) -> Result<Image, EnvError> {
+async fn obtain_for(engine: &DockerEngine, service: &Service) -> Result<Image, EnvError> {
     static OBTAINED: Mutex<BTreeMap<(u64, String), Result<Image, EnvError>>> =
         Mutex::const_new(BTreeMap::new());
     let name = match &service.build {

@@ -27,6 +27,7 @@ use crate::process::container::ContainerTemplate;
 pub(super) struct Layout {
     /// The address of the project, which is loaded once and never freed.
     project: usize,
+    old_project: Option<usize>,
     /// The host names of each gateway.
     gateways: Vec<BTreeSet<String>>,
     /// The name and the host names of each started service.
@@ -69,6 +70,7 @@ impl Layout {
             proxied: proxied.collect(),
             proxy_clients,
             project: Arc::as_ptr(&stack.project).addr(),
+            old_project: stack.old.as_ref().map(|old| Arc::as_ptr(&old.project).addr()),
             gateways: stack.gateways(broker).into_iter().map(|gateway| gateway.hosts).collect(),
             services: stack.started().map(with_names).collect(),
         }

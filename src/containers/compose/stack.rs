@@ -59,7 +59,25 @@ pub(crate) struct Stack {
     pub broker: BrokerSettings,
     pub host_ports: BTreeMap<u16, HostPort>,
     pub notes: Vec<Note>,
+    /// Set in a rehearsed deployment.
+    pub old: Option<OldService>,
     optional_jobs: BTreeSet<String>,
+}
+
+/// The old version of the service under test, which may come from another project. It runs in the
+/// network of the new one.
+pub(crate) struct OldService {
+    pub project: Arc<Project>,
+    /// Its name is not valid in a Compose file, so it differs from all others.
+    pub service: Service,
+}
+
+impl OldService {
+    pub(crate) fn of(stack: Stack) -> Option<Self> {
+        let mut service = stack.services.into_iter().next()?;
+        service.name = format!("{} (old)", service.name);
+        Some(Self { project: stack.project, service })
+    }
 }
 
 /// A service whose host names and ports lead to the runner.
@@ -157,6 +175,7 @@ impl Stack {
             broker: BrokerSettings::of(&project, &mut notes),
             host_ports: BTreeMap::new(),
             notes,
+            old: None,
             optional_jobs,
         };
         stack.host_ports = host_ports::of(&stack, selection);

@@ -63,8 +63,6 @@ pub(in crate::run) struct ComposeUnit {
     pub sandbox: Option<Arc<Sandbox>>,
     pub stores: Stores,
     images: Images,
-    /// The image id of the old version, in a rehearsed deployment.
-    old_image: Option<String>,
     /// By the name of each service under test.
     stop_signals: BTreeMap<String, Signal>,
     listeners: Listeners,
@@ -137,12 +135,13 @@ pub(super) async fn place(
     };
     let is_given = |name: &str| program.env.contains_key(name);
     spec.env.retain(|name, _| is_given(name) || !LIBPQ_VARIABLES.contains(&name.as_str()));
-    spec.env.extend(service.owned_variables().into_iter().filter(|(name, _)| !is_given(name)));
+    let old = compose.stack.old.as_ref().filter(|_| deployment::runs_old(context, process));
+    let version = old.map_or(service, |old| &old.service);
+    spec.env.extend(version.owned_variables().into_iter().filter(|(name, _)| !is_given(name)));
     if spec.command.is_empty() {
-        spec.command = service.command.clone().unwrap_or_default();
+        spec.command = version.command.clone().unwrap_or_default();
     }
-    let old_image = compose.old_image.as_ref().filter(|_| deployment::runs_old(context, process));
-    spec.image = Some(old_image.unwrap_or(&compose.images[&service.name].id).clone());
+    spec.image = Some(compose.images[&version.name].id.clone());
 
     let mut by_service = compose.instances.lock().await;
     let instances = by_service.entry(service.name.clone()).or_default();
@@ -157,7 +156,7 @@ pub(super) async fn place(
         instances.push(anchor);
     }
     compose.clients().processes.insert(instances[index].address, process.clone());
-    let template = sandbox.template(service, &instances[index]);
+    let template = sandbox.template(version, &instances[index]);
     context.spawner.set_template(format!("{}/{process}", context.mark), template);
     Ok(spec)
 }
@@ -170,16 +169,11 @@ impl ComposeUnit {
         boot: &BootSetup,
     ) -> Result<Option<Self>, EnvError> {
         let stack = stack_of(unit).map_err(|problem| EnvError::new("Compose", problem))?;
-        let Some(stack) = stack else { return Ok(None) };
+        let Some(mut stack) = stack else { return Ok(None) };
+        stack.old = old_service_of(unit).map_err(|problem| EnvError::new("Compose", problem))?;
         stores::check_faults(unit, &stack)?;
         let engine = boot.engine.clone()?;
         let images = images::obtain(&engine, &stack).await?;
-        let old_service =
-            old_service_of(unit).map_err(|problem| EnvError::new("Compose", problem))?;
-        let old_image = match &old_service {
-            Some(service) => Some(images::obtain_for(&engine, service).await?.id),
-            None => None,
-        };
         let stop_signals = stop_signals::of(&stack, &images)?;
         let database = ProjectDatabase::take_from(unit, &stack);
         let tunnels = tunnel::replace_urls(unit, &stack)?;
@@ -189,7 +183,6 @@ impl ComposeUnit {
             sandbox: None,
             stores: Stores::default(),
             images,
-            old_image,
             stop_signals,
             listeners: Listeners::default(),
             tunnels: Mutex::new(tunnels),

@@ -1,8 +1,7 @@
 //! Finds the Compose service of a unit, and checks that the unit can run it. This starts nothing.
 
 use super::tunnel;
-use crate::containers::compose::project::Service;
-use crate::containers::compose::stack::{Replacement, Selection, Stack};
+use crate::containers::compose::stack::{OldService, Replacement, Selection, Stack};
 use crate::plan::Unit;
 use crate::plan::external::cluster_file_of;
 use crate::suite::compose::container_placeholder;
@@ -86,14 +85,14 @@ pub(super) fn stack_of(unit: &Unit) -> Result<Option<Stack>, String> {
 }
 
 /// The old version of the Compose service whose deployment the unit rehearses.
-pub(super) fn old_service_of(unit: &Unit) -> Result<Option<Service>, String> {
+pub(super) fn old_service_of(unit: &Unit) -> Result<Option<OldService>, String> {
     let mut old_unit = unit.clone();
     old_unit.workers.retain(|_, worker| {
         let deployment = worker.program.take().and_then(|program| program.deployment);
         worker.program = deployment.and_then(|deployment| deployment.old).map(|old| *old);
         worker.program.is_some()
     });
-    Ok(stack_of(&old_unit)?.and_then(|stack| stack.services.into_iter().next()))
+    Ok(stack_of(&old_unit)?.and_then(OldService::of))
 }
 
 fn creates_tables(program: &ProgramSpec) -> bool {
