@@ -12,6 +12,8 @@ pub(crate) mod interaction;
 mod semantics;
 pub(crate) mod setting_names;
 pub(crate) mod syntax;
+#[cfg_attr(not(feature = "servers"), allow(dead_code))]
+pub(crate) mod unique_names;
 
 use std::collections::BTreeMap;
 use std::fmt;

@@ -6,6 +6,8 @@
 #[cfg(feature = "servers")]
 mod adapters;
 #[cfg(feature = "servers")]
+pub(crate) mod derived_names;
+#[cfg(feature = "servers")]
 pub(crate) mod external;
 #[cfg(feature = "servers")]
 pub(crate) mod input_topics;

@@ -12,7 +12,6 @@ use crate::evidence::event::table::{Row, Table, TableKind, topic_label};
 use crate::names::{BrokerKind, Role, TopicRole};
 use crate::plan::Unit;
 use crate::suite::model::Topology;
-use crate::suite::program::fill_placeholders;
 
 pub(crate) struct Topics<'a> {
     pub unit: &'a Unit,
@@ -150,9 +149,7 @@ impl Topics<'_> {
 
 /// The broker's name of a topic. Pulsar clients resolve short names in `public/default`.
 pub(crate) fn resolve(unit: &Unit, names: &UnitNames, template: &str) -> String {
-    let group = names.destinations.values().next().map_or("", String::as_str);
-    let values = [("topic", names.source.as_str()), ("group", group)];
-    let name = fill_placeholders(template.trim_start_matches("persistent://"), &values);
+    let name = names.fill(unit, template.trim_start_matches("persistent://"));
     let is_short = unit.broker == BrokerKind::Pulsar && !name.contains('/');
     if is_short { format!("public/default/{name}") } else { name }
 }

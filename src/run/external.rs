@@ -13,6 +13,7 @@ use crate::brokers::external::cluster_file::ClusterFile;
 use crate::brokers::external::fence::Refusal;
 use crate::containers::image::ResolvedImage;
 use crate::env::EnvError;
+use crate::names::unique_names::UniqueNames;
 use crate::names::{Cause, EvidenceSource, ServerKind};
 use crate::plan::external::{EXTERNAL_SOURCE, cluster_file_of, reject_reserved_setting};
 use crate::plan::{Plan, ServerKey};
@@ -86,6 +87,10 @@ impl UnitContext {
     /// The text that makes the unit's generated topics and groups unique.
     pub(super) fn name_prefix(&self) -> String {
         self.server.external_prefix(&self.short).unwrap_or_else(|| self.mark.clone())
+    }
+
+    pub(super) fn unique_names(&self) -> UniqueNames {
+        self.names.unique(&self.unit, &self.name_prefix())
     }
 
     /// False for a topic or Kafka group of an existing cluster that is not the unit's own.

@@ -107,9 +107,7 @@ pub(super) fn note_frame(
     let mut accesses = Vec::new();
     for request in meaning.operations.iter().filter(|one| one.side != Side::Response) {
         let target = match request.operation {
-            Operation::Publish => {
-                RequestTarget::Topic(topic_template(&context.names, &request.object))
-            }
+            Operation::Publish => RequestTarget::Topic(topic_template(context, &request.object)),
             Operation::Commit if server != ServerKind::Postgres => RequestTarget::BrokerCommit,
             Operation::Read | Operation::Write => {
                 accesses.push(request);

@@ -55,7 +55,7 @@ pub(crate) struct ServiceOptions {
     /// By default they are discovered, like the group, the outputs and the DLQ.
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
     topic: Vec<String>,
-    /// Expect this fixed consumer group or subscription.
+    /// Expect this consumer group or subscription, such as `billing` or `{group}-server`.
     #[arg(long, value_name = "NAME")]
     group: Option<String>,
     /// Serve the broker on this fixed port of localhost.

@@ -108,7 +108,9 @@ impl Service {
     /// The suite's name for the service's group. Findings show it, so it is as close to `--group`
     /// as an id can be.
     pub(super) fn destination(&self) -> String {
-        let group = self.consumer.group.as_deref().unwrap_or_default().to_ascii_lowercase();
+        // The id is part of the generated name, from which a group with a placeholder is derived.
+        let fixed_group = self.consumer.group.as_deref().filter(|group| !group.contains('{'));
+        let group = fixed_group.unwrap_or_default().to_ascii_lowercase();
         let to_id_char = |c: char| if c.is_ascii_alphanumeric() || c == '_' { c } else { '-' };
         match group.trim_start_matches(|c: char| !c.is_ascii_lowercase()) {
             "" => String::from("work"),

@@ -68,7 +68,7 @@ impl Inputs {
         names: &UnitNames,
     ) -> Result<(), String> {
         let schemas = TopicSchemas::of_unit(unit)?;
-        let group = names.destinations.values().next().map_or("", String::as_str);
+        let group = names.given_group(unit, None);
         let url = unit.programs().find_map(|program| program.registry.as_deref());
         // A suite can run one program on both brokers.
         let url = url.filter(|_| unit.broker == BrokerKind::Kafka);

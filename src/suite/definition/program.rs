@@ -119,7 +119,8 @@ pub struct ProgramSpec {
     /// Names of the input topics. A message goes to the first, unless its sample names another.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub topics: Vec<String>,
-    /// Fixed name of the consumer group or subscription.
+    /// Name of the consumer group or subscription: a fixed one, or one that the program derives
+    /// from its `{group}` or `{topic}`, such as `{group}-server`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub group: Option<String>,
     /// Name of the DLQ topic, such as `orders.DLT` or `{topic}-{group}-DLQ`.
@@ -324,7 +325,10 @@ impl ProgramSpec {
 
     pub(crate) fn fixed_group(&self) -> Option<&String> {
         let mut groups = self.subscriptions.iter().flat_map(|subscription| &subscription.group);
-        self.group.as_ref().or_else(|| groups.find(|group| !group.contains("{group}")))
+        // Only these names start with the unit's prefix.
+        let is_own = |group: &str| group.starts_with("{group}") || group.starts_with("{topic}");
+        let fixed = self.group.as_ref().filter(|group| !is_own(group.as_str()));
+        fixed.or_else(|| groups.find(|group| !group.contains("{group}")))
     }
 
     pub(crate) fn fixed_topic(&self) -> Option<&String> {
@@ -374,8 +378,9 @@ impl ProgramSpec {
         let arguments = arguments.filter(|argument| !argument.contains(char::is_whitespace));
         // This one is replaced before the others, when a unit starts.
         let registry = self.registry.as_ref().map(|_| "registry");
-        first_unknown(arguments.chain(self.env.values()), &COMMAND_PLACEHOLDERS, registry)
-            .or_else(|| first_unknown(self.topic_names(), &["topic", "group"], None))
+        first_unknown(arguments.chain(self.env.values()), &COMMAND_PLACEHOLDERS, registry).or_else(
+            || first_unknown(self.topic_names().chain(&self.group), &["topic", "group"], None),
+        )
     }
 }
 

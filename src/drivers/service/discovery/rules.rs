@@ -97,8 +97,7 @@ impl Rules {
     fn learn_group(&mut self, usage: &Usage) {
         let groups = usage.groups_of(self.names.source());
         if self.names.group.is_none() && !groups.contains(&self.names.source_group()) {
-            let fixed_groups = groups.into_iter().filter(|group| is_fixed(group));
-            self.names.group = fixed_groups.min().map(str::to_owned);
+            self.names.group = groups.into_iter().min().map(str::to_owned);
         }
     }
 

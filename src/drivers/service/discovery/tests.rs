@@ -52,6 +52,8 @@ fn the_main_subscription_gets_the_message() {
         ("", "orders:billing", "orders", "billing"),
         ("", "orders:{group}", "orders", ""),
         ("", "{topic}:billing", "", "billing"),
+        ("", "{topic}:{group}-server", "", "{group}-server"),
+        ("", "orders:connect-{group}", "orders", "connect-{group}"),
         ("", "orders", "orders", ""),
         ("", "dlt:a cache orders:b failed:c", "orders cache dlt failed", "b"),
         ("b", "accounts:a orders:b", "orders accounts", "b"),

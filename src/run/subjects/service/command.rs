@@ -112,16 +112,14 @@ pub(super) async fn build(
 fn input_names(context: &UnitContext, spec: &WorkerSpec, program: &ProgramSpec) -> [String; 3] {
     let UnitContext { unit, names, .. } = context;
     let group = match spec.role {
-        Role::Redriver => Some(&names.redriver),
-        _ => spec.destination.as_ref().and_then(|name| names.destinations.get(name)),
+        Role::Redriver => names.redriver.clone(),
+        _ => names.given_group(unit, spec.destination.as_deref()).to_owned(),
     };
-    let group = group.or(names.destinations.values().next()).cloned().unwrap_or_default();
     let Some(first) = program.subscriptions.first().filter(|_| spec.is_downstream()) else {
         return [names.source.clone(), group, names.dead_letter.clone()];
     };
     let topic = topics::resolve(unit, names, &first.topic);
-    let own_group = first.group.as_deref().unwrap_or(&group);
-    let group = fill_placeholders(own_group, &[("group", group.as_str())]);
+    let group = first.group.as_deref().map_or(group, |own_group| names.fill(unit, own_group));
     let dlq = match (&program.dlq, unit.broker) {
         (Some(dlq), _) => topics::resolve(unit, names, dlq),
         (None, BrokerKind::Kafka) => format!("{topic}.DLT"),

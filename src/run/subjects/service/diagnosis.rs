@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use super::pipeline::{is_fed_by_services, start};
+use super::topics::spelling::{group_setting, topic_setting};
 use super::topics::usage::Usage;
 use super::{compose, rejection, topics, workers_in_role};
 use crate::completion::rules::start_up::have_names_settled;
@@ -158,7 +159,7 @@ fn describe_wrong_names(
     let has_topic = topics.iter().any(is_source) || context.progress().events_received() > 0;
     let describe = |kind: &str, used: &[String], expected: &str| {
         format!(
-            "`{name}` uses {kind} {} instead of {expected}: declare a fixed name with \
+            "`{name}` uses {kind} {} instead of {expected}: declare that name with \
              `try --{kind}`, read it from ${}, or pass `{{{kind}}}` in an argument or variable",
             used.join(", "),
             kind.to_uppercase()
@@ -166,10 +167,17 @@ fn describe_wrong_names(
     };
     let mut problems = Vec::new();
     if !has_topic && !topics.is_empty() {
-        problems.push(describe("topic", &topics, &context.names.source));
+        let used = Vec::from_iter(topics.iter().map(|topic| topic_setting(context, topic)));
+        problems.push(describe("topic", &used, &topic_setting(context, &context.names.source)));
     }
     if !has_group && !groups.is_empty() {
-        problems.push(describe("group", &groups, group));
+        let used = Vec::from_iter(groups.iter().map(|group| group_setting(context, group)));
+        let expected = group_setting(context, group);
+        problems.push(describe("group", &used, &expected));
+        // The service would extend any fixed name that it is given.
+        if expected == *group && used.iter().any(|name| name.contains(&expected)) {
+            problems.push(String::from("if the service extends $GROUP, omit `--group`"));
+        }
     }
     (!problems.is_empty()).then(|| problems.join("; "))
 }

@@ -260,7 +260,8 @@ impl Subject for Service<'_> {
             consumption::has_caught_up(context, quiescence::learned_settle_time(context, check))
         } else {
             // The user of `try` knows the group, but not the suite's name for it.
-            backlog_is_empty(context, TopicRole::Source, group, group).await
+            let label = topics::spelling::group_setting(context, group);
+            backlog_is_empty(context, TopicRole::Source, &label, group).await
         };
         drop(query);
         if matches!(outcome, PollOutcome::Done(())) {

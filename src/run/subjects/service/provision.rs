@@ -10,6 +10,7 @@ use async_trait::async_trait;
 use tokio::sync::mpsc::unbounded_channel;
 
 use super::{command, consumers_of};
+use crate::brokers::derived_names::declared_group;
 use crate::brokers::input_topics::InputTopics;
 use crate::brokers::kafka::offsets;
 use crate::brokers::{Broker, UnitNames};
@@ -29,7 +30,7 @@ use crate::run::workload;
 use crate::spec::FaultSpec;
 use crate::spec::withhold::WithheldResource;
 use crate::suite::model::{Topology, WorkerSpec};
-use crate::suite::program::ProgramSpec;
+use crate::suite::program::{ProgramSpec, fill_placeholders};
 use crate::workers::live::{LiveWorker, OutputConfig, WorkerMessage};
 use crate::workers::protocol::TOPICS_AND_SCHEMAS;
 
@@ -47,18 +48,7 @@ pub(in crate::run) fn apply_service_names(unit: &Unit, mut names: UnitNames) -> 
         // The service may create a subscription of its own on the DLQ.
         names.redriver.insert_str(0, "ackproof-");
     }
-    for spec in unit.workers.values() {
-        let Some(ProgramSpec { group: Some(group), .. }) = &spec.program else { continue };
-        let destination = spec.destination.as_deref().unwrap_or_default();
-        if spec.role == Role::Redriver {
-            names.redriver.clone_from(group);
-        } else if let Some(generated) = names.destinations.get_mut(destination) {
-            if names.share_groups.remove(generated) {
-                names.share_groups.insert(group.clone());
-            }
-            generated.clone_from(group);
-        }
-    }
+    apply_groups(unit, &mut names);
     if let Some(source) = unit.programs().find_map(|program| program.topics.first()) {
         names.source = topics::resolve(unit, &names, source);
     } else if is_pulsar && unit.takes_requests() && unit.has_fixed_names() {
@@ -74,6 +64,27 @@ pub(in crate::run) fn apply_service_names(unit: &Unit, mut names: UnitNames) -> 
         names.retry = topics::resolve(unit, &names, retry);
     }
     names
+}
+
+/// In a program's `group`, `{group}` stands for the generated name that it replaces.
+fn apply_groups(unit: &Unit, names: &mut UnitNames) {
+    let source_setting = unit.programs().find_map(|program| program.topics.first());
+    let source = topics::resolve(unit, names, source_setting.map_or("{topic}", String::as_str));
+    let derive = |setting: &str, generated: &str| {
+        fill_placeholders(setting, &[("topic", source.as_str()), ("group", generated)])
+    };
+    for (destination, generated) in &mut names.destinations {
+        let Some(setting) = declared_group(unit, destination) else { continue };
+        let group = derive(setting, generated.as_str());
+        if names.share_groups.remove(generated.as_str()) {
+            names.share_groups.insert(group.clone());
+        }
+        *generated = group;
+    }
+    let mut redrivers = unit.workers.values().filter(|spec| spec.role == Role::Redriver);
+    if let Some(setting) = redrivers.find_map(|spec| spec.program.as_ref()?.group.as_deref()) {
+        names.redriver = derive(setting, names.redriver.as_str());
+    }
 }
 
 /// Lets the unit's source topic stand for all topics that get its messages.

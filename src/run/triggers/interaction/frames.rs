@@ -7,6 +7,7 @@ use crate::brokers::UnitNames;
 use crate::evidence::event::Process;
 use crate::faults::target::Proxy;
 use crate::names::interaction::{Dependency, Interaction, Operation};
+use crate::names::unique_names::UniqueNames;
 use crate::proxy::{FrameInjection, ProxyAction};
 use crate::run::context::UnitContext;
 use crate::run::subjects::service::api::attribution;
@@ -76,7 +77,7 @@ fn to_request<'a>(
     let object = match (parsed.operation, dependency) {
         (Operation::Deliver | Operation::Acknowledge, _) if events.is_empty() => return None,
         (Operation::Commit, Dependency::Database) if parsed.object.is_empty() => return None,
-        (Operation::Publish, _) => topic_template(&context.names, &parsed.object),
+        (Operation::Publish, _) => topic_template(context, &parsed.object),
         _ => parsed.object.clone(),
     };
     let interaction = Interaction {
@@ -89,14 +90,20 @@ fn to_request<'a>(
 }
 
 /// The name of a topic in a form that is the same in every unit, such as `{topic}-out`.
-pub(in crate::run) fn topic_template(names: &UnitNames, topic: &str) -> String {
+pub(in crate::run) fn topic_template(context: &UnitContext, topic: &str) -> String {
+    template_among(&context.names, &context.unique_names(), topic)
+}
+
+fn template_among(names: &UnitNames, unique_names: &UniqueNames, topic: &str) -> String {
     let topic = local_name(topic);
     if topic == local_name(&names.dead_letter) {
         return String::from("{dlq}");
     }
+    let topic = unique_names.normalize(topic);
+    // Saved suites also have placeholders for the names that all units share.
     let mut template = match topic.strip_prefix(local_name(&names.source)) {
         Some(suffix) => format!("{{topic}}{suffix}"),
-        None => topic.to_owned(),
+        None => topic,
     };
     for group in names.destinations.values() {
         template = template.replace(group, "{group}");
@@ -185,7 +192,11 @@ mod tests {
             ("orders-u7-work-RETRY", "{topic}-{group}-RETRY"),
             ("audit", "audit"),
         ] {
-            assert_eq!(topic_template(&names, topic), expected);
+            assert_eq!(template_among(&names, &UniqueNames::default(), topic), expected);
         }
+        let names = UnitNames { source: String::from("u7-orders"), ..names };
+        let unique_names = UniqueNames(vec![(names.source.clone(), "{topic}")]);
+        let template = template_among(&names, &unique_names, "log__u7-work--u7-orders--0");
+        assert_eq!(template, "log__{group}--{topic}--0");
     }
 }

@@ -17,7 +17,6 @@ use crate::run::context::UnitContext;
 use crate::run::subjects::service::{consumption, handover, stall, topics};
 use crate::run::triggers::interaction;
 use crate::suite::model::Topology;
-use crate::suite::program::fill_placeholders;
 use crate::wait::{self, PollOutcome};
 
 #[derive(Debug, Default)]
@@ -50,11 +49,10 @@ struct Reader<'a> {
 
 fn declared_readers(context: &UnitContext) -> Vec<Reader<'_>> {
     let UnitContext { unit, names, .. } = context;
-    let source_group = names.destinations.values().next().map_or("", String::as_str);
     let mut readers = Vec::new();
     for (worker, subscription) in unit.subscriptions() {
         let Some(group) = &subscription.group else { continue };
-        let group = fill_placeholders(group, &[("group", source_group)]);
+        let group = names.fill(unit, group);
         let names = UnitNames {
             source: resolve(unit, names, &subscription.topic),
             destinations: BTreeMap::from([(worker.clone(), group.clone())]),

@@ -13,7 +13,6 @@ use crate::names::{BrokerKind, TopicRole};
 use crate::run::context::UnitContext;
 use crate::run::subjects::service::provision::is_new_group;
 use crate::suite::model::Topology;
-use crate::suite::program::fill_placeholders;
 use crate::wait::PollOutcome;
 
 /// Whether the scenario already drains or compares the topic.
@@ -131,7 +130,6 @@ pub(super) async fn commit_initial_offsets(
 /// The retry topics among the programs' `topics`, each with a group that no other unit is using.
 fn retry_subscriptions(context: &UnitContext, references: &[History]) -> Vec<(String, String)> {
     let UnitContext { unit, names, .. } = context;
-    let own_group = names.destinations.values().next().map_or("", String::as_str);
     let mut subscriptions = Vec::new();
     for used in references.iter().take(1).flat_map(UsedNames::all_in) {
         for read in &used.read {
@@ -139,10 +137,9 @@ fn retry_subscriptions(context: &UnitContext, references: &[History]) -> Vec<(St
             let is_listed = |topics: &[String]| topics.iter().skip(1).any(|one| *one == read.topic);
             let is_retry_topic = purpose_of(&read.topic) == Some(Purpose::Retries)
                 && unit.programs().any(|program| is_listed(&program.topics));
-            let is_private = unit.has_fixed_names() || group.contains("{group}");
+            let is_private = unit.has_fixed_names() || group.contains('{');
             if is_retry_topic && is_private && !used.share_groups.contains(group) {
-                let group = fill_placeholders(group, &[("group", own_group)]);
-                subscriptions.push((resolve(unit, names, &read.topic), group));
+                subscriptions.push((resolve(unit, names, &read.topic), names.fill(unit, group)));
             }
         }
     }

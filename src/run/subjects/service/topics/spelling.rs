@@ -1,7 +1,9 @@
 //! Converts between the names of a topic in a request, on the broker and in a setting.
 
+use crate::brokers::derived_names::declared_group;
 use crate::effects::topics::resolve;
 use crate::names::BrokerKind;
+use crate::names::unique_names::split_around;
 use crate::run::context::UnitContext;
 use crate::suite::program::ProgramSpec;
 
@@ -67,29 +69,24 @@ pub(in crate::run) fn topic_setting(context: &UnitContext, topic: &str) -> Strin
     if is_generated && topic == names.dead_letter {
         return String::from("{dlq}");
     }
-    let mut setting = topic.to_owned();
-    if is_generated {
-        setting = setting.replace(&names.source, "{topic}");
-    }
-    for group in names.destinations.values() {
-        if group.contains(&context.name_prefix()) {
-            setting = setting.replace(group, "{group}");
-        }
-    }
-    setting.trim_start_matches(DEFAULT_NAMESPACE).to_owned()
+    context.unique_names().normalize(topic).trim_start_matches(DEFAULT_NAMESPACE).to_owned()
 }
 
 /// The spelling of a group that is the same in every unit.
-pub(super) fn group_setting(context: &UnitContext, group: &str) -> String {
-    let is_declared = |name: &&String| {
-        context.unit.programs().any(|program| program.group.as_ref() == Some(*name))
-    };
-    let mut generated = context.names.destinations.values().filter(|name| !is_declared(name));
-    // Pulsar's generated name is a plain word, which can be part of any other name.
-    let is_part = |name: &str| name.contains(&context.name_prefix()) && group.contains(name);
-    match generated.find(|name| *name == group || is_part(name)) {
-        Some(name) => group.replace(name, "{group}"),
-        None => group.to_owned(),
+pub(in crate::run) fn group_setting(context: &UnitContext, group: &str) -> String {
+    let UnitContext { unit, names, .. } = context;
+    if let Some((destination, _)) = names.destinations.iter().find(|(_, name)| *name == group) {
+        return declared_group(unit, destination).unwrap_or("{group}").to_owned();
+    }
+    let setting = context.unique_names().normalize(group);
+    // Pulsar's generated name is a plain word. A fixed name with that word gets the same value,
+    // unless another service of a pipeline decides what `{group}` is.
+    let is_plain_word = unit.broker == BrokerKind::Pulsar
+        && !unit.is_pipeline()
+        && unit.programs().all(|program| program.fixed_group().is_none());
+    match split_around(&setting, names.given_group(unit, None)).filter(|_| is_plain_word) {
+        Some((before, after)) => format!("{before}{{group}}{after}"),
+        None => setting,
     }
 }
 
