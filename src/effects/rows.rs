@@ -92,10 +92,11 @@ pub(crate) fn normalize_row(
     row
 }
 
-/// Replaces the unit's event ids with ones that are the same in every unit, and collects them.
+/// Gives the unit's names and event ids the spelling that all units share, and collects the ids.
 fn normalize_text(spec: &StateSpec, text: &str, events: &mut BTreeSet<String>) -> String {
-    let Some(id_scope) = spec.ids else { return redact_and_shorten(text) };
-    let (normalized, mentioned_events) = id_scope.normalize(text);
+    let text = spec.unique_names.normalize(text);
+    let Some(id_scope) = spec.ids else { return redact_and_shorten(&text) };
+    let (normalized, mentioned_events) = id_scope.normalize(&text);
     events.extend(mentioned_events);
     redact_and_shorten(&normalized)
 }
@@ -156,6 +157,7 @@ mod tests {
     use super::*;
     use crate::effects::formats::to_document;
     use crate::names::id_scope::IdScope;
+    use crate::names::unique_names::UniqueNames;
 
     fn row(document: Value) -> Row {
         let spec = StateSpec { ids: Some(IdScope(1)), ..StateSpec::default() };
@@ -174,6 +176,14 @@ mod tests {
         });
         assert_eq!(json!(row.values), expected);
         assert_eq!(json!(row.events), json!(["e-0007"]));
+    }
+
+    #[test]
+    fn the_names_of_a_unit_become_placeholders_in_fields_and_values() {
+        let unique_names = UniqueNames(vec![(String::from("u7-orders"), "{topic}")]);
+        let spec = StateSpec { unique_names, ..StateSpec::default() };
+        let row = from_fields(&spec, [(String::from("v"), json!({"u7-orders": "u7-orders/3"}))]);
+        assert_eq!(json!(row.values), json!({"v.{topic}": "{topic}/3"}));
     }
 
     #[test]

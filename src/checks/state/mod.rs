@@ -68,6 +68,7 @@ use crate::evidence::event::{Event, SettleStep};
 use crate::names::EvidenceSource;
 use crate::names::id_scope::IdScope;
 use crate::names::setting_names::SettingNames;
+use crate::names::unique_names::UniqueNames;
 
 /// Compares the effects of black-box programs, such as rows and messages, with two serial runs.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -152,6 +153,9 @@ pub struct StateSpec {
     /// Set when the unit starts.
     #[serde(skip)]
     pub(crate) ids: Option<IdScope>,
+    /// Set when the unit starts.
+    #[serde(skip)]
+    pub(crate) unique_names: UniqueNames,
     /// Set by `try` and `chaos` for the unit from which they learn the service's topics and group.
     #[serde(skip)]
     pub(crate) is_discovery: bool,

@@ -381,15 +381,26 @@ impl UnitTask<'_> {
         format!("ap-{}-{}", self.shared.setup.boot.run, self.short_id())
     }
 
+    fn name_prefix(&self, server: &Server) -> String {
+        server.external_prefix(&self.short_id()).unwrap_or_else(|| self.tag())
+    }
+
     fn topic_names(&self, unit: &Unit, server: &Server, broker: &dyn Broker) -> UnitNames {
-        let prefix = server.external_prefix(&self.short_id()).unwrap_or_else(|| self.tag());
-        broker.names(&prefix, &unit.topology, unit.retry_topic_destination())
+        broker.names(&self.name_prefix(server), &unit.topology, unit.retry_topic_destination())
+    }
+
+    /// The names that the unit's services use. Its `state` check learns which of them are unique.
+    fn assign_names(&self, unit: &mut Unit, server: &Server, broker: &dyn Broker) -> UnitNames {
+        let names = provision::apply_service_names(unit, self.topic_names(unit, server, broker));
+        let unique_names = names.unique(unit, &self.name_prefix(server));
+        unit.update_state_check(|spec| spec.unique_names.clone_from(&unique_names));
+        names
     }
 
     /// Also creates the unit's schema and log folder, and starts its payment provider.
     async fn create_context(
         &self,
-        unit: Unit,
+        mut unit: Unit,
         server: Arc<Server>,
         database: Arc<Server>,
         builds: BTreeMap<String, WorkerBuild>,
@@ -409,8 +420,7 @@ impl UnitTask<'_> {
         let unit_database = created?;
         let logs = setup.out.join("logs").join(&unit.id);
         create_folder(&logs)?;
-        let names = self.topic_names(&unit, &server, broker.as_ref());
-        let names = provision::apply_service_names(&unit, names);
+        let names = self.assign_names(&mut unit, &server, broker.as_ref());
         let broker = provision::with_input_topics(&unit, &names, broker);
         Ok(UnitContext {
             names,
