@@ -1,5 +1,7 @@
 //! Turns the messages that a service published into rows with their key, headers and value.
 
+use std::collections::BTreeSet;
+
 use serde_json::Value;
 
 use super::formats::{parse_exactly, to_document};
@@ -45,6 +47,26 @@ pub(super) fn to_row(spec: &StateSpec, message: &StoredMessage) -> Row {
         row.events = [event].into();
     }
     row
+}
+
+/// The last message of each key, and all those without a key. The headers are removed, because they
+/// describe the event that came last, and the order across partitions is open.
+pub(super) fn last_values(mut log: Vec<StoredMessage>) -> Vec<StoredMessage> {
+    let mut keys = BTreeSet::new();
+    log.reverse();
+    log.retain(|message| message.key.as_ref().is_none_or(|key| keys.insert(key.clone())));
+    log.reverse();
+    for message in &mut log {
+        message.event = None;
+        message.headers.clear();
+    }
+    log
+}
+
+/// Of the rows of [`last_values`]. A JSON key has no column of its own.
+pub(super) fn primary_key(rows: &[Row]) -> Vec<String> {
+    let has_plain_keys = rows.iter().all(|row| row.values.contains_key("key"));
+    Vec::from_iter(has_plain_keys.then(|| String::from("key")))
 }
 
 /// Reads the Confluent wire format of JSON Schema. The schema id differs between registries.
@@ -112,6 +134,24 @@ mod tests {
         for value in ["\0", "\0\0\0\0\x01123", "\0\0\0\0\x01{avro"] {
             assert_eq!(row("e-0007", Some(value.as_bytes())).values["value"], value);
         }
+    }
+
+    #[test]
+    fn a_table_keeps_the_last_value_of_each_key_even_if_that_is_a_tombstone() {
+        let message = |(key, value): (Option<&str>, Option<&str>)| StoredMessage {
+            event: None,
+            key: key.map(|text| text.as_bytes().to_vec()),
+            headers: Default::default(),
+            value: value.map(|text| text.as_bytes().to_vec()),
+            partition: None,
+        };
+        let replaced = [(Some("a"), Some("1")), (Some("b"), Some("2"))].map(message);
+        let kept =
+            [(None, Some("3")), (None, Some("3")), (Some("a"), Some("4")), (Some("b"), None)]
+                .map(message);
+        let mut log = [&replaced[..], &kept[..]].concat();
+        log[4].headers.insert(String::from("ce_id"), b"e-0007".to_vec());
+        assert_eq!(last_values(log), kept);
     }
 
     #[test]

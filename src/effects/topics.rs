@@ -52,7 +52,11 @@ impl EffectSource for Topics<'_> {
     async fn snapshot(&self, check: &StateSpec) -> Result<Vec<Table>, EnvError> {
         let topics = self.read().await.map_err(|error| EnvError::new("read", error))?;
         let mut tables = Vec::new();
-        for (table, mut log) in topics {
+        for (mut table, mut log) in topics {
+            let is_table = check.is_table_topic(&table);
+            if is_table {
+                log = messages::last_values(log);
+            }
             // An output's alias is its name in the program's `outputs`.
             let output = table.aliases.first().filter(|_| table.kind == TableKind::Output);
             for value in log.iter_mut().filter_map(|message| message.value.as_mut()) {
@@ -61,6 +65,9 @@ impl EffectSource for Topics<'_> {
             }
             let rows: Vec<Row> =
                 log.iter().map(|message| messages::to_row(check, message)).collect();
+            if is_table {
+                table.primary_key = messages::primary_key(&rows);
+            }
             tables.push(Table { clocks: rows::clock_columns(&rows), rows: Some(rows), ..table });
         }
         Ok(tables)

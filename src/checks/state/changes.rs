@@ -115,7 +115,7 @@ impl StateSpec {
                 differences.clear();
             }
             let rows = Vec::from_iter(differences.into_iter().map(|one| one.change));
-            let writes = if self.batching.varies_writes(first) {
+            let writes = if self.batching.varies_writes(first) || self.is_table_topic(first) {
                 direction_of_sums(&rows)
             } else {
                 compare_with_both(table.writes, [first.writes, second.writes])

@@ -36,6 +36,7 @@ mod seeded_tests;
 mod source_tests;
 pub(crate) mod sources;
 mod stored_failures;
+mod table_topics;
 #[cfg(test)]
 mod tests;
 mod timed_columns;
@@ -83,6 +84,9 @@ pub struct StateSpec {
     /// Tables that the service uses as its DLQ. Their rows must contain the event id.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) dead_letter_tables: Vec<String>,
+    /// The `outputs` that are read as tables. Only the last value of each key is compared.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) table_topics: Vec<String>,
     /// PostgreSQL queries that must return no rows at the end of each complete run.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) expect: Vec<String>,
@@ -295,6 +299,9 @@ impl StateSpec {
                     "unknown table or column `{name}` in {setting}; tables: {known}"
                 ));
             }
+        }
+        if let Some(topic) = self.unknown_table_topic(reference) {
+            return Some(format!("`{topic}` in `table_topics` is not among the `outputs`"));
         }
         let is_judged = |table: &&Table| self.judges(table) && table.kind != TableKind::Dlq;
         let judged: Vec<&Table> = recorded_tables(reference).filter(is_judged).collect();

@@ -167,12 +167,13 @@ impl StateSpec {
         reference: &Table,
         differences: &[Difference],
     ) -> bool {
-        // A probe cannot count writes, so only a sum or a control shows a missing or extra one.
+        // Where writes cannot be counted, only a sum or a control shows a missing or extra one.
         let is_off_by_event = |difference: &Difference| {
             matches!(difference.change, RowChange::Value { off_by_event: Some(_), .. })
         };
-        let has_other_writes = table.kind == TableKind::Probe
-            && (self.withheld.is_some() || differences.iter().any(is_off_by_event));
+        let is_uncounted = table.kind == TableKind::Probe || self.is_table_topic(table);
+        let has_other_writes =
+            is_uncounted && (self.withheld.is_some() || differences.iter().any(is_off_by_event));
         let has_moved = self.compare_partitions && partitions(table) != partitions(reference);
         !has_other_writes && !has_moved && is_reordering(table, reference, differences)
     }

@@ -22,7 +22,7 @@ const MESSAGES: Group = (
 const REQUESTS: Group =
     ("HTTP requests", "request request-header retry-requests setup-request start-request");
 const DATABASE: Group = ("Database", "schema migrate database-name database-user database-port");
-const TOPICS: Group = ("Topics", "topic group output retry-topic broker-port");
+const TOPICS: Group = ("Topics", "topic group output table-topic retry-topic broker-port");
 const DLQ: Group = ("DLQ and redrive", "dlq dlq-table poison publish-timeout redrive");
 const PUBLISHERS: Group = ("Outbox and producer", "relay producer");
 const HTTP: Group = ("HTTP", "http http-response http-forward http-key http-read http-write");

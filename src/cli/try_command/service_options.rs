@@ -118,6 +118,9 @@ pub(crate) struct ServiceOptions {
     /// Create this output topic, and require that the service publishes to it (repeatable).
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
     output: Vec<String>,
+    /// Like --output, but compare only the last value of each key (repeatable).
+    #[arg(long, value_name = "NAME", value_delimiter = ',')]
+    table_topic: Vec<String>,
     #[command(flatten)]
     probes: ProbeOptions,
     /// Run and crash-test this outbox relay beside the consumer.
@@ -391,6 +394,7 @@ impl ServiceOptions {
             tables: tables.map(|table| table.trim().to_owned()).collect(),
             ignore: self.ignore.clone(),
             dead_letter_tables: self.dlq_table.clone(),
+            table_topics: self.table_topic.clone(),
             expect: self.expect.clone(),
             settle_s: self.settle.map(Into::into),
             deny: Risk::ALL.into_iter().filter(is_denied).collect(),
@@ -399,6 +403,7 @@ impl ServiceOptions {
     }
 
     fn with_consumer_settings(&self, program: ProgramSpec) -> ProgramSpec {
+        let table_topics = self.table_topic.iter().filter(|topic| !self.output.contains(topic));
         ProgramSpec {
             poison: self.poison.clone(),
             topics: self.topic.clone(),
@@ -406,7 +411,7 @@ impl ServiceOptions {
             group: self.group.clone(),
             dlq: self.dlq.clone(),
             retry_topic: self.retry_topic.clone(),
-            outputs: self.output.clone(),
+            outputs: self.output.iter().chain(table_topics).cloned().collect(),
             broker_port: self.broker_port.map(Into::into),
             database_port: self.database_port.map(Into::into),
             database_name: self.database_name.clone(),

@@ -174,6 +174,7 @@ const TRY: &[Row] = &[
     ("publish_timeout", "--dlq dead --poison bad", "--dlq dead --poison bad --publish-timeout 9"),
     ("redrive", "--dlq dead --poison bad", "--dlq dead --poison bad --redrive true"),
     ("output", "", "--output invoices"),
+    ("table_topic", "--output totals", "--output totals --table-topic totals"),
     ("probe", "", "--probe totals=true"),
     ("reset", "", "--reset true"),
     ("relay", "--output invoices", "--output invoices --relay true"),
