@@ -30,6 +30,10 @@ pub(crate) enum NameUse {
         topic: String,
         group: String,
     },
+    /// Asks where a Kafka topic starts or ends, as a client does that may go on to read it.
+    Offsets {
+        topic: String,
+    },
     ShareGroup(String),
     /// Opens a Pulsar producer.
     Producer {
@@ -41,7 +45,7 @@ pub(crate) const CREATE_TOPICS: &str = "CreateTopicsRequest";
 pub(crate) const CREATE_PARTITIONS: &str = "CreatePartitionsRequest";
 
 /// The requests of both brokers that use, write or create a topic.
-pub(crate) const REQUEST_KINDS: [&str; 18] = [
+pub(crate) const REQUEST_KINDS: [&str; 19] = [
     "MetadataRequest",
     CREATE_TOPICS,
     CREATE_PARTITIONS,
@@ -52,6 +56,7 @@ pub(crate) const REQUEST_KINDS: [&str; 18] = [
     "OffsetFetchRequest",
     "OffsetCommitRequest",
     "TxnOffsetCommitRequest",
+    "ListOffsetsRequest",
     "FetchRequest",
     "ProduceRequest",
     "PartitionedTopicMetadata",

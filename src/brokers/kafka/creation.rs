@@ -68,6 +68,13 @@ impl TopicCreation {
         created.map(|topic| topic.name.as_str().to_owned()).collect()
     }
 
+    pub(crate) fn is_compacted(&self, name: &str) -> bool {
+        let topics = self.request.topics.iter().filter(|topic| topic.name.as_str() == name);
+        topics.flat_map(|topic| &topic.configs).any(|config| {
+            enables_compaction(config.name.as_str(), config.value.as_deref().unwrap_or_default())
+        })
+    }
+
     async fn send(&self, address: &str) -> Result<CreateTopicsResponse, String> {
         let version = self.header.request_api_version;
         send_request(address, self.request.clone(), version, REQUEST_TIMEOUT).await
@@ -103,6 +110,10 @@ impl TopicCreation {
         }
         response_frame::<CreateTopicsRequest>(&self.header, &response)
     }
+}
+
+pub(crate) fn enables_compaction(setting: &str, value: &str) -> bool {
+    setting == "cleanup.policy" && value.contains("compact")
 }
 
 /// Carries out a client's `CreatePartitions`, and returns the frame for it. The `fixed_topics` stay
@@ -190,6 +201,16 @@ mod tests {
             assert_eq!(decoded(&request, version).unwrap().request.topics, fitted);
         }
         assert!(decoded(&MetadataRequest::default(), 4).is_none());
+    }
+
+    #[test]
+    fn a_topic_is_compacted_if_its_policy_includes_that() {
+        for (policy, is_compacted) in [("compact,delete", true), ("delete", false)] {
+            let settings = BTreeMap::from([(String::from("cleanup.policy"), String::from(policy))]);
+            let creation = TopicCreation::new("totals", 1, &settings);
+            assert_eq!(creation.is_compacted("totals"), is_compacted);
+            assert!(!creation.is_compacted("orders"));
+        }
     }
 
     #[tokio::test]

@@ -13,6 +13,7 @@ use super::risks::Risk;
 use super::{StateSpec, footprints, recorded_tables};
 use crate::checks::queries::{final_reads_done, retry_topic_backlog, source_positions};
 use crate::evidence::History;
+use crate::evidence::event::names::UsedNames;
 use crate::evidence::event::table::Table;
 use crate::evidence::event::{Event, FaultStage, ReadKind, Record, SettleStep};
 use crate::evidence::secrets::is_generated;
@@ -165,16 +166,20 @@ impl BadMessage {
         let tables: Vec<Table> = recorded_tables(history).cloned().collect();
         let waits_unseen =
             may_wait_unseen && !events.is_empty() && spec.lacks_writes(&tables, &histories[1..]);
+        let has_queue = has_internal_queue(history);
         let standstill = spec
             .standstill(history)
-            .filter(|kind| has_backlog || *kind != Standstill::Stall)
+            .filter(|kind| has_backlog || has_queue || *kind != Standstill::Stall)
             .or(waits_unseen.then_some(Standstill::Stall));
         let has_dead_letters = !spec.diverted(history, histories[1]).is_empty();
         let is_state_partial = standstill.is_some() || has_dead_letters;
         if is_self_managed {
             unacknowledged.clear();
         }
-        let dropped = &acknowledged - &with_effects;
+        let mut dropped = &acknowledged - &with_effects;
+        if has_queue && standstill.is_some() {
+            dropped.clear();
+        }
         Some(Self { events, standstill, is_state_partial, unacknowledged, dropped })
     }
 
@@ -261,6 +266,12 @@ fn counts_one_more_message(differences: &[Difference]) -> bool {
         }
     });
     are_increments && keys.len() <= 1
+}
+
+/// Whether an acknowledged event may still wait in a topic, as in a repartition topic.
+fn has_internal_queue(history: &History) -> bool {
+    let mut written = UsedNames::all_in(history).flat_map(|used| &used.written);
+    written.any(|write| write.is_internal && !write.is_compacted)
 }
 
 fn is_unmet_wait(event: &Event) -> bool {

@@ -50,6 +50,12 @@ pub(crate) struct WrittenTopic {
     /// Relative to the first delivery to that process or, unless it is a consumer, in the unit.
     pub(crate) before_delivery: bool,
     pub(crate) after_delivery: bool,
+    /// Whether the worker created it and reads it back, and no setting gives it another role.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_internal: bool,
+    /// Whether the worker or its Compose project asked for compaction.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_compacted: bool,
 }
 
 /// The final position of a group or subscription in a topic between two services.

@@ -23,6 +23,11 @@ pub(crate) struct Discovered {
     pub(crate) idle_inputs: BTreeSet<String>,
     /// Topics that the service writes regardless of the usual events.
     pub(crate) uncompared: BTreeSet<String>,
+    /// Topics that the service creates and reads back, such as changelogs.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) internal_topics: BTreeSet<String>,
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) compacted_outputs: BTreeSet<String>,
 }
 
 impl Discovered {
@@ -38,6 +43,8 @@ impl Discovered {
             (&mut self.logins, &other.logins),
             (&mut self.idle_inputs, &other.idle_inputs),
             (&mut self.uncompared, &other.uncompared),
+            (&mut self.internal_topics, &other.internal_topics),
+            (&mut self.compacted_outputs, &other.compacted_outputs),
         ] {
             names.extend(more.iter().cloned());
         }
@@ -52,6 +59,8 @@ impl Discovered {
         for (label, names, note) in [
             ("further input", &self.idle_inputs, ""),
             ("output", &self.outputs, ""),
+            ("compacted output", &self.compacted_outputs, " (only the last value of each key)"),
+            ("internal topic", &self.internal_topics, " (not compared; add --output for that)"),
             ("retry topic", &self.retry_topics, after_error),
             ("DLQ", &self.dlqs, after_error),
             ("database", &self.databases, ""),

@@ -19,6 +19,7 @@ pub(super) fn of_request(api: Api, rest: &[u8], index: &EventIndex) -> Option<Ve
         (api::OFFSET_FETCH, 8..=10) => {
             Some(body.list(|group| fetched_positions(group, index))?.concat())
         }
+        (api::LIST_OFFSETS, 1..=11) => list_offsets(body, index),
         (api::FETCH, _) => {
             let offsets = body::fetch_offsets(api, rest, index)?.into_iter();
             Some(offsets.map(|((topic, _), _)| NameUse::Read { topic, group: None }).collect())
@@ -49,6 +50,16 @@ fn metadata(body: &mut BodyReader<'_>) -> Option<Vec<NameUse>> {
     let allows_creation = body.api.version < 4 || *body.rest.first()? != 0;
     let named = topics.into_iter().filter(|topic| !topic.is_empty());
     Some(named.map(|topic| NameUse::Lookup { topic, allows_creation }).collect())
+}
+
+fn list_offsets(body: &mut BodyReader<'_>, index: &EventIndex) -> Option<Vec<NameUse>> {
+    body.skip(4)?; // replica id
+    body.skip_since(2, 1)?; // isolation level
+    let partitions = body.partitions(index, |body| {
+        body.skip_since(4, 4)?; // leader epoch
+        body.i64() // timestamp
+    })?;
+    Some(partitions.into_iter().map(|((topic, _), _)| NameUse::Offsets { topic }).collect())
 }
 
 fn find_coordinator(body: &mut BodyReader<'_>) -> Option<Vec<NameUse>> {
@@ -146,13 +157,14 @@ mod tests {
     #![allow(clippy::unwrap_used)]
 
     use kafka_protocol::messages::join_group_request::JoinGroupRequestProtocol;
+    use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
     use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
     use kafka_protocol::messages::offset_fetch_request::{
         OffsetFetchRequestGroup, OffsetFetchRequestTopic, OffsetFetchRequestTopics,
     };
     use kafka_protocol::messages::{
-        ConsumerGroupHeartbeatRequest, GroupId, JoinGroupRequest, MetadataRequest,
-        OffsetFetchRequest, RequestHeader, ShareGroupHeartbeatRequest, TopicName,
+        ConsumerGroupHeartbeatRequest, GroupId, JoinGroupRequest, ListOffsetsRequest,
+        MetadataRequest, OffsetFetchRequest, RequestHeader, ShareGroupHeartbeatRequest, TopicName,
     };
     use kafka_protocol::protocol::{Encodable, Request};
 
@@ -195,6 +207,17 @@ mod tests {
             assert_eq!(of_topics(Some(vec![topic])), [lookup]);
             assert_eq!(of_topics(None), [NameUse::Listing { namespace: None }]);
             assert!(of_topics(Some(Vec::new())).is_empty());
+        }
+    }
+
+    #[test]
+    fn a_request_for_offsets_names_its_topics() {
+        let topic = ListOffsetsTopic::default()
+            .with_name(orders())
+            .with_partitions(vec![ListOffsetsPartition::default()]);
+        let request = ListOffsetsRequest::default().with_topics(vec![topic]);
+        for version in 1..=9 {
+            assert_eq!(uses(&request, version), [NameUse::Offsets { topic: "orders".into() }]);
         }
     }
 

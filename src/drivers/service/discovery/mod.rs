@@ -61,6 +61,8 @@ impl Discovery {
         let Some(usage) = cells.find_map(|cell| self.usage_by_unit.get(&cell.baseline)) else {
             return Ok(false);
         };
+        self.rules.find_internal_topics(usage);
+        let usage = &usage.without(&self.rules.internal_topics);
         if service.takes_requests() {
             self.rules.learn_from_requests(usage);
         } else {
@@ -75,7 +77,24 @@ impl Discovery {
             ));
         }
         self.ordinary_usage = usage.clone();
-        Ok(self.update(service, has_new_subscriptions)? || self.ignore_batch_outputs(service))
+        let has_new_names = self.update(service, has_new_subscriptions)?;
+        let has_new_tables = self.learn_table_topics(service);
+        Ok(has_new_names || has_new_tables || self.ignore_batch_outputs(service))
+    }
+
+    /// Compaction keeps only the last value of each key. Returns whether any output is new to that.
+    fn learn_table_topics(&self, service: &mut Service) -> bool {
+        let table_topics = &mut service.state.table_topics;
+        let before = table_topics.clone();
+        // With another source, the outputs are learned again.
+        table_topics.retain(|topic| self.rules.names.outputs.contains(topic));
+        for written in self.ordinary_usage.all_writes().filter(|written| written.is_compacted) {
+            let topic = &written.topic;
+            if self.rules.names.outputs.contains(topic) && !table_topics.contains(topic) {
+                table_topics.push(topic.clone());
+            }
+        }
+        *table_topics != before
     }
 
     /// They stay outputs, so that units do not share them. Returns whether any is newly ignored.
@@ -98,6 +117,8 @@ impl Discovery {
         units.sort_by_key(|unit| (!unit.is_reference(), unit.has_bad_message()));
         for unit in units {
             let usage = &self.usage_by_unit[&unit.id];
+            self.rules.add_internal_topics(usage, unit.is_reference());
+            let usage = &usage.without(&self.rules.internal_topics);
             if unit.is_reference() {
                 self.rules.note_ordinary_topics(usage);
             }
@@ -156,6 +177,9 @@ impl Discovery {
         let subscribed = self.ordinary_usage.all_reads().map(|read| &read.topic);
         let idle_inputs = subscribed.filter(is_idle).cloned().collect();
         let mut uncompared = self.rules.batch_outputs(&self.ordinary_usage);
+        let compacted = self.ordinary_usage.all_writes().filter(|written| written.is_compacted);
+        let compacted_outputs =
+            compacted.map(|written| &written.topic).filter(|topic| names.outputs.contains(topic));
         uncompared.extend(ordinary_topics.iter().filter(is_unexplained).cloned());
         Discovered {
             source: names.topics.first().filter(is_new).cloned(),
@@ -167,6 +191,8 @@ impl Discovery {
             logins: self.ordinary_usage.logins.clone(),
             idle_inputs,
             uncompared,
+            internal_topics: self.rules.internal_topics.clone(),
+            compacted_outputs: compacted_outputs.cloned().collect(),
         }
     }
 }

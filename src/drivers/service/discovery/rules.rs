@@ -21,11 +21,39 @@ pub(super) struct Rules {
     first_attempt: Option<Names>,
     /// The topics that were written without any error.
     pub ordinary_topics: BTreeSet<String>,
+    /// The topics that a service keeps for itself. The other rules get a usage without them.
+    pub internal_topics: BTreeSet<String>,
 }
 
 impl Rules {
     pub(super) fn new(given: Names) -> Self {
         Self { names: given.clone(), given, ..Self::default() }
+    }
+
+    /// Takes the main fault-free run. If a service has no other effect, its changelogs are outputs.
+    pub(super) fn find_internal_topics(&mut self, usage: &Usage) {
+        self.internal_topics.clear();
+        self.add_internal_topics(usage, true);
+        let is_output =
+            |written: &WrittenTopic| !written.is_internal && is_caused_by_events(written);
+        if !usage.has_effect && !usage.all_writes().any(is_output) {
+            for changelog in usage.all_writes().filter(|written| written.is_compacted) {
+                self.internal_topics.remove(&changelog.topic);
+            }
+        }
+    }
+
+    /// A service can also create and read its retry topics and DLQs, but does not compact them.
+    pub(super) fn add_internal_topics(&mut self, usage: &Usage, is_fault_free: bool) {
+        for written in usage.all_writes().filter(|written| written.is_internal) {
+            let topic = &written.topic;
+            let may_follow_error = !is_fault_free
+                || written.only_poison
+                || matches!(purpose_of(topic), Some(Purpose::DeadLetters | Purpose::Retries));
+            if (written.is_compacted || !may_follow_error) && !self.names.explains_write(topic) {
+                self.internal_topics.insert(topic.clone());
+            }
+        }
     }
 
     pub(super) fn learn_without_faults(&mut self, usage: &Usage) {
@@ -46,7 +74,8 @@ impl Rules {
         }
         // A service that works without its other topics is not run again for their sake.
         if self.names != before || !usage.has_effect {
-            self.learn_further_inputs(usage);
+            let is_stuck = self.names == before;
+            self.learn_further_inputs(usage, is_stuck);
         }
     }
 
@@ -86,7 +115,9 @@ impl Rules {
         topics.sort_by_key(|&topic| {
             let groups = usage.groups_of(topic);
             let has_other_group = !groups.contains(&self.given.source_group());
-            let is_secondary = usage.writes(topic) || purpose_of(topic).is_some();
+            let is_secondary = usage.writes(topic)
+                || purpose_of(topic).is_some()
+                || usage.is_named_after_group(topic);
             (has_other_group, groups.is_empty(), is_secondary, topic)
         });
         topics.dedup();
@@ -101,10 +132,15 @@ impl Rules {
         }
     }
 
-    fn learn_further_inputs(&mut self, usage: &Usage) {
+    /// The runner creates an input, and the service could then not show that it is internal. So a
+    /// topic that may be internal is added only if the service `is_stuck` without it.
+    fn learn_further_inputs(&mut self, usage: &Usage, is_stuck: bool) {
         let topics: BTreeSet<&String> = usage.read.iter().map(|read| &read.topic).collect();
         for topic in topics {
-            self.names.add_input(topic);
+            let may_be_internal = usage.is_named_after_group(topic) && purpose_of(topic).is_none();
+            if is_stuck || !may_be_internal {
+                self.names.add_input(topic);
+            }
         }
     }
 
@@ -120,7 +156,7 @@ impl Rules {
         self.first_attempt.get_or_insert(previous);
         self.ordinary_topics.clear();
         self.learn_group(usage);
-        self.learn_further_inputs(usage);
+        self.learn_further_inputs(usage, false);
     }
 
     fn learn_outputs(&mut self, usage: &Usage) {

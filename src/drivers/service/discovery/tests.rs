@@ -119,6 +119,52 @@ fn a_topic_that_is_written_only_after_an_error_is_a_dlq_or_a_retry_topic() {
     assert_eq!(rules.names, expected);
 }
 
+/// `regrouped` and `state` are created and read back, and `state` is compacted.
+fn stream_processor(has_effect: bool) -> Usage {
+    let reads = "{topic}:{group} regrouped:{group} state:{group}";
+    let mut behaviour = Usage { has_effect, ..usage(reads, "regrouped state") };
+    behaviour.written.iter_mut().for_each(|written| written.is_internal = true);
+    behaviour.written[1].is_compacted = true;
+    behaviour
+}
+
+fn learned_without_internal(given: Names, usage: &Usage) -> Rules {
+    let mut rules = Rules::new(given);
+    rules.find_internal_topics(usage);
+    rules.learn_without_faults(&usage.without(&rules.internal_topics));
+    rules
+}
+
+#[test]
+fn an_internal_topic_is_an_output_only_if_declared_or_if_there_is_no_other_effect() {
+    for (given, has_effect, outputs, internal) in [
+        ("", true, "", "regrouped state"),
+        ("regrouped", true, "regrouped", "state"),
+        ("", false, "state", "regrouped"),
+    ] {
+        let given = Names { outputs: words(given), ..Names::default() };
+        let rules = learned_without_internal(given, &stream_processor(has_effect));
+        assert_eq!(rules.names, Names { outputs: words(outputs), ..Names::default() });
+        assert_eq!(Vec::from_iter(rules.internal_topics), words(internal));
+    }
+}
+
+#[test]
+fn only_a_compacted_topic_is_internal_if_it_is_first_written_after_an_error() {
+    let mut rules = Rules::default();
+    rules.add_internal_topics(&stream_processor(true), false);
+    assert_eq!(Vec::from_iter(rules.internal_topics), ["state"]);
+}
+
+#[test]
+fn a_topic_that_is_named_after_its_group_is_left_to_the_service_while_that_works() {
+    let subscriptions = usage("billing-regrouped:billing orders:billing", "");
+    let mut rules = learned(Names::default(), &subscriptions);
+    assert_eq!(rules.names, names("orders", "billing"));
+    rules.learn_without_faults(&Usage { has_effect: false, ..subscriptions });
+    assert_eq!(rules.names, names("orders billing-regrouped", "billing"));
+}
+
 #[test]
 fn a_topic_of_another_fault_free_workload_is_no_dlq() {
     let mut rules = Rules::default();

@@ -3,9 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::drivers::pipeline::stages::FinishedStages;
+use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::evidence::event::names::{ReadTopic, UsedNames, WrittenTopic};
 use crate::evidence::event::table::TableKind;
+use crate::names::unique_names::split_around;
 use crate::names::{BrokerKind, Role};
 use crate::plan::Unit;
 use crate::suite::program::{fill_placeholders, is_topic_name};
@@ -40,7 +42,11 @@ impl Usage {
         let keys = unit.workload.keys.min(unit.workload.events);
         for event in history.events() {
             match event {
-                Event::UsedNames(used) => usage.add(used.clone(), unit),
+                Event::UsedNames(used) => {
+                    let mut used = used.clone();
+                    unmark_shared_topics(&mut used, &history);
+                    usage.add(used, unit);
+                }
                 Event::LoggedIn { database, user } => {
                     usage.databases.extend(database.clone());
                     usage.logins.extend(user.clone());
@@ -80,6 +86,18 @@ impl Usage {
         }
     }
 
+    /// Without any use of these topics.
+    pub(super) fn without(&self, topics: &BTreeSet<String>) -> Self {
+        let mut usage = self.clone();
+        for reads in usage.read_by_others.values_mut().chain([&mut usage.read]) {
+            reads.retain(|read| !topics.contains(&read.topic));
+        }
+        for writes in [&mut usage.written, &mut usage.written_by_others] {
+            writes.retain(|written| !topics.contains(&written.topic));
+        }
+        usage
+    }
+
     pub(super) fn all_reads(&self) -> impl Iterator<Item = &ReadTopic> {
         self.read.iter().chain(self.read_by_others.values().flatten())
     }
@@ -99,6 +117,21 @@ impl Usage {
     pub(super) fn groups_of(&self, topic: &str) -> Vec<&str> {
         let reads = self.read.iter().filter(|read| read.topic == topic);
         reads.filter_map(|read| read.group.as_deref()).collect()
+    }
+
+    /// Before the first event, only this suggests that a topic is internal and no input.
+    pub(super) fn is_named_after_group(&self, topic: &str) -> bool {
+        let mut groups = self.groups_of(topic).into_iter();
+        groups.any(|group| group != topic && split_around(topic, group).is_some())
+    }
+}
+
+/// A topic that another worker reads is not internal.
+fn unmark_shared_topics(used: &mut UsedNames, history: &History) {
+    for other in UsedNames::all_in(history).filter(|other| other.worker != used.worker) {
+        for written in &mut used.written {
+            written.is_internal &= other.read.iter().all(|read| read.topic != written.topic);
+        }
     }
 }
 

@@ -265,10 +265,7 @@ impl Subject for Service<'_> {
         };
         drop(query);
         if matches!(outcome, PollOutcome::Done(())) {
-            return match subscriptions::are_drained(context).await {
-                PollOutcome::Done(()) => topics::error_paths::are_retries_drained(context).await,
-                not_yet => not_yet,
-            };
+            return are_further_topics_drained(context).await;
         }
         stall::note_backlog(context, Some(destination));
         interaction::wait_for_traffic(context).await;
@@ -319,6 +316,17 @@ impl<'a> Service<'a> {
         let mut workers = context.unit.workers.iter();
         workers_in_role(context, Role::Consumer).any(will_run)
             && workers.any(|(name, spec)| spec.role.has_workload() && will_run(name))
+    }
+}
+
+async fn are_further_topics_drained(context: &UnitContext) -> PollOutcome<()> {
+    let mut outcome = subscriptions::are_drained(context).await;
+    if matches!(outcome, PollOutcome::Done(())) {
+        outcome = topics::internal::are_drained(context).await;
+    }
+    match outcome {
+        PollOutcome::Done(()) => topics::error_paths::are_retries_drained(context).await,
+        not_yet => not_yet,
     }
 }
 

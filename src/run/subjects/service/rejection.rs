@@ -180,6 +180,8 @@ fn add_publishes(evidence: &mut Evidence, context: &UnitContext) {
         match declared.or(purpose_of(topic)) {
             Some(Purpose::DeadLetters) if has_every_event => evidence.full_dlq = Some(name),
             Some(_) => evidence.error_topic = Some(name),
+            // A stream processor can store a message before it fails on it.
+            None if write.is_internal && (evidence.crashes > 0 || evidence.keeps_failing) => {}
             None => evidence.output = Some(name),
         }
     }

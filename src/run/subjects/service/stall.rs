@@ -41,7 +41,7 @@ pub(super) async fn begin_query(context: &UnitContext) -> AsyncMutexGuard<'_, ()
     turn
 }
 
-/// The unit waits for this destination, or else for a topic between services.
+/// The unit waits for this destination, or else for a topic between or inside services.
 pub(super) fn note_backlog(context: &UnitContext, destination: Option<&str>) {
     let backlog =
         destination.map_or(Backlog::BetweenServices, |name| Backlog::Destination(name.to_owned()));

@@ -11,7 +11,7 @@ use super::leases::{self, Leases};
 use super::spelling::{is_declared, plain};
 use super::usage::MAX_TOPICS;
 use super::{address_of, is_existing_cluster, pattern};
-use crate::brokers::kafka::creation::{TopicCreation, add_partitions};
+use crate::brokers::kafka::creation::{TopicCreation, add_partitions, enables_compaction};
 use crate::brokers::pulsar::PulsarObserver;
 use crate::containers::compose::broker::BrokerSettings;
 use crate::effects::topics::resolve;
@@ -63,6 +63,12 @@ pub(super) fn is_automatic(context: &UnitContext) -> bool {
         Some(value) => value.eq_ignore_ascii_case("true"),
         None => project_broker(context).is_none_or(|broker| broker.auto_creates_topics),
     }
+}
+
+pub(super) fn is_compacted_in_project(context: &UnitContext, topic: &str) -> bool {
+    let declared = project_broker(context).into_iter().flat_map(|broker| &broker.topics);
+    let mut settings = declared.filter(|one| one.name == topic).flat_map(|one| &one.configs);
+    settings.any(|(name, value)| enables_compaction(name, value))
 }
 
 /// What must be removed to remove this topic.

@@ -2,21 +2,21 @@
 //! topic. One that it reads back is a retry topic and must drain. Any other is a DLQ.
 
 use super::spelling::{find_setting, is_dlq, topic_setting};
-use super::{address_of, collect, manages_topics, reads, state_of, writes};
+use super::{address_of, find_backlog, manages_topics, reads, state_of, writes};
 use crate::brokers::kafka::offsets;
 use crate::checks::state::error_topics::{Purpose, purpose_of};
 use crate::effects::topics::{ObservedDlq, resolve};
 use crate::env::EnvError;
 use crate::evidence::History;
 use crate::evidence::event::names::UsedNames;
-use crate::names::{BrokerKind, TopicRole};
+use crate::names::BrokerKind;
 use crate::run::context::UnitContext;
 use crate::run::subjects::service::provision::is_new_group;
 use crate::suite::model::Topology;
 use crate::wait::PollOutcome;
 
 /// Whether the scenario already drains or compares the topic.
-fn is_covered(context: &UnitContext, topic: &str) -> bool {
+pub(super) fn is_covered(context: &UnitContext, topic: &str) -> bool {
     let inputs = context.progress().feed.inputs.get();
     inputs.is_some_and(|inputs| inputs.topics.iter().any(|input| input == topic))
         || is_dlq(context, topic)
@@ -52,8 +52,8 @@ pub(in crate::run) fn observed_dlqs(context: &UnitContext) -> Vec<ObservedDlq> {
         // A listener on a DLQ often only logs.
         let is_final = reads.iter().all(|read| read.topic != *topic)
             || purpose_of(topic) == Some(Purpose::DeadLetters);
-        if !is_final || is_covered(context, topic) || !is_written_only_after_errors(context, topic)
-        {
+        let has_other_role = write.is_changelog() || is_covered(context, topic);
+        if !is_final || has_other_role || !is_written_only_after_errors(context, topic) {
             continue;
         }
         match dlqs.iter_mut().find(|dlq| dlq.topic == write.topic) {
@@ -75,9 +75,6 @@ pub(in crate::run) async fn are_retries_drained(context: &UnitContext) -> PollOu
     if !manages_topics(context) || context.unit.has_bad_message() {
         return PollOutcome::Done(());
     }
-    let readers = collect(context, |usage| {
-        usage.reads().into_iter().filter(|read| usage.relies_on_group(read)).collect()
-    });
     for write in writes(context) {
         let topic = &write.topic;
         let is_retry_topic = match purpose_of(topic) {
@@ -85,19 +82,10 @@ pub(in crate::run) async fn are_retries_drained(context: &UnitContext) -> PollOu
             Some(Purpose::Retries) => true,
             Some(Purpose::Errors) | None => is_written_only_after_errors(context, topic),
         };
-        if !is_retry_topic || is_covered(context, topic) {
+        if !is_retry_topic || write.is_changelog() || is_covered(context, topic) {
             continue;
         }
-        let names = address_of(context, topic);
-        for reader in &readers {
-            let Some(group) = reader.group.as_ref().filter(|_| reader.topic == *topic) else {
-                continue;
-            };
-            let observation = match context.broker.backlog(&names, TopicRole::Source, group).await {
-                Ok(0) => continue,
-                Ok(backlog) => format!("{group} has a backlog of {backlog} messages in {topic}"),
-                Err(error) => error.to_string(),
-            };
+        if let Some(observation) = find_backlog(context, topic).await {
             return PollOutcome::NotYet(observation);
         }
     }

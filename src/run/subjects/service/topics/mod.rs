@@ -3,6 +3,7 @@
 
 mod creation;
 pub(in crate::run) mod error_paths;
+pub(super) mod internal;
 mod leases;
 mod pattern;
 mod requests;
@@ -168,6 +169,29 @@ pub(super) fn since_last_new_name(context: &UnitContext) -> Option<Stopwatch> {
     state_of(context).since_change
 }
 
+/// Describes the first backlog that a group of the services has in one of their further topics.
+async fn find_backlog(context: &UnitContext, topic: &str) -> Option<String> {
+    let readers: Vec<ReadTopic> = collect(context, |usage| {
+        let mut reads = usage.reads();
+        reads.retain(|read| read.topic == topic && usage.relies_on_group(read));
+        reads
+    });
+    let names = address_of(context, topic);
+    for reader in &readers {
+        let Some(group) = &reader.group else { continue };
+        match context.broker.backlog(&names, TopicRole::Source, group).await {
+            Ok(0) => {}
+            Ok(backlog) => {
+                let group = group_setting(context, group);
+                let topic = topic_setting(context, topic);
+                return Some(format!("{group} has a backlog of {backlog} messages in {topic}"));
+            }
+            Err(error) => return Some(error.to_string()),
+        }
+    }
+    None
+}
+
 /// A topic that does not exist, although the service has wanted to publish to it for this long.
 pub(super) async fn missing_output(context: &UnitContext, wanted_for: Duration) -> Option<String> {
     if manages_topics(context) && creation::is_automatic(context) {
@@ -215,6 +239,9 @@ fn to_record(context: &UnitContext, worker: String, usage: &Usage) -> UsedNames 
             only_poison: has_events && ordinals.iter().all(|ordinal| poison.contains(ordinal)),
             before_delivery: write.before_delivery,
             after_delivery: write.after_delivery,
+            is_internal: write.is_internal && !error_paths::is_covered(context, &write.topic),
+            is_compacted: write.is_compacted
+                || creation::is_compacted_in_project(context, &write.topic),
         }
     });
     let share_groups = usage.share_groups.iter().map(|group| group_setting(context, group));

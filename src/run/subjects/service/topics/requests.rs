@@ -10,6 +10,7 @@ use super::{
     Lookup, creation, has_looked_up_source, is_discovery, is_existing_cluster, seeks_input,
     state_of,
 };
+use crate::brokers::kafka::creation::TopicCreation;
 use crate::env::EnvError;
 use crate::evidence::event::Process;
 use crate::names::interaction::Operation;
@@ -42,6 +43,7 @@ impl RequestAdapter for UnitAdapter {
             // A reference worker uses only the topics of the scenario.
             context.worker_spec(process)?.program.as_ref()?;
             observe(&context, process, meaning);
+            note_creations(&context, process, frame);
         }
         let is_consumer = process.and_then(|process| context.role(process)) == Some(Role::Consumer);
         let is_fed = process
@@ -85,6 +87,11 @@ fn observe(context: &UnitContext, process: &Process, meaning: &Meaning) {
             usage.note_write(&topic, &publish.events, is_at_work);
         }
     }
+    let subscribed = meaning.names.iter().filter_map(|name| match name {
+        NameUse::Read { topic, group: Some(_) } => plain_name(topic),
+        _ => None,
+    });
+    usage.note_subscription(subscribed.collect());
     for name in &meaning.names {
         let is_new = match name {
             NameUse::Read { topic, group } => {
@@ -92,6 +99,10 @@ fn observe(context: &UnitContext, process: &Process, meaning: &Meaning) {
             }
             NameUse::Position { topic, group } => {
                 plain_name(topic).is_some_and(|topic| usage.note_position(topic, group.clone()))
+            }
+            NameUse::Offsets { topic } => {
+                usage.note_offsets(topic.clone());
+                false
             }
             NameUse::ShareGroup(group) => usage.share_groups.insert(group.clone()),
             NameUse::GroupLookup => !std::mem::replace(&mut usage.has_looked_up_group, true),
@@ -110,6 +121,21 @@ fn observe(context: &UnitContext, process: &Process, meaning: &Meaning) {
         if is_new {
             state.since_change = Some(now);
         }
+    }
+}
+
+fn note_creations(context: &UnitContext, process: &Process, frame: &Frame) {
+    if frame.kind != name_use::CREATE_TOPICS {
+        return;
+    }
+    let Some(request) = TopicCreation::decode(&frame.bytes, context.unit.server.nodes) else {
+        return;
+    };
+    let mut state = state_of(context);
+    let usage = state.by_worker.entry(context.worker_name(process).to_owned()).or_default();
+    for topic in request.topics() {
+        let is_compacted = request.is_compacted(&topic);
+        usage.note_creation(topic, is_compacted);
     }
 }
 
@@ -160,6 +186,7 @@ async fn provide(
         }
         NameUse::Read { .. }
         | NameUse::Position { .. }
+        | NameUse::Offsets { .. }
         | NameUse::GroupLookup
         | NameUse::ShareGroup(_) => {}
     }

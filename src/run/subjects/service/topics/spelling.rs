@@ -28,12 +28,6 @@ pub(super) fn plain(broker: BrokerKind, requested: &str) -> Option<String> {
     }
 }
 
-/// Whether Kafka Streams keeps its state in this topic. What it writes there depends on timing.
-pub(super) fn is_stream_state(topic: &str, group: &str) -> bool {
-    let rest = topic.strip_prefix(group).and_then(|rest| rest.strip_prefix('-'));
-    rest.is_some_and(|rest| rest.ends_with("-changelog") || rest.ends_with("-repartition"))
-}
-
 /// The setting that stands for this topic, among those that `select` gives for each program.
 pub(in crate::run) fn find_setting<'a, I: IntoIterator<Item = &'a String>>(
     context: &'a UnitContext,
@@ -107,12 +101,5 @@ mod tests {
         ] {
             assert_eq!(plain(broker, requested).as_deref(), expected);
         }
-    }
-
-    #[test]
-    fn stream_state_is_named_after_a_group_and_a_store() {
-        assert!(is_stream_state("billing-totals-changelog", "billing"));
-        assert!(!is_stream_state("billing-changelog", "billing"));
-        assert!(!is_stream_state("shop-totals-changelog", "billing"));
     }
 }
