@@ -127,6 +127,7 @@ impl TryArguments {
             service: service_options.to_service(self, broker, message)?,
             selection: Selection {
                 only: service_options.only.clone(),
+                skip: service_options.skip.clone(),
                 is_thorough: service_options.thorough,
                 ..Selection::default()
             },

@@ -5,7 +5,7 @@ use std::num::{NonZeroU16, NonZeroUsize};
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use clap::builder::PossibleValuesParser;
+use clap::builder::{NonEmptyStringValueParser, PossibleValuesParser};
 
 use super::TryArguments;
 use super::compose_options::ComposeOptions;
@@ -157,6 +157,10 @@ pub(crate) struct ServiceOptions {
     /// Run only the scenarios whose names start with these.
     #[arg(long, value_name = "SCENARIO", value_delimiter = ',')]
     pub(super) only: Vec<String>,
+    /// Leave out the scenarios whose names start with these, and list them as not tested.
+    #[arg(long, value_name = "SCENARIO", value_delimiter = ',')]
+    #[arg(value_parser = NonEmptyStringValueParser::new())]
+    pub(super) skip: Vec<String>,
     /// List the scenarios of a typical service without running anything. A run derives them from
     /// your service's requests.
     #[arg(long)]
@@ -212,6 +216,7 @@ impl ServiceOptions {
     pub(crate) fn first_only_for_try(&self) -> Option<&'static str> {
         let options = [
             ("--only", !self.only.is_empty()),
+            ("--skip", !self.skip.is_empty()),
             ("--list", self.list),
             ("a second --service", self.compose.service.len() > 1),
             ("--thorough", self.thorough),

@@ -119,6 +119,7 @@ fn mistakes_are_refused_before_anything_is_written() {
         ("--env URL={jdbc} -- true", "unknown placeholder `{jdbc}`"),
         ("--only nothing -- true", "unknown scenario `nothing`"),
         ("--only redrive -- true", "unknown scenario `redrive`: add `--redrive`"),
+        ("--only replay --skip rep -- true", "--skip leaves out every scenario"),
         ("--topic 'a b' -- true", "invalid topic name `a b`"),
         ("--database-name ackproof -- true", "is reserved"),
         ("--schema DIR -- true", "has no .sql files"),

@@ -57,6 +57,7 @@ fn omission(choice: Choice) -> Omission {
     match choice {
         Choice::Selected => Omission::EarlyEnd,
         Choice::OtherShard => Omission::OtherShard,
+        Choice::Skipped => Omission::Skipped,
         Choice::NotSelected => Omission::NotSelected,
         Choice::BeyondLimit => Omission::BeyondLimit,
         Choice::Equivalent => Omission::Equivalent,

@@ -253,6 +253,9 @@ fn plan_selected(test: &ServiceTest, entries: &[Entry]) -> Result<Plan, String> 
     let cells = plan.cells.iter().filter(|cell| scenarios.contains(&cell.scenario));
     let ids: BTreeSet<String> = cells.map(|cell| cell.id.clone()).collect();
     if ids.is_empty() {
+        if entries.iter().any(|entry| entry.choice == Choice::Skipped) {
+            return Err(String::from("--skip leaves no scenario of this service"));
+        }
         let option = if test.selection.is_last_failed { "--last-failed" } else { "--only" };
         return Err(format!("{option} matches no scenario of this service"));
     }

@@ -19,7 +19,8 @@ impl ServiceTest {
         let entries = self.draft_entries().unwrap_or_default();
         let selected = entries.iter().filter(|entry| entry.choice == Choice::Selected);
         let mut scenarios: BTreeSet<String> = selected.map(Entry::planned_id).collect();
-        scenarios.extend(self.selection.only.iter().map(|name| format!("try/{name}")));
+        let named = self.selection.only.iter().filter(|name| !self.selection.skips(name));
+        scenarios.extend(named.map(|name| format!("try/{name}")));
         // The share of a shard is known only later.
         let is_expected = |cell: &&Cell| {
             self.selection.shard.is_none()

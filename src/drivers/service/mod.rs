@@ -113,10 +113,13 @@ impl ServiceTest {
         let last_failed = saved.map_err(|error| {
             Error::Usage(format!("cannot use --last-failed: {error}; run once without it"))
         })?;
-        self.selection.only = last_failed.names();
+        let (skipped, names): (Vec<String>, Vec<String>) =
+            last_failed.names().into_iter().partition(|name| self.selection.skips(name));
+        self.selection.only = names;
         if self.selection.only.is_empty() {
             let dir = self.workspace.dir.display();
-            stderr::message(&format!("no failure is recorded in {dir}; running all scenarios"));
+            let failure = if skipped.is_empty() { "failure" } else { "failure outside --skip" };
+            stderr::message(&format!("no {failure} is recorded in {dir}; running all scenarios"));
         }
         Ok(last_failed)
     }
@@ -126,6 +129,7 @@ impl ServiceTest {
         let mut part = self.clone();
         if part.selection.only.is_empty() {
             part.selection.only = last_failed.names();
+            part.selection.only.retain(|name| !self.selection.skips(name));
             part.selection.is_last_failed = true;
         }
         part
@@ -277,11 +281,10 @@ fn first_error(problems: &[Problem]) -> String {
     error.map(|problem| problem.rendered.to_string()).unwrap_or_default()
 }
 
-/// The saved suite also has the scenarios that `--only` and `--shard` leave out.
+/// The saved suite also has the scenarios that `--only`, `--skip` and `--shard` leave out.
 fn saved_scenarios(entries: &[Entry]) -> Vec<Scenario> {
-    let is_saved = |entry: &&Entry| {
-        matches!(entry.choice, Choice::Selected | Choice::NotSelected | Choice::OtherShard)
-    };
+    let is_saved =
+        |entry: &&Entry| !matches!(entry.choice, Choice::Equivalent | Choice::BeyondLimit);
     entries.iter().filter(is_saved).map(|entry| entry.candidate.scenario.clone()).collect()
 }
 

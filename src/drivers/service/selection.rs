@@ -1,4 +1,5 @@
-//! Applies `--only`, `--thorough` and `--shard` to the candidates, and gives each scenario its id.
+//! Applies `--only`, `--skip`, `--thorough` and `--shard` to the candidates, and gives each
+//! scenario its id.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -19,6 +20,8 @@ const MAX_SCENARIOS: usize = 400;
 pub(crate) struct Selection {
     /// Prefixes of the scenarios to run. Empty runs all of them.
     pub(crate) only: Vec<String>,
+    /// Prefixes of the scenarios that do not run, whatever selects them.
+    pub(crate) skip: Vec<String>,
     pub(crate) is_thorough: bool,
     /// `--last-failed`: the run fills `only` with whole names.
     pub(crate) is_last_failed: bool,
@@ -56,6 +59,8 @@ pub(super) enum Choice {
     NotSelected,
     /// It is in the saved suite too.
     OtherShard,
+    /// It is in the saved suite too.
+    Skipped,
     Equivalent,
     BeyondLimit,
 }
@@ -103,12 +108,18 @@ impl Selection {
         self.only.is_empty() || self.only.iter().any(|selector| selector == name)
     }
 
-    /// Fails if `--only` has a name that no traffic would lead to.
+    /// Whether `--skip` covers every name that starts with this.
+    pub(super) fn skips(&self, name: &str) -> bool {
+        self.skip.iter().any(|selector| name.starts_with(selector))
+    }
+
+    /// Fails if `--only` or `--skip` has a name that no traffic would lead to.
     pub(super) fn validate(&self, typical: &[Candidate], service: &Service) -> Result<(), String> {
-        if self.is_last_failed {
-            return Ok(());
+        if !self.only.is_empty() && self.only.iter().all(|selector| self.skips(selector)) {
+            return Err(String::from("--skip leaves out every scenario that --only selects"));
         }
-        for selector in &self.only {
+        let typed_only = self.only.iter().filter(|_| !self.is_last_failed);
+        for selector in typed_only.chain(&self.skip) {
             // The real traffic can add the number of a statement or commit to a released id.
             let stem = without_number(without_topic(selector));
             if !typical.iter().any(|candidate| matches(stem, candidate))
@@ -218,6 +229,12 @@ impl Selection {
                 if runs_unasked(&candidates[index]) || is_named || !has_default {
                     choices[index] = Choice::Selected;
                 }
+            }
+        }
+        for (candidate, choice) in candidates.iter().zip(&mut choices) {
+            let is_skipped = self.skip.iter().any(|selector| matches(selector, candidate));
+            if *choice == Choice::Selected && is_skipped {
+                *choice = Choice::Skipped;
             }
         }
         choices

@@ -95,6 +95,7 @@ impl ServiceRun<'_> {
         for (omission, noun, reason) in [
             (Omission::EarlyEnd, "scenario", "(the run ended early)"),
             (Omission::OtherShard, "scenario", "of other shards"),
+            (Omission::Skipped, "scenario", "that --skip leaves out"),
             (Omission::NotSelected, "scenario", "that --only or --last-failed leaves out"),
             (
                 Omission::BeyondLimit,
@@ -108,13 +109,23 @@ impl ServiceRun<'_> {
             ),
         ] {
             let ids = explored.and_then(|explored| explored.scenarios.get(&omission));
-            let mut count = if omission == Omission::EarlyEnd { interrupted } else { 0 };
+            let mut omitted: Vec<&String> = Vec::new();
             for id in ids.into_iter().flatten() {
-                count += usize::from(counted.insert(id));
+                if counted.insert(id) {
+                    omitted.push(id);
+                }
             }
-            if count > 0 {
-                gaps.push(format!("{} {reason}", format_count(count as u64, noun)));
+            let count =
+                omitted.len() + if omission == Omission::EarlyEnd { interrupted } else { 0 };
+            if count == 0 {
+                continue;
             }
+            let mut gap = format!("{} {reason}", format_count(count as u64, noun));
+            // A prefix in a service file can come to cover more than its author meant.
+            if omission == Omission::Skipped {
+                gap += &format!(": {}", format_ids(omitted));
+            }
+            gaps.push(gap);
         }
         gaps
     }

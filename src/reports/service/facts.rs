@@ -92,6 +92,7 @@ pub(crate) enum Omission {
     /// It was selected, so only an early end of the run leaves it out.
     EarlyEnd,
     OtherShard,
+    Skipped,
     NotSelected,
     BeyondLimit,
     Equivalent,

@@ -352,6 +352,17 @@ fn a_scenario_that_one_shard_ran_is_not_listed_as_untested() {
 }
 
 #[test]
+fn skipped_scenarios_are_named_as_untested() {
+    let skipped = ["sigterm-early", "slow-read"].map(String::from);
+    let scenarios = BTreeMap::from([(Omission::Skipped, BTreeSet::from(skipped))]);
+    let exploration = Some(Explored { scenarios, ..Explored::default() });
+    let facts = ServiceFacts { exploration, ..ServiceFacts::default() };
+    let text = Run { facts, ..Run::new() }.prose();
+    let expected = "Not tested: 2 scenarios that --skip leaves out: sigterm-early, slow-read";
+    assert!(text.contains(expected), "{text}");
+}
+
+#[test]
 fn a_crash_loop_without_a_history_shows_its_reason() {
     let mut run = Run::new();
     for name in ["published-twice", "killed-before-ack"] {

@@ -108,6 +108,7 @@ fn chaos_rejects_options_that_it_would_ignore() {
         ("--group billing", "no service given"),
         ("--pattern inbox -- true", "cannot be used with"),
         ("--only sigterm -- true", "does not support --only"),
+        ("--skip sigterm -- true", "does not support --skip"),
         ("--cluster cluster.yaml", "does not support --cluster"),
         ("--producer true -- true", "does not support --producer"),
         ("--dlq dead --redrive true -- true", "does not support --redrive"),

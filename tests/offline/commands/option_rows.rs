@@ -187,6 +187,7 @@ const TRY: &[Row] = &[
     ("deny", "", "--deny reordering"),
     ("list", "", "--list"),
     ("thorough", "--list", "--list --thorough"),
+    ("skip", "--list", "--list --skip replay"),
     ("timeout", "", "--timeout 77"),
     ("pins", "", "--pin postgres=15"),
     ("cluster", "", "--cluster fixtures/clusters/kafka.yaml"),

@@ -58,6 +58,7 @@ fn validate_refuses_what_try_would_and_writes_nothing() {
     let dir = tempfile::tempdir().unwrap();
     for (key, message) in [
         ("only: nothing", "unknown scenario `nothing`"),
+        ("skip: [replay, nothing]", "unknown scenario `nothing`"),
         ("migrate: no-such-program", "`no-such-program` not found"),
         ("env: {URL: '{jdbc}'}", "unknown placeholder `{jdbc}`"),
     ] {

@@ -256,6 +256,24 @@ fn the_last_failures_are_whole_names_and_each_lost_one_is_replaced() {
 }
 
 #[test]
+fn a_skipped_scenario_does_not_run_whatever_selects_it() {
+    let skip = vec![String::from("error-write-s"), String::from("commit-fails")];
+    for mut whole in [Selection::default(), only("error")] {
+        let mut without = Selection { skip: skip.clone(), ..whole.clone() };
+        let rest = selected_by(&mut without, &ONE_COMMIT);
+        let mut left_out = selected_by(&mut whole, &ONE_COMMIT);
+        left_out.retain(|id| !rest.contains(id));
+        assert!(left_out.iter().all(|id| without.skips(id)), "{left_out:?}");
+        for id in ["error-write-sum", "commit-fails"] {
+            assert!(left_out.iter().any(|other| other == id), "{left_out:?}");
+        }
+        let mut skipped = without.apply(candidates(&ONE_COMMIT));
+        skipped.retain(|entry| entry.choice == Choice::Skipped);
+        assert_eq!(skipped.len(), left_out.len());
+    }
+}
+
+#[test]
 fn shards_divide_the_scenarios_and_none_is_empty() {
     let in_shards = |whole: Selection| {
         let ids = ["1/3", "2/3", "3/3"].map(|text| {
