@@ -132,6 +132,11 @@ impl Spawner {
         Self { labels, ..self }
     }
 
+    /// The directory for temporary files, which is removed with the run.
+    pub(crate) fn temp_folder(&self) -> PathBuf {
+        run_lock::temp_folder_of(&self.labels)
+    }
+
     /// Sets the template for the container of the next process that is spawned with this tag.
     pub(crate) fn set_template(&self, tag: String, template: ContainerTemplate) {
         self.templates().insert(tag, template);
@@ -148,7 +153,7 @@ impl Spawner {
             let template = tag.and_then(|tag| self.templates().remove(tag));
             return Box::pin(container::spawn(&program, image, &self.labels, template)).await;
         }
-        let program = program.with_temporary_files_in(&run_lock::temp_folder_of(&self.labels));
+        let program = program.with_temporary_files_in(&self.temp_folder());
         // The error reaches the reports, and an argument can be a password.
         let executable = program.command.first().map_or("", String::as_str);
         let context = format!("cannot start {executable}");

@@ -11,6 +11,8 @@ pub(crate) use definition::compose;
 #[cfg(feature = "servers")]
 pub(crate) use definition::deployment;
 #[cfg(feature = "servers")]
+pub(crate) use definition::program_placeholders;
+#[cfg(feature = "servers")]
 pub(crate) use definition::template;
 #[cfg(feature = "servers")]
 pub(crate) use definition::vary;

@@ -18,6 +18,7 @@ pub(crate) mod pipeline;
 pub mod program;
 pub(crate) mod program_arguments;
 mod program_inputs;
+pub(crate) mod program_placeholders;
 mod program_probes;
 mod program_topics;
 mod releases;

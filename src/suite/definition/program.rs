@@ -1,5 +1,5 @@
 //! The `program` key of a worker, which describes an unmodified (black-box) service: its command,
-//! messages, topics and tables. Also validates and fills the placeholders of commands and topics.
+//! messages, topics and tables. Also fills the placeholders of commands and topics.
 
 use std::collections::BTreeMap;
 
@@ -15,33 +15,14 @@ use super::pipeline::Subscription;
 pub use super::template::EVENT_ID_PLACEHOLDERS;
 use crate::suite::schema::Scalar;
 
-/// Placeholders of commands and environment variables.
-pub(crate) const COMMAND_PLACEHOLDERS: [&str; 16] = [
-    "broker",
-    "broker_host",
-    "broker_port",
-    "topic",
-    "group",
-    "dlq",
-    "output",
-    "worker",
-    "port",
-    "database",
-    "jdbc_url",
-    "database_host",
-    "database_port",
-    "database_name",
-    "database_user",
-    "database_password",
-];
-
 /// An unmodified (black-box) consumer, producer, redriver or outbox relay. It does not use the
 /// worker protocol; the runner observes it externally.
 ///
 /// These placeholders are substituted in `command`, `migrate` and `env`: `{broker}`,
 /// `{broker_host}`, `{broker_port}`, `{topic}`, `{group}`, `{dlq}`, `{output}`, `{worker}`,
 /// `{port}` (a free port), `{database}`, `{jdbc_url}`, `{database_host}`, `{database_port}`,
-/// `{database_name}`, `{database_user}`, `{database_password}` and `{http:NAME}`.
+/// `{database_name}`, `{database_user}`, `{database_password}`, `{http:NAME}` and `{state_dir}` (a
+/// directory of the instance that survives its restarts, for a command on the host).
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ProgramSpec {
@@ -343,9 +324,8 @@ impl ProgramSpec {
 
     /// Describes the first invalid value. Unknown placeholders count only if `is_strict`.
     pub(crate) fn validation_error(&self, is_strict: bool) -> Option<String> {
-        if is_strict && let Some((name, known)) = self.first_unknown_placeholder() {
-            let known = known.join("}, {");
-            return Some(format!("unknown placeholder `{{{name}}}`: expected one of {{{known}}}"));
+        if let Some(problem) = self.placeholders_error(is_strict) {
+            return Some(problem);
         }
         if let Some(name) = self.topic_names().find(|name| !is_topic_name(name)) {
             return Some(format!(
@@ -369,44 +349,12 @@ impl ProgramSpec {
             .or_else(|| self.topics_error(&self.samples))
             .or_else(|| self.registry_error())
     }
-
-    /// The name of the first unknown placeholder, and the names that are valid in its place.
-    fn first_unknown_placeholder(&self) -> Option<(&str, &'static [&'static str])> {
-        // An argument with spaces can be a script, which has braces of its own.
-        let arguments = self.command.iter().chain(&self.migrate);
-        let arguments = arguments.chain(self.store_commands().flatten());
-        let arguments = arguments.filter(|argument| !argument.contains(char::is_whitespace));
-        // This one is replaced before the others, when a unit starts.
-        let registry = self.registry.as_ref().map(|_| "registry");
-        first_unknown(arguments.chain(self.env.values()), &COMMAND_PLACEHOLDERS, registry).or_else(
-            || first_unknown(self.topic_names().chain(&self.group), &["topic", "group"], None),
-        )
-    }
 }
 
 /// Whether a setting can have this topic, which may contain placeholders.
 pub(crate) fn is_topic_name(name: &str) -> bool {
     let is_valid_char = |c: char| c.is_ascii_alphanumeric() || "._-/:={}".contains(c);
     !name.is_empty() && name.chars().all(is_valid_char)
-}
-
-fn first_unknown<'a>(
-    templates: impl Iterator<Item = &'a String>,
-    known: &'static [&'static str],
-    also_known: Option<&str>,
-) -> Option<(&'a str, &'static [&'static str])> {
-    let mut names = templates.flat_map(|template| placeholders(template));
-    names.find(|name| !known.contains(name) && also_known != Some(*name)).map(|name| (name, known))
-}
-
-/// The names in `{name}`, except in `${name}`, `%{name}` and `{{name}}`, which other tools expand.
-fn placeholders(template: &str) -> impl Iterator<Item = &str> {
-    template.match_indices('{').filter_map(|(offset, _)| {
-        let (name, _) = template[offset + 1..].split_once('}')?;
-        let is_name = name.starts_with(|c: char| c.is_ascii_alphabetic())
-            && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_' || c == '-');
-        (is_name && !template[..offset].ends_with(['$', '%', '{'])).then_some(name)
-    })
 }
 
 /// Replaces each `{name}` with its value. A name without a value stays as it is.

@@ -61,6 +61,7 @@ fn validate_refuses_what_try_would_and_writes_nothing() {
         ("skip: [replay, nothing]", "unknown scenario `nothing`"),
         ("migrate: no-such-program", "`no-such-program` not found"),
         ("env: {URL: '{jdbc}'}", "unknown placeholder `{jdbc}`"),
+        ("env: {DIR: '{state_dir}'}\nimage: app", "`{state_dir}` needs a command on the host"),
     ] {
         fs::write(dir.path().join("ackproof.yaml"), format!("{SERVICE}{key}\n")).unwrap();
         let output = run_in(dir.path(), "validate");

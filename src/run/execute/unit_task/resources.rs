@@ -10,6 +10,7 @@ use crate::evidence::Recorder;
 use crate::plan::{LeaseKind, Unit};
 use crate::run::context::{UnitContext, WorkerBuild};
 use crate::run::execute::{RunSetup, SharedState};
+use crate::run::subjects::service::state_dir;
 use crate::run::{admission, workload};
 use crate::spec::kill::SIGKILL;
 use crate::suite::handler::EventSelector;
@@ -76,7 +77,8 @@ pub(super) async fn remove_topics_and_schema(shared: &SharedState, context: &Uni
     }
 }
 
-/// Aborts a unit's background tasks and kills its workers, however the unit ends.
+/// Aborts a unit's background tasks, kills its workers and removes their local state, however the
+/// unit ends.
 pub(super) struct KillOnDrop(pub Arc<UnitContext>);
 
 impl Drop for KillOnDrop {
@@ -90,5 +92,6 @@ impl Drop for KillOnDrop {
         for worker in context.started_processes() {
             worker.kill_process_tree();
         }
+        state_dir::remove_all(context);
     }
 }

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
-use super::compose;
 use super::pipeline::is_fed_by_services;
+use super::{compose, state_dir};
 use crate::effects::topics;
 use crate::env::EnvError;
 use crate::env::ports::PortAllocator;
@@ -15,7 +15,8 @@ use crate::names::{BrokerKind, Role};
 use crate::process::spawner::ProcessSpec;
 use crate::run::context::UnitContext;
 use crate::suite::model::WorkerSpec;
-use crate::suite::program::{COMMAND_PLACEHOLDERS, ProgramSpec, fill_placeholders};
+use crate::suite::program::{ProgramSpec, fill_placeholders};
+use crate::suite::program_placeholders::COMMAND_PLACEHOLDERS;
 
 const ESCAPED_IN_URL: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_');
 const NAME_VARIABLES: [&str; 3] = ["TOPIC", "GROUP", "DLQ"];
@@ -47,42 +48,7 @@ pub(super) async fn build(
     program: &ProgramSpec,
     process: &Process,
 ) -> Result<ProcessSpec, EnvError> {
-    let login = context.postgres().create_login(process).await?;
-    if let Some(user) = &program.database_user {
-        let password = program.env.get("PGPASSWORD").map_or(login.password, String::as_str);
-        context.postgres().allow_login(user, &resolve(password)?).await?;
-    }
-    let database_port = context.database.first_node().link.port();
-    let database = context.postgres().database_name();
-    let address =
-        format!("127.0.0.1:{database_port}/{}", utf8_percent_encode(database, ESCAPED_IN_URL));
-    let user = utf8_percent_encode(&login.user, ESCAPED_IN_URL);
-    let password = login.password;
-    let [topic, group, dlq] = input_names(context, spec, program);
-    let any_output = context.unit.programs().find_map(|service| service.outputs.first());
-    let output = program.outputs.first().or(any_output);
-    let output = output.map(|topic| topics::resolve(&context.unit, &context.names, topic));
-    let port = PortAllocator::new(None).allocate()?;
-    super::api::note_port(context, process, port);
-    // In the order of `COMMAND_PLACEHOLDERS`.
-    let values: [String; COMMAND_PLACEHOLDERS.len()] = [
-        context.broker_url(),
-        String::from("127.0.0.1"),
-        context.server.first_node().link.port().to_string(),
-        topic,
-        group,
-        dlq,
-        output.unwrap_or_default(),
-        process.worker.clone(),
-        port.to_string(),
-        format!("postgresql://{user}:{password}@{address}"),
-        format!("jdbc:postgresql://{address}?user={user}&password={password}"),
-        String::from("127.0.0.1"),
-        database_port.to_string(),
-        database.to_owned(),
-        login.user.clone(),
-        password.to_owned(),
-    ];
+    let values = placeholder_values(context, spec, program, process).await?;
     let values: Vec<_> =
         COMMAND_PLACEHOLDERS.into_iter().zip(values.iter().map(String::as_str)).collect();
     let endpoints = &context.progress().http;
@@ -106,6 +72,58 @@ pub(super) async fn build(
     let folder = program.directory.as_ref().map_or(folder.clone(), |path| folder.join(path));
     let image = program.image.clone();
     compose::place(context, program, process, ProcessSpec { command, folder, env, image }).await
+}
+
+/// Creates what the values name: a login, a port and a directory. The order is that of
+/// `COMMAND_PLACEHOLDERS`.
+async fn placeholder_values(
+    context: &UnitContext,
+    spec: &WorkerSpec,
+    program: &ProgramSpec,
+    process: &Process,
+) -> Result<[String; COMMAND_PLACEHOLDERS.len()], EnvError> {
+    let login = context.postgres().create_login(process).await?;
+    if let Some(user) = &program.database_user {
+        let password = program.env.get("PGPASSWORD").map_or(login.password, String::as_str);
+        context.postgres().allow_login(user, &resolve(password)?).await?;
+    }
+    let database_port = context.database.first_node().link.port();
+    let database = context.postgres().database_name();
+    let address =
+        format!("127.0.0.1:{database_port}/{}", utf8_percent_encode(database, ESCAPED_IN_URL));
+    let user = utf8_percent_encode(&login.user, ESCAPED_IN_URL);
+    let password = login.password;
+    let [topic, group, dlq] = input_names(context, spec, program);
+    let any_output = context.unit.programs().find_map(|service| service.outputs.first());
+    let output = program.outputs.first().or(any_output);
+    let output = output.map(|topic| topics::resolve(&context.unit, &context.names, topic));
+    let port = PortAllocator::new(None).allocate()?;
+    super::api::note_port(context, process, port);
+    // Otherwise the name can only be a variable of a script, as in `${state_dir}`, and stays.
+    let state_dir = if program.uses_state_dir() {
+        state_dir::create(context, process)?
+    } else {
+        String::from("{state_dir}")
+    };
+    Ok([
+        context.broker_url(),
+        String::from("127.0.0.1"),
+        context.server.first_node().link.port().to_string(),
+        topic,
+        group,
+        dlq,
+        output.unwrap_or_default(),
+        process.worker.clone(),
+        port.to_string(),
+        format!("postgresql://{user}:{password}@{address}"),
+        format!("jdbc:postgresql://{address}?user={user}&password={password}"),
+        String::from("127.0.0.1"),
+        database_port.to_string(),
+        database.to_owned(),
+        login.user.clone(),
+        password.to_owned(),
+        state_dir,
+    ])
 }
 
 /// The values of `{topic}`, `{group}` and `{dlq}`.

@@ -26,6 +26,7 @@ pub(in crate::run) mod rolling_restart;
 mod sequence;
 pub(in crate::run) mod serial;
 pub(in crate::run) mod stall;
+pub(in crate::run) mod state_dir;
 pub(in crate::run) mod store_commands;
 pub(in crate::run) mod topics;
 
