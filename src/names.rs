@@ -9,6 +9,8 @@ pub mod event_id;
 pub(crate) mod id_scope;
 #[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) mod interaction;
+#[cfg_attr(not(feature = "servers"), allow(dead_code))]
+pub(crate) mod message_time;
 mod semantics;
 pub(crate) mod setting_names;
 pub(crate) mod syntax;

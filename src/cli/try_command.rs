@@ -56,7 +56,7 @@ pub struct TryArguments {
     #[arg(long, value_name = "TABLE[.COLUMN]")]
     pub effects: Option<String>,
     /// Build messages from this template. `{event}` is the event id; use `{integer}` or
-    /// `{uuid}` for a non-text column. `{key}` and `{amount}` are also available.
+    /// `{uuid}` for a non-text column. `{key}`, `{amount}` and `{now}` are also available.
     #[arg(long, value_name = "TEXT")]
     pub message: Option<String>,
     /// Set an environment variable for the consumer (repeatable). Placeholders such as `{broker}`,

@@ -7,8 +7,9 @@ use serde_json::Value;
 
 use super::formats::{has_too_many_values, parse_exactly};
 use crate::checks::state::StateSpec;
-use crate::evidence::event::table::Row;
+use crate::evidence::event::table::{Row, Table};
 use crate::evidence::secrets::{keep_distinct, redact, redact_stored};
+use crate::names::message_time::MessageTime;
 
 /// A database table with more rows to compare is recorded without them.
 pub(crate) const MAX_ROWS: usize = 100_000;
@@ -92,13 +93,17 @@ pub(crate) fn normalize_row(
     row
 }
 
-/// Gives the unit's names and event ids the spelling that all units share, and collects the ids.
+/// Gives the unit's names, event ids and message times the spelling that all units share, and
+/// collects the ids.
 fn normalize_text(spec: &StateSpec, text: &str, events: &mut BTreeSet<String>) -> String {
     let text = spec.unique_names.normalize(text);
     let Some(id_scope) = spec.ids else { return redact_and_shorten(&text) };
     let (normalized, mentioned_events) = id_scope.normalize(&text);
     events.extend(mentioned_events);
-    redact_and_shorten(&normalized)
+    match spec.now {
+        Some(now) => redact_and_shorten(&now.normalize(&normalized)),
+        None => redact_and_shorten(&normalized),
+    }
 }
 
 /// Other credentials are redacted when a value is disclosed, but half of one is not recognised.
@@ -119,6 +124,15 @@ pub(crate) fn clock_columns(rows: &[Row]) -> Vec<String> {
         }
     }
     columns.into_iter().collect()
+}
+
+/// Takes the columns that may have the window of `{now}` for clocks, for the same reason.
+pub(crate) fn add_window_clocks(table: &mut Table, now: MessageTime) {
+    for (column, value) in table.rows.iter().flatten().flat_map(|row| &row.values) {
+        if !table.clocks.contains(column) && now.may_bound_window(value) {
+            table.clocks.push(column.clone());
+        }
+    }
 }
 
 fn is_time_char(character: char) -> bool {
@@ -184,6 +198,26 @@ mod tests {
         let spec = StateSpec { unique_names, ..StateSpec::default() };
         let row = from_fields(&spec, [(String::from("v"), json!({"u7-orders": "u7-orders/3"}))]);
         assert_eq!(json!(row.values), json!({"v.{topic}": "{topic}/3"}));
+    }
+
+    #[test]
+    fn the_time_of_an_event_is_the_same_in_every_unit_and_differs_between_events() {
+        let stored = |now_s: i64, ordinal: u32| {
+            let now = MessageTime::before(now_s, false);
+            let spec = StateSpec { ids: Some(IdScope(1)), now: Some(now), ..StateSpec::default() };
+            let [text, ms, _] = now.values(ordinal, 10);
+            from_fields(&spec, [(String::from("v"), json!({"at": text, "ms": ms}))]).values
+        };
+        assert_eq!(stored(1_800_000_000, 7), stored(1_800_000_333, 7));
+        assert_ne!(stored(1_800_000_000, 7), stored(1_800_000_000, 2));
+    }
+
+    #[test]
+    fn the_window_of_a_message_is_a_clock() {
+        let rows = vec![row(json!({"from": 1_800_000_000_000_u64, "cents": 1200}))];
+        let mut table = Table { rows: Some(rows), ..Table::default() };
+        add_window_clocks(&mut table, MessageTime::before(1_800_000_030, false));
+        assert_eq!(table.clocks, ["v.from"]);
     }
 
     #[test]

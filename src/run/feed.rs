@@ -197,19 +197,24 @@ fn plans_lazily(unit: &Unit) -> bool {
         && publishers.all(|spec| spec.publishes.is_none())
 }
 
-/// Records the whole workload at the start of a history, unless it is planned lazily or encoded.
+/// Whether its bytes depend on the time, or on the ids that a registry assigns to its schemas.
+fn is_encoded_late(unit: &Unit) -> bool {
+    inputs::has_schemas(unit) || workload::uses_message_time(unit)
+}
+
+/// Records the whole workload at the start of a history, unless it is planned lazily or late.
 pub(super) fn record_workload(unit: &Unit, recorder: &Recorder) {
-    if !plans_lazily(unit) && !inputs::has_schemas(unit) {
+    if !plans_lazily(unit) && !is_encoded_late(unit) {
         record_all(unit, recorder, |(planned, _)| planned);
     }
 }
 
-/// Records a workload that has schemas, once. Its bytes depend on the ids that a registry assigns.
+/// Records a workload that is encoded late, once.
 pub(super) fn record_encoded_workload(context: &UnitContext) {
     let unit = &context.unit;
     let was_recorded =
         std::mem::replace(&mut context.progress().feed.lock().has_recorded_encoded, true);
-    if !was_recorded && !plans_lazily(unit) && inputs::has_schemas(unit) {
+    if !was_recorded && !plans_lazily(unit) && is_encoded_late(unit) {
         record_all(unit, &context.recorder, |event| finalize(context, event).0);
     }
 }

@@ -11,6 +11,7 @@ use super::workload;
 use crate::checks::state::batching::Burst;
 use crate::checks::state::disclosure::{self, Disclosure, Originals};
 use crate::checks::state::{StateSpec, footprints, recorded_tables, totals};
+use crate::effects::rows::add_window_clocks;
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::evidence::event::table::Table;
@@ -60,6 +61,9 @@ fn add_checked_properties(checks: &Value, names: &mut BTreeSet<String>) {
 pub(super) fn conceal_tables(unit: &Unit, tables: &mut [Table]) -> Originals {
     static FIRST_USE_MS: LazyLock<i64> = LazyLock::new(now_ms);
     let ignore = unit.state_check().map(|spec| spec.ignore.as_slice()).unwrap_or_default();
+    if let Some(now) = unit.state_check().and_then(|spec| spec.now) {
+        tables.iter_mut().for_each(|table| add_window_clocks(table, now));
+    }
     totals::add_totals(tables);
     disclosure::conceal(tables, ignore, *FIRST_USE_MS)
 }

@@ -1,4 +1,4 @@
-//! Generates a unit's events, with their keys, payloads and properties. It uses only the plan and
+//! Generates a unit's events, with their keys, payloads and properties. It uses only the unit and
 //! its seed, so every call gives the same bytes.
 
 pub(crate) mod fields;
@@ -15,13 +15,14 @@ use crate::evidence::hashing::sha256_of;
 use crate::names::Properties;
 pub use crate::names::event_id::event_id;
 use crate::names::event_id::{event_integer, event_uuid, ordinal_of};
+use crate::names::message_time::MessageTime;
 use crate::plan::Unit;
 use crate::spec::chaos::schedule::SplitMix64;
 use crate::suite::model::{RepeatPayload, WorkloadSubset};
 use crate::suite::program::{
     SampleMessage, fill_placeholders, read_samples_file, sample_for_event,
 };
-use crate::suite::template::{self, MESSAGE_PLACEHOLDERS};
+use crate::suite::template::{self, MESSAGE_PLACEHOLDERS, TIME_PLACEHOLDERS};
 use crate::suite::workload::PublishAttribute;
 use crate::suite::workload_subset::{includes_first_publish, includes_repeat_publishes};
 use crate::wire::EVENT_ID_HEADER;
@@ -65,6 +66,18 @@ pub(crate) fn load_samples(unit: &mut Unit) -> Result<(), String> {
         }
     }
     Ok(())
+}
+
+pub(super) fn uses_message_time(unit: &Unit) -> bool {
+    unit.programs().any(|program| program.uses_message_time())
+}
+
+/// Fixes the value of `{now}`, so that a copy of an event has the bytes of its original.
+pub(super) fn assign_message_time(unit: &mut Unit, now_s: i64) {
+    if uses_message_time(unit) {
+        let now = MessageTime::before(now_s, is_second_reference(unit));
+        unit.update_state_check(|check| check.now = Some(now));
+    }
 }
 
 /// Whether an id belongs to a workload of this many events.
@@ -218,10 +231,10 @@ pub(super) fn generate(unit: &Unit, ordinal: u32) -> (PlannedEvent, WorkItem) {
     let properties = properties(unit, ordinal, &key, amount);
     let text_key = match sample {
         _ if has_no_key => None,
-        _ if is_bad => Some(fill_template(unit, unused_key(sample), ordinal, &key, amount)),
+        _ if is_bad => Some(fill_template(unit, unused_key(sample), [ordinal; 2], &key, amount)),
         Some(sample) if sample.null_key || sample.key_base64.is_some() => None,
         Some(SampleMessage { key: Some(template), .. }) => {
-            Some(fill_template(unit, template, id_ordinal(unit, ordinal), &key, amount))
+            Some(fill_template(unit, template, [ordinal, id_ordinal(unit, ordinal)], &key, amount))
         }
         _ => Some(key),
     };
@@ -293,7 +306,10 @@ fn properties(unit: &Unit, ordinal: u32, key: &str, amount: i64) -> Properties {
     for (name, template) in &sample.headers {
         // This header tells the runner which event a message is, so it is never shared.
         let id_ordinal = if name == EVENT_ID_HEADER { ordinal } else { id_ordinal(unit, ordinal) };
-        properties.insert(name.clone(), fill_template(unit, template, id_ordinal, key, amount));
+        properties.insert(
+            name.clone(),
+            fill_template(unit, template, [ordinal, id_ordinal], key, amount),
+        );
     }
     properties
 }
@@ -345,10 +361,11 @@ fn payload(unit: &Unit, ordinal: u32, key: &str, amount: i64) -> Vec<u8> {
     }
     let message = unit.source_programs().find_map(|program| program.message.as_ref());
     if let Some(template) = poison.or(sample.and_then(|sample| sample.value.as_ref())).or(message) {
-        return fill_template(unit, template, id_ordinal(unit, ordinal), key, amount).into_bytes();
+        return fill_template(unit, template, [ordinal, id_ordinal(unit, ordinal)], key, amount)
+            .into_bytes();
     }
     let id = match unit.state_check() {
-        Some(_) => fill_template(unit, "{event}", ordinal, key, amount),
+        Some(_) => fill_template(unit, "{event}", [ordinal; 2], key, amount),
         None => event_id(ordinal),
     };
     let json = |padding: &str| {
@@ -424,16 +441,42 @@ fn id_ordinal(unit: &Unit, ordinal: u32) -> u32 {
 /// Fills a template with the values that the n-th event's message has.
 pub(super) fn fill_for_event(unit: &Unit, template: &str, ordinal: u32) -> String {
     let key = key_of(unit, ordinal);
-    fill_template(unit, template, id_ordinal(unit, ordinal), &key, amount(unit, ordinal))
+    fill_template(unit, template, [ordinal, id_ordinal(unit, ordinal)], &key, amount(unit, ordinal))
 }
 
-fn fill_template(unit: &Unit, template: &str, ordinal: u32, key: &str, amount: i64) -> String {
+/// An event that shares the id of an earlier one still has its own time.
+fn fill_template(
+    unit: &Unit,
+    template: &str,
+    [ordinal, id_ordinal]: [u32; 2],
+    key: &str,
+    amount: i64,
+) -> String {
     let [id, integer, uuid] = match unit.state_check().and_then(|check| check.ids) {
-        Some(scope) => scope.ids(ordinal),
-        None => [event_id(ordinal), event_integer(ordinal), event_uuid(ordinal)],
+        Some(scope) => scope.ids(id_ordinal),
+        None => [event_id(id_ordinal), event_integer(id_ordinal), event_uuid(id_ordinal)],
     };
     let values = [id.as_str(), &integer, &uuid, key, &amount.to_string()];
-    template::fill(template, &MESSAGE_PLACEHOLDERS.into_iter().zip(values).collect::<Vec<_>>())
+    let values: Vec<_> = MESSAGE_PLACEHOLDERS.into_iter().zip(values).collect();
+    fill_with_time(unit, template, ordinal, &values)
+}
+
+/// Fills a template with these values, and with the time of the n-th event or, for 0, the set-up.
+pub(super) fn fill_with_time(
+    unit: &Unit,
+    template: &str,
+    ordinal: u32,
+    values: &[(&str, &str)],
+) -> String {
+    let Some(now) = unit.state_check().and_then(|check| check.now) else {
+        return template::fill(template, values);
+    };
+    let times = now.values(ordinal, unit.workload.events);
+    let mut all_values = values.to_vec();
+    for (name, time) in TIME_PLACEHOLDERS.into_iter().zip(&times) {
+        all_values.push((name, time.as_str()));
+    }
+    template::fill(template, &all_values)
 }
 
 #[cfg(not(test))]

@@ -68,6 +68,7 @@ use crate::evidence::event::table::{Purpose, Table, TableKind};
 use crate::evidence::event::{Event, SettleStep};
 use crate::names::EvidenceSource;
 use crate::names::id_scope::IdScope;
+use crate::names::message_time::MessageTime;
 use crate::names::setting_names::SettingNames;
 use crate::names::unique_names::UniqueNames;
 
@@ -160,6 +161,9 @@ pub struct StateSpec {
     /// Set when the unit starts.
     #[serde(skip)]
     pub(crate) unique_names: UniqueNames,
+    /// Set when the unit has its servers, if a message has `{now}`.
+    #[serde(skip)]
+    pub(crate) now: Option<MessageTime>,
     /// Set by `try` and `chaos` for the unit from which they learn the service's topics and group.
     #[serde(skip)]
     pub(crate) is_discovery: bool,

@@ -418,6 +418,7 @@ impl UnitTask<'_> {
             let _ = reads::record_full_disk(&self.recorder, database.first_node()).await;
         }
         let unit_database = created?;
+        workload::assign_message_time(&mut unit, jiff::Timestamp::now().as_second());
         let logs = setup.out.join("logs").join(&unit.id);
         create_folder(&logs)?;
         let names = self.assign_names(&mut unit, &server, broker.as_ref());

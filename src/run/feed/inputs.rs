@@ -15,6 +15,7 @@ use crate::evidence::hashing::sha256_of;
 use crate::evidence::secrets::resolve_references;
 use crate::names::event_id::ordinal_of;
 use crate::names::id_scope::IdScope;
+use crate::names::message_time::MessageTime;
 use crate::names::{BrokerKind, Position, Properties};
 use crate::plan::Unit;
 use crate::run::workload;
@@ -23,6 +24,8 @@ use crate::suite::template::{self, MESSAGE_PLACEHOLDERS};
 use crate::suite::workload::PublishAttribute;
 use crate::wire::EVENT_ID_HEADER;
 use crate::workers::protocol::{ItemAttributes, ItemSchema, WorkItem};
+
+const TYPICAL_TIME_S: i64 = 1_800_000_000;
 
 #[derive(Debug)]
 pub(crate) struct Inputs {
@@ -189,7 +192,7 @@ fn expand_setup(unit: &Unit) -> Vec<(&SampleMessage, WorkItem)> {
         let has_key = sample.placeholders().any(|name| name == "key");
         let keys = if has_key { unit.workload.keys } else { 1 };
         for key in (1..=keys).map(workload::nth_key) {
-            items.push((sample, setup_item(sample, items.len() + 1, &key)));
+            items.push((sample, setup_item(unit, sample, items.len() + 1, &key)));
         }
     }
     items
@@ -200,8 +203,8 @@ pub(crate) fn header_id(item: &WorkItem) -> String {
     item.properties.get(EVENT_ID_HEADER).unwrap_or(&item.event).clone()
 }
 
-fn setup_item(sample: &SampleMessage, number: usize, key: &str) -> WorkItem {
-    let fill = |text: &String| template::fill(text, &[("key", key)]);
+fn setup_item(unit: &Unit, sample: &SampleMessage, number: usize, key: &str) -> WorkItem {
+    let fill = |text: &String| workload::fill_with_time(unit, text, 0, &[("key", key)]);
     let text_payload = sample.value.as_ref().map(|value| STANDARD.encode(fill(value)));
     let properties: Properties =
         sample.headers.iter().map(|(name, value)| (name.clone(), fill(value))).collect();
@@ -310,7 +313,8 @@ fn check_fit(
 
 pub(crate) fn with_typical_values(text: &str) -> String {
     let [id, integer, uuid] = IdScope(0).ids(1);
-    let values = [id.as_str(), &integer, &uuid, "k-1", "114"];
+    let [now, now_ms, now_s] = MessageTime::before(TYPICAL_TIME_S, false).values(1, 1);
+    let values = [id.as_str(), &integer, &uuid, "k-1", "114", &now, &now_ms, &now_s];
     let values: Vec<_> = MESSAGE_PLACEHOLDERS.into_iter().zip(values).collect();
     template::fill(text, &values)
 }

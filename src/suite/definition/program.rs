@@ -47,9 +47,9 @@ pub struct ProgramSpec {
     #[serde(default)]
     pub effects: BTreeMap<String, String>,
     /// Message payload template. Insert the event id with `{event}` (such as `e-0007`), `{integer}`
-    /// or `{uuid}`, to match the column in `effects`. `{key}` and `{amount}` are also available.
-    /// Other braces are text, and `{!key}` is the text `{key}`. Defaults to the JSON orders that
-    /// reference workers consume.
+    /// or `{uuid}`, to match the column in `effects`. `{key}` and `{amount}` are also available,
+    /// and with the `state` check `{now}`, `{now_ms}` and `{now_s}`. Other braces are text, and
+    /// `{!key}` is the text `{key}`. Defaults to the JSON orders that reference workers consume.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub message: Option<String>,
     /// Messages with their own key, headers or value, used for the events in rotation.

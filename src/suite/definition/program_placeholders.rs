@@ -1,6 +1,7 @@
 //! The placeholders of a program's settings, and the check that each stands where it is replaced.
 
 use super::program::ProgramSpec;
+use super::template::{self, TIME_PLACEHOLDERS};
 
 const STATE_DIR: &str = "state_dir";
 
@@ -29,6 +30,21 @@ impl ProgramSpec {
     /// The arguments and variables of its own processes.
     fn process_texts(&self) -> impl Iterator<Item = &String> {
         self.command.iter().chain(&self.migrate).chain(self.env.values())
+    }
+
+    /// The templates of its messages, as far as they are not in a `samples_file`.
+    fn message_texts(&self) -> impl Iterator<Item = &String> {
+        let of_samples = self.samples.iter().flat_map(|sample| sample.texts());
+        self.message.iter().chain(&self.poison).chain(of_samples)
+    }
+
+    fn request_texts(&self) -> impl Iterator<Item = &String> {
+        self.request_lines().chain(self.request_headers.values())
+    }
+
+    pub(crate) fn uses_message_time(&self) -> bool {
+        let texts = self.message_texts().chain(self.request_texts());
+        texts.flat_map(|text| template::names(text)).any(|name| TIME_PLACEHOLDERS.contains(&name))
     }
 
     pub(crate) fn uses_state_dir(&self) -> bool {

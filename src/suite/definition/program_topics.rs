@@ -2,18 +2,22 @@
 //! registry.
 
 use super::program::{ProgramSpec, SampleMessage};
-use super::template::{self, MESSAGE_PLACEHOLDERS};
+use super::template::{self, MESSAGE_PLACEHOLDERS, TIME_PLACEHOLDERS};
 
 impl SampleMessage {
-    /// The placeholders in its key, value and headers.
+    /// Its key, value and headers, as far as they are templates.
+    pub(super) fn texts(&self) -> impl Iterator<Item = &String> {
+        self.key.iter().chain(&self.value).chain(self.headers.values())
+    }
+
     pub(crate) fn placeholders(&self) -> impl Iterator<Item = &str> {
-        let texts = self.key.iter().chain(&self.value).chain(self.headers.values());
-        let names = texts.flat_map(|text| template::names(text));
+        let names = self.texts().flat_map(|text| template::names(text));
         names.filter(|name| MESSAGE_PLACEHOLDERS.contains(name))
     }
 
     fn setup_error(&self) -> Option<String> {
-        if let Some(name) = self.placeholders().find(|name| *name != "key") {
+        let is_of_event = |name: &&str| *name != "key" && !TIME_PLACEHOLDERS.contains(name);
+        if let Some(name) = self.placeholders().find(is_of_event) {
             return Some(format!(
                 "a set-up message is not an event, and cannot have `{{{name}}}`: use a fixed value \
                  or `{{key}}`"

@@ -2,7 +2,10 @@
 
 /// The message placeholders for the event id: as a string, an integer and a UUID.
 pub const EVENT_ID_PLACEHOLDERS: [&str; 3] = ["event", "integer", "uuid"];
-pub(crate) const MESSAGE_PLACEHOLDERS: [&str; 5] = ["event", "integer", "uuid", "key", "amount"];
+/// Those for the time: in RFC 3339, and as milliseconds and seconds since 1970.
+pub(crate) const TIME_PLACEHOLDERS: [&str; 3] = ["now", "now_ms", "now_s"];
+pub(crate) const MESSAGE_PLACEHOLDERS: [&str; 8] =
+    ["event", "integer", "uuid", "key", "amount", "now", "now_ms", "now_s"];
 
 /// `{!key}` is the text `{key}`. Unlike a backslash, this character is valid in a JSON string.
 const ESCAPE: char = '!';

@@ -3,7 +3,8 @@
 use crate::suite::template::{self, MESSAGE_PLACEHOLDERS};
 
 /// One edit from a placeholder, but usual in the URL and text templates of real messages.
-const ORDINARY_NAMES: [&str; 5] = ["uid", "guid", "keys", "events", "mount"];
+const ORDINARY_NAMES: [&str; 9] =
+    ["uid", "guid", "keys", "events", "mount", "new", "no", "row", "low"];
 
 /// For a sample, whose other names may be private data and are never printed.
 pub(super) fn note_misspelt_names(text: &str, notes: &mut Vec<String>) {

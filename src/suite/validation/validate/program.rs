@@ -60,6 +60,10 @@ pub(super) fn validate(
         let message = "`subscriptions` requires the `state` check";
         validator.report(Rule::NothingToExamine, &route, message);
     }
+    if !has_state_check && program.uses_message_time() {
+        let message = "`{now}` requires the `state` check; write `{!now}` for that text";
+        validator.report(Rule::OutOfBounds, &route, message);
+    }
     let can_probe = has_state_check && worker.role == Role::Consumer;
     if program.has_outside_store() && !can_probe {
         let message = "`probes` and `reset` require a consumer and the `state` check";

@@ -80,7 +80,7 @@ pub(super) fn for_preparation(
     let uuid = format!("00000000-0000-4000-8000-{number:012}");
     let values = [("key", key), ("event", &id), ("integer", &integer), ("uuid", &uuid)];
     let fill = |text: &str| {
-        let text = crate::suite::template::fill(&resolve(text)?, &values);
+        let text = workload::fill_with_time(&context.unit, &resolve(text)?, 0, &values);
         state_of(context).setup_values.fill(&text, key)
     };
     let body = fill(route.line.body)?.into_bytes();
