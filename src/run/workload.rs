@@ -19,9 +19,7 @@ use crate::names::message_time::MessageTime;
 use crate::plan::Unit;
 use crate::spec::chaos::schedule::SplitMix64;
 use crate::suite::model::{RepeatPayload, WorkloadSubset};
-use crate::suite::program::{
-    SampleMessage, fill_placeholders, read_samples_file, sample_for_event,
-};
+use crate::suite::program::{SampleMessage, read_samples_file, sample_for_event};
 use crate::suite::template::{self, MESSAGE_PLACEHOLDERS, TIME_PLACEHOLDERS};
 use crate::suite::workload::PublishAttribute;
 use crate::suite::workload_subset::{includes_first_publish, includes_repeat_publishes};
@@ -54,12 +52,7 @@ pub(crate) fn load_samples(unit: &mut Unit) -> Result<(), String> {
         if let Some(file) = program.samples_file.take() {
             program.samples = read_samples_file(&file)?;
         }
-        if let Some(url) = &program.registry {
-            let arguments = program.command.iter_mut().chain(&mut program.migrate);
-            for text in arguments.chain(program.env.values_mut()) {
-                *text = fill_placeholders(text, &[("registry", url.as_str())]);
-            }
-        }
+        program.fill_registry();
         program.samples.sort_by_key(|sample| sample.setup);
         for sample in &mut program.samples {
             sample.topic.take_if(|topic| program.topics.first() == Some(&*topic));

@@ -21,6 +21,7 @@ use super::export::{self, Content, Export, Format, Message};
 use crate::checks::format_count;
 use crate::names::BrokerKind;
 use crate::suite::program::{RawHeader, SampleMessage};
+use crate::suite::program_placeholders::{Kind, misplaced};
 use crate::suite::template::{self, has_event_id};
 use crate::wire::EVENT_ID_HEADER;
 
@@ -59,6 +60,7 @@ pub(super) struct Messages {
 impl MessageOptions<'_> {
     pub(super) fn build(&self) -> Result<Messages, String> {
         self.schemas()?;
+        self.check_placeholders()?;
         let mut notes = self.unknown_placeholder_notes();
         let mut messages = match self.file {
             Some(file) => self
@@ -105,6 +107,27 @@ impl MessageOptions<'_> {
             samples.clear();
         }
         Ok(Messages { samples, setup, is_template, notes })
+    }
+
+    /// A message is complete before its unit has names and ports.
+    fn check_placeholders(&self) -> Result<(), String> {
+        let mut refused = vec![Kind::Env, Kind::Container];
+        if !self.are_requests {
+            refused.extend([Kind::Http, Kind::Setup]);
+        }
+        let mut templates =
+            vec![("--message", self.message), ("--key", self.key), ("--poison", self.poison)];
+        templates.extend(self.headers.values().map(|value| ("--header", Some(value))));
+        for (option, template) in templates {
+            let Some(text) = template else { continue };
+            if let Some(problem) = misplaced(text, option, &[Kind::Command]) {
+                return Err(format!("{problem}; to publish it as text, put `!` before its name"));
+            }
+            if let Some(problem) = misplaced(text, option, &refused) {
+                return Err(problem);
+            }
+        }
+        Ok(())
     }
 
     /// A name in braces in an option may be a misspelt placeholder.

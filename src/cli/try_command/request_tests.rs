@@ -66,6 +66,7 @@ fn a_wrong_request_is_refused_with_the_name_of_its_option() {
         ("--request 'POST http://api.invalid/'", "--request: `api.invalid` is not a service"),
         ("--setup-request 'POST http://api.invalid/'", "--setup-request: `api.invalid` is not"),
         ("--start-request /start", "--start-request: expected `METHOD URL`"),
+        ("--setup-request 'PUT http://localhost/hook {http:pay}'", "add `--http pay`"),
         ("--request-header a=b", "--request-header needs --request"),
     ] {
         let line = format!("--broker kafka --message {{event}} {options} -- true");

@@ -30,7 +30,7 @@ use super::rows::clock_columns;
 use crate::checks::state::StateSpec;
 use crate::env::EnvError;
 use crate::evidence::event::table::{Row, Table, TableKind, is_within};
-use crate::suite::endpoint::{EndpointSpec, route_matches};
+use crate::suite::endpoint::{EndpointSpec, route_matches, url_placeholder};
 
 const MAX_BODY_BYTES: usize = 16 << 20;
 /// A larger table is recorded without its rows.
@@ -100,7 +100,11 @@ struct State {
 
 impl Endpoint {
     /// `address` is that of the listener that is passed to [`serve`].
-    pub fn new(spec: EndpointSpec, check: StateSpec, address: SocketAddr) -> Self {
+    pub fn new(mut spec: EndpointSpec, check: StateSpec, address: SocketAddr) -> Self {
+        let own_placeholder = url_placeholder(&spec.name);
+        for body in spec.responses.iter_mut().filter_map(|response| response.body.as_mut()) {
+            *body = body.replace(&own_placeholder, &url_of(address));
+        }
         // The `a` keeps the text from containing an event id such as `e-0000`.
         let random = RandomState::new().hash_one(address) & 0xfff_ffff;
         let id_prefix = format!("{random:07x}a-0000-4000-8000-");
@@ -115,7 +119,7 @@ impl Endpoint {
     }
 
     pub fn url(&self) -> String {
-        format!("http://{}", self.address)
+        url_of(self.address)
     }
 
     /// The status that every request gets, if an outage is active.
@@ -305,6 +309,10 @@ fn count_values(rows: &[Row]) -> usize {
 
 fn is_on_route(request: &Request<Bytes>, route: &str) -> bool {
     route_matches(route, request.method().as_str(), request.uri().path())
+}
+
+fn url_of(address: SocketAddr) -> String {
+    format!("http://{address}")
 }
 
 fn empty_table(name: &str) -> Table {

@@ -54,7 +54,8 @@ pub(crate) struct RouteResponse {
     /// The status code. A request has an effect only if it gets 2xx or 303.
     #[schemars(range(min = 200, max = 599))]
     pub(crate) status: u16,
-    /// The body, in which `{id}` is a generated UUID. Defaults to no body.
+    /// The body, in which `{id}` is a generated UUID, and `{http:NAME}` the URL of this endpoint.
+    /// Defaults to no body.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) body: Option<String>,
 }
@@ -134,6 +135,11 @@ impl EndpointSpec {
                  `order.id`"
             ));
         }
+        let own_url = url_placeholder(&self.name);
+        let mut bodies = self.responses.iter().filter_map(|response| response.body.as_ref());
+        if bodies.any(|body| body.replace(&own_url, "").contains(PLACEHOLDER_START)) {
+            return Some(format!("a response can have only the URL of its endpoint, `{own_url}`"));
+        }
         let has_invalid_url = self.forward.as_deref().is_some_and(|url| !is_valid_mock_url(url));
         has_invalid_url.then(|| {
             String::from(
@@ -159,7 +165,9 @@ impl ProgramSpec {
 
     /// The name in the first `{http:NAME}` that is none of these endpoints.
     pub(crate) fn first_unknown_endpoint(&self, endpoints: &[EndpointSpec]) -> Option<&str> {
-        let texts = self.command.iter().chain(&self.migrate).chain(self.env.values());
+        let texts = self.process_texts().chain(self.store_commands().flatten());
+        let request_body = self.message.iter().filter(|_| self.request.is_some());
+        let texts = texts.chain(self.request_texts()).chain(request_body);
         let after_starts = texts.flat_map(|text| text.split(PLACEHOLDER_START).skip(1));
         let mut names = after_starts.filter_map(|rest| Some(rest.split_once('}')?.0));
         names.find(|name| endpoints.iter().all(|endpoint| endpoint.name != *name))
@@ -205,7 +213,9 @@ mod tests {
         let valid = json!({"name": "a", "forward": "http://[::1]/v1", "keys": ["header:X-Id"]});
         assert_eq!(error_of(json!([valid])), None);
         let response = json!({"route": "GET /", "status": 99});
+        let link = json!({"route": "GET /", "status": 200, "body": "{http:a} {http:b}"});
         for (endpoints, expected) in [
+            (json!([{"name": "a", "responses": [link]}]), "only the URL of its endpoint"),
             (json!([{"name": "Mail"}]), "invalid name"),
             (json!([{"name": "a"}, {"name": "a"}]), "duplicate HTTP endpoint `a`"),
             (json!([{"name": "a", "reads": ["/token"]}]), "invalid route `/token`"),

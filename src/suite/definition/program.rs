@@ -18,11 +18,11 @@ use crate::suite::schema::Scalar;
 /// An unmodified (black-box) consumer, producer, redriver or outbox relay. It does not use the
 /// worker protocol; the runner observes it externally.
 ///
-/// These placeholders are substituted in `command`, `migrate` and `env`: `{broker}`,
-/// `{broker_host}`, `{broker_port}`, `{topic}`, `{group}`, `{dlq}`, `{output}`, `{worker}`,
-/// `{port}` (a free port), `{database}`, `{jdbc_url}`, `{database_host}`, `{database_port}`,
-/// `{database_name}`, `{database_user}`, `{database_password}`, `{http:NAME}` and `{state_dir}` (a
-/// directory of the instance that survives its restarts, for a command on the host).
+/// These placeholders are substituted in commands, `env`, and set-up and start requests:
+/// `{broker}`, `{broker_host}`, `{broker_port}`, `{topic}`, `{group}`, `{dlq}`, `{output}`,
+/// `{worker}`, `{port}` (a free port), `{database}`, `{jdbc_url}`, `{database_host}`,
+/// `{database_port}`, `{database_name}`, `{database_user}`, `{database_password}`, `{http:NAME}`
+/// and `{state_dir}` (a directory of the instance that survives its restarts, on the host).
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ProgramSpec {
@@ -63,7 +63,8 @@ pub struct ProgramSpec {
     /// The host is the program's Compose service, or else `localhost`. It needs the `state` check.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub request: Option<String>,
-    /// Headers of every HTTP request. They take the placeholders of `message`, and `{env:NAME}`.
+    /// Headers of every HTTP request. They take the placeholders of `message`, `{env:NAME}` and
+    /// `{http:NAME}`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(with = "BTreeMap<String, Scalar>")]
     pub request_headers: BTreeMap<String, String>,
@@ -82,7 +83,7 @@ pub struct ProgramSpec {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub message_schemas: Vec<String>,
     /// URL of a schema registry for Kafka. Messages then use the Confluent wire format, and
-    /// `{registry}` is substituted in `command`, `migrate` and `env`.
+    /// `{registry}` is substituted like `{broker}`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub registry: Option<String>,
     /// Payload template for the events in `workload.poison`.

@@ -1,34 +1,59 @@
 //! The placeholders of a program's settings, and the check that each stands where it is replaced.
 
 use super::program::ProgramSpec;
-use super::template::{self, TIME_PLACEHOLDERS};
+use super::request::RequestLine;
+use super::template::{
+    self, COMMAND_PLACEHOLDERS, MESSAGE_PLACEHOLDERS, REGISTRY, TIME_PLACEHOLDERS,
+};
 
 const STATE_DIR: &str = "state_dir";
 
-/// Placeholders of commands and environment variables.
-pub(crate) const COMMAND_PLACEHOLDERS: [&str; 17] = [
-    "broker",
-    "broker_host",
-    "broker_port",
-    "topic",
-    "group",
-    "dlq",
-    "output",
-    "worker",
-    "port",
-    "database",
-    "jdbc_url",
-    "database_host",
-    "database_port",
-    "database_name",
-    "database_user",
-    "database_password",
-    STATE_DIR,
-];
+/// The placeholders that work in the same places.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Kind {
+    Message,
+    Command,
+    Env,
+    Http,
+    Setup,
+    Container,
+}
+
+impl Kind {
+    fn of(name: &str) -> Option<Self> {
+        match name.split_once(':').map(|(prefix, _)| prefix) {
+            Some("env") => Some(Self::Env),
+            Some("http") => Some(Self::Http),
+            Some("setup") => Some(Self::Setup),
+            Some("container") => Some(Self::Container),
+            None if MESSAGE_PLACEHOLDERS.contains(&name) => Some(Self::Message),
+            None if COMMAND_PLACEHOLDERS.contains(&name) || name == REGISTRY => Some(Self::Command),
+            _ => None,
+        }
+    }
+
+    fn places(self) -> &'static str {
+        match self {
+            Self::Message => "messages and requests",
+            Self::Command => "commands, variables, and set-up and start requests",
+            Self::Env | Self::Http => "commands, variables and HTTP requests",
+            Self::Setup => "HTTP requests",
+            Self::Container => "probes and the reset command",
+        }
+    }
+}
+
+/// Describes the first placeholder of a `refused` kind, which would stay in `place` as text.
+pub(crate) fn misplaced(text: &str, place: &str, refused: &[Kind]) -> Option<String> {
+    names_in_braces(text).find_map(|name| {
+        let kind = Kind::of(name).filter(|kind| refused.contains(kind))?;
+        Some(format!("`{{{name}}}` is not replaced in {place}: it works in {}", kind.places()))
+    })
+}
 
 impl ProgramSpec {
     /// The arguments and variables of its own processes.
-    fn process_texts(&self) -> impl Iterator<Item = &String> {
+    pub(super) fn process_texts(&self) -> impl Iterator<Item = &String> {
         self.command.iter().chain(&self.migrate).chain(self.env.values())
     }
 
@@ -38,8 +63,20 @@ impl ProgramSpec {
         self.message.iter().chain(&self.poison).chain(of_samples)
     }
 
-    fn request_texts(&self) -> impl Iterator<Item = &String> {
+    pub(super) fn request_texts(&self) -> impl Iterator<Item = &String> {
         self.request_lines().chain(self.request_headers.values())
+    }
+
+    #[cfg(feature = "servers")]
+    pub(crate) fn fill_registry(&mut self) {
+        let Some(url) = self.registry.clone() else { return };
+        let fill = |text: &mut String| {
+            *text = super::program::fill_placeholders(text, &[(REGISTRY, url.as_str())]);
+        };
+        self.command.iter_mut().chain(&mut self.migrate).for_each(fill);
+        self.env.values_mut().chain(self.request_headers.values_mut()).for_each(fill);
+        self.store_commands_mut().flatten().for_each(fill);
+        self.request_lines_mut().for_each(fill);
     }
 
     pub(crate) fn uses_message_time(&self) -> bool {
@@ -48,7 +85,8 @@ impl ProgramSpec {
     }
 
     pub(crate) fn uses_state_dir(&self) -> bool {
-        self.process_texts().flat_map(|text| placeholders(text)).any(|name| name == STATE_DIR)
+        let texts = self.process_texts().chain(self.request_texts());
+        texts.flat_map(|text| placeholders(text)).any(|name| name == STATE_DIR)
     }
 
     /// Describes the first placeholder that would not work. Unknown ones count only if `is_strict`.
@@ -56,6 +94,12 @@ impl ProgramSpec {
         if is_strict && let Some((name, known)) = self.first_unknown_placeholder() {
             let known = known.join("}, {");
             return Some(format!("unknown placeholder `{{{name}}}`: expected one of {{{known}}}"));
+        }
+        if is_strict
+            && let Some(problem) =
+                self.misplaced_in_settings().or_else(|| self.misplaced_in_requests())
+        {
+            return Some(problem);
         }
         // The engine may not see the runner's files, so no directory of the host is mounted.
         (!self.runs_on_host() && self.uses_state_dir()).then(|| {
@@ -66,6 +110,51 @@ impl ProgramSpec {
         })
     }
 
+    fn misplaced_in_settings(&self) -> Option<String> {
+        use Kind::{Command, Container, Env, Http, Message, Setup};
+        let arguments = self.command.iter().chain(&self.migrate);
+        let arguments = Vec::from_iter(arguments.chain(self.store_commands().flatten()));
+        let names = self.database_name.iter().chain(&self.database_user).chain(&self.image);
+        let places: [(Vec<&String>, &str, &[Kind]); 4] = [
+            (arguments, "a command", &[Setup]),
+            (self.env.values().collect(), "a variable", &[Setup, Container]),
+            (self.topic_names().collect(), "a topic's name", &[Env, Http, Setup, Container]),
+            (
+                names.collect(),
+                "the name of a database, user or image",
+                &[Message, Command, Env, Http, Setup, Container],
+            ),
+        ];
+        places.into_iter().find_map(|(texts, place, refused)| {
+            texts.into_iter().find_map(|text| misplaced(text, place, refused))
+        })
+    }
+
+    /// An event can go to any instance, so it has no placeholder of a process.
+    fn misplaced_in_requests(&self) -> Option<String> {
+        let mut texts: Vec<(&str, bool)> = Vec::new();
+        for text in self.request_lines() {
+            let Ok(line) = RequestLine::parse(text) else { continue };
+            if let Some(name) = placeholders(line.path()).find(|name| Kind::of(name).is_none()) {
+                return Some(format!("unknown placeholder `{{{name}}}` in the path of a request"));
+            }
+            let is_event = self.request.as_ref() == Some(text);
+            texts.extend([(line.target, is_event), (line.body, is_event)]);
+        }
+        for value in self.request_headers.values() {
+            texts.push((value.as_str(), self.request.is_some()));
+        }
+        texts.into_iter().find_map(|(text, is_event)| {
+            if is_event {
+                misplaced(text, "the request of an event", &[Kind::Command, Kind::Container])
+            } else if self.registry.is_none() && placeholders(text).any(|name| name == REGISTRY) {
+                Some(String::from("a request has `{registry}`, but no registry is set"))
+            } else {
+                misplaced(text, "a request", &[Kind::Container])
+            }
+        })
+    }
+
     /// The name of the first unknown placeholder, and the names that are valid in its place.
     fn first_unknown_placeholder(&self) -> Option<(&str, &'static [&'static str])> {
         // An argument with spaces can be a script, which has braces of its own.
@@ -73,7 +162,7 @@ impl ProgramSpec {
         let arguments = arguments.chain(self.store_commands().flatten());
         let arguments = arguments.filter(|argument| !argument.contains(char::is_whitespace));
         // This one is replaced before the others, when a unit starts.
-        let registry = self.registry.as_ref().map(|_| "registry");
+        let registry = self.registry.as_ref().map(|_| REGISTRY);
         let names = self.topic_names().chain(&self.group);
         first_unknown(arguments.chain(self.env.values()), &COMMAND_PLACEHOLDERS, registry)
             .or_else(|| first_unknown(names, &["topic", "group"], None))
@@ -89,14 +178,20 @@ fn first_unknown<'a>(
     names.find(|name| !known.contains(name) && also_known != Some(*name)).map(|name| (name, known))
 }
 
-/// The names in `{name}`, except in `${name}`, `%{name}` and `{{name}}`, which other tools expand.
-fn placeholders(template: &str) -> impl Iterator<Item = &str> {
+/// The names in `{name}` and `{kind:NAME}`, except in `${…}`, `%{…}` and `{{…}}`, which other tools
+/// expand.
+fn names_in_braces(template: &str) -> impl Iterator<Item = &str> {
     template.match_indices('{').filter_map(|(offset, _)| {
         let (name, _) = template[offset + 1..].split_once('}')?;
         let is_name = name.starts_with(|c: char| c.is_ascii_alphabetic())
-            && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_' || c == '-');
+            && name.chars().all(|c| c.is_ascii_alphanumeric() || "_-:.".contains(c));
         (is_name && !template[..offset].ends_with(['$', '%', '{'])).then_some(name)
     })
+}
+
+/// Only the names in `{name}`.
+fn placeholders(template: &str) -> impl Iterator<Item = &str> {
+    names_in_braces(template).filter(|name| !name.contains([':', '.']))
 }
 
 #[cfg(test)]
@@ -107,6 +202,34 @@ mod tests {
 
     fn program(keys: Value) -> ProgramSpec {
         serde_json::from_value(keys).expect("a program")
+    }
+
+    #[test]
+    fn a_placeholder_that_would_stay_text_is_refused() {
+        let event = "POST http://localhost:{port}/orders";
+        for (keys, expected) in [
+            (json!({"command": ["run", "{setup:data.id}"]}), "not replaced in a command"),
+            (json!({"env": {"ID": "{container:db}"}}), "not replaced in a variable"),
+            (json!({"outputs": ["{env:OUT}"]}), "not replaced in a topic's name"),
+            (json!({"database_name": "{topic}"}), "not replaced in the name of a database"),
+            (json!({"request": format!("{event}?to={{topic}}")}), "in the request of an event"),
+            (json!({"request": event, "request_headers": {"a": "{group}"}}), "of an event"),
+            (json!({"start_requests": [format!("{event}/{{id}}")]}), "unknown placeholder `{id}`"),
+            (json!({"setup_requests": [format!("{event} {{registry}}")]}), "no registry is set"),
+        ] {
+            let error = program(keys).placeholders_error(true).expect(expected);
+            assert!(error.contains(expected), "{error}");
+        }
+    }
+
+    #[test]
+    fn a_set_up_request_takes_the_placeholders_of_a_command_beside_text() {
+        let body = r#"{"topics":"{topic}","url":"{jdbc_url}","table":"${topic}","hi":"{name}"}"#;
+        let keys = json!({
+            "request": "POST http://localhost:{port}/orders/{key}?at={now}&to={http:pay}",
+            "setup_requests": [format!("PUT http://localhost:{{port}}/{{group}} {body}")],
+        });
+        assert_eq!(program(keys).placeholders_error(true), None);
     }
 
     #[test]

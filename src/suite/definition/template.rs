@@ -1,4 +1,5 @@
-//! Message templates. Only ackproof's own placeholders are replaced; all other braces are text.
+//! Templates of messages and requests. Only ackproof's own placeholders are replaced; all other
+//! braces are text.
 
 /// The message placeholders for the event id: as a string, an integer and a UUID.
 pub const EVENT_ID_PLACEHOLDERS: [&str; 3] = ["event", "integer", "uuid"];
@@ -6,6 +7,30 @@ pub const EVENT_ID_PLACEHOLDERS: [&str; 3] = ["event", "integer", "uuid"];
 pub(crate) const TIME_PLACEHOLDERS: [&str; 3] = ["now", "now_ms", "now_s"];
 pub(crate) const MESSAGE_PLACEHOLDERS: [&str; 8] =
     ["event", "integer", "uuid", "key", "amount", "now", "now_ms", "now_s"];
+
+/// Placeholders of commands, environment variables, and set-up and start requests.
+pub(crate) const COMMAND_PLACEHOLDERS: [&str; 17] = [
+    "broker",
+    "broker_host",
+    "broker_port",
+    "topic",
+    "group",
+    "dlq",
+    "output",
+    "worker",
+    "port",
+    "database",
+    "jdbc_url",
+    "database_host",
+    "database_port",
+    "database_name",
+    "database_user",
+    "database_password",
+    "state_dir",
+];
+
+/// It works in the same places, if the program has a registry.
+pub(crate) const REGISTRY: &str = "registry";
 
 /// `{!key}` is the text `{key}`. Unlike a backslash, this character is valid in a JSON string.
 const ESCAPE: char = '!';
@@ -37,6 +62,8 @@ impl<'a> Token<'a> {
 
     fn is_own(&self) -> bool {
         MESSAGE_PLACEHOLDERS.contains(&self.name)
+            || COMMAND_PLACEHOLDERS.contains(&self.name)
+            || self.name == REGISTRY
     }
 }
 
@@ -129,6 +156,7 @@ mod tests {
             (r#"{"a":"${","b":"{key}","c":"}"}"#, r#"{"a":"${","b":"k-1","c":"}"}"#),
             ("{{name}} {event}{key} {{key},b}", "{{name}} e-0001k-1 {k-1,b}"),
             ("{!key} {!!key} {!name} é{key}", "{key} {!key} {!name} ék-1"),
+            ("{!topic} {topic} ${topic}", "{topic} {topic} ${topic}"),
         ] {
             assert_eq!(fill(template, &VALUES), expected);
         }

@@ -59,6 +59,7 @@ fn validate_refuses_what_try_would_and_writes_nothing() {
     for (key, message) in [
         ("only: nothing", "unknown scenario `nothing`"),
         ("skip: [replay, nothing]", "unknown scenario `nothing`"),
+        ("header: {reply-to: '{topic}-out'}", "`{topic}` is not replaced in --header"),
         ("migrate: no-such-program", "`no-such-program` not found"),
         ("env: {URL: '{jdbc}'}", "unknown placeholder `{jdbc}`"),
         ("env: {DIR: '{state_dir}'}\nimage: app", "`{state_dir}` needs a command on the host"),

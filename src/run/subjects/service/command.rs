@@ -16,7 +16,7 @@ use crate::process::spawner::ProcessSpec;
 use crate::run::context::UnitContext;
 use crate::suite::model::WorkerSpec;
 use crate::suite::program::{ProgramSpec, fill_placeholders};
-use crate::suite::program_placeholders::COMMAND_PLACEHOLDERS;
+use crate::suite::template::COMMAND_PLACEHOLDERS;
 
 const ESCAPED_IN_URL: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_');
 const NAME_VARIABLES: [&str; 3] = ["TOPIC", "GROUP", "DLQ"];
@@ -49,6 +49,7 @@ pub(super) async fn build(
     process: &Process,
 ) -> Result<ProcessSpec, EnvError> {
     let values = placeholder_values(context, spec, program, process).await?;
+    super::api::note_values(context, process, &values);
     let values: Vec<_> =
         COMMAND_PLACEHOLDERS.into_iter().zip(values.iter().map(String::as_str)).collect();
     let endpoints = &context.progress().http;

@@ -35,6 +35,8 @@ pub(in crate::run) struct ApiState {
 struct State {
     /// The value of `{port}` in each process.
     ports: BTreeMap<Process, u16>,
+    /// The values of `COMMAND_PLACEHOLDERS` in each process.
+    command_values: Vec<(Process, Vec<String>)>,
     /// The processes that listen, and have answered their start requests.
     serving: BTreeSet<Process>,
     /// The producers that were started and have requests left, in order.
@@ -101,4 +103,14 @@ pub(in crate::run) fn follow_ids(context: &UnitContext, connections: &UnitConnec
 
 pub(super) fn note_port(context: &UnitContext, process: &Process, port: u16) {
     state_of(context).ports.insert(process.clone(), port);
+}
+
+pub(super) fn note_values(context: &UnitContext, process: &Process, values: &[String]) {
+    state_of(context).command_values.push((process.clone(), values.to_vec()));
+}
+
+fn values_of(context: &UnitContext, process: &Process) -> Vec<String> {
+    let state = state_of(context);
+    let noted = state.command_values.iter().rfind(|(other, _)| other == process);
+    noted.map(|(_, values)| values.clone()).unwrap_or_default()
 }

@@ -104,7 +104,8 @@ async fn send_start_request(
     process: &Process,
     number: usize,
 ) -> Result<(), ApiError> {
-    let request = template::for_preparation(context, route, &workload::nth_key(1), number)?;
+    let request =
+        template::for_preparation(context, route, process, &workload::nth_key(1), number)?;
     wait_until_listening(context, route, process).await?;
     let mut since = Stopwatch::start(context);
     loop {
@@ -138,8 +139,9 @@ async fn send_setup_requests(context: &UnitContext) -> Result<(), ApiError> {
         for key_number in 1..=if has_key { context.unit.workload.keys } else { 1 } {
             number += 1;
             let key = workload::nth_key(key_number);
-            let request = template::for_preparation(context, route, &key, number)?;
-            let (_, stream) = wait_for(context, || connection::open_any(context, route, 0)).await?;
+            let (process, stream) =
+                wait_for(context, || connection::open_any(context, route, 0)).await?;
+            let request = template::for_preparation(context, route, &process, &key, number)?;
             let response = connection::send(context, &request, stream).await?;
             let Some(success) = response.as_ref().filter(|response| response.is_success()) else {
                 return Err(ApiError::rejected(

@@ -3,12 +3,14 @@
 use std::collections::BTreeMap;
 
 use super::error::ApiError;
-use super::{Route, state_of};
+use super::{Route, state_of, values_of};
 use crate::effects::http::client::Request;
+use crate::evidence::event::Process;
 use crate::evidence::secrets::{register_sample, resolve_references};
 use crate::run::context::UnitContext;
 use crate::run::workload;
 use crate::suite::request::is_framing_header;
+use crate::suite::template::COMMAND_PLACEHOLDERS;
 use crate::wire::generated_ids::json_fields;
 
 const SETUP_START: &str = "{setup:";
@@ -51,12 +53,13 @@ pub(super) fn for_event(
 ) -> Result<Request, ApiError> {
     let unit = &context.unit;
     let key = workload::key_of(unit, ordinal);
-    let fill_setup = |text: &str| state_of(context).setup_values.fill(text, &key);
-    let fill = |text: &str| fill_setup(&workload::fill_for_event(unit, &resolve(text)?, ordinal));
+    let fill = |text: &str| {
+        fill_references(context, &workload::fill_for_event(unit, &resolve(text)?, ordinal), &key)
+    };
     let has_own_body = route.program.message.is_some() || !route.program.samples.is_empty();
     let body = match String::from_utf8(payload) {
         _ if !has_own_body && matches!(route.line.method, "GET" | "DELETE") => Vec::new(),
-        Ok(text) => fill_setup(&text)?.into_bytes(),
+        Ok(text) => fill_references(context, &text, &key)?.into_bytes(),
         Err(binary) => binary.into_bytes(),
     };
     let mut request = with_default_headers(route, fill(route.line.target)?, body);
@@ -68,20 +71,27 @@ pub(super) fn for_event(
     Ok(request)
 }
 
-/// A set-up or start request. `number` gives it ids that no event and no other request has.
+/// A set-up or start request to `process`. `number` gives it ids that no event and no other request
+/// has.
 pub(super) fn for_preparation(
     context: &UnitContext,
     route: Route<'_>,
+    process: &Process,
     key: &str,
     number: usize,
 ) -> Result<Request, ApiError> {
     let id = format!("setup-{number}");
     let integer = number.to_string();
     let uuid = format!("00000000-0000-4000-8000-{number:012}");
-    let values = [("key", key), ("event", &id), ("integer", &integer), ("uuid", &uuid)];
+    let command_values = values_of(context, process);
+    let mut values = vec![("key", key), ("event", id.as_str()), ("uuid", uuid.as_str())];
+    values.extend([("integer", integer.as_str()), ("amount", integer.as_str())]);
+    for (name, value) in COMMAND_PLACEHOLDERS.into_iter().zip(&command_values) {
+        values.push((name, value.as_str()));
+    }
     let fill = |text: &str| {
         let text = workload::fill_with_time(&context.unit, &resolve(text)?, 0, &values);
-        state_of(context).setup_values.fill(&text, key)
+        fill_references(context, &text, key)
     };
     let body = fill(route.line.body)?.into_bytes();
     let mut request = with_default_headers(route, fill(route.line.target)?, body);
@@ -93,6 +103,12 @@ pub(super) fn for_preparation(
         }
     }
     Ok(request)
+}
+
+/// Replaces each `{http:NAME}` and `{setup:FIELD}`.
+fn fill_references(context: &UnitContext, text: &str, key: &str) -> Result<String, ApiError> {
+    let with_urls = context.progress().http.fill_urls(text);
+    state_of(context).setup_values.fill(&with_urls, key)
 }
 
 fn resolve(text: &str) -> Result<String, ApiError> {
