@@ -48,8 +48,8 @@ pub struct TryArguments {
     /// Use this broker: kafka or pulsar.
     #[arg(long, value_name = "BROKER")]
     pub broker: Option<String>,
-    /// Create the tables from this SQL file, `pg_dump` file or migrations folder. Omit it if the
-    /// service creates them.
+    /// Create the tables from this SQL file, `pg_dump` file or migrations folder, or from several,
+    /// separated by commas. Omit it if the service creates them.
     #[arg(long, value_name = "FILE")]
     pub schema: Option<String>,
     /// Judge only these tables, separated by commas. Differences in others are warnings.

@@ -14,10 +14,11 @@ use crate::drivers::Error;
 use crate::drivers::pipeline::interrupt;
 use crate::drivers::pipeline::server_keeper::ServerKeeper;
 use crate::drivers::watch::{WatchedPaths, Watcher};
+use crate::effects::postgres::migrations;
 use crate::env::round;
 
-/// The options whose values are files or folders that ackproof reads.
-const INPUT_OPTIONS: [&str; 4] = ["file", "schema", "samples", "compose"];
+/// The options besides `--schema` whose values are files or folders that ackproof reads.
+const INPUT_OPTIONS: [&str; 3] = ["file", "samples", "compose"];
 const MAX_LISTED_FILES: usize = 3;
 
 /// Ends at a signal, or at a mistake in the options of the first round.
@@ -87,6 +88,11 @@ fn add_project(paths: &mut WatchedPaths, matches: &ArgMatches) {
     let values = |id: &str| matches.get_raw(id).into_iter().flatten();
     for input in INPUT_OPTIONS.into_iter().flat_map(values) {
         paths.add_input(Path::new(input));
+    }
+    for list in values("schema").filter_map(OsStr::to_str) {
+        for input in migrations::paths_in(Path::new(""), list) {
+            paths.add_input(Path::new(input));
+        }
     }
     for name in service_file::FILE_NAMES {
         paths.add_input(Path::new(name));

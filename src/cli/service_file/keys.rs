@@ -17,7 +17,7 @@ const LOOP_FLAGS: [&str; 4] = ["last-failed", "watch", "shard", "against"];
 /// In `chaos`, these belong to `--vary`, which reads no service file.
 const VARY_FLAGS: [&str; 6] = ["vary", "budget", "for", "against", "client-config", "fail-fast"];
 /// clap sees one value, which the option splits at commas itself.
-const COMMA_SEPARATED: [&str; 2] = ["effects", "seed"];
+const COMMA_SEPARATED: [&str; 3] = ["effects", "schema", "seed"];
 /// In these `NAME=VALUE` options, a second value of a name would silently replace the first.
 const ONE_VALUE_PER_NAME: [&str; 5] =
     ["env", "header", "request-header", "option", "producer-option"];

@@ -38,8 +38,8 @@ pub struct ProgramSpec {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(with = "BTreeMap<String, Scalar>")]
     pub env: BTreeMap<String, String>,
-    /// SQL file, plain `pg_dump` file or migrations folder, relative to the working directory. Omit
-    /// it if `migrate` or the program itself creates the tables.
+    /// SQL file, plain `pg_dump` file or migrations folder, relative to the working directory.
+    /// Separate several with commas. Omit it if `migrate` or the program itself creates the tables.
     #[serde(default)]
     pub schema: String,
     /// Maps each table to its event id column. Each row counts as one effect. The `state` check

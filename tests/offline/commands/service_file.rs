@@ -75,6 +75,19 @@ fn validate_refuses_what_try_would_and_writes_nothing() {
 }
 
 #[test]
+fn validate_reads_every_path_of_the_schema() {
+    let dir = tempfile::tempdir().unwrap();
+    let keys = "schema: [tables.sql, refunds.sql]\neffects: [payments, refunds]\n";
+    fs::write(dir.path().join("ackproof.yaml"), format!("{SERVICE}{keys}")).unwrap();
+    fs::write(dir.path().join("tables.sql"), "CREATE TABLE payments (id text);").unwrap();
+    let output = run_in(dir.path(), "validate");
+    output.expect_exit_code(2);
+    assert!(output.stdout.contains("cannot read schema `refunds.sql`"), "{}", output.stdout);
+    fs::write(dir.path().join("refunds.sql"), "CREATE TABLE refunds (id text);").unwrap();
+    run_in(dir.path(), "validate ackproof.yaml").expect_exit_code(0);
+}
+
+#[test]
 fn validate_finds_the_paths_of_a_file_in_another_directory() {
     let root = tempfile::tempdir().unwrap();
     let dir = root.path().join("billing");

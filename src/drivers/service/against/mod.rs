@@ -13,6 +13,7 @@ use super::{Behaviour, ServiceTest};
 use crate::drivers::generated::Workspace;
 use crate::drivers::generated::scenario::{PRODUCER, Scenario};
 use crate::drivers::planning::RunnablePlan;
+use crate::effects::postgres::migrations::paths_in;
 use crate::plan::trial::{FAULT_FREE, Renewed, Trial};
 use crate::plan::{Cell, Plan, Unit};
 use crate::reports::service::comparison::needs_both_versions;
@@ -55,7 +56,8 @@ impl Checkout {
         if is_entry {
             program.command.clone_from(command);
             program.migrate.clone_from(migrate);
-            program.schema = self.schema.iter().map(|file| self.path_of(file)).collect();
+            let files = self.schema.iter().flat_map(|list| paths_in(&self.directory, list));
+            program.schema = Vec::from_iter(files.map(|file| self.path_of(file))).join(",");
         }
         for (name, command) in [(REDRIVER, redriver), (RELAY, relay), (PRODUCER, producer)] {
             // A scenario can have a second and a third producer.

@@ -1,4 +1,4 @@
-//! Reads a service's schema: an SQL file, `pg_dump` output or a folder of migrations.
+//! Reads a service's schema: an SQL file, `pg_dump` output, a folder of migrations, or several.
 //!
 //! A folder is read by the rules of its migration tool. Each possible difference from that tool's
 //! result gets a warning, because a wrong schema would be reported as a bug of the service.
@@ -57,10 +57,33 @@ pub(crate) struct Schema {
     skipped_other: Vec<String>,
     skipped_statements: usize,
     warnings: Vec<Warning>,
+    /// Describe the further paths of a list, whose scripts follow in `scripts`.
+    later: Vec<Schema>,
 }
 
-/// Reads a file, or the forward migrations of a folder. It needs no server.
-pub(crate) fn read(path: &str) -> Result<Schema, String> {
+/// The paths of a list that is separated by commas, as written. A path that exists below
+/// `directory` is no list, whatever its name.
+pub(crate) fn paths_in<'a>(directory: &Path, list: &'a str) -> Vec<&'a str> {
+    if directory.join(list).exists() {
+        return vec![list];
+    }
+    list.split(',').map(str::trim).filter(|path| !path.is_empty()).collect()
+}
+
+/// Reads each path of a list by the rules of its own tool. It needs no server.
+pub(crate) fn read(list: &str) -> Result<Schema, String> {
+    let mut paths = paths_in(Path::new(""), list).into_iter();
+    let mut schema = read_path(paths.next().unwrap_or(list))?;
+    for path in paths {
+        let mut next = read_path(path)?;
+        schema.scripts.append(&mut next.scripts);
+        schema.later.push(next);
+    }
+    Ok(schema)
+}
+
+/// Reads a file, or the forward migrations of a folder.
+fn read_path(path: &str) -> Result<Schema, String> {
     let folder = Folder::read(Path::new(path)).map_err(|problem| read_error(path, &problem))?;
     Schema::from_folder(path, &folder).map_err(|problem| refusal(path, &problem))
 }
@@ -173,7 +196,8 @@ impl Schema {
             texts.push(format!("{} more (--verbose lists them)", omitted.len()));
         }
         let path = &self.path;
-        texts.iter().map(|text| escape_controls(&format!("schema `{path}`: {text}"))).collect()
+        let own = texts.iter().map(|text| escape_controls(&format!("schema `{path}`: {text}")));
+        own.chain(self.later.iter().flat_map(|later| later.describe_warnings(is_verbose))).collect()
     }
 
     /// Short lines that name the applied and the skipped files. Only `is_verbose` lists them all.
@@ -202,6 +226,7 @@ impl Schema {
             let statements = format_count(self.skipped_statements as u64, "statement");
             lines.push(format!("  skip {statements}: owners, grants, database settings"));
         }
+        lines.extend(self.later.iter().flat_map(|later| later.describe(is_verbose)));
         lines
     }
 }

@@ -55,6 +55,25 @@ fn assert_refused(files: Files<'_>, expected: &str) {
 }
 
 #[test]
+fn the_paths_of_a_list_are_applied_in_its_order() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let file = |name: &str, text: &str| {
+        let path = folder.path().join(name);
+        fs::write(&path, text).expect("a file");
+        path.display().to_string()
+    };
+    let (tables, seed) = (file("tables.sql", TABLE), file("seed.sql", "INSERT INTO t VALUES (1);"));
+    let schema = read(&format!("{tables}, {seed}")).expect("readable");
+    let commands = statements(&schema).into_iter().filter_map(|sql| sql.split(' ').next());
+    assert_eq!(Vec::from_iter(commands), ["CREATE", "INSERT"]);
+    assert!(schema.describe(false).contains(&String::from("  apply seed.sql")));
+
+    let error = read(&format!("{tables},gone.sql")).expect_err("a missing file");
+    assert!(error.starts_with("cannot read schema `gone.sql`"), "{error}");
+    assert_eq!(read(&file("a,b.sql", TABLE)).expect("one file").applied, ["a,b.sql"]);
+}
+
+#[test]
 fn every_pattern_in_the_table_compiles() {
     for tool in tools::TOOLS {
         let Tool { path, comment, up, down, unsupported, placeholder, .. } = *tool;
