@@ -61,7 +61,7 @@ pub struct TryArguments {
     pub message: Option<String>,
     /// Set an environment variable for the consumer (repeatable). Placeholders such as `{broker}`,
     /// `{topic}`, `{group}`, `{database}`, `{jdbc_url}` and `{port}` are substituted. `BROKER`,
-    /// `TOPIC`, `GROUP` and `DATABASE_URL` are always set.
+    /// `TOPIC`, `GROUP` and `DATABASE_URL` are set by default.
     #[arg(long, value_name = "NAME=VALUE")]
     pub env: Vec<String>,
     /// Write the suite to this directory, and the results to its `out` subdirectory.

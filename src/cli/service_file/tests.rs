@@ -35,6 +35,7 @@ fn each_form_becomes_its_option() {
         ("single-instance: false\ngroup: 4.10", "--group=4.10"),
         ("topic: [a, b]\nignore: c", "--topic=a --topic=b --ignore=c"),
         ("schema: [db, seed.sql]", "--schema=db,seed.sql"),
+        ("unset-env: [TOPIC, group]", "--unset-env=TOPIC --unset-env=GROUP"),
         ("effects: [a, b.c]", "--effects=a,b.c"),
         ("env: {B: '{broker}', A: '', C: True}", "--env=B={broker} --env=A= --env=C=True"),
         ("env: [A=1]\npin: {kafka: 4.1.2}", "--env=A=1 --pin=kafka=4.1.2"),

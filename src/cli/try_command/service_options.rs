@@ -42,6 +42,10 @@ const ALL_RISKS: &str = "all";
 pub(crate) struct ServiceOptions {
     #[command(flatten)]
     compose: ComposeOptions,
+    /// Do not set these default variables, such as a `TOPIC` that hides a setting of the service.
+    #[arg(long, value_name = "VARIABLE", value_delimiter = ',')]
+    #[arg(value_parser = PossibleValuesParser::new(ProgramSpec::unset_env_keywords()))]
+    unset_env: Vec<String>,
     /// Migrate the database with this command before the service starts.
     #[arg(long, value_name = "COMMAND")]
     migrate: Option<String>,
@@ -248,14 +252,7 @@ impl ServiceOptions {
         let services = self.compose.services(self.requests.host()?)?;
         let compose = self.compose.to_spec(services.first());
         self.require_service(&command)?;
-        let shared = ProgramSpec {
-            env,
-            image: self.image.clone(),
-            compose,
-            database_user: self.database_user.clone(),
-            registry: self.inputs.registry.clone(),
-            ..ProgramSpec::default()
-        };
+        let shared = ProgramSpec { env, compose, ..self.shared_settings() };
         let [redriver, relay, producer] = other_commands.map(|command| {
             (!command.is_empty()).then(|| ProgramSpec { command, ..shared.clone() })
         });
@@ -404,6 +401,17 @@ impl ServiceOptions {
             settle_s: self.settle.map(Into::into),
             deny: Risk::ALL.into_iter().filter(is_denied).collect(),
             ..StateSpec::default()
+        }
+    }
+
+    /// Those of every program of the service.
+    fn shared_settings(&self) -> ProgramSpec {
+        ProgramSpec {
+            unset_env: self.unset_env.clone(),
+            image: self.image.clone(),
+            database_user: self.database_user.clone(),
+            registry: self.inputs.registry.clone(),
+            ..ProgramSpec::default()
         }
     }
 

@@ -75,9 +75,11 @@ fn every_service_option_reaches_the_plan() {
         --database-port 4321 --database-name shop --database-user app --key k{uuid} --header h=no \
         --samples DIR/s --image i --dlq {topic}.dead --retry-topic later --poison bad \
         --publish-timeout 9 --redrive 'red rive' --output out --relay rel --producer pro \
+        --unset-env TOPIC,DLQ \
         --single-instance --settle 11 --timeout 77 --pin postgres=15 --env 'V=${x}: y'";
     let expected = r#"["mig"] ["t.c"] ["in","more"] "group":"g" :1234 :4321 "shop" "app" "k{uuid}"
         {"h":"no"} "AP8=" "{\"a\":1}" "image":"i" {topic}.dead "later" "bad" timeout_s":9
+        "unset_env":["TOPIC","DLQ"]
         ["red","rive"] ["out"] ["rel"] ["pro"] "settle_s":11 "deadline_s":77 "pin":"15" "${x}:"#;
     for broker in BrokerKind::ALL {
         let plan = draft_plan(dir.path(), &format!("--broker {broker} {line}")).expect("a plan");

@@ -17,6 +17,7 @@ pub mod pins;
 pub(crate) mod pipeline;
 pub mod program;
 pub(crate) mod program_arguments;
+mod program_env;
 mod program_inputs;
 pub(crate) mod program_placeholders;
 mod program_probes;

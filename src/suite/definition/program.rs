@@ -38,6 +38,9 @@ pub struct ProgramSpec {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(with = "BTreeMap<String, Scalar>")]
     pub env: BTreeMap<String, String>,
+    /// Default variables that the program does not get, such as `TOPIC`, or `all`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unset_env: Vec<String>,
     /// SQL file, plain `pg_dump` file or migrations folder, relative to the working directory.
     /// Separate several with commas. Omit it if `migrate` or the program itself creates the tables.
     #[serde(default)]
@@ -349,6 +352,7 @@ impl ProgramSpec {
             .or_else(|| samples_error(&self.samples))
             .or_else(|| self.topics_error(&self.samples))
             .or_else(|| self.registry_error())
+            .or_else(|| self.unset_env_error())
     }
 }
 

@@ -119,6 +119,7 @@ const TRY: &[Row] = &[
     ("effects", "", "--effects payments"),
     ("message", "", "--message order-{event}"),
     ("env", "", "--env REGION=north"),
+    ("unset_env", "", "--unset-env TOPIC"),
     ("dir", "", "--dir {new}/other"),
     ("workers", "", "--workers python"),
     ("quiet", "", "--quiet"),

@@ -20,22 +20,6 @@ use crate::suite::template::COMMAND_PLACEHOLDERS;
 
 const ESCAPED_IN_URL: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_');
 const NAME_VARIABLES: [&str; 3] = ["TOPIC", "GROUP", "DLQ"];
-const DEFAULT_ENV: [(&str, &str); 12] = [
-    ("BROKER", "{broker}"),
-    ("TOPIC", "{topic}"),
-    ("GROUP", "{group}"),
-    ("DLQ", "{dlq}"),
-    ("DATABASE_URL", "{database}"),
-    ("PGHOST", "{database_host}"),
-    ("PGPORT", "{database_port}"),
-    ("PGDATABASE", "{database_name}"),
-    ("PGUSER", "{database_user}"),
-    ("PGPASSWORD", "{database_password}"),
-    // Go's lib/pq requires TLS by default. Not every driver accepts `sslmode` in the URL.
-    ("PGSSLMODE", "disable"),
-    // Stops Python's setproctitle from overwriting the environment, which has the process tag.
-    ("SPT_NOENV", "1"),
-];
 
 fn resolve(text: &str) -> Result<String, EnvError> {
     resolve_references(text).map_err(|error| EnvError::new("environment", error))
@@ -55,15 +39,13 @@ pub(super) async fn build(
     let endpoints = &context.progress().http;
     let fill = |text: &String| resolve(&fill_placeholders(&endpoints.fill_urls(text), &values));
     let mut env = default_env(context, program, process);
-    env.extend(program.database_user.clone().map(|user| (String::from("PGUSER"), user)));
     env.extend(program.env.clone());
     for value in env.values_mut() {
         *value = fill(value)?;
     }
     let mut command = Vec::new();
     if program.runs_on_host() {
-        // The shell also runs a script that has no `#!` line.
-        command.extend(["sh", "-c", "exec \"$@\"", "sh"].map(String::from));
+        command.extend(launcher(program));
     }
     for argument in &program.command {
         command.push(fill(&compose::fill_containers(context, argument))?);
@@ -73,6 +55,14 @@ pub(super) async fn build(
     let folder = program.directory.as_ref().map_or(folder.clone(), |path| folder.join(path));
     let image = program.image.clone();
     compose::place(context, program, process, ProcessSpec { command, folder, env, image }).await
+}
+
+/// The shell also runs a script that has no `#!` line. It removes a variable that is turned off,
+/// because the runner's own `DATABASE_URL` could lead to a real server.
+fn launcher(program: &ProgramSpec) -> [String; 4] {
+    let unset = program.unset_variables().map(|name| format!("unset {name}; "));
+    let script = String::from_iter(unset) + "exec \"$@\"";
+    ["sh", "-c", script.as_str(), "sh"].map(String::from)
 }
 
 /// Creates what the values name: a login, a port and a directory. The order is that of
@@ -152,11 +142,31 @@ fn default_env(
     program: &ProgramSpec,
     process: &Process,
 ) -> BTreeMap<String, String> {
-    let mut env = BTreeMap::from(DEFAULT_ENV.map(|(name, value)| (name.into(), value.into())));
+    let mut env = program.default_variables();
+    // Stops Python's setproctitle from overwriting the environment, which has the process tag.
+    env.insert(String::from("SPT_NOENV"), String::from("1"));
     // They would override the defaults in the code of every service, and give all the same topic.
     let has_own_names = context.unit.has_several_compose_services()
         && is_fed_by_services(context, context.worker_name(process))
         && program.group.is_none();
     env.retain(|name: &String, _| !has_own_names || !NAME_VARIABLES.contains(&name.as_str()));
     env
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_variable_that_is_turned_off_is_not_inherited() {
+        let unset_env = vec![String::from("TOPIC")];
+        let [shell, arguments @ ..] =
+            launcher(&ProgramSpec { unset_env, ..ProgramSpec::default() });
+        let output = std::process::Command::new(shell)
+            .args(arguments)
+            .args(["sh", "-c", "echo ${TOPIC-unset} $GROUP"])
+            .envs([("TOPIC", "inherited"), ("GROUP", "kept")])
+            .output();
+        assert_eq!(output.expect("a shell").stdout, b"unset kept\n");
+    }
 }
