@@ -192,7 +192,7 @@ pub struct WorkItem {
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct ItemSchema {
-    /// Pulsar's name of the schema type: `AVRO` or `PROTOBUF_NATIVE`.
+    /// Pulsar's name of the schema type: `AVRO`, `PROTOBUF_NATIVE`, `JSON` or `STRING`.
     #[serde(rename = "type")]
     pub(crate) kind: &'static str,
     pub(crate) definition: String,

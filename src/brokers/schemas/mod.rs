@@ -1,4 +1,4 @@
-//! The Avro and Protobuf schemas of a service's topics, from the user's schema files.
+//! The schemas of a service's topics, from the user's schema files.
 
 mod codec;
 pub(crate) mod registry;
@@ -83,6 +83,11 @@ impl TopicSchemas {
     /// The schema of an entry that names this topic.
     pub(crate) fn named(&self, topic: &str) -> Option<&Arc<MessageSchema>> {
         self.by_topic.get(&Some(topic.to_owned()))
+    }
+
+    /// A JSON or string schema, which only Pulsar has.
+    pub(crate) fn find_pulsar_only(&self) -> Option<&Arc<MessageSchema>> {
+        self.by_topic.values().find(|schema| schema.keeps_text())
     }
 
     pub(crate) fn named_topics(&self) -> impl Iterator<Item = &String> {

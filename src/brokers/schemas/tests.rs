@@ -133,3 +133,20 @@ fn an_unusable_schema_is_explained() {
         assert!(error.contains(expected), "{error}");
     }
 }
+
+#[test]
+fn a_json_or_string_schema_is_declared_and_changes_no_byte() {
+    let json = load_schema("json:fixtures/message-schemas/order.avsc", &[]).expect("a schema");
+    let string = load_schema("string", &[]).expect("a schema");
+    let (_, definition) = load(AVRO).expect("a schema").for_pulsar();
+    assert_eq!(json.for_pulsar(), ("JSON", definition));
+    assert_eq!(string.for_pulsar(), ("STRING", String::new()));
+    for (schema, text) in [(&json, r#"{"cents": 1.50, "id":"a"}"#), (&string, "order {")] {
+        assert_eq!(schema.encode(text.as_bytes(), None), Ok(text.as_bytes().to_vec()));
+        assert_eq!(schema.decode(text.as_bytes(), false).as_deref(), Ok(text));
+        assert!(schema.decode_sample(b"\xff").is_err());
+    }
+    assert!(json.encode(b"order", None).is_err());
+    let error = load_schema("json:order.json", &[]).expect_err("no definition");
+    assert!(error.ends_with("give an .avsc file"), "{error}");
+}

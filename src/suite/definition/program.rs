@@ -83,6 +83,7 @@ pub struct ProgramSpec {
     pub start_requests: Vec<String>,
     /// Avro or Protobuf schemas, each as `[TOPIC=]FILE[#MESSAGE]`. JSON messages are encoded with
     /// them, and outputs decoded. One without a topic applies to all other input topics.
+    /// `json:FILE` and `string` are Pulsar's JSON and string schemas.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub message_schemas: Vec<String>,
     /// URL of a schema registry for Kafka. Messages then use the Confluent wire format, and

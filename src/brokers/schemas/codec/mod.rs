@@ -1,4 +1,5 @@
 //! Converts messages between JSON and Avro or Protobuf. A value is converted exactly or refused.
+//! With Pulsar's JSON and string schemas, a message stays as it is.
 //!
 //! `ci/fuzz/schemas.rs` includes this module, so it uses little of the crate.
 
@@ -23,10 +24,12 @@ use self::protobuf::{ProtobufSchema, Purpose};
 /// Starts a message in the Confluent wire format. The schema id follows, in four bytes.
 const MAGIC_BYTE: u8 = 0;
 const SCHEMA_ID_BYTES: usize = 4;
+const STRING_SOURCE: &str = "string";
+const JSON_PREFIX: &str = "json:";
 
 #[derive(Debug)]
 pub(crate) struct MessageSchema {
-    /// `FILE[#MESSAGE]`, as the user wrote it.
+    /// `[json:]FILE[#MESSAGE]` or `string`, as the user wrote it.
     pub source: String,
     format: Format,
 }
@@ -35,6 +38,10 @@ pub(crate) struct MessageSchema {
 enum Format {
     Avro(Box<AvroSchema>),
     Protobuf(ProtobufSchema),
+    /// Pulsar defines a JSON schema in Avro's notation. Each client maps it to JSON in its own way,
+    /// so a message is not checked against it.
+    Json(Box<AvroSchema>),
+    Text,
 }
 
 impl MessageSchema {
@@ -58,6 +65,9 @@ impl MessageSchema {
     }
 
     fn encode_body(&self, text: &[u8]) -> Result<Vec<u8>, Mismatch> {
+        if matches!(self.format, Format::Text) {
+            return Ok(text.to_vec());
+        }
         let document = json::parse_message(text)?;
         let (annotation, value) = Annotation::split(&document)?;
         match (&self.format, annotation) {
@@ -72,7 +82,17 @@ impl MessageSchema {
                 schema.patch(&bytes, value)
             }
             (Format::Protobuf(schema), _) => schema.encode(value),
+            (Format::Json(_) | Format::Text, _) => Ok(text.to_vec()),
         }
+    }
+
+    /// Whether it is Pulsar's JSON or string schema.
+    pub(crate) fn keeps_text(&self) -> bool {
+        matches!(self.format, Format::Json(_) | Format::Text)
+    }
+
+    fn kept_text(&self, bytes: &[u8]) -> Option<String> {
+        if self.keeps_text() { str::from_utf8(bytes).ok().map(str::to_owned) } else { None }
     }
 
     /// The strings that a message without an annotation gives for Avro decimals.
@@ -86,6 +106,9 @@ impl MessageSchema {
     /// The JSON text of a message with or without the Confluent header. Some Avro data can be read
     /// in both ways, and then `prefers_header` decides.
     pub(crate) fn decode(&self, bytes: &[u8], prefers_header: bool) -> Result<String, String> {
+        if let Some(text) = self.kept_text(bytes) {
+            return Ok(text);
+        }
         let (value, _) = self.decode_for(Purpose::Comparison, bytes, prefers_header)?;
         Ok(value.to_string())
     }
@@ -96,6 +119,9 @@ impl MessageSchema {
         &self,
         bytes: &[u8],
     ) -> Result<(String, Option<Annotation>), String> {
+        if let Some(text) = self.kept_text(bytes) {
+            return Ok((text, None));
+        }
         let (value, body) = self.decode_for(Purpose::Sample, bytes, true)?;
         let text = value.to_string();
         let is_reproduced = self.encode_body(text.as_bytes()).is_ok_and(|encoded| encoded == body);
@@ -113,6 +139,7 @@ impl MessageSchema {
             let decoded = match &self.format {
                 Format::Avro(schema) => schema.decode(body),
                 Format::Protobuf(schema) => schema.decode(body, purpose),
+                Format::Json(_) | Format::Text => Err(Mismatch::new("must be text in UTF-8")),
             };
             decoded.map(|value| (value, body)).map_err(|mismatch| self.describe(&mismatch))
         };
@@ -154,6 +181,7 @@ impl MessageSchema {
                 imports: Vec::new(),
             }],
             Format::Protobuf(schema) => schema.files(),
+            Format::Json(_) | Format::Text => Vec::new(),
         }
     }
 
@@ -162,11 +190,25 @@ impl MessageSchema {
         match &self.format {
             Format::Avro(schema) => ("AVRO", schema.text.clone()),
             Format::Protobuf(schema) => ("PROTOBUF_NATIVE", schema.pulsar_definition()),
+            Format::Json(schema) => ("JSON", schema.text.clone()),
+            Format::Text => ("STRING", String::new()),
         }
     }
 }
 
 fn read_format(source: &str, folders: &[PathBuf]) -> Result<Format, String> {
+    if source == STRING_SOURCE {
+        return Ok(Format::Text);
+    }
+    if let Some(definition) = source.strip_prefix(JSON_PREFIX) {
+        return match read_format(definition, folders) {
+            Ok(Format::Avro(schema)) => Ok(Format::Json(schema)),
+            Err(problem) if definition.contains(".avsc") => Err(problem),
+            _ => Err(String::from(
+                "Pulsar defines a JSON schema in Avro's notation: give an .avsc file",
+            )),
+        };
+    }
     let (file, message) = match source.rsplit_once('#') {
         Some((file, message)) if !message.contains('/') => (Path::new(file), Some(message)),
         _ => (Path::new(source), None),
@@ -180,7 +222,7 @@ fn read_format(source: &str, folders: &[PathBuf]) -> Result<Format, String> {
         "avdl" => Err(String::from("convert it to .avsc files with `avro-tools idl2schemata`")),
         _ => Err(String::from(
             "expected [TOPIC=]FILE[#MESSAGE], with an .avsc or .proto file or a descriptor set \
-             (.binpb, .desc), or else an existing folder of imports",
+             (.binpb, .desc), an existing folder of imports, or on Pulsar json:FILE or string",
         )),
     }
 }

@@ -23,7 +23,7 @@ pub(in crate::cli::try_command) struct InputOptions {
     pub setup_format: Option<Format>,
     /// Encode JSON messages with this .avsc file, .proto file or descriptor set. For an output
     /// topic, decode its messages for the comparison. A folder is searched for imports and named
-    /// types (repeatable).
+    /// types. On Pulsar, `json:FILE` and `string` declare a JSON or string schema (repeatable).
     #[arg(long, value_name = "[TOPIC=]FILE[#MESSAGE]")]
     pub message_schema: Vec<String>,
     /// Read a string for an Avro decimal as its digits, or as its bytes in Avro's JSON encoding,
@@ -108,7 +108,16 @@ impl MessageOptions<'_> {
         if needs_capability && !(self.has_capability)(TOPICS_AND_SCHEMAS) {
             return Err(String::from("--message-schema on Pulsar needs `--workers rust`"));
         }
-        TopicSchemas::load(entries, self.topics)
+        let schemas = TopicSchemas::load(entries, self.topics)?;
+        if let Some(schema) =
+            schemas.find_pulsar_only().filter(|_| self.broker == BrokerKind::Kafka)
+        {
+            let source = &schema.source;
+            return Err(format!(
+                "Kafka needs no schema for text: remove --message-schema `{source}`"
+            ));
+        }
+        Ok(schemas)
     }
 
     /// Refuses the options that cannot be used with events in further topics.

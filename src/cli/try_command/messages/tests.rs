@@ -130,6 +130,7 @@ fn mistakes_with_schemas_are_refused_before_anything_is_written() {
             "message 1 does not fit fixtures/message-schemas/order.avsc: `id` must be of type",
         ),
         (format!("{valid} --message-schema out={AVRO}"), "names `out`, which is not an input"),
+        (format!("{valid} --message-schema string"), "Kafka needs no schema for text"),
         (format!("{valid} --registry https://localhost"), "without TLS"),
         (format!("{valid} --registry http://a:PRIVATE@localhost"), "write its password as"),
         (format!("{valid} --env URL={{registry}}"), "unknown placeholder `{registry}`"),
