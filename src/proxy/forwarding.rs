@@ -223,6 +223,8 @@ impl<'a> Connection<'a> {
                     };
                     let chunk = self.write_through_and_parse(parser, direction, bytes, &mut writer);
                     self.send(&mut writer, direction, &chunk.unwritten).await?;
+                    // TLS keeps the bytes that a full socket did not take.
+                    writer.flush().await?;
                     locked_writer = chunk.is_mid_frame.then_some(writer);
                     self.forward_frames(direction, chunk.frames).await?;
                 }

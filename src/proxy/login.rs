@@ -31,7 +31,13 @@ impl LoginFilter {
         client: &mut (impl AsyncRead + Unpin),
         buffer: &mut [u8],
     ) -> Result<usize> {
-        let Some(admit) = self.0.take() else { return client.read(buffer).await };
+        let Some(admit) = self.0.take() else {
+            return match client.read(buffer).await {
+                // A killed peer does not close its TLS session. Faults treat that like any EOF.
+                Err(error) if error.kind() == ErrorKind::UnexpectedEof => Ok(0),
+                outcome => outcome,
+            };
+        };
         let declared_length = client.read_u32().await?;
         buffer[..LENGTH_BYTES].copy_from_slice(&declared_length.to_be_bytes());
         let length = declared_length as usize;

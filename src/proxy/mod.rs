@@ -12,7 +12,11 @@ pub(crate) mod incoming;
 mod late_delivery;
 pub(crate) mod login;
 #[cfg(feature = "servers")]
+mod postgres_tls;
+#[cfg(feature = "servers")]
 pub(crate) mod store;
+#[cfg(feature = "servers")]
+pub(crate) mod tls;
 pub(crate) mod transport;
 mod unit_connections;
 
@@ -276,7 +280,18 @@ async fn serve_connection(
             .map(drop)
     } else {
         let parser = control.as_ref().and_then(ConnectionControl::server_parser);
-        let (worker, server) = (Box::new(worker), Box::new(server));
+        // Only a service's connection to PostgreSQL has a login to admit.
+        #[cfg(feature = "servers")]
+        let worker: Box<dyn transport::Transport> = if login.0.is_some() {
+            let offered = Box::pin(postgres_tls::offer(worker, control.as_ref())).await;
+            let Ok(worker) = offered else { return };
+            worker
+        } else {
+            Box::new(worker)
+        };
+        #[cfg(not(feature = "servers"))]
+        let worker = Box::new(worker);
+        let server = Box::new(server);
         forwarding::forward_connection(worker, server, control, parser, capture, login).await
     };
     if let Err(error) = outcome {

@@ -107,7 +107,8 @@ async fn placeholder_values(
         process.worker.clone(),
         port.to_string(),
         format!("postgresql://{user}:{password}@{address}"),
-        format!("jdbc:postgresql://{address}?user={user}&password={password}"),
+        // The driver prefers TLS and ignores `PGSSLMODE`. Handshakes slow the start of a JVM.
+        format!("jdbc:postgresql://{address}?sslmode=disable&user={user}&password={password}"),
         String::from("127.0.0.1"),
         database_port.to_string(),
         database.to_owned(),

@@ -11,13 +11,12 @@ use tokio_rustls::rustls::client::danger::{
     HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier,
 };
 use tokio_rustls::rustls::crypto::ring::default_provider;
-use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
-use tokio_rustls::rustls::{
-    self, ClientConfig, DigitallySignedStruct, ServerConfig, SignatureScheme,
-};
+use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName, UnixTime};
+use tokio_rustls::rustls::{self, ClientConfig, DigitallySignedStruct, SignatureScheme};
 use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
 
 use super::certificate_proof::CertificateProof;
+use crate::proxy::tls::{Identity, identity};
 use crate::proxy::transport::OpenConnection;
 use crate::stores::mysql::dissector::MysqlDissector;
 use crate::stores::mysql::login::{Capabilities, Greeting, Login};
@@ -40,11 +39,7 @@ struct Tls {
 
 impl Tls {
     fn new() -> TlsResult<Self> {
-        let identity = rcgen::generate_simple_self_signed([String::from("localhost")])
-            .map_err(|error| rustls::Error::General(error.to_string()))?;
-        let certificate = identity.cert.der().clone();
-        let key = PrivateKeyDer::Pkcs8(identity.signing_key.serialize_der().into());
-        let acceptor = acceptor(certificate.clone(), key)?;
+        let Identity { acceptor, certificate } = identity()?;
         Ok(Self { acceptor, connector: connector()?, certificate })
     }
 }
@@ -132,18 +127,6 @@ async fn read_packet(stream: &mut (impl AsyncRead + Unpin)) -> Result<Vec<u8>> {
     frame.resize(HEADER_BYTES + packet::payload_length(header), 0);
     stream.read_exact(&mut frame[HEADER_BYTES..]).await?;
     Ok(frame)
-}
-
-fn acceptor(
-    certificate: CertificateDer<'static>,
-    key: PrivateKeyDer<'static>,
-) -> TlsResult<TlsAcceptor> {
-    let mut config = ServerConfig::builder_with_provider(Arc::new(default_provider()))
-        .with_safe_default_protocol_versions()?
-        .with_no_client_auth()
-        .with_single_cert(vec![certificate], key)?;
-    config.send_tls13_tickets = 0;
-    Ok(TlsAcceptor::from(Arc::new(config)))
 }
 
 fn connector() -> TlsResult<TlsConnector> {
