@@ -45,6 +45,7 @@ pub(super) struct MessageOptions<'a> {
     /// An API can generate the ids, so that its message needs none.
     pub are_requests: bool,
     /// Whether the reference producer has this capability.
+    pub is_validation: bool,
     pub has_capability: &'a dyn Fn(&str) -> bool,
 }
 
@@ -60,8 +61,13 @@ pub(super) struct Messages {
 impl MessageOptions<'_> {
     pub(super) fn build(&self) -> Result<Messages, String> {
         self.schemas()?;
-        self.check_placeholders()?;
         let mut notes = self.unknown_placeholder_notes();
+        match self.check_placeholders() {
+            Err(problem) if self.is_validation => return Err(problem),
+            // Earlier releases published such text, so a run goes on.
+            Err(problem) => notes.push(format!("warning: {problem}")),
+            Ok(()) => {}
+        }
         let mut messages = match self.file {
             Some(file) => self
                 .read(file, &mut notes)

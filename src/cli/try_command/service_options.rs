@@ -40,6 +40,9 @@ const ALL_RISKS: &str = "all";
 
 #[derive(Debug, Default, PartialEq, Eq, Args)]
 pub(crate) struct ServiceOptions {
+    /// Set by `validate`, which is stricter than a run.
+    #[arg(skip)]
+    pub(super) is_validation: bool,
     #[command(flatten)]
     compose: ComposeOptions,
     /// Do not set these default variables, such as a `TOPIC` that hides a setting of the service.
@@ -381,6 +384,7 @@ impl ServiceOptions {
             inputs: &self.inputs,
             has_own_producer: self.producer.is_some(),
             has_redriver: self.redrive.is_some(),
+            is_validation: self.is_validation,
             has_capability: &has_capability,
         };
         let messages = options.build()?;

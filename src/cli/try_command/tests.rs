@@ -115,6 +115,14 @@ fn a_query_reaches_the_plan_unchanged() {
 }
 
 #[test]
+fn a_run_publishes_the_placeholder_of_a_command_as_text() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let line = "--broker kafka --message {event}:{topic} -- true";
+    let plan = draft_plan(dir.path(), line).expect("a plan");
+    assert!(!plan.cells.is_empty());
+}
+
+#[test]
 fn mistakes_are_refused_before_anything_is_written() {
     let dir = tempfile::tempdir().expect("a directory");
     for (line, expected) in [
@@ -122,8 +130,6 @@ fn mistakes_are_refused_before_anything_is_written() {
         ("--only nothing -- true", "unknown scenario `nothing`"),
         ("--only redrive -- true", "unknown scenario `redrive`: add `--redrive`"),
         ("--only replay --skip rep -- true", "--skip leaves out every scenario"),
-        ("--header reply={topic} -- true", "`{topic}` is not replaced in --header"),
-        ("--http pay --key {http:pay} -- true", "`{http:pay}` is not replaced in --key"),
         ("--probe 'a=true {http:pay}' -- true", "add `--http pay`"),
         ("--topic 'a b' -- true", "invalid topic name `a b`"),
         ("--database-name ackproof -- true", "is reserved"),
