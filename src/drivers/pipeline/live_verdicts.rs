@@ -8,7 +8,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use super::output_dir::planned_histories;
 use crate::evidence::source::{HistoryFiles, HistorySource};
 use crate::names::Outcome;
-use crate::plan::trial::Trial;
+use crate::plan::trial::{FAULT_FREE, Trial};
 use crate::plan::{Cell, Plan};
 use crate::reports::cell_progress::CellVerdict;
 use crate::verdict::{self, RunRecord};
@@ -75,8 +75,7 @@ impl LiveVerdicts {
         let mut guard = self.state();
         let state = &mut *guard;
         let Some(plan) = &state.plan else { return Vec::new() };
-        let cells: Vec<&Cell> =
-            plan.cells.iter().filter(|cell| cell.unsupported.is_none()).collect();
+        let cells: Vec<&Cell> = plan.cells.iter().filter(|cell| is_shown(cell)).collect();
         let mut verdicts = Vec::new();
         for cell in &cells {
             if state.reported_cells.contains_key(&cell.id) {
@@ -138,6 +137,12 @@ impl LiveVerdicts {
         }
         CellStatus::Pending
     }
+}
+
+/// The cell of the new version's first stage only stands in until its scenarios are planned.
+fn is_shown(cell: &Cell) -> bool {
+    let stands_in = cell.name() == FAULT_FREE && cell.subject == cell.baseline;
+    cell.unsupported.is_none() && !stands_in
 }
 
 /// The cells of `try` all have the same versions, and `--only` takes their scenario's name.
