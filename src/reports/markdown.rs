@@ -65,6 +65,8 @@ fn header(report: &RunReport, diagnostics: &Diagnostics) -> String {
         Some(_) => (wording::service_headline(report), wording::count_not_run(report)),
         None => (wording::headline(report), 0),
     };
+    let comparison = diagnostics.service.as_ref().and_then(|result| result.comparison.as_ref());
+    let headline = comparison.map_or(headline.to_owned(), |found| escape(&found.headline().1));
     let not_run_part = if not_run > 0 { format!(", {not_run} not run") } else { String::new() };
     let early_end = wording::early_end_reason(report);
     let early_end = early_end.map(|reason| format!(" Ended early: {}.", escape(&reason)));
