@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use super::consumption::{Activity, RebalanceStage};
 use super::pipeline::is_peer;
+use super::stall;
 use crate::brokers::kafka::members;
 use crate::completion::limits::DEFAULT_SETTLE;
 use crate::completion::rules::handover::{Arrival, Peer, Successor, Takeover, is_waiting};
@@ -18,7 +19,7 @@ use crate::spec::FaultSpec;
 use crate::spec::cut::{NetworkFault, ServerRole};
 use crate::spec::frame::FrameAction;
 use crate::spec::interaction::Action;
-use crate::wait::{self, PollOutcome};
+use crate::wait::{self, Deadline, PollOutcome};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
@@ -140,7 +141,8 @@ pub(in crate::run) async fn rebalance(
     let second = start_instance(context, context.worker_name(busy)).await?;
     let has_joined =
         |process: &Process| process.worker == second.worker && has_subscribed(context, process);
-    let joined = wait_for_instance(context, "a second instance to subscribe", has_joined).await;
+    let condition = "a second instance to subscribe";
+    let joined = wait_for_instance(context, condition, context.deadline.clone(), has_joined).await;
     let announcement = wait_for_announcement(context, busy).await;
     Ok(joined.map(|process| format!("{process} subscribed{announcement}")))
 }
@@ -272,7 +274,14 @@ pub(in crate::run) async fn switch_instance(
             && supervisor.consumption.fetch_count(process) > earlier
             && (!needs_group || supervisor.consumption.has_joined(process))
     };
-    let successor = wait_for_instance(context, "another instance to take over", has_taken_over);
+    // An instance that never rejoins must leave time for the next events, which show its stall.
+    let deadline = if standbys.is_empty() {
+        context.deadline.clone()
+    } else {
+        context.deadline.timer(Instant::now() + stall::longest_wait(context))
+    };
+    let successor =
+        wait_for_instance(context, "another instance to take over", deadline, has_taken_over);
     Ok(successor.await.map(|process| format!("{process} took over")))
 }
 
@@ -280,10 +289,11 @@ pub(in crate::run) async fn switch_instance(
 async fn wait_for_instance(
     context: &UnitContext,
     condition: &str,
+    deadline: Deadline,
     is_met: impl Fn(&Process) -> bool,
 ) -> Result<Process, String> {
     context.deadline.note_progress();
-    let found = wait::until(condition, context.deadline(), POLL_INTERVAL, || async {
+    let found = wait::until(condition, deadline, POLL_INTERVAL, || async {
         let mut running = context.running_processes().into_iter().map(|live| live.process.clone());
         match (running.find(&is_met), context.progress().halt_reason()) {
             (Some(process), _) => PollOutcome::Done(Ok(process)),
