@@ -41,7 +41,10 @@ pub(crate) async fn obtain(engine: &DockerEngine, stack: &Stack) -> Result<Image
 }
 
 /// Each image is obtained once in a round, and so is a failure.
-async fn obtain_for(engine: &DockerEngine, service: &Service) -> Result<Image, EnvError> {
+pub(crate) async fn obtain_for(
+    engine: &DockerEngine,
+    service: &Service,
+) -> Result<Image, EnvError> {
     static OBTAINED: Mutex<BTreeMap<(u64, String), Result<Image, EnvError>>> =
         Mutex::const_new(BTreeMap::new());
     let name = match &service.build {
