@@ -1,6 +1,7 @@
 //! `ackproof explain`: prints a keyword's meaning, where it can appear, an example and the
 //! scenarios that use it. The meanings come from the schemas, and so from doc comments.
 
+mod catalogue;
 mod concepts;
 mod options;
 mod risks;
@@ -70,9 +71,10 @@ pub fn list() -> String {
 }
 
 /// The names that are in no schema.
-fn other_groups() -> [(&'static str, Vec<&'static str>); 3] {
+fn other_groups() -> [(&'static str, Vec<&'static str>); 4] {
     [
         ("concepts", concepts::names()),
+        ("likely causes", catalogue::cause_names()),
         ("risks and warnings", risks::names()),
         ("scenarios of `try`", glossary::fixed_names()),
     ]
@@ -111,6 +113,7 @@ impl Explanations {
         }
         let mut sections: Vec<String> = Vec::new();
         sections.extend(concepts::explain(name));
+        sections.extend(catalogue::explain_cause(name));
         sections.extend(risks::explain(name));
         sections.extend(scenarios::of_service(name));
         sections.extend(options::explain(name, &self.loaded.libraries));

@@ -1,5 +1,6 @@
 //! Explains the risks and warnings that reports show for a service.
 
+use super::catalogue;
 use crate::checks::state::risks::Risk;
 use crate::checks::state::warnings::WarningKind;
 use crate::reports::service::risks::advice;
@@ -29,7 +30,7 @@ fn explain_risk(risk: Risk) -> String {
         format!("fix: {}", advice.fix),
         format!("A team may accept this, so it fails a run only with `--deny {name}`."),
     ];
-    lines.join("\n  ") + "\n"
+    lines.join("\n  ") + "\n" + &catalogue::risk_details(risk)
 }
 
 fn explain_warning(kind: WarningKind) -> String {
