@@ -65,7 +65,7 @@ fn the_output_of_try_has_only_the_rows_that_a_finding_shows() {
     assert!(all_text.contains("customer=Zoë k-2"), "{}", output.stdout);
     assert!(!all_text.contains("Zoë k-3"));
     assert_eq!(output.stderr.matches("the output directory holds").count(), 1);
-    assert!(output.stdout.lines().count() <= 38, "{}", output.stdout);
+    assert!(output.stdout.lines().count() <= 39, "{}", output.stdout);
 
     let published = tempfile::tempdir().expect("a temporary directory");
     let copy = published.path().join("out");

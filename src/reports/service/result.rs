@@ -9,7 +9,7 @@ use super::comparison::Comparison;
 use super::discovered::Discovered;
 use super::facts::Combination;
 use crate::checks::state::risks::Risk;
-use crate::names::{Cause, Outcome};
+use crate::names::{Cause, Outcome, serialized_name};
 use crate::reports::timeline::EventTimeline;
 use crate::verdict::diagnosis::{CauseKind, Symptom};
 
@@ -96,6 +96,18 @@ pub(crate) struct CauseAndFix {
     /// What the history shows. Can be empty.
     pub evidence: String,
     pub fix: String,
+}
+
+impl CauseAndFix {
+    /// Empty for a cause without a name.
+    pub(in crate::reports) fn explain_command(&self) -> String {
+        self.kind.map(|kind| explain_command(&serialized_name(&kind))).unwrap_or_default()
+    }
+}
+
+/// The command that prints faulty and fixed code for a cause or a risk.
+pub(in crate::reports) fn explain_command(name: &str) -> String {
+    format!("`ackproof explain {name}`")
 }
 
 /// What happened in one failed scenario.

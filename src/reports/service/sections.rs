@@ -6,7 +6,7 @@ use std::path::Path;
 use super::page::TEXT_COLUMNS;
 use super::result::{
     Failure, InconclusiveGroup, ObservedRisk, Rerun, ResultKind, Scenario, ServiceFinding,
-    ServiceResult, scenario_names,
+    ServiceResult, explain_command, scenario_names,
 };
 use crate::checks::format_count;
 use crate::names::Outcome;
@@ -143,6 +143,7 @@ impl ServiceResult {
             section.text("Likely cause", &cause.description);
             section.text("Evidence", &cause.evidence);
             section.text("Usual fix", &cause.fix);
+            section.text("Example", &cause.explain_command());
         }
         for hint in &finding.hints {
             section.text("Hint", hint);
@@ -281,6 +282,7 @@ impl ObservedRisk {
         section.text("Evidence", &self.evidence);
         section.limited_text("Also in", &scenario_names(&self.also_in), MAX_LIST_LINES);
         section.text("Usual fix", &self.fix);
+        section.text("Example", &explain_command(name));
         if self.is_denied {
             section.rerun(&self.rerun, detail);
         }

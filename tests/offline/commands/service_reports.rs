@@ -112,6 +112,7 @@ fn a_saved_pipeline_names_the_service_at_fault() {
     let finding = &saved.result()["findings"][0];
     assert_eq!(finding["at_fault"]["service"], "api");
     assert_eq!(finding["cause"]["kind"], "dual_write_in_api");
+    assert!(terminal.contains("Example: `ackproof explain dual_write_in_api`"), "{terminal}");
     saved.run("verify", 0);
 }
 

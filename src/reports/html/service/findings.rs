@@ -7,6 +7,7 @@ use crate::checks::format_count;
 use crate::names::Outcome;
 use crate::reports::service::result::{
     Failure, InconclusiveGroup, ObservedRisk, Rerun, Scenario, ServiceFinding, ServiceResult,
+    explain_command,
 };
 use crate::reports::text::{escape_line, escape_short};
 
@@ -48,6 +49,7 @@ impl Page<'_> {
                         (field("Likely cause", prose(&cause.description)))
                         (field("Evidence", prose(&cause.evidence)))
                         (field("Usual fix", prose(&cause.fix)))
+                        (field("Example", prose(&cause.explain_command())))
                     }
                     (field("Hint", list(&finding.hints)))
                     (self.timeline_field(&example.scenario))
@@ -73,6 +75,7 @@ impl Page<'_> {
                     (field("Scenario", self.titled_link(&risk.scenario)))
                     (field("Evidence", prose(&risk.evidence)))
                     (field("Usual fix", prose(&risk.fix)))
+                    (field("Example", prose(&explain_command(name))))
                     (field("Also in", self.links(&risk.also_in)))
                     (field("Risk", prose(&status)))
                     @if risk.is_denied { (rerun_field(&risk.rerun)) }
