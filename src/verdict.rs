@@ -40,6 +40,7 @@ mod run_report;
 pub(crate) mod script;
 mod self_reports;
 pub(crate) mod series;
+pub(crate) mod setup_failure;
 mod slowness;
 pub(crate) mod state;
 mod sweep_coverage;

@@ -4,12 +4,16 @@ use crate::checks::FindingResult;
 use crate::names::Cause;
 use crate::names::setting_names::SettingNames;
 use crate::verdict::CellReport;
+use crate::verdict::setup_failure::SetupFailure;
 
 /// The next step for an inconclusive cell.
 ///
 /// A unit records its servers' versions before it starts any worker. Once it has, the engine and
 /// the images are known to work, so `doctor` has nothing to add.
 pub(in crate::reports) fn next_step_for_cell(cell: &CellReport) -> Option<&'static str> {
+    if let Some(failure) = SetupFailure::of(cell) {
+        return Some(next_step_for_setup(failure));
+    }
     let servers_started = cell.server_attested.is_some() || cell.database_attested.is_some();
     let is_generated = SettingNames::of_property(&cell.property) == SettingNames::FLAGS;
     cell.cause.map(|cause| match cause {
@@ -28,19 +32,24 @@ pub(in crate::reports) fn next_step_for_cell(cell: &CellReport) -> Option<&'stat
             "the fault injection was not confirmed; read its receipt, then repeat the scenario \
              with --only"
         }
-        Cause::Environment if cell.reason.contains("`docker build ") => {
-            "an image could not be built; run the `docker build` command in the reason, and fix \
-             the error that it prints"
-        }
         Cause::Environment if !servers_started => {
             "the servers could not be set up; run `ackproof doctor`, then read the server logs \
              under logs/ in the output directory"
         }
-        Cause::Toolchain if cell.reason.contains(" cannot be fetched ") => {
-            "pin a published version of the client, and check that your package mirror serves it"
-        }
         _ => next_step_for_cause(cause),
     })
+}
+
+fn next_step_for_setup(failure: SetupFailure) -> &'static str {
+    match failure {
+        SetupFailure::ImageBuild => {
+            "an image could not be built; run the `docker build` command in the reason, and fix \
+             the error that it prints"
+        }
+        SetupFailure::ClientFetch => {
+            "pin a published version of the client, and check that your package mirror serves it"
+        }
+    }
 }
 
 pub fn next_step_for_cause(cause: Cause) -> &'static str {
