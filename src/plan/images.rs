@@ -151,3 +151,25 @@ fn conflicting_images(server: ServerKind, version: &str) -> Vec<Problem> {
             .help(format!("give each image its own label, such as `{numbers}-acme`"));
     vec![Problem::in_request(Rule::BadPin, diagnostic)]
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_image_in_a_released_plan_is_read_and_is_no_native_setting() {
+        let json = r#"{"command":null,"data_path":null,"env":{},"env_prefix":null,
+            "image":"acme/kafka:9","ports":null,"server":"kafka","version":"4.3.1",
+            "version_probe":null}"#;
+        let key = ServerKey {
+            kind: ServerKind::Kafka,
+            pin: String::from("4.3.1"),
+            settings: BTreeMap::from([(String::from("ackproof:image:4.3.1"), json.to_owned())]),
+            nodes: 1,
+            then: None,
+        };
+        let image = ServerImage::with_upstream_layout(ServerKind::Kafka, "4.3.1", "acme/kafka:9");
+        assert_eq!(key.custom_image().expect("a valid image"), Some(image));
+        assert!(key.native_settings().is_empty());
+    }
+}
