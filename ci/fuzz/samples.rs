@@ -5,7 +5,7 @@ mod chance;
 #[path = "../../src/names/encoding.rs"]
 mod encoding;
 #[allow(dead_code)]
-#[path = "../../src/cli/try_command/export/mod.rs"]
+#[path = "../../src/drivers/messages/export/mod.rs"]
 mod export;
 mod harness;
 #[allow(dead_code)]

@@ -4,10 +4,10 @@ mod against;
 #[cfg(test)]
 mod cluster_tests;
 mod compose_options;
-mod export;
 mod http_options;
 mod loop_arguments;
-mod messages;
+#[cfg(test)]
+mod message_tests;
 mod probe_options;
 #[cfg(test)]
 mod recording_tests;

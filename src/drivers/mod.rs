@@ -1,11 +1,13 @@
 //! The drivers of `try` (in `service`), `chaos`, `chaos --vary`, `sweep` and `bisect`. Each chooses
 //! what to run, plans it with `planning` and runs it with `pipeline`, as `ackproof run` does.
-//! `draft` writes the service file of `init`, and runs nothing.
+//! `draft` writes the service file of `init`, and runs nothing. `messages` reads the samples of
+//! `try` and `chaos`.
 
 pub(crate) mod bisect;
 pub(crate) mod chaos;
 pub(crate) mod draft;
 pub(crate) mod generated;
+pub(crate) mod messages;
 pub mod pipeline;
 pub mod planning;
 mod run_command;

@@ -9,11 +9,11 @@ use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 use serde_json::json;
 
-use super::export::event_id::{IdSummary, replace_ids};
-use super::export::{self, Content, Format};
 use super::tests::parse;
 use crate::drivers::chaos::ChaosTest;
 use crate::drivers::chaos::suite::{ChaosSuite, Subject};
+use crate::drivers::messages::export::event_id::{IdSummary, replace_ids};
+use crate::drivers::messages::export::{self, Content, Format};
 use crate::drivers::service::ServiceTest;
 use crate::drivers::service::description::Service;
 use crate::plan::Plan;

@@ -6,14 +6,14 @@ use std::path::PathBuf;
 use clap::Args;
 
 use super::MessageOptions;
+use super::export::{Content, Format, Message};
 use crate::brokers::schemas::{DecimalEncoding, TopicSchemas};
-use crate::cli::try_command::export::{Content, Format, Message};
 use crate::names::BrokerKind;
 use crate::suite::program::SampleMessage;
 use crate::workers::protocol::TOPICS_AND_SCHEMAS;
 
 #[derive(Debug, Default, PartialEq, Eq, Args)]
-pub(in crate::cli::try_command) struct InputOptions {
+pub(crate) struct InputOptions {
     /// Let the service handle the messages in this file before any event or fault. It has the
     /// formats of --samples.
     #[arg(long, value_name = "FILE")]

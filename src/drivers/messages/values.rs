@@ -1,8 +1,8 @@
 //! Prepares the values of messages that have a schema, so that they are encoded as they were meant.
 
 use super::MessageOptions;
+use super::export::{Content, Format, Message};
 use crate::brokers::schemas::{Annotation, Author, DecimalEncoding, DecimalString, MessageSchema};
-use crate::cli::try_command::export::{Content, Format, Message};
 use crate::run::feed::inputs::with_typical_values;
 use crate::suite::template;
 

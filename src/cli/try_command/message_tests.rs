@@ -5,8 +5,8 @@ use std::path::Path;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
+use super::tests::parse;
 use crate::brokers::schemas::MessageSchema;
-use crate::cli::try_command::tests::parse;
 use crate::plan::{Plan, Unit};
 use crate::run::feed::inputs::setup_items;
 use crate::run::workload;

@@ -1,10 +1,9 @@
 //! Turns the options that describe messages into the samples of a suite. Whatever is not published
 //! exactly as the user gave it is either refused or explained in a note.
 
-pub(super) mod inputs;
+pub(crate) mod export;
+pub(crate) mod inputs;
 mod spelling;
-#[cfg(test)]
-mod tests;
 mod values;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,9 +14,9 @@ use std::path::Path;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
+use self::export::event_id::{IdLocation, is_uuid, replace_ids};
+use self::export::{Content, Export, Format, Message};
 use self::inputs::InputOptions;
-use super::export::event_id::{IdLocation, is_uuid, replace_ids};
-use super::export::{self, Content, Export, Format, Message};
 use crate::checks::format_count;
 use crate::names::BrokerKind;
 use crate::suite::program::{RawHeader, SampleMessage};
@@ -29,7 +28,7 @@ const MAX_FILE_BYTES: u64 = 64 << 20;
 /// With its framing, a message must fit Kafka's default limit of 1 MB.
 const MAX_MESSAGE_BYTES: usize = 900_000;
 
-pub(super) struct MessageOptions<'a> {
+pub(crate) struct MessageOptions<'a> {
     pub file: Option<&'a Path>,
     pub format: Option<Format>,
     pub event_id: &'a [IdLocation],
@@ -50,7 +49,7 @@ pub(super) struct MessageOptions<'a> {
 }
 
 #[derive(Debug)]
-pub(super) struct Messages {
+pub(crate) struct Messages {
     pub samples: Vec<SampleMessage>,
     pub setup: Vec<SampleMessage>,
     /// Whether each gets a new id every time that it is published, so that they can be repeated.
@@ -59,7 +58,7 @@ pub(super) struct Messages {
 }
 
 impl MessageOptions<'_> {
-    pub(super) fn build(&self) -> Result<Messages, String> {
+    pub(crate) fn build(&self) -> Result<Messages, String> {
         self.schemas()?;
         let mut notes = self.unknown_placeholder_notes();
         match self.check_placeholders() {
