@@ -56,7 +56,8 @@ fn read(file: &str, forced: Option<Format>) -> Result<(Format, Vec<String>), Str
         Content::Text(text) => text.clone(),
         other => format!("{other:?}"),
     };
-    let export = export::read(file.as_bytes(), forced)?;
+    let export =
+        export::read(file.as_bytes(), forced).map_err(|error| error.describe("--samples"))?;
     let mut messages = Vec::new();
     for message in &export.messages {
         let header = |(name, value): &(String, Content)| format!("{name}={};", show(value));

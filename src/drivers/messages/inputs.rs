@@ -42,10 +42,7 @@ impl MessageOptions<'_> {
         if self.has_own_producer {
             return Err(String::from("--setup cannot be used with --producer"));
         }
-        let invalid = |problem: String| {
-            let problem = problem.replace("--samples-format", "--setup-format");
-            format!("--setup `{}`: {problem}", file.display())
-        };
+        let invalid = |problem: String| format!("--setup `{}`: {problem}", file.display());
         let (format, mut messages) =
             self.read_export("--setup", file, self.inputs.setup_format, notes).map_err(invalid)?;
         if format == Format::Ackproof {

@@ -158,7 +158,7 @@ impl MessageOptions<'_> {
         notes: &mut Vec<String>,
     ) -> Result<(Format, Vec<Message>), String> {
         let Export { format, mut messages, is_transcoded } =
-            export::read(&read_file(file)?, forced)?;
+            export::read(&read_file(file)?, forced).map_err(|error| error.describe(option))?;
         self.assign_topics(&mut messages, format, notes)?;
         self.annotate_decimals(option, &mut messages, notes)?;
         self.decode_values(&mut messages, format)?;

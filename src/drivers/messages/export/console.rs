@@ -3,6 +3,7 @@
 
 use serde::de::IgnoredAny;
 
+use super::error::ExportError;
 use super::{Content, Format, Message, lines};
 
 const NULL: &str = "null";
@@ -40,7 +41,7 @@ pub(super) fn detect_values(text: &str) -> Format {
 }
 
 /// A tab can also be a part of a value, so unlabelled columns are recognised only before JSON.
-pub(super) fn detect_columns(text: &str) -> Result<Format, String> {
+pub(super) fn detect_columns(text: &str) -> Result<Format, ExportError> {
     let rows: Vec<Vec<&str>> =
         lines(text).map(|line| split_labels(line).1.splitn(4, '\t').collect()).collect();
     let is_json = |column: &&str| {
@@ -63,28 +64,16 @@ pub(super) fn detect_columns(text: &str) -> Result<Format, String> {
         3 if may_have_headers => Some(Format::ConsoleHeadersKey),
         _ => None,
     };
-    format.ok_or_else(|| {
-        String::from(
-            "its tabs may separate headers, keys and values: pass `--samples-format` with \
-             `console-key`, `console-headers` or `console-headers-key`, or with `lines` if each \
-             line is a value",
-        )
-    })
+    format.ok_or(ExportError::AmbiguousTabs)
 }
 
-pub(super) fn read(text: &str, format: Format) -> Result<Vec<Message>, String> {
+pub(super) fn read(text: &str, format: Format) -> Result<Vec<Message>, ExportError> {
     let label_count = lines(text).next().map_or(0, |line| split_labels(line).0);
     let mut messages = Vec::new();
     for (index, line) in lines(text).enumerate() {
         let (labels, columns) = split_labels(line);
         let message = read_columns(columns, format).filter(|_| labels == label_count);
-        messages.push(message.ok_or_else(|| {
-            let number = index + 1;
-            format!(
-                "message {number} does not have the expected columns: check --samples-format, \
-                 and export values with line breaks with `kcat -J`"
-            )
-        })?);
+        messages.push(message.ok_or(ExportError::UnexpectedColumns { number: index + 1 })?);
     }
     Ok(messages)
 }

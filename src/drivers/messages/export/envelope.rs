@@ -7,11 +7,12 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::value::RawValue;
 
+use super::error::{Defect, ExportError};
 use super::{Content, Format, MAX_MESSAGES, Message, items};
 
 type Fields<'a> = BTreeMap<String, &'a RawValue>;
 
-const OWN_FIELDS: [&str; 5] = ["key", "headers", "value", "base64", "topic"];
+pub(super) const OWN_FIELDS: [&str; 5] = ["key", "headers", "value", "base64", "topic"];
 /// Both tools write these for every message.
 const POSITION_FIELDS: [&str; 3] = ["topic", "partition", "offset"];
 const KCAT_FIELDS: [&str; 6] = ["tstype", "ts", "broker", "headers", "key", "payload"];
@@ -82,7 +83,7 @@ pub(super) fn is_envelope_line(line: &str) -> bool {
 }
 
 /// The format of all documents, or `None` if they are plain values. Fails if that is unclear.
-pub(super) fn detect(documents: &[&RawValue]) -> Result<Option<Format>, String> {
+pub(super) fn detect(documents: &[&RawValue]) -> Result<Option<Format>, ExportError> {
     let objects: Vec<Option<Fields<'_>>> = envelopes(documents).into_iter().map(fields).collect();
     let mut formats = objects.iter().map(|object| object.as_ref().and_then(format_of));
     let first = formats.next().flatten();
@@ -91,12 +92,7 @@ pub(super) fn detect(documents: &[&RawValue]) -> Result<Option<Format>, String> 
     }
     match objects.iter().position(|object| object.as_ref().is_some_and(may_be_envelope)) {
         None => Ok(None),
-        Some(index) => Err(format!(
-            "message {} may be a plain value or wrap one, and no known format fits the whole \
-             file: pass `--samples-format json` to publish each object whole, or \
-             `--samples-format envelope` to publish its `value`, `payload` or `content`",
-            index + 1
-        )),
+        Some(index) => Err(ExportError::AmbiguousEnvelope { number: index + 1 }),
     }
 }
 
@@ -113,17 +109,19 @@ pub(super) struct Reader {
 }
 
 impl Reader {
-    pub(super) fn read(&self, documents: &[&RawValue]) -> Result<Vec<Message>, String> {
+    pub(super) fn read(&self, documents: &[&RawValue]) -> Result<Vec<Message>, ExportError> {
         let mut messages = Vec::new();
         for (index, envelope) in envelopes(documents).into_iter().enumerate() {
             let message = self.message(envelope);
-            messages.push(message.map_err(|problem| format!("message {}: {problem}", index + 1))?);
+            messages.push(
+                message.map_err(|defect| ExportError::InMessage { number: index + 1, defect })?,
+            );
         }
         Ok(messages)
     }
 
-    fn message(&self, envelope: &RawValue) -> Result<Message, String> {
-        let mut fields = fields(envelope).ok_or("expected a JSON object")?;
+    fn message(&self, envelope: &RawValue) -> Result<Message, Defect> {
+        let mut fields = fields(envelope).ok_or(Defect::NotAnObject)?;
         if self.format == Format::Envelope {
             fields = with_lowercase_names(&fields);
         }
@@ -141,113 +139,110 @@ impl Reader {
         Ok(Message { topic, key, headers, value, ..Message::default() })
     }
 
-    fn wrapped_value(&self, envelope: &Fields<'_>) -> Result<Content, String> {
+    fn wrapped_value(&self, envelope: &Fields<'_>) -> Result<Content, Defect> {
         let is_set = |name: &str| envelope.get(name).is_some_and(|json| json.get() != "null");
         if SCHEMA_ID_FIELDS.into_iter().chain(KCAT_AVRO_FIELDS).any(is_set) {
-            return Err(String::from("the tool decoded its data: export it with `kcat -J`"));
+            return Err(Defect::DecodedByTool);
         }
         let values: Vec<&RawValue> =
             VALUE_FIELDS.into_iter().filter_map(|name| envelope.get(name).copied()).collect();
         let &[value] = values.as_slice() else {
-            return Err(String::from(
-                "it must have exactly one of `value`, `payload` and `content`",
-            ));
+            return Err(Defect::AmbiguousValue);
         };
         // Redpanda Console wraps the value a second time.
         let is_wrapper =
             |inner: Fields<'_>| inner.contains_key("payload") && inner.contains_key("encoding");
         if fields(value).is_some_and(is_wrapper) {
-            return Err(String::from(
-                "its value is in a second envelope: export it with `kcat -J`",
-            ));
+            return Err(Defect::SecondEnvelope);
         }
         self.content(value)
     }
 
-    fn own_value(&self, fields: &Fields<'_>) -> Result<Content, String> {
+    fn own_value(&self, fields: &Fields<'_>) -> Result<Content, Defect> {
         if let Some(name) = fields.keys().find(|name| !OWN_FIELDS.contains(&name.as_str())) {
-            let name = name.escape_debug();
-            return Err(format!("unknown field `{name}`: expected {}", OWN_FIELDS.join(", ")));
+            return Err(Defect::UnknownField { name: name.clone() });
         }
         let value = self.field(fields, "value")?;
         let Content::Text(encoded) = self.field(fields, "base64")? else { return Ok(value) };
         if matches!(value, Content::Text(_)) {
-            return Err(String::from("set `value` or `base64`, not both"));
+            return Err(Defect::ValueAndBase64);
         }
         let bytes = STANDARD.decode(encoded);
-        bytes.map(Content::Binary).map_err(|error| format!("invalid Base64: {error}"))
+        bytes.map(Content::Binary).map_err(Defect::InvalidBase64)
     }
 
-    fn kcat_value(&self, fields: &Fields<'_>) -> Result<Content, String> {
+    fn kcat_value(&self, fields: &Fields<'_>) -> Result<Content, Defect> {
         if KCAT_AVRO_FIELDS.iter().any(|name| fields.contains_key(*name)) {
-            return Err(String::from("kcat decoded its Avro data: export it without `-s`"));
+            return Err(Defect::DecodedByKcat);
         }
-        self.content(fields.get("payload").ok_or("it has no `payload`")?)
+        self.content(fields.get("payload").ok_or(Defect::MissingField("payload"))?)
     }
 
-    fn rpk_value(&self, fields: &Fields<'_>) -> Result<Content, String> {
+    fn rpk_value(&self, fields: &Fields<'_>) -> Result<Content, Defect> {
         if fields.contains_key("value_size") {
-            return Err(String::from("it has no value: export it without `--meta-only`"));
+            return Err(Defect::OnlyMetadata);
         }
         // rpk leaves out a null value, but a file of another format must not become tombstones.
         if !fields.contains_key("value") && format_of(fields) != Some(Format::Rpk) {
-            return Err(String::from("it has no `value`"));
+            return Err(Defect::MissingField("value"));
         }
         self.nullable(fields, "value")
     }
 
     /// Reads ackproof's object, kcat's flat list of names and values, or rpk's list of objects.
-    fn headers(&self, json: &RawValue) -> Result<Vec<(String, Content)>, String> {
-        const INVALID: &str = "`headers` must be an object, or a list of names and values";
+    fn headers(&self, json: &RawValue) -> Result<Vec<(String, Content)>, Defect> {
         let mut headers = Vec::new();
         if let Some(object) = fields(json) {
             for (name, value) in object {
                 headers.push((name, self.content(value)?));
             }
         } else if json.get() != "null" {
-            let mut list = items(json.get()).ok_or(INVALID)?.into_iter();
+            let mut list = items(json.get()).ok_or(Defect::InvalidHeaders)?.into_iter();
             while let Some(item) = list.next() {
                 let (name, value) = match fields(item) {
                     Some(pair) => (self.field(&pair, "key")?, self.nullable(&pair, "value")?),
-                    None => (self.content(item)?, self.content(list.next().ok_or(INVALID)?)?),
+                    None => {
+                        let name = self.content(item)?;
+                        (name, self.content(list.next().ok_or(Defect::InvalidHeaders)?)?)
+                    }
                 };
-                let Content::Text(name) = name else { return Err(INVALID.to_owned()) };
+                let Content::Text(name) = name else { return Err(Defect::InvalidHeaders) };
                 headers.push((name, value));
             }
         }
         Ok(headers)
     }
 
-    fn field(&self, fields: &Fields<'_>, name: &str) -> Result<Content, String> {
+    fn field(&self, fields: &Fields<'_>, name: &str) -> Result<Content, Defect> {
         fields.get(name).map_or(Ok(Content::Missing), |json| self.content(json))
     }
 
     /// A field that is left out when it is null.
-    fn nullable(&self, fields: &Fields<'_>, name: &str) -> Result<Content, String> {
+    fn nullable(&self, fields: &Fields<'_>, name: &str) -> Result<Content, Defect> {
         fields.get(name).map_or(Ok(Content::Null), |json| self.content(json))
     }
 
     /// The characters of a string, or any other value as it is written.
-    fn content(&self, json: &RawValue) -> Result<Content, String> {
+    fn content(&self, json: &RawValue) -> Result<Content, Defect> {
         let written = json.get();
         if written == "null" {
             return Ok(Content::Null);
         }
         let text: String = if written.starts_with('"') {
-            serde_json::from_str(written).map_err(|_| "a string has an unpaired surrogate")?
+            serde_json::from_str(written).map_err(|_| Defect::UnpairedSurrogate)?
         } else {
             written.to_owned()
         };
         // Go writes this escape for an invalid byte, and a real U+FFFD as it is.
         let has_lost_bytes = written.contains("\\ufffd") && text.contains('\u{fffd}');
         if self.format == Format::Rpk && has_lost_bytes {
-            return Err(String::from("rpk replaced its binary data: export it with `kcat -J`"));
+            return Err(Defect::ReplacedByRpk);
         }
         if !self.is_latin1 {
             return Ok(Content::Text(text));
         }
         let bytes: Result<Vec<u8>, _> = text.chars().map(u8::try_from).collect();
-        let bytes = bytes.map_err(|_| "it mixes binary data with Unicode escapes")?;
+        let bytes = bytes.map_err(|_| Defect::MixedEncodings)?;
         Ok(match String::from_utf8(bytes) {
             Ok(text) => Content::Text(text),
             Err(error) => Content::Binary(error.into_bytes()),

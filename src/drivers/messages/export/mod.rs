@@ -6,6 +6,7 @@
 
 mod console;
 mod envelope;
+pub(crate) mod error;
 pub(crate) mod event_id;
 mod pulsar_client;
 #[cfg(test)]
@@ -13,11 +14,10 @@ mod tests;
 
 use serde_json::value::RawValue;
 
+use self::error::ExportError;
 use crate::names::encoding::decode;
 
 pub(crate) const MAX_MESSAGES: usize = 500;
-const TRUNCATED: &str = "invalid JSON: the file ends inside a message: remove that incomplete \
-    message, or export the file again";
 
 /// The values of `--samples-format`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -121,7 +121,7 @@ pub(crate) struct Export {
 }
 
 /// Reads the messages in the `forced` format, or else in the one that the file clearly has.
-pub(crate) fn read(bytes: &[u8], forced: Option<Format>) -> Result<Export, String> {
+pub(crate) fn read(bytes: &[u8], forced: Option<Format>) -> Result<Export, ExportError> {
     let is_utf8 = str::from_utf8(bytes).is_ok();
     if !is_utf8 && matches!(forced, None | Some(Format::Kcat)) {
         // kcat copies binary data into its JSON strings, and escapes only ASCII characters.
@@ -133,8 +133,7 @@ pub(crate) fn read(bytes: &[u8], forced: Option<Format>) -> Result<Export, Strin
             return Ok(Export { format: Format::Kcat, messages, is_transcoded: false });
         }
     }
-    let text = decode(bytes)
-        .map_err(|problem| format!("{problem}, or export binary messages with `kcat -J`"))?;
+    let text = decode(bytes).map_err(ExportError::Encoding)?;
     let text = without_status_lines(&text);
     let format = forced.map_or_else(|| detect(&text), Ok)?;
     let messages = match format {
@@ -149,11 +148,11 @@ pub(crate) fn read(bytes: &[u8], forced: Option<Format>) -> Result<Export, Strin
     Ok(Export { format, messages: within_limit(messages)?, is_transcoded: !is_utf8 })
 }
 
-fn within_limit(messages: Vec<Message>) -> Result<Vec<Message>, String> {
+fn within_limit(messages: Vec<Message>) -> Result<Vec<Message>, ExportError> {
     match messages.len() {
-        0 => Err(String::from("it has no messages")),
+        0 => Err(ExportError::Empty),
         1..=MAX_MESSAGES => Ok(messages),
-        _ => Err(format!("it has more than {MAX_MESSAGES} messages: export fewer")),
+        _ => Err(ExportError::TooManyMessages),
     }
 }
 
@@ -172,12 +171,16 @@ fn lines(text: &str) -> impl Iterator<Item = &str> {
 }
 
 /// The JSON documents in the text, up to the first that exceeds the limit.
-fn documents(text: &str) -> Result<Vec<&RawValue>, String> {
+fn documents(text: &str) -> Result<Vec<&RawValue>, ExportError> {
     // Without the last line break, a string that was cut off ends with the file.
     let stream = serde_json::Deserializer::from_str(text.trim_ascii_end()).into_iter::<&RawValue>();
     let documents: Result<Vec<&RawValue>, _> = stream.take(MAX_MESSAGES + 1).collect();
     documents.map_err(|error| {
-        if error.is_eof() { TRUNCATED.to_owned() } else { format!("invalid JSON: {error}") }
+        if error.is_eof() {
+            ExportError::Truncated
+        } else {
+            ExportError::InvalidJson(error.to_string())
+        }
     })
 }
 
@@ -202,12 +205,12 @@ fn json_values(documents: Vec<&RawValue>) -> Vec<Message> {
 }
 
 /// Fails if the text can be read in several ways, or looks like a damaged export.
-fn detect(text: &str) -> Result<Format, String> {
+fn detect(text: &str) -> Result<Format, ExportError> {
     if text.lines().any(pulsar_client::is_boundary) {
         return Ok(Format::PulsarClient);
     }
     if !text.contains('\n') && text.trim_end().contains('\r') {
-        return Err(String::from("its lines end with CR: save it with LF or CRLF line endings"));
+        return Err(ExportError::CarriageReturns);
     }
     let documents = documents(text);
     if let Ok(documents) = &documents {
@@ -227,10 +230,7 @@ fn detect(text: &str) -> Result<Format, String> {
         }
     }
     if text.contains(|c: char| c.is_control() && !matches!(c, '\n' | '\r' | '\t')) {
-        return Err(String::from(
-            "it has control characters: export binary messages with `kcat -J`, or pass \
-             `--samples-format lines` if each line is a value",
-        ));
+        return Err(ExportError::ControlCharacters);
     }
     if lines(text).next().is_some_and(|line| line.contains('\t')) {
         return console::detect_columns(text);
@@ -240,24 +240,19 @@ fn detect(text: &str) -> Result<Format, String> {
         matches!(start.as_str(), "{\"" | "[{" | "{" | "[")
     };
     if lines(text).any(starts_json) {
-        return Err(json_advice(text, documents.err()));
+        return Err(json_error(text, documents.err()));
     }
     Ok(console::detect_values(text))
 }
 
 /// `lines` is suggested only where it would not publish an envelope or half a message.
-fn json_advice(text: &str, problem: Option<String>) -> String {
-    match problem {
-        None => String::from(
-            "a line has several JSON values: pass `--samples-format json` if each is a message, or \
-             `lines` if each line is one",
-        ),
-        Some(problem) if problem == TRUNCATED => problem,
-        Some(problem) if lines(text).any(envelope::is_envelope_line) => {
-            format!("{problem}: correct or remove that line")
+fn json_error(text: &str, error: Option<ExportError>) -> ExportError {
+    match error {
+        None => ExportError::SeveralValuesInLine,
+        Some(ExportError::InvalidJson(problem)) if lines(text).any(envelope::is_envelope_line) => {
+            ExportError::InvalidJsonAmongEnvelopes(problem)
         }
-        Some(problem) => format!(
-            "{problem}: correct it, or pass `--samples-format lines` if each line is a value"
-        ),
+        Some(ExportError::InvalidJson(problem)) => ExportError::InvalidJsonAmongValues(problem),
+        Some(other) => other,
     }
 }

@@ -4,6 +4,7 @@
 
 use serde::de::IgnoredAny;
 
+use super::error::{Defect, ExportError};
 use super::{Content, MAX_MESSAGES, Message};
 
 const BOUNDARY: &str = "----- got message -----";
@@ -21,35 +22,33 @@ fn is_log(line: &str) -> bool {
         && line.split_whitespace().take(4).any(|word| LOG_LEVELS.contains(&word))
 }
 
-pub(super) fn read(text: &str) -> Result<Vec<Message>, String> {
+pub(super) fn read(text: &str) -> Result<Vec<Message>, ExportError> {
     let lines: Vec<&str> = text.split_inclusive('\n').filter(|line| !is_log(line)).collect();
     let records = lines.split(|line| is_boundary(line)).skip(1).take(MAX_MESSAGES + 1);
     let mut messages = Vec::new();
     for (index, record) in records.enumerate() {
         let message = read_record(record.concat().trim_end_matches(['\r', '\n']));
-        messages.push(message.map_err(|problem| format!("message {}: {problem}", index + 1))?);
+        messages
+            .push(message.map_err(|defect| ExportError::InMessage { number: index + 1, defect })?);
     }
     Ok(messages)
 }
 
-fn read_record(record: &str) -> Result<Message, &'static str> {
-    let (key, properties, value) = split_record(record)
-        .ok_or("expected `key:[…], properties:[…], content:`: remove it if it is incomplete")?;
+fn read_record(record: &str) -> Result<Message, Defect> {
+    let (key, properties, value) = split_record(record).ok_or(Defect::IncompleteRecord)?;
     let is_json = serde_json::from_str::<IgnoredAny>(value).is_ok();
     if value.starts_with(HEX_DUMP_START) {
-        return Err("it is a hex dump: export it without `--hex`");
+        return Err(Defect::HexDump);
     }
     // Only JSON shows where a value ends and the client's other output starts.
     if !is_json && value.contains('\n') {
-        return Err("its value has several lines and is not JSON: remove the lines that are not \
-            messages, or write it as {\"value\": \"…\"}");
+        return Err(Defect::SeveralLines);
     }
     // A schema makes the client print a Java map, such as `{id=1}`.
     if !is_json && value.starts_with('{') {
-        return Err("its value is incomplete or was decoded: export it again without \
-            `--schema-type auto_consume`");
+        return Err(Defect::DecodedByPulsarClient);
     }
-    let headers = read_properties(properties).ok_or("a property has no `=`")?;
+    let headers = read_properties(properties).ok_or(Defect::InvalidProperty)?;
     Ok(Message { key: content(key), headers, value: content(value), ..Message::default() })
 }
 

@@ -14,7 +14,7 @@ fn messages(file: &str, forced: Option<Format>) -> Vec<Message> {
 }
 
 fn error(file: &str, forced: Option<Format>) -> String {
-    read(file.as_bytes(), forced).expect_err(file)
+    read(file.as_bytes(), forced).expect_err(file).describe("--samples")
 }
 
 #[test]
@@ -102,6 +102,12 @@ fn a_damaged_export_is_not_advised_to_be_read_as_lines() {
         let error = error(&file, None);
         assert!(error.contains(expected) && !error.contains("--samples-format"), "{error}");
     }
+}
+
+#[test]
+fn the_advice_names_the_option_that_gave_the_file() {
+    let error = read(b"a\tb\n", None).expect_err("ambiguous tabs");
+    assert!(error.describe("--setup").contains("`--setup-format`"), "{error:?}");
 }
 
 #[test]
