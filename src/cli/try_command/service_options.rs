@@ -387,7 +387,7 @@ impl ServiceOptions {
             is_validation: self.is_validation,
             has_capability: &has_capability,
         };
-        let messages = options.build()?;
+        let messages = options.build().map_err(|error| error.to_string())?;
         messages.notes.iter().for_each(|note| output::message(note));
         Ok(messages)
     }

@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use clap::Args;
 
 use super::MessageOptions;
+use super::error::MessageError;
 use super::export::{Content, Format, Message};
 use crate::brokers::schemas::{DecimalEncoding, TopicSchemas};
 use crate::names::BrokerKind;
@@ -37,12 +38,12 @@ pub(crate) struct InputOptions {
 }
 
 impl MessageOptions<'_> {
-    pub(super) fn read_setup(&self, notes: &mut Vec<String>) -> Result<Vec<Message>, String> {
+    pub(super) fn read_setup(&self, notes: &mut Vec<String>) -> Result<Vec<Message>, MessageError> {
         let Some(file) = &self.inputs.setup else { return Ok(Vec::new()) };
         if self.has_own_producer {
-            return Err(String::from("--setup cannot be used with --producer"));
+            return Err(MessageError::OptionWithProducer("--setup"));
         }
-        let invalid = |problem: String| format!("--setup `{}`: {problem}", file.display());
+        let invalid = |problem: MessageError| problem.in_file("--setup", file);
         let (format, mut messages) =
             self.read_export("--setup", file, self.inputs.setup_format, notes).map_err(invalid)?;
         if format == Format::Ackproof {
@@ -51,7 +52,7 @@ impl MessageOptions<'_> {
             super::escape_placeholders(&mut messages);
         }
         match messages.iter().position(|message| message.value == Content::Missing) {
-            Some(index) => Err(invalid(format!("message {} has no value", index + 1))),
+            Some(index) => Err(invalid(MessageError::MissingValue { number: index + 1 })),
             None => Ok(messages),
         }
     }
@@ -63,7 +64,7 @@ impl MessageOptions<'_> {
         messages: &mut [Message],
         format: Format,
         notes: &mut Vec<String>,
-    ) -> Result<(), String> {
+    ) -> Result<(), MessageError> {
         let written: BTreeSet<String> =
             messages.iter().filter_map(|message| message.topic.clone()).collect();
         let mut has_unlisted = false;
@@ -75,11 +76,7 @@ impl MessageOptions<'_> {
                 Some(0) => {}
                 Some(position) => message.topic = Some(self.topics[position].clone()),
                 None if format == Format::Ackproof => {
-                    let name = name.escape_debug();
-                    let number = index + 1;
-                    return Err(format!(
-                        "message {number} has the topic `{name}`: add it to --topic"
-                    ));
+                    return Err(MessageError::UnlistedTopic { number: index + 1, topic: name });
                 }
                 None => has_unlisted = true,
             }
@@ -93,26 +90,23 @@ impl MessageOptions<'_> {
     }
 
     /// Reads the schemas, and refuses the options that cannot be used with them.
-    pub(super) fn schemas(&self) -> Result<TopicSchemas, String> {
+    pub(super) fn schemas(&self) -> Result<TopicSchemas, MessageError> {
         let entries = &self.inputs.message_schema;
         if !entries.is_empty() && self.has_own_producer {
-            return Err(String::from("--message-schema cannot be used with --producer"));
+            return Err(MessageError::OptionWithProducer("--message-schema"));
         }
         if self.inputs.registry.is_some() && self.broker == BrokerKind::Pulsar {
-            return Err(String::from("Pulsar keeps its own schemas: remove --registry"));
+            return Err(MessageError::RegistryOnPulsar);
         }
         let needs_capability = !entries.is_empty() && self.broker == BrokerKind::Pulsar;
         if needs_capability && !(self.has_capability)(TOPICS_AND_SCHEMAS) {
-            return Err(String::from("--message-schema on Pulsar needs `--workers rust`"));
+            return Err(MessageError::UnsupportedSchema);
         }
-        let schemas = TopicSchemas::load(entries, self.topics)?;
+        let schemas = TopicSchemas::load(entries, self.topics).map_err(MessageError::Schema)?;
         if let Some(schema) =
             schemas.find_pulsar_only().filter(|_| self.broker == BrokerKind::Kafka)
         {
-            let source = &schema.source;
-            return Err(format!(
-                "Kafka needs no schema for text: remove --message-schema `{source}`"
-            ));
+            return Err(MessageError::TextSchemaOnKafka(schema.source.clone()));
         }
         Ok(schemas)
     }
@@ -122,7 +116,7 @@ impl MessageOptions<'_> {
         &self,
         samples: &[SampleMessage],
         notes: &mut Vec<String>,
-    ) -> Result<(), String> {
+    ) -> Result<(), MessageError> {
         let topics: BTreeSet<_> = samples.iter().map(|sample| sample.topic.as_ref()).collect();
         if topics.iter().all(Option::is_none) {
             return Ok(());
@@ -131,11 +125,11 @@ impl MessageOptions<'_> {
             [(self.has_own_producer, "--producer"), (self.has_redriver, "--redrive")]
         {
             if is_given {
-                return Err(format!("{option} needs all samples in the first --topic"));
+                return Err(MessageError::OptionWithFurtherTopics(option));
             }
         }
         if !(self.has_capability)(TOPICS_AND_SCHEMAS) {
-            return Err(String::from("the samples have further topics: pass `--workers rust`"));
+            return Err(MessageError::UnsupportedTopics);
         }
         if topics.len() > 1 {
             notes.push(String::from(

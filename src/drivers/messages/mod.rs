@@ -1,6 +1,7 @@
 //! Turns the options that describe messages into the samples of a suite. Whatever is not published
 //! exactly as the user gave it is either refused or explained in a note.
 
+pub(crate) mod error;
 pub(crate) mod export;
 pub(crate) mod inputs;
 mod spelling;
@@ -14,6 +15,7 @@ use std::path::Path;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
+use self::error::MessageError;
 use self::export::event_id::{IdLocation, is_uuid, replace_ids};
 use self::export::{Content, Export, Format, Message};
 use self::inputs::InputOptions;
@@ -43,8 +45,8 @@ pub(crate) struct MessageOptions<'a> {
     pub has_redriver: bool,
     /// An API can generate the ids, so that its message needs none.
     pub are_requests: bool,
-    /// Whether the reference producer has this capability.
     pub is_validation: bool,
+    /// Whether the reference producer has this capability.
     pub has_capability: &'a dyn Fn(&str) -> bool,
 }
 
@@ -58,7 +60,7 @@ pub(crate) struct Messages {
 }
 
 impl MessageOptions<'_> {
-    pub(crate) fn build(&self) -> Result<Messages, String> {
+    pub(crate) fn build(&self) -> Result<Messages, MessageError> {
         self.schemas()?;
         let mut notes = self.unknown_placeholder_notes();
         match self.check_placeholders() {
@@ -68,19 +70,16 @@ impl MessageOptions<'_> {
             Ok(()) => {}
         }
         let mut messages = match self.file {
-            Some(file) => self
-                .read(file, &mut notes)
-                .map_err(|problem| format!("--samples `{}`: {problem}", file.display()))?,
+            Some(file) => {
+                self.read(file, &mut notes).map_err(|problem| problem.in_file("--samples", file))?
+            }
             None => vec![Message::default()],
         };
         messages.iter_mut().for_each(|message| self.apply_key_and_headers(message));
         let is_template =
             self.is_template(&mut messages) || self.are_requests && self.file.is_none();
         if !is_template && self.file.is_none() {
-            return Err(String::from(
-                "--message has no event id placeholder: add {event}, {integer} or {uuid} to it, \
-                 to --key or to a --header",
-            ));
+            return Err(MessageError::MissingIdPlaceholder);
         }
         if !is_template && !self.are_requests {
             notes.push(String::from(
@@ -96,7 +95,7 @@ impl MessageOptions<'_> {
         messages.extend(self.read_setup(&mut notes)?);
         self.adapt_tombstones(&mut messages, &mut notes)?;
         if self.has_own_producer && messages.iter().any(|message| message.id_of.is_some()) {
-            return Err(String::from("--producer needs a different --event-id in each sample"));
+            return Err(MessageError::SharedIdWithProducer);
         }
         let has_null_header =
             |message: &Message| message.headers.iter().any(|(_, value)| *value == Content::Null);
@@ -115,7 +114,7 @@ impl MessageOptions<'_> {
     }
 
     /// A message is complete before its unit has names and ports.
-    fn check_placeholders(&self) -> Result<(), String> {
+    fn check_placeholders(&self) -> Result<(), MessageError> {
         let mut refused = vec![Kind::Env, Kind::Container];
         if !self.are_requests {
             refused.extend([Kind::Http, Kind::Setup]);
@@ -126,10 +125,10 @@ impl MessageOptions<'_> {
         for (option, template) in templates {
             let Some(text) = template else { continue };
             if let Some(problem) = misplaced(text, option, &[Kind::Command]) {
-                return Err(format!("{problem}; to publish it as text, put `!` before its name"));
+                return Err(MessageError::CommandPlaceholder(problem));
             }
             if let Some(problem) = misplaced(text, option, &refused) {
-                return Err(problem);
+                return Err(MessageError::MisplacedPlaceholder(problem));
             }
         }
         Ok(())
@@ -152,19 +151,19 @@ impl MessageOptions<'_> {
     /// The format and the messages of the file that `option` names.
     fn read_export(
         &self,
-        option: &str,
+        option: &'static str,
         file: &Path,
         forced: Option<Format>,
         notes: &mut Vec<String>,
-    ) -> Result<(Format, Vec<Message>), String> {
+    ) -> Result<(Format, Vec<Message>), MessageError> {
         let Export { format, mut messages, is_transcoded } =
-            export::read(&read_file(file)?, forced).map_err(|error| error.describe(option))?;
+            export::read(&read_file(file)?, forced)
+                .map_err(|problem| MessageError::InvalidExport { option, problem })?;
         self.assign_topics(&mut messages, format, notes)?;
         self.annotate_decimals(option, &mut messages, notes)?;
         self.decode_values(&mut messages, format)?;
         if let Some(index) = messages.iter().position(|message| size(message) > MAX_MESSAGE_BYTES) {
-            let number = index + 1;
-            return Err(format!("message {number} exceeds {MAX_MESSAGE_BYTES} bytes: remove it"));
+            return Err(MessageError::MessageTooLarge { number: index + 1 });
         }
         let count = format_count(messages.len() as u64, "message");
         let advice = if forced.is_none() {
@@ -186,7 +185,7 @@ impl MessageOptions<'_> {
     }
 
     /// The file's messages, whose texts are templates.
-    fn read(&self, file: &Path, notes: &mut Vec<String>) -> Result<Vec<Message>, String> {
+    fn read(&self, file: &Path, notes: &mut Vec<String>) -> Result<Vec<Message>, MessageError> {
         let (format, mut messages) = self.read_export("--samples", file, self.format, notes)?;
         // An export may contain `{key}` by chance, unless it was edited to have event ids.
         let has_id = |message: &mut Message| {
@@ -207,8 +206,7 @@ impl MessageOptions<'_> {
             notes.push(String::from("a sample without a value gets --message, or its default"));
         }
         if !self.event_id.is_empty() {
-            self.apply_event_id(&mut messages, notes)
-                .map_err(|problem| format!("read as {}, {problem}", format.description()))?;
+            self.apply_event_id(&mut messages, format, notes)?;
         }
         Ok(messages)
     }
@@ -216,9 +214,11 @@ impl MessageOptions<'_> {
     fn apply_event_id(
         &self,
         messages: &mut Vec<Message>,
+        format: Format,
         notes: &mut Vec<String>,
-    ) -> Result<(), String> {
-        let summary = replace_ids(messages, self.event_id)?;
+    ) -> Result<(), MessageError> {
+        let summary = replace_ids(messages, self.event_id)
+            .map_err(|problem| MessageError::MissingId { format, problem })?;
         if summary.copies > 0 {
             let copies = format_count(summary.copies as u64, "sample");
             notes.push(format!("left out {copies} with the id, key and value of an earlier one"));
@@ -269,13 +269,13 @@ impl MessageOptions<'_> {
         &self,
         messages: &mut [Message],
         notes: &mut Vec<String>,
-    ) -> Result<(), String> {
+    ) -> Result<(), MessageError> {
         let count = messages.iter().filter(|message| message.value == Content::Null).count();
         if count == 0 {
             return Ok(());
         }
         if self.has_own_producer {
-            return Err(String::from("--producer cannot be given a tombstone: remove it"));
+            return Err(MessageError::TombstoneWithProducer);
         }
         notes.push(format!(
             "the samples have {}. A finding may not name one, and no message is published twice \
@@ -286,7 +286,7 @@ impl MessageOptions<'_> {
             return Ok(());
         }
         if self.broker == BrokerKind::Kafka {
-            return Err(String::from("the samples have tombstones: pass `--workers rust`"));
+            return Err(MessageError::UnsupportedTombstones);
         }
         for message in messages.iter_mut().filter(|message| message.value == Content::Null) {
             message.value = Content::Text(String::new());
@@ -303,7 +303,7 @@ impl MessageOptions<'_> {
         &self,
         samples: &mut [SampleMessage],
         notes: &mut Vec<String>,
-    ) -> Result<(), String> {
+    ) -> Result<(), MessageError> {
         if !samples.iter().any(SampleMessage::has_raw_fields) || (self.has_capability)("raw_fields")
         {
             return Ok(());
@@ -312,10 +312,7 @@ impl MessageOptions<'_> {
             let SampleMessage { headers, raw_headers, .. } = &mut *sample;
             raw_headers.retain(|raw| !headers.contains_key(&raw.name));
             if sample.has_raw_fields() {
-                return Err(String::from(
-                    "the samples have binary keys or headers, which need `--broker kafka` and \
-                     `--workers rust`",
-                ));
+                return Err(MessageError::UnsupportedRawFields);
             }
         }
         notes.push(String::from("only the last value of a repeated header is published"));
@@ -339,13 +336,13 @@ fn escape_placeholders(messages: &mut [Message]) {
     }
 }
 
-fn read_file(path: &Path) -> Result<Vec<u8>, String> {
+fn read_file(path: &Path) -> Result<Vec<u8>, MessageError> {
     let mut bytes = Vec::new();
     File::open(path)
         .and_then(|file| file.take(MAX_FILE_BYTES + 1).read_to_end(&mut bytes))
-        .map_err(|error| format!("cannot read it: {error}"))?;
+        .map_err(MessageError::Unreadable)?;
     if bytes.len() as u64 > MAX_FILE_BYTES {
-        return Err(format!("it exceeds {} MiB: export fewer messages", MAX_FILE_BYTES >> 20));
+        return Err(MessageError::FileTooLarge);
     }
     Ok(bytes)
 }

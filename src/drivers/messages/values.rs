@@ -1,6 +1,7 @@
 //! Prepares the values of messages that have a schema, so that they are encoded as they were meant.
 
 use super::MessageOptions;
+use super::error::MessageError;
 use super::export::{Content, Format, Message};
 use crate::brokers::schemas::{Annotation, Author, DecimalEncoding, DecimalString, MessageSchema};
 use crate::run::feed::inputs::with_typical_values;
@@ -13,12 +14,12 @@ impl MessageOptions<'_> {
         &self,
         messages: &mut [Message],
         format: Format,
-    ) -> Result<(), String> {
+    ) -> Result<(), MessageError> {
         let schemas = self.schemas()?;
         let is_json = |text: &str| serde_json::from_str::<serde::de::IgnoredAny>(text).is_ok();
         for (index, message) in messages.iter_mut().enumerate() {
             let Some(schema) = schemas.of_input(message.topic.as_deref()) else { continue };
-            let misfit = |problem| format!("message {} is binary, and {problem}", index + 1);
+            let misfit = |problem| MessageError::Undecodable { number: index + 1, problem };
             let decoded = match &message.value {
                 Content::Binary(bytes) => Some(schema.decode_sample(bytes).map_err(misfit)?),
                 // Encoded data can also be valid UTF-8.
@@ -42,7 +43,7 @@ impl MessageOptions<'_> {
         option: &str,
         messages: &mut [Message],
         notes: &mut Vec<String>,
-    ) -> Result<(), String> {
+    ) -> Result<(), MessageError> {
         let schemas = self.schemas()?;
         let mut author = Author::Unknown;
         let mut affected = Vec::new();
@@ -65,7 +66,8 @@ impl MessageOptions<'_> {
             None => {
                 let strings = affected.iter().flat_map(|(_, strings)| strings);
                 let detected = DecimalEncoding::detect(strings, author);
-                let encoding = detected.map_err(|question| question.to_string())?;
+                let encoding =
+                    detected.map_err(|question| MessageError::Schema(question.to_string()))?;
                 notes.push(decimals_note(option, encoding));
                 encoding
             }
@@ -81,7 +83,7 @@ impl MessageOptions<'_> {
         &self,
         messages: &mut [Message],
         notes: &mut Vec<String>,
-    ) -> Result<(), String> {
+    ) -> Result<(), MessageError> {
         let Some(text) = self.message else { return Ok(()) };
         let schemas = self.schemas()?;
         let mut detected = None;
