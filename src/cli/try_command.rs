@@ -5,6 +5,7 @@ mod against;
 mod cluster_tests;
 mod compose_options;
 mod http_options;
+mod input_options;
 mod loop_arguments;
 #[cfg(test)]
 mod message_tests;

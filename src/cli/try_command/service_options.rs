@@ -10,6 +10,7 @@ use clap::builder::{NonEmptyStringValueParser, PossibleValuesParser};
 use super::TryArguments;
 use super::compose_options::ComposeOptions;
 use super::http_options::{self, HttpOptions};
+use super::input_options::InputOptions;
 use super::probe_options::ProbeOptions;
 use super::request_options::RequestOptions;
 use crate::checks::state::StateSpec;
@@ -19,7 +20,6 @@ use crate::cli::output;
 use crate::drivers::generated::scenario::CONSUMER;
 use crate::drivers::messages::export::Format;
 use crate::drivers::messages::export::event_id::IdLocation;
-use crate::drivers::messages::inputs::InputOptions;
 use crate::drivers::messages::{MessageOptions, Messages};
 use crate::drivers::pipeline::programs;
 use crate::drivers::planning::cluster::ExistingCluster;
@@ -381,7 +381,11 @@ impl ServiceOptions {
             are_requests,
             broker,
             topics: &self.topic,
-            inputs: &self.inputs,
+            setup: self.inputs.setup.as_deref(),
+            setup_format: self.inputs.setup_format,
+            message_schemas: &self.inputs.message_schema,
+            avro_decimals: self.inputs.avro_decimals,
+            has_registry: self.inputs.registry.is_some(),
             has_own_producer: self.producer.is_some(),
             has_redriver: self.redrive.is_some(),
             is_validation: self.is_validation,

@@ -1,51 +1,24 @@
-//! The options for set-up messages and schemas, and the rules for samples that name their topic.
+//! Reads set-up messages and schemas, and has the rules for samples that name their topic.
 
 use std::collections::BTreeSet;
-use std::path::PathBuf;
-
-use clap::Args;
 
 use super::MessageOptions;
 use super::error::MessageError;
 use super::export::{Content, Format, Message};
-use crate::brokers::schemas::{DecimalEncoding, TopicSchemas};
+use crate::brokers::schemas::TopicSchemas;
 use crate::names::BrokerKind;
 use crate::suite::program::SampleMessage;
 use crate::workers::protocol::TOPICS_AND_SCHEMAS;
 
-#[derive(Debug, Default, PartialEq, Eq, Args)]
-pub(crate) struct InputOptions {
-    /// Let the service handle the messages in this file before any event or fault. It has the
-    /// formats of --samples.
-    #[arg(long, value_name = "FILE")]
-    pub setup: Option<PathBuf>,
-    /// Read the set-up messages in this format, instead of detecting it.
-    #[arg(long, value_name = "FORMAT", value_enum, requires = "setup")]
-    pub setup_format: Option<Format>,
-    /// Encode JSON messages with this .avsc file, .proto file or descriptor set. For an output
-    /// topic, decode its messages for the comparison. A folder is searched for imports and named
-    /// types. On Pulsar, `json:FILE` and `string` declare a JSON or string schema (repeatable).
-    #[arg(long, value_name = "[TOPIC=]FILE[#MESSAGE]")]
-    pub message_schema: Vec<String>,
-    /// Read a string for an Avro decimal as its digits, or as its bytes in Avro's JSON encoding,
-    /// instead of detecting which it is.
-    #[arg(long, value_name = "ENCODING", value_enum, requires = "message_schema")]
-    pub avro_decimals: Option<DecimalEncoding>,
-    /// Register the schemas at this URL, and use the Confluent wire format. The service gets the
-    /// URL as `{registry}`.
-    #[arg(long, value_name = "URL")]
-    pub registry: Option<String>,
-}
-
 impl MessageOptions<'_> {
     pub(super) fn read_setup(&self, notes: &mut Vec<String>) -> Result<Vec<Message>, MessageError> {
-        let Some(file) = &self.inputs.setup else { return Ok(Vec::new()) };
+        let Some(file) = self.setup else { return Ok(Vec::new()) };
         if self.has_own_producer {
             return Err(MessageError::OptionWithProducer("--setup"));
         }
         let invalid = |problem: MessageError| problem.in_file("--setup", file);
         let (format, mut messages) =
-            self.read_export("--setup", file, self.inputs.setup_format, notes).map_err(invalid)?;
+            self.read_export("--setup", file, self.setup_format, notes).map_err(invalid)?;
         if format == Format::Ackproof {
             super::note_misspellings(&mut messages, notes);
         } else {
@@ -91,11 +64,11 @@ impl MessageOptions<'_> {
 
     /// Reads the schemas, and refuses the options that cannot be used with them.
     pub(super) fn schemas(&self) -> Result<TopicSchemas, MessageError> {
-        let entries = &self.inputs.message_schema;
+        let entries = self.message_schemas;
         if !entries.is_empty() && self.has_own_producer {
             return Err(MessageError::OptionWithProducer("--message-schema"));
         }
-        if self.inputs.registry.is_some() && self.broker == BrokerKind::Pulsar {
+        if self.has_registry && self.broker == BrokerKind::Pulsar {
             return Err(MessageError::RegistryOnPulsar);
         }
         let needs_capability = !entries.is_empty() && self.broker == BrokerKind::Pulsar;

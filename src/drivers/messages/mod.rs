@@ -3,7 +3,7 @@
 
 pub(crate) mod error;
 pub(crate) mod export;
-pub(crate) mod inputs;
+mod inputs;
 mod spelling;
 mod values;
 
@@ -18,7 +18,7 @@ use base64::engine::general_purpose::STANDARD;
 use self::error::MessageError;
 use self::export::event_id::{IdLocation, is_uuid, replace_ids};
 use self::export::{Content, Export, Format, Message};
-use self::inputs::InputOptions;
+use crate::brokers::schemas::DecimalEncoding;
 use crate::checks::format_count;
 use crate::names::BrokerKind;
 use crate::suite::program::{RawHeader, SampleMessage};
@@ -40,7 +40,11 @@ pub(crate) struct MessageOptions<'a> {
     pub headers: BTreeMap<String, String>,
     pub broker: BrokerKind,
     pub topics: &'a [String],
-    pub inputs: &'a InputOptions,
+    pub setup: Option<&'a Path>,
+    pub setup_format: Option<Format>,
+    pub message_schemas: &'a [String],
+    pub avro_decimals: Option<DecimalEncoding>,
+    pub has_registry: bool,
     pub has_own_producer: bool,
     pub has_redriver: bool,
     /// An API can generate the ids, so that its message needs none.

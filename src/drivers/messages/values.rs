@@ -61,7 +61,7 @@ impl MessageOptions<'_> {
         if affected.is_empty() {
             return Ok(());
         }
-        let encoding = match self.inputs.avro_decimals {
+        let encoding = match self.avro_decimals {
             Some(encoding) => encoding,
             None => {
                 let strings = affected.iter().flat_map(|(_, strings)| strings);
@@ -90,7 +90,7 @@ impl MessageOptions<'_> {
         for message in messages.iter_mut().filter(|message| message.value == Content::Missing) {
             let Some(schema) = schemas.of_input(message.topic.as_deref()) else { continue };
             let strings = decimal_strings(schema, text);
-            match self.inputs.avro_decimals {
+            match self.avro_decimals {
                 _ if strings.is_empty() => {}
                 Some(encoding) => {
                     message.value = Content::Text(text.clone());
