@@ -14,11 +14,11 @@ use tokio::task::JoinSet;
 
 use super::options::RunOptions;
 use super::reaper::Reaper;
-use super::{connect_and_clean_up, interrupt, output_dir, progress, record, worker_builds};
-use crate::containers::image::recipes_folder;
+use super::{
+    boot_setup, connect_and_clean_up, interrupt, output_dir, progress, record, worker_builds,
+};
 use crate::drivers::planning::RunnablePlan;
 use crate::drivers::{Error, stderr};
-use crate::env::ports::PortAllocator;
 use crate::env::run_lock::RunLock;
 use crate::env::settings::ServerSettings;
 use crate::evidence::History;
@@ -28,7 +28,6 @@ use crate::plan::{Plan, Unit};
 use crate::run::execute::checkpoint::Checkpoint;
 use crate::run::execute::session::Executor;
 use crate::run::execute::{NextAction, RunSetup};
-use crate::run::servers::BootSetup;
 use crate::saved;
 use crate::verdict::{self, CellReport, RunRecord};
 
@@ -79,17 +78,7 @@ impl Session {
         let mut record = record::start(&run_lock, Vec::new(), options.known);
         record.host = record::host(Some(&engine));
         let setup = RunSetup {
-            boot: BootSetup {
-                engine: Ok(engine),
-                images: options.images,
-                recipes: recipes_folder(),
-                run: run_lock.id().to_owned(),
-                labels: run_lock.labels(),
-                keep: options.keep,
-                ports: PortAllocator::new(settings.ports.clone()),
-                settings,
-                cancel: cancel.subscribe(),
-            },
+            boot: boot_setup(options, settings, &run_lock, Ok(engine), cancel.subscribe()),
             out: out.clone(),
             jobs: options.jobs.unwrap_or_else(record::cpu_count),
             workers,
