@@ -25,6 +25,7 @@ use tokio::sync::{OnceCell, oneshot};
 
 use self::processes::{Container, Registration};
 use self::upload::Entry;
+use super::jvm;
 use super::relay::{Relay, RelayListener};
 use super::spawner::{ProcessSpec, RunningProcess, SpawnedProcess};
 use super::tag::TAG_VARIABLE;
@@ -74,11 +75,13 @@ pub(super) async fn spawn(
     };
     let listener = listener.map_err(|e| EnvError::new(&context, e))?;
     let defaults = docker.inspect_image(image).await.map_err(failed)?.config.unwrap_or_default();
+    let mut program = program.clone();
+    jvm::keep_image_options(&mut program.env, defaults.env.as_deref().unwrap_or_default());
     let command = command_line(defaults, base.entrypoint.clone(), &program.command);
     if command.is_empty() {
         return Err(EnvError::new(&context, "the image has no command, and none was given"));
     }
-    let config = container_config(program, image, labels, &listener, base);
+    let config = container_config(&program, image, labels, &listener, base);
     let created = docker.create_container(None::<CreateContainerOptions>, config).await;
     let id = created.map_err(failed)?.id;
     // The owner of an anchor waits for the removal later, when that delays no unit.

@@ -4,6 +4,8 @@
 pub(crate) mod container;
 #[cfg(feature = "servers")]
 pub(crate) mod cpu;
+#[cfg(feature = "servers")]
+pub(crate) mod jvm;
 mod listing;
 #[cfg(feature = "servers")]
 pub(crate) mod relay;

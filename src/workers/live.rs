@@ -9,6 +9,7 @@ use std::borrow::Cow;
 use std::collections::{BTreeSet, VecDeque};
 use std::io::{BufRead, BufReader, Read, Write};
 use std::path::Path;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
@@ -30,7 +31,7 @@ use crate::process::container::processes;
 use crate::process::sockets::SocketOwner;
 use crate::process::spawner::{ProcessSpec, SignalHandle, Spawner};
 use crate::process::tag::TaggedGroup;
-use crate::process::tree;
+use crate::process::{jvm, tree};
 
 /// How long to wait for the end of a worker's output after it has exited.
 const PIPE_DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
@@ -81,8 +82,15 @@ pub struct LiveWorker {
     _group: TaggedGroup,
     /// Lines for the thread that writes to stdin. `None` once the input is closed.
     stdin: Option<std::sync::mpsc::Sender<String>>,
-    tail: Arc<Mutex<VecDeque<String>>>,
+    tail: Arc<LogTail>,
     pub(crate) log_times: Vec<(Stream, LogTimes)>,
+}
+
+/// What is kept in memory of a worker's log.
+#[derive(Debug, Default)]
+struct LogTail {
+    lines: Mutex<VecDeque<String>>,
+    has_taken_jvm_options: AtomicBool,
 }
 
 impl LiveWorker {
@@ -116,7 +124,7 @@ impl LiveWorker {
         let (stdin, stdin_lines) = std::sync::mpsc::channel();
         std::thread::spawn(move || write_lines(started.stdin, &stdin_lines));
 
-        let tail = Arc::new(Mutex::new(VecDeque::new()));
+        let tail = Arc::new(LogTail::default());
         let stderr_tail = Arc::clone(&tail);
         let stderr_done = spawn_reader(move || copy_log(started.stderr, stderr_log, &stderr_tail));
 
@@ -257,8 +265,12 @@ impl LiveWorker {
 
     /// The last lines of its stderr and, for an unmodified service, of its stdout.
     pub fn log_tail(&self) -> String {
-        let tail = self.tail.lock().unwrap_or_else(PoisonError::into_inner);
+        let tail = self.tail.lines.lock().unwrap_or_else(PoisonError::into_inner);
         tail.iter().cloned().collect::<Vec<_>>().join("\n")
+    }
+
+    pub(crate) fn has_taken_jvm_options(&self) -> bool {
+        self.tail.has_taken_jvm_options.load(Ordering::Relaxed)
     }
 }
 
@@ -351,7 +363,7 @@ fn parse_line(
 }
 
 /// Copies a pipe to a log file with secrets redacted, and keeps its last lines in `tail`.
-fn copy_log(pipe: impl Read, mut log: LogFile, tail: &Mutex<VecDeque<String>>) {
+fn copy_log(pipe: impl Read, mut log: LogFile, tail: &LogTail) {
     let mut reader = BufReader::new(pipe);
     let mut remainder: Vec<u8> = Vec::new();
     loop {
@@ -367,13 +379,18 @@ fn copy_log(pipe: impl Read, mut log: LogFile, tail: &Mutex<VecDeque<String>>) {
             remainder = line.split_off(separator + 1);
         }
         let text = String::from_utf8_lossy(&line);
+        // The runner causes this line, which would be quoted as the service's last error.
+        if jvm::is_confirmation(&text) {
+            tail.has_taken_jvm_options.store(true, Ordering::Relaxed);
+            continue;
+        }
         let redacted = redact_log(&text);
         // A line without secrets keeps its original bytes, even if they are not UTF-8.
         let bytes = if matches!(redacted, Cow::Owned(_)) { redacted.as_bytes() } else { &line };
         // A full disk must not stop the worker. Writing the history will report it.
         let _ = log.append(bytes);
         let shortened = shorten(redacted.trim_end());
-        let mut tail = tail.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut tail = tail.lines.lock().unwrap_or_else(PoisonError::into_inner);
         tail.push_back(shortened);
         if tail.len() > TAIL_LINES {
             tail.pop_front();
@@ -415,7 +432,8 @@ mod tests {
         let file = tempfile::NamedTempFile::new().expect("a file");
         let padding = "x".repeat(LINE_BYTES_MAX - 5);
         let line = format!("{padding} Zq7longLine1");
-        copy_log(line.as_bytes(), LogFile::create(file.path()).expect("a log"), &Mutex::default());
+        let log = LogFile::create(file.path()).expect("a log");
+        copy_log(line.as_bytes(), log, &LogTail::default());
         let log = std::fs::read_to_string(file.path()).expect("the log");
         assert_eq!(log.strip_prefix(padding.as_str()), Some(" ***"));
     }

@@ -23,13 +23,20 @@ const DEFAULT_VARIABLES: [(&str, &str); 11] = [
 ];
 
 impl ProgramSpec {
+    /// It gets start-up options in addition to the user's own, which it keeps if it is turned off.
+    pub(crate) const JVM_VARIABLE: &'static str = "JAVA_TOOL_OPTIONS";
+
     /// The values that `unset_env` takes.
     pub(crate) fn unset_env_keywords() -> impl Iterator<Item = &'static str> {
-        DEFAULT_VARIABLES.into_iter().map(|(name, _)| name).chain([ALL])
+        DEFAULT_VARIABLES.into_iter().map(|(name, _)| name).chain([Self::JVM_VARIABLE, ALL])
     }
 
     fn unsets(&self, name: &str) -> bool {
         self.unset_env.iter().any(|unset| unset == name || unset == ALL)
+    }
+
+    pub(crate) fn takes_jvm_options(&self) -> bool {
+        !self.unsets(Self::JVM_VARIABLE)
     }
 
     /// Their values are templates.
@@ -81,6 +88,17 @@ mod tests {
         assert!(program.default_variables().is_empty());
         let unset = Vec::from_iter(program.unset_variables());
         assert!(unset.contains(&"DATABASE_URL") && !unset.contains(&"BROKER"), "{unset:?}");
+    }
+
+    #[test]
+    fn turning_the_jvm_options_off_keeps_those_of_the_shell() {
+        assert!(program(json!({})).takes_jvm_options());
+        for keyword in ["JAVA_TOOL_OPTIONS", "all"] {
+            let program = program(json!({"unset_env": [keyword]}));
+            assert_eq!(program.unset_env_error(), None);
+            assert!(!program.takes_jvm_options());
+            assert!(program.unset_variables().all(|name| name != ProgramSpec::JVM_VARIABLE));
+        }
     }
 
     #[test]

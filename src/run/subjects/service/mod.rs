@@ -12,6 +12,7 @@ mod diagnosis;
 mod error_log;
 mod groups;
 pub(in crate::run) mod handover;
+mod jvm_options;
 pub(in crate::run) mod logins;
 mod lost_acks;
 pub(in crate::run) mod pipeline;
@@ -140,6 +141,7 @@ impl Subject for Service<'_> {
 
     async fn release(&self) {
         let context = self.context;
+        jvm_options::note_once(context);
         rejection::conclude(context).await;
         if context.unit.has_fixed_names() || topics::is_discovery(context) {
             for worker in context.unit.workers.keys() {
@@ -183,7 +185,8 @@ impl Subject for Service<'_> {
             redriver::evict_fixed_groups(context).await;
         }
         let version = deployment::program_of(context, program, &process)?;
-        let command = command::build(context, spec, &version, &process).await?;
+        let mut command = command::build(context, spec, &version, &process).await?;
+        jvm_options::add(&version, &mut command);
         let mut spawned = spawn(context, spec, &process, command, None).await?;
         if spec.role == Role::Producer {
             for item in feed::all_items(context, spec) {

@@ -9,7 +9,7 @@ use std::time::Instant;
 use async_trait::async_trait;
 use tokio::sync::mpsc::unbounded_channel;
 
-use super::{command, consumers_of};
+use super::{command, consumers_of, jvm_options};
 use crate::brokers::derived_names::declared_group;
 use crate::brokers::input_topics::InputTopics;
 use crate::brokers::kafka::offsets;
@@ -209,7 +209,8 @@ impl Migrator for UnitContext {
     ) -> Result<(), EnvError> {
         let process = Process { worker: format!("{name}-migrate"), incarnation: 1 };
         let migration = ProgramSpec { command: program.migrate.clone(), ..program.clone() };
-        let command = command::build(self, spec, &migration, &process).await?;
+        let mut command = command::build(self, spec, &migration, &process).await?;
+        jvm_options::add(&migration, &mut command);
         let (sender, mut messages) = unbounded_channel();
         let log = self.stderr_path(&process);
         let output = OutputConfig { said: sender, claims_max: None, log: &log };
