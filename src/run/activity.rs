@@ -5,9 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{LazyLock, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use tokio::sync::{Semaphore, SemaphorePermit};
-
 use super::context::UnitContext;
+use super::start_slots::{StartSlot, StartSlots};
 use super::subjects::service::compose::stores;
 use super::supervisor_state;
 use crate::completion::clock::{Span, Time};
@@ -29,15 +28,13 @@ const SUSPENSION: Duration = Duration::from_secs(1);
 const MIN_RECORDED: Duration = Duration::from_millis(50);
 const MAX_START_SLOT_TIME: Duration = Duration::from_secs(20);
 
-/// Many JVMs that start at once would delay the running consumers past their poll intervals.
-static START_SLOTS: LazyLock<Semaphore> =
-    LazyLock::new(|| Semaphore::new((cpu_count() * 3).div_ceil(2)));
+static START_SLOTS: LazyLock<StartSlots> = LazyLock::new(|| StartSlots::for_cores(cpu_count()));
 
 /// The start slot of a unit, while it holds one.
 #[derive(Debug, Default)]
-pub(super) struct UnitActivity(Mutex<Option<SemaphorePermit<'static>>>);
+pub(super) struct UnitActivity(Mutex<Option<StartSlot>>);
 
-fn start_slot_of(context: &UnitContext) -> MutexGuard<'_, Option<SemaphorePermit<'static>>> {
+fn start_slot_of(context: &UnitContext) -> MutexGuard<'_, Option<StartSlot>> {
     context.progress().activity.0.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
@@ -85,14 +82,19 @@ pub(in crate::run) fn inherit_idle_level(context: &UnitContext, references: &[Hi
     }
 }
 
-/// Waits until few other units are starting. The unit keeps its slot until its workers first rest.
+/// Waits until few other units are starting. [`watch`] then frees the slot.
 pub(in crate::run) async fn wait_for_start_slot(context: &UnitContext) {
     let queued = Instant::now();
     // The deadline can be postponed only so far, so the unit then starts without a slot.
     let limit = context.deadline.at().saturating_duration_since(queued);
-    let slot = tokio::time::timeout(limit, START_SLOTS.acquire()).await;
-    *start_slot_of(context) = slot.ok().and_then(Result::ok);
+    let slot = tokio::time::timeout(limit, START_SLOTS.wait()).await;
+    *start_slot_of(context) = slot.ok();
     context.deadline.postpone(queued.elapsed());
+}
+
+/// For a unit that ends before [`watch`] has done so.
+pub(in crate::run) fn free_start_slot(context: &UnitContext) {
+    *start_slot_of(context) = None;
 }
 
 /// Measures the time that a unit's processes could use.
@@ -145,11 +147,7 @@ pub(super) async fn watch(context: &UnitContext) {
         if is_due && unrecorded.starved >= MIN_RECORDED && !trees.samplers.is_empty() {
             unrecorded.record(context);
         }
-        let is_starting = context.started_processes().is_empty()
-            || samples.values().any(|sample| sample.demand_percent > COMPUTING_PERCENT);
-        if !is_starting || started.elapsed() > MAX_START_SLOT_TIME {
-            drop(start_slot_of(context).take());
-        }
+        update_start_slot(context, &samples, started.elapsed());
     }
 }
 
@@ -157,6 +155,27 @@ type Samples = BTreeMap<Process, CpuSample>;
 
 fn is_service(context: &UnitContext, process: &Process) -> bool {
     context.worker_spec(process).is_some_and(|spec| spec.program.is_some())
+}
+
+/// A unit has a slot while a service computes and has not subscribed, also after a restart. Its
+/// other workers keep the first slot until they rest.
+fn update_start_slot(context: &UnitContext, samples: &Samples, elapsed: Duration) {
+    let mut is_service_starting = false;
+    let mut is_worker_starting = context.started_processes().is_empty();
+    for (process, sample) in samples {
+        let is_computing = sample.demand_percent > COMPUTING_PERCENT;
+        if is_service(context, process) {
+            is_service_starting |= is_computing && !context.progress().is_ready(process);
+        } else {
+            is_worker_starting |= is_computing;
+        }
+    }
+    let mut slot = start_slot_of(context);
+    if is_service_starting {
+        slot.get_or_insert_with(|| START_SLOTS.take());
+    } else if !is_worker_starting || elapsed > MAX_START_SLOT_TIME {
+        *slot = None;
+    }
 }
 
 /// Makes a sample visible to the unit's waits.

@@ -31,6 +31,7 @@ mod script;
 mod server_control;
 pub mod servers;
 pub mod shutdown;
+mod start_slots;
 pub mod subjects;
 mod supervisor;
 mod supervisor_state;

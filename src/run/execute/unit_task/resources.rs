@@ -11,7 +11,7 @@ use crate::plan::{LeaseKind, Unit};
 use crate::run::context::{UnitContext, WorkerBuild};
 use crate::run::execute::{RunSetup, SharedState};
 use crate::run::subjects::service::state_dir;
-use crate::run::{admission, workload};
+use crate::run::{activity, admission, workload};
 use crate::spec::kill::SIGKILL;
 use crate::suite::handler::EventSelector;
 
@@ -85,6 +85,7 @@ impl Drop for KillOnDrop {
     fn drop(&mut self) {
         let context = &self.0;
         context.abort_tasks();
+        activity::free_start_slot(context);
         for worker in context.running_processes() {
             context.progress().note_signalled(worker.process.clone(), SIGKILL);
             let _ = worker.kill();

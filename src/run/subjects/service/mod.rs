@@ -80,7 +80,9 @@ impl Subject for Service<'_> {
         activity::inherit_idle_level(context, &references);
         quiescence::inherit_pauses(context, &references);
         provision::commit_initial_offsets(context).await?;
-        provision::prepare_inputs(context).await
+        provision::prepare_inputs(context).await?;
+        activity::wait_for_start_slot(context).await;
+        Ok(())
     }
 
     /// A service may migrate its database at start-up, so it starts before the first publish, and

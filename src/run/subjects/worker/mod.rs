@@ -30,7 +30,7 @@ pub(super) struct ProtocolWorker<'a>(pub &'a UnitContext);
 impl Subject for ProtocolWorker<'_> {
     async fn prepare(&self) -> Result<(), EnvError> {
         let unit = &self.0.unit;
-        // Beside a service there is only ackproof's producer, and a long workload never rests.
+        // A service waits for the slot itself, and a long workload never rests.
         if unit.programs().next().is_none() && !feed::is_streamed(unit) {
             activity::wait_for_start_slot(self.0).await;
         }
