@@ -8,7 +8,7 @@ use super::behaviour::Behaviour;
 use super::discovery::{Discovery, Repeat};
 use super::last_failed::LastFailed;
 use super::matrix::names::{self, POISON_PREFIX, RECOVERY_PREFIX, REDRIVE_PREFIX, START_UP_PREFIX};
-use super::scenarios::{MISSING_DLQ, PLAIN_REDRIVE};
+use super::scenarios::{MALFORMED, MISSING_DLQ, PLAIN_REDRIVE};
 use super::selection::{Choice, Entry};
 use super::{ServiceTest, follow_ups};
 use crate::checks::FindingResult;
@@ -25,7 +25,7 @@ use crate::verdict::RunReport;
 #[derive(Debug, Clone, Copy)]
 enum Stage {
     FaultFree,
-    /// A poison message and a redrive, without faults.
+    /// A poison or unparsable message and a redrive, without faults.
     Roles,
     Matrix,
     /// The scenarios that follow from the results of the matrix.
@@ -45,6 +45,7 @@ pub(super) struct Exploration {
     pub step: Step,
     poison_unit: Option<Unit>,
     redrive_unit: Option<Unit>,
+    malformed_unit: Option<Unit>,
     /// `None` until the fault-free runs have agreed.
     pub behaviour: Option<Behaviour>,
     pub fails_without_faults: bool,
@@ -98,12 +99,28 @@ fn role_units(test: &ServiceTest, draft: &Plan) -> [Option<Unit>; 2] {
     [poison, redrive].map(|id| unit_of(draft, id?).cloned())
 }
 
+/// Without a poison message, this unit can show the DLQ and the retry topics before the matrix.
+/// Otherwise each scenario that uses them runs twice, and so do its fault-free runs.
+fn malformed_unit(test: &ServiceTest, draft: &Plan) -> Option<Unit> {
+    let ServiceTest { service, selection, .. } = test;
+    let is_useful = service.consumer.dlq.is_none()
+        && service.consumer.poison.is_none()
+        && selection.only.is_empty()
+        && !selection.skips(MALFORMED);
+    let cell = cell_of(draft, MALFORMED).filter(|_| is_useful)?;
+    let has_first_references = draft.cells.first()?.baseline == cell.baseline;
+    let unit = unit_of(draft, &cell.subject).filter(|_| has_first_references)?;
+    // It is planned for typical traffic, so it cannot stand in for its scenario.
+    Some(Unit { id: format!("{}+discovery", unit.id), ..unit.clone() })
+}
+
 impl Exploration {
     pub(super) fn new(test: ServiceTest, draft: &Plan) -> Self {
         let discovery = Discovery::new(&test.service, test.workspace.options.progress);
         let [poison_unit, redrive_unit] = role_units(&test, draft);
         Self {
             options_sha256: test.options_sha256(),
+            malformed_unit: malformed_unit(&test, draft),
             test,
             discovery,
             stage: Stage::FaultFree,
@@ -165,6 +182,7 @@ impl Exploration {
     pub(super) fn start_again(&mut self, finished: &FinishedStages) -> Result<Plan, String> {
         let draft = self.discovery.with_free_ids(self.test.plan_draft()?.plan, finished);
         [self.poison_unit, self.redrive_unit] = role_units(&self.test, &draft);
+        self.malformed_unit = malformed_unit(&self.test, &draft);
         self.stage = Stage::FaultFree;
         self.behaviour = None;
         super::fault_free_stage(draft)
@@ -186,9 +204,14 @@ impl Exploration {
         if self.fails_without_faults || !agree(&spec, &histories) {
             return None;
         }
-        self.behaviour = Some(Behaviour::of(&self.test.service, &histories));
+        let behaviour = Behaviour::of(&self.test.service, &histories);
         let mut plan = finished.plan.clone();
         plan.units.extend(self.poison_unit.iter().chain(&self.redrive_unit).cloned());
+        // The draft's unit builds up a backlog, which needs a group.
+        if behaviour.has_group && self.discovery.expects_error_topics() {
+            plan.units.extend(self.malformed_unit.clone());
+        }
+        self.behaviour = Some(behaviour);
         Some(plan)
     }
 

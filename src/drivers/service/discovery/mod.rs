@@ -106,6 +106,19 @@ impl Discovery {
         !selectors.is_empty()
     }
 
+    /// Whether the service subscribes to a topic that is derived from its source, and that nothing
+    /// has written so far. Frameworks pass failed messages through such topics.
+    pub(super) fn expects_error_topics(&self) -> bool {
+        let names = &self.rules.names;
+        let usage = &self.ordinary_usage;
+        let mut topics = usage.read.iter().map(|read| read.topic.as_str());
+        topics.any(|topic| {
+            topic.starts_with(names.source())
+                && !names.explains_write(topic)
+                && !usage.writes(topic)
+        })
+    }
+
     /// Learns from the units of the latest stage. Returns whether `service` has new settings.
     pub(in crate::drivers) fn after_faults(
         &mut self,

@@ -191,6 +191,28 @@ fn the_summary_has_only_what_was_not_given() {
 }
 
 #[test]
+fn error_topics_are_expected_behind_an_idle_subscription_that_is_derived_from_the_source() {
+    for (read, written, expected) in [
+        ("{topic}:{group} {topic}-later:{group}-later", "", true),
+        ("orders:billing orders.1:billing", "", true),
+        ("{topic}:{group}", "", false),
+        ("orders:billing refunds:billing", "", false),
+        ("{topic}:{group} {topic}-priced:{group}", "{topic}-priced", false),
+    ] {
+        let ordinary_usage = usage(read, written);
+        let discovery = Discovery {
+            rules: learned(Names::default(), &ordinary_usage),
+            revision: 0,
+            ordinary_usage,
+            usage_by_unit: BTreeMap::new(),
+            written_after_errors: BTreeSet::new(),
+            progress: ProgressOutput::Nothing,
+        };
+        assert_eq!(discovery.expects_error_topics(), expected, "{read}");
+    }
+}
+
+#[test]
 fn the_outputs_of_every_service_are_compared_but_not_their_dlqs() {
     let written_by_others = usage("", "labels invoices-dlq").written;
     let pipeline = Usage { written_by_others, ..usage("orders:billing", "invoices") };

@@ -17,6 +17,7 @@ use crate::suite::model::PhaseEndCondition;
 use crate::suite::program::sample_for_event;
 use crate::suite::workload::{AttributeRule, PublishAttribute, RawPayload};
 
+pub(in crate::drivers::service) const MALFORMED: &str = "malformed";
 /// Invalid as JSON, Avro and Protobuf. It is plain text, so that an error table can store it.
 const UNPARSABLE: &str = "{\"unparsable";
 const LATE_PRODUCER: &str = "second-producer";
@@ -47,7 +48,7 @@ impl Scenarios<'_> {
         }
 
         let title = "An unparsable value arrives between good events";
-        let mut malformed = self.with_bad_messages("malformed", title, 1);
+        let mut malformed = self.with_bad_messages(MALFORMED, title, 1);
         malformed.workload.bytes.push(raw(UNPARSABLE));
         Ok(vec![tombstone, malformed])
     }

@@ -11,6 +11,7 @@ mod topology;
 pub(super) mod traffic;
 pub(super) mod upgrade;
 
+pub(super) use self::bad_messages::MALFORMED;
 pub(super) use self::other_topics::without_topic;
 pub(super) use self::roles::{MISSING_DLQ, PLAIN_REDRIVE};
 use self::traffic::TrafficRun;
