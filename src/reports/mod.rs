@@ -32,6 +32,8 @@ pub(crate) mod service;
 mod service_details;
 pub(crate) mod status;
 pub(crate) mod text;
+#[cfg(feature = "servers")]
+pub(crate) mod time_left;
 mod timeline;
 mod wording;
 

@@ -286,7 +286,7 @@ pub(super) fn needs_database_server(unit: &Unit) -> bool {
         && !is_declared_to_run_alone(unit)
 }
 
-fn is_declared_to_run_alone(unit: &Unit) -> bool {
+pub(crate) fn is_declared_to_run_alone(unit: &Unit) -> bool {
     unit.programs().any(|program| {
         let has_fixed_port = program.broker_port.or(program.database_port).is_some();
         program.single_instance || has_fixed_port || shares_outside_store(program)

@@ -3,6 +3,7 @@
 use std::io::{self, IsTerminal};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Instant;
 
 use tokio::sync::mpsc;
 use tokio::task::{JoinHandle, spawn_blocking};
@@ -11,6 +12,7 @@ use super::live_verdicts::LiveVerdicts;
 use super::options::ProgressOutput;
 use crate::plan::Plan;
 use crate::reports::progress::{Progress, ProgressEvent, UnitEnding};
+use crate::reports::time_left::TimeLeft;
 use crate::run::ProgressSender;
 
 /// Process-wide, like the log level: both configure standard error.
@@ -32,9 +34,15 @@ pub(super) fn start(
 ) -> (ProgressSender, JoinHandle<()>) {
     let display = choose_display(output);
     let (notices, mut events) = mpsc::unbounded_channel::<ProgressEvent>();
+    let has_bar = !is_verbose() && io::stderr().is_terminal();
+    let began = Instant::now();
+    let mut time_left = TimeLeft::default();
     let task = tokio::spawn(async move {
         while let Some(event) = events.recv().await {
             display.show(&event);
+            if !has_bar && let Some(text) = time_left.observe(&event, began.elapsed()) {
+                display.show(&ProgressEvent::Note { text });
+            }
             if output == ProgressOutput::Nothing {
                 continue;
             }

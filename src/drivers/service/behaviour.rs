@@ -60,6 +60,8 @@ pub(super) struct Behaviour {
     /// Whether its rows have the runner's event ids.
     pub stores_ids: bool,
     pub time_per_event: Duration,
+    /// The shortest of its runs, because the first competes with the start of the servers.
+    pub start_up_time: Duration,
     /// The requests that it still retried when their error ended, with the number of attempts.
     pub unending_retries: BTreeMap<Interaction, u32>,
     /// The scenarios of other traffic in which it could have stopped, and did not.
@@ -120,6 +122,7 @@ impl Behaviour {
             may_add_keys: true,
             stores_ids: true,
             time_per_event: Duration::ZERO,
+            start_up_time: Duration::ZERO,
             unending_retries: BTreeMap::new(),
             survived: BTreeSet::new(),
             separated: BTreeSet::new(),
@@ -151,8 +154,11 @@ impl Behaviour {
         });
         let mock_steps = normal.steps.extract_if(.., |step| is_mock_call(service, step));
         let mock_calls = mock_steps.map(|step| step.interaction).collect();
+        let start_up_times =
+            histories.iter().filter_map(|history| habits::start_up_time(history, service.entry));
         let mut behaviour = Self {
             normal,
+            start_up_time: start_up_times.min().unwrap_or_default(),
             mock_calls,
             ack_delay_ms: ack_delays_ms.max().unwrap_or(0),
             keys: keys.len(),

@@ -7,6 +7,7 @@ use super::against::Step;
 use super::behaviour::Behaviour;
 use super::discovery::{Discovery, Repeat};
 use super::last_failed::LastFailed;
+use super::long_run::LongRun;
 use super::matrix::names::{self, POISON_PREFIX, RECOVERY_PREFIX, REDRIVE_PREFIX, START_UP_PREFIX};
 use super::scenarios::{MALFORMED, MISSING_DLQ, PLAIN_REDRIVE};
 use super::selection::{Choice, Entry};
@@ -14,6 +15,7 @@ use super::{ServiceTest, follow_ups};
 use crate::checks::FindingResult;
 use crate::checks::state::StateSpec;
 use crate::drivers::pipeline::guide::Guide;
+use crate::drivers::pipeline::options::ProgressOutput;
 use crate::drivers::pipeline::stages::FinishedStages;
 use crate::drivers::stderr;
 use crate::evidence::History;
@@ -223,6 +225,12 @@ impl Exploration {
         let observed = test.scenarios(behaviour).candidates();
         test.selection.divide(observed);
         let plan = plan_selected(test, &test.entries(behaviour))?;
+        let has_discovered_names = self.discovery.has_changed_names();
+        if test.workspace.options.progress != ProgressOutput::Nothing
+            && let Some(advice) = LongRun::of(&plan, &test.service, behaviour, has_discovered_names)
+        {
+            stderr::message(&advice.to_string());
+        }
         Ok(Some(self.discovery.with_free_ids(plan, finished)))
     }
 

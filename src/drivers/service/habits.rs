@@ -1,4 +1,4 @@
-//! Reads from the fault-free runs of a service which further traffic it can be given.
+//! Reads from the fault-free runs how fast a service is, and which further traffic it can be given.
 
 use std::time::Duration;
 
@@ -21,6 +21,23 @@ pub(super) fn timeouts_ms(history: &History, wanted: &str) -> Vec<u32> {
     timeouts_ms.sort_unstable();
     timeouts_ms.dedup();
     timeouts_ms
+}
+
+/// The time from a worker's first start until it asked for messages.
+pub(super) fn start_up_time(history: &History, worker: &str) -> Option<Duration> {
+    let mut started_us = None;
+    for record in history.records() {
+        match &record.event {
+            Event::WorkerStarted { process, .. } if process.belongs_to(worker) => {
+                started_us = started_us.or(Some(record.at_us));
+            }
+            Event::Subscribed { process } if process.belongs_to(worker) => {
+                return Some(Duration::from_micros(record.at_us.saturating_sub(started_us?)));
+            }
+            _ => {}
+        }
+    }
+    None
 }
 
 /// False if the rows of the keys may exist in advance: the first event changes a row, or the

@@ -11,6 +11,7 @@ mod follow_ups;
 mod forecast;
 mod habits;
 mod last_failed;
+mod long_run;
 mod matrix;
 mod pipeline;
 pub(crate) mod samples;

@@ -106,6 +106,10 @@ impl Discovery {
         !selectors.is_empty()
     }
 
+    pub(super) fn has_changed_names(&self) -> bool {
+        self.revision > 0
+    }
+
     /// Whether the service subscribes to a topic that is derived from its source, and that nothing
     /// has written so far. Frameworks pass failed messages through such topics.
     pub(super) fn expects_error_topics(&self) -> bool {
