@@ -10,7 +10,6 @@ from typing import Any
 CHECKOUT = Path(__file__).resolve().parents[2]
 # The table of contents becomes the sidebar, which mdBook also writes as a page.
 CONTENTS_LINK = re.compile(r"\]\(SUMMARY\.md\)")
-SOURCE_LINK = re.compile(r"\]\(\.\./")
 
 
 def rewrite_links(items: list[Any], source_url: str) -> None:
@@ -18,7 +17,8 @@ def rewrite_links(items: list[Any], source_url: str) -> None:
         if isinstance(item, dict) and "Chapter" in item:
             chapter = item["Chapter"]
             content = CONTENTS_LINK.sub("](toc.html)", chapter["content"])
-            chapter["content"] = SOURCE_LINK.sub(f"]({source_url}/", content)
+            to_checkout = "../" * len(Path(chapter["path"]).parts)
+            chapter["content"] = content.replace(f"]({to_checkout}", f"]({source_url}/")
             rewrite_links(chapter["sub_items"], source_url)
 
 
