@@ -79,7 +79,12 @@ const SCENARIOS: &str = "published-twice old-event replay tombstone malformed br
     commit-unknown sigterm keeps-failing keeps-failing-write-payments-insert read-only \
     unreachable-delivery database-outage slow-write-inbox-insert slow-commit \
     no-response-write-inbox-insert rebalance-write-inbox-insert ack-timeout failing-then-sigterm \
-    failing-then-killed failing-then-rebalance";
+    failing-then-killed failing-then-rebalance retries-exhausted-write-inbox-insert \
+    forbidden-delivery forbidden-write-inbox-insert-backlog outlasts-write-inbox-insert \
+    cold-start-delivery cold-start-write-inbox-insert traffic-log traffic-log-killed traffic-load \
+    traffic-load-killed traffic-content traffic-idle-gap traffic-idle-gap-killed \
+    traffic-rolling-restart traffic-rolling-restart-killed traffic-retention \
+    traffic-retention-killed";
 
 #[test]
 #[ignore = "needs a container engine"]
