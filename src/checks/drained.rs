@@ -13,7 +13,7 @@ use super::queries::{
     without_batch_index,
 };
 use super::state::failed_requests::sent_requests;
-use super::{Examination, Rule, Scope};
+use super::{Examination, Finding, FindingResult, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::cursor::Cursor;
 use crate::evidence::event::names::Consumed;
@@ -134,6 +134,13 @@ fn check_outbox(history: &History, tally: &mut Tally, backlog: &mut Vec<String>)
 
 fn was_delivered(history: &History, event: &str) -> bool {
     history.records_for_event(event).any(|record| matches!(record.event, Event::Delivered { .. }))
+}
+
+/// Whether the check failed only for a commit past the end. A backlog always names its events.
+pub(crate) fn is_past_end(finding: &Finding) -> bool {
+    finding.check == DrainedSpec {}.name()
+        && finding.result == FindingResult::Violated
+        && finding.events.is_empty()
 }
 
 /// The groups whose committed offsets add up to more than the topic ever received, with that sum.

@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use super::CellReport;
 use super::pass_rate::Repetitions;
 use super::unit::{JudgedUnit, JudgedUnits, UnitStatus};
+use crate::checks::drained::is_past_end;
 use crate::checks::state::expectations;
 use crate::names::Outcome;
 use crate::plan::{Cell, Plan, Unit};
@@ -35,7 +36,7 @@ pub(super) fn failed_run<'a>(
 }
 
 /// A serial run that does not work shows a wrong setting as often as a bug, and only prevents a
-/// verdict. It fails only by the user's own expectations.
+/// verdict. It fails only by the user's own expectations, or by a commit that skips future events.
 pub(super) fn failure_of(run: &JudgedUnit<'_>, units: &JudgedUnits<'_>) -> Option<String> {
     let UnitStatus::Failed(reason) = run.status(&BTreeSet::new()) else { return None };
     let counts = if run.unit.is_burst() {
@@ -43,7 +44,8 @@ pub(super) fn failure_of(run: &JudgedUnit<'_>, units: &JudgedUnits<'_>) -> Optio
         first.status(&BTreeSet::new()) == UnitStatus::Passed
     } else {
         let mut failed = run.failed_findings();
-        run.unit.is_serial() && failed.any(|finding| finding.check == expectations::CHECK)
+        run.unit.is_serial()
+            && failed.any(|finding| finding.check == expectations::CHECK || is_past_end(finding))
     };
     counts.then(|| format!("without any fault: {reason}"))
 }

@@ -6,6 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::hints::ignore_selectors;
+use crate::checks::drained::is_past_end;
 use crate::checks::state::changes::{RowChange, TableChanges, direction_of_sums};
 use crate::checks::state::expectations;
 use crate::checks::{AlwaysOn, FindingResult};
@@ -43,9 +44,11 @@ impl Symptom {
         let failed =
             cell.findings.iter().filter(|finding| finding.result == FindingResult::Violated);
         let failed_checks: Vec<&str> = failed.map(|finding| finding.check.as_str()).collect();
+        let has_backlog =
+            failed_checks.contains(&"drained") && !cell.findings.iter().any(is_past_end);
         // Only a crash loop fails without a failed check.
         if failed_checks.is_empty()
-            || failed_checks.contains(&"drained")
+            || has_backlog
             || failed_checks.contains(&AlwaysOn::HotLoop.name())
         {
             return Self::Stuck;
