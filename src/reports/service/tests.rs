@@ -367,11 +367,22 @@ fn a_crash_loop_without_a_history_shows_its_reason() {
     let mut run = Run::new();
     for name in ["published-twice", "killed-before-ack"] {
         run.fail_check(name, "drained");
+        for finding in &mut run.cell(name).findings {
+            finding.events.insert(String::from("e-0007"));
+        }
         run.cell(name).reason = String::from("crash loop: its output ends with:\nUniqueViolation");
     }
     let text = run.prose();
     assert!(text.contains("is in a crash loop (2 scenarios)"), "{text}");
     assert_eq!(text.matches("its output ends with: UniqueViolation").count(), 1, "{text}");
+}
+
+#[test]
+fn a_commit_past_the_end_is_no_stall() {
+    let mut run = Run::new();
+    run.fail_check("published-twice", "drained");
+    let text = run.prose();
+    assert!(text.contains("FAIL: a check failed (1 scenario)"), "{text}");
 }
 
 #[test]
