@@ -14,6 +14,7 @@ use super::queries::{
 use super::{Examination, Rule, Scope};
 use crate::evidence::History;
 use crate::evidence::cursor::Cursor;
+use crate::evidence::event::names::UsedNames;
 use crate::evidence::event::{Event, PlannedEvent, ReadKind};
 use crate::names::{CallOutcome, EvidenceSource, Operation, Position, Role, TopicRole};
 
@@ -162,11 +163,20 @@ fn check_contents(history: &History, tally: &mut Tally) {
             versions_by_event.entry(&planned.event).or_default().push(planned);
         }
     }
+    let confirmed = history.cached(History::published_positions);
+    let has_own_messages = publishes_to_own_input(history);
     for event in history.events() {
         let Event::LogEntry(entry) = event else { continue };
         let Some(id) = entry.event.as_deref() else { continue };
         let Some(versions) = versions_by_event.get(id) else { continue };
         let position = &entry.position;
+        let is_from_producer = || {
+            let mut positions = confirmed.get(id).into_iter().flatten();
+            positions.any(|other| without_batch_index(other) == without_batch_index(position))
+        };
+        if has_own_messages && entry.topic == TopicRole::Source && !is_from_producer() {
+            continue;
+        }
         if !versions.iter().any(|planned| planned.payload_sha256 == entry.payload_sha256) {
             tally.fail_with_reason(id, format!("payload at {position} differs from the workload"));
         }
@@ -180,6 +190,72 @@ fn check_contents(history: &History, tally: &mut Tally) {
     }
 }
 
+/// Whether a service published to a topic that it reads, for example to retry an event later. Such
+/// a message can have any content.
+pub(crate) fn publishes_to_own_input(history: &History) -> bool {
+    UsedNames::all_in(history).any(|used| {
+        let is_read = |topic: &String| used.read.iter().any(|read| read.topic == *topic);
+        used.written.iter().any(|write| !write.is_internal && is_read(&write.topic))
+    })
+}
+
 fn acked_by_all(cursors: &BTreeMap<&str, &Cursor>, position: &Position) -> bool {
     !cursors.is_empty() && cursors.values().all(|cursor| cursor.acknowledges(position))
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+    use crate::checks::FindingResult;
+
+    /// The producer has published offset 0, and the service has written to `written_topic`.
+    fn result_of(payloads: [&str; 2], written_topic: &str) -> FindingResult {
+        let stored = |offset: usize| {
+            json!({"log_entry": {
+                "topic": "source", "why": "final", "position": format!("in/0@{offset}"),
+                "event": "e-0001", "key": "k", "payload_sha256": payloads[offset],
+                "payload_bytes": 9, "properties": {},
+            }})
+        };
+        let events = [
+            json!({"planned": {
+                "event": "e-0001", "key": "k", "payload_sha256": "planned", "properties": {},
+                "poison": false,
+            }}),
+            json!({"claim_result": {
+                "process": {"worker": "producer", "incarnation": 1}, "operation": "publish",
+                "event": "e-0001", "outcome": "ok", "position": "in/0@0",
+            }}),
+            stored(0),
+            stored(1),
+            json!({"log_read": {"topic": "source", "why": "final", "entries": 2}}),
+            json!({"used_names": {
+                "worker": "consumer",
+                "read": [{"topic": "in", "group": "billing"}],
+                "written": [{
+                    "topic": written_topic, "has_events": true, "only_poison": false,
+                    "before_delivery": false, "after_delivery": true,
+                }],
+            }}),
+        ];
+        let to_line = |(seq, event): (usize, &Value)| {
+            json!({"seq": seq, "at_us": seq, "event": event}).to_string()
+        };
+        let lines = Vec::from_iter(events.iter().enumerate().map(to_line));
+        let history = History::parse(&lines.join("\n")).expect("a history");
+        let scope = json!({
+            "destinations": [], "drained": true, "faults": [], "pins": [], "delivery_cap": 100,
+        });
+        let scope: Scope = serde_json::from_value(scope).expect("a scope");
+        Published.apply(&history, &scope).finding.result
+    }
+
+    #[test]
+    fn only_a_message_of_the_service_may_differ_from_the_workload() {
+        assert_eq!(result_of(["planned", "changed"], "in"), FindingResult::Holds);
+        assert_eq!(result_of(["changed", "planned"], "in"), FindingResult::Violated);
+        assert_eq!(result_of(["planned", "changed"], "out"), FindingResult::Violated);
+    }
 }

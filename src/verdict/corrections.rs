@@ -14,6 +14,7 @@ use super::sweep_coverage::missed_crash_points;
 use super::unfired::has_unfired_fault;
 use super::unit::is_lost_during_cut;
 use crate::checks::aborted_reads::aborted_reads;
+use crate::checks::published::publishes_to_own_input;
 use crate::checks::queries::{PublishStatus, publish_status_by_event};
 use crate::checks::state::has_times;
 use crate::checks::{CheckSpec, FindingResult, promises};
@@ -46,14 +47,28 @@ pub(crate) fn applicable_rules(
         if revision < 4 && unit.state_check().is_some() {
             rules.extend(corrected_in_revision_4(unit, source));
         }
-        if revision < 5 && unit.has_bad_message() {
-            rules.insert("neither a row's key nor an unchanged state hides harm by a bad message");
+        if revision < 5 {
+            rules.extend(corrected_in_revision_5(unit, source));
         }
         if revision < 4 && !matches!(unit.kind, UnitKind::Control(_)) {
             rules.extend(client_rule_of_revision_4(unit, source));
         }
     }
     rules.into_iter().collect()
+}
+
+fn corrected_in_revision_5(unit: &Unit, source: HistorySource<'_>) -> Vec<&'static str> {
+    let mut rules = Vec::new();
+    if unit.has_bad_message() {
+        rules.push("neither a row's key nor an unchanged state hides harm by a bad message");
+    }
+    if unit.programs().next().is_some()
+        && let Some(Ok(loaded)) = source.load(&unit.id, can_slice(unit))
+        && publishes_to_own_input(loaded.global())
+    {
+        rules.push("a service may publish changed messages to its own input");
+    }
+    rules
 }
 
 fn client_rule_of_revision_4(unit: &Unit, source: HistorySource<'_>) -> Option<&'static str> {
