@@ -175,6 +175,8 @@ impl RiskRun<'_> {
             Risk::SlowHandler => Assessment::strongest(
                 faults.filter_map(|fault| waiting::slow_handler(fault, self.histories[0])),
             ),
+            // A plan without a burst is from a release without this risk, and keeps its report.
+            Risk::IdleExit if self.spec.burst.is_none() => Assessment::NoEvidence,
             Risk::IdleExit if self.has_idle_gap && self.faults.is_empty() => {
                 waiting::idle_exit(self.histories[0])
             }

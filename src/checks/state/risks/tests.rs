@@ -324,6 +324,26 @@ fn only_an_exit_with_code_0_is_an_idle_exit() {
 }
 
 #[test]
+fn a_plan_of_an_older_release_gets_no_idle_exit() {
+    let exited = json!({"process": process(), "exit": {"code": 0}, "output": ""});
+    let history = history(3, &[(9, json!({"program_exited": exited}))]);
+    let assess = |burst: Option<&str>| {
+        let run = RiskRun {
+            spec: &StateSpec { burst: burst.map(String::from), ..StateSpec::default() },
+            histories: [&history; 3],
+            faults: &[],
+            bad_message: None,
+            is_partitioned: false,
+            has_idle_gap: true,
+            disturbs_input: false,
+        };
+        run.assess(Risk::IdleExit)
+    };
+    assert!(matches!(assess(Some("reference-burst")), Assessment::Observed(_)));
+    assert_eq!(assess(None), Assessment::NoEvidence);
+}
+
+#[test]
 fn a_stop_that_is_allowed_is_a_risk_and_skipping_events_is_a_failure() {
     let spec = StateSpec { may_stop: Some(Risk::ExpiredOffset), ..StateSpec::default() };
     let reference = history(3, &[payments(ALL_PAID)]);
