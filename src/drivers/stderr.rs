@@ -13,7 +13,7 @@ pub fn message(text: &str) {
 }
 
 /// For input that is checked again for each stage or round of a command.
-pub(super) fn warn_once(text: &str) {
+pub(crate) fn warn_once(text: &str) {
     static PRINTED: PerRound<BTreeSet<String>> = PerRound::new(BTreeSet::new());
     let mut printed = PRINTED.lock();
     if printed.insert(text.to_owned()) {

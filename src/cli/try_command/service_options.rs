@@ -27,6 +27,7 @@ use crate::drivers::planning::worker_dirs;
 use crate::drivers::service::against::Checkout;
 use crate::drivers::service::description::Service;
 use crate::drivers::service::samples::Samples;
+use crate::drivers::stderr;
 use crate::evidence::secrets::externalize;
 use crate::names::BrokerKind;
 use crate::run::feed::inputs;
@@ -278,7 +279,7 @@ impl ServiceOptions {
             check_program(program, &state.tables)?;
             match program.misplaced_placeholder() {
                 Some(problem) if self.is_validation => return Err(problem),
-                Some(problem) => output::message(&format!("warning: {problem}")),
+                Some(problem) => stderr::warn_once(&problem),
                 None => {}
             }
         }
