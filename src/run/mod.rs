@@ -16,6 +16,7 @@ pub(crate) mod feed;
 mod frame_buffer;
 mod hello;
 mod lifecycle;
+mod log_lines;
 mod monitor;
 pub mod node;
 mod outbox;

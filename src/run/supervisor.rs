@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use super::context::{UnitContext, abort};
-use super::subjects;
+use super::{log_lines, subjects};
 use crate::completion::decision::Decision;
 use crate::completion::rules::start_up;
 use crate::evidence::event::{Event, Exit, Process};
@@ -17,9 +17,6 @@ use crate::workers::live::LiveWorker;
 
 /// The delay before a restart grows by this much with each exit.
 const BACKOFF: Duration = Duration::from_millis(300);
-/// How much of the stderr of a process an error shows.
-const ERROR_LINES: usize = 4;
-const ERROR_LINE_CHARS: usize = 300;
 
 /// Records that a process has exited by itself, and restarts it unless it has done so too often.
 pub(super) fn on_exit(context: &Arc<UnitContext>, process: Process, exit: Exit) {
@@ -89,25 +86,12 @@ pub(super) fn note_decision(context: &UnitContext, decision: &Decision) {
     }
 }
 
-/// The last lines of a process's stderr, without the indented lines of a stack trace.
+/// The end of a process's stderr.
 pub(super) fn error_output(context: &UnitContext, worker: &LiveWorker) -> String {
     let log = std::fs::read(context.stderr_path(&worker.process)).unwrap_or_default();
     let coloured = String::from_utf8_lossy(&log);
     let text = console::strip_ansi_codes(&coloured);
-    let lines = text.lines().filter(|line| line.starts_with(|first: char| !first.is_whitespace()));
-    last_lines(lines, ERROR_LINES).unwrap_or_else(|| worker.log_tail())
-}
-
-/// Joins the last `count` lines, and shortens each. `None` if there are no lines.
-pub(super) fn last_lines(
-    lines: impl DoubleEndedIterator<Item = impl AsRef<str>>,
-    count: usize,
-) -> Option<String> {
-    lines
-        .rev()
-        .take(count)
-        .map(|line| line.as_ref().chars().take(ERROR_LINE_CHARS).collect::<String>())
-        .reduce(|later, earlier| format!("{earlier}\n{later}"))
+    log_lines::final_excerpt(&text).unwrap_or_else(|| worker.log_tail())
 }
 
 /// Whether a fault is making a server or topic unavailable.
@@ -129,16 +113,4 @@ fn is_outage(context: &UnitContext) -> bool {
         _ => false,
     };
     progress.supervisor.outage.try_lock().is_err() || context.unit.faults.iter().any(is_active)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_last_lines_are_shortened_and_keep_their_order() {
-        let text = format!("first\n{}\nlast", "ä".repeat(301));
-        assert_eq!(last_lines(text.lines(), 2), Some(format!("{}\nlast", "ä".repeat(300))));
-        assert_eq!(last_lines("".lines(), 2), None);
-    }
 }

@@ -5,14 +5,10 @@ use std::fs::File;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
-use crate::run::supervisor::last_lines;
+use crate::run::log_lines::{is_error, last_lines, shape_of};
 
 const MAX_READ_BYTES: u64 = 512 * 1024;
 const SHOWN_LINES: usize = 3;
-const ERROR_WORDS: &str =
-    "error exception traceback panic fatal fail invalid cannot unable unexpected malformed reject";
-/// A line with such a level may count errors, but does not report one.
-const ROUTINE_LEVELS: [&str; 3] = ["info", "debug", "trace"];
 const STACK_FRAME_STARTS: [&str; 4] = ["at ", "File \"", "raise ", "throw "];
 
 /// The lengths of a process's stdout and stderr at one moment.
@@ -61,18 +57,6 @@ impl LogMark {
         }
         NewOutput::of(&before, &after)
     }
-}
-
-/// The words of a line without its times, ids and counters, so that repetitions are equal.
-fn shape_of(line: &str) -> String {
-    let words = line.split(|character: char| !character.is_alphanumeric());
-    let fixed = words.filter(|word| !word.is_empty() && !word.contains(char::is_numeric));
-    fixed.collect::<Vec<_>>().join(" ").to_lowercase()
-}
-
-fn is_error(shape: &str) -> bool {
-    ERROR_WORDS.split(' ').any(|word| shape.contains(word))
-        && !shape.split(' ').take(4).any(|word| ROUTINE_LEVELS.contains(&word))
 }
 
 impl NewOutput {

@@ -18,7 +18,7 @@ use crate::process::spawner::{ProcessSpec, SpawnedProcess, Spawner};
 use crate::process::tag::TaggedGroup;
 use crate::process::tree::{KillTreeOnDrop, TAG_VARIABLE};
 use crate::run::context::{UnitContext, abort};
-use crate::run::supervisor::last_lines;
+use crate::run::log_lines::last_lines;
 use crate::run::triggers::http::Endpoints;
 use crate::suite::program::ProgramSpec;
 
