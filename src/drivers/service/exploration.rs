@@ -21,6 +21,7 @@ use crate::drivers::stderr;
 use crate::evidence::History;
 use crate::names::setting_names::SettingNames;
 use crate::plan::{Cell, Plan, Unit};
+use crate::run::admission::fixed_port;
 use crate::verdict::RunReport;
 
 /// The stages, in order. One without units takes no time. One that shows new names is repeated.
@@ -205,6 +206,15 @@ impl Exploration {
         let spec = finished.learned_spec(units.last()?)?;
         if self.fails_without_faults || !agree(&spec, &histories) {
             return None;
+        }
+        if let Some(port) = fixed_port(&histories)
+            && !self.test.service.consumer.single_instance
+        {
+            stderr::warn_once(&format!(
+                "the service listens on the fixed port {port}, so it runs as one instance, and \
+                 scenarios run one at a time; to avoid that, pass `{{port}}` in an argument or \
+                 variable"
+            ));
         }
         let behaviour = Behaviour::of(&self.test.service, &histories);
         let mut plan = finished.plan.clone();
