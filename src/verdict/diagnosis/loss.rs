@@ -116,6 +116,13 @@ fn is_blocked(step: &Step) -> bool {
     step.is_failure() || step.status == Status::Held
 }
 
+/// Whether the event had failed and was published for a retry, so that this ACK does not end it.
+fn follows_requeue(ack: &Step, work: &[&Step]) -> bool {
+    let mut earlier = work.iter().rev().filter(|step| step.first_us < ack.first_us);
+    earlier.next().is_some_and(|step| step.is(Publish))
+        && earlier.next().is_some_and(|step| step.is_failure())
+}
+
 /// What one process did with the event, from its delivery on.
 struct Attempt<'a> {
     case: &'a Case<'a>,
@@ -132,8 +139,10 @@ impl<'a> Attempt<'a> {
             let process = &delivery.process;
             let is_own =
                 |step: &&Step| step.process == *process && step.last_us >= delivery.first_us;
-            let ack = case.steps.iter().filter(is_own).find(|step| step.is(Acknowledge))?;
-            let work = case.steps.iter().filter(is_own).filter(|step| step.is_work()).collect();
+            let own = case.steps.iter().filter(is_own);
+            let work = Vec::from_iter(own.clone().filter(|step| step.is_work()));
+            let mut acks = own.filter(|step| step.is(Acknowledge));
+            let ack = acks.clone().find(|ack| !follows_requeue(ack, &work)).or(acks.next())?;
             Some(Self { case, process, delivery, ack, work })
         })
     }

@@ -72,6 +72,13 @@ fn the_steps_around_the_ack_decide_the_cause_of_a_loss() {
 }
 
 #[test]
+fn the_ack_of_an_event_that_was_published_for_a_retry_does_not_end_it() {
+    let requeued = "a error 2 40P01, a publish 2, a commit 3 payments, a ack 23";
+    let dropped = format!("{requeued}, a write 2, a error 2 40P01, a ack 2");
+    assert_causes(payments(0), ONE_COMMIT, &[(&dropped, Some(DroppedAfterRetries))]);
+}
+
+#[test]
 fn a_loss_without_evidence_has_no_cause() {
     let histories = [
         "a killed",
