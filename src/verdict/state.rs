@@ -54,7 +54,7 @@ pub(super) fn compare(
         examinations.retain(|Examination { finding, .. }| finding.check != "offsets");
     }
     if rests_at_bad_message(unit, history) {
-        examinations.retain(|Examination { finding, .. }| !reports_standstill(finding));
+        examinations.retain(|examination| !reports_standstill(examination));
     }
     // A service that crashes on a bad message may be stopped before it has connected again. No
     // fault depends on the proxy there.
@@ -210,11 +210,15 @@ pub(super) fn rests_at_bad_message(unit: &Unit, history: &History) -> bool {
     unit.state_check().is_some_and(|spec| spec.rests_at_bad_message(history))
 }
 
-fn reports_standstill(finding: &Finding) -> bool {
+fn reports_standstill(Examination { finding, extent, .. }: &Examination) -> bool {
     let check = finding.check.as_str();
     match finding.result {
         FindingResult::Holds => false,
         FindingResult::Violated => check == "drained" || check == AlwaysOn::HotLoop.name(),
+        // A service that stops at its first fetch has no deliveries to count.
+        FindingResult::Indeterminate if check == AlwaysOn::HotLoop.name() => {
+            *extent == Extent::NoItems
+        }
         FindingResult::Indeterminate => check == AlwaysOn::Settled.name(),
     }
 }
@@ -281,5 +285,32 @@ pub(super) fn forced_rebalance_note(history: &History) -> &'static str {
         "; the runner forced the rebalance instead of waiting for a timeout"
     } else {
         ""
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    fn undecided(check: &str, extent: Extent) -> Examination {
+        let finding = Finding {
+            check: check.to_owned(),
+            result: FindingResult::Indeterminate,
+            examined: 0,
+            expected: String::new(),
+            observed: String::new(),
+            events: BTreeSet::new(),
+            grade: EvidenceSource::Wire,
+        };
+        Examination { finding, extent, caveats: Vec::new() }
+    }
+
+    #[test]
+    fn a_standstill_explains_a_lack_of_deliveries_but_no_other_lack_of_evidence() {
+        assert!(reports_standstill(&undecided("hot_loop", Extent::NoItems)));
+        assert!(!reports_standstill(&undecided("hot_loop", Extent::EndedEarly)));
+        assert!(!reports_standstill(&undecided("published", Extent::NoItems)));
     }
 }
