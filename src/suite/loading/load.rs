@@ -212,6 +212,7 @@ impl Loader {
 
 fn add_by_kind(source: SourceFile, loaded: &mut LoadedFiles) -> Result<(), Vec<Problem>> {
     let path = YamlPath::default().key("kind");
+    let kinds = [KINDS, &[service_file::KIND]].concat();
     match source.scalar(&path) {
         Some("suite") => loaded.suites.push(deserialize(source)?),
         Some("pins") => loaded.pins.push(deserialize(source)?),
@@ -225,12 +226,12 @@ fn add_by_kind(source: SourceFile, loaded: &mut LoadedFiles) -> Result<(), Vec<P
         }
         Some(kind) => {
             let message = format!("unknown kind `{kind}`");
-            let help = suggest(kind, KINDS.iter().copied());
+            let help = suggest(kind, kinds);
             return Err(vec![source.problem_with_help(Rule::UnknownKind, &path, message, help)]);
         }
         None => {
             let message = "missing top-level key `kind`";
-            let help = Some(format!("add `kind:` with one of: {}", KINDS.join(", ")));
+            let help = Some(format!("add `kind:` with one of: {}", kinds.join(", ")));
             return Err(vec![source.problem_with_help(Rule::MissingKind, &path, message, help)]);
         }
     }

@@ -62,7 +62,7 @@ rules! {
     MissingKind "missing-kind" "a file has no `kind` key"
         "add `kind:`"
     UnknownKind "unknown-kind" "a file has an unknown `kind`"
-        "use suite, fragments, pins, profile, deviations or worker"
+        "use suite, fragments, pins, profile, deviations, worker or service"
     DuplicateKey "duplicate-key" "a mapping has a duplicate key"
         "remove one of them"
     UnknownKey "unknown-key" "a key is not recognised"
