@@ -227,6 +227,7 @@ impl<'a> Reader<'a, '_> {
         let keywords = key.keywords();
         let mut accepted = Vec::new();
         for part in value.split(|c: char| Some(c) == delimiter) {
+            let part = if delimiter.is_some() { part.trim() } else { part };
             if let Some(keyword) = keywords.iter().find(|keyword| is_same_keyword(keyword, part)) {
                 accepted.push(keyword.clone());
             } else if !keywords.is_empty() {

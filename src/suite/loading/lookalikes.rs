@@ -1,4 +1,5 @@
-//! Finds characters that look like YAML syntax, as pasted from web pages and word processors.
+//! Finds text that looks like YAML syntax: placeholders, and characters that were pasted from web
+//! pages and word processors.
 
 use std::ops::Range;
 
@@ -38,4 +39,12 @@ pub(super) fn find_before_value(text: &str, offset: usize) -> Option<Lookalike> 
         start += line.len();
     }
     None
+}
+
+/// Whether a placeholder such as `{topic}` ends just before `offset`. YAML takes it for a mapping.
+pub(super) fn follows_placeholder(text: &str, offset: usize) -> bool {
+    let before = text.get(..offset).unwrap_or_default().trim_end_matches(' ');
+    let braced = before.strip_suffix('}').and_then(|rest| rest.rsplit_once('{'));
+    let is_name_character = |c: char| c.is_ascii_alphanumeric() || "_-:.".contains(c);
+    braced.is_some_and(|(_, name)| !name.is_empty() && name.chars().all(is_name_character))
 }

@@ -242,6 +242,10 @@ pub(in crate::suite) fn to_problem(mapped: &MappedText, error: &Error) -> Proble
         let help = "durations fit only keys that end in `_ms`, or in `_s` for whole seconds";
         details = details.help(help.to_owned());
     }
+    if rule == Rule::BadSyntax && lookalikes::follows_placeholder(text, range.start) {
+        let help = "put a value that starts with a placeholder in single quotes";
+        details = details.help(help.to_owned());
+    }
     mapped.problem(rule, range, alias_offset, details)
 }
 
