@@ -31,7 +31,7 @@ pub struct Arguments {
     /// Set the diagnostic format. Defaults to `human`, plus `github` if GITHUB_ACTIONS is true.
     #[arg(long, value_enum)]
     message_format: Option<MessageFormat>,
-    /// Treat warnings as errors (exit code 2).
+    /// Treat warnings as errors (exit code 2), except those about TODOs and placeholders.
     #[arg(long)]
     deny_warnings: bool,
     /// Test the worker in this directory instead of suites: run protocol probes, then scenarios on
@@ -104,7 +104,8 @@ pub fn run(arguments: &Arguments, ci: CiSystem) -> u8 {
         (None, CiSystem::GithubActions) => vec![MessageFormat::Human, MessageFormat::Github],
         (None, CiSystem::Other) => vec![MessageFormat::Human],
     };
-    let is_fatal = |problem: &Problem| problem.is_error() || arguments.deny_warnings;
+    let is_denied = |warning: &Problem| arguments.deny_warnings && !is_reminder(warning);
+    let is_fatal = |problem: &Problem| problem.is_error() || is_denied(problem);
     let mut code = if validation.problems.iter().any(is_fatal) { exit::USAGE } else { exit::OK };
     for format in formats {
         let text = validation.render(format);
@@ -113,6 +114,12 @@ pub fn run(arguments: &Arguments, ci: CiSystem) -> u8 {
         }
     }
     code
+}
+
+/// Whether a warning is about an open TODO, or a placeholder that stays text. Either can be
+/// intended, and released versions accept both under `--deny-warnings`.
+fn is_reminder(warning: &Problem) -> bool {
+    matches!(warning.rule, Rule::MissingKey | Rule::OutOfBounds)
 }
 
 /// The CI system, which decides the default message formats.

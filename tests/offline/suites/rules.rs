@@ -197,6 +197,17 @@ fn severities_decide_the_exit_code() {
 }
 
 #[test]
+fn a_placeholder_that_stays_text_passes_deny_warnings_as_released() {
+    let suite = std::fs::read_to_string(format!("{VALID}/handover.yaml")).unwrap();
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("suite.yaml");
+    std::fs::write(&path, suite.replace("command: [", "command: [echo, '{setup:id}', ")).unwrap();
+    let (exit_code, output) = run_validate(&[path.to_str().unwrap(), "--deny-warnings"], &[]);
+    assert!(output.contains("`{setup:id}` is not replaced"), "{output}");
+    assert_eq!(exit_code, Some(0), "{output}");
+}
+
+#[test]
 fn github_actions_gets_annotations_unless_a_format_is_chosen() {
     let path = format!("{INVALID}/unknown-check.yaml");
     let in_github_actions = [("GITHUB_ACTIONS", "true")];

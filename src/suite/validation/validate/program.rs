@@ -62,7 +62,8 @@ pub(super) fn validate(
         validator.report(Rule::NothingToExamine, &route, message);
     }
     if let Some(message) = program.misplaced_placeholder().filter(|_| has_state_check) {
-        let warning = ProblemDetails::new(message).warning();
+        let help = String::from("move or remove the placeholder, unless you mean this text");
+        let warning = ProblemDetails::new(message).help(help).warning();
         validator.report_diagnostic(Rule::OutOfBounds, &route, warning);
     }
     let can_probe = has_state_check && worker.role == Role::Consumer;
