@@ -45,8 +45,8 @@ pub(super) struct Behaviour {
     pub ack_delay_ms: u64,
     /// The number of distinct message keys.
     pub keys: usize,
-    /// Whether the service listens on a port that a second instance would also need.
-    pub has_fixed_port: bool,
+    /// A listening port that a second instance would also need.
+    pub fixed_port: Option<u16>,
     /// False if the service stores its own offsets.
     pub acknowledges: bool,
     /// Whether the broker divides the work between instances.
@@ -112,7 +112,7 @@ impl Behaviour {
             mock_calls: BTreeSet::new(),
             ack_delay_ms: 0,
             keys: KEYS as usize,
-            has_fixed_port: false,
+            fixed_port: None,
             acknowledges: true,
             has_group: true,
             is_exclusive: false,
@@ -162,7 +162,7 @@ impl Behaviour {
             mock_calls,
             ack_delay_ms: ack_delays_ms.max().unwrap_or(0),
             keys: keys.len(),
-            has_fixed_port: fixed_port(histories).is_some(),
+            fixed_port: fixed_port(histories),
             acknowledges,
             has_group: has_group(histories, service.broker),
             is_exclusive: histories.iter().flat_map(History::events).any(is_exclusive),

@@ -21,7 +21,6 @@ use crate::drivers::stderr;
 use crate::evidence::History;
 use crate::names::setting_names::SettingNames;
 use crate::plan::{Cell, Plan, Unit};
-use crate::run::admission::fixed_port;
 use crate::verdict::RunReport;
 
 /// The stages, in order. One without units takes no time. One that shows new names is repeated.
@@ -207,7 +206,8 @@ impl Exploration {
         if self.fails_without_faults || !agree(&spec, &histories) {
             return None;
         }
-        if let Some(port) = fixed_port(&histories)
+        let behaviour = Behaviour::of(&self.test.service, &histories);
+        if let Some(port) = behaviour.fixed_port
             && !self.test.service.consumer.single_instance
         {
             stderr::warn_once(&format!(
@@ -216,7 +216,6 @@ impl Exploration {
                  variable"
             ));
         }
-        let behaviour = Behaviour::of(&self.test.service, &histories);
         let mut plan = finished.plan.clone();
         plan.units.extend(self.poison_unit.iter().chain(&self.redrive_unit).cloned());
         // The draft's unit builds up a backlog, which needs a group.

@@ -32,7 +32,8 @@ impl LongRun {
         let run = Self {
             scenarios: plan.cells.len(),
             start_up: behaviour.start_up_time,
-            runs_alone: behaviour.has_fixed_port || plan.units.iter().any(is_declared_to_run_alone),
+            runs_alone: behaviour.fixed_port.is_some()
+                || plan.units.iter().any(is_declared_to_run_alone),
             // A pipeline needs a broker to itself with any names.
             has_fixed_names: service.consumer.has_fixed_names() && !service.is_pipeline(),
             has_discovered_names,

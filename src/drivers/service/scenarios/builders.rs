@@ -58,7 +58,7 @@ impl Scenarios<'_> {
     /// The planner skips such a scenario if a second instance would need the port of the first.
     pub(super) fn with_two_instances(&self, mut scenario: Scenario) -> Scenario {
         if let Some(program) = self.consumer_program(&mut scenario) {
-            program.single_instance |= self.behaviour.has_fixed_port;
+            program.single_instance |= self.behaviour.fixed_port.is_some();
         }
         scenario
     }
