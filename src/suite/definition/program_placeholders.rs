@@ -184,10 +184,14 @@ fn first_unknown<'a>(
 fn names_in_braces(template: &str) -> impl Iterator<Item = &str> {
     template.match_indices('{').filter_map(|(offset, _)| {
         let (name, _) = template[offset + 1..].split_once('}')?;
-        let is_name = name.starts_with(|c: char| c.is_ascii_alphabetic())
-            && name.chars().all(|c| c.is_ascii_alphanumeric() || "_-:.".contains(c));
-        (is_name && !template[..offset].ends_with(['$', '%', '{'])).then_some(name)
+        (is_name(name) && !template[..offset].ends_with(['$', '%', '{'])).then_some(name)
     })
+}
+
+/// Whether a placeholder can have this text between its braces.
+pub(crate) fn is_name(text: &str) -> bool {
+    text.starts_with(|c: char| c.is_ascii_alphabetic())
+        && text.chars().all(|c| c.is_ascii_alphanumeric() || "_-:.".contains(c))
 }
 
 /// Only the names in `{name}`.

@@ -3,6 +3,8 @@
 
 use std::ops::Range;
 
+use crate::suite::program_placeholders;
+
 /// The name of a character, and how to fix it.
 fn describe(character: char) -> Option<(&'static str, &'static str)> {
     Some(match character {
@@ -45,6 +47,5 @@ pub(super) fn find_before_value(text: &str, offset: usize) -> Option<Lookalike> 
 pub(super) fn follows_placeholder(text: &str, offset: usize) -> bool {
     let before = text.get(..offset).unwrap_or_default().trim_end_matches(' ');
     let braced = before.strip_suffix('}').and_then(|rest| rest.rsplit_once('{'));
-    let is_name_character = |c: char| c.is_ascii_alphanumeric() || "_-:.".contains(c);
-    braced.is_some_and(|(_, name)| !name.is_empty() && name.chars().all(is_name_character))
+    braced.is_some_and(|(_, name)| program_placeholders::is_name(name))
 }
