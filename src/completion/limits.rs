@@ -71,6 +71,9 @@ limits! {
     GROUP_EVENTS: usize = 50;
     /// Requests and redeliveries without a new event, after which computing is not work.
     RETRY_LOOP: usize = 50;
+    /// A log line with one of these reports an error, unless its level is INFO, DEBUG or TRACE.
+    ERROR_WORDS: &str = "error exception traceback panic fatal fail invalid cannot unable \
+        unexpected malformed reject";
 }
 
 /// How long a service may pause with work left. Only waiting tells a long timer from a stall.
@@ -107,6 +110,12 @@ mod tests {
     impl Value for usize {
         fn show(&self) -> String {
             self.to_string()
+        }
+    }
+
+    impl Value for &str {
+        fn show(&self) -> String {
+            self.replace(' ', ", ")
         }
     }
 

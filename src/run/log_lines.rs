@@ -1,10 +1,12 @@
 //! Recognises errors in a service's log, and chooses the lines that a message quotes.
 
-const ERROR_WORDS: &str =
-    "error exception traceback panic fatal fail invalid cannot unable unexpected malformed reject";
+use crate::completion::limits::ERROR_WORDS;
+
 /// A line with such a level may count errors, but does not report one.
 const ROUTINE_LEVELS: [&str; 3] = ["info", "debug", "trace"];
 const EXCERPT_LINES: usize = 4;
+/// How far from the end of a log its error is sought.
+const SHUTDOWN_LINES: usize = 500;
 const MAX_LINE_CHARS: usize = 300;
 
 /// The words of a line without its times, ids and counters, so that repetitions are equal.
@@ -38,7 +40,8 @@ pub(super) fn last_lines(
 /// its shutdown, which must not hide the error that caused it.
 pub(super) fn final_excerpt(log: &str) -> Option<String> {
     let is_flush_left = |line: &&str| line.starts_with(|first: char| !first.is_whitespace());
-    let lines = Vec::from_iter(log.lines().filter(is_flush_left));
+    let mut lines = Vec::from_iter(log.lines().rev().filter(is_flush_left).take(SHUTDOWN_LINES));
+    lines.reverse();
     let last_notable = lines.iter().rposition(|line| !is_routine(&shape_of(line)));
     if let Some(index) = last_notable
         && index + EXCERPT_LINES < lines.len()
