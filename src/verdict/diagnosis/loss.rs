@@ -139,9 +139,9 @@ impl<'a> Attempt<'a> {
             let process = &delivery.process;
             let is_own =
                 |step: &&Step| step.process == *process && step.last_us >= delivery.first_us;
-            let own = case.steps.iter().filter(is_own);
-            let work = Vec::from_iter(own.clone().filter(|step| step.is_work()));
-            let mut acks = own.filter(|step| step.is(Acknowledge));
+            let attempt_steps = case.steps.iter().filter(is_own);
+            let work = Vec::from_iter(attempt_steps.clone().filter(|step| step.is_work()));
+            let mut acks = attempt_steps.filter(|step| step.is(Acknowledge));
             let ack = acks.clone().find(|ack| !follows_requeue(ack, &work)).or(acks.next())?;
             Some(Self { case, process, delivery, ack, work })
         })
