@@ -108,14 +108,39 @@ pub(super) fn read_tail(dir: &Path, path: String, max_bytes: u64) -> Option<LogT
         Some((_, rest)) if length > max_bytes && !rest.trim().is_empty() => rest,
         _ => &*text,
     };
-    (!lines.trim().is_empty())
-        .then(|| LogTail { path, text: redact(lines.trim_end()).into_owned() })
+    let plain = without_colours(lines);
+    (!plain.trim().is_empty())
+        .then(|| LogTail { path, text: redact(plain.trim_end()).into_owned() })
+}
+
+/// Removes ANSI colour codes. Other escape sequences stay, and are shown as text.
+pub(super) fn without_colours(log: &str) -> String {
+    const INTRODUCER: &str = "\u{1b}[";
+    let mut parts = log.split(INTRODUCER);
+    let mut plain = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        let after_parameters = part.trim_start_matches(|c: char| c.is_ascii_digit() || c == ';');
+        match after_parameters.strip_prefix('m') {
+            Some(text) => plain.push_str(text),
+            None => plain.extend([INTRODUCER, part]),
+        }
+    }
+    plain
 }
 
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
+
+    #[test]
+    fn a_tail_loses_its_colours_and_nothing_else() {
+        let dir = tempfile::tempdir().unwrap();
+        let log = "\u{1b}[1;31mERROR\u{1b}[m token=\u{1b}[0mabc123xyz \u{1b}[2Jtimeout";
+        fs::write(dir.path().join("log"), log).unwrap();
+        let tail = read_tail(dir.path(), "log".into(), 99).unwrap();
+        assert_eq!(tail.text, "ERROR token=*** \u{1b}[2Jtimeout");
+    }
 
     #[test]
     fn a_tail_has_whole_lines_or_else_the_end_of_the_last_line() {

@@ -63,8 +63,8 @@ fn read_file<'a>(dir: &Path, folder: &str, output: &'a PrintedOutput) -> Option<
     for &(at_us, length) in lengths {
         // The times do not fit a file that has been shortened.
         let chunk = String::from_utf8_lossy(bytes.get(start..length as usize)?);
-        let texts = chunk.lines().filter(|text| !text.trim().is_empty());
-        lines.extend(texts.map(|text| LogLine { at_us, process, text: text.to_owned() }));
+        let texts = chunk.lines().map(logs::without_colours).filter(|text| !text.trim().is_empty());
+        lines.extend(texts.map(|text| LogLine { at_us, process, text }));
         start = length as usize;
     }
     Some(lines)

@@ -8,7 +8,7 @@ use std::path::Path;
 use super::{Change, VersionRuns};
 use crate::evidence::History;
 use crate::evidence::secrets::redact;
-use crate::reports::logs;
+use crate::reports::logs::{self, without_colours};
 
 /// The rest of a log is not compared.
 const MAX_FILE_BYTES: u64 = 4 << 20;
@@ -95,15 +95,6 @@ fn read_start(dir: &Path, path: &str) -> Option<String> {
     let mut bytes = Vec::new();
     file.take(MAX_FILE_BYTES).read_to_end(&mut bytes).ok()?;
     Some(String::from_utf8_lossy(&bytes).into_owned())
-}
-
-fn without_colours(line: &str) -> String {
-    let mut parts = line.split("\u{1b}[");
-    let mut text = parts.next().unwrap_or_default().to_owned();
-    for part in parts {
-        text.push_str(part.split_once('m').map_or(part, |(_, rest)| rest));
-    }
-    text
 }
 
 /// The words of a line without times, numbers, ids and a unit's names, all of which have digits.
