@@ -13,6 +13,7 @@ use super::exit;
 use super::output::{self, format_list};
 use crate::drivers::pipeline::output_dir;
 use crate::names::Cause;
+use crate::reports::conformance::CONFORMANCE_FILE;
 use crate::reports::conformance::file::ConformanceFile;
 use crate::reports::json::{self, Document, ReportFile};
 use crate::reports::{JSON_FILE, early_end_reason};
@@ -25,6 +26,7 @@ const VERSION: &str = env!("CARGO_PKG_VERSION");
 /// Judges the evidence again, and compares the result with the report at `path` and with a root
 /// hash that the user stored separately. Returns the exit code.
 pub fn verify(path: &Path, expected_hash: Option<&RootHash>) -> u8 {
+    warn_of_unchecked_report(path);
     let path = if path.is_dir() { path.join(JSON_FILE) } else { path.to_owned() };
     let stored = match StoredDocument::read(&path) {
         Ok(stored) => stored,
@@ -86,6 +88,15 @@ pub fn verify(path: &Path, expected_hash: Option<&RootHash>) -> u8 {
         ));
     }
     output::print_result(&text, code)
+}
+
+/// A directory stands for its `report.json`, which says nothing about a conformance report there.
+fn warn_of_unchecked_report(dir: &Path) {
+    let report = dir.join(CONFORMANCE_FILE);
+    if report.is_file() {
+        let report = report.display();
+        output::message(&format!("warning: {report} is not checked; to verify it, pass its path"));
+    }
 }
 
 /// A document to verify.

@@ -71,6 +71,18 @@ fn the_runs_of_the_second_release_verify_and_keep_their_exit_codes() {
 }
 
 #[test]
+fn verifying_a_directory_says_that_its_conformance_report_is_not_checked() {
+    let saved = SavedRuns::unpack();
+    for (path, warns) in
+        [("merged", true), ("merged/conformance.yaml", false), ("try-pass/out", false)]
+    {
+        let output = run(&["verify", &saved.path(path)]);
+        output.expect_exit_code(0);
+        assert_eq!(output.stderr.contains("conformance.yaml is not checked"), warns, "{path}");
+    }
+}
+
+#[test]
 fn the_runs_of_the_third_release_verify_and_keep_their_verdicts() {
     let saved = SavedRuns::from_archives(&["513970e8"]);
     run(&["verify", &saved.path("merged/conformance.yaml")]).expect_exit_code(0);
