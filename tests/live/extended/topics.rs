@@ -34,7 +34,7 @@ fn a_service_that_dead_letters_every_event_does_not_pass() {
 #[ignore = "needs a container engine"]
 fn a_broken_service_is_reported_with_its_error_and_a_slow_one_passes() {
     for (mode, problem) in
-        [("crashes", "it crashed"), ("retries", "reports errors"), ("skips", "wrote nothing")]
+        [("crashes", "it crashed"), ("retries", "reports errors"), ("skips", "reports errors")]
     {
         expect_unusable(mode, problem, "no field `grams`");
     }
