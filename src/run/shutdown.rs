@@ -2,7 +2,6 @@
 
 use std::time::{Duration, Instant};
 
-use super::activity::Stopwatch;
 use super::context::UnitContext;
 use super::subjects::service::compose::stop_signal;
 use crate::env::EnvError;
@@ -11,11 +10,12 @@ use crate::faults::target::{Probes, Processes, Progress};
 use crate::wait::{self, PollOutcome};
 use crate::workers::live::LiveWorker;
 
-/// The time after SIGTERM in which a worker must exit.
-const GRACE: Duration = Duration::from_secs(5);
+/// A service is killed this long after SIGTERM.
+const SERVICE_GRACE: Duration = Duration::from_secs(5);
 /// A process that took SIGTERM with `sigwait` shows by then that it blocks the signal.
 const WAKE_UP_TIME: Duration = Duration::from_millis(250);
 /// A protocol worker that is still running this long after SIGTERM hangs, and is not just slow.
+/// A healthy librdkafka can wait 5 s to leave its group, and 10 s before it reconnects.
 const HANG_TIMEOUT: Duration = Duration::from_secs(30);
 /// The time for handling the remaining messages of a worker that has exited.
 const OUTPUT_TIMEOUT: Duration = Duration::from_secs(30);
@@ -26,7 +26,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// Stops the processes of one worker, or of all: SIGTERM first, and SIGKILL for those that remain.
 ///
 /// # Errors
-/// When a protocol worker or its child exceeded the grace period, or a process cannot be reaped.
+/// When a protocol worker leaves a child process running, or a process cannot be reaped.
 /// A worker that never exits is recorded as `StopIgnored` instead.
 pub async fn stop_workers(context: &UnitContext, only: Option<&str>) -> Result<String, EnvError> {
     let is_selected = |name: &str| only.is_none_or(|selected| selected == name);
@@ -45,46 +45,37 @@ pub async fn stop_workers(context: &UnitContext, only: Option<&str>) -> Result<S
         // A worker that has just been reaped needs no signal.
         let _ = worker.stop_with(signal);
     }
-    let since_signal = Stopwatch::start(context);
-    let grace_end = Instant::now() + GRACE;
-    let hang_deadline = Instant::now() + HANG_TIMEOUT;
-    let mut late = Vec::new();
+    let signalled_at = Instant::now();
+    let mut with_orphans = Vec::new();
     for worker in &workers {
         let process = &worker.process;
+        let uses_protocol = context.reports_progress(process);
         let is_unaware = without_grace.contains(&process)
             && context.wait_for_exit(process, Instant::now() + WAKE_UP_TIME).await.is_err()
             && worker.discards(stop_signal(context, process));
-        let grace_end = if is_unaware { Instant::now() } else { grace_end };
+        let grace = if uses_protocol { HANG_TIMEOUT } else { SERVICE_GRACE };
+        let grace_end = if is_unaware { Instant::now() } else { signalled_at + grace };
         let mut has_exited = context.wait_for_exit(process, grace_end).await.is_ok();
         if !has_exited && worker.process_states().is_empty() {
             let deadline = Instant::now() + OUTPUT_TIMEOUT;
             has_exited = context.wait_for_exit(process, deadline).await.is_ok();
         }
-        // The grace period is part of the worker protocol. A service is just killed after it.
-        let uses_protocol = context.reports_progress(process);
-        if has_exited {
-            if !children_exit_by(worker, grace_end).await {
-                late.extend(uses_protocol.then(|| format!("a child process of {process}")));
-                worker.kill_process_tree();
-            }
-        } else if uses_protocol && context.wait_for_exit(process, hang_deadline).await.is_ok() {
-            if since_signal.unstarved(context) > GRACE {
-                late.push(process.to_string());
-            }
-            worker.kill_process_tree();
-        } else {
+        if !has_exited {
             if uses_protocol {
                 let waited_s = HANG_TIMEOUT.as_secs();
                 context.recorder.record(Event::StopIgnored { process: process.clone(), waited_s });
             }
             context.kill(process).await?;
+        } else if !children_exit_by(worker, grace_end).await {
+            with_orphans.extend(uses_protocol.then(|| process.to_string()));
+            worker.kill_process_tree();
         }
     }
-    if late.is_empty() {
+    if with_orphans.is_empty() {
         return Ok(format!("{} processes ended", workers.len()));
     }
-    let detail =
-        format!("{} did not exit within {} s of SIGTERM", late.join(", "), GRACE.as_secs());
+    let (parents, waited_s) = (with_orphans.join(", "), HANG_TIMEOUT.as_secs());
+    let detail = format!("a child process of {parents} was running {waited_s} s after SIGTERM");
     Err(EnvError::new("stop workers", detail))
 }
 

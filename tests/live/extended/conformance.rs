@@ -30,19 +30,38 @@ fn the_example_worker_is_short_and_follows_the_protocol() {
     assert!(output.cells().iter().all(|cell| cell["client"]["family"] == "confluent-kafka"));
 }
 
+/// Validates a copy of the example worker in which `code` is replaced.
+fn validate_changed_example(name: &str, code: &str, replacement: &str) -> CliOutput {
+    let worker_dir = tempfile::tempdir().expect("a temporary directory");
+    for file in ["worker.py", "worker.yaml", "requirements.lock"] {
+        let path = Path::new("fixtures/example-worker").join(file);
+        let text = std::fs::read_to_string(path).expect("the example");
+        assert_eq!(text.contains(code), file == "worker.py");
+        let text = text.replace(code, replacement);
+        // Workers with the same name share a directory, and the tests can run in parallel.
+        let text = text.replace("\nname: example\n", &format!("\nname: {name}\n"));
+        std::fs::write(worker_dir.path().join(file), text).expect("written");
+    }
+    validate_worker(worker_dir.path())
+}
+
+#[test]
+#[ignore = "needs a container engine"]
+fn a_worker_may_close_its_client_slowly_but_must_not_hang() {
+    let close_after = |seconds: u32| {
+        let code = format!("import time; time.sleep({seconds} if deliveries else 0)");
+        validate_changed_example("slow", "consumer.close()", &format!("{code}; consumer.close()"))
+    };
+    close_after(8).expect_exit_code(0);
+    let hung = close_after(600);
+    assert_ne!(hung.exit_code, 0, "{}", hung.stdout);
+    assert!(hung.stdout.contains("still running 30 s after SIGTERM"), "{}", hung.stdout);
+}
+
 #[test]
 #[ignore = "needs a container engine"]
 fn a_worker_that_reports_a_failpoint_but_does_not_pause_is_caught() {
-    let worker_dir = tempfile::tempdir().expect("a temporary directory");
-    for name in ["worker.py", "worker.yaml", "requirements.lock"] {
-        let path = Path::new("fixtures/example-worker").join(name);
-        let text = std::fs::read_to_string(path).expect("the example");
-        let text = text.replace("    while held and ", "    while False and ");
-        // Workers with the same name share a directory, and the test above can run in parallel.
-        let text = text.replace("\nname: example\n", "\nname: liar\n");
-        std::fs::write(worker_dir.path().join(name), text).expect("written");
-    }
-    let output = validate_worker(worker_dir.path());
+    let output = validate_changed_example("liar", "    while held and ", "    while False and ");
     assert_ne!(output.exit_code, 0, "{}", output.stdout);
     assert!(!output.stdout.contains("FAIL"), "the probes must pass: {}", output.stdout);
     // A kill is immediate and can arrive before the worker's next step, so check the stall.
