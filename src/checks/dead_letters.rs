@@ -1,12 +1,14 @@
 //! The `dead_letters` check: the DLQ must hold exactly the expected events, with the right number
 //! of copies and with their contents intact.
 
+use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::finding::{Tally, format_count, format_ids};
+use super::late_redeliveries::repeated_dead_letters;
 use super::preserved_fields::Kept;
 use super::queries::{
     committed_entries, is_unsent_in_chaos, keeps_acknowledged, without_batch_index,
@@ -61,17 +63,24 @@ impl Rule for DeadLettersSpec {
         let dead_letters = dead_letters_by_event(history);
         let selected = history.event_ids(self.of);
         let redriven = redriven_events(history);
+        let repeated = LazyCell::new(|| repeated_dead_letters(history));
         let broker_trims = !keeps_acknowledged(history);
         for event in selected.iter().filter(|event| !is_unsent_in_chaos(history, scope, event)) {
             let copies = dead_letters.get(event.as_str()).map_or(0, BTreeMap::len) as u64;
             let was_redriven = redriven.contains(event.as_str());
+            let is_excess_repeated = || {
+                let repeats = repeated.get(event.as_str()).copied().unwrap_or(0);
+                copies > repeats && self.allows_copies(copies - repeats)
+            };
             tally.count_item();
             if copies == 0 && was_redriven && broker_trims {
                 tally.mark_undecided(event, "redriven, so its dead letter may have been trimmed");
-            } else if !self.allows_copies(copies) {
+            } else if !self.allows_copies(copies) && !is_excess_repeated() {
                 tally.fail_with_reason(event, format_count(copies, "dead letter"));
             } else if copies > 0 && !retained.contains(event.as_str()) && !was_redriven {
                 tally.fail_with_reason(event, "disappeared from the DLQ without being redriven");
+            } else if !self.allows_copies(copies) {
+                tally.mark_undecided(event, "a nack caused two redeliveries and two dead letters");
             }
         }
         let workload: BTreeMap<_, _> =

@@ -38,6 +38,7 @@ pub mod gaps;
 pub mod gives_up;
 pub mod hot_loop;
 pub mod issued;
+pub(crate) mod late_redeliveries;
 pub mod links_only;
 pub mod lookups;
 pub mod lost;

@@ -14,6 +14,7 @@ use super::sweep_coverage::missed_crash_points;
 use super::unfired::has_unfired_fault;
 use super::unit::is_lost_during_cut;
 use crate::checks::aborted_reads::aborted_reads;
+use crate::checks::late_redeliveries::repeated_dead_letters;
 use crate::checks::published::publishes_to_own_input;
 use crate::checks::queries::{PublishStatus, publish_status_by_event};
 use crate::checks::state::has_times;
@@ -67,6 +68,13 @@ fn corrected_in_revision_5(unit: &Unit, source: HistorySource<'_>) -> Vec<&'stat
         && publishes_to_own_input(loaded.global())
     {
         rules.push("a service may publish changed messages to its own input");
+    }
+    if unit.checks.iter().any(|check| matches!(check, CheckSpec::DeadLetters(_)))
+        && let Some(Ok(loaded)) = source.load(&unit.id, can_slice(unit))
+        && let Ok(repeats) = loaded.map_slices(|slice| repeated_dead_letters(slice).len())
+        && repeats.iter().any(|events| *events > 0)
+    {
+        rules.push("a second redelivery for one nack does not fail `dead_letters`");
     }
     rules
 }

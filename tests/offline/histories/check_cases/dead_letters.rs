@@ -2,15 +2,17 @@
 //! and `redrive_known`.
 
 use ackproof::evidence::event::{Event, FaultStage, LogEntry, ProbeTiming, ReadKind};
-use ackproof::names::{EvidenceSource, Failpoint, Role, TopicRole};
+use ackproof::names::{CallOutcome, EvidenceSource, Failpoint, Operation, Role, TopicRole};
 
-use super::{CONSUMER, CaseGroup, DLQ, REDRIVER, default_scope, is_end_of_read};
+use super::redelivery::received_at;
+use super::{CONSUMER, CaseGroup, DLQ, REDRIVER, RESTARTED, default_scope, is_end_of_read};
 use crate::history_builder::*;
 
 pub fn groups() -> Vec<CaseGroup> {
     vec![
         dead_letters(),
         no_dead_letters(),
+        repeated_dead_letters(),
         unretained(),
         not_advanced(),
         redrive_known(),
@@ -99,6 +101,43 @@ fn dead_letters() -> CaseGroup {
         .indeterminate(
             "no-poison",
             HistoryBuilder::new().and(planned(1)).extend(final_read(DLQ, &[])),
+        )
+}
+
+fn repeated_dead_letters() -> CaseGroup {
+    use Operation::{Ack, DeadLetter, Nack};
+    let spec = r#"{"dead_letters": {"of": "poison", "copies": {"exactly": 1}, "fidelity": "id"}}"#;
+    let delivery = |worker: &str, position: &str, operations: &[Operation]| {
+        let to_call = |call: &Operation| call_result(worker, *call, 3, CallOutcome::Ok, None);
+        [vec![received_at(worker, 3, position)], operations.iter().map(to_call).collect()].concat()
+    };
+    let nacked = || workload().extend(delivery(CONSUMER, "7:2", &[Nack]));
+    let give_up = |worker, position| delivery(worker, position, &[DeadLetter, Ack]);
+    let finished = || nacked().extend(give_up(CONSUMER, "7:2"));
+    let again = |history: HistoryBuilder| history.extend(give_up(CONSUMER, "7:2"));
+    let with_copies = |copies: usize, history: HistoryBuilder| {
+        let messages = [(2, "8:0"), (3, "8:1"), (3, "8:2"), (3, "8:3")];
+        history.extend(final_read(DLQ, &messages[..=copies]))
+    };
+    let fault = triggered("drop", CONSUMER, Failpoint::BeforeAck, 3);
+    let unacknowledged = nacked().extend(delivery(CONSUMER, "7:2", &[DeadLetter]));
+    CaseGroup::check("dead_letters.repeated", spec, default_scope())
+        .holds("one-redelivery", with_copies(1, finished()))
+        .indeterminate("two-redeliveries", with_copies(2, again(finished())))
+        .violated("three-redeliveries", &[3], with_copies(3, again(again(finished()))))
+        .violated("copy-without-a-call", &[3], with_copies(2, finished()))
+        .violated("without-a-nack", &[3], with_copies(2, again(again(workload()))))
+        .violated("without-an-ack", &[3], with_copies(2, again(unacknowledged)))
+        .violated("after-a-fault", &[3], with_copies(2, again(finished().and(fault))))
+        .violated(
+            "other-process",
+            &[3],
+            with_copies(2, finished().extend(give_up(RESTARTED, "7:2"))),
+        )
+        .violated(
+            "other-message",
+            &[3],
+            with_copies(2, finished().extend(give_up(CONSUMER, "7:9"))),
         )
 }
 

@@ -141,7 +141,7 @@ fn first_gap() -> CaseGroup {
 }
 
 /// A delivery from this position of the source topic.
-fn received_at(worker: &str, ordinal: u32, position: &str) -> Event {
+pub(super) fn received_at(worker: &str, ordinal: u32, position: &str) -> Event {
     let Event::ClaimAt(hit) = received(worker, ordinal) else { unreachable!() };
     let position = Some(format!("orders/{position}").parse().expect("a position"));
     Event::ClaimAt(FailpointHit { position, ..hit })
