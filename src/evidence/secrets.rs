@@ -4,6 +4,7 @@
 
 #![cfg_attr(not(feature = "servers"), allow(dead_code, unused_imports))]
 
+mod colours;
 mod detect;
 mod digests;
 mod encoded;
@@ -22,6 +23,7 @@ use std::sync::OnceLock;
 use regex::{NoExpand, Regex};
 use serde_json::Value;
 
+pub(crate) use self::colours::without_colours;
 pub(crate) use self::detect::is_secret_name;
 pub(crate) use self::digests::{
     RecordFilter, TIME_MARK, digest, digests_in, is_generated, keep_distinct,

@@ -8,7 +8,7 @@ use std::iter;
 use std::path::{Path, PathBuf};
 
 use super::wording;
-use crate::evidence::secrets::redact;
+use crate::evidence::secrets::{redact, without_colours};
 use crate::names::Cause;
 use crate::verdict::{CellReport, RunReport};
 
@@ -111,21 +111,6 @@ pub(super) fn read_tail(dir: &Path, path: String, max_bytes: u64) -> Option<LogT
     let plain = without_colours(lines);
     (!plain.trim().is_empty())
         .then(|| LogTail { path, text: redact(plain.trim_end()).into_owned() })
-}
-
-/// Removes ANSI colour codes. Other escape sequences stay, and are shown as text.
-pub(super) fn without_colours(log: &str) -> String {
-    const INTRODUCER: &str = "\u{1b}[";
-    let mut parts = log.split(INTRODUCER);
-    let mut plain = parts.next().unwrap_or_default().to_owned();
-    for part in parts {
-        let after_parameters = part.trim_start_matches(|c: char| c.is_ascii_digit() || c == ';');
-        match after_parameters.strip_prefix('m') {
-            Some(text) => plain.push_str(text),
-            None => plain.extend([INTRODUCER, part]),
-        }
-    }
-    plain
 }
 
 #[cfg(test)]

@@ -13,6 +13,7 @@ use aho_corasick::AhoCorasick;
 use percent_encoding::percent_decode_str;
 use regex::Regex;
 
+use super::colours::redact_coloured;
 use super::known::{self, Scope};
 use super::references::literal_parts;
 use super::{MASK, detect, encoded, keep_distinct, mask_ranges, redact, register, shapes};
@@ -216,12 +217,12 @@ fn strings_of(template: &str) -> Vec<String> {
 
 /// Redacts a line of a service's or a store's log.
 pub(crate) fn redact_log(text: &str) -> Cow<'_, str> {
-    redact_with_encoded(text, &[&VARIABLE_VALUES, &SAMPLE_VALUES])
+    redact_coloured(text, |text| redact_with_encoded(text, &[&VARIABLE_VALUES, &SAMPLE_VALUES]))
 }
 
 /// A broker logs many lines but no messages, so nothing is decoded.
 pub(crate) fn redact_broker_log(text: &str) -> Cow<'_, str> {
-    redact_with(text, &[&VARIABLE_VALUES, &SAMPLE_VALUES])
+    redact_coloured(text, |text| redact_with(text, &[&VARIABLE_VALUES, &SAMPLE_VALUES]))
 }
 
 /// Redacts the credentials in a stored value. The rest of a sample stays, to explain a failure.
@@ -281,6 +282,19 @@ pub(crate) fn show_column(column: &str, value: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn colour_codes_do_not_hide_a_secret() {
+        for (text, redacted) in [
+            ("\x1b[36mpassword\x1b[0m=\x1b[35mZq4colour1\x1b[0m a=1", "password=*** a=1"),
+            ("{ token: \x1b[32m'Zq4 colour2'\x1b[39m }", "{ token: '***' }"),
+            ("card \x1b[1;33m4111111111111111\x1b[m", "card ***"),
+            ("\x1b[32mINFO\x1b[0m started", "\x1b[32mINFO\x1b[0m started"),
+        ] {
+            assert_eq!(redact_log(text), redacted);
+            assert_eq!(redact_broker_log(text), redacted);
+        }
+    }
 
     #[test]
     fn credentials_are_redacted_by_their_shape() {

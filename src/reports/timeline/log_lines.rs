@@ -10,7 +10,7 @@ use crate::checks::format_count;
 use crate::evidence::History;
 use crate::evidence::event::trace::PrintedOutput;
 use crate::evidence::event::{Event, Process, SettleStep};
-use crate::evidence::secrets::redact;
+use crate::evidence::secrets::{redact, without_colours};
 use crate::names::event_id::{decode_event_id, ordinal_of};
 use crate::names::serialized_name;
 use crate::reports::logs;
@@ -63,7 +63,7 @@ fn read_file<'a>(dir: &Path, folder: &str, output: &'a PrintedOutput) -> Option<
     for &(at_us, length) in lengths {
         // The times do not fit a file that has been shortened.
         let chunk = String::from_utf8_lossy(bytes.get(start..length as usize)?);
-        let texts = chunk.lines().map(logs::without_colours).filter(|text| !text.trim().is_empty());
+        let texts = chunk.lines().map(without_colours).filter(|text| !text.trim().is_empty());
         lines.extend(texts.map(|text| LogLine { at_us, process, text }));
         start = length as usize;
     }

@@ -7,8 +7,8 @@ use std::path::Path;
 
 use super::{Change, VersionRuns};
 use crate::evidence::History;
-use crate::evidence::secrets::redact;
-use crate::reports::logs::{self, without_colours};
+use crate::evidence::secrets::{redact, without_colours};
+use crate::reports::logs;
 
 /// The rest of a log is not compared.
 const MAX_FILE_BYTES: u64 = 4 << 20;
