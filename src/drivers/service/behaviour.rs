@@ -71,6 +71,10 @@ pub(super) struct Behaviour {
 }
 
 impl Behaviour {
+    pub(super) fn allows_two_instances(&self, service: &Service) -> bool {
+        !service.consumer.single_instance && self.fixed_port.is_none()
+    }
+
     /// Assumed until the fault-free runs have ended: one request of each kind that the options
     /// imply.
     pub(super) fn typical(service: &Service) -> Self {

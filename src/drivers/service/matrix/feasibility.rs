@@ -173,7 +173,7 @@ impl Matrix<'_> {
             occurs_if(is_join, "only a consumer's work is reassigned")?;
             let is_job = [PRODUCER, REDRIVER].contains(&flow.worker);
             tested_if(!is_job, "a second producer or redriver", "each is one job")?;
-            let can_share = !service.consumer.single_instance && behaviour.fixed_port.is_none();
+            let can_share = behaviour.allows_two_instances(service);
             return tested_if(can_share, "a second relay", "the service runs as one instance");
         }
         tested_if(behaviour.has_group, "a second instance", NO_GROUP)?;

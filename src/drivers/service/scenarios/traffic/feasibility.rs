@@ -97,7 +97,7 @@ impl Scenarios<'_> {
         let Self { service, behaviour } = self;
         occurs_if(service.takes_requests(), "the service is no API")?;
         if property == Property::TwoInstances {
-            let can_share = !service.consumer.single_instance && behaviour.fixed_port.is_none();
+            let can_share = behaviour.allows_two_instances(service);
             return tested_if(can_share, "a second instance of the API", "it runs as one instance");
         }
         let subject = "concurrent requests";
@@ -113,7 +113,7 @@ impl Scenarios<'_> {
         can_partition(service, behaviour)?;
         tested_if(service.can_hold_back, subject, DEFAULT_PRODUCER)?;
         tested_if(service.events > 3, subject, "needs four samples")?;
-        let is_single = service.consumer.single_instance || behaviour.fixed_port.is_some();
+        let is_single = !behaviour.allows_two_instances(service);
         tested_if(
             !is_single && !behaviour.is_exclusive,
             subject,
