@@ -38,6 +38,7 @@ fn a_broken_service_is_reported_with_its_error_and_a_slow_one_passes() {
     {
         expect_unusable(mode, problem, "no field `grams`");
     }
+    expect_unusable("ignores", "wrote nothing without faults", "check the message");
     expect_unusable("unstable", "the service crashed", "out of handles");
     try_service(ON_KAFKA, "slow", 0);
 }
