@@ -29,7 +29,9 @@ pub type ImagesByPin = Arc<BTreeMap<String, ResolvedImage>>;
 /// A single server, or one broker of a cluster.
 pub struct Node {
     /// One for each version that it has run, oldest first. Empty for an existing cluster.
-    containers: Mutex<Vec<Arc<ServerContainer>>>,
+    containers: Arc<Mutex<Vec<Arc<ServerContainer>>>>,
+    /// Held until the container of another version is in `containers`.
+    replacing: Arc<tokio::sync::Mutex<()>>,
     /// The proxy through which workers connect.
     pub link: TcpProxy,
     /// The runner's own client, which bypasses the proxy.
@@ -114,7 +116,8 @@ impl Node {
             match engine.start_server(&spec, image, &name, labels, settings, *keep).await {
                 Ok(container) => {
                     return Ok(Self {
-                        containers: Mutex::new(vec![Arc::new(container)]),
+                        containers: Arc::new(Mutex::new(vec![Arc::new(container)])),
+                        replacing: Arc::default(),
                         link: listener.start(key.kind, upstream_port),
                         port: client,
                         config: NodeConfig {
@@ -153,7 +156,14 @@ impl Node {
         };
         let link = session.open_proxy()?;
         let port = ObserverClient::Broker(broker);
-        Ok(Self { containers: Mutex::default(), link, port, config, session: Some(session) })
+        Ok(Self {
+            containers: Arc::default(),
+            replacing: Arc::default(),
+            link,
+            port,
+            config,
+            session: Some(session),
+        })
     }
 
     /// Set for an existing cluster, which has no container.
@@ -203,11 +213,25 @@ impl Node {
         let NodeConfig { key, name, addresses, images, setup } = &self.config;
         let key = ServerKey { pin: pin.to_owned(), ..key.clone() };
         let spec = server_spec(&key, addresses.clone())?;
-        let image = image_name(images, pin)?;
-        let BootSetup { labels, settings, .. } = setup;
-        let next = self.container().start_replacement(&spec, image, name, labels, settings).await?;
-        self.lock_containers().push(Arc::new(next));
-        Ok(())
+        let image = image_name(images, pin)?.to_owned();
+        let name = name.clone();
+        let BootSetup { labels, settings, .. } = setup.clone();
+        let replacing = Arc::clone(&self.replacing).lock_owned().await;
+        let current = self.container();
+        let containers = Arc::clone(&self.containers);
+        // The task outlives a cancelled unit: without its handle, the container would leak.
+        let replacement = tokio::spawn(async move {
+            let next = current.start_replacement(&spec, &image, &name, &labels, &settings).await?;
+            containers.lock().unwrap_or_else(PoisonError::into_inner).push(Arc::new(next));
+            drop(replacing);
+            Ok(())
+        });
+        replacement.await.map_err(|error| EnvError::new("upgrade", error))?
+    }
+
+    /// Waits for a replacement that a cancelled unit has left unfinished.
+    pub(super) async fn wait_for_replacement(&self) {
+        drop(self.replacing.lock().await);
     }
 
     /// Adds the digest of the current image to the description of the server's software.
@@ -224,6 +248,7 @@ impl Node {
         if let Some(session) = &self.session {
             session.clean_up().await;
         }
+        self.wait_for_replacement().await;
         for container in self.containers().iter().rev() {
             container.remove().await;
         }

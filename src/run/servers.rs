@@ -254,6 +254,7 @@ impl Server {
     /// Kills the server and frees its data and network. Its containers stay, for their logs.
     pub async fn shut_down(&self) {
         for node in &self.nodes {
+            node.wait_for_replacement().await;
             if let Err(error) = node.container().kill().await {
                 tracing::warn!(%error, "cannot kill a server; it may have exited already");
             }

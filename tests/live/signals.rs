@@ -49,7 +49,7 @@ pub(super) fn wait_for_exit(
     output
 }
 
-fn send_signal(child: &Child, signal: Signal) {
+pub(super) fn send_signal(child: &Child, signal: Signal) {
     kill(Pid::from_raw(child.id().cast_signed()), signal).expect("sent");
 }
 

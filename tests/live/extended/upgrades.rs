@@ -1,6 +1,38 @@
-//! Checks that upgrade scenarios can fail, and that known bugs of old clients are found.
+//! Checks that upgrade scenarios can fail or be interrupted, and that known bugs of old clients are
+//! found.
 
-use crate::binary::run;
+use std::io::BufReader;
+use std::process::{Command, Stdio};
+use std::time::{SystemTime, UNIX_EPOCH};
+
+use nix::sys::signal::Signal;
+
+use crate::binary::{run, spawn_ackproof};
+use crate::engine::expect_cleaned_up;
+use crate::signals::{send_signal, take_stderr, wait_for_exit, wait_for_line};
+
+#[test]
+#[ignore = "needs a container engine"]
+fn ctrl_c_during_the_start_of_the_new_version_leaves_nothing_behind() {
+    let now_s = SystemTime::now().duration_since(UNIX_EPOCH).expect("a time").as_secs();
+    let mut watcher = Command::new("docker")
+        .args(["events", &format!("--since={now_s}"), &format!("--until={}", now_s + 300)])
+        .stdout(Stdio::piped())
+        .spawn()
+        .expect("docker runs");
+    let mut events = BufReader::new(watcher.stdout.take().expect("a pipe"));
+    let filter = "id(upgrade/database@kafka*)";
+    let (mut runner, out_dir) =
+        spawn_ackproof(&["run", "suites", "--workers", "rust", "--filter", filter]);
+    let progress = take_stderr(&mut runner);
+    let run_id_part = format!("-{:x}-", runner.id());
+    wait_for_line(&mut events, &["container rename", &run_id_part]);
+    wait_for_line(&mut events, &["container create", &run_id_part]);
+    send_signal(&runner, Signal::SIGINT);
+    watcher.kill().expect("killed");
+    watcher.wait().expect("reaped");
+    expect_cleaned_up(wait_for_exit(runner, progress, out_dir).expect_exit_code(130));
+}
 
 /// These scenarios deliberately expect a wrong result of a rollback, an upgrade or a broker crash.
 #[test]
