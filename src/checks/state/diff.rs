@@ -197,6 +197,8 @@ impl ColumnMask {
                 extra_by_identity.entry((key, copies(group))).or_default().push((values, group));
             }
         }
+        let has_unidentified_extra =
+            extra.iter().any(|(values, group)| identity(first, values, group[0]).is_none());
         let mut differences = Vec::new();
         for (values, expected_rows) in &expected {
             let actual_rows = actual.get(values).map_or(&[][..], Vec::as_slice);
@@ -220,7 +222,10 @@ impl ColumnMask {
                     history,
                 ));
             } else {
-                differences.push(wrong_count(first, values, actual_rows, expected_rows));
+                let mut difference = wrong_count(first, values, actual_rows, expected_rows);
+                difference.events.may_be_changed =
+                    has_unidentified_extra && identity(first, values, expected_rows[0]).is_none();
+                differences.push(difference);
             }
         }
         // A fault may send any event to the DLQ, but a copy of an expected dead letter must match.

@@ -178,6 +178,8 @@ pub(crate) struct EventAttribution {
     pub(crate) is_complete: bool,
     /// Events whose amount equals the error in a sum. They may be either lost or duplicated.
     off_by_amount: BTreeSet<String>,
+    /// The missing row may only have another value, which a duplicate causes too.
+    may_be_changed: bool,
 }
 
 impl Rule for StateSpec {
@@ -480,7 +482,9 @@ fn tally_differences(
         tally.fail_check(text);
         let affected = events.lost.iter().chain(&events.duplicated).chain(&events.off_by_amount);
         affected.for_each(|event| tally.fail_event(event));
-        total.lost.extend(events.lost);
+        if !events.may_be_changed {
+            total.lost.extend(events.lost);
+        }
         total.duplicated.extend(events.duplicated);
     }
     total

@@ -132,6 +132,21 @@ fn changes_list_the_differing_rows_of_each_table() {
 }
 
 #[test]
+fn a_changed_row_without_a_key_is_not_called_a_loss() {
+    let keyless = |rows| Table { primary_key: Vec::new(), ..table("totals", rows) };
+    let mut expected = keyless("k=a sum=331,k=b sum=5");
+    expected.rows.as_mut().expect("rows")[0].owners.insert(String::from("e-0007"));
+    let reference = history(&[expected]);
+    for (rows, lost) in [("k=a sum=532,k=b sum=5", vec![]), ("k=b sum=5", vec!["e-0007"])] {
+        let run = history(&[keyless(rows)]);
+        let (examination, events) =
+            StateSpec::default().compare(&run, [&reference; 2], true, SettingNames::FLAGS);
+        assert_eq!(examination.finding.result, Violated);
+        assert_eq!(Vec::from_iter(events.lost), lost);
+    }
+}
+
+#[test]
 fn an_empty_or_unstable_reference_is_indeterminate() {
     let [none, one, two] = ["", "o=e-1", "o=e-1,o=e-1"].map(|rows| [table("t", rows)]);
     let spec = StateSpec::default();
