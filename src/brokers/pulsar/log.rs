@@ -49,7 +49,12 @@ pub(super) async fn read<T: 'static>(
             split,
             sink: &mut *sink,
         };
-        partition.read_all().await?;
+        while let Err(error) = partition.read_all().await {
+            match partition.count_trimmed().await {
+                Some(count @ 1..) => partition.unread = &partition.unread[count..],
+                _ => return Err(error),
+            }
+        }
     }
     Ok(())
 }
@@ -78,6 +83,15 @@ impl<T: 'static> PartitionScan<'_, '_, T> {
             }
         }
         Ok(())
+    }
+
+    /// How many of the next entries the ledgers no longer list. The broker deletes acknowledged
+    /// ledgers periodically, so also during a read.
+    async fn count_trimmed(&mut self) -> Option<usize> {
+        let partitions = self.topic.internal_stats().await.ok()?;
+        let (_, internal) = partitions.iter().find(|(name, _)| name == self.name)?;
+        let oldest = internal.entry_ids().ok()?.first().copied();
+        Some(self.unread.partition_point(|id| oldest.is_none_or(|oldest| *id < oldest)))
     }
 
     /// Reads all but the last `leave` entries, or as many as the reader delivers.

@@ -25,6 +25,7 @@ async fn the_adapter_reads_and_administers_a_pulsar_broker() {
         the_log_and_cursors_match_what_clients_did(&server).await;
         trimming_keeps_only_messages_that_a_subscription_needs(&server).await;
         a_partitioned_topic_is_read_as_one(&server).await;
+        a_read_skips_a_ledger_that_is_trimmed_meanwhile(&server).await;
     }
 }
 
@@ -192,4 +193,30 @@ async fn a_partitioned_topic_is_read_as_one(server: &BrokerServer) {
     let unacknowledged = log.iter().filter(|entry| !cursor.acknowledges(&entry.position)).count();
     assert_eq!(unacknowledged, 8, "{cursor:?}");
     broker.remove(&names).await.unwrap();
+}
+
+async fn a_read_skips_a_ledger_that_is_trimmed_meanwhile(server: &BrokerServer) {
+    let broker = server.broker.as_ref();
+    let topology = topology(1, Created, Created);
+    let names = broker.names("u-trimmed", &topology, None);
+    broker.provision(&names, &topology).await.unwrap();
+    publish(server, &names.dead_letter, 1, 20).await;
+    // The unload closes the first ledger.
+    broker.administer(&names, DLQ, UnloadAndTrim).await.unwrap();
+    publish(server, &names.dead_letter, 21, 23).await;
+    let mut trim = Some(async {
+        acknowledge(server, &names.dead_letter, &names.redriver, 21).await;
+        broker.administer(&names, DLQ, UnloadAndTrim).await.unwrap();
+    });
+    let mut log = Vec::new();
+    let mut sink = |entries: Vec<_>| {
+        log.extend(entries);
+        if let Some(trim) = trim.take() {
+            tokio::task::block_in_place(|| tokio::runtime::Handle::current().block_on(trim));
+        }
+    };
+    broker.stream_log(&names, DLQ, &mut sink).await.unwrap();
+    let events = sorted_event_ids(&log);
+    assert!(events.len() < 20, "{events:?}");
+    assert!(events.ends_with(&["e-0021", "e-0022", "e-0023"]), "{events:?}");
 }
