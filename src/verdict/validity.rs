@@ -385,13 +385,24 @@ fn incomplete_settle_steps(history: &History) -> Vec<EvidenceProblem> {
             }
             // `unhealed_faults` reports a failed heal. A missed expected state is a finding.
             Some(false) if !matches!(step, SettleStep::Heal | SettleStep::Expected) => {
-                let reason = format!("the runner could not {action}");
+                let reason = match settle_error(history, step) {
+                    Some(error) => format!("the runner could not {action}: {error}"),
+                    None => format!("the runner could not {action}"),
+                };
                 problems.push(EvidenceProblem::new(cause, reason));
             }
             _ => {}
         }
     }
     problems
+}
+
+fn settle_error(history: &History, failed_step: SettleStep) -> Option<&String> {
+    let detail = history.global_events().find_map(|event| match event {
+        Event::Settle { step, done: false, detail } if *step == failed_step => Some(detail),
+        _ => None,
+    });
+    detail.filter(|text| !text.is_empty())
 }
 
 #[cfg(test)]

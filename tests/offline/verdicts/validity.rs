@@ -385,6 +385,9 @@ fn every_settle_step_must_be_recorded_and_succeed() {
     ] {
         assert_inconclusive_with(cause, reason, settle_result(failed_step, false));
     }
+    let detail = String::from("404 Message id not found");
+    let failed_read = Event::Settle { step: SettleStep::FinalReads, done: false, detail };
+    assert_inconclusive_with(Cause::RunnerError, "final reads: 404 Message id", failed_read);
 }
 
 #[test]
