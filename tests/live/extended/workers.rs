@@ -53,3 +53,14 @@ fn workers_finish_a_transaction_commit_that_outlasts_their_timeout() {
     let passed = cells.iter().filter(|cell| cell["outcome"] == "pass").count();
     assert_eq!(passed, 3, "{}", output.stdout);
 }
+
+/// A stalled broker can make any transaction time out, which says nothing about the client.
+#[test]
+#[ignore = "needs a container engine"]
+fn a_fenced_producer_ends_its_worker_before_an_event_is_skipped() {
+    let output = run(&["run", "tests/live/extended/fenced.yaml", "--workers", "rust"]);
+    let cell = output.cell("worker/fenced@");
+    assert_eq!(cell["outcome"], "inconclusive", "{}", output.stdout);
+    let reason = cell["reason"].as_str().expect("a reason");
+    assert!(reason.contains("reported a fatal error") && reason.contains("fenced"), "{reason}");
+}
