@@ -25,6 +25,8 @@ limits! {
     BRIEF_REST: Duration = Duration::from_secs(1);
     /// The time for the next step of a service that has just sent a request or subscribed.
     SHORT_REACTION: Duration = Duration::from_secs(3);
+    /// The time from SIGTERM to SIGKILL when a service is stopped, except by a `terminate` fault.
+    SHUTDOWN_GRACE: Duration = Duration::from_secs(5);
     /// The default of `--settle`. It outlasts the usual intervals of auto-commits and heartbeats.
     DEFAULT_SETTLE: Duration = Duration::from_secs(6);
     /// The time for a running service to take over, commit or recover from an error: two

@@ -4,14 +4,13 @@ use std::time::{Duration, Instant};
 
 use super::context::UnitContext;
 use super::subjects::service::compose::stop_signal;
+use crate::completion::limits::SHUTDOWN_GRACE;
 use crate::env::EnvError;
 use crate::evidence::event::Event;
 use crate::faults::target::{Probes, Processes, Progress};
 use crate::wait::{self, PollOutcome};
 use crate::workers::live::LiveWorker;
 
-/// A service is killed this long after SIGTERM.
-const SERVICE_GRACE: Duration = Duration::from_secs(5);
 /// A process that took SIGTERM with `sigwait` shows by then that it blocks the signal.
 const WAKE_UP_TIME: Duration = Duration::from_millis(250);
 /// A protocol worker that is still running this long after SIGTERM hangs, and is not just slow.
@@ -53,7 +52,7 @@ pub async fn stop_workers(context: &UnitContext, only: Option<&str>) -> Result<S
         let is_unaware = without_grace.contains(&process)
             && context.wait_for_exit(process, Instant::now() + WAKE_UP_TIME).await.is_err()
             && worker.discards(stop_signal(context, process));
-        let grace = if uses_protocol { HANG_TIMEOUT } else { SERVICE_GRACE };
+        let grace = if uses_protocol { HANG_TIMEOUT } else { SHUTDOWN_GRACE };
         let grace_end = if is_unaware { Instant::now() } else { signalled_at + grace };
         let mut has_exited = context.wait_for_exit(process, grace_end).await.is_ok();
         if !has_exited && worker.process_states().is_empty() {
