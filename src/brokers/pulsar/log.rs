@@ -49,12 +49,7 @@ pub(super) async fn read<T: 'static>(
             split,
             sink: &mut *sink,
         };
-        while let Err(error) = partition.read_all().await {
-            match partition.count_trimmed().await {
-                Some(count @ 1..) => partition.unread = &partition.unread[count..],
-                _ => return Err(error),
-            }
-        }
+        partition.read_all().await?;
     }
     Ok(())
 }
@@ -124,9 +119,18 @@ impl<T: 'static> PartitionScan<'_, '_, T> {
         Ok(reader.close().await)
     }
 
-    /// Reads the next entries through the admin API.
+    /// Reads the next entries through the admin API, and skips any that were trimmed meanwhile.
     async fn fetch(&mut self, count: usize) -> Result<(), BrokerError> {
-        self.try_fetch(count, RETRY_TIMEOUT).await?
+        let leave = self.unread.len() - count;
+        while self.unread.len() > leave
+            && let Err(error) = self.try_fetch(self.unread.len() - leave, RETRY_TIMEOUT).await?
+        {
+            match self.count_trimmed().await {
+                Some(trimmed @ 1..) => self.unread = &self.unread[trimmed..],
+                _ => return Err(error),
+            }
+        }
+        Ok(())
     }
 
     /// The inner error is that of a request, whose entry stays unread.
