@@ -23,8 +23,15 @@ pub type EventAndDestination = (String, String);
 
 /// Whether a step of settling succeeded, or `None` if it was never recorded.
 pub fn settle_step_done(history: &History, step: SettleStep) -> Option<bool> {
+    settle_step_result(history, step).map(|result| result.is_ok())
+}
+
+/// Like [`settle_step_done`], with the error of a step that failed. The error can be empty.
+pub(crate) fn settle_step_result(history: &History, step: SettleStep) -> Option<Result<(), &str>> {
     history.global_events().rev().find_map(|event| match event {
-        Event::Settle { step: recorded, done, .. } if *recorded == step => Some(*done),
+        Event::Settle { step: recorded, done, detail } if *recorded == step => {
+            Some(if *done { Ok(()) } else { Err(detail.as_str()) })
+        }
         _ => None,
     })
 }

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{FaultReport, chaos, self_reports};
-use crate::checks::queries::{role_of, settle_step_done};
+use crate::checks::queries::{role_of, settle_step_done, settle_step_result};
 use crate::checks::{Pin, PinSubject, format_fault};
 use crate::evidence::History;
 use crate::evidence::event::{
@@ -374,20 +374,20 @@ fn incomplete_settle_steps(history: &History) -> Vec<EvidenceProblem> {
     ];
     let mut problems = Vec::new();
     for (step, cause, action) in steps {
-        match settle_step_done(history, step) {
+        match settle_step_result(history, step) {
             None if !is_capped => {
                 problems.push(EvidenceProblem::new(cause, format!("the runner did not {action}")));
             }
             // Whatever delayed a worker may also keep it from stopping.
-            Some(false) if step == SettleStep::StopWorkers && missed_deadline => {
+            Some(Err(_)) if step == SettleStep::StopWorkers && missed_deadline => {
                 let reason = "the scenario missed its deadline, and the workers did not stop";
                 problems.push(EvidenceProblem::new(Cause::Deadline, reason));
             }
             // `unhealed_faults` reports a failed heal. A missed expected state is a finding.
-            Some(false) if !matches!(step, SettleStep::Heal | SettleStep::Expected) => {
-                let reason = match settle_error(history, step) {
-                    Some(error) => format!("the runner could not {action}: {error}"),
-                    None => format!("the runner could not {action}"),
+            Some(Err(error)) if !matches!(step, SettleStep::Heal | SettleStep::Expected) => {
+                let reason = match error {
+                    "" => format!("the runner could not {action}"),
+                    _ => format!("the runner could not {action}: {error}"),
                 };
                 problems.push(EvidenceProblem::new(cause, reason));
             }
@@ -395,14 +395,6 @@ fn incomplete_settle_steps(history: &History) -> Vec<EvidenceProblem> {
         }
     }
     problems
-}
-
-fn settle_error(history: &History, failed_step: SettleStep) -> Option<&String> {
-    let detail = history.global_events().find_map(|event| match event {
-        Event::Settle { step, done: false, detail } if *step == failed_step => Some(detail),
-        _ => None,
-    });
-    detail.filter(|text| !text.is_empty())
 }
 
 #[cfg(test)]
