@@ -25,5 +25,6 @@ pub(super) fn redact_coloured(text: &str, redact: fn(&str) -> Cow<'_, str>) -> C
     {
         return Cow::Owned(redacted);
     }
+    // A code can be part of a secret, or be all that separates one from the text around it.
     redact(text)
 }
