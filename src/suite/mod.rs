@@ -10,7 +10,6 @@ mod validation;
 pub(crate) use definition::compose;
 #[cfg(feature = "servers")]
 pub(crate) use definition::deployment;
-#[cfg(feature = "servers")]
 pub(crate) use definition::program_placeholders;
 #[cfg(feature = "servers")]
 pub(crate) use definition::template;
