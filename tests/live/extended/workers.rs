@@ -58,9 +58,12 @@ fn workers_finish_a_transaction_commit_that_outlasts_their_timeout() {
 #[test]
 #[ignore = "needs a container engine"]
 fn a_fenced_producer_ends_its_worker_before_an_event_is_skipped() {
-    let output = run(&["run", "tests/live/extended/fenced.yaml", "--workers", "rust"]);
-    let cell = output.cell("worker/fenced@");
-    assert_eq!(cell["outcome"], "inconclusive", "{}", output.stdout);
-    let reason = cell["reason"].as_str().expect("a reason");
-    assert!(reason.contains("reported a fatal error") && reason.contains("fenced"), "{reason}");
+    let output = run(&["run", "tests/live/extended/fenced.yaml", "--workers", "fixtures/workers"]);
+    let cells = output.cells();
+    for library in ["confluent-kafka", "kafka-clients", "rdkafka"] {
+        let cell = cells.iter().find(|cell| cell["client"]["family"] == library).expect("a cell");
+        assert_eq!(cell["outcome"], "inconclusive", "{}", output.stdout);
+        let reason = cell["reason"].as_str().expect("a reason");
+        assert!(reason.contains("reported a fatal error") && reason.contains("fenced"), "{reason}");
+    }
 }
