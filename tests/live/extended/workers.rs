@@ -44,21 +44,30 @@ fn the_reference_workers_follow_the_protocol() {
     }
 }
 
-#[test]
-#[ignore = "needs a container engine"]
-fn workers_finish_a_transaction_commit_that_outlasts_their_timeout() {
-    let suite = "fixtures/suites/slow-commit.yaml";
+fn assert_transactional_workers_pass(suite: &str) {
     let output = run(&["run", suite, "suites/pins.yaml", "--workers", "fixtures/workers"]);
     let cells = output.expect_exit_code(0).cells();
     let passed = cells.iter().filter(|cell| cell["outcome"] == "pass").count();
     assert_eq!(passed, 3, "{}", output.stdout);
 }
 
+#[test]
+#[ignore = "needs a container engine"]
+fn workers_finish_a_transaction_commit_that_outlasts_their_timeout() {
+    assert_transactional_workers_pass("fixtures/suites/slow-commit.yaml");
+}
+
+#[test]
+#[ignore = "needs a container engine"]
+fn workers_read_the_record_of_an_aborted_transaction_again() {
+    assert_transactional_workers_pass("fixtures/suites/refused-offsets.yaml");
+}
+
 /// A stalled broker can make any transaction time out, which says nothing about the client.
 #[test]
 #[ignore = "needs a container engine"]
 fn a_fenced_producer_ends_its_worker_before_an_event_is_skipped() {
-    let output = run(&["run", "tests/live/extended/fenced.yaml", "--workers", "fixtures/workers"]);
+    let output = run(&["run", "fixtures/suites/fenced.yaml", "--workers", "fixtures/workers"]);
     let cells = output.cells();
     for library in ["confluent-kafka", "kafka-clients", "rdkafka"] {
         let cell = cells.iter().find(|cell| cell["client"]["family"] == library).expect("a cell");
