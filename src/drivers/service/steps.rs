@@ -1,7 +1,7 @@
 //! Turns the interactions of recorded runs into steps: the requests at which a fault can rely on
 //! firing, in the order in which the service sends them.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::evidence::History;
 use crate::evidence::event::interaction::ObservedInteraction;
@@ -18,7 +18,7 @@ pub(super) struct Step {
     pub interaction: Interaction,
     pub nth: u32,
     pub has_ids: bool,
-    /// The events that have it in every run.
+    /// The events for which a fault can expect it.
     pub events: BTreeSet<u32>,
     /// Whether every run had at least one request for each event, and equally many. The number of
     /// polls and batches varies.
@@ -74,6 +74,7 @@ impl Observation {
     pub(super) fn of(histories: &[History], events: u32) -> Self {
         let runs: Vec<_> = histories.iter().map(during_work).collect();
         let all = histories.iter().flat_map(interactions).map(|observed| &observed.interaction);
+        let last_events = histories.last().map(last_event_of_each_key).unwrap_or_default();
         let mut observation = Self::default();
         let mut timed_steps = Vec::new();
         for interaction in BTreeSet::from_iter(all) {
@@ -92,7 +93,7 @@ impl Observation {
             if runs.len() > 2 {
                 runs_with_it.reverse();
             }
-            let steps = steps_of(&runs_with_it, events);
+            let steps = steps_of(&runs_with_it, events, &last_events);
             if steps.is_empty() {
                 observation.irregular.insert(interaction.clone());
             }
@@ -112,8 +113,18 @@ impl Observation {
     }
 }
 
+fn last_event_of_each_key(history: &History) -> BTreeSet<u32> {
+    let by_key: BTreeMap<_, _> =
+        history.numbered_events().map(|(ordinal, event)| (&event.key, ordinal)).collect();
+    by_key.into_values().collect()
+}
+
 /// The steps of one interaction, each with its time in the first run.
-fn steps_of(runs: &[&ObservedInteraction], workload_events: u32) -> Vec<(u64, Step)> {
+fn steps_of(
+    runs: &[&ObservedInteraction],
+    workload_events: u32,
+    last_events: &BTreeSet<u32>,
+) -> Vec<(u64, Step)> {
     let Some(first) = runs.first() else { return Vec::new() };
     if runs.iter().any(|run| may_be_heartbeat(run, workload_events)) {
         return Vec::new();
@@ -123,6 +134,9 @@ fn steps_of(runs: &[&ObservedInteraction], workload_events: u32) -> Vec<(u64, St
         .iter()
         .all(|run| run.requests == first.requests && run.requests + 1 >= workload_events);
     let has_ids = first.has_ids;
+    let may_coalesce = has_ids
+        && !matches!(first.interaction.operation, Operation::Deliver | Operation::Acknowledge)
+        && runs.iter().any(|run| run.requests_by_event.keys().ne(first.requests_by_event.keys()));
     let repetitions = runs.iter().map(|run| match (has_ids, is_per_event) {
         (true, _) => repetitions_by_id(run),
         (false, true) => run.requests / workload_events,
@@ -135,7 +149,11 @@ fn steps_of(runs: &[&ObservedInteraction], workload_events: u32) -> Vec<(u64, St
             runs.iter().all(|run| run.requests_by_event.get(*event) >= Some(&needed))
         };
         let ids = first.requests_by_event.keys().filter(is_in_every_run);
-        let events: BTreeSet<u32> = ids.filter_map(|id| ordinal_of(id)).collect();
+        let mut events: BTreeSet<u32> = ids.filter_map(|id| ordinal_of(id)).collect();
+        // A write cache always sends a key's last update, and earlier ones only by chance.
+        if may_coalesce && events.is_superset(last_events) {
+            events.clone_from(last_events);
+        }
         if has_ids && events.is_empty() {
             break;
         }
@@ -170,7 +188,7 @@ mod tests {
     use super::*;
     use crate::names::event_id::event_id;
 
-    /// The events of each step, from each run's total and its counts for three events.
+    /// The events of each step, from each run's total and its counts for three events of one key.
     fn steps(has_ids: bool, runs: [(u32, [u32; 3]); 2]) -> Vec<Vec<u32>> {
         let runs = runs.map(|(requests, counts)| ObservedInteraction {
             interaction: Interaction::any("consumer", Dependency::Database, Operation::Write),
@@ -181,7 +199,7 @@ mod tests {
             last_us: 2,
             start_ups: 0,
         });
-        let steps = steps_of(&runs.each_ref(), 3);
+        let steps = steps_of(&runs.each_ref(), 3, &BTreeSet::from([3]));
         steps.into_iter().map(|(_, step)| Vec::from_iter(step.events)).collect()
     }
 
@@ -191,6 +209,13 @@ mod tests {
         assert_eq!(steps(true, [(3, [3, 2, 1]); 2]), [[1, 2, 3]]);
         assert_eq!(steps(false, [(6, [1, 1, 1]); 2]).len(), 2);
         assert_eq!(steps(false, [(30, [1, 1, 1]), (9, [1, 1, 0])]), [[1, 2]]);
+    }
+
+    #[test]
+    fn coalesced_updates_are_a_step_only_for_the_last_event_of_their_key() {
+        assert_eq!(steps(true, [(2, [1, 0, 1]), (3, [1, 1, 1])]), [[3]]);
+        assert_eq!(steps(true, [(2, [1, 0, 1]); 2]), [[1, 3]]);
+        assert_eq!(steps(true, [(1, [1, 0, 0]), (3, [1, 1, 1])]), [[1]]);
     }
 
     #[test]
