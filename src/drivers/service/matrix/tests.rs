@@ -337,3 +337,17 @@ fn a_pipeline_gets_the_essential_faults_of_each_service_and_copies_between_them(
         "{gaps:?}"
     );
 }
+
+#[test]
+fn only_the_broker_restart_of_a_transactional_service_has_broker_settings() {
+    let service = service(false);
+    let with_settings = |behaviour: &Behaviour| -> Vec<String> {
+        let mut candidates = Scenarios { service: &service, behaviour }.candidates();
+        candidates.retain(|candidate| !candidate.scenario.topology.server.is_empty());
+        candidates.into_iter().map(|candidate| candidate.name).collect()
+    };
+    let mut behaviour = Behaviour::typical(&service);
+    assert!(with_settings(&behaviour).is_empty());
+    behaviour.normal.steps.push(step("consumer", Broker, Commit, ""));
+    assert_eq!(with_settings(&behaviour), ["broker-restart"]);
+}

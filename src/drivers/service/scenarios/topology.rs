@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::builders::FAULT_ID;
 use super::{Planned, Scenarios, require};
 use crate::drivers::generated::scenario::{FLOW, KEYS, PRODUCER, phase};
-use crate::names::interaction::Operation;
+use crate::names::interaction::{Dependency, Operation};
 use crate::names::{ACK, BrokerKind, TopicRole};
 use crate::spec::FaultSpec;
 use crate::spec::cut::ServerRole;
@@ -15,7 +15,19 @@ use crate::spec::handover::HandoverSpec;
 use crate::spec::restart::{RestartSpec, ShutdownMode};
 use crate::suite::model::PhaseEndCondition;
 
+/// Longer than the 3 s for which a killed broker's session lasts. A transaction that is aborted
+/// before then can lose its markers (docs/findings.md), which stalls a correct service.
+const ABORT_INTERVAL: (&str, &str) =
+    ("transaction.abort.timed.out.transaction.cleanup.interval.ms", "4000");
+
 impl Scenarios<'_> {
+    fn uses_broker_transactions(&self) -> bool {
+        self.behaviour.normal.steps.iter().any(|step| {
+            step.interaction.dependency == Dependency::Broker
+                && step.interaction.operation == Operation::Commit
+        })
+    }
+
     /// The worker whose ACK or delivery can trigger a fault.
     fn first_consumer(&self) -> Option<&str> {
         if !self.service.takes_requests() {
@@ -51,7 +63,14 @@ impl Scenarios<'_> {
             alone_for: None,
         });
         let title = "The broker is killed and restarted";
-        Ok(vec![self.delay_last_event(self.with_fault("broker-restart", title, restart))])
+        let mut scenario = self.with_fault("broker-restart", title, restart);
+        // A setting costs another broker and its fault-free runs.
+        if broker == BrokerKind::Kafka && self.uses_broker_transactions() {
+            let (name, value) = ABORT_INTERVAL;
+            let settings = scenario.topology.server.entry(broker).or_default();
+            settings.insert(name.to_owned(), value.to_owned());
+        }
+        Ok(vec![self.delay_last_event(scenario)])
     }
 
     /// One key has an event before each handover and after the last.
