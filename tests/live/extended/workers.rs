@@ -44,23 +44,24 @@ fn the_reference_workers_follow_the_protocol() {
     }
 }
 
-fn assert_transactional_workers_pass(suite: &str) {
+fn assert_passing_cells(suite: &str, expected: usize) {
     let output = run(&["run", suite, "suites/pins.yaml", "--workers", "fixtures/workers"]);
     let cells = output.expect_exit_code(0).cells();
     let passed = cells.iter().filter(|cell| cell["outcome"] == "pass").count();
-    assert_eq!(passed, 3, "{}", output.stdout);
+    assert_eq!(passed, expected, "{}", output.stdout);
 }
 
 #[test]
 #[ignore = "needs a container engine"]
 fn workers_finish_a_transaction_commit_that_outlasts_their_timeout() {
-    assert_transactional_workers_pass("fixtures/suites/slow-commit.yaml");
+    assert_passing_cells("fixtures/suites/slow-commit.yaml", 3);
 }
 
 #[test]
 #[ignore = "needs a container engine"]
 fn workers_read_the_record_of_an_aborted_transaction_again() {
-    assert_transactional_workers_pass("fixtures/suites/refused-offsets.yaml");
+    // Three workers have transactions, and one of them also handles batches.
+    assert_passing_cells("fixtures/suites/refused-offsets.yaml", 4);
 }
 
 /// A stalled broker can make any transaction time out, which says nothing about the client.
