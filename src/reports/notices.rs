@@ -67,7 +67,8 @@ pub(super) fn state_caveats(report: &RunReport, notes: &NotesByCell) -> BTreeSet
 }
 
 pub(super) fn unchecked_events(cells: &[&CellReport]) -> Option<String> {
-    let counts = cells.iter().filter_map(|cell| cell.counts.unknown).map(|count| count.value);
+    let conclusive = cells.iter().filter(|cell| wording::is_conclusive(cell));
+    let counts = conclusive.filter_map(|cell| cell.counts.unknown).map(|count| count.value);
     let events = match counts.fold(0, u64::saturating_add) {
         0 => return None,
         1 => String::from("1 event was"),

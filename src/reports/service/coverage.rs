@@ -19,9 +19,7 @@ impl ServiceRun<'_> {
             }
         }
         warnings.extend(notices::state_caveats(self.report, self.notes));
-        let mut conclusive = Vec::from_iter(&self.report.cells);
-        conclusive.retain(|cell| wording::is_conclusive(cell));
-        warnings.extend(notices::unchecked_events(&conclusive));
+        warnings.extend(notices::unchecked_events(&Vec::from_iter(&self.report.cells)));
         warnings
     }
 

@@ -195,6 +195,8 @@ fn events_left_out_of_the_checks_show_on_the_console() {
             let (_, rest) = text.split_once(&warning).expect("a warning");
             assert!(rest.contains(&reason), "{text}");
         }
+        report.cells.last_mut().unwrap().outcome = Outcome::Inconclusive;
+        assert!(!console_text(&report).contains("left out of the checks"));
     }
 }
 
