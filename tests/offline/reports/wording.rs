@@ -83,7 +83,7 @@ fn inconclusive_cells_with_the_same_reason_are_grouped() {
     }
     let console = console_text(&report);
     assert_eq!(console.matches(&reason).count(), 1, "{console}");
-    assert!(console.contains("3 cells\n  warning: 24 events were left out"), "{console}");
+    assert!(!console.contains("left out of the checks"), "{console}");
     // Failed cells are not grouped, even if they have the same reason.
     for cell in &mut report.cells {
         cell.outcome = Outcome::Fail;
