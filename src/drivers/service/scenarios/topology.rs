@@ -106,3 +106,26 @@ impl Scenarios<'_> {
         Ok(vec![self.with_two_instances(scenario)])
     }
 }
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+
+    use std::collections::BTreeMap;
+
+    use super::ABORT_INTERVAL;
+    use crate::brokers::kafka::server_spec;
+    use crate::containers::spec::ServerAddresses;
+
+    #[test]
+    fn the_abort_interval_outlasts_the_session_of_a_killed_broker() {
+        let (name, value) = ABORT_INTERVAL;
+        let settings = BTreeMap::from([(name.to_owned(), value.to_owned())]);
+        let addresses = ServerAddresses { link: 1, behind_link: 2, observer: 3, seat: None };
+        let server = server_spec("4.3.1", &settings, addresses).unwrap();
+        let variables = BTreeMap::from_iter(server.env);
+        let millis = |name: &str| variables[name].parse::<u64>().unwrap();
+        let interval = millis("KAFKA_TRANSACTION_ABORT_TIMED_OUT_TRANSACTION_CLEANUP_INTERVAL_MS");
+        assert!(interval > millis("KAFKA_BROKER_SESSION_TIMEOUT_MS"));
+    }
+}
