@@ -110,3 +110,24 @@ impl NoticeGroup<'_> {
         format!("{label} {}: {evidence} (in {cells})", risk.name())
     }
 }
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+
+    use super::*;
+
+    #[test]
+    fn unchecked_events_are_summed_over_the_conclusive_cells() {
+        let sample = include_str!("../../fixtures/reports/fail-with-lost-event.json");
+        let report: RunReport = serde_json::from_str(sample).unwrap();
+        let counts = [(Outcome::Pass, 1), (Outcome::Fail, 2), (Outcome::Inconclusive, 8)];
+        let cells = counts.map(|(outcome, count)| {
+            let mut cell = CellReport { outcome, ..report.cells.last().unwrap().clone() };
+            cell.counts.unknown.as_mut().unwrap().value = count;
+            cell
+        });
+        let warning = unchecked_events(&cells.each_ref()).unwrap();
+        assert!(warning.starts_with("3 events were left out"), "{warning}");
+    }
+}
