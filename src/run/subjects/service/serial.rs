@@ -1,5 +1,6 @@
 //! Publishes the events of a serial run one at a time, and records the footprint of each.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -115,6 +116,9 @@ struct SerialRun<'a> {
     /// Only the first run of a pair gives rows their owners.
     reads_rows: bool,
     has_written: bool,
+    /// The events that ended without a write, with the time since each was delivered. The service
+    /// has either skipped or buffered them.
+    unwritten: BTreeMap<String, Stopwatch>,
 }
 
 impl<'a> SerialRun<'a> {
@@ -132,6 +136,7 @@ impl<'a> SerialRun<'a> {
             tables: judged_tables(context, spec).await?,
             reads_rows: spec.references.is_empty() && spec.unsent.is_empty(),
             has_written: false,
+            unwritten: BTreeMap::new(),
         };
         run.describe_tables(None, &Writes::new()).await?;
         run.since_start = Stopwatch::start(context);
@@ -145,6 +150,7 @@ impl<'a> SerialRun<'a> {
         let since_publish = Stopwatch::start(context);
         let mut since_change = since_publish;
         let mut longest_pause = Duration::ZERO;
+        let mut has_late_writes = false;
         let mut step = Step::default();
         context.progress().feed.release(ordinal);
         let (next, tables) = loop {
@@ -164,6 +170,10 @@ impl<'a> SerialRun<'a> {
                 longest_pause = longest_pause.max(pause);
             }
             if writes != step.writes {
+                if let Some(delay) = self.note_late_writes().await? {
+                    has_late_writes = true;
+                    longest_pause = longest_pause.max(delay);
+                }
                 self.note_write();
             }
             if writes != step.writes || is_delivered != step.is_delivered {
@@ -190,7 +200,11 @@ impl<'a> SerialRun<'a> {
         self.pacer.learn(&step.writes, longest_pause);
         quiescence::note_footprint_pause(context, longest_pause);
         let event = event_id(ordinal);
-        let tables = self.describe_tables(Some(&event), &step.writes).await?;
+        if step.writes.is_empty() && !self.events_in_rows().await?.contains(&event) {
+            self.unwritten.insert(event.clone(), since_change);
+        }
+        let owner = (!has_late_writes).then_some(event.as_str());
+        let tables = self.describe_tables(owner, &step.writes).await?;
         context.recorder.record(Event::Footprint(Footprint {
             event,
             began_us,
@@ -201,6 +215,26 @@ impl<'a> SerialRun<'a> {
         Ok(next)
     }
 
+    /// If rows have appeared for events that seemed skipped, returns the longest delay.
+    async fn note_late_writes(&mut self) -> Result<Option<Duration>, EnvError> {
+        if self.unwritten.is_empty() {
+            return Ok(None);
+        }
+        let written = self.events_in_rows().await?;
+        let deliveries = written.iter().filter_map(|event| self.unwritten.remove(event));
+        let delay = deliveries.map(|since_delivery| since_delivery.unstarved(self.context)).max();
+        // This cannot wait for the footprint: after the last event, the run may end before that.
+        quiescence::note_footprint_pause(self.context, delay.unwrap_or_default());
+        Ok(delay)
+    }
+
+    async fn events_in_rows(&self) -> Result<BTreeSet<String>, EnvError> {
+        let mut tables = effects::snapshot(&self.context.effect_sources(), self.spec).await?;
+        tables.retain(|table| self.spec.judges(table));
+        let rows = tables.into_iter().filter_map(|table| table.rows).flatten();
+        Ok(rows.flat_map(|row| row.events).collect())
+    }
+
     /// Other units may start from the first write on, if the service is plain so far.
     fn note_write(&mut self) {
         let is_first = !std::mem::replace(&mut self.has_written, true);
@@ -209,7 +243,7 @@ impl<'a> SerialRun<'a> {
         }
     }
 
-    /// Without an event, it only reads the rows that precede the first one.
+    /// Without an event, the rows that were written get no owner.
     async fn describe_tables(
         &self,
         event: Option<&str>,
