@@ -1,7 +1,7 @@
 //! Finds the table that a statement reads or writes, and names a commit after its first write.
 //! Names identify an interaction, so they must be stable and never contain a value.
 
-use std::collections::HashSet;
+use std::collections::{BTreeSet, HashSet};
 
 use super::sql::StatementKind;
 use crate::names::interaction::Operation;
@@ -112,6 +112,8 @@ pub(crate) struct Transaction {
     /// that its name does not depend on which events share a batch.
     events_by_table: Vec<(String, Vec<String>)>,
     written_events: HashSet<String>,
+    /// The events in the rows that its writes returned.
+    returned_events: BTreeSet<String>,
 }
 
 impl Transaction {
@@ -148,13 +150,22 @@ impl Transaction {
         }
     }
 
+    /// A statement that claims the next job names it only in its result.
+    pub(super) fn note_returned(&mut self, events: impl Iterator<Item = String>) {
+        self.returned_events.extend(events.take(EVENTS_MAX - self.returned_events.len()));
+    }
+
     /// The operations of its commit. A transaction without a write or an event has no name.
     pub(crate) fn commit(mut self, events: &[String]) -> Vec<FrameOperation> {
         if self.events_by_table.is_empty() {
             // A query can write through a function.
             let read = self.first_read.filter(|_| !events.is_empty());
             let table = self.first_write.or(read).or(self.first_fallback).unwrap_or_default();
-            self.events_by_table.push((table, events.to_vec()));
+            let events = match events {
+                [] => Vec::from_iter(self.returned_events),
+                mentioned => mentioned.to_vec(),
+            };
+            self.events_by_table.push((table, events));
         }
         let commit = |(object, events)| FrameOperation {
             object,

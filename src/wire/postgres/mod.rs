@@ -149,7 +149,9 @@ impl Dissector for PostgresDissector {
                 self.is_encrypted = frame != b"N";
                 Some(ParsedFrame::of_kind("EncryptionResponse"))
             }
-            Direction::ToWorker => Some(self.session.response(*frame.first()?, frame.get(5..)?)),
+            Direction::ToWorker => {
+                Some(self.session.response(*frame.first()?, frame.get(5..)?, index))
+            }
         }
     }
 

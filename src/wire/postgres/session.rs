@@ -127,7 +127,12 @@ impl Session {
         })
     }
 
-    pub(super) fn response(&mut self, type_byte: u8, body: &[u8]) -> ParsedFrame {
+    pub(super) fn response(
+        &mut self,
+        type_byte: u8,
+        body: &[u8],
+        index: &EventIndex,
+    ) -> ParsedFrame {
         let kind = message_name(SERVER_MESSAGES, type_byte);
         match type_byte {
             b'C' | b'I' | b's' => {
@@ -143,6 +148,9 @@ impl Session {
                 };
                 self.pending.pop_front_if(|request| request.is_execute);
                 return parsed;
+            }
+            b'D' if self.is_answering_open_write() => {
+                self.transaction.note_returned(index.events_in(body));
             }
             b'E' => {
                 self.copy_started_by = None;
@@ -172,6 +180,13 @@ impl Session {
             _ => {}
         }
         ParsedFrame::of_kind(kind)
+    }
+
+    /// Whether the next response belongs to a write whose commit has not been sent yet.
+    fn is_answering_open_write(&self) -> bool {
+        self.in_block
+            && self.pending.front().is_some_and(|request| request.has(Operation::Write))
+            && !self.pending.iter().any(|request| request.has(Operation::Commit))
     }
 
     /// The events of the request that the next response belongs to.
@@ -323,6 +338,10 @@ impl Session {
 }
 
 impl PendingRequest {
+    fn has(&self, operation: Operation) -> bool {
+        self.operations.iter().any(|pending| pending.operation == operation)
+    }
+
     /// The response that completes either its commit or its statements.
     fn complete(&mut self, kind: &str, is_commit: bool) -> ParsedFrame {
         let completed =
@@ -355,129 +374,4 @@ fn insert_bounded<T>(by_name: &mut BTreeMap<Vec<u8>, T>, name: &[u8], value: T) 
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// Parses messages such as `>Qselect 1|`, in which `|` is a zero byte.
-    fn frames(messages: &[&str]) -> Vec<ParsedFrame> {
-        let mut session = Session::default();
-        let parse = |message: &&str| {
-            let bytes = message.replace('|', "\0").into_bytes();
-            match bytes[0] {
-                b'>' => session.request(bytes[1], &bytes[2..], &EventIndex::default()),
-                _ => Some(session.response(bytes[1], &bytes[2..])),
-            }
-        };
-        messages.iter().filter_map(parse).collect()
-    }
-
-    fn ordinals(events: &[String]) -> String {
-        events.concat().replace("e-000", "")
-    }
-
-    /// Lists the frames with events.
-    fn play(messages: &[&str]) -> String {
-        let with_events = frames(messages).into_iter().filter(|frame| !frame.events.is_empty());
-        let lines = with_events.map(|frame| format!("{} {}", frame.kind, ordinals(&frame.events)));
-        lines.collect::<Vec<_>>().join(", ")
-    }
-
-    fn operations(messages: &[&str], side: Side) -> Vec<String> {
-        let all = frames(messages).into_iter().flat_map(|frame| frame.meaning.operations);
-        all.filter(|one| one.side == side)
-            .map(|one| format!("{:?} {} {}", one.operation, one.object, ordinals(&one.events)))
-            .collect()
-    }
-
-    #[test]
-    fn the_commit_of_a_batch_is_named_for_each_event() {
-        let batch = [
-            ">Qbegin; insert into orders values ('e-0001')|",
-            ">Qupdate totals set n = n + 1|",
-            ">Qinsert into refunds values ('e-0002')|",
-            ">Qcommit|",
-        ];
-        let writes = ["Write orders 1", "Write totals 1", "Write refunds 2"];
-        let expected = [&writes[..], &["Commit orders 1", "Commit refunds 2"]].concat();
-        assert_eq!(operations(&batch, Side::Request), expected);
-    }
-
-    #[test]
-    fn a_fallback_names_a_commit_only_without_another_write() {
-        let staged = ">Qbegin; truncate staging; insert into t values ('e-0007'); commit|";
-        let expected = ["Write staging 7", "Write t 7", "Commit t 7"];
-        assert_eq!(operations(&[staged], Side::Request), expected);
-        let call = ">Qselect 1 + book('e-0007')|";
-        assert_eq!(operations(&[call], Side::Request), ["Write book 7", "Commit book 7"]);
-    }
-
-    #[test]
-    fn only_a_successful_request_is_completed() {
-        let insert = ">Qinsert into t values ('e-0007')|";
-        let completed = operations(&[insert, "<CINSERT 0 1|", "<ZI"], Side::Response);
-        assert_eq!(completed, ["Write t 7", "Commit t 7"]);
-        assert!(operations(&[insert, "<Eduplicate key", "<ZI"], Side::Response).is_empty());
-    }
-
-    #[test]
-    fn a_savepoint_gets_no_error_and_a_query_no_read_only_error() {
-        use crate::wire::SqlError::{Deadlock, ReadOnly};
-        let requests = [">Qrollback to a|", ">Qselect 1 from t|", ">Qdelete from t|"];
-        let possible: Vec<_> = frames(&requests)
-            .iter()
-            .map(|frame| [Deadlock, ReadOnly].map(|error| frame.meaning.can_get(error)))
-            .collect();
-        assert_eq!(possible, [[false, false], [true, false], [true, true]]);
-    }
-
-    #[test]
-    fn an_autocommit_write_commits_at_its_sync() {
-        let insert = [">P|insert into t values ('e-0007')|", ">B||", ">E|", ">S"];
-        let sent = "Bind 7, Execute 7, Sync+Commit 7";
-        assert_eq!(
-            play(&[&insert[..], &["<CINSERT 0 1|", "<ZI"]].concat()),
-            format!("{sent}, CommandComplete 7, ReadyForQuery+CommitComplete 7")
-        );
-        assert_eq!(play(&[&insert[..], &["<Eduplicate key", "<ZI"]].concat()), sent);
-    }
-
-    #[test]
-    fn each_transaction_lists_an_event_once() {
-        let query = ">Qcall p('e-0002', 'e-0001', 'e-0002')|";
-        assert_eq!(play(&[query, query]), "Query+Commit 21, Query+Commit 21");
-    }
-
-    #[test]
-    fn a_read_commits_nothing() {
-        let frames = play(&[">Qselect 1 from t where id = 'e-0007'|", "<CSELECT 1|", "<ZI"]);
-        assert_eq!(frames, "Query 7, CommandComplete 7");
-    }
-
-    #[test]
-    fn one_query_can_hold_a_whole_transaction() {
-        let query = ">Qbegin; insert into t values ('e-0007'); /* done */ commit|";
-        assert_eq!(play(&[query, "<CCOMMIT|", "<ZI"]), "Query+Commit 7, CommitComplete 7");
-    }
-
-    #[test]
-    fn pipelined_transactions_keep_their_own_events() {
-        let first = ">Qcall p('e-0001')|";
-        let second = ">Qbegin; call p('e-0002')|";
-        assert_eq!(
-            play(&[first, second, "<ZI", "<ZT", ">Qcommit|"]),
-            "Query+Commit 1, Query+Begin 2, ReadyForQuery+CommitComplete 1, Commit 2"
-        );
-    }
-
-    #[test]
-    fn copy_commits_after_its_rows() {
-        assert_eq!(
-            play(&[">Qcopy t from stdin|", "<G", ">de-0001\ne-0002\n", ">c", "<ZI"]),
-            "CopyData 12, CopyDone+Commit 12, ReadyForQuery+CommitComplete 12"
-        );
-        assert_eq!(
-            play(&[">P|copy t from stdin|", ">B||", ">E|", ">S", "<G", ">de-0001", ">c", ">S"]),
-            "CopyData 1, CopyDone 1, Sync+Commit 1"
-        );
-    }
-}
+mod tests;
