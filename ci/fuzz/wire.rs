@@ -9,6 +9,7 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use ackproof::names::ServerKind;
+use ackproof::wire::Direction::{ToServer, ToWorker};
 use ackproof::wire::{self, ConnectionParser};
 use captures::{Chunk, mutate, parse_chunk, replay};
 use chance::{Rng, peak_rss_kb};
@@ -99,5 +100,25 @@ fn read_captures() -> std::io::Result<Vec<(ServerKind, Vec<Chunk>)>> {
         return Err(std::io::Error::other("no tapes in fixtures/wire"));
     }
     captures.push((ServerKind::Kafka, vec![parse_chunk(JOINING_HEARTBEAT)]));
+    captures.push((ServerKind::Postgres, job_claim()));
     Ok(captures)
+}
+
+/// A transaction whose event appears only in a returned row.
+fn job_claim() -> Vec<Chunk> {
+    let messages = [
+        (ToServer, "", "\0\x03\0\0user\0app\0\0"),
+        (ToWorker, "Z", "I"),
+        (ToServer, "Q", "begin; update jobs set leased = true returning id\0"),
+        (ToWorker, "D", "\0\x01\0\0\0\x06e-0007"),
+        (ToWorker, "C", "UPDATE 1\0"),
+        (ToWorker, "Z", "T"),
+        (ToServer, "Q", "commit\0"),
+        (ToWorker, "C", "COMMIT\0"),
+        (ToWorker, "Z", "I"),
+    ];
+    Vec::from(messages.map(|(direction, type_byte, body)| {
+        let length = (body.len() as u32 + 4).to_be_bytes();
+        (direction, [type_byte.as_bytes(), &length, body.as_bytes()].concat())
+    }))
 }

@@ -47,6 +47,9 @@ pub(crate) enum Dependency {
     Tcp,
 }
 
+/// The method of a commit whose events appear only in the rows that its writes returned.
+pub(crate) const CLAIM: &str = "CLAIM";
+
 /// The objects and methods of [`Dependency::Tcp`].
 pub(crate) mod tcp {
     /// The object of a request that contains an event id.
@@ -98,7 +101,12 @@ impl Interaction {
         !self.server.is_empty()
     }
 
-    /// Whether an observed interaction is this one. An empty object or method matches any.
+    pub(crate) fn is_claim(&self) -> bool {
+        self.operation == Operation::Commit && self.method == CLAIM
+    }
+
+    /// Whether an observed interaction is this one. An empty object or method matches any. A claim
+    /// must be named, because its request is also observed as a plain commit.
     pub(crate) fn matches(&self, observed: &Self) -> bool {
         let agrees = |wanted: &str, seen: &str| wanted.is_empty() || wanted == seen;
         self.worker == observed.worker
@@ -107,6 +115,7 @@ impl Interaction {
             && self.operation == observed.operation
             && agrees(&self.object, &observed.object)
             && agrees(&self.method, &observed.method)
+            && self.is_claim() == observed.is_claim()
     }
 }
 
@@ -128,10 +137,12 @@ impl fmt::Display for Interaction {
             (Operation::Read, _) => ("the read", "from"),
             (Operation::Write, _) => ("the write", "to"),
             (Operation::Commit, Dependency::Broker) => ("the transaction commit", "of"),
+            (Operation::Commit, _) if self.is_claim() => ("the COMMIT of a claim", "in"),
             (Operation::Commit, _) => ("the COMMIT", "of"),
             (Operation::Call, _) => ("the call", "to"),
         };
-        match (self.method.as_str(), self.object.as_str()) {
+        let method = if self.is_claim() { "" } else { &self.method };
+        match (method, self.object.as_str()) {
             ("", "") => f.write_str(noun),
             ("", object) => write!(f, "{noun} {preposition} {object}"),
             (method, "") => f.write_str(method),
@@ -165,5 +176,21 @@ impl Operation {
     /// Whether its result outlives the process. A write does so only through its commit.
     pub(crate) fn is_durable(self) -> bool {
         matches!(self, Self::Acknowledge | Self::Publish | Self::Commit | Self::Call)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_fault_at_a_commit_counts_a_claim_only_if_it_names_one() {
+        let commit = Interaction::any("consumer", Dependency::Database, Operation::Commit);
+        let any_claim = Interaction { method: CLAIM.to_owned(), ..commit.clone() };
+        let claim = Interaction { object: String::from("jobs"), ..any_claim.clone() };
+        assert!(any_claim.matches(&claim));
+        assert!(!any_claim.matches(&commit));
+        assert!(!commit.matches(&claim));
+        assert_eq!(claim.to_string(), "the COMMIT of a claim in jobs");
     }
 }

@@ -4,7 +4,7 @@
 use std::collections::{BTreeSet, HashSet};
 
 use super::sql::StatementKind;
-use crate::names::interaction::Operation;
+use crate::names::interaction::{CLAIM, Operation};
 use crate::wire::operation::{FrameOperation, Side};
 
 /// PostgreSQL's limit on the length of a name.
@@ -161,18 +161,20 @@ impl Transaction {
             // A query can write through a function.
             let read = self.first_read.filter(|_| !events.is_empty());
             let table = self.first_write.or(read).or(self.first_fallback).unwrap_or_default();
-            let events = match events {
-                [] => Vec::from_iter(self.returned_events),
-                mentioned => mentioned.to_vec(),
-            };
-            self.events_by_table.push((table, events));
+            self.events_by_table.push((table, events.to_vec()));
         }
         let commit = |(object, events)| FrameOperation {
             object,
             events,
             ..FrameOperation::new(Operation::Commit, Side::Request, &[])
         };
-        self.events_by_table.into_iter().map(commit).collect()
+        let mut operations = Vec::from_iter(self.events_by_table.into_iter().map(commit));
+        if events.is_empty() && !self.returned_events.is_empty() {
+            let events = Vec::from_iter(self.returned_events);
+            let plain = operations[0].clone();
+            operations.push(FrameOperation { method: CLAIM.to_owned(), events, ..plain });
+        }
+        operations
     }
 }
 

@@ -149,7 +149,7 @@ impl Session {
                 self.pending.pop_front_if(|request| request.is_execute);
                 return parsed;
             }
-            b'D' if self.is_answering_open_write() => {
+            b'D' if self.events.is_empty() && self.is_answering_open_write() => {
                 self.transaction.note_returned(index.events_in(body));
             }
             b'E' => {

@@ -68,7 +68,9 @@ impl Flow<'_> {
     }
 
     /// The matching steps of the target event. Background work counts only if there are none.
+    /// A claim only precedes the work, so it stands for no other step and has no short id.
     pub(super) fn select(&self, is_wanted: impl Fn(&Interaction) -> bool) -> Vec<usize> {
+        let is_wanted = |step: &Interaction| is_wanted(step) && !step.is_claim();
         let wanted = (0..self.steps.len()).filter(|step| is_wanted(&self.steps[*step].interaction));
         let (of_event, others): (Vec<_>, Vec<_>) =
             wanted.partition(|step| self.steps[*step].belongs_to(self.target_event));

@@ -217,7 +217,7 @@ fn describe_request(operation: Operation, object: &str) -> String {
         Operation::Commit if object == "transaction" => {
             return String::from("The commit of a Kafka transaction.");
         }
-        Operation::Commit => ("A database commit", "whose first write is to", &[]),
+        Operation::Commit => ("A database commit", "whose first write is to", &["claim"]),
         Operation::Call => {
             ("An HTTP call", "to the endpoint", &["post", "put", "patch", "delete", "get"])
         }

@@ -128,7 +128,7 @@ fn every_action_is_in_the_matrix_or_has_a_reason() {
 }
 
 /// The scenarios of a consumer with these database requests.
-/// An object in a store is `SERVER/OBJECT`.
+/// An object in a store is `SERVER/OBJECT`, and one with a method is `OBJECT METHOD`.
 fn candidates(requests: &[(Operation, &str)]) -> Vec<Candidate> {
     let service = service(false);
     let mut behaviour = Behaviour::typical(&service);
@@ -136,7 +136,9 @@ fn candidates(requests: &[(Operation, &str)]) -> Vec<Candidate> {
     *steps = vec![step("consumer", Broker, Deliver, "")];
     for (operation, target) in requests {
         let (server, object) = target.split_once('/').unwrap_or(("", target));
+        let (object, method) = object.split_once(' ').unwrap_or((object, ""));
         let mut request = step("consumer", Database, *operation, object);
+        method.clone_into(&mut request.interaction.method);
         server.clone_into(&mut request.interaction.server);
         steps.push(request);
     }
@@ -170,6 +172,19 @@ fn a_name_survives_an_edit_and_a_released_id_still_selects() {
     }
     assert_eq!(selected(&before, "killed-before-commit-inbox"), ["killed-before-commit-inbox"]);
     assert_eq!(selected(&after, "killed-before-commit-inbox"), ["killed-before-commit"]);
+}
+
+#[test]
+fn a_claim_gets_faults_and_renumbers_no_other_commit() {
+    let released_ids = |requests: &[(Operation, &str)]| {
+        let candidates = candidates(requests).into_iter();
+        Vec::from_iter(candidates.filter_map(|one| Some((one.released_id?, one.name))))
+    };
+    let plain = [(Commit, "jobs"), (Commit, "invoices")];
+    let claiming = [plain[0], (Commit, "jobs CLAIM"), plain[1]];
+    assert_eq!(released_ids(&claiming), released_ids(&plain));
+    let by_default = selected_by(&mut Selection::default(), &claiming);
+    assert!(by_default.contains(&String::from("killed-after-commit-jobs-claim")), "{by_default:?}");
 }
 
 #[test]

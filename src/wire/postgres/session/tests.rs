@@ -59,6 +59,15 @@ fn the_commit_of_a_claim_has_the_returned_events() {
 }
 
 #[test]
+fn a_claim_is_also_a_plain_commit_without_events() {
+    let claim = ">Qbegin; update jobs set leased = true returning id|";
+    let frames = frames(&[claim, "<De-0007", "<ZT", ">Qcommit|"]);
+    let commits = frames[3].meaning.operations.iter();
+    let commits = Vec::from_iter(commits.map(|one| (one.method.as_str(), one.events.len())));
+    assert_eq!(commits, [("", 0), ("CLAIM", 1)]);
+}
+
+#[test]
 fn a_fallback_names_a_commit_only_without_another_write() {
     let staged = ">Qbegin; truncate staging; insert into t values ('e-0007'); commit|";
     let expected = ["Write staging 7", "Write t 7", "Commit t 7"];
