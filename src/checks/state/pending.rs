@@ -13,7 +13,7 @@ use crate::completion::rules::pending::{DueTime, MissingWork, Review};
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::evidence::event::decision::{Decision, Finish, GiveUp};
-use crate::evidence::event::table::{Row, Table, TableKind};
+use crate::evidence::event::table::{Row, Table, TableKind, events_in};
 use crate::names::setting_names::SettingNames;
 
 /// A row's values by column, after masking.
@@ -27,10 +27,6 @@ pub(crate) struct Snapshot<'a> {
     pub(crate) originals: &'a Originals,
     /// Since 1970. Without it, no time counts as a due time.
     pub(crate) last_write_ms: Option<i64>,
-}
-
-fn events_in<'a>(state: impl Iterator<Item = &'a Table>) -> BTreeSet<&'a String> {
-    state.flat_map(rows).flat_map(|row| &row.events).collect()
 }
 
 fn is_among<'a>(table: &Table, mut others: impl Iterator<Item = &'a Table>) -> bool {

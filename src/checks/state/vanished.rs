@@ -4,11 +4,10 @@
 use std::collections::BTreeSet;
 
 use super::bad_message::{acknowledged_events, events_with_effects};
-use super::diff::rows;
 use super::{EventAttribution, StateSpec, recorded_tables, unfinished_reason};
 use crate::checks::{Examination, format_count};
 use crate::evidence::History;
-use crate::evidence::event::table::{Table, TableKind};
+use crate::evidence::event::table::{Table, TableKind, events_in};
 use crate::names::setting_names::SettingNames;
 
 impl StateSpec {
@@ -24,8 +23,7 @@ impl StateSpec {
             self.judges(table) && table.kind != TableKind::Dlq && !is_regrouped
         };
         let tables = histories.into_iter().flat_map(recorded_tables).filter(has_event_rows);
-        let with_rows: BTreeSet<&String> =
-            tables.flat_map(rows).flat_map(|row| &row.events).collect();
+        let with_rows = events_in(tables);
         let mut lost = BTreeSet::new();
         for history in histories {
             if unfinished_reason(history, SettingNames::KEYS).is_none() {

@@ -7,10 +7,10 @@ use std::fmt;
 use super::bad_message::events_with_effects;
 use super::batching::{Batching, Dependence};
 use super::dead_letters::dlq_events;
-use super::diff::rows;
 use super::recorded_tables;
 use crate::checks::{format_count, format_ids};
 use crate::evidence::History;
+use crate::evidence::event::table::events_in;
 use crate::evidence::event::trace::{TracedAction, describe_error_code};
 use crate::evidence::event::{Event, Exit, Process};
 use crate::names::EventSet;
@@ -150,8 +150,7 @@ fn unfinished_work(history: &History, are_alike: bool) -> Option<Warning> {
     let is_effect_usual = are_alike && with_effects.len() * 2 > valid.len();
     let mut without_effect = if is_effect_usual { &valid - &with_effects } else { BTreeSet::new() };
     // A service that keeps only the latest event of each key may skip the earlier ones of a batch.
-    let stored = recorded_tables(history).flat_map(rows).flat_map(|row| &row.events);
-    let stored: BTreeSet<&String> = stored.collect();
+    let stored = events_in(recorded_tables(history));
     let latest_by_key: BTreeMap<&String, &String> =
         history.planned_events().map(|planned| (&planned.key, &planned.event)).collect();
     let latest: BTreeSet<&String> = latest_by_key.into_values().collect();

@@ -127,6 +127,11 @@ pub(crate) fn topic_label(topic: &str) -> String {
     format!("topic {topic}")
 }
 
+/// The events whose ids the rows of these tables contain.
+pub(crate) fn events_in<'a>(tables: impl Iterator<Item = &'a Table>) -> BTreeSet<&'a String> {
+    tables.flat_map(|table| table.rows.iter().flatten()).flat_map(|row| &row.events).collect()
+}
+
 impl Table {
     /// Every row that a history stores, including those that were removed from the seed.
     pub(crate) fn stored_rows_mut(&mut self) -> impl Iterator<Item = &mut Row> {

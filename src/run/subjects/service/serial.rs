@@ -14,7 +14,7 @@ use crate::effects;
 use crate::env::EnvError;
 use crate::evidence::event::Event;
 use crate::evidence::event::footprint::{Footprint, TableFootprint};
-use crate::evidence::event::table::{Table, TableKind};
+use crate::evidence::event::table::{Table, TableKind, events_in};
 use crate::names::Role;
 use crate::names::event_id::event_id;
 use crate::run::activity::Stopwatch;
@@ -138,7 +138,10 @@ impl<'a> SerialRun<'a> {
             has_written: false,
             unwritten: BTreeMap::new(),
         };
-        run.describe_tables(None, &Writes::new()).await?;
+        if run.reads_rows {
+            let snapshot = run.snapshot().await?;
+            ownership_of(context).advance(snapshot, None);
+        }
         run.since_start = Stopwatch::start(context);
         Ok(run)
     }
@@ -154,22 +157,19 @@ impl<'a> SerialRun<'a> {
         let mut step = Step::default();
         context.progress().feed.release(ordinal);
         let (next, tables) = loop {
-            wait::sleep_until(Instant::now() + SERIAL_SILENCE).await;
+            wait_for_next_poll(context, step.quiet).await;
             if context.progress().halt_reason().is_some() {
                 return Ok(Next::PublishAll);
-            }
-            if step.quiet > SERIAL_SILENCE {
-                interaction::wait_for_traffic(context).await;
             }
             let pause = since_change.unstarved(context);
             let tables = judged_tables(context, self.spec).await?;
             let writes = new_writes(self.spec, &self.tables, &tables);
             // The proxy does not recognise every delivery.
             let is_delivered = count_delivered(context) >= count || !writes.is_empty();
-            if writes != step.writes && step.is_delivered {
-                longest_pause = longest_pause.max(pause);
-            }
             if writes != step.writes {
+                if step.is_delivered {
+                    longest_pause = longest_pause.max(pause);
+                }
                 if let Some(delay) = self.note_late_writes().await? {
                     has_late_writes = true;
                     longest_pause = longest_pause.max(delay);
@@ -200,11 +200,13 @@ impl<'a> SerialRun<'a> {
         self.pacer.learn(&step.writes, longest_pause);
         quiescence::note_footprint_pause(context, longest_pause);
         let event = event_id(ordinal);
-        if step.writes.is_empty() && !self.events_in_rows().await?.contains(&event) {
+        let needs_rows = self.reads_rows || step.writes.is_empty();
+        let snapshot = if needs_rows { self.snapshot().await? } else { Vec::new() };
+        if step.writes.is_empty() && !self.judged_events(&snapshot).contains(&event) {
             self.unwritten.insert(event.clone(), since_change);
         }
         let owner = (!has_late_writes).then_some(event.as_str());
-        let tables = self.describe_tables(owner, &step.writes).await?;
+        let tables = self.describe_tables(snapshot, owner, &step.writes);
         context.recorder.record(Event::Footprint(Footprint {
             event,
             began_us,
@@ -220,19 +222,21 @@ impl<'a> SerialRun<'a> {
         if self.unwritten.is_empty() {
             return Ok(None);
         }
-        let written = self.events_in_rows().await?;
-        let deliveries = written.iter().filter_map(|event| self.unwritten.remove(event));
+        let snapshot = self.snapshot().await?;
+        let written = self.judged_events(&snapshot);
+        let deliveries = written.into_iter().filter_map(|event| self.unwritten.remove(event));
         let delay = deliveries.map(|since_delivery| since_delivery.unstarved(self.context)).max();
         // This cannot wait for the footprint: after the last event, the run may end before that.
         quiescence::note_footprint_pause(self.context, delay.unwrap_or_default());
         Ok(delay)
     }
 
-    async fn events_in_rows(&self) -> Result<BTreeSet<String>, EnvError> {
-        let mut tables = effects::snapshot(&self.context.effect_sources(), self.spec).await?;
-        tables.retain(|table| self.spec.judges(table));
-        let rows = tables.into_iter().filter_map(|table| table.rows).flatten();
-        Ok(rows.flat_map(|row| row.events).collect())
+    async fn snapshot(&self) -> Result<Vec<Table>, EnvError> {
+        effects::snapshot(&self.context.effect_sources(), self.spec).await
+    }
+
+    fn judged_events<'t>(&self, snapshot: &'t [Table]) -> BTreeSet<&'t String> {
+        events_in(snapshot.iter().filter(|table| self.spec.judges(table)))
     }
 
     /// Other units may start from the first write on, if the service is plain so far.
@@ -244,14 +248,14 @@ impl<'a> SerialRun<'a> {
     }
 
     /// Without an event, the rows that were written get no owner.
-    async fn describe_tables(
+    fn describe_tables(
         &self,
+        snapshot: Vec<Table>,
         event: Option<&str>,
         writes: &Writes,
-    ) -> Result<Vec<TableFootprint>, EnvError> {
+    ) -> Vec<TableFootprint> {
         let mut row_counts = Vec::new();
         if self.reads_rows {
-            let snapshot = effects::snapshot(&self.context.effect_sources(), self.spec).await?;
             row_counts = ownership_of(self.context).advance(snapshot, event);
         }
         let describe = |table: &Table| {
@@ -260,7 +264,14 @@ impl<'a> SerialRun<'a> {
             let rows = row_counts.iter().find(|(name, _)| *name == label).map(|(_, rows)| *rows);
             Some(TableFootprint { label, kind: table.kind, writes, rows })
         };
-        Ok(self.tables.iter().filter_map(describe).collect())
+        self.tables.iter().filter_map(describe).collect()
+    }
+}
+
+async fn wait_for_next_poll(context: &UnitContext, quiet: Duration) {
+    wait::sleep_until(Instant::now() + SERIAL_SILENCE).await;
+    if quiet > SERIAL_SILENCE {
+        interaction::wait_for_traffic(context).await;
     }
 }
 
