@@ -184,6 +184,8 @@ mod traits;
 mod v0_2;
 #[path = "released_api/v0_3/mod.rs"]
 mod v0_3;
+#[path = "released_api/v0_4/mod.rs"]
+mod v0_4;
 #[path = "released_api/verdict.rs"]
 mod verdict;
 #[path = "released_api/workers.rs"]
