@@ -9,12 +9,13 @@ use crate::names::{BrokerKind, Level};
 
 /// The set of each report revision, oldest first. Never edit a released set: saved reports
 /// depend on it.
-const SETS: [&str; 5] = [
+const SETS: [&str; 6] = [
     include_str!("official/revision-1.txt"),
     include_str!("official/revision-2.txt"),
     include_str!("official/revision-3.txt"),
     include_str!("official/revision-4.txt"),
     include_str!("official/revision-5.txt"),
+    include_str!("official/revision-6.txt"),
 ];
 /// Stands for every client library without `client_options` of its own.
 const ANY_LIBRARY: &str = "*";
@@ -124,7 +125,7 @@ mod tests {
     use crate::suite::vocabulary::CONTRACT_VERSION;
 
     /// The sets up to this revision are released, so the test does not rewrite them.
-    const RELEASED_REVISION: usize = 4;
+    const RELEASED_REVISION: usize = 5;
 
     fn unpinned_target(broker: BrokerKind, library: &str) -> UnitTarget {
         UnitTarget {

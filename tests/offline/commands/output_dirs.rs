@@ -22,6 +22,9 @@ pub fn failing_fixture() -> RunFixture {
     fixture
 }
 
+/// The revision that this version writes to `run.json`.
+pub const REVISION: u32 = 6;
+
 /// Writes the histories, `plan.json` and `run.json` as a run would, but no report.
 pub fn write_evidence(mut fixture: RunFixture, dir: &Path) {
     fs::create_dir_all(dir.join("histories")).unwrap();
@@ -35,7 +38,7 @@ pub fn write_evidence(mut fixture: RunFixture, dir: &Path) {
     fixture.run.plan_sha256 = sha256_of(plan.as_bytes());
     fs::write(dir.join("plan.json"), plan).unwrap();
     let mut record = serde_json::to_value(&fixture.run).unwrap();
-    record["revision"] = 5.into();
+    record["revision"] = REVISION.into();
     fs::write(dir.join("run.json"), record.to_string()).unwrap();
 }
 

@@ -7,7 +7,9 @@ use std::process::Command;
 use serde_json::json;
 use tempfile::TempDir;
 
-use super::output_dirs::{edit_json, edit_plan, planned_unit_mut, read_json, without_engine};
+use super::output_dirs::{
+    REVISION, edit_json, edit_plan, planned_unit_mut, read_json, without_engine,
+};
 use crate::binary::{CliOutput, run};
 
 /// The unpacked runs `pass`, `fail` and `sweep` of revision 1, and `programs`, `chaos`, `merged`,
@@ -291,7 +293,7 @@ fn rerun_plans_the_failed_cells_in_the_current_revision() {
         without_engine(&["rerun", &saved.path(name), "--out", &out]).expect_exit_code(3);
         let written = |file: &str| read_json(&Path::new(&out).join(file));
         assert_eq!(written("plan.json")["cells"].as_array().unwrap().len(), cells);
-        assert_eq!(written("run.json")["revision"], 5);
+        assert_eq!(written("run.json")["revision"], REVISION);
     }
 }
 

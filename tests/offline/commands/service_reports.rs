@@ -8,7 +8,7 @@ use ackproof::reports::json::Document;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use super::output_dirs::{edit_json, read_json};
+use super::output_dirs::{REVISION, edit_json, read_json};
 use crate::binary::{CliOutput, run};
 
 struct SavedRun {
@@ -138,8 +138,11 @@ fn a_run_without_facts_gets_its_matrix_from_the_plan() {
 
 #[test]
 fn verify_covers_the_result_and_the_facts_but_not_the_logs() {
-    // Text is compared only in the current revision.
     let saved = SavedRun::unpack("saved-runs-revision-5", "child-rows/out");
+    // Text is compared only in the current revision.
+    let record = saved.dir.join("run.json");
+    edit_json(&record, |run| run["revision"] = json!(REVISION));
+    fs::remove_file(saved.dir.join("report.json")).unwrap();
     saved.run("judge", 1);
     fs::remove_dir_all(saved.dir.join("logs")).unwrap();
     saved.run("verify", 0);
@@ -155,7 +158,6 @@ fn verify_covers_the_result_and_the_facts_but_not_the_logs() {
     }
     fs::write(saved.dir.join("report.json"), &report).unwrap();
 
-    let record = saved.dir.join("run.json");
     edit_json(&record, |run| run["service"]["exploration"]["gaps"] = json!([]));
     let differences = saved.run("verify", 1).stdout;
     assert!(differences.contains("run.root_hash") && differences.contains("service.not_tested"));
