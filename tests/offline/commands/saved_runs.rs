@@ -183,6 +183,43 @@ fn the_suites_that_the_fourth_release_generated_can_be_planned() {
 }
 
 #[test]
+fn the_runs_of_the_fifth_release_verify_and_keep_their_verdicts() {
+    let saved = SavedRuns::from_archives(&["5b2617ca"]);
+    run(&["verify", &saved.path("merged/conformance.yaml")]).expect_exit_code(0);
+    for (name, code, text) in [
+        ("merged", 0, "11 pass"),
+        ("try-pass/out", 0, "3 pass"),
+        ("try-fail/out", 1, "e-0007 processed twice"),
+        ("against/out", 1, "REGRESSION against old"),
+    ] {
+        let dir = saved.path(name);
+        let summary = || read_json(&Path::new(&dir).join("report.json"))["summary"].take();
+        let released_summary = summary();
+        run(&["verify", &dir]).expect_exit_code(0);
+        assert_stdout(&run(&["judge", &dir]), code, text);
+        assert_eq!(summary(), released_summary, "{name}");
+    }
+    // `verify` ignores the service result of an older revision, but `judge` has rebuilt it.
+    let report = read_json(Path::new(&saved.path("against/out/report.json")));
+    let regressions = report["service"]["comparison"]["regressions"].as_array().unwrap();
+    let names = Vec::from_iter(regressions.iter().map(|entry| entry["name"].as_str().unwrap()));
+    assert_eq!(names, ["published-twice", "upgrade-same-results"]);
+}
+
+#[test]
+fn the_suites_that_the_fifth_release_generated_can_be_planned() {
+    let saved = SavedRuns::from_archives(&["5b2617ca"]);
+    for (name, cell) in [
+        ("scripts.yaml", "vary/seed-2@kafka"),
+        ("try-pass", "try/traffic-log-killed@kafka"),
+        ("try-fail", "try/killed-before-ack@pulsar"),
+        ("against", "try/upgrade-same-results@kafka"),
+    ] {
+        assert_stdout(&run(&["plan", &saved.path(name)]), 0, cell);
+    }
+}
+
+#[test]
 fn a_saved_run_with_interaction_faults_verifies_and_keeps_its_failure() {
     let saved = SavedRuns::from_archives(&["revision-4"]);
     let dir = saved.path("interactions/out");
