@@ -20,6 +20,8 @@ mod histories;
 #[cfg(feature = "servers")]
 mod init;
 mod launcher;
+mod library;
+mod pipelines;
 mod recipes;
 #[cfg(feature = "servers")]
 mod recordings;

@@ -1,0 +1,56 @@
+//! Tests the CI templates, and their script with stubs of Cargo and of the scripts that it calls.
+
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+/// Replaces `ci/prepare.sh`. Its Cargo builds an ackproof that exits with 7.
+const STUBS: &str = r#"
+prepare() { "$@"; }
+jq() { :; }
+cargo() {
+  echo "cargo runs in $PWD with $CARGO_HOME"
+  while [ "$1" != --target-dir ]; do shift; done
+  [[ $2 == /* ]] || return 1
+  mkdir -p "$2/debug"
+  printf '#!/bin/sh\necho "ackproof runs in $(pwd -P)"\nexit 7\n' >"$2/debug/ackproof"
+  chmod +x "$2/debug/ackproof"
+}
+"#;
+
+/// Runs `ci/pipelines/run` in a repository that has ackproof as a submodule. Returns the standard
+/// output and the step's outputs, with `REPO` for the repository's path.
+fn run_script(argument: &str, expected_code: i32) -> String {
+    let dir = tempfile::tempdir().unwrap();
+    let repository = dir.path().canonicalize().unwrap();
+    let scripts = repository.join("ackproof/ci");
+    fs::create_dir_all(scripts.join("pipelines")).unwrap();
+    for name in ["lib.sh", "pipelines/run"] {
+        fs::copy(Path::new("ci").join(name), scripts.join(name)).unwrap();
+    }
+    fs::write(scripts.join("prepare.sh"), STUBS).unwrap();
+    // A child writes the executable, because another test's fork could keep it open for writing.
+    let script = r#"echo '#!/bin/sh' >ackproof/ci/prerequisites
+        chmod +x ackproof/ci/prerequisites
+        bash ackproof/ci/pipelines/run "$0""#;
+    let outputs = repository.join("outputs");
+    let mut bash = Command::new("bash");
+    bash.args(["-c", script, argument]).current_dir(&repository);
+    bash.env_clear().env("PATH", std::env::var_os("PATH").unwrap());
+    bash.env("HOME", &repository).env("GITHUB_OUTPUT", &outputs);
+    bash.env("CARGO_HOME", "cargo").env("CARGO_TARGET_DIR", "build");
+    let output = bash.output().unwrap();
+    assert_eq!(output.status.code(), Some(expected_code), "{output:?}");
+    let mut text = String::from_utf8(output.stdout).unwrap();
+    text.push_str(&fs::read_to_string(outputs).unwrap());
+    text.replace(repository.to_str().unwrap(), "REPO")
+}
+
+#[test]
+fn cargo_runs_outside_the_repository_and_ackproof_inside_it() {
+    for argument in ["suites", "--try", "--merge"] {
+        let text = run_script(argument, 7);
+        let expected = "cargo runs in / with REPO/cargo\nackproof runs in REPO\n";
+        assert!(text.starts_with(expected), "{argument}: {text}");
+    }
+}
