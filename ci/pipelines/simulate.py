@@ -51,12 +51,13 @@ def action(folder: Path, inputs: dict[str, str], workspace: Path) -> Path:
     """Run a composite action and return the artifact that it uploads."""
     definition = load(folder / "action.yml")
     context = {"github.action_path": str(folder), "always()": "true"}
-    context |= {"runner.os": "Linux", "runner.arch": "X64"}
     for name, declared in definition["inputs"].items():
         context[f"inputs.{name}"] = inputs.get(name, declared["default"])
     outputs, summary = workspace.with_suffix(".outputs"), workspace.with_suffix(".summary")
     files = {"GITHUB_OUTPUT": str(outputs), "GITHUB_STEP_SUMMARY": str(summary)}
     for step in definition["runs"]["steps"]:
+        if step.get("uses", "").startswith("actions/cache/"):
+            continue
         if "if" in step and not all(context[term] for term in step["if"].split(" && ")):
             continue
         uses, given = step.get("uses", "").split("@")[0], expand(step.get("with", {}), context)
@@ -72,7 +73,7 @@ def action(folder: Path, inputs: dict[str, str], workspace: Path) -> Path:
                 copy(artifact, workspace / given["path"] / artifact.name)
         elif uses == "actions/upload-artifact":
             uploaded = copy(workspace / given["path"], ARTIFACTS / given["name"])
-        elif uses != "actions/cache":
+        else:
             sys.exit(f"cannot simulate the action {uses}")
     if not summary.read_text():
         sys.exit(f"{EXAMPLE}: the job summary is empty")

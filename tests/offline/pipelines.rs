@@ -54,3 +54,34 @@ fn cargo_runs_outside_the_repository_and_ackproof_inside_it() {
         assert!(text.starts_with(expected), "{argument}: {text}");
     }
 }
+
+#[test]
+fn a_build_alone_runs_nothing_and_has_no_artifact() {
+    assert_eq!(run_script("--build", 0), "cargo runs in / with REPO/cargo\nbuilt=true\n");
+}
+
+#[test]
+fn the_cache_is_saved_after_a_failed_run() {
+    assert!(run_script("--try", 7).contains("\nbuilt=true\n"));
+    let action = fs::read_to_string("ci/pipelines/github/action.yml").unwrap();
+    let step = |name: &str| action.split("\n    - ").find(|step| step.contains(name)).unwrap();
+    let [restore, save] = ["actions/cache/restore@", "actions/cache/save@"].map(step);
+    assert!(save.contains("!cancelled() && steps.run.outputs.built"), "{save}");
+    // An entry is restored only for the very paths that it was saved with.
+    let [restored_paths, saved_paths] = [restore, save]
+        .map(|step| step.split_once("path:").unwrap().1.split_once("key:").unwrap().0);
+    assert_eq!(restored_paths, saved_paths);
+}
+
+/// A pull request cannot read the cache of another.
+#[test]
+fn every_workflow_also_runs_on_the_default_branch() {
+    let folders = fs::read_dir("ci/pipelines").unwrap();
+    let paths = folders.map(|folder| folder.unwrap().path().join("workflow.yml"));
+    let workflows = Vec::from_iter(paths.filter(|path| path.is_file()));
+    assert!(workflows.len() >= 4, "{workflows:?}");
+    for path in workflows {
+        let text = fs::read_to_string(&path).unwrap();
+        assert!(text.contains("\non: [push") || text.contains("\n  schedule:"), "{path:?}");
+    }
+}

@@ -5,7 +5,7 @@ description: Runs suites or tests a service against real brokers and keeps the e
 
 inputs:
   command:
-    description: '`run` for suites, or `try` or `chaos` for the service in ackproof.yaml'
+    description: '`run` for suites, `try` or `chaos` for the service in ackproof.yaml, or `build` to fill the cache'
     default: run
   arguments:
     description: Arguments of that command, one a line, without quotes
@@ -41,7 +41,8 @@ runs:
         fi
 
     # Caches images, workers and the runner. The key changes daily; the newest entry is restored.
-    - uses: actions/cache@v5
+    - id: cache
+      uses: actions/cache/restore@v5
       with:
         path: |
           ~/.cache/ackproof
@@ -73,10 +74,10 @@ runs:
           # A single artifact is downloaded without a folder of its own.
           mapfile -t shards < <(find ackproof-out/shards -maxdepth 2 -name plan.json -printf '%h\n' | sort)
           words=(--merge "${shards[@]}" "${words[@]}")
-        elif [[ $COMMAND == try || $COMMAND == chaos ]]; then
+        elif [[ $COMMAND == try || $COMMAND == chaos || $COMMAND == build ]]; then
           words=("--$COMMAND" "${words[@]}")
         elif [ "$COMMAND" != run ]; then
-          echo "invalid command '$COMMAND': expected run, try or chaos" >&2
+          echo "invalid command '$COMMAND': expected run, try, chaos or build" >&2
           exit 2
         fi
         "$ROOT/ci/pipelines/run" "${words[@]}"
@@ -87,3 +88,14 @@ runs:
         name: ${{ inputs.name }}
         path: ${{ steps.run.outputs.out }}
         if-no-files-found: warn
+
+    # actions/cache would save only if the job succeeds. An entry cannot be replaced, so an unfinished
+    # build must not take the day's key.
+    - if: ${{ !cancelled() && steps.run.outputs.built && steps.cache.outputs.cache-hit != 'true' }}
+      uses: actions/cache/save@v5
+      with:
+        path: |
+          ~/.cache/ackproof
+          ~/.cargo/registry
+          ${{ steps.place.outputs.target }}
+        key: ${{ steps.cache.outputs.cache-primary-key }}

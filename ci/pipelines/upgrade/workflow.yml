@@ -10,9 +10,21 @@ on:
       - '**/package-lock.json'
       - '**/pom.xml'
       - '**/requirements*.txt'
+  # For the job `cache`. GitHub removes a cache that has not been used for seven days.
+  schedule: [{cron: '17 2 * * 0,3'}]
+  workflow_dispatch:
 permissions: {contents: read}
 jobs:
+  # Pull requests share no cache with each other, but all can read that of the default branch.
+  cache:
+    if: github.event_name != 'pull_request'
+    runs-on: ubuntu-latest
+    steps:
+      - uses: OWNER/ackproof/ci/pipelines/github@REF
+        with: {command: build, name: build}
+
   ackproof:
+    if: github.event_name == 'pull_request'
     runs-on: ubuntu-latest
     steps:
       - uses: actions/checkout@v6
