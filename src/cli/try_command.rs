@@ -175,13 +175,11 @@ pub(super) async fn run_with(
 pub(super) fn check(matches: &ArgMatches) -> Result<(), String> {
     disable_prompts();
     let arguments = TryArguments::from_arg_matches(matches).map_err(|error| error.to_string())?;
-    let mut options =
-        ServiceOptions::from_arg_matches(matches).map_err(|error| error.to_string())?;
+    let options = ServiceOptions::from_arg_matches(matches).map_err(|error| error.to_string())?;
     // Such a file can still have the options of `chaos` for a reference worker.
     if !options.describes_service(&arguments) {
         return Ok(());
     }
-    options.is_validation = true;
     arguments.to_test(&options)?.check()
 }
 

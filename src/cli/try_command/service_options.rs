@@ -41,9 +41,6 @@ const ALL_RISKS: &str = "all";
 
 #[derive(Debug, Default, PartialEq, Eq, Args)]
 pub(crate) struct ServiceOptions {
-    /// Set by `validate`, which is stricter than a run.
-    #[arg(skip)]
-    pub(super) is_validation: bool,
     #[command(flatten)]
     compose: ComposeOptions,
     /// Do not set these default variables, such as a `TOPIC` that hides a setting of the service.
@@ -277,10 +274,8 @@ impl ServiceOptions {
         for program in [&consumer].into_iter().chain(&redriver).chain(&relay).chain(&producer) {
             http_options::check_placeholders(program, &consumer.http)?;
             check_program(program, &state.tables)?;
-            match program.misplaced_placeholder() {
-                Some(problem) if self.is_validation => return Err(problem),
-                Some(problem) => stderr::warn_once(&problem),
-                None => {}
+            for problem in program.placeholder_warnings(true) {
+                stderr::warn_once(&problem);
             }
         }
         let outage_s = self.outage.map_or(DEFAULT_OUTAGE_S, Into::into);
@@ -394,7 +389,6 @@ impl ServiceOptions {
             has_registry: self.inputs.registry.is_some(),
             has_own_producer: self.producer.is_some(),
             has_redriver: self.redrive.is_some(),
-            is_validation: self.is_validation,
             has_capability: &has_capability,
         };
         let messages = options.build().map_err(|error| error.to_string())?;

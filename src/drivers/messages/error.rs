@@ -33,10 +33,6 @@ pub(crate) enum MessageError {
     )]
     MissingIdPlaceholder,
     #[error("{0}")]
-    MisplacedPlaceholder(String),
-    #[error("{0}; to publish it as text, put `!` before its name")]
-    CommandPlaceholder(String),
-    #[error("{0}")]
     Schema(String),
     #[error("Pulsar keeps its own schemas: remove --registry")]
     RegistryOnPulsar,

@@ -49,7 +49,6 @@ pub(crate) struct MessageOptions<'a> {
     pub has_redriver: bool,
     /// An API can generate the ids, so that its message needs none.
     pub are_requests: bool,
-    pub is_validation: bool,
     /// Whether the reference producer has this capability.
     pub has_capability: &'a dyn Fn(&str) -> bool,
 }
@@ -67,12 +66,8 @@ impl MessageOptions<'_> {
     pub(crate) fn build(&self) -> Result<Messages, MessageError> {
         self.schemas()?;
         let mut notes = self.unknown_placeholder_notes();
-        match self.check_placeholders() {
-            Err(problem) if self.is_validation => return Err(problem),
-            // Earlier releases published such text, so a run goes on.
-            Err(problem) => notes.push(format!("warning: {problem}")),
-            Ok(()) => {}
-        }
+        // The user may mean this text, so it is published.
+        notes.extend(self.misplaced_placeholder().map(|problem| format!("warning: {problem}")));
         let mut messages = match self.file {
             Some(file) => {
                 self.read(file, &mut notes).map_err(|problem| problem.in_file("--samples", file))?
@@ -118,7 +113,7 @@ impl MessageOptions<'_> {
     }
 
     /// A message is complete before its unit has names and ports.
-    fn check_placeholders(&self) -> Result<(), MessageError> {
+    fn misplaced_placeholder(&self) -> Option<String> {
         let mut refused = vec![Kind::Env, Kind::Container];
         if !self.are_requests {
             refused.extend([Kind::Http, Kind::Setup]);
@@ -129,13 +124,13 @@ impl MessageOptions<'_> {
         for (option, template) in templates {
             let Some(text) = template else { continue };
             if let Some(problem) = misplaced(text, option, &[Kind::Command]) {
-                return Err(MessageError::CommandPlaceholder(problem));
+                return Some(format!("{problem}; to publish it as text, put `!` before its name"));
             }
             if let Some(problem) = misplaced(text, option, &refused) {
-                return Err(MessageError::MisplacedPlaceholder(problem));
+                return Some(problem);
             }
         }
-        Ok(())
+        None
     }
 
     /// A name in braces in an option may be a misspelt placeholder.

@@ -86,28 +86,36 @@ impl ProgramSpec {
         texts.flat_map(|text| template::names(text)).any(|name| TIME_PLACEHOLDERS.contains(&name))
     }
 
+    /// The engine may not see the runner's files, so no directory of the host is mounted.
     pub(crate) fn uses_state_dir(&self) -> bool {
+        self.runs_on_host() && self.names_state_dir()
+    }
+
+    fn names_state_dir(&self) -> bool {
         let texts = self.process_texts().chain(self.request_texts());
         texts.flat_map(|text| placeholders(text)).any(|name| name == STATE_DIR)
     }
 
-    /// Describes the first placeholder that would not work. Unknown ones count only if `is_strict`.
+    /// Describes the first unknown placeholder, if `is_strict`.
     pub(super) fn placeholders_error(&self, is_strict: bool) -> Option<String> {
-        if is_strict && let Some((name, known)) = self.first_unknown_placeholder() {
-            let known = known.join("}, {");
-            return Some(format!("unknown placeholder `{{{name}}}`: expected one of {{{known}}}"));
-        }
-        // The engine may not see the runner's files, so no directory of the host is mounted.
-        (!self.runs_on_host() && self.uses_state_dir()).then(|| {
-            String::from(
-                "`{state_dir}` needs a command on the host: give a container a volume in its \
-                 Compose file",
-            )
-        })
+        let (name, known) = self.first_unknown_placeholder().filter(|_| is_strict)?;
+        let known = known.join("}, {");
+        Some(format!("unknown placeholder `{{{name}}}`: expected one of {{{known}}}"))
     }
 
-    /// Describes the first placeholder that stays text where it stands. A run accepts that.
-    pub(crate) fn misplaced_placeholder(&self) -> Option<String> {
+    /// Describes placeholders that stay text. Misplaced ones count only if `is_strict`.
+    pub(crate) fn placeholder_warnings(&self, is_strict: bool) -> Vec<String> {
+        let mut warnings = Vec::from_iter(self.misplaced_placeholder().filter(|_| is_strict));
+        if self.names_state_dir() && !self.uses_state_dir() {
+            warnings.push(String::from(
+                "`{state_dir}` is not replaced in a container: to keep its state, give it a \
+                 volume in a Compose file",
+            ));
+        }
+        warnings
+    }
+
+    fn misplaced_placeholder(&self) -> Option<String> {
         self.misplaced_in_settings().or_else(|| self.misplaced_in_requests())
     }
 
@@ -244,11 +252,13 @@ mod tests {
         let env = json!({"STATE": "{state_dir}/rocksdb"});
         let on_host = program(json!({"env": env, "compose": {"files": ["compose.yaml"]}}));
         assert!(on_host.uses_state_dir());
-        assert_eq!(on_host.placeholders_error(true), None);
+        assert!(on_host.placeholder_warnings(true).is_empty());
         let compose = json!({"files": ["compose.yaml"], "service": "app"});
         for keys in [json!({"env": env, "image": "app"}), json!({"env": env, "compose": compose})] {
-            let error = program(keys).placeholders_error(false).expect("an error");
-            assert!(error.starts_with("`{state_dir}` needs a command on the host"), "{error}");
+            let in_container = program(keys);
+            assert!(!in_container.uses_state_dir());
+            assert_eq!(in_container.placeholders_error(true), None);
+            assert_eq!(in_container.placeholder_warnings(false).len(), 1);
         }
         assert!(!program(json!({"command": ["sh", "-c", "run ${state_dir}"]})).uses_state_dir());
     }

@@ -59,11 +59,8 @@ fn validate_refuses_what_try_would_and_writes_nothing() {
     for (key, message) in [
         ("only: nothing", "unknown scenario `nothing`"),
         ("skip: [replay, nothing]", "unknown scenario `nothing`"),
-        ("header: {reply-to: '{topic}-out'}", "`{topic}` is not replaced in --header"),
-        ("env: {ID: '{setup:id}'}", "`{setup:id}` is not replaced in a variable"),
         ("migrate: no-such-program", "`no-such-program` not found"),
         ("env: {URL: '{jdbc}'}", "unknown placeholder `{jdbc}`"),
-        ("env: {DIR: '{state_dir}'}\nimage: app", "`{state_dir}` needs a command on the host"),
     ] {
         fs::write(dir.path().join("ackproof.yaml"), format!("{SERVICE}{key}\n")).unwrap();
         let output = run_in(dir.path(), "validate");
@@ -72,6 +69,21 @@ fn validate_refuses_what_try_would_and_writes_nothing() {
             assert!(output.stdout.contains(part), "{}", output.stdout);
         }
         assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 1);
+    }
+}
+
+#[test]
+fn validate_only_warns_about_a_placeholder_that_stays_text() {
+    let dir = tempfile::tempdir().unwrap();
+    for (key, warning) in [
+        ("header: {reply-to: '{topic}-out'}", "`{topic}` is not replaced in --header"),
+        ("env: {ID: '{setup:id}'}", "`{setup:id}` is not replaced in a variable"),
+        ("env: {DIR: '{state_dir}'}\nimage: app", "`{state_dir}` is not replaced in a container"),
+    ] {
+        fs::write(dir.path().join("ackproof.yaml"), format!("{SERVICE}{key}\n")).unwrap();
+        let output = run_in(dir.path(), "validate");
+        output.expect_exit_code(0);
+        assert!(output.stderr.contains(warning), "{}", output.stderr);
     }
 }
 

@@ -90,7 +90,7 @@ async fn placeholder_values(
     let output = output.map(|topic| topics::resolve(&context.unit, &context.names, topic));
     let port = PortAllocator::new(None).allocate()?;
     super::api::note_port(context, process, port);
-    // Otherwise the name can only be a variable of a script, as in `${state_dir}`, and stays.
+    // The text stays in a container, and as the variable of a script, as in `${state_dir}`.
     let state_dir = if program.uses_state_dir() {
         state_dir::create(context, process)?
     } else {

@@ -61,7 +61,7 @@ pub(super) fn validate(
         let message = "`subscriptions` requires the `state` check";
         validator.report(Rule::NothingToExamine, &route, message);
     }
-    if let Some(message) = program.misplaced_placeholder().filter(|_| has_state_check) {
+    for message in program.placeholder_warnings(has_state_check) {
         let help = String::from("move or remove the placeholder, unless you mean this text");
         let warning = ProblemDetails::new(message).help(help).warning();
         validator.report_diagnostic(Rule::OutOfBounds, &route, warning);
