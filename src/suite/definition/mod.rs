@@ -22,6 +22,8 @@ mod program_inputs;
 pub(crate) mod program_placeholders;
 mod program_probes;
 mod program_topics;
+#[cfg(test)]
+mod released_placeholders;
 mod releases;
 pub mod repeat;
 pub(crate) mod request;
