@@ -2,6 +2,7 @@
 //! container starts with a relay, which hands its process over to the worker and stays beside it.
 
 pub(crate) mod processes;
+mod stop_signal;
 pub(crate) mod upload;
 
 use std::collections::BTreeMap;
@@ -77,6 +78,9 @@ pub(super) async fn spawn(
     let defaults = docker.inspect_image(image).await.map_err(failed)?.config.unwrap_or_default();
     let mut program = program.clone();
     jvm::keep_image_options(&mut program.env, defaults.env.as_deref().unwrap_or_default());
+    let stop_signal =
+        stop_signal::choose(base.stop_signal.as_deref(), defaults.stop_signal.as_deref());
+    let stop_signal = stop_signal.map_err(|e| EnvError::new(&context, e))?;
     let command = command_line(defaults, base.entrypoint.clone(), &program.command);
     if command.is_empty() {
         return Err(EnvError::new(&context, "the image has no command, and none was given"));
@@ -92,7 +96,7 @@ pub(super) async fn spawn(
         AttachContainerOptionsBuilder::new().stream(true).stdin(true).stdout(true).stderr(true);
     let attached = docker.attach_container(&id, Some(streams.build())).await.map_err(failed)?;
     let tag = program.env.get(TAG_VARIABLE).cloned().unwrap_or_default();
-    match start_worker(&docker, &id, listener, &command, tag, is_isolated).await {
+    match start_worker(&docker, &id, listener, &command, tag, is_isolated, stop_signal).await {
         Ok(registration) => {
             let process = RunningProcess::in_container(registration, exit);
             connect_pipes(process, attached).map_err(|e| EnvError::new(&context, e))
@@ -137,6 +141,7 @@ async fn start_worker(
     command: &[String],
     tag: String,
     is_isolated: bool,
+    stop_signal: i32,
 ) -> io::Result<Registration> {
     if !is_isolated {
         upload::upload(docker, id, "/", Entry::relay()?).await?;
@@ -146,6 +151,7 @@ async fn start_worker(
     let container = Container {
         tag,
         is_isolated,
+        stop_signal,
         number: processes::free_number()?,
         id: id.to_owned(),
         docker: docker.clone(),

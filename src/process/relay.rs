@@ -17,7 +17,6 @@ use std::time::Duration;
 use ring::rand::{SecureRandom, SystemRandom};
 use rustix::io::retry_on_intr;
 use rustix::net::{RecvAncillaryBuffer, RecvAncillaryMessage, RecvFlags, recvmsg};
-use rustix::process::Signal;
 use tokio::io::AsyncReadExt;
 use tokio::net::{TcpSocket, UdpSocket};
 
@@ -152,8 +151,8 @@ impl Relay {
     }
 
     /// Blocks until the kernel has accepted the signal.
-    pub(super) fn signal(&self, pid: u32, signal: Signal) -> io::Result<()> {
-        let request = format!("signal\0{pid}\0{}", signal.as_raw());
+    pub(super) fn signal(&self, pid: u32, signal: i32) -> io::Result<()> {
+        let request = format!("signal\0{pid}\0{signal}");
         self.exchange(&request, RESPONSE_TIMEOUT).map(drop)
     }
 

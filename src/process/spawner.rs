@@ -305,11 +305,11 @@ impl SignalHandle {
         self.send(Signal::TERM)
     }
 
-    pub(crate) fn send(&self, signal: Signal) -> io::Result<()> {
+    fn send(&self, signal: Signal) -> io::Result<()> {
         match &self.target {
             SignalTarget::Pidfd(pidfd) => Ok(pidfd_send_signal(pidfd.as_fd(), signal)?),
             SignalTarget::Container(container) => {
-                container.upgrade().ok_or(rustix::io::Errno::SRCH)?.signal_main(signal)
+                container.upgrade().ok_or(rustix::io::Errno::SRCH)?.signal_main(signal.as_raw())
             }
         }
     }

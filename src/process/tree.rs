@@ -33,7 +33,7 @@ pub fn live_tags() -> BTreeSet<String> {
 /// during `execve`. So it repeats until two rounds in a row find no process.
 pub fn kill(tag: &str) -> usize {
     if let Some(container) = processes::with_tag(tag) {
-        return container.signal_all(Signal::KILL);
+        return container.signal_all(Signal::KILL.as_raw());
     }
     let mut total_sent = 0;
     let mut empty_rounds = 0;
@@ -83,7 +83,7 @@ impl Drop for KillTreeOnDrop {
 /// Returns the number of processes that were signalled.
 pub(crate) fn signal_all(tag: &str, signal: Signal) -> usize {
     if let Some(container) = processes::with_tag(tag) {
-        return container.signal_all(signal);
+        return container.signal_all(signal.as_raw());
     }
     let mut sent = 0;
     for pid in members(tag) {

@@ -7,7 +7,6 @@ use async_trait::async_trait;
 
 use super::activity;
 use super::context::{LOCAL_POLL_INTERVAL, UnitContext};
-use super::subjects::service::compose;
 use super::subjects::service::handover;
 use super::subjects::service::pipeline::{self, subscriptions};
 use super::subjects::service::redriver;
@@ -24,6 +23,7 @@ use crate::names::{Position, Role, TopicRole};
 use crate::spec::cut::{NetworkFault, ServerRole};
 use crate::spec::kill::SIGKILL;
 use crate::spec::swap::ServerUpgradePath;
+use crate::spec::terminate::SIGTERM;
 use crate::suite::model::{Topology, WorkerSpec};
 use crate::wait::{self, Deadline, PollOutcome};
 use crate::workers::live::LiveWorker;
@@ -124,15 +124,14 @@ impl Processes for UnitContext {
     }
 
     fn stop_signal(&self, process: &Process) -> i32 {
-        compose::stop_signal(self, process).as_raw()
+        self.started_process(process).map_or(SIGTERM, |worker| worker.stop_signal())
     }
 
     fn terminate(&self, process: &Process) -> Result<(), EnvError> {
         let worker = self.signal_target(process, "terminate")?;
-        let signal = compose::stop_signal(self, process);
         // Noted first, so that the supervisor leaves the restart to the fault.
-        self.progress().note_signalled(process.clone(), signal.as_raw());
-        let sent = worker.stop_with(signal);
+        self.progress().note_signalled(process.clone(), worker.stop_signal());
+        let sent = worker.stop();
         sent.map_err(|error| EnvError::new(format!("cannot terminate {process}"), error))
     }
 

@@ -3,7 +3,6 @@
 use std::time::{Duration, Instant};
 
 use super::context::UnitContext;
-use super::subjects::service::compose::stop_signal;
 use crate::completion::limits::SHUTDOWN_GRACE;
 use crate::env::EnvError;
 use crate::evidence::event::Event;
@@ -36,13 +35,13 @@ pub async fn stop_workers(context: &UnitContext, only: Option<&str>) -> Result<S
     // After the unit's work, a grace period is of no use to a service that never sees the signal.
     let mut without_grace = Vec::new();
     for worker in &workers {
-        let signal = stop_signal(context, &worker.process);
+        let signal = worker.stop_signal();
         if only.is_none() && !context.reports_progress(&worker.process) && worker.discards(signal) {
             without_grace.push(&worker.process);
         }
-        context.progress().note_signalled(worker.process.clone(), signal.as_raw());
+        context.progress().note_signalled(worker.process.clone(), signal);
         // A worker that has just been reaped needs no signal.
-        let _ = worker.stop_with(signal);
+        let _ = worker.stop();
     }
     let signalled_at = Instant::now();
     let mut with_orphans = Vec::new();
@@ -51,7 +50,7 @@ pub async fn stop_workers(context: &UnitContext, only: Option<&str>) -> Result<S
         let uses_protocol = context.reports_progress(process);
         let is_unaware = without_grace.contains(&process)
             && context.wait_for_exit(process, Instant::now() + WAKE_UP_TIME).await.is_err()
-            && worker.discards(stop_signal(context, process));
+            && worker.discards(worker.stop_signal());
         let grace = if uses_protocol { HANG_TIMEOUT } else { SHUTDOWN_GRACE };
         let grace_end = if is_unaware { Instant::now() } else { signalled_at + grace };
         let mut has_exited = context.wait_for_exit(process, grace_end).await.is_ok();

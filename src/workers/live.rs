@@ -76,6 +76,8 @@ pub struct LiveWorker {
     pub process: Process,
     pub pid: u32,
     signals: SignalHandle,
+    /// Only a service has one, because the worker protocol prescribes SIGTERM.
+    container_stop_signal: Option<i32>,
     peak_memory_kib: OnceLock<u64>,
     /// Identifies the process tree. Descendants inherit it in an environment variable.
     tag: String,
@@ -119,11 +121,10 @@ impl LiveWorker {
         let pid = started.process.pid();
         let _group = TaggedGroup::new(pid, &tag);
         let signals = started.process.signal_handle().map_err(|e| error(&e))?;
+        let container_stop_signal = processes::stop_signal(&tag).filter(|_| limit.is_none());
         on_started(pid);
 
-        let (stdin, stdin_lines) = std::sync::mpsc::channel();
-        std::thread::spawn(move || write_lines(started.stdin, &stdin_lines));
-
+        let stdin = spawn_writer(started.stdin);
         let tail = Arc::new(LogTail::default());
         let stderr_tail = Arc::clone(&tail);
         let stderr_done = spawn_reader(move || copy_log(started.stderr, stderr_log, &stderr_tail));
@@ -152,9 +153,18 @@ impl LiveWorker {
             let _ = tokio::time::timeout(PIPE_DRAIN_TIMEOUT, pipes_drained).await;
             let _ = sender.send(WorkerMessage::Ended(child_id, exit));
         });
-        let peak_memory_kib = OnceLock::new();
-        let stdin = Some(stdin);
-        Ok(Self { process, pid, signals, peak_memory_kib, tag, _group, stdin, tail, log_times })
+        Ok(Self {
+            process,
+            pid,
+            signals,
+            container_stop_signal,
+            peak_memory_kib: OnceLock::new(),
+            tag,
+            _group,
+            stdin: Some(stdin),
+            tail,
+            log_times,
+        })
     }
 
     /// Sends a message. It is not an error if the worker is gone, because its exit is reported.
@@ -228,21 +238,29 @@ impl LiveWorker {
 
     /// Sends SIGTERM to its process tree. Fails if it was already reaped and has no descendants.
     pub fn terminate(&self) -> std::io::Result<()> {
-        self.stop_with(Signal::TERM)
-    }
-
-    /// Like [`Self::terminate`], with any signal.
-    pub(crate) fn stop_with(&self, signal: Signal) -> std::io::Result<()> {
         self.record_peak_memory();
         if self.process_tree().iter().any(|pid| *pid != self.pid) {
-            tree::signal_all(&self.tag, signal);
+            tree::signal_all(&self.tag, Signal::TERM);
             return Ok(());
         }
-        self.signals.send(signal)
+        self.signals.terminate()
+    }
+
+    /// Like [`Self::terminate`], with its stop signal.
+    pub(crate) fn stop(&self) -> std::io::Result<()> {
+        if self.container_stop_signal.is_none() {
+            return self.terminate();
+        }
+        self.record_peak_memory();
+        processes::stop(&self.tag)
+    }
+
+    pub(crate) fn stop_signal(&self) -> i32 {
+        self.container_stop_signal.unwrap_or(Signal::TERM.as_raw())
     }
 
     /// Whether the signal is known to have no effect on it.
-    pub(crate) fn discards(&self, signal: Signal) -> bool {
+    pub(crate) fn discards(&self, signal: i32) -> bool {
         self.pids().into_iter().all(|pid| processes::discards(pid, signal))
     }
 
@@ -272,6 +290,13 @@ impl LiveWorker {
     pub(crate) fn has_taken_jvm_options(&self) -> bool {
         self.tail.has_taken_jvm_options.load(Ordering::Relaxed)
     }
+}
+
+/// Writes the channel's lines to the pipe on a new thread.
+fn spawn_writer(pipe: Box<dyn Write + Send>) -> std::sync::mpsc::Sender<String> {
+    let (sender, lines) = std::sync::mpsc::channel();
+    std::thread::spawn(move || write_lines(pipe, &lines));
+    sender
 }
 
 /// Runs `read` on a new thread. The receiver completes when it has returned.

@@ -27,7 +27,6 @@ pub(crate) struct Image {
     pub id: String,
     /// Its `HEALTHCHECK`, or the default.
     pub(super) health_check: HealthConfig,
-    pub(super) stop_signal: Option<String>,
 }
 
 pub(crate) async fn obtain(engine: &DockerEngine, stack: &Stack) -> Result<Images, EnvError> {
@@ -76,7 +75,6 @@ async fn build_or_pull(
     Ok(Image {
         id: image.id.unwrap_or_else(|| name.to_owned()),
         health_check: config.healthcheck.unwrap_or_default(),
-        stop_signal: config.stop_signal,
     })
 }
 

@@ -27,7 +27,6 @@ pub(crate) mod sandbox;
 mod shell;
 mod sources;
 pub(crate) mod stack;
-pub(crate) mod stop_signals;
 mod support;
 #[cfg(test)]
 mod tests;

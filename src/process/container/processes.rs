@@ -21,6 +21,8 @@ const PID_BITS: u32 = 22;
 /// Keeps an id positive as an `i32`.
 const MAX_NUMBER: u32 = (1 << (31 - PID_BITS)) - 1;
 const INIT_PID: u32 = 1;
+const KILL: i32 = Signal::KILL.as_raw();
+const STOP: i32 = Signal::STOP.as_raw();
 
 /// The running containers, by number.
 static RUNNING: Mutex<BTreeMap<u32, Arc<Container>>> = Mutex::new(BTreeMap::new());
@@ -30,6 +32,7 @@ pub(in crate::process) struct Container {
     pub tag: String,
     /// Whether it is alone in a network namespace, and not on the runner's network.
     pub is_isolated: bool,
+    pub(super) stop_signal: i32,
     pub(super) number: u32,
     pub(super) id: String,
     pub(super) docker: Docker,
@@ -91,9 +94,23 @@ pub(crate) fn folder_of(id: u32) -> PathBuf {
     member(id).map_or_else(|| format!("/proc/{id}").into(), |member| member.folder())
 }
 
+/// The signal with which Docker would stop the container that has this tag.
+pub(crate) fn stop_signal(tag: &str) -> Option<i32> {
+    with_tag(tag).map(|container| container.stop_signal)
+}
+
+/// Sends a container's stop signal to each of its processes. Fails if it has exited.
+pub(crate) fn stop(tag: &str) -> io::Result<()> {
+    let container = with_tag(tag).ok_or(rustix::io::Errno::SRCH)?;
+    match container.signal_all(container.stop_signal) {
+        0 => container.signal_main(container.stop_signal),
+        _ => Ok(()),
+    }
+}
+
 /// Whether the kernel would discard a signal for this process: it ignores the signal, or is the
 /// pid 1 of a container and has no handler.
-pub(crate) fn discards(id: u32, signal: Signal) -> bool {
+pub(crate) fn discards(id: u32, signal: i32) -> bool {
     let is_init = member(id).is_some_and(|member| member.pid == INIT_PID);
     // Only the main thread's mask counts. The threads of librdkafka block every signal.
     let read = |name: &str| fs::read_to_string(folder_of(id).join(name));
@@ -105,15 +122,15 @@ pub(crate) fn discards(id: u32, signal: Signal) -> bool {
 }
 
 /// Whether a thread has a handler, or blocks the signal in order to receive it in another way.
-fn awaits(status: &str, signal: Signal) -> bool {
+fn awaits(status: &str, signal: i32) -> bool {
     ["SigCgt:", "SigBlk:"].into_iter().any(|field| mask_has(status, field, signal) != Some(false))
 }
 
 /// Whether a signal mask in a thread's status has this signal.
-fn mask_has(status: &str, field: &str, signal: Signal) -> Option<bool> {
+fn mask_has(status: &str, field: &str, signal: i32) -> Option<bool> {
     let digits = status.lines().find_map(|line| line.strip_prefix(field))?;
     let mask = u64::from_str_radix(digits.trim(), 16).ok()?;
-    Some(mask & (1 << (signal.as_raw() - 1)) != 0)
+    Some(mask & (1 << (signal - 1)) != 0)
 }
 
 /// The kernel's state code of the process with this folder in `/proc`.
@@ -141,10 +158,10 @@ impl Container {
     }
 
     /// Returns the number of processes that were signalled.
-    pub fn signal_all(&self, signal: Signal) -> usize {
+    pub fn signal_all(&self, signal: i32) -> usize {
         let pids = self.pids();
         // The others die with pid 1. If they died first, it could react, and exit by itself.
-        if signal == Signal::KILL {
+        if signal == KILL {
             return self.signal_main(signal).map_or(0, |()| pids.len());
         }
         let send = |pid: u32| match pid {
@@ -156,18 +173,18 @@ impl Container {
 
     /// Only the engine can kill or stop pid 1, and it does so after this has returned. The exit
     /// status or the process's state is the receipt.
-    pub fn signal_main(&self, signal: Signal) -> io::Result<()> {
+    pub fn signal_main(&self, signal: i32) -> io::Result<()> {
         if !self.folder(INIT_PID).exists() {
             return Err(rustix::io::Errno::SRCH.into());
         }
-        if signal == Signal::KILL && self.is_killed.swap(true, Ordering::Relaxed) {
+        if signal == KILL && self.is_killed.swap(true, Ordering::Relaxed) {
             return Ok(());
         }
-        let needs_engine = [Signal::KILL, Signal::STOP].contains(&signal);
+        let needs_engine = [KILL, STOP].contains(&signal);
         if !needs_engine && self.relay.signal(INIT_PID, signal).is_ok() {
             return Ok(());
         }
-        let number = signal.as_raw().to_string();
+        let number = signal.to_string();
         let options = KillContainerOptionsBuilder::new().signal(&number).build();
         let docker = self.docker.clone();
         let id = self.id.clone();
@@ -210,7 +227,7 @@ impl Drop for Registration {
     fn drop(&mut self) {
         running().remove(&self.0.number);
         // It still runs if its start was cancelled.
-        let _ = self.0.signal_main(Signal::KILL);
+        let _ = self.0.signal_main(KILL);
     }
 }
 
@@ -221,10 +238,10 @@ mod tests {
     #[test]
     fn a_handler_a_blocked_signal_or_an_unknown_status_keeps_the_grace_period() {
         let with_sigint_handler = "SigBlk:\t0000\nSigCgt:\t0002\n";
-        assert!(!awaits(with_sigint_handler, Signal::TERM));
-        assert!(awaits(with_sigint_handler, Signal::INT));
+        assert!(!awaits(with_sigint_handler, Signal::TERM.as_raw()));
+        assert!(awaits(with_sigint_handler, Signal::INT.as_raw()));
         for status in ["SigBlk:\t0000\nSigCgt:\t4002\n", "SigBlk:\t4000\nSigCgt:\t0000\n", ""] {
-            assert!(awaits(status, Signal::TERM), "{status}");
+            assert!(awaits(status, Signal::TERM.as_raw()), "{status}");
         }
     }
 
@@ -237,7 +254,7 @@ mod tests {
             shell.args(["-c", &format!("trap {action} TERM; echo; read line")]);
             let mut child = shell.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().expect("sh");
             child.stdout.as_mut().expect("a pipe").read_exact(&mut [0]).expect("a line");
-            assert_eq!(discards(child.id(), Signal::TERM), is_discarded, "{action}");
+            assert_eq!(discards(child.id(), Signal::TERM.as_raw()), is_discarded, "{action}");
             child.wait().expect("it exits at the end of its input");
         }
     }

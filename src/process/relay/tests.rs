@@ -52,7 +52,7 @@ async fn a_program_takes_over_the_process_and_can_be_signalled() {
     let (relay, mut child) = start().await;
     let pid = child.id().unwrap();
     assert_ne!(relay.execute(&["sleep", "60"].map(String::from)).await.unwrap(), pid);
-    relay.signal(pid, Signal::TERM).unwrap();
+    relay.signal(pid, rustix::process::Signal::TERM.as_raw()).unwrap();
     assert_eq!(child.wait().await.unwrap().signal(), Some(15));
     assert!(relay.open_files(u32::MAX).is_err());
     assert!(relay.procfs().await.unwrap().path().join("uptime").exists());

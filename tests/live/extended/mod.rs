@@ -18,6 +18,7 @@ mod lock_file;
 mod options;
 mod probes;
 mod project_postgres;
+mod released_services;
 mod service_verdicts;
 mod services;
 mod shrinking;

@@ -19,7 +19,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, MutexGuard, PoisonError};
 
 use futures_util::future::try_join_all;
-use rustix::process::Signal;
 use tokio::sync::Mutex;
 
 use self::clients::{Clients, is_running_worker};
@@ -39,7 +38,6 @@ use crate::containers::compose::pool::SandboxPool;
 use crate::containers::compose::project::Service;
 use crate::containers::compose::sandbox::Sandbox;
 use crate::containers::compose::stack::{Replacement, Stack};
-use crate::containers::compose::stop_signals;
 use crate::effects::EffectSource;
 use crate::env::EnvError;
 use crate::evidence::event::Process;
@@ -63,8 +61,6 @@ pub(in crate::run) struct ComposeUnit {
     pub sandbox: Option<Arc<Sandbox>>,
     pub stores: Stores,
     images: Images,
-    /// By the name of each service under test.
-    stop_signals: BTreeMap<String, Signal>,
     listeners: Listeners,
     tunnels: Mutex<Vec<Tunnel>>,
     clients: std::sync::Mutex<Clients>,
@@ -101,14 +97,6 @@ pub(super) async fn anchor_of(context: &UnitContext, process: &Process) -> Optio
     let clients = compose.clients();
     let mut anchors = instances.values().flatten();
     anchors.find(|anchor| clients.processes.get(&anchor.address) == Some(process)).cloned()
-}
-
-/// The signal with which Docker would stop a Compose service. Any other process gets SIGTERM.
-pub(in crate::run) fn stop_signal(context: &UnitContext, process: &Process) -> Signal {
-    let program = context.worker_spec(process).and_then(|worker| worker.program.as_ref());
-    let spec = program.and_then(|program| program.compose.as_ref());
-    let signal = spec.and_then(|spec| of(context)?.stop_signals.get(&spec.service));
-    signal.copied().unwrap_or(Signal::TERM)
 }
 
 /// Replaces each `{container:NAME}` with the id of that dependency's container.
@@ -156,7 +144,8 @@ pub(super) async fn place(
         instances.push(anchor);
     }
     compose.clients().processes.insert(instances[index].address, process.clone());
-    let template = sandbox.template(version, &instances[index]);
+    let mut template = sandbox.template(version, &instances[index]);
+    template.body.stop_signal.clone_from(&version.stop_signal);
     context.spawner.set_template(format!("{}/{process}", context.mark), template);
     Ok(spec)
 }
@@ -174,7 +163,6 @@ impl ComposeUnit {
         stores::check_faults(unit, &stack)?;
         let engine = boot.engine.clone()?;
         let images = images::obtain(&engine, &stack).await?;
-        let stop_signals = stop_signals::of(&stack, &images)?;
         let database = ProjectDatabase::take_from(unit, &stack);
         let tunnels = tunnel::replace_urls(unit, &stack)?;
         Ok(Some(Self {
@@ -183,7 +171,6 @@ impl ComposeUnit {
             sandbox: None,
             stores: Stores::default(),
             images,
-            stop_signals,
             listeners: Listeners::default(),
             tunnels: Mutex::new(tunnels),
             clients: Default::default(),

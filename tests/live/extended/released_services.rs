@@ -1,0 +1,34 @@
+//! Runs services with habits at start-up and shutdown that an earlier release accepted.
+
+use std::fs;
+use std::process::Command;
+
+use crate::try_and_chaos::{run_line, verified_cells};
+
+const FIXTURE: &str = "fixtures/services/python";
+
+fn try_line(scenario: &str, rest: &str) -> String {
+    let message = r#"{"id":"{event}","customer":"{key}","cents":{amount}}"#;
+    let inputs = format!("--schema {FIXTURE}/schema.sql --message {message}");
+    format!("try --broker kafka --settle 1 --only {scenario} {inputs} {rest}")
+}
+
+/// It needs the images of `ci/images/compose-example`.
+#[test]
+#[ignore = "needs a container engine"]
+fn an_image_is_stopped_with_its_real_time_signal() {
+    let image = "ackproof/stop-signal:test";
+    let context = tempfile::tempdir().expect("a temporary directory");
+    fs::copy(format!("{FIXTURE}/consumer.py"), context.path().join("consumer.py")).expect("copied");
+    let dockerfile = r#"FROM ackproof/example-python
+        RUN pip install confluent-kafka 'psycopg[binary]'
+        COPY consumer.py /
+        STOPSIGNAL SIGRTMIN+3
+        CMD ["sh", "-c", "trap 'exit 42' 37; python /consumer.py inbox & wait"]"#;
+    fs::write(context.path().join("Dockerfile"), dockerfile).expect("written");
+    let built = Command::new("docker").args(["build", "--tag", image]).arg(context.path()).status();
+    assert!(built.expect("docker runs").success());
+    let output = run_line(&try_line("sigterm", &format!("--image {image}")), &[]);
+    let faults = verified_cells(&output, 0)[0]["faults"].to_string();
+    assert!(faults.contains("42 after signal 37"), "{faults}");
+}
