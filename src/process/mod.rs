@@ -1,6 +1,8 @@
 //! Starts, signals and identifies the processes of workers, services and build tools.
 
 #[cfg(feature = "servers")]
+pub(crate) mod command_name;
+#[cfg(feature = "servers")]
 pub(crate) mod container;
 #[cfg(feature = "servers")]
 pub(crate) mod cpu;

@@ -55,7 +55,7 @@ impl SocketOwner {
             _ => None,
         };
         let wanted = Socket { local, remote };
-        let inode = netlink_inode.or_else(|| inode_from_tables(wanted))?;
+        let inode = netlink_inode.or_else(|| inode_from_tables(Path::new(RUNNER), wanted))?;
         Some(Self::of_inode(inode))
     }
 
@@ -112,6 +112,17 @@ impl SocketTable {
     }
 }
 
+/// Which of these processes, all on one network, holds the other end of an accepted connection.
+#[cfg(feature = "servers")]
+pub(super) fn peer_among(accepted: &TcpStream, pids: &[u32]) -> Option<u32> {
+    let wanted = Socket { local: accepted.peer_addr().ok()?, remote: accepted.local_addr().ok()? };
+    let inode = inode_from_tables(&processes::folder_of(*pids.first()?), wanted)?;
+    pids.iter().copied().rfind(|pid| match processes::member(*pid) {
+        Some(member) => member.open_files().lines().any(|file| socket_inode(file) == Some(inode)),
+        None => has_socket(*pid, inode),
+    })
+}
+
 fn search_owner_tag(inode: u64) -> Option<String> {
     let pids = tagged_processes().into_iter().map(|(pid, _)| pid);
     #[cfg(feature = "servers")]
@@ -121,9 +132,9 @@ fn search_owner_tag(inode: u64) -> Option<String> {
 }
 
 /// The fallback for `sock_diag`. It is slower, because the tables can be long.
-fn inode_from_tables(wanted: Socket) -> Option<u64> {
+fn inode_from_tables(process: &Path, wanted: Socket) -> Option<u64> {
     let filter = port_filter(wanted.local);
-    let entry = connected_sockets(Path::new(RUNNER), &filter).find(|(_, socket)| *socket == wanted);
+    let entry = connected_sockets(process, &filter).find(|(_, socket)| *socket == wanted);
     entry.map(|(inode, _)| inode)
 }
 

@@ -2,7 +2,10 @@
 //! database, so that no write precedes the auditing of that database.
 
 use std::io::{ErrorKind, Result};
+use std::net::IpAddr;
 use std::pin::Pin;
+use std::sync::Arc;
+use std::sync::atomic::AtomicUsize;
 
 use tokio::io::{AsyncRead, AsyncReadExt};
 
@@ -13,10 +16,32 @@ use crate::wire::postgres::startup::{Login, MAX_STARTUP_BYTES, StartupMessage};
 pub(crate) type AdmittedLogin = Pin<Box<dyn Future<Output = Option<Login>> + Send>>;
 /// Takes the login that one connection asks for.
 pub(crate) type Admit = Box<dyn FnOnce(Login) -> AdmittedLogin + Send>;
-/// Takes the unit's worker that owns a connection, if any, and the owner's process tag. Returns
-/// `None` for a connection of another unit.
-pub(crate) type LoginHook =
-    Box<dyn Fn(Option<&Process>, Option<&str>) -> Option<Admit> + Send + Sync>;
+/// Takes the unit's worker that owns a connection, or else the owner's process tag and address.
+/// Returns `None` for a connection of another unit.
+pub(crate) type LoginHook = Box<
+    dyn Fn(Option<&Process>, Option<&str>, Option<IpAddr>) -> Option<PendingLogin> + Send + Sync,
+>;
+
+#[cfg_attr(not(feature = "servers"), allow(dead_code))]
+pub(crate) struct PendingLogin {
+    pub admit: Admit,
+    pub launch: Arc<Launch>,
+}
+
+/// One start of a program, and what the proxy has seen of its connections.
+#[derive(Debug, Default)]
+#[cfg_attr(not(feature = "servers"), allow(dead_code))]
+pub(crate) struct Launch {
+    /// For messages.
+    pub name: String,
+    /// A digest that is the same for each start of the program, in any unit.
+    pub program: String,
+    /// The tag of its processes. A Compose dependency has none.
+    pub tag: Option<String>,
+    /// Requests for TLS that no login has followed. Each counts before the client gets its
+    /// response, so the number is complete when the program has exited.
+    pub unfinished_tls: AtomicUsize,
+}
 
 const LENGTH_BYTES: usize = 4;
 

@@ -17,6 +17,8 @@ mod postgres_tls;
 pub(crate) mod store;
 #[cfg(feature = "servers")]
 pub(crate) mod tls;
+#[cfg(feature = "servers")]
+mod tls_choice;
 pub(crate) mod transport;
 mod unit_connections;
 
@@ -35,7 +37,7 @@ use self::capture::TrafficCapture;
 use self::client_tags::ClientTags;
 use self::forwarding::BUFFER_BYTES;
 use self::incoming::{Client, Incoming};
-use self::login::LoginFilter;
+use self::login::{LoginFilter, PendingLogin};
 use self::unit_connections::ConnectionControl;
 pub use self::unit_connections::{
     ConnectionScope, NetworkCondition, ProxyHooks, RateLimit, UnitConnections,
@@ -185,16 +187,17 @@ impl Drop for TcpProxy {
 
 impl ProxyState {
     /// For a client that is not a worker, such as a migration.
-    fn login_filter(&self, stream: &TcpStream, client: &Client) -> LoginFilter {
+    fn pending_login(&self, stream: &TcpStream, client: &Client) -> Option<PendingLogin> {
         let units = lock(&self.units).clone();
         // The newest comes first, because the previous user of a private server may still exist.
         let mut units = Vec::from_iter(units.iter().rev().filter_map(Weak::upgrade));
         units.retain(|unit| unit.login_hook.get().is_some());
         if units.is_empty() {
-            return LoginFilter::default();
+            return None;
         }
         let tag = client.socket_owner(stream).and_then(|owner| owner.mark);
-        LoginFilter(units.iter().find_map(|unit| unit.login_hook.get()?(None, tag.as_deref())))
+        let address = stream.peer_addr().ok().map(|peer| peer.ip());
+        units.iter().find_map(|unit| unit.login_hook.get()?(None, tag.as_deref(), address))
     }
 
     /// Returns `None` unless the connection comes from a worker or a dependency of a unit.
@@ -271,10 +274,10 @@ async fn serve_connection(
     let _ = server.set_nodelay(true);
     let capture = TrafficCapture::create_if_enabled(shared.server, shared.port, number);
     let login = match &control {
-        Some(control) => control.login_filter(),
-        None => shared.login_filter(&worker, &client),
+        Some(control) => control.pending_login(),
+        None => shared.pending_login(&worker, &client),
     };
-    let outcome = if control.is_none() && capture.is_none() && login.0.is_none() {
+    let outcome = if control.is_none() && capture.is_none() && login.is_none() {
         copy_bidirectional_with_sizes(&mut worker, &mut server, BUFFER_BYTES, BUFFER_BYTES)
             .await
             .map(drop)
@@ -282,8 +285,10 @@ async fn serve_connection(
         let parser = control.as_ref().and_then(ConnectionControl::server_parser);
         // Only a service's connection to PostgreSQL has a login to admit.
         #[cfg(feature = "servers")]
-        let worker: Box<dyn transport::Transport> = if login.0.is_some() {
-            let offered = Box::pin(postgres_tls::offer(worker, control.as_ref())).await;
+        let launch = login.as_ref().map(|login| Arc::clone(&login.launch));
+        #[cfg(feature = "servers")]
+        let worker: Box<dyn transport::Transport> = if let Some(launch) = &launch {
+            let offered = Box::pin(postgres_tls::offer(worker, launch, control.as_ref())).await;
             let Ok(worker) = offered else { return };
             worker
         } else {
@@ -292,6 +297,7 @@ async fn serve_connection(
         #[cfg(not(feature = "servers"))]
         let worker = Box::new(worker);
         let server = Box::new(server);
+        let login = LoginFilter(login.map(|login| login.admit));
         forwarding::forward_connection(worker, server, control, parser, capture, login).await
     };
     if let Err(error) = outcome {

@@ -14,7 +14,7 @@ use super::action::FrameInjection;
 use super::adapter::RequestAdapter;
 use super::forwarding::SharedParser;
 use super::lock;
-use super::login::{LoginFilter, LoginHook};
+use super::login::{LoginHook, PendingLogin};
 use crate::env::TrafficCounters;
 use crate::evidence::event::Process;
 use crate::names::ServerKind;
@@ -363,8 +363,8 @@ impl ConnectionControl {
         self.unit.adapter.get()?.on_request(process, request, meaning).await
     }
 
-    pub fn login_filter(&self) -> LoginFilter {
-        LoginFilter(self.unit.login_hook.get().and_then(|hook| hook(Some(&self.process), None)))
+    pub fn pending_login(&self) -> Option<PendingLogin> {
+        self.unit.login_hook.get()?(Some(&self.process), None, None)
     }
 
     /// Locks the unit's event index while `action` runs.

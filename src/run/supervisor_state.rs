@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use tokio::sync::{Mutex as AsyncMutex, Notify};
 
 use super::subjects::service::consumption::Consumption;
+use super::subjects::service::launches::Launches;
 use super::subjects::service::pipeline::copies::Copies;
 use super::subjects::service::pipeline::subscriptions::Subscriptions;
 use super::subjects::service::quiescence::Completeness;
@@ -41,6 +42,7 @@ pub(super) struct SupervisorState {
     pub topics: TopicUse,
     pub subscriptions: Subscriptions,
     pub copies: Copies,
+    pub launches: Launches,
     /// Tells the unit's task that it may give up its job slot.
     pub long_wait: OnceLock<Arc<Notify>>,
     tracker: Mutex<Tracker>,

@@ -77,6 +77,10 @@ impl RunningDependency {
         container.and_then(|container| container.state?.running) == Some(true)
     }
 
+    pub(crate) async fn has_failed(&self) -> bool {
+        self.exit_code().await.is_some_and(|code| code != 0)
+    }
+
     /// Waits for the condition in `depends_on`. Without one, it waits for a port, so that the
     /// service, a probe or the runner does not come too early.
     pub(crate) async fn wait_until_ready(

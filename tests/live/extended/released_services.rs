@@ -32,3 +32,15 @@ fn an_image_is_stopped_with_its_real_time_signal() {
     let faults = verified_cells(&output, 0)[0]["faults"].to_string();
     assert!(faults.contains("42 after signal 37"), "{faults}");
 }
+
+/// The migration and the first command of the service refuse it, and the consumer requires TLS.
+#[test]
+#[ignore = "needs a container engine"]
+fn only_the_programs_that_refuse_the_certificate_lose_tls() {
+    let client = format!("{FIXTURE}/tls_client.py");
+    let command = format!("{client} python3 {FIXTURE}/consumer.py inbox");
+    let options = format!("--env PGSSLMODE=require --migrate {client} -- {command}");
+    let output = run_line(&try_line("published-twice", &options), &[]);
+    verified_cells(&output, 0);
+    assert_eq!(output.stderr.matches("refused TLS").count(), 2, "{}", output.stderr);
+}

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 use super::pipeline::is_fed_by_services;
-use super::{compose, state_dir};
+use super::{compose, launches, state_dir};
 use crate::effects::topics;
 use crate::env::EnvError;
 use crate::env::ports::PortAllocator;
@@ -54,7 +54,10 @@ pub(super) async fn build(
         .map_err(|error| EnvError::new("cannot read the current directory", error))?;
     let folder = program.directory.as_ref().map_or(folder.clone(), |path| folder.join(path));
     let image = program.image.clone();
-    compose::place(context, program, process, ProcessSpec { command, folder, env, image }).await
+    let built = ProcessSpec { command, folder, env, image };
+    let built = compose::place(context, program, process, built).await?;
+    launches::add(context, process, program, &built);
+    Ok(built)
 }
 
 /// The shell also runs a script that has no `#!` line. It removes a variable that is turned off,

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, PoisonError, Weak};
 
 use tokio::sync::oneshot;
 
-use super::compose;
+use super::{compose, launches};
 use crate::effects::postgres::WORKER;
 use crate::effects::postgres::databases::Client;
 use crate::env::EnvError;
@@ -13,7 +13,7 @@ use crate::env::round::PerRound;
 use crate::evidence::event::{Event, Process};
 use crate::names::{Cause, Role};
 use crate::proxy::UnitConnections;
-use crate::proxy::login::Admit;
+use crate::proxy::login::{Admit, PendingLogin};
 use crate::run::context::{UnitContext, abort};
 use crate::wire::postgres::startup::Login;
 
@@ -29,12 +29,16 @@ pub(in crate::run) fn attach(context: &Arc<UnitContext>, connections: &UnitConne
         return;
     }
     let logins = Arc::new(Logins { context: Arc::downgrade(context), recorded: Mutex::default() });
-    connections.set_login_hook(Box::new(move |process, tag| {
+    connections.set_login_hook(Box::new(move |process, tag, address| {
         let context = logins.context.upgrade()?;
         let client = client_of(&context, process, tag)?;
         let logins = Arc::clone(&logins);
         let admit: Admit = Box::new(move |login| Box::pin(logins.admit(client, login)));
-        Some(admit)
+        let launch = match process {
+            Some(process) => launches::of(&context, process),
+            None => launches::find(&context, tag, address),
+        };
+        Some(PendingLogin { admit, launch })
     }));
 }
 

@@ -1,37 +1,30 @@
-//! Provides what a service expects: its names, ports, initial offsets and migrations.
+//! Provides what a service expects: its names, ports and initial offsets.
 
 pub(in crate::run) mod setup;
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::time::Instant;
 
-use async_trait::async_trait;
-use tokio::sync::mpsc::unbounded_channel;
-
-use super::{command, consumers_of, jvm_options};
+use super::consumers_of;
 use crate::brokers::derived_names::declared_group;
 use crate::brokers::input_topics::InputTopics;
 use crate::brokers::kafka::offsets;
 use crate::brokers::{Broker, UnitNames};
-use crate::effects::{Migrator, topics};
+use crate::effects::topics;
 use crate::env::EnvError;
-use crate::evidence::event::{Exit, Process};
 use crate::evidence::hashing::sha256_of;
 use crate::names::id_scope::IdScope;
-use crate::names::{BrokerKind, Cause, Role};
+use crate::names::{BrokerKind, Role};
 use crate::plan::Unit;
-use crate::process::tree::KillTreeOnDrop;
 use crate::proxy::TcpProxy;
-use crate::run::context::{UnitContext, abort};
+use crate::run::context::UnitContext;
 use crate::run::feed::inputs::{self, Inputs};
 use crate::run::feed::record_encoded_workload;
 use crate::run::workload;
 use crate::spec::FaultSpec;
 use crate::spec::withhold::WithheldResource;
 use crate::suite::model::{Topology, WorkerSpec};
-use crate::suite::program::{ProgramSpec, fill_placeholders};
-use crate::workers::live::{LiveWorker, OutputConfig, WorkerMessage};
+use crate::suite::program::fill_placeholders;
 use crate::workers::protocol::TOPICS_AND_SCHEMAS;
 
 /// Gives a unit event ids of its own.
@@ -197,42 +190,6 @@ pub(super) async fn commit_initial_offsets(context: &UnitContext) -> Result<(), 
         }
     }
     Ok(())
-}
-
-#[async_trait]
-impl Migrator for UnitContext {
-    async fn migrate(
-        &self,
-        name: &str,
-        spec: &WorkerSpec,
-        program: &ProgramSpec,
-    ) -> Result<(), EnvError> {
-        let process = Process { worker: format!("{name}-migrate"), incarnation: 1 };
-        let migration = ProgramSpec { command: program.migrate.clone(), ..program.clone() };
-        let mut command = command::build(self, spec, &migration, &process).await?;
-        jvm_options::add(&migration, &mut command);
-        let (sender, mut messages) = unbounded_channel();
-        let log = self.stderr_path(&process);
-        let output = OutputConfig { said: sender, claims_max: None, log: &log };
-        let _guard = KillTreeOnDrop(format!("{}/{process}", self.mark));
-        let mut worker =
-            LiveWorker::start(&self.spawner, command, process, &self.mark, output, drop).await?;
-        worker.close_input();
-        let timeout = self.deadline.at().saturating_duration_since(Instant::now());
-        let failure = match tokio::time::timeout(timeout, messages.recv()).await {
-            Ok(Some(WorkerMessage::Ended(_, Exit::Code(0)))) => {
-                self.deadline.note_progress();
-                return Ok(());
-            }
-            Ok(Some(WorkerMessage::Ended(_, exit))) => format!("exited with {exit}"),
-            _ => String::from("did not exit before the deadline"),
-        };
-        let detail = format!("{failure}; its output ends with: {}", worker.log_tail());
-        let error = EnvError::new("migration command", detail);
-        // The service is at fault, and not the machine, which matters to `try --against`.
-        abort(self, Cause::NothingExamined, "program", error.to_string());
-        Err(error)
-    }
 }
 
 /// Whether the scenario tests a group or subscription that the broker has not seen before.

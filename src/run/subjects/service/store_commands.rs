@@ -7,7 +7,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use tokio::sync::Mutex;
 
-use super::command;
+use super::{command, launches};
 use crate::effects::EffectSource;
 use crate::effects::probes::{CommandError, ERROR_PLACE, StoreCommands};
 use crate::env::EnvError;
@@ -43,7 +43,12 @@ impl StoreCommands for UnitContext {
         let built = build_once(self, worker, words, &process).await;
         let built =
             built.map_err(|error| CommandError::Failed(format!("cannot start: {error}")))?;
-        run_to_end(&self.spawner, built, format!("{}/{process}", self.mark), TIMEOUT).await
+        let tag = format!("{}/{process}", self.mark);
+        let outcome = run_to_end(&self.spawner, built.clone(), tag.clone(), TIMEOUT).await;
+        if launches::take_tls_failure(&launches::of(self, &process)) && outcome.is_err() {
+            return run_to_end(&self.spawner, built, tag, TIMEOUT).await;
+        }
+        outcome
     }
 
     fn abort_for_store(&self, error: &EnvError) {

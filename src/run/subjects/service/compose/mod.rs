@@ -29,7 +29,7 @@ pub(crate) use self::selection::{describe, stacks_of};
 use self::selection::{old_service_of, stack_of};
 use self::stores::Stores;
 use self::tunnel::Tunnel;
-use super::deployment;
+use super::{deployment, launches};
 use crate::containers::compose::dependency::RunningDependency;
 use crate::containers::compose::host_ports::Target;
 use crate::containers::compose::images::{self, Images};
@@ -331,10 +331,19 @@ impl ComposeUnit {
         let anchor = sandbox.anchor(service, 0).await?;
         self.listeners.open_loopback(context, &anchor).await?;
         let image = &self.images[&service.name];
-        let env = registry_settings(service, &context.mark);
-        let dependency = Arc::new(sandbox.start_dependency(service, image, env).await?);
-        self.add_dependency(Arc::clone(&dependency));
-        dependency.wait_until_ready(&self.stack, image, context.deadline.at()).await?;
+        let launch = launches::add_dependency(context, &service.name, &image.id, anchor.address);
+        let mut may_repeat = true;
+        let dependency = loop {
+            let env = registry_settings(service, &context.mark);
+            let started = Arc::new(sandbox.start_dependency(service, image, env).await?);
+            self.add_dependency(Arc::clone(&started));
+            let ready = started.wait_until_ready(&self.stack, image, context.deadline.at()).await;
+            if !may_repeat || !launches::take_tls_failure(&launch) || !started.has_failed().await {
+                ready?;
+                break started;
+            }
+            may_repeat = false;
+        };
         if self.stack.is_proxied(service) {
             let context = self.listeners.weak_context();
             let server = Arc::clone(&dependency);
@@ -349,6 +358,7 @@ impl ComposeUnit {
 
     fn add_dependency(&self, dependency: Arc<RunningDependency>) {
         let mut all = self.dependencies.lock().unwrap_or_else(PoisonError::into_inner);
+        all.retain(|earlier| earlier.name != dependency.name);
         all.push(dependency);
     }
 }

@@ -1,0 +1,83 @@
+//! Runs a service's migration command. It is repeated only if the runner may have made it fail.
+
+use std::time::Instant;
+
+use async_trait::async_trait;
+use tokio::sync::mpsc::unbounded_channel;
+
+use super::{command, jvm_options, launches};
+use crate::completion::limits::RETRY_ATTEMPTS;
+use crate::effects::Migrator;
+use crate::env::EnvError;
+use crate::evidence::event::{Exit, Process};
+use crate::names::Cause;
+use crate::process::tree::KillTreeOnDrop;
+use crate::run::context::{UnitContext, abort};
+use crate::suite::model::WorkerSpec;
+use crate::suite::program::ProgramSpec;
+use crate::workers::live::{LiveWorker, OutputConfig, WorkerMessage};
+
+#[async_trait]
+impl Migrator for UnitContext {
+    async fn migrate(
+        &self,
+        name: &str,
+        spec: &WorkerSpec,
+        program: &ProgramSpec,
+    ) -> Result<(), EnvError> {
+        let migration = ProgramSpec { command: program.migrate.clone(), ..program.clone() };
+        let mut process = Process { worker: format!("{name}-migrate"), incarnation: 1 };
+        let mut failures = Vec::new();
+        for _ in 0..RETRY_ATTEMPTS {
+            let (exit, output) = run_once(self, spec, &migration, &process).await?;
+            let failure = match exit {
+                Some(Exit::Code(0)) => {
+                    self.deadline.note_progress();
+                    return Ok(());
+                }
+                Some(exit) => format!("exited with {exit}"),
+                None => String::from("did not exit before the deadline"),
+            };
+            failures.push(format!("{failure}; its output ends with: {output}"));
+            if exit.is_none() || !prepare_repetition(self, &process) {
+                break;
+            }
+            process.incarnation += 1;
+        }
+        failures.dedup();
+        let error = EnvError::new("migration command", failures.join("; when repeated, it "));
+        // The service is at fault, and not the machine, which matters to `try --against`.
+        abort(self, Cause::NothingExamined, "program", error.to_string());
+        Err(error)
+    }
+}
+
+/// Returns whether the next start differs from this failed one.
+fn prepare_repetition(context: &UnitContext, failed: &Process) -> bool {
+    launches::take_tls_failure(&launches::of(context, failed))
+}
+
+/// Returns the exit status, unless the deadline came first, and the end of the output.
+async fn run_once(
+    context: &UnitContext,
+    spec: &WorkerSpec,
+    migration: &ProgramSpec,
+    process: &Process,
+) -> Result<(Option<Exit>, String), EnvError> {
+    let UnitContext { spawner, mark, .. } = context;
+    let mut command = command::build(context, spec, migration, process).await?;
+    jvm_options::add(migration, &mut command);
+    let (sender, mut messages) = unbounded_channel();
+    let log = context.stderr_path(process);
+    let output = OutputConfig { said: sender, claims_max: None, log: &log };
+    let _guard = KillTreeOnDrop(format!("{mark}/{process}"));
+    let mut worker =
+        LiveWorker::start(spawner, command, process.clone(), mark, output, drop).await?;
+    worker.close_input();
+    let timeout = context.deadline.at().saturating_duration_since(Instant::now());
+    let exit = match tokio::time::timeout(timeout, messages.recv()).await {
+        Ok(Some(WorkerMessage::Ended(_, exit))) => Some(exit),
+        _ => None,
+    };
+    Ok((exit, worker.log_tail()))
+}
