@@ -5,7 +5,7 @@ use std::io::{ErrorKind, Result};
 use std::net::IpAddr;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::sync::atomic::AtomicUsize;
+use std::sync::atomic::{AtomicBool, AtomicUsize};
 
 use tokio::io::{AsyncRead, AsyncReadExt};
 
@@ -38,6 +38,7 @@ pub(crate) struct Launch {
     pub program: String,
     /// The tag of its processes. A Compose dependency has none.
     pub tag: Option<String>,
+    pub has_connected: AtomicBool,
     /// Requests for TLS that no login has followed. Each counts before the client gets its
     /// response, so the number is complete when the program has exited.
     pub unfinished_tls: AtomicUsize,

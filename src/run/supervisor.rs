@@ -5,9 +5,11 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use super::context::{UnitContext, abort};
+use super::subjects::service::{jvm_options, launches};
 use super::{log_lines, subjects};
 use crate::completion::decision::Decision;
 use crate::completion::rules::start_up;
+use crate::evidence::event::decision::Restart;
 use crate::evidence::event::{Event, Exit, Process};
 use crate::names::{Cause, Role};
 use crate::spec::FaultSpec;
@@ -49,7 +51,7 @@ pub(super) fn on_exit(context: &Arc<UnitContext>, process: Process, exit: Exit) 
     }
     progress.supervisor.set_idle_exit(&process, had_no_work);
     let exits = progress.supervisor.note_exit(&process);
-    let decision = start_up::after_exit(exits, has_subscribed);
+    let decision = decide_restart(context, &process, exits, has_subscribed);
     note_decision(context, &decision);
     match decision {
         Decision::GiveUp(reason) => {
@@ -74,6 +76,27 @@ pub(super) fn on_exit(context: &Arc<UnitContext>, process: Process, exit: Exit) 
         }
         context.progress().supervisor.note_restarted(&process);
     });
+}
+
+/// The last attempt at a start goes without the JVM options. An earlier one would blame them for a
+/// failure that passes by itself.
+fn decide_restart(
+    context: &UnitContext,
+    process: &Process,
+    exits: usize,
+    has_subscribed: bool,
+) -> Decision {
+    let gives_up =
+        |count: usize| matches!(start_up::after_exit(count, has_subscribed), Decision::GiveUp(_));
+    let has_failed_tls = launches::take_tls_failure(&launches::of(context, process));
+    // That attempt can be the first to get as far as the proxy's certificate.
+    if has_failed_tls && !has_subscribed && !gives_up(exits.saturating_sub(1)) {
+        return Decision::Restart(Restart::AfterExit);
+    }
+    if gives_up(exits + 1) {
+        jvm_options::try_without(context, process);
+    }
+    start_up::after_exit(exits, has_subscribed)
 }
 
 /// Records a decision that ends a wait. During a long wait, the unit gives up its job slot.

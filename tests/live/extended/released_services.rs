@@ -44,3 +44,16 @@ fn only_the_programs_that_refuse_the_certificate_lose_tls() {
     verified_cells(&output, 0);
     assert_eq!(output.stderr.matches("refused TLS").count(), 2, "{}", output.stderr);
 }
+
+#[test]
+#[ignore = "needs a container engine"]
+fn the_jvm_options_are_dropped_and_blamed_only_if_that_helps() {
+    let script = format!("{FIXTURE}/check-java");
+    let working = format!("--migrate {script} -- {script} python3 {FIXTURE}/consumer.py inbox");
+    for (options, exit_code, warnings) in [(working, 0, 2), (format!("-- {script} false"), 3, 0)] {
+        let output = run_line(&try_line("published-twice", &options), &[("JAVA_TOOL_OPTIONS", "")]);
+        output.expect_exit_code(exit_code);
+        let printed = output.stderr.matches("started only without").count();
+        assert_eq!(printed, warnings, "{}", output.stderr);
+    }
+}

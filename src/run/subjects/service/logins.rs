@@ -1,6 +1,7 @@
 //! Learns a service's PostgreSQL databases and users from its start-up messages, and records them.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 
 use tokio::sync::oneshot;
@@ -38,6 +39,7 @@ pub(in crate::run) fn attach(context: &Arc<UnitContext>, connections: &UnitConne
             Some(process) => launches::of(&context, process),
             None => launches::find(&context, tag, address),
         };
+        launch.has_connected.store(true, Ordering::SeqCst);
         Some(PendingLogin { admit, launch })
     }));
 }

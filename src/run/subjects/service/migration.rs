@@ -1,5 +1,6 @@
 //! Runs a service's migration command. It is repeated only if the runner may have made it fail.
 
+use std::sync::atomic::Ordering;
 use std::time::Instant;
 
 use async_trait::async_trait;
@@ -32,6 +33,7 @@ impl Migrator for UnitContext {
             let (exit, output) = run_once(self, spec, &migration, &process).await?;
             let failure = match exit {
                 Some(Exit::Code(0)) => {
+                    jvm_options::note_started(self, &process);
                     self.deadline.note_progress();
                     return Ok(());
                 }
@@ -54,7 +56,10 @@ impl Migrator for UnitContext {
 
 /// Returns whether the next start differs from this failed one.
 fn prepare_repetition(context: &UnitContext, failed: &Process) -> bool {
-    launches::take_tls_failure(&launches::of(context, failed))
+    let launch = launches::of(context, failed);
+    // One that has reached the database did start, and may have changed it.
+    let has_started = launch.has_connected.load(Ordering::SeqCst);
+    launches::take_tls_failure(&launch) || !has_started && jvm_options::try_without(context, failed)
 }
 
 /// Returns the exit status, unless the deadline came first, and the end of the output.
@@ -66,7 +71,7 @@ async fn run_once(
 ) -> Result<(Option<Exit>, String), EnvError> {
     let UnitContext { spawner, mark, .. } = context;
     let mut command = command::build(context, spec, migration, process).await?;
-    jvm_options::add(migration, &mut command);
+    jvm_options::add(context, process, migration, &mut command);
     let (sender, mut messages) = unbounded_channel();
     let log = context.stderr_path(process);
     let output = OutputConfig { said: sender, claims_max: None, log: &log };

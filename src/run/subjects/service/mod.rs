@@ -12,7 +12,7 @@ mod diagnosis;
 mod error_log;
 mod groups;
 pub(in crate::run) mod handover;
-mod jvm_options;
+pub(in crate::run) mod jvm_options;
 pub(in crate::run) mod launches;
 pub(in crate::run) mod logins;
 mod lost_acks;
@@ -190,7 +190,7 @@ impl Subject for Service<'_> {
         }
         let version = deployment::program_of(context, program, &process)?;
         let mut command = command::build(context, spec, &version, &process).await?;
-        jvm_options::add(&version, &mut command);
+        jvm_options::add(context, &process, &version, &mut command);
         let mut spawned = spawn(context, spec, &process, command, None).await?;
         if spec.role == Role::Producer {
             for item in feed::all_items(context, spec) {
@@ -393,6 +393,7 @@ pub(in crate::run) fn note_ready(context: &UnitContext, process: &Process) {
     if !context.progress().is_ready(process) {
         context.recorder.record(Event::Subscribed { process: process.clone() });
         context.progress().note_ready(process.clone());
+        jvm_options::note_started(context, process);
         context.progress().supervisor.note_start_up(process);
         context.deadline.note_progress();
     }
