@@ -2,15 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::diff::rows;
 use super::{StateSpec, recorded_tables};
 use crate::evidence::History;
 use crate::evidence::event::Event;
-use crate::evidence::event::table::{Row, Table, TableKind};
+use crate::evidence::event::table::{Row, Table, TableKind, events_in};
 
 pub(super) fn dlq_events<'a>(tables: impl Iterator<Item = &'a Table>) -> BTreeSet<String> {
     let dlqs = tables.filter(|table| table.kind == TableKind::Dlq);
-    dlqs.flat_map(rows).flat_map(|row| row.events.iter().cloned()).collect()
+    events_in(dlqs).into_iter().cloned().collect()
 }
 
 /// The dead letters in these tables that the fault-free run does not have.

@@ -12,7 +12,7 @@ use super::{EventAttribution, StateSpec, recorded_tables, version_in};
 use crate::checks::{Examination, FindingResult, format_ids};
 use crate::evidence::History;
 use crate::evidence::event::request::SentRequest;
-use crate::evidence::event::table::{EVENT_COLUMN, Table, TableKind};
+use crate::evidence::event::table::{EVENT_COLUMN, Table, TableKind, events_in};
 use crate::evidence::event::{CommittedWrite, Event, Process};
 use crate::evidence::hashing::sha256_of;
 use crate::evidence::source::HistorySource;
@@ -119,8 +119,8 @@ impl StateSpec {
 
     /// The events that the judged rows belong to.
     pub(crate) fn traced_events<'a>(&self, tables: impl Iterator<Item = &'a Table>) -> Requests {
-        let judged = tables.filter(|table| self.judges(table)).flat_map(rows);
-        judged.flat_map(|row| &row.events).filter_map(|event| ordinal_of(event)).collect()
+        let judged = tables.filter(|table| self.judges(table));
+        events_in(judged).into_iter().filter_map(|event| ordinal_of(event)).collect()
     }
 }
 
