@@ -26,7 +26,8 @@ pub(crate) struct Interaction {
     /// transaction writes for the event. Default: any.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub object: String,
-    /// The SQL command or HTTP method, such as `INSERT` or `POST`. Default: any.
+    /// The SQL command or HTTP method, such as `INSERT` or `POST`. Default: any except `CLAIM`,
+    /// which is a commit whose events appear only in the rows that its writes returned.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub method: String,
 }
