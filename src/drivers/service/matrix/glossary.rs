@@ -217,7 +217,16 @@ fn describe_request(operation: Operation, object: &str) -> String {
         Operation::Commit if object == "transaction" => {
             return String::from("The commit of a Kafka transaction.");
         }
-        Operation::Commit => ("A database commit", "whose first write is to", &["claim"]),
+        // The name alone cannot tell a claim in `jobs` from a write to `jobs_claim`.
+        Operation::Commit => match object.strip_suffix("-claim") {
+            Some(table) => {
+                return format!(
+                    "A database commit that claims rows of `{table}`, or whose first write is to \
+                     `{object}` if that is a table."
+                );
+            }
+            None => ("A database commit", "whose first write is to", &[]),
+        },
         Operation::Call => {
             ("An HTTP call", "to the endpoint", &["post", "put", "patch", "delete", "get"])
         }
