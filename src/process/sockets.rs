@@ -337,7 +337,8 @@ mod tests {
         let local = stream.local_addr().expect("address");
         assert_eq!(socket.local, local);
         let owner = SocketOwner::find(local, address).expect("an owner");
-        assert_eq!(inode_from_tables(socket), Some(owner.inode), "both lookups agree");
+        let from_tables = inode_from_tables(Path::new(RUNNER), socket);
+        assert_eq!(from_tables, Some(owner.inode), "both lookups agree");
         assert!(
             owner.is_process(std::process::id()) && !owner.is_process(1) && owner.mark.is_none()
         );

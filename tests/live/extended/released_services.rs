@@ -21,7 +21,6 @@ fn an_image_is_stopped_with_its_real_time_signal() {
     let context = tempfile::tempdir().expect("a temporary directory");
     fs::copy(format!("{FIXTURE}/consumer.py"), context.path().join("consumer.py")).expect("copied");
     let dockerfile = r#"FROM ackproof/example-python
-        RUN pip install confluent-kafka 'psycopg[binary]'
         COPY consumer.py /
         STOPSIGNAL SIGRTMIN+3
         CMD ["sh", "-c", "trap 'exit 42' 37; python /consumer.py inbox & wait"]"#;
