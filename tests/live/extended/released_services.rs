@@ -29,7 +29,7 @@ fn an_image_is_stopped_with_its_real_time_signal() {
     assert!(built.expect("docker runs").success());
     let output = run_line(&try_line("sigterm", &format!("--image {image}")), &[]);
     let faults = verified_cells(&output, 0)[0]["faults"].to_string();
-    assert!(faults.contains("42 after signal 37"), "{faults}");
+    assert!(faults.contains("received signal 37") && faults.contains("code 42"), "{faults}");
 }
 
 /// The migration and the first command of the service refuse it, and the consumer requires TLS.
