@@ -155,8 +155,9 @@ fn events_in(bytes: &[u8]) -> Vec<String> {
     });
     let mut events = Vec::from_iter(find_events(bytes).chain(integers).take(MAX_EVENTS));
     for start in 0..2 {
-        let units = bytes.get(start..).unwrap_or_default().chunks_exact(2);
-        let text = Vec::from_iter(units.map(|unit| if unit[1] == 0 { unit[0] } else { b' ' }));
+        let (units, _) = bytes.get(start..).unwrap_or_default().as_chunks();
+        let text =
+            Vec::from_iter(units.iter().map(|&[low, high]| if high == 0 { low } else { b' ' }));
         events.extend(find_events(&text).take(MAX_EVENTS));
     }
     events

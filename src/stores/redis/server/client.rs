@@ -121,7 +121,8 @@ impl Client {
             queries.cmd("PTTL").arg(&key.name);
         }
         let responses: Vec<Value> = queries.query_async(&mut self.0).await?;
-        let contents = types.into_iter().zip(responses.chunks_exact(2));
+        let (pairs, _) = responses.as_chunks::<2>();
+        let contents = types.into_iter().zip(pairs);
         Ok(contents.map(|(data_type, pair)| Entry::new(data_type, &pair[0], &pair[1])).collect())
     }
 }

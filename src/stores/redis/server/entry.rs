@@ -143,7 +143,8 @@ fn elements(value: &Value) -> &[Value] {
 }
 
 fn pairs(value: &Value) -> impl Iterator<Item = (String, Json)> {
-    elements(value).chunks_exact(2).map(|pair| (text(&pair[0]), text(&pair[1]).into()))
+    let (pairs, _) = elements(value).as_chunks();
+    pairs.iter().map(|[name, value]| (text(name), text(value).into()))
 }
 
 fn text(value: &Value) -> String {
