@@ -1,8 +1,8 @@
 //! Runs services with habits at start-up and shutdown that an earlier release accepted.
 
 use std::fs;
-use std::process::Command;
 
+use crate::engine::docker;
 use crate::try_and_chaos::{run_line, verified_cells};
 
 const FIXTURE: &str = "fixtures/services/python";
@@ -25,9 +25,9 @@ fn an_image_is_stopped_with_its_real_time_signal() {
         STOPSIGNAL SIGRTMIN+3
         CMD ["sh", "-c", "trap 'exit 42' 37; python /consumer.py inbox & wait"]"#;
     fs::write(context.path().join("Dockerfile"), dockerfile).expect("written");
-    let built = Command::new("docker").args(["build", "--tag", image]).arg(context.path()).status();
-    assert!(built.expect("docker runs").success());
+    docker(&["build", "--tag", image, context.path().to_str().expect("UTF-8")]);
     let output = run_line(&try_line("sigterm", &format!("--image {image}")), &[]);
+    docker(&["image", "rm", image]);
     let faults = verified_cells(&output, 0)[0]["faults"].to_string();
     assert!(faults.contains("received signal 37") && faults.contains("code 42"), "{faults}");
 }
