@@ -11,31 +11,7 @@
 //! - A *receipt* is the evidence that a fault took effect.
 //!
 //! ```
-//! use ackproof::{Outcome, Request};
-//!
-//! let loaded = ackproof::load(&[
-//!     "fixtures/suites/valid/smallest.yaml",
-//!     "fixtures/suites/valid/pins.yaml",
-//!     "fixtures/suites/valid/worker.yaml",
-//! ]);
-//! let request = Request {
-//!     sets: vec!["new".to_owned()],
-//!     manifests: loaded.manifests.iter().flat_map(|read| read.file.variants()).collect(),
-//!     ..Request::default()
-//! };
-//! let plan = ackproof::build_plan(&loaded, &request).expect("valid suites");
-//! assert!(!plan.cells.is_empty());
-//!
-//! # let runs = tempfile::tempdir()?;
-//! # let mut tar = std::process::Command::new("tar");
-//! # tar.args(["-xzf", "fixtures/saved-runs-4119861.tar.gz", "-C"]).arg(runs.path());
-//! # assert!(tar.status()?.success());
-//! # let out = runs.path().join("pass");
-//! // `out` is the output directory of an earlier `ackproof run`.
-//! let report = ackproof::judge(&out)?;
-//! assert_eq!(report.cells[0].outcome, Outcome::Pass);
-//! assert_eq!(report.exit_code(), 0);
-//! # Ok::<(), Box<dyn std::error::Error>>(())
+#![doc = include_str!("../docs/library_example.rs")]
 //! ```
 
 // The futures of a unit's phases nest deeper than the default allows in a release build.
