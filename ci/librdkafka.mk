@@ -1,4 +1,4 @@
-# Compiles librdkafka without optimization in debug builds. prepare.sh names this file in MAKEFILES.
+# Compiles librdkafka without optimization in debug builds. .cargo/config.toml names this file.
 # Exporting CFLAGS would make Cargo rebuild whenever it runs without them, and librdkafka's
 # configure script overwrites WITHOUT_OPTIMIZATION.
 ifeq ($(CARGO_PKG_NAME):$(OPT_LEVEL),rdkafka-sys:0)

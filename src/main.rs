@@ -4,8 +4,6 @@ use std::ffi::OsStr;
 use std::process::ExitCode;
 
 // Records are allocated and freed on different threads, which is slow with the system allocator.
-// Debug builds keep it, because their C dependencies are not optimized.
-#[cfg(not(debug_assertions))]
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
