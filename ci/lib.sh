@@ -61,6 +61,37 @@ engine_answers() {
   have docker && timeout 20 docker info >/dev/null 2>&1
 }
 
+has_image() {
+  docker image inspect "$1" >/dev/null 2>&1
+}
+
+# upstream_image SERVER VERSION: the published image, on the mirror if there is one.
+upstream_image() {
+  local repository=$1
+  case $1 in
+    kafka) repository=apache/kafka ;;
+    pulsar) repository=apachepulsar/pulsar ;;
+  esac
+  echo "${ACKPROOF_REGISTRY:+${ACKPROOF_REGISTRY%/}/}$repository:$2"
+}
+
+# can_pull IMAGE: does not wait for the download. Docker prints its first line once the registry has
+# served the manifest, and gives up on a silent registry before this timeout.
+can_pull() (
+  exec 3< <(exec timeout 40 docker pull "$1")
+  if read -r -u 3; then
+    kill "$!" 2>/dev/null || true
+  else
+    # Podman prints nothing here until it has finished.
+    wait "$!" || [ $? = 124 ]
+  fi
+)
+
+# Debian 12 has Go 1.19, which cannot read the worker's go.mod.
+has_go() {
+  go -C "${BASH_SOURCE[0]%/*}/../fixtures/workers/go" list -m >/dev/null 2>&1
+}
+
 # May packages be installed? Only on Debian, as root, and unless ACKPROOF_INSTALL says never.
 may_install() {
   [ "$(id -u)" = 0 ] && [ -f /etc/debian_version ] && [ "${ACKPROOF_INSTALL:-auto}" != never ] &&

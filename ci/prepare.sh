@@ -7,49 +7,75 @@
 images_log=
 images_job=
 here=${here:?set by the script that sources this}
-export MAKEFILES=$here/librdkafka.mk
 
 trap 'finish $?' EXIT
 trap 'exit 130' INT TERM
 
+# A script names its further needs (see ci/prerequisites) in `needs`.
 prepare() {
-  "$here/prerequisites" engine build || exit $?
-  local engine
-  engine=$("$here/engine" ensure) || exit $?
-  say "$engine"
-  case $engine in *started*) started_engine=yes ;; esac
-
-  if local_images_wanted; then
-    "$here/prerequisites" images || exit $?
-    images_log=$(mktemp)
-    say "images: local ones, beside the build (log: $images_log)"
-    # A process group of its own, so that all of it can be ended at once.
-    set -m
-    build_images >"$images_log" 2>&1 &
-    images_job=$!
-    set +m
-  else
-    say 'images: the runner pulls the upstream ones'
+  local all_needs obtain_images=pull_images
+  read -ra all_needs <<<"engine build ${needs-}"
+  if may_install; then
+    "$here/prerequisites" "${all_needs[@]}" || exit $?
+    start_engine
   fi
+  if local_images_wanted; then
+    all_needs+=(images)
+    obtain_images=build_images
+  fi
+  "$here/prerequisites" "${all_needs[@]}" || exit $?
+
+  images_log=$(mktemp)
+  say "images: ${obtain_images%_images}ing them beside the build (log: $images_log)"
+  # A process group of its own, so that all of it can be ended at once.
+  set -m
+  "$obtain_images" >"$images_log" 2>&1 &
+  images_job=$!
+  set +m
 
   local built=0
   "$@" || built=$?
   say "the build ended with $built"
-  wait_for_images
   [ "$built" = 0 ] || exit "$built"
+  wait_for_images
 }
 
-# A script that needs only one set of suites/pins.yaml names it in `image_set`.
+start_engine() {
+  local engine
+  engine=$("$here/engine" ensure) || exit $?
+  say "$engine"
+  case $engine in *started*) started_engine=yes ;; esac
+}
+
+# servers_of SET: prints `SERVER VERSION` for each server of a set of suites/pins.yaml.
+servers_of() {
+  sed -nE "/^sets:/,\$ { /^  $1:/,/^  [^ ]/ s/^    ([a-z]+): /\1 /p }" "$here/../suites/pins.yaml"
+}
+
+# A script that needs only some servers lists them in `servers`, as `servers_of` does.
 build_images() {
-  if [ -z "${image_set-}" ]; then
+  if [ -z "${servers-}" ]; then
     "$here/images/build" all
   else
-    sed -nE "/^sets:/,\$ { /^  $image_set:/,/^  [^ ]/ s/^    ([a-z]+): / \1 /p }" \
-      "$here/../suites/pins.yaml" | xargs -P 2 -n 2 "$here/images/build"
+    xargs -P 2 -n 2 "$here/images/build" <<<"$servers"
   fi
 }
 
-# Local images are wanted when one is there already, or when none can be pulled.
+# Without `servers`, the runner pulls the images that it needs.
+pull_images() {
+  [ -z "${servers-}" ] || images_to_pull <<<"$servers" | xargs -r -P 2 -n 1 docker pull --quiet
+}
+
+# Reads servers, and prints the upstream image of each for which the engine has none.
+images_to_pull() {
+  local server version image
+  while read -r server version; do
+    image=$(upstream_image "$server" "$version")
+    has_image "ackproof/$server:$version" || has_image "$image" || echo "$image"
+  done
+}
+
+# Local images are wanted when one is there and can be kept current, or when none can be pulled.
 local_images_wanted() {
   case ${ACKPROOF_IMAGES:-auto} in
     local) return 0 ;;
@@ -57,15 +83,15 @@ local_images_wanted() {
     auto) ;;
     *) fail "ACKPROOF_IMAGES is auto, local or upstream, not $ACKPROOF_IMAGES" ;;
   esac
-  [ -z "$(docker image ls --quiet --filter label=dev.ackproof.server)" ] || return 0
-  local probe=${ACKPROOF_REGISTRY:+${ACKPROOF_REGISTRY%/}/}apache/kafka:4.3.1
-  say "images: none is here, trying to pull $probe"
-  local error code=0
-  error=$(timeout 300 docker pull --quiet "$probe" 2>&1) || code=$?
-  [ "$code" != 0 ] || return 1
-  [ "$code" != 124 ] || error='timed out after 300 s'
+  engine_answers || return 1
+  if [ -n "$(docker image ls --quiet --filter label=dev.ackproof.server 'ackproof/*')" ]; then
+    if may_install || "$here/prerequisites" images 2>/dev/null; then return 0; fi
+  fi
+  local probe error
+  probe=$(images_to_pull <<<"${servers:-$(servers_of current)}" | sed -n 1p)
+  if [ -z "$probe" ] || error=$(can_pull "$probe" 2>&1); then return 1; fi
   say "images: cannot pull $probe: $error" >&2
-  say 'images: building local images instead; set ACKPROOF_REGISTRY to use a mirror' >&2
+  say 'images: they must be built instead; set ACKPROOF_REGISTRY to use a mirror' >&2
 }
 
 wait_for_images() {
@@ -76,10 +102,10 @@ wait_for_images() {
   if [ "$code" != 0 ]; then
     tail -n 30 "$images_log" >&2
     rm -f "$images_log"
-    say 'the images could not be built' >&2
+    say 'the images could not be obtained' >&2
     exit 3
   fi
-  say "images: $(grep -c ' built$\| is current$' "$images_log") are there"
+  say 'images: ready'
   rm -f "$images_log"
 }
 

@@ -7,7 +7,7 @@ use std::path::Path;
 use serde_json::{Value, json};
 
 use super::binary::{CliOutput, ackproof_command, collect_output};
-use super::engine::{docker, resources_of_run};
+use super::engine::{docker, has_image, resources_of_run};
 use super::try_and_chaos::{expect_cell, run_line, verified_cells};
 
 const NOTE: &str = "zK4q9Xw2Lm7Tp1Vb";
@@ -23,10 +23,6 @@ fn text_below(folder: &Path) -> String {
         }
     }
     text
-}
-
-fn has_image(name: &str) -> bool {
-    !docker(&["image", "ls", "--quiet", name]).is_empty()
 }
 
 /// An image with Bash that needs no registry if the local server images are used.

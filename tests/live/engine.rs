@@ -17,6 +17,10 @@ pub fn docker(arguments: &[&str]) -> String {
     String::from_utf8_lossy(&output.stdout).trim().to_owned()
 }
 
+pub fn has_image(name: &str) -> bool {
+    !docker(&["image", "ls", "--quiet", name]).is_empty()
+}
+
 /// The containers, volumes and networks that have the run's label.
 pub fn resources_of_run(run_id: &str) -> Vec<String> {
     let filter = format!("label=dev.ackproof.run={run_id}");

@@ -23,12 +23,15 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use ackproof::brokers::{self, Broker};
+use ackproof::containers::image::{ImageChoice, candidate_names};
 use ackproof::containers::spec::{ServerAddresses, ServerSpec};
 use ackproof::names::BrokerKind;
 use ackproof::suite::model::{
     DeadLetterTopology, Destination, ResourcePresence, SubscriptionType, Topology,
 };
 use ackproof::wait::{self, PollOutcome};
+
+use super::engine::has_image;
 
 /// The versions to test, from a variable like `ACKPROOF_LIVE_KAFKA=4.3.1,4.4.0`.
 pub fn pins_from_env(variable: &str, default: &str) -> Vec<String> {
@@ -99,10 +102,17 @@ impl Container {
         for (name, value) in &spec.env {
             arguments.extend(["-e".to_owned(), format!("{name}={value}")]);
         }
-        arguments.push(spec.local_image.clone());
+        arguments.push(server_image(spec));
         arguments.extend(spec.command.clone());
         Self { id: docker(&arguments), volume }
     }
+}
+
+/// The local image if there is one, as in a run. `docker run` pulls the upstream one.
+fn server_image(spec: &ServerSpec) -> String {
+    let choice =
+        if has_image(&spec.local_image) { ImageChoice::Local } else { ImageChoice::Upstream };
+    candidate_names(spec, choice).remove(0)
 }
 
 impl Drop for Container {
