@@ -3,7 +3,7 @@
 # `end_steps` on exit. Results are kept in files so that background steps count too.
 
 scratch=$(mktemp -d)
-touch "$scratch"/{steps,tests,panics}
+touch "$scratch"/{steps,tests,skipped,panics}
 # By process id, the function that each job runs.
 background_jobs=()
 
@@ -26,6 +26,26 @@ step() {
 # cannot_run NAME REASON: a failure in CI, and a reported skip elsewhere.
 cannot_run() {
   if [ -n "${CI-}" ]; then record FAILED 0 "$1: $2"; else record SKIPPED 0 "$1: $2"; fi
+}
+
+# can_run NAME TOOL...: true if every tool is usable. Otherwise the step is recorded as not run.
+can_run() {
+  local tool absent=
+  for tool in "${@:2}"; do
+    if [ "$tool" = go ]; then
+      has_go || absent+=', the Go version of fixtures/workers/go/go.mod'
+    else
+      have "$tool" || absent+=", $tool"
+    fi
+  done
+  [ -n "$absent" ] || return 0
+  cannot_run "$1" "needs ${absent#, }"
+  return 1
+}
+
+# keep_panics LOG: the summary repeats why each Rust test failed.
+keep_panics() {
+  grep -aE -A 2 "^ *thread '.*panicked at" "$1" | cut -c 1-300 >>"$scratch/panics"
 }
 
 # in_background FUNCTION: run its steps at the lowest priority. `join_background` prints the output.
@@ -54,8 +74,8 @@ join_background() {
 summarize() {
   cat "$scratch/panics" "$scratch/steps"
   # Each line has the numbers of tests that ran and that passed.
-  awk '{ passed += $2; failed += $1 - $2 }
-    END { if (NR) print passed " passed, " failed " failed" }' "$scratch/tests"
+  awk -v skipped="$(wc -l <"$scratch/skipped")" '{ passed += $2; failed += $1 - $2 }
+    END { if (NR) print passed " passed, " failed " failed, " skipped " skipped" }' "$scratch/tests"
   ! grep -q '^FAILED' "$scratch/steps"
 }
 

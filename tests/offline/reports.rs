@@ -6,10 +6,10 @@ mod html;
 mod service_page;
 mod text_escaping;
 mod wording;
+mod xmllint;
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
 
 use ackproof::names::Outcome;
 use ackproof::reports::console::{self, Style};
@@ -157,43 +157,16 @@ fn every_junit_report_is_strict_xml() {
         let xml = junit::render(&sample(name)).unwrap();
         assert!(xml.chars().all(is_xml_char), "{name}");
         assert!(!junit_statuses(&xml).is_empty(), "{name}");
-        xmllint(&xml).unwrap_or_else(|error| panic!("{name}: {error}"));
     }
 }
 
 #[test]
-fn xml_validators_reject_invalid_xml() {
+fn control_characters_and_noncharacters_are_not_xml() {
     assert!(!"a\u{0}".chars().all(is_xml_char));
     assert!(!"a\u{fffe}".chars().all(is_xml_char));
-    if is_installed("xmllint") {
-        assert!(xmllint("<a>\u{1}</a>").is_err());
-        assert!(xmllint("<a>]]></a>").is_err());
-    }
 }
 
-fn is_installed(program: &str) -> bool {
-    let mut command = Command::new(program);
-    command.arg("--version").stdout(Stdio::null()).stderr(Stdio::null());
-    command.status().is_ok()
-}
-
-/// Validates with libxml2 if it is installed, because it is stricter than `quick-xml`.
-fn xmllint(xml: &str) -> Result<(), String> {
-    if !is_installed("xmllint") {
-        return Ok(());
-    }
-    let dir = tempfile::tempdir().unwrap();
-    let path = dir.path().join("junit.xml");
-    fs::write(&path, xml).unwrap();
-    let output = Command::new("xmllint").arg("--noout").arg(&path).output().unwrap();
-    if output.status.success() {
-        return Ok(());
-    }
-    Err(String::from_utf8_lossy(&output.stderr).into_owned())
-}
-
-#[test]
-fn junit_stays_valid_with_any_code_point_in_a_reason_or_id() {
+fn junit_with_every_code_point() -> String {
     let mut report = sample("known");
     let characters: Vec<char> = (0..0x1_1000u32).filter_map(char::from_u32).collect();
     report.cells[0].outcome = Outcome::Fail;
@@ -207,9 +180,12 @@ fn junit_stays_valid_with_any_code_point_in_a_reason_or_id() {
             cell
         })
         .collect();
-    let xml = junit::render(&report).unwrap();
-    assert!(xml.chars().all(is_xml_char));
-    xmllint(&xml).unwrap();
+    junit::render(&report).unwrap()
+}
+
+#[test]
+fn junit_stays_valid_with_any_code_point_in_a_reason_or_id() {
+    assert!(junit_with_every_code_point().chars().all(is_xml_char));
 }
 
 #[test]

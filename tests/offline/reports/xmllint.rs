@@ -1,0 +1,29 @@
+//! Validates JUnit reports with libxml2, which is stricter than `quick-xml`.
+
+use std::fs;
+use std::process::Command;
+
+use super::{SAMPLES, junit, junit_with_every_code_point, sample};
+
+fn xmllint(xml: &str) -> Result<(), String> {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("junit.xml");
+    fs::write(&path, xml).unwrap();
+    let output = Command::new("xmllint").arg("--noout").arg(&path).output().unwrap();
+    if output.status.success() {
+        return Ok(());
+    }
+    Err(String::from_utf8_lossy(&output.stderr).into_owned())
+}
+
+#[test]
+#[ignore = "needs xmllint"]
+fn libxml2_accepts_every_junit_report() {
+    assert!(xmllint("<a>\u{1}</a>").is_err());
+    assert!(xmllint("<a>]]></a>").is_err());
+    for name in SAMPLES {
+        let xml = junit::render(&sample(name)).unwrap();
+        xmllint(&xml).unwrap_or_else(|error| panic!("{name}: {error}"));
+    }
+    xmllint(&junit_with_every_code_point()).unwrap();
+}
