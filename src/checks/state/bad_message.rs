@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 
 use super::changes::RowChange;
 use super::comparison::Comparison;
-use super::dead_letters::diverted_events;
+use super::dead_letters::{diverted_events, redriven_events};
 use super::diff::{Difference, rows};
 use super::metadata::contains_any;
 use super::risks::Risk;
@@ -84,6 +84,11 @@ impl StateSpec {
     /// The good events that are in the DLQ only in this run.
     pub(super) fn diverted(&self, history: &History, reference: &History) -> BTreeSet<String> {
         &diverted_events(recorded_tables(history), reference) - &self.bad_events(history)
+    }
+
+    /// The good events that needed a redrive. A bad message belongs in the DLQ.
+    pub(super) fn redriven(&self, history: &History) -> BTreeSet<String> {
+        &redriven_events(history) - &self.bad_events(history)
     }
 
     /// Compares one table. Both arrays hold the run first, and then its two references.

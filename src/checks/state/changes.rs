@@ -4,7 +4,6 @@
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
 
-use super::dead_letters::redriven_events;
 use super::{StateSpec, order};
 use crate::evidence::History;
 use crate::evidence::event::Event;
@@ -88,7 +87,7 @@ impl StateSpec {
             matches!(event, Event::Decided(Decision::Finished(Finish::DueTimePassed { .. })))
         };
         let mut changes = StateChanges {
-            dead_lettered: &diverted | &redriven_events(history),
+            dead_lettered: &diverted | &self.redriven(history),
             was_still_polling: history.events().any(is_polling)
                 && !history.events().any(has_passed_due_time),
             ..StateChanges::default()

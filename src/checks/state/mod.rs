@@ -386,7 +386,7 @@ impl StateSpec {
         if let Some(reason) = unusable.or_else(|| self.unusable_reason(references[0], names)) {
             return (tally.finish_undecided(reason), EventAttribution::default());
         }
-        let redriven = redriven_events(history);
+        let redriven = self.redriven(history);
         let is_ordered = order::is_same_order(histories, is_ordered);
         let mut notes = Vec::new();
         let mut ignored = Vec::new();

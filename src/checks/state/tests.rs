@@ -282,3 +282,16 @@ fn a_cache_is_judged_only_if_it_is_named_and_markers_alone_prove_nothing() {
         assert!(finding.result == result && finding.observed.contains(message), "{finding:?}");
     }
 }
+
+#[test]
+fn a_bad_message_in_the_dlq_is_not_a_valid_event_that_needs_a_redrive() {
+    let tables = [table("payments", "o=e-0001")];
+    let redriven = Event::Redriven { events: vec!["e-0001".into(), "e-0007".into()] };
+    let run = history_from(&tables, None, &[planned_seventh_event(), redriven]);
+    let reference = history(&tables);
+    let spec = StateSpec { bad_message_before: Some(1), ..StateSpec::default() };
+    let changes = spec.changes(&run, [&reference; 2], true);
+    assert_eq!(Vec::from_iter(changes.dead_lettered), ["e-0001"]);
+    let finding = spec.compare(&run, [&reference; 2], true, SettingNames::KEYS).0.finding;
+    assert!(finding.observed.contains("warning: e-0001 went to the DLQ"), "{finding:?}");
+}
