@@ -14,7 +14,7 @@ impl ServiceRun<'_> {
     pub(super) fn warnings(&self) -> Vec<String> {
         let mut warnings = self.warnings_about_passes();
         for group in notices::groups(self.report) {
-            if !matches!(group.notice, Notice::Risk(_)) {
+            if matches!(group.notice, Notice::Warning(_)) {
                 warnings.push(group.evidence());
             }
         }
@@ -73,6 +73,7 @@ impl ServiceRun<'_> {
                 "faults that these scenarios lack (`ackproof try` derives them from the traffic)",
             )),
         }
+        gaps.extend(self.untested_denials());
         let units = self.scenarios.iter().filter_map(|scenario| scenario.unit);
         let programs = Vec::from_iter(units.flat_map(|unit| unit.programs()));
         let has_endpoints = programs.iter().any(|program| !program.http.is_empty());
@@ -81,6 +82,17 @@ impl ServiceRun<'_> {
         let stores = Vec::from_iter(stores.map(String::as_str));
         gaps.push(unseen_effects(&stores, has_endpoints, has_probes));
         gaps
+    }
+
+    /// Most cannot apply, as `no-timeout` to a service without HTTP calls, so they are no warning.
+    fn untested_denials(&self) -> Option<String> {
+        let groups = notices::groups(self.report);
+        let risks = Vec::from_iter(groups.iter().filter_map(|group| match group.notice {
+            Notice::Denial(risk) => Some(risk.name()),
+            Notice::Risk(_) | Notice::Warning(_) => None,
+        }));
+        (!risks.is_empty())
+            .then(|| format!("denied risks that no scenario could show: {}", risks.join(", ")))
     }
 
     /// The shards of a merged run give a scenario different omissions. The first one counts.

@@ -270,7 +270,9 @@ fn a_risk_has_its_own_section_whether_or_not_it_is_denied() {
     run.cell("sigterm").findings[0].check = String::from("deny.reordering");
     assert!(!run.prose().contains("reordering"));
     run.cell("sigterm").findings[0].result = FindingResult::Indeterminate;
-    assert!(run.prose().contains("`reordering` is denied, but no scenario gave evidence"));
+    let text = run.prose();
+    assert!(text.contains("denied risks that no scenario could show: reordering"), "{text}");
+    assert!(!text.contains("Warning"), "{text}");
 }
 
 #[test]
