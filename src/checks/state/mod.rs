@@ -16,6 +16,7 @@ mod disclosure_tests;
 #[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) mod error_topics;
 pub(crate) mod expectations;
+mod extra_rows;
 pub(crate) mod failed_requests;
 pub(crate) mod footprints;
 #[cfg(test)]
@@ -25,6 +26,7 @@ pub(crate) mod order;
 #[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) mod ownership;
 pub(crate) mod pending;
+mod references;
 #[cfg(test)]
 mod request_tests;
 pub(crate) mod risks;
@@ -53,7 +55,6 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use self::batching::Batching;
-use self::dead_letters::{dlq_events, redriven_events};
 use self::diff::{Difference, rows};
 use self::risks::Risk;
 pub(crate) use self::scale::WorkloadSize;
@@ -82,6 +83,9 @@ pub struct StateSpec {
     /// Tables, columns or JSON fields that may vary, such as `attempts` or `orders.version`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) ignore: Vec<String>,
+    /// Tables that may have further rows, such as a log of attempts. None may be missing.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) allow_extra: Vec<String>,
     /// Tables that the service uses as its DLQ. Their rows must contain the event id.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) dead_letter_tables: Vec<String>,
@@ -207,14 +211,6 @@ pub(crate) fn has_times(history: &History) -> bool {
     values.any(|value| TimedValue::parse(value, period).has_time())
 }
 
-/// Why the runner found that the service cannot be tested, even if it finished its work.
-fn program_problem(history: &History) -> Option<&String> {
-    history.events().find_map(|event| match event {
-        Event::Trouble { place, detail, .. } if place == "program" => Some(detail),
-        _ => None,
-    })
-}
-
 /// Why the recorded state is not final.
 fn unfinished_reason(history: &History, names: SettingNames) -> Option<String> {
     let timeout = history.events().find_map(|event| match event {
@@ -257,9 +253,7 @@ impl StateSpec {
     }
 
     pub(crate) fn ignores(&self, table: &Table) -> bool {
-        self.ignore
-            .iter()
-            .any(|name| table.resolve_selector(name).is_some_and(|column| column.is_empty()))
+        self.ignore.iter().any(|name| table.is_selected_by(name))
     }
 
     /// Whether a difference in this table fails the check.
@@ -281,65 +275,6 @@ impl StateSpec {
             Some(Caveat::UnjudgedKeys { table: table.label(), purpose: table.purpose? })
         };
         unjudged.filter_map(to_caveat).collect()
-    }
-
-    /// Why a fault-free run cannot serve as a reference.
-    fn unusable_reason(&self, reference: &History, names: SettingNames) -> Option<String> {
-        if let Some(problem) = program_problem(reference) {
-            return Some(problem.clone());
-        }
-        for (setting, selectors) in [
-            (names.tables, &self.tables),
-            (names.ignore, &self.ignore),
-            (names.dead_letter_tables, &self.dead_letter_tables),
-        ] {
-            let is_unknown = |name: &&String| {
-                !self.accepted.contains(name)
-                    && recorded_tables(reference)
-                        .all(|table| table.resolve_selector(name).is_none())
-            };
-            if let Some(name) = selectors.iter().find(is_unknown) {
-                let labels: Vec<String> = recorded_tables(reference).map(Table::label).collect();
-                let known = format_ids(&labels);
-                return Some(format!(
-                    "unknown table or column `{name}` in {setting}; tables: {known}"
-                ));
-            }
-        }
-        if let Some(topic) = self.unknown_table_topic(reference) {
-            return Some(format!("`{topic}` in `table_topics` is not among the `outputs`"));
-        }
-        let is_judged = |table: &&Table| self.judges(table) && table.kind != TableKind::Dlq;
-        let judged: Vec<&Table> = recorded_tables(reference).filter(is_judged).collect();
-        if judged.iter().all(|table| table.writes == 0 || table.purpose.is_some())
-            && let Some(caveat) = self.unjudged_keys(&[reference]).first()
-        {
-            let fix = format!("name the keys that have them in {}", names.tables);
-            return Some(format!("no effects were found, and {caveat}; {fix}"));
-        }
-        // The user may accept a change of the only table.
-        let is_accepted =
-            |table: &Table| self.accepted.iter().any(|name| table.resolve_selector(name).is_some());
-        let mut accepted = recorded_tables(reference).filter(|table| is_accepted(table));
-        if judged.iter().all(|table| table.writes == 0) && accepted.all(|table| table.writes == 0) {
-            return Some(String::from(
-                "the service wrote nothing to the judged tables without faults; check the message \
-                 template, its database settings and its log",
-            ));
-        }
-        let is_named = |table: &Table| table.kind != TableKind::Database || !self.tables.is_empty();
-        if let Some(idle) = judged.iter().find(|table| table.writes == 0 && is_named(table)) {
-            return Some(format!("the service wrote nothing to {} without faults", idle.label()));
-        }
-        let dead_lettered = dlq_events(recorded_tables(reference));
-        let has_dlq = recorded_tables(reference).any(|table| table.kind == TableKind::Dlq);
-        let mut poison = reference.planned_events().filter(|planned| planned.poison && has_dlq);
-        let missing = poison.find(|planned| !dead_lettered.contains(&planned.event))?;
-        Some(format!(
-            "poison message {} was not found in the DLQ without faults; check the DLQ name, and \
-             that the dead letter keeps the event id",
-            missing.event
-        ))
     }
 
     /// Compares a unit with two fault-free ones. `is_ordered` is whether its broker promises to

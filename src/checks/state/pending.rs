@@ -227,6 +227,8 @@ impl StateSpec {
         let mut written = recorded_tables(reference).filter(|table| table.writes > 0);
         let lacks_table =
             written.any(|table| self.judges(table) && !is_among(table, snapshot.tables.iter()));
+        // An ignored value or an extra row may hold the state of a job.
+        let sees_every_row = self.ignore.is_empty() && self.allow_extra.is_empty();
         let mut survey = Survey {
             spec: self,
             snapshot,
@@ -239,8 +241,7 @@ impl StateSpec {
             may_differ: lacks_table,
             has_duplicate: false,
             has_unfinished_row: false,
-            // An ignored table or column may hold the state of a job.
-            work: MissingWork { is_database_final: self.ignore.is_empty(), ..Default::default() },
+            work: MissingWork { is_database_final: sees_every_row, ..Default::default() },
         };
         for table in snapshot.tables.iter().filter(|table| !self.ignores(table)) {
             let is_known = references.iter().all(|run| is_among(table, recorded_tables(run)));

@@ -7,11 +7,13 @@ use crate::evidence::History;
 use crate::evidence::event::table::Table;
 
 impl StateSpec {
-    /// A table and its versions in the references, without the parts that depend on batching.
+    /// A table and its versions in the references, without the parts that depend on batching
+    /// or that may be extra.
     pub(crate) fn versions_of(&self, table: &Table, references: [&History; 2]) -> [Table; 3] {
         let [first, second] = references.map(|history| version_in(history, table));
         let mut versions = seeded::align([table.clone(), first, second]);
         self.batching.apply(&mut versions);
+        self.remove_extra_rows(&mut versions);
         versions
     }
 

@@ -53,6 +53,9 @@ pub(crate) struct ServiceOptions {
     /// Leave these tables, columns or JSON fields out of the comparison.
     #[arg(long, value_name = "TABLE[.COLUMN]", value_delimiter = ',')]
     ignore: Vec<String>,
+    /// Let these tables have further rows, such as attempts or duplicates. None may be missing.
+    #[arg(long, value_name = "TABLE", value_delimiter = ',')]
+    allow_extra: Vec<String>,
     /// Fail if this PostgreSQL query returns rows at the end of a run (repeatable).
     #[arg(long, value_name = "SQL", value_parser = parse_query)]
     expect: Vec<String>,
@@ -403,6 +406,7 @@ impl ServiceOptions {
         StateSpec {
             tables: tables.map(|table| table.trim().to_owned()).collect(),
             ignore: self.ignore.clone(),
+            allow_extra: self.allow_extra.clone(),
             dead_letter_tables: self.dlq_table.clone(),
             table_topics: self.table_topic.clone(),
             expect: self.expect.clone(),

@@ -166,6 +166,11 @@ impl Table {
             exists.then(|| path.to_owned())
         })
     }
+
+    /// Whether a selector names the whole table.
+    pub(crate) fn is_selected_by(&self, selector: &str) -> bool {
+        self.resolve_selector(selector).is_some_and(|column| column.is_empty())
+    }
 }
 
 /// Whether `path` is `column` or a JSON field inside it.

@@ -74,6 +74,7 @@ impl ServiceRun<'_> {
             )),
         }
         gaps.extend(self.untested_denials());
+        gaps.extend(self.allowed_extra_rows());
         let units = self.scenarios.iter().filter_map(|scenario| scenario.unit);
         let programs = Vec::from_iter(units.flat_map(|unit| unit.programs()));
         let has_endpoints = programs.iter().any(|program| !program.http.is_empty());
@@ -93,6 +94,13 @@ impl ServiceRun<'_> {
         }));
         (!risks.is_empty())
             .then(|| format!("denied risks that no scenario could show: {}", risks.join(", ")))
+    }
+
+    fn allowed_extra_rows(&self) -> Option<String> {
+        let checks = self.scenarios.iter().filter_map(|scenario| scenario.unit?.state_check());
+        let names = checks.flat_map(|check| &check.allow_extra).map(String::as_str);
+        let tables = Vec::from_iter(BTreeSet::from_iter(names)).join(", ");
+        (!tables.is_empty()).then(|| format!("duplicates and other extra rows in {tables}"))
     }
 
     /// The shards of a merged run give a scenario different omissions. The first one counts.

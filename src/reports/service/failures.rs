@@ -213,19 +213,28 @@ impl Diagnosed<'_> {
     }
 }
 
-/// Suggests `--ignore` only for scenarios that would pass with it.
+/// Suggests `--allow-extra` or `--ignore` only for scenarios that would pass with them.
 fn ignore_hint(failures: &[Diagnosed<'_>]) -> Option<String> {
-    let mut selectors: BTreeSet<String> = BTreeSet::new();
+    let mut logs: BTreeSet<String> = BTreeSet::new();
+    let mut counters: BTreeSet<String> = BTreeSet::new();
     for failed in failures.iter().filter(|one| one.diagnosis.symptom == Symptom::AttemptsOnly) {
         let tables = &failed.scenario.changes.tables;
         for table in changed_tables(tables) {
-            selectors.extend(ignore_selectors(table, tables).unwrap_or_default());
+            let mut selectors = ignore_selectors(table, tables).unwrap_or_default();
+            logs.extend(selectors.take(&table.name));
+            counters.extend(selectors);
         }
     }
-    if selectors.is_empty() {
-        return None;
+    let mut actions = Vec::new();
+    for (selectors, flag, key) in [
+        (logs, "--allow-extra", SettingNames::KEYS.allow_extra),
+        (counters, "--ignore", SettingNames::KEYS.ignore),
+    ] {
+        if !selectors.is_empty() {
+            let value = Vec::from_iter(selectors).join(",");
+            actions.push(failures.first()?.how_to_add(&value, flag, key));
+        }
     }
-    let value = Vec::from_iter(selectors).join(",");
-    let action = failures.first()?.how_to_add(&value, "--ignore", SettingNames::KEYS.ignore);
-    Some(format!("If a retry or redelivery may change this, {action}."))
+    (!actions.is_empty())
+        .then(|| format!("If a retry or redelivery may change this, {}.", actions.join(" and ")))
 }

@@ -391,9 +391,12 @@ fn a_commit_past_the_end_is_no_stall() {
 fn ignore_is_suggested_only_if_nothing_but_attempts_differ() {
     let log = || copies("delivery_log", 2, 1);
     let attempts = |actual: &str| value("attempts", actual, Ordering::Greater);
-    for (tables, selectors) in [
-        (vec![log(), unchanged("payments")], Some("delivery_log")),
-        (vec![log(), attempts("101")], Some("accounts.attempts,delivery_log")),
+    for (tables, advice) in [
+        (vec![log(), unchanged("payments")], Some("pass `--allow-extra delivery_log`.")),
+        (
+            vec![log(), attempts("101")],
+            Some("pass `--allow-extra delivery_log` and pass `--ignore accounts.attempts`."),
+        ),
         (vec![attempts("99")], None),
         (vec![log()], None),
         (vec![log(), copies("payments", 2, 1)], None),
@@ -401,8 +404,9 @@ fn ignore_is_suggested_only_if_nothing_but_attempts_differ() {
         (vec![unchanged("inbox"), copies("payments", 2, 1)], None),
     ] {
         let text = Run::new().fail("killed-before-ack", &tables).prose();
-        let hint = text.split_once("pass `--ignore ").and_then(|(_, rest)| rest.split('`').next());
-        assert_eq!(hint, selectors, "{text}");
+        let rest = text.split_once("may change this, ").map(|(_, rest)| rest);
+        let hint = rest.and_then(|rest| rest.split_inclusive("`.").next());
+        assert_eq!(hint, advice, "{text}");
     }
 }
 

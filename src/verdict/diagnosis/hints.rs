@@ -13,8 +13,8 @@ const LOG_WORDS: &str =
 const COUNTER_WORDS: &str = "attempt deliveries delivery failure offset receive redeliveries \
     retries retry seen tries version";
 
-/// The `--ignore` values that cover a table's changes, if those are only extra rows in a log or
-/// higher counters of attempts.
+/// The names that cover a table's changes, if those are only extra rows in a log or higher counters
+/// of attempts: the table for the former, and a column for the latter.
 pub(crate) fn ignore_selectors(
     table: &TableChanges,
     all_tables: &[TableChanges],

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use crate::consumers::run_with_python;
-use crate::try_and_chaos::{expect_cell, run_and_verify};
+use crate::try_and_chaos::{expect_cell, run_and_verify, service_arguments};
 
 const DIRECTORY: &str = "fixtures/services/designs";
 
@@ -86,4 +86,15 @@ fn chaos_excuses_a_lost_ack_only_if_it_is_cumulative() {
     expect_cell(&cells, "lost-ack/cumulative", "pass", &["drop_frame"]);
     let stalled = expect_cell(&cells, "lost-ack/individual", "fail", &["drop_frame"]);
     assert!(stalled["reason"].to_string().contains("backlog: e-0004"), "{stalled:#}");
+}
+
+#[test]
+#[ignore = "needs a container engine"]
+fn a_table_with_extra_rows_may_repeat_an_event_but_not_lose_one() {
+    let options = "--broker kafka --allow-extra payments --only killed-at-work,killed-before-ack";
+    let cells = run_and_verify(&format!("try {options} {}", service_arguments("no-dedup")), 0);
+    expect_cell(&cells, "try/killed-before-ack", "pass", &["interaction"]);
+    let cells = run_and_verify(&format!("try {options} {}", service_arguments("ack-first")), 1);
+    let crash = expect_cell(&cells, "try/killed-at-work", "fail", &["interaction"]);
+    assert_eq!(crash["marks"]["lost"], json!(["e-0007"]));
 }

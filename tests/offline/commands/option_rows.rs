@@ -124,6 +124,7 @@ const TRY: &[Row] = &[
     ("workers", "", "--workers python"),
     ("quiet", "", "--quiet"),
     ("migrate", "", "--migrate true"),
+    ("allow_extra", "", "--allow-extra payments"),
     ("ignore", "", "--ignore payments.created_at"),
     ("expect", "", "--expect TABLE{_}refunds"),
     ("topic", "", "--topic orders"),
