@@ -3,12 +3,14 @@
 
 use super::against::OldVersion;
 use super::discovery::Names;
+use super::impact;
 use super::pipeline::Member;
 use super::samples::Samples;
 use crate::checks::CheckSpec;
 use crate::checks::drained::DrainedSpec;
 use crate::checks::state::StateSpec;
 use crate::drivers::generated::scenario::{FLOW, PRODUCER, Scenario, phase, worker};
+use crate::evidence::History;
 use crate::names::{BrokerKind, Role};
 use crate::suite::model::{PhaseEndCondition, ResourcePresence, SubscriptionType, WorkerSpec};
 use crate::suite::program::ProgramSpec;
@@ -129,13 +131,18 @@ impl Service {
         by_topic.map(|(topic, samples)| (topic, Self { samples, ..self.clone() })).collect()
     }
 
+    /// Moves the targets away from the events that these fault-free runs have skipped.
+    pub(super) fn aim(&mut self, histories: &[History]) {
+        self.samples.avoid(impact::skipped_events(histories), self.events);
+    }
+
     pub(super) fn target_event(&self) -> u32 {
         self.samples.target_event
     }
 
     /// The target in a workload of another size.
     pub(super) fn target_among(&self, events: u32) -> u32 {
-        Samples::new(self.samples.messages.clone(), events).target_event
+        self.samples.target_among(events)
     }
 
     pub(super) fn poison_event(&self) -> u32 {

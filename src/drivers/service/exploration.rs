@@ -206,6 +206,7 @@ impl Exploration {
         if self.fails_without_faults || !agree(&spec, &histories) {
             return None;
         }
+        self.test.service.aim(&histories);
         let behaviour = Behaviour::of(&self.test.service, &histories);
         if let Some(port) = behaviour.fixed_port
             && !self.test.service.consumer.single_instance

@@ -10,6 +10,7 @@ mod exploration;
 mod follow_ups;
 mod forecast;
 mod habits;
+mod impact;
 mod last_failed;
 mod long_run;
 mod matrix;
@@ -221,9 +222,10 @@ impl ServiceTest {
         let fault_free = first_stage.filter(|unit| unit.is_reference());
         let histories: Vec<History> = fault_free.filter_map(history_of).collect();
         let mut exploration = Exploration::new(self.clone(), &self.plan_draft().ok()?.plan);
-        exploration.behaviour = Some(Behaviour::of(&self.service, &histories));
+        exploration.test.service.aim(&histories);
+        exploration.behaviour = Some(Behaviour::of(&exploration.test.service, &histories));
         exploration.observe_roles(history_of);
-        let entries = self.entries(&exploration.behaviour?);
+        let entries = exploration.test.entries(exploration.behaviour.as_ref()?);
         Some(yaml::suite_with_merges("try", &saved_scenarios(&entries)))
     }
 

@@ -16,7 +16,7 @@ const PREFERRED_TARGET: u32 = 7;
 const MAX_INLINE_NODES: usize = 100;
 const MAX_INLINE_BYTES: usize = 3000;
 
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub(crate) struct Samples {
     /// Empty if every event is built from the program's `message`.
     pub messages: Vec<SampleMessage>,
@@ -27,6 +27,11 @@ pub(crate) struct Samples {
     pub earlier_event: u32,
     /// Messages that the service handles before the events. A suite lists them after the samples.
     pub setup: Vec<SampleMessage>,
+    /// Whether the target had to move, and the service skips other events of its sample. Any event
+    /// beyond those of the serial runs may then be skipped too.
+    pub is_unpredictable: bool,
+    /// The events that changed nothing in the serial runs.
+    skipped: BTreeSet<u32>,
     /// The content of the program's `samples_file`.
     file_text: Option<String>,
 }
@@ -47,9 +52,30 @@ struct Candidate {
 
 impl Samples {
     pub(crate) fn new(messages: Vec<SampleMessage>, events: u32) -> Self {
-        // `None` is the first topic, and sorts before the others.
-        let topic = messages.iter().map(|sample| sample.topic.clone()).min().flatten();
-        Self::aimed_at(topic.as_ref(), messages, events)
+        let mut samples = Self { messages, ..Self::default() };
+        samples.avoid(BTreeSet::new(), events);
+        samples
+    }
+
+    /// Chooses the targets for a service that skips these events.
+    pub(super) fn avoid(&mut self, skipped: BTreeSet<u32>, events: u32) {
+        self.skipped.clear();
+        let usual_target = self.target_among(events);
+        self.skipped = skipped;
+        (self.target_event, self.earlier_event) = self.targets(self.first_topic(), events);
+        let count = self.messages.len().max(1) as u32;
+        let skips_same_sample =
+            self.skipped.iter().any(|event| event % count == self.target_event % count);
+        self.is_unpredictable = self.target_event != usual_target && skips_same_sample;
+    }
+
+    pub(super) fn target_among(&self, events: u32) -> u32 {
+        self.targets(self.first_topic(), events).0
+    }
+
+    /// `None` is the first topic, and sorts before the others.
+    fn first_topic(&self) -> Option<&String> {
+        self.messages.iter().map(|sample| sample.topic.as_ref()).min().flatten()
     }
 
     /// The same samples for each other topic that has some, with the targets in that topic.
@@ -58,27 +84,46 @@ impl Samples {
             self.messages.iter().map(|sample| sample.topic.as_ref()).collect();
         let others = topics.into_iter().skip(1).flatten();
         others
-            .map(|topic| (topic, Self::aimed_at(Some(topic), self.messages.clone(), events)))
+            .map(|topic| {
+                let (target_event, earlier_event) = self.targets(Some(topic), events);
+                (topic, Self { target_event, earlier_event, ..self.clone() })
+            })
             .collect()
     }
 
-    fn aimed_at(topic: Option<&String>, messages: Vec<SampleMessage>, events: u32) -> Self {
-        let mut candidates = candidates(&messages, events);
+    /// The target and the earlier event in one topic.
+    fn targets(&self, topic: Option<&String>, events: u32) -> (u32, u32) {
+        let mut candidates = candidates(&self.messages, events);
         candidates.retain(|event| event.topic.as_ref() == topic);
-        let latest = candidates.iter().filter(|event| !event.is_superseded);
-        let target = latest
-            .min_by_key(|event| (!event.is_traceable, event.ordinal.abs_diff(PREFERRED_TARGET)));
+        let is_skipped = |event: &Candidate| self.skipped.contains(&event.ordinal);
+        // In case the last event of every key is skipped. Nothing overwrites this one either.
+        let last_effect = candidates.iter().rfind(|event| !is_skipped(event));
+        let latest = candidates.iter().filter(|event| !event.is_superseded).chain(last_effect);
+        let target = latest.min_by_key(|event| {
+            let distance = event.ordinal.abs_diff(PREFERRED_TARGET);
+            (is_skipped(event), event.is_superseded, !event.is_traceable, distance)
+        });
         let target_event = target.map_or(1, |event| event.ordinal);
         let target_key = target.and_then(|event| event.key.as_ref());
         let preferred = target_event.saturating_sub(KEYS);
-        let earlier = candidates
-            .iter()
-            .filter(|event| event.ordinal < target_event && event.is_traceable && !event.is_deleted)
-            .min_by_key(|event| {
-                (event.key.as_ref() != target_key, event.ordinal.abs_diff(preferred))
-            });
-        let earlier_event = earlier.map_or(target_event, |event| event.ordinal);
-        Self { messages, target_event, earlier_event, setup: Vec::new(), file_text: None }
+        let rank = |event: &Candidate| {
+            (event.key.as_ref() != target_key, event.ordinal.abs_diff(preferred))
+        };
+        let before = candidates.iter().filter(|event| {
+            event.ordinal < target_event && event.is_traceable && !event.is_deleted
+        });
+        let mut earlier = before.clone().min_by_key(|event| rank(event));
+        if earlier.is_some_and(is_skipped) {
+            // A reordering shows only between two events of a key that both have an effect.
+            let has_successor = |event: &Candidate| {
+                let mut later = candidates.iter().filter(|other| other.ordinal > event.ordinal);
+                later.any(|other| other.key == event.key && !is_skipped(other))
+            };
+            let effective = before.filter(|event| !is_skipped(event));
+            earlier =
+                effective.min_by_key(|event| (!has_successor(event), rank(event))).or(earlier);
+        }
+        (target_event, earlier.map_or(target_event, |event| event.ordinal))
     }
 
     pub(crate) fn has_tombstones(&self) -> bool {
@@ -234,6 +279,26 @@ mod tests {
         let targets: Vec<_> =
             others.iter().map(|(topic, aimed)| (topic.as_str(), aimed.target_event)).collect();
         assert_eq!(targets, [("refunds", 7)]);
+    }
+
+    #[test]
+    fn only_a_skipped_target_moves() {
+        let choice = |skipped: &[u32]| {
+            let mut samples = Samples::new(Vec::new(), 10);
+            samples.avoid(skipped.iter().copied().collect(), 10);
+            (samples.target_event, samples.earlier_event, samples.is_unpredictable)
+        };
+        assert_eq!(choice(&[1, 6, 10]), (7, 2, false));
+        assert_eq!(choice(&[7]), (6, 1, true));
+        assert_eq!(choice(&[1, 5, 7, 8]), (6, 4, true));
+        assert_eq!(choice(&[6, 7, 8, 9, 10]), (5, 1, true));
+    }
+
+    #[test]
+    fn a_filter_on_the_sample_is_predictable() {
+        let mut samples = Samples::new(vec![SampleMessage::default(); 2], 10);
+        samples.avoid(BTreeSet::from([1, 3, 5, 7, 9]), 10);
+        assert_eq!((samples.target_event, samples.is_unpredictable), (6, false));
     }
 
     #[test]

@@ -62,7 +62,9 @@ impl Exploration {
         old: &OldVersion,
         finished: &FinishedStages,
     ) -> Result<Option<Plan>, String> {
-        if self.discovery.after_fault_free_runs(finished, &mut self.test.service)? {
+        if self.discovery.after_fault_free_runs(finished, &mut self.test.service)?
+            || self.aim_at_old_version(finished)
+        {
             self.step = Step::OldWithoutFaults;
             let plan = self.test.plan_old_fault_free(old)?.plan;
             return Ok(Some(self.discovery.with_free_ids(plan, finished)));
@@ -72,6 +74,16 @@ impl Exploration {
         }
         self.step = Step::NewVersion;
         Ok(Some(with_old_cells(self.start_again(finished)?, finished)))
+    }
+
+    /// Returns whether its negative control must run again, without another event.
+    fn aim_at_old_version(&mut self, finished: &FinishedStages) -> bool {
+        let Some(cell) = finished.plan.cells.first() else { return false };
+        let units = cell.baseline_ids().filter_map(|id| finished.unit(&id));
+        let histories = Vec::from_iter(units.filter_map(|unit| finished.history(unit)));
+        let withheld = self.test.service.target_event();
+        self.test.service.aim(&histories);
+        self.test.service.target_event() != withheld
     }
 
     fn plan_problems_on_old(

@@ -34,10 +34,11 @@ impl Scenarios<'_> {
         scenario
     }
 
-    /// Adds events, if they are all built from one template.
+    /// Adds events, if they are all built from one template and one of them can be the target.
     pub(super) fn lengthen(&self, scenario: &mut Scenario, events: u32) {
         let is_uniform = self.service.is_template && self.service.samples.messages.len() <= 1;
-        if is_uniform && events > scenario.workload.events {
+        if is_uniform && !self.service.samples.is_unpredictable && events > scenario.workload.events
+        {
             scenario.workload.events = events;
             // A later event of its key would hide that the usual target is missing.
             for control in &mut scenario.controls {

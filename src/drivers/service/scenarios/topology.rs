@@ -82,7 +82,8 @@ impl Scenarios<'_> {
         let mut scenario = self.without_fault("rebalance-and-back", title);
         self.lengthen(&mut scenario, self.service.earlier_event() + 2 * KEYS);
         let events = scenario.workload.events;
-        let last = if self.service.is_template { events.max(2 * KEYS + 1) } else { events };
+        let may_grow = self.service.is_template && !self.service.samples.is_unpredictable;
+        let last = if may_grow { events.max(2 * KEYS + 1) } else { events };
         let first_moved = last.div_ceil(2);
         scenario.workload.events = last;
         scenario.workers.insert(PRODUCER, self.producer_of(1..first_moved));

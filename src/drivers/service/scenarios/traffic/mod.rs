@@ -215,11 +215,12 @@ impl Scenarios<'_> {
     }
 
     /// A kill after the first effect of the target event. In a volume, that is a later event with
-    /// the same sample.
+    /// the same sample, unless the service may skip that.
     pub(super) fn crash(&self, events: u32, is_volume: bool) -> Option<InteractionFault> {
         let step = self.entry_step(|flow| flow.first_effect())?;
         let samples = self.service.samples.messages.len().max(1) as u32;
-        let rounds = if is_volume { (events / 2).min(LATEST_CRASH) / samples } else { 0 };
+        let is_later = is_volume && !self.service.samples.is_unpredictable;
+        let rounds = if is_later { (events / 2).min(LATEST_CRASH) / samples } else { 0 };
         let target = step.event_near(self.service.target_event());
         let event = target.map(|event| (event + rounds * samples).min(events));
         Some(InteractionFault {

@@ -1,0 +1,74 @@
+//! Reads from the serial runs where a service changes something. A fault anywhere else has nothing
+//! to lose or to repeat.
+
+use std::collections::BTreeSet;
+
+use crate::checks::state::{footprints, recorded_tables};
+use crate::evidence::History;
+use crate::evidence::event::footprint::{Footprint, RowCounts, TableFootprint};
+use crate::evidence::event::table::{TableKind, events_in};
+use crate::names::event_id::ordinal_of;
+
+/// The events that changed nothing. Empty unless another event did change something.
+pub(super) fn skipped_events(histories: &[History]) -> BTreeSet<u32> {
+    // A buffered event has an empty footprint too, but gets its rows later.
+    let stored = events_in(histories.iter().take(1).flat_map(recorded_tables));
+    let mut footprints = repeatable_footprints(histories);
+    let has_effect = |footprint: &Footprint| footprint.tables.iter().any(has_changed);
+    if !footprints.iter().copied().any(has_effect) {
+        return BTreeSet::new();
+    }
+    footprints.retain(|footprint| !has_effect(footprint) && !stored.contains(&footprint.event));
+    footprints.iter().filter_map(|footprint| ordinal_of(&footprint.event)).collect()
+}
+
+/// Those of the first serial run that the second confirms, so that timing does not change a plan.
+fn repeatable_footprints(histories: &[History]) -> Vec<&Footprint> {
+    let [first, second, ..] = histories else { return Vec::new() };
+    let pairs = footprints::of(first).zip(footprints::of(second));
+    let alike =
+        pairs.filter(|(one, other)| one.event == other.event && writes(one) == writes(other));
+    alike.map(|(footprint, _)| footprint).collect()
+}
+
+fn writes(footprint: &Footprint) -> Vec<(&str, u64)> {
+    footprint.tables.iter().map(|table| (table.label.as_str(), table.writes)).collect()
+}
+
+/// One write can store the values that its row had. Several can also pass a row through an outbox.
+fn has_changed(table: &TableFootprint) -> bool {
+    table.kind != TableKind::Database
+        || table.writes > 1
+        || table.rows != Some(RowCounts::default())
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+    use crate::names::event_id::event_id;
+
+    /// Event n writes its tables between 10 n and 10 n + 9 microseconds.
+    fn serial_run(tables_by_event: &[&str], other_records: &[Value]) -> History {
+        let table = |label: &str| json!({"label": label, "kind": "database", "writes": 1});
+        let footprints = (1_u32..).zip(tables_by_event).map(|(ordinal, labels)| {
+            let tables = Vec::from_iter(labels.split_whitespace().map(table));
+            json!({"footprint": {
+                "event": event_id(ordinal), "tables": tables, "longest_pause_us": 0,
+                "began_us": 10 * ordinal, "ended_us": 10 * ordinal + 9,
+            }})
+        });
+        let events = footprints.chain(other_records.iter().cloned()).enumerate();
+        let lines = events.map(|(seq, event)| json!({"seq": seq, "at_us": 0, "event": event}));
+        let text: String = lines.map(|line| line.to_string() + "\n").collect();
+        History::parse(&text).expect("a history")
+    }
+
+    #[test]
+    fn an_event_is_skipped_if_both_runs_write_only_for_others() {
+        let skipped = |runs: [[&str; 3]; 2]| skipped_events(&runs.map(|run| serial_run(&run, &[])));
+        assert_eq!(skipped([["t", "", ""], ["t", "", "t"]]), BTreeSet::from([2]));
+        assert!(skipped([["", "", ""]; 2]).is_empty());
+    }
+}
