@@ -6,6 +6,7 @@
 mod ignored_keys;
 
 use std::path::{Path, PathBuf};
+use std::sync::OnceLock;
 
 use ackproof::reports::conformance::Conformance;
 use ackproof::suite;
@@ -52,8 +53,11 @@ fn kind_of(file: &Value) -> Option<FileKind> {
 }
 
 fn schema_errors(file: &Value) -> Vec<String> {
+    static VALIDATORS: [OnceLock<jsonschema::Validator>; FileKind::ALL.len()] =
+        [const { OnceLock::new() }; FileKind::ALL.len()];
     let Some(kind) = kind_of(file) else { return vec!["no kind".to_owned()] };
-    let validator = jsonschema::draft202012::new(&schema(kind)).unwrap();
+    let compile = || jsonschema::draft202012::new(&schema(kind)).unwrap();
+    let validator = VALIDATORS[kind as usize].get_or_init(compile);
     validator.iter_errors(file).map(|e| format!("{}: {e}", e.instance_path())).collect()
 }
 
