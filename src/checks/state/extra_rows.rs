@@ -1,5 +1,5 @@
 //! Tables that may have more rows than without faults, such as a log of attempts or an
-//! at-least-once sink. Their surplus is removed before any comparison, so a missing row still fails.
+//! at-least-once sink. The surplus is removed before any comparison, so a missing row still fails.
 
 use std::collections::BTreeSet;
 
