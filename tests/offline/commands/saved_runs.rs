@@ -213,7 +213,7 @@ fn the_suites_that_the_fifth_release_generated_can_be_planned() {
         ("scripts.yaml", "vary/seed-2@kafka"),
         ("try-pass", "try/traffic-log-killed@kafka"),
         ("try-fail", "try/killed-before-ack@pulsar"),
-        ("against", "try/upgrade-same-results@kafka"),
+        ("against", "try/killed-before-ack@kafka"),
     ] {
         assert_stdout(&run(&["plan", &saved.path(name)]), 0, cell);
     }
