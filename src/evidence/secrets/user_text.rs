@@ -29,22 +29,33 @@ const CREDENTIAL_WORDS: &str = "passw secret token credential cookie webhook dsn
 /// The last words of names whose values are credentials even if they are short numbers.
 const CODE_WORDS: &str = "pin cvv cvc otp ssn iban salt";
 
-static VARIABLE_VALUES: RwLock<PrivateValues> = RwLock::new(PrivateValues::new());
-static SAMPLE_VALUES: RwLock<PrivateValues> = RwLock::new(PrivateValues::new());
-/// The values of both kinds that are too ordinary to search for, in lower case.
-static PLAIN_VALUES: RwLock<BTreeSet<String>> = RwLock::new(BTreeSet::new());
+#[derive(Default)]
+struct Registered {
+    variables: RwLock<PrivateValues>,
+    samples: RwLock<PrivateValues>,
+    /// The values of both kinds that are too ordinary to search for, in lower case.
+    plain: RwLock<BTreeSet<String>>,
+}
+
+#[cfg(not(test))]
+fn registered() -> &'static Registered {
+    static VALUES: LazyLock<Registered> = LazyLock::new(Registered::default);
+    &VALUES
+}
+
+/// Unit tests share a process, and the large samples of one would fill the lists for all.
+#[cfg(test)]
+fn registered() -> &'static Registered {
+    thread_local!(static VALUES: &'static Registered = Box::leak(Box::default()));
+    VALUES.with(|values| *values)
+}
 
 /// There can be thousands of them, so they are searched for in one pass.
+#[derive(Default)]
 struct PrivateValues {
     values: BTreeSet<String>,
     bytes: usize,
     search: OnceLock<Option<AhoCorasick>>,
-}
-
-impl PrivateValues {
-    const fn new() -> Self {
-        Self { values: BTreeSet::new(), bytes: 0, search: OnceLock::new() }
-    }
 }
 
 fn add(list: &RwLock<PrivateValues>, value: &str) {
@@ -57,7 +68,11 @@ fn add(list: &RwLock<PrivateValues>, value: &str) {
             list.search = OnceLock::new();
         }
     } else {
-        PLAIN_VALUES.write().unwrap_or_else(PoisonError::into_inner).insert(value.to_lowercase());
+        registered()
+            .plain
+            .write()
+            .unwrap_or_else(PoisonError::into_inner)
+            .insert(value.to_lowercase());
     }
 }
 
@@ -70,7 +85,7 @@ fn add_distinctive<'a>(list: &RwLock<PrivateValues>, parts: impl IntoIterator<It
 
 /// Whether a word in lower case is a value from a variable or a sample, however ordinary.
 pub(crate) fn is_user_word(word: &str) -> bool {
-    let is_plain = PLAIN_VALUES.read().unwrap_or_else(PoisonError::into_inner).contains(word);
+    let is_plain = registered().plain.read().unwrap_or_else(PoisonError::into_inner).contains(word);
     is_plain || redact_log(word) != word
 }
 
@@ -90,14 +105,14 @@ pub(crate) fn register_variable(value: &str) {
         return;
     }
     for part in literal_parts(value) {
-        add(&VARIABLE_VALUES, part);
+        add(&registered().variables, part);
         // An HTTP client may log only the path of a URL.
         for piece in part.split(['/', '?', '&', '=', '@', ' ']) {
-            add(&VARIABLE_VALUES, piece);
+            add(&registered().variables, piece);
         }
         // A list or a document is logged in parts too.
-        add_distinctive(&SAMPLE_VALUES, part.split([',', ';', '\n']));
-        add_distinctive(&SAMPLE_VALUES, strings_of(part).iter().map(String::as_str));
+        add_distinctive(&registered().samples, part.split([',', ';', '\n']));
+        add_distinctive(&registered().samples, strings_of(part).iter().map(String::as_str));
     }
 }
 
@@ -114,16 +129,16 @@ pub(crate) fn register_arguments(command: &[String]) {
             if names_code(value) {
                 continue;
             }
-            add_distinctive(&VARIABLE_VALUES, is_value.then_some(value));
+            add_distinctive(&registered().variables, is_value.then_some(value));
             let pieces = value.split(|c: char| "/?&=@:,;()'\"".contains(c));
             add_distinctive(
-                &SAMPLE_VALUES,
+                &registered().samples,
                 pieces.filter(|piece| piece.contains(char::is_numeric)),
             );
         }
         let value = without_option(argument);
         if value.len() >= LONG_BYTES && !names_code(value) {
-            add(&SAMPLE_VALUES, value);
+            add(&registered().samples, value);
         }
     }
 }
@@ -150,7 +165,10 @@ fn names_code(text: &str) -> bool {
 pub(crate) fn register_path(target: &str) {
     let parts = literal_parts(target).into_iter();
     for piece in parts.flat_map(|part| part.split(['/', '?', '&', '='])) {
-        add_distinctive(&SAMPLE_VALUES, [piece, &*percent_decode_str(piece).decode_utf8_lossy()]);
+        add_distinctive(
+            &registered().samples,
+            [piece, &*percent_decode_str(piece).decode_utf8_lossy()],
+        );
     }
 }
 
@@ -158,7 +176,7 @@ pub(crate) fn register_path(target: &str) {
 /// name routes, so they do not count as the user's.
 pub(crate) fn register_response(body: &str) {
     for text in strings_of(body).iter().take(MAX_RESPONSE_STRINGS) {
-        add_distinctive(&SAMPLE_VALUES, literal_parts(text));
+        add_distinctive(&registered().samples, literal_parts(text));
     }
 }
 
@@ -175,16 +193,19 @@ pub(crate) fn register_sample(name: &str, template: &str) {
     }
     for text in strings_of(template) {
         for part in literal_parts(&text) {
-            add(&SAMPLE_VALUES, part);
+            add(&registered().samples, part);
             // Logs are redacted line by line.
-            part.lines().for_each(|line| add(&SAMPLE_VALUES, line));
+            part.lines().for_each(|line| add(&registered().samples, line));
         }
     }
     let is_json = template.contains("\":") || template.trim_start().starts_with(['[', '"']);
     if !is_json {
         // The fields of XML, CSV or a form.
         for part in literal_parts(template) {
-            add_distinctive(&SAMPLE_VALUES, part.split(|c: char| "<>&=,;|\"\t\n".contains(c)));
+            add_distinctive(
+                &registered().samples,
+                part.split(|c: char| "<>&=,;|\"\t\n".contains(c)),
+            );
         }
     }
 }
@@ -217,17 +238,21 @@ fn strings_of(template: &str) -> Vec<String> {
 
 /// Redacts a line of a service's or a store's log.
 pub(crate) fn redact_log(text: &str) -> Cow<'_, str> {
-    redact_coloured(text, |text| redact_with_encoded(text, &[&VARIABLE_VALUES, &SAMPLE_VALUES]))
+    redact_coloured(text, |text| {
+        redact_with_encoded(text, &[&registered().variables, &registered().samples])
+    })
 }
 
 /// A broker logs many lines but no messages, so nothing is decoded.
 pub(crate) fn redact_broker_log(text: &str) -> Cow<'_, str> {
-    redact_coloured(text, |text| redact_with(text, &[&VARIABLE_VALUES, &SAMPLE_VALUES]))
+    redact_coloured(text, |text| {
+        redact_with(text, &[&registered().variables, &registered().samples])
+    })
 }
 
 /// Redacts the credentials in a stored value. The rest of a sample stays, to explain a failure.
 pub(crate) fn redact_stored(value: &str) -> Cow<'_, str> {
-    redact_with(value, &[&VARIABLE_VALUES])
+    redact_with(value, &[&registered().variables])
 }
 
 fn redact_with_encoded<'a>(text: &'a str, lists: &[&RwLock<PrivateValues>]) -> Cow<'a, str> {
@@ -274,7 +299,7 @@ pub(crate) fn show_column(column: &str, value: &str) -> String {
     let shown = if is_credential {
         Cow::Borrowed(MASK)
     } else {
-        redact_with_encoded(value, &[&VARIABLE_VALUES])
+        redact_with_encoded(value, &[&registered().variables])
     };
     keep_distinct(value, &shown)
 }
