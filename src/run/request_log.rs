@@ -27,7 +27,6 @@ struct State {
     events_by_worker: BTreeMap<String, EventSequence>,
     acknowledged: BTreeSet<(String, String)>,
     last_change: Option<Instant>,
-    is_serial: bool,
 }
 
 /// The events that a worker's requests have named, in the order of their first mention.
@@ -50,10 +49,6 @@ struct Entry {
 impl RequestLog {
     fn lock(&self) -> MutexGuard<'_, State> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    pub(super) fn note_serial(&self) {
-        self.lock().is_serial = true;
     }
 
     pub(super) fn note_working(&self, process: &Process) {
@@ -124,8 +119,7 @@ impl RequestLog {
         }
         let entry = state.entries.entry(interaction.clone()).or_insert_with_key(Entry::new);
         if state.working.contains(process) {
-            let may_change = matches!(interaction.operation, Operation::Write | Operation::Commit);
-            entry.count(events, &sequence.ordered, now_us, state.is_serial && may_change);
+            entry.count(events, &sequence.ordered, now_us);
         } else if !entry.starting.contains(process) {
             entry.starting.insert(process.clone());
             entry.observed.start_ups += 1;
@@ -147,19 +141,12 @@ impl Entry {
             requests_by_event: BTreeMap::new(),
             first_times_us: Vec::new(),
             last_us: 0,
-            times_by_event: BTreeMap::new(),
             start_ups: 0,
         };
         Self { observed, first_event: None, events_seen: 0, starting: BTreeSet::new() }
     }
 
-    fn count(
-        &mut self,
-        own_events: &[String],
-        worker_events: &[String],
-        now_us: u64,
-        is_timed: bool,
-    ) {
+    fn count(&mut self, own_events: &[String], worker_events: &[String], now_us: u64) {
         let observed = &mut self.observed;
         observed.requests = observed.requests.saturating_add(1);
         observed.last_us = now_us;
@@ -168,7 +155,6 @@ impl Entry {
             observed.has_ids = true;
             observed.requests_by_event.clear();
             observed.first_times_us.clear();
-            observed.times_by_event.clear();
             self.first_event = own_events.first().cloned();
         }
         let events = if observed.has_ids { own_events } else { &worker_events[self.events_seen..] };
@@ -177,9 +163,6 @@ impl Entry {
             let counts = &mut observed.requests_by_event;
             if counts.len() < MAX_EVENTS || counts.contains_key(event) {
                 *counts.entry(event.clone()).or_default() += 1;
-            }
-            if is_timed && counts.get(event).is_some_and(|count| *count as usize <= MAX_TIMES) {
-                observed.times_by_event.entry(event.clone()).or_default().push(now_us);
             }
         }
         let is_for_first = self.first_event.as_ref().is_none_or(|first| own_events.contains(first));

@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::description::{REDRIVER, Service};
+use super::habits;
 use super::matrix::{Flow, Prelude, Setting};
 use super::pipeline::Intake;
 use super::steps::{self, Observation, Step};
-use super::{habits, impact};
 use crate::drivers::generated::scenario::{KEYS, PRODUCER};
 use crate::evidence::History;
 use crate::evidence::event::names::Consumed;
@@ -142,9 +142,6 @@ impl Behaviour {
         let is_exclusive =
             |event: &Event| matches!(event, Event::OrderedSubscription { is_exclusive: true, .. });
         let mut normal = Observation::of(histories, service.events);
-        for step in &mut normal.steps {
-            step.impacts = impact::of_step(step, histories);
-        }
         let keeps_position = |worker: &str| match service.intake_of(worker) {
             Intake::Source | Intake::Other => acknowledges,
             Intake::Requests | Intake::Subscriptions => histories

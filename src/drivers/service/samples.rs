@@ -1,12 +1,10 @@
 //! A service's sample messages: where a generated suite keeps them, and at which of them the faults
 //! are aimed.
 
-use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::{fs, io};
 
-use super::impact::Impact;
 use crate::drivers::generated::scenario::KEYS;
 use crate::drivers::generated::{samples_file_name, yaml};
 use crate::suite::program::{ProgramSpec, SampleMessage, sample_for_event};
@@ -126,28 +124,6 @@ impl Samples {
                 effective.min_by_key(|event| (!has_successor(event), rank(event))).or(earlier);
         }
         (target_event, earlier.map_or(target_event, |event| event.ordinal))
-    }
-
-    /// If a request changes nothing for the `usual` event, one that does. It keeps the topic and
-    /// the position in its key, because a later event could hide a loss.
-    pub(super) fn replacement(
-        &self,
-        impacts: &[Impact],
-        usual: u32,
-        events: u32,
-    ) -> Option<Impact> {
-        let idle = impacts.iter().find(|impact| impact.named == usual && !impact.changes_rows)?;
-        let candidates = candidates(&self.messages, events);
-        let place_of = |ordinal: u32| {
-            candidates.get(ordinal as usize - 1).map(|event| (&event.topic, event.is_superseded))
-        };
-        let suitable = impacts.iter().copied().filter(|impact| {
-            impact.changes_rows && place_of(impact.handled) == place_of(idle.handled)
-        });
-        // Topics can overtake each other. Events that are far apart most likely keep their order.
-        suitable.min_by_key(|impact| {
-            (Reverse(impact.handled.abs_diff(impact.named)), impact.handled.abs_diff(usual))
-        })
     }
 
     pub(crate) fn has_tombstones(&self) -> bool {
@@ -323,30 +299,6 @@ mod tests {
         let mut samples = Samples::new(vec![SampleMessage::default(); 2], 10);
         samples.avoid(BTreeSet::from([1, 3, 5, 7, 9]), 10);
         assert_eq!((samples.target_event, samples.is_unpredictable), (6, false));
-    }
-
-    #[test]
-    fn a_request_that_changes_nothing_is_replaced_at_the_same_position() {
-        let replacement = |changing: &[u32]| {
-            let impact = |named: u32| Impact {
-                named,
-                handled: named,
-                changes_rows: changing.contains(&named),
-            };
-            let impacts = Vec::from_iter((1..=10).map(impact));
-            Samples::new(Vec::new(), 10).replacement(&impacts, 7, 10).map(|impact| impact.named)
-        };
-        assert_eq!(replacement(&[6, 7]), None);
-        assert_eq!(replacement(&[5, 10]), Some(10));
-        assert_eq!(replacement(&[5]), None);
-    }
-
-    #[test]
-    fn a_join_is_hit_where_its_sides_are_furthest_apart() {
-        let impacts = [(9, 9, false), (4, 8, true), (1, 10, true)]
-            .map(|(named, handled, changes_rows)| Impact { named, handled, changes_rows });
-        let chosen = Samples::new(Vec::new(), 10).replacement(&impacts, 9, 10);
-        assert_eq!(chosen.map(|impact| impact.named), Some(1));
     }
 
     #[test]

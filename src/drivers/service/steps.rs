@@ -3,7 +3,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::impact::Impact;
 use crate::evidence::History;
 use crate::evidence::event::interaction::ObservedInteraction;
 use crate::evidence::event::{Event, SettleStep};
@@ -24,8 +23,6 @@ pub(super) struct Step {
     /// Whether every run had at least one request for each event, and equally many. The number of
     /// polls and batches varies.
     pub is_per_event: bool,
-    /// What it did for those events in the serial runs, as far as that is known.
-    pub impacts: Vec<Impact>,
 }
 
 /// What some runs of one scenario showed.
@@ -39,7 +36,7 @@ pub(super) struct Observation {
 impl Step {
     /// Assumed until the fault-free runs have ended.
     pub(super) fn typical(interaction: Interaction, events: BTreeSet<u32>) -> Self {
-        Self { interaction, nth: 1, has_ids: true, events, is_per_event: true, impacts: Vec::new() }
+        Self { interaction, nth: 1, has_ids: true, events, is_per_event: true }
     }
 
     /// Whether it is part of handling this event, and not background work.
@@ -162,8 +159,7 @@ fn steps_of(
         }
         let time_us = first.first_times_us.get(nth as usize - 1).unwrap_or(&first.last_us);
         let interaction = first.interaction.clone();
-        let step = Step { interaction, nth, has_ids, events, is_per_event, impacts: Vec::new() };
-        steps.push((*time_us, step));
+        steps.push((*time_us, Step { interaction, nth, has_ids, events, is_per_event }));
     }
     steps
 }
@@ -201,7 +197,6 @@ mod tests {
             requests_by_event: (1..).map(event_id).zip(counts).filter(|(_, n)| *n > 0).collect(),
             first_times_us: vec![1],
             last_us: 2,
-            times_by_event: BTreeMap::new(),
             start_ups: 0,
         });
         let steps = steps_of(&runs.each_ref(), 3, &BTreeSet::from([3]));

@@ -20,10 +20,6 @@ pub struct ObservedInteraction {
     /// The times of the first requests for its first event, on the clock of `Record::at_us`.
     pub(crate) first_times_us: Vec<u64>,
     pub(crate) last_us: u64,
-    /// In a serial run, the times of the first writes or commits that count for each event. Several
-    /// events can share an id, so only its time places a request in a footprint.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub(crate) times_by_event: BTreeMap<String, Vec<u64>>,
     /// How many processes sent it during their start-up.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub(crate) start_ups: u32,

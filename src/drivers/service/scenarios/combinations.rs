@@ -183,13 +183,7 @@ impl Builder<'_> {
             (.., Disruption::Takeover) if !step.has_ids => return None,
             (_, Position::LastOfKey, _) => target,
         };
-        let usual = step.event_near(wanted)?;
-        // These wait for the redelivery of the very event that the fault names.
-        let needs_own_id =
-            disruption.starts_second_instance() || disruption == Disruption::Outlasts;
-        let replacement = service.samples.replacement(&step.impacts, usual, workload_events);
-        let usable = replacement.filter(|impact| !needs_own_id || impact.named == impact.handled);
-        Some(usable.map_or(usual, |impact| impact.named))
+        step.event_near(wanted)
     }
 
     /// These ids have always meant the very first publish.

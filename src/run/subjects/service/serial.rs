@@ -77,9 +77,6 @@ async fn publish_singly(context: &UnitContext) -> Result<(), EnvError> {
     if context.progress().halt_reason().is_some() {
         return Ok(());
     }
-    if let Some(proxies) = context.proxies() {
-        proxies.requests.note_serial();
-    }
     let mut run = SerialRun::begin(context, spec).await?;
     let ordinals = workload::publishes(&context.unit, None).map(|publish| publish.ordinal);
     let mut ordinals = ordinals.enumerate().peekable();

@@ -221,11 +221,7 @@ impl Scenarios<'_> {
         let samples = self.service.samples.messages.len().max(1) as u32;
         let is_later = is_volume && !self.service.samples.is_unpredictable;
         let rounds = if is_later { (events / 2).min(LATEST_CRASH) / samples } else { 0 };
-        let target = step.event_near(self.service.target_event()).map(|usual| {
-            let replacement =
-                self.service.samples.replacement(&step.impacts, usual, self.service.events);
-            replacement.map_or(usual, |impact| impact.named)
-        });
+        let target = step.event_near(self.service.target_event());
         let event = target.map(|event| (event + rounds * samples).min(events));
         Some(InteractionFault {
             event,
