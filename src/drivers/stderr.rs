@@ -7,6 +7,8 @@ use crate::env::round::PerRound;
 use crate::evidence::secrets::redact;
 use crate::suite::Problem;
 
+static WARNINGS: PerRound<BTreeSet<String>> = PerRound::new(BTreeSet::new());
+
 /// Prints a message, with secrets redacted.
 pub fn message(text: &str) {
     let _ = writeln!(io::stderr().lock(), "{}", redact(text.trim_end_matches('\n')));
@@ -14,8 +16,7 @@ pub fn message(text: &str) {
 
 /// For input that is checked again for each stage or round of a command.
 pub(crate) fn warn_once(text: &str) {
-    static PRINTED: PerRound<BTreeSet<String>> = PerRound::new(BTreeSet::new());
-    let mut printed = PRINTED.lock();
+    let mut printed = WARNINGS.lock();
     if printed.insert(text.to_owned()) {
         message(&format!("warning: {text}"));
     }
@@ -23,6 +24,9 @@ pub(crate) fn warn_once(text: &str) {
 
 pub(super) fn problems(problems: &[Problem]) {
     for problem in problems {
-        message(&problem.rendered);
+        // A generated suite repeats the warning about an option in each of its scenarios.
+        if problem.is_error() || !WARNINGS.lock().contains(&problem.message) {
+            message(&problem.rendered);
+        }
     }
 }

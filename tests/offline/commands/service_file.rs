@@ -83,7 +83,7 @@ fn validate_only_warns_about_a_placeholder_that_stays_text() {
         fs::write(dir.path().join("ackproof.yaml"), format!("{SERVICE}{key}\n")).unwrap();
         let output = run_in(dir.path(), "validate");
         output.expect_exit_code(0);
-        assert!(output.stderr.contains(warning), "{}", output.stderr);
+        assert_eq!(output.stderr.matches(warning).count(), 1, "{}", output.stderr);
     }
 }
 
