@@ -4,6 +4,7 @@
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
 
+use super::ignored::IgnoreReason;
 use super::{StateSpec, order};
 use crate::evidence::History;
 use crate::evidence::event::Event;
@@ -16,7 +17,7 @@ pub(crate) struct StateChanges {
     /// Every table that a run wrote to and that is not ignored, even if it has no changes.
     pub(crate) tables: Vec<TableChanges>,
     /// The tables and columns that were not compared.
-    pub(crate) ignored: Vec<String>,
+    pub(crate) ignored: Vec<(String, IgnoreReason)>,
     /// The columns that were compared with a tolerance.
     pub(crate) timed: Vec<String>,
     /// The events that are in the DLQ only in this run.
@@ -97,15 +98,14 @@ impl StateSpec {
         for versions in self.written_tables(histories) {
             let [table, first, second] = &versions;
             if self.ignores(first) {
-                changes.ignored.push(first.label());
+                changes.ignored.push((first.label(), IgnoreReason::Requested));
                 continue;
             }
             let comparison = self.comparison(&versions, histories);
             let is_judged = self.judges(first);
             let is_written_without_faults = first.writes > 0 || second.writes > 0;
             if is_judged && is_written_without_faults {
-                changes.ignored.extend(comparison.ignored);
-                changes.ignored.extend(self.batching.left_out_of(first));
+                changes.ignored.extend(self.with_reasons(comparison.ignored, &versions));
                 changes.timed.extend(comparison.timed);
             }
             let mut differences = comparison.differences.unwrap_or_default();

@@ -124,6 +124,10 @@ impl ColumnMask {
         self.columns.keys()
     }
 
+    pub(super) fn covers(&self, column: &str) -> bool {
+        self.must_be_set(column).is_some()
+    }
+
     /// The masked columns that are set in the same rows in every run.
     pub(super) fn varying_columns(&self) -> impl Iterator<Item = &str> {
         self.columns().map(String::as_str).filter(|column| self.must_be_set(column) == Some(true))

@@ -19,6 +19,7 @@ pub(crate) mod expectations;
 mod extra_rows;
 pub(crate) mod failed_requests;
 pub(crate) mod footprints;
+pub(crate) mod ignored;
 #[cfg(test)]
 mod message_tests;
 mod metadata;

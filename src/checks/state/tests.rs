@@ -128,7 +128,7 @@ fn changes_list_the_differing_rows_of_each_table() {
     assert_eq!(errors.rows, [copies(0, 1)]);
     assert_eq!([payments.writes, totals.writes], [Ordering::Greater, Ordering::Equal]);
     assert!(payments.is_written_without_faults && !errors.is_written_without_faults);
-    assert_eq!(changes.ignored, ["payments.id"]);
+    assert_eq!(changes.ignored, [(String::from("payments.id"), ignored::IgnoreReason::Generated)]);
 }
 
 #[test]

@@ -69,7 +69,7 @@ impl ServiceResult {
         result.inconclusive = run.inconclusive_groups(|cell| result.finding_of(&cell.id).is_some());
         for ScenarioEvidence { cell, changes, timeline, .. } in run.scenarios {
             if wording::is_conclusive(cell) {
-                result.ignored_columns.extend(changes.ignored.iter().cloned());
+                result.add_ignored(&changes.ignored);
                 result.timed_columns.extend(changes.timed.iter().cloned());
             }
             if let Some(timeline) = timeline {

@@ -8,6 +8,7 @@ use serde::Serialize;
 use super::comparison::Comparison;
 use super::discovered::Discovered;
 use super::facts::Combination;
+use crate::checks::state::ignored::IgnoreReason;
 use crate::checks::state::risks::Risk;
 use crate::names::{Cause, Outcome, serialized_name};
 use crate::reports::timeline::EventTimeline;
@@ -34,6 +35,8 @@ pub(crate) struct ServiceResult {
     pub comparison: Option<Comparison>,
     /// The tables and columns that were not compared.
     pub ignored_columns: BTreeSet<String>,
+    #[serde(skip)]
+    pub ignore_reasons: BTreeMap<String, IgnoreReason>,
     /// The columns that were compared with a tolerance.
     pub timed_columns: BTreeSet<String>,
     pub warnings: Vec<String>,
@@ -213,6 +216,25 @@ pub(crate) fn scenario_names<'a>(scenarios: impl IntoIterator<Item = &'a Scenari
 }
 
 impl ServiceResult {
+    pub(super) fn add_ignored(&mut self, ignored: &[(String, IgnoreReason)]) {
+        for (name, reason) in ignored {
+            self.ignored_columns.insert(name.clone());
+            let shown = self.ignore_reasons.entry(name.clone()).or_insert(*reason);
+            *shown = IgnoreReason::min(*shown, *reason);
+        }
+    }
+
+    /// One line for each reason.
+    pub(in crate::reports) fn ignored_lines(&self) -> Vec<String> {
+        let mut lines = Vec::new();
+        for reason in BTreeSet::from_iter(self.ignore_reasons.values()) {
+            let columns = self.ignore_reasons.iter().filter(|(_, other)| *other == reason);
+            let names = Vec::from_iter(columns.map(|(name, _)| name.as_str())).join(", ");
+            lines.push(format!("{names} ({reason})"));
+        }
+        lines
+    }
+
     /// The finding that a failed cell shows, or that explains an inconclusive one.
     pub(crate) fn finding_of(&self, cell_id: &str) -> Option<&ServiceFinding> {
         self.findings.iter().find(|finding| {

@@ -194,18 +194,13 @@ impl ServiceResult {
         }
         // An ignored column can hide a bug, so a run without failures lists all of them.
         let max_lines = if has_failures { 2 } else { UNLIMITED };
-        for (label, columns, note) in [
-            (
-                "Ignored",
-                &self.ignored_columns,
-                "they vary without faults, describe a delivery, or are in `--ignore`",
-            ),
-            ("Times", &self.timed_columns, "compared with a tolerance"),
-        ] {
-            if !columns.is_empty() {
-                let names = Vec::from_iter(columns.iter().map(String::as_str)).join(", ");
-                section.limited_text(label, &format!("{names} ({note})"), max_lines);
-            }
+        for (index, line) in self.ignored_lines().iter().enumerate() {
+            section.limited_text(if index == 0 { "Ignored" } else { "" }, line, max_lines);
+        }
+        if !self.timed_columns.is_empty() {
+            let names = Vec::from_iter(self.timed_columns.iter().map(String::as_str)).join(", ");
+            let text = format!("{names} (compared with a tolerance)");
+            section.limited_text("Times", &text, max_lines);
         }
         for group in &self.skipped {
             let names = scenario_names(&group.scenarios);

@@ -8,6 +8,7 @@ use super::facts::{Explored, Omission};
 use super::stall::StallKind;
 use super::*;
 use crate::checks::state::changes::{RowChange, StateChanges, TableChanges};
+use crate::checks::state::ignored::IgnoreReason;
 use crate::checks::{Finding, FindingResult};
 use crate::evidence::event::query::QueryResult;
 use crate::evidence::event::table::TableKind;
@@ -79,7 +80,7 @@ impl Run {
                 faults: if has_fault { vec![fault.clone()] } else { Vec::new() },
                 ..template.clone()
             });
-            let ignored = vec![String::from("payments.id")];
+            let ignored = vec![(String::from("payments.id"), IgnoreReason::Generated)];
             changes.insert(name.to_owned(), StateChanges { ignored, ..StateChanges::default() });
         }
         let explored = Explored { gaps: vec![String::from("a redrive")], ..Explored::default() };
@@ -291,7 +292,7 @@ FAIL: events are processed twice (2 scenarios)
        Rerun: `ackproof try --only published-twice` with your other options
               or, before a fix, `ackproof run suites --filter 'id(try/published-twice)'`
 
-     Ignored: payments.id (they vary without faults, describe a delivery, or are in `--ignore`)
+     Ignored: payments.id (new values in every run)
   Not tested: a redrive
               effects outside PostgreSQL and the broker
 

@@ -9,7 +9,6 @@ use super::{Page, field, list, prose};
 impl Page<'_> {
     pub(super) fn coverage(&self) -> Markup {
         let (result, summary) = (self.result, &self.report.summary);
-        let ignored = "they vary without faults, describe a delivery, or are in `--ignore`";
         html! {
             section aria-labelledby="coverage" {
                 h2 id="coverage" { "Coverage" }
@@ -21,7 +20,7 @@ impl Page<'_> {
                         dd { (self.links(&group.scenarios)) ": " (prose(&group.reason)) }
                     }
                     (field("One event", prose(result.footprint.as_deref().unwrap_or_default())))
-                    (field("Ignored", columns(&result.ignored_columns, ignored)))
+                    (field("Ignored", list(&result.ignored_lines())))
                     (field("Times", columns(&result.timed_columns, "compared with a tolerance")))
                     (field("Discovered", prose(&result.discovered.settings())))
                     @if summary.controls > 0 {
