@@ -35,6 +35,7 @@ pub(crate) mod notes;
 pub(crate) mod notices;
 mod pass_rate;
 mod pending_publishes;
+mod questions;
 mod receipts;
 mod run_report;
 pub(crate) mod script;

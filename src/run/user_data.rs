@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::context::UnitContext;
 use super::subjects::service::api::attribution::likely_references;
 use super::workload;
-use crate::checks::state::batching::Burst;
+use crate::checks::state::batching::{Burst, snapshots};
 use crate::checks::state::disclosure::{self, Disclosure, Originals};
 use crate::checks::state::{StateSpec, footprints, recorded_tables, totals};
 use crate::effects::rows::add_window_clocks;
@@ -64,6 +64,7 @@ pub(super) fn conceal_tables(unit: &Unit, tables: &mut [Table]) -> Originals {
     if let Some(now) = unit.state_check().and_then(|spec| spec.now) {
         tables.iter_mut().for_each(|table| add_window_clocks(table, now));
     }
+    snapshots::sort_by_insertion(tables);
     totals::add_totals(tables);
     disclosure::conceal(tables, ignore, *FIRST_USE_MS)
 }

@@ -11,7 +11,7 @@ use super::unit::{JudgedUnit, JudgedUnits, UnitStatus};
 use super::validity::EvidenceProblem;
 use super::{
     CellReport, ControlReport, EventAnomalies, ExpectationReport, HistoryRef, RateReport,
-    RunRecord, chaos, fault_free, state, sweep_coverage,
+    RunRecord, chaos, fault_free, questions, state, sweep_coverage,
 };
 use crate::checks::{Finding, format_count};
 use crate::evidence::History;
@@ -74,6 +74,7 @@ pub(super) fn cell_report(cell: &Cell, units: &JudgedUnits<'_>, run: &RunRecord)
     let (controls, control_problem) = judge_controls(cell, units, run);
     let known = KnownIssues::for_cell(cell, subject, run);
     let obstacle = incomplete_sweep(cell, units).or(control_problem);
+    let obstacle = obstacle.or_else(|| questions::obstacle(cell, units));
     let mut verdict =
         decide(cell, units, obstacle, &known, &details.marks).unwrap_or_else(Verdict::inconclusive);
     if let Some(subject) = subject

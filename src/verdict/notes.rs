@@ -1,6 +1,6 @@
 //! The facts of a cell that its released report type has only as text in its reason.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 pub(crate) use super::chaos::NearestFault;
 use super::pass_rate::Repetitions;
@@ -8,6 +8,7 @@ use super::unit::JudgedUnits;
 use super::{CellReport, FaultReport, RunReport};
 use crate::checks::caveat::CLAUSE_START;
 pub(crate) use crate::checks::caveat::Caveat;
+use crate::checks::state::questions::Question;
 use crate::names::Outcome;
 use crate::plan::Cell;
 
@@ -20,6 +21,8 @@ pub(crate) struct CellNotes {
     pub(crate) nearest_fault: Option<NearestFault>,
     /// Those of the subject, and then those of its negative controls.
     pub(crate) caveats: Vec<Caveat>,
+    /// With their answers, the checks of the subject would pass.
+    pub(crate) questions: BTreeSet<Question>,
 }
 
 impl CellNotes {
@@ -33,6 +36,7 @@ impl CellNotes {
         Self {
             nearest_fault: failed_subject.and_then(|unit| unit.details.nearest_fault.clone()),
             caveats: caveats.cloned().collect(),
+            questions: super::questions::of_cell(cell, units),
         }
     }
 }
@@ -46,7 +50,8 @@ pub(crate) fn recover(report: &RunReport) -> NotesByCell {
         let findings = cell.findings.iter().chain(of_controls);
         let texts = findings.flat_map(|finding| finding.observed.split(CLAUSE_START).skip(1));
         let caveats = texts.map(|text| Caveat::Rendered(text.to_owned())).collect();
-        notes.insert(cell.id.clone(), CellNotes { nearest_fault: recover_nearest(cell), caveats });
+        let nearest_fault = recover_nearest(cell);
+        notes.insert(cell.id.clone(), CellNotes { nearest_fault, caveats, ..CellNotes::default() });
     }
     notes
 }

@@ -1,14 +1,18 @@
 //! Learns from a fault-free burst which parts of the state depend on how events are grouped or on
 //! their order across keys. A serial run has one event in each batch, so its rows cannot be
-//! expected there. Every other difference stays a failure.
+//! expected there. A version that grows with each batch is a question. Every other difference
+//! stays a failure.
 
 mod columns;
+pub(crate) mod snapshots;
 #[cfg(test)]
 mod tests;
+mod write_counts;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::diff::{ColumnMask, rows};
+use super::questions::Question;
 use super::totals::KEY_COLUMN;
 use super::{StateSpec, footprints, recorded_tables};
 use crate::evidence::History;
@@ -27,6 +31,9 @@ pub(crate) struct Batching {
     pub(crate) dependences: Vec<(String, Dependence)>,
     /// The tables that get another number of writes in a burst.
     uncounted: Vec<String>,
+    /// By the label of a table, the columns that grow with each batch. They are left out, but only
+    /// the user can accept that.
+    version_columns: BTreeMap<String, BTreeSet<String>>,
     /// By the label of a table, the columns that already vary between the serial runs.
     pub(super) noise: BTreeMap<String, BTreeSet<String>>,
 }
@@ -40,6 +47,8 @@ pub(crate) enum Dependence {
     Totals(BTreeSet<String>),
     /// Of the messages with one key, the service may publish only the latest.
     LatestPerKey,
+    /// Its rows are versioned snapshots, of which the last for each value of this column counts.
+    Snapshots(String),
     /// It has a row for each batch, and nothing of any event.
     Rows,
 }
@@ -90,10 +99,16 @@ impl StateSpec {
             if actual.writes != first.writes && versions.is_same {
                 batching.uncounted.push(label.clone());
             }
-            if matches!(regrouping, Some(Dependence::Totals(_))) {
+            let (dependence, version_columns) =
+                versions.dependence_and_version_columns(regrouping, has_batch_table);
+            let is_merged =
+                matches!(dependence, Some(Dependence::Totals(_) | Dependence::Snapshots(_)));
+            if is_merged || !version_columns.is_empty() {
                 batching.uncounted.push(label.clone());
             }
-            let dependence = regrouping.or_else(|| columns::find(versions, has_batch_table));
+            if !version_columns.is_empty() {
+                batching.version_columns.insert(label.clone(), version_columns);
+            }
             batching.dependences.extend(dependence.map(|dependence| (label, dependence)));
         }
         Self { batching, ..plain }
@@ -117,50 +132,75 @@ impl Batching {
     /// Reduces the versions of a table to the part that is compared.
     pub(super) fn apply(&self, versions: &mut [Table; 3]) {
         if let Some(dependence) = self.dependence_of(&versions[0]) {
-            versions.iter_mut().for_each(|table| dependence.apply(table));
+            dependence.apply(versions);
         }
+        if let Some(names) = self.version_columns.get(&versions[0].label()) {
+            versions.iter_mut().for_each(|table| remove_columns(table, names));
+        }
+    }
+
+    pub(super) fn questions(&self) -> BTreeSet<Question> {
+        let columns = self.version_columns.iter().flat_map(|(label, names)| qualify(label, names));
+        columns.map(Question::BatchVersion).collect()
     }
 
     /// The table or its columns, as far as they are not compared at all.
     pub(super) fn left_out_of(&self, table: &Table) -> Vec<String> {
         let label = table.label();
-        match self.dependence_of(table) {
-            Some(Dependence::Columns(names)) => {
-                names.iter().map(|column| format!("{label}.{column}")).collect()
+        let mut left_out = match self.dependence_of(table) {
+            Some(Dependence::Columns(names)) => qualify(&label, names),
+            Some(Dependence::Rows) => vec![label.clone()],
+            Some(Dependence::Totals(_) | Dependence::LatestPerKey | Dependence::Snapshots(_))
+            | None => Vec::new(),
+        };
+        if let Some(names) = self.version_columns.get(&label) {
+            left_out.extend(qualify(&label, names));
+        }
+        left_out
+    }
+}
+
+fn qualify(label: &str, columns: &BTreeSet<String>) -> Vec<String> {
+    columns.iter().map(|column| format!("{label}.{column}")).collect()
+}
+
+impl Dependence {
+    fn apply(&self, versions: &mut [Table; 3]) {
+        match self {
+            Self::Columns(names) => versions.iter_mut().for_each(|one| remove_columns(one, names)),
+            Self::Totals(names) => versions.iter_mut().for_each(|one| keep_totals(one, names)),
+            Self::LatestPerKey => versions.iter_mut().for_each(keep_latest_messages),
+            Self::Snapshots(key) => snapshots::keep_latest(versions, key),
+            Self::Rows => {
+                versions.iter_mut().filter_map(|one| one.rows.as_mut()).for_each(Vec::clear);
             }
-            Some(Dependence::Rows) => vec![label],
-            Some(Dependence::Totals(_) | Dependence::LatestPerKey) | None => Vec::new(),
         }
     }
 }
 
-impl Dependence {
-    fn apply(&self, table: &mut Table) {
-        let Some(rows) = &mut table.rows else { return };
-        match self {
-            Self::Columns(names) => {
-                for row in rows {
-                    row.values.retain(|column, _| !names.contains(column));
-                }
-            }
-            Self::Totals(names) => {
-                *rows = std::mem::take(&mut table.totals);
-                for row in rows.iter_mut() {
-                    row.values.retain(|column, _| names.contains(column) || column == KEY_COLUMN);
-                    row.values.entry(KEY_COLUMN.to_owned()).or_insert_with(|| ALL_ROWS.to_owned());
-                }
-                table.primary_key = vec![KEY_COLUMN.to_owned()];
-                table.clocks.clear();
-            }
-            Self::LatestPerKey => {
-                let mut keys = BTreeSet::new();
-                rows.reverse();
-                rows.retain(|row| keys.insert(row.values.get(MESSAGE_KEY).cloned()));
-                rows.reverse();
-            }
-            Self::Rows => rows.clear(),
-        }
+fn remove_columns(table: &mut Table, names: &BTreeSet<String>) {
+    for row in table.rows.iter_mut().flatten() {
+        row.values.retain(|column, _| !names.contains(column));
     }
+}
+
+fn keep_totals(table: &mut Table, names: &BTreeSet<String>) {
+    let Some(rows) = &mut table.rows else { return };
+    *rows = std::mem::take(&mut table.totals);
+    for row in rows.iter_mut() {
+        row.values.retain(|column, _| names.contains(column) || column == KEY_COLUMN);
+        row.values.entry(KEY_COLUMN.to_owned()).or_insert_with(|| ALL_ROWS.to_owned());
+    }
+    table.primary_key = vec![KEY_COLUMN.to_owned()];
+    table.clocks.clear();
+}
+
+fn keep_latest_messages(table: &mut Table) {
+    let Some(rows) = &mut table.rows else { return };
+    let mut keys = BTreeSet::new();
+    rows.reverse();
+    rows.retain(|row| keys.insert(row.values.get(MESSAGE_KEY).cloned()));
+    rows.reverse();
 }
 
 /// One table of a burst.
@@ -219,10 +259,30 @@ impl<'a> Versions<'a> {
         is_batch_log.then_some(Dependence::Rows)
     }
 
+    /// The columns are those that nothing else leaves out. Snapshots precede a `regrouping`,
+    /// because their small numbers can look like positions, or keep a sum by chance.
+    fn dependence_and_version_columns(
+        &self,
+        regrouping: Option<Dependence>,
+        has_batch_table: bool,
+    ) -> (Option<Dependence>, BTreeSet<String>) {
+        let (dependence, mut names) = match snapshots::find(self) {
+            Some(found) => (Some(Dependence::Snapshots(found.key)), found.version_columns),
+            None if regrouping.is_some() => (regrouping, BTreeSet::new()),
+            None => (columns::find(self, has_batch_table), write_counts::find(self)),
+        };
+        if let Some(Dependence::Columns(explained)) = &dependence {
+            names.retain(|name| !explained.contains(name));
+        }
+        let is_judged = self.spec.judges(self.table);
+        names.retain(|name| is_judged && !self.spec.ignores_column(self.table, name));
+        (dependence, names)
+    }
+
     fn keeps_latest_messages(&self) -> bool {
         let has_key = |row: &Row| row.values.contains_key(MESSAGE_KEY);
         let mut latest = self.readable.clone();
-        latest.iter_mut().for_each(|table| Dependence::LatestPerKey.apply(table));
+        Dependence::LatestPerKey.apply(&mut latest);
         self.table.kind == TableKind::Output
             && rows(&self.readable[1]).iter().all(has_key)
             && self.has_same_rows(&latest)

@@ -39,6 +39,21 @@ pub(super) fn rows(table: &Table) -> &[Row] {
     table.rows.as_deref().unwrap_or_default()
 }
 
+/// The columns that have one value in all rows of both references, which follow the run's table.
+/// `None` is NULL.
+pub(super) fn constant_columns(versions: &[Table; 3]) -> BTreeMap<String, Option<String>> {
+    let columns = versions.iter().flat_map(rows).flat_map(|row| row.values.keys());
+    let mut constants = BTreeMap::new();
+    for column in BTreeSet::from_iter(columns) {
+        let mut values = versions[1..].iter().flat_map(rows).map(|row| row.values.get(column));
+        let usual = values.next().flatten();
+        if values.all(|value| value == usual) {
+            constants.insert(column.clone(), usual.cloned());
+        }
+    }
+    constants
+}
+
 /// Identifies each row of both tables by its primary key and events, as far as those are stable.
 fn row_ids<'a>(tables: [&'a Table; 2]) -> [Vec<RowId<'a>>; 2] {
     let ids_using = |(use_key, use_events): (bool, bool)| {

@@ -1,6 +1,7 @@
 //! Check `state`: faults do not change the final state of a service. The state is compared with two
 //! serial runs, called references, which also show the columns that vary without a fault.
 
+mod attempts;
 mod bad_message;
 pub(crate) mod batching;
 #[cfg_attr(not(feature = "servers"), allow(dead_code))]
@@ -27,6 +28,7 @@ pub(crate) mod order;
 #[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) mod ownership;
 pub(crate) mod pending;
+pub(crate) mod questions;
 mod references;
 #[cfg(test)]
 mod request_tests;
@@ -57,6 +59,7 @@ use serde::{Deserialize, Serialize};
 
 use self::batching::Batching;
 use self::diff::{Difference, rows};
+use self::questions::Question;
 use self::risks::Risk;
 pub(crate) use self::scale::WorkloadSize;
 use self::times::{RunPeriod, TimedValue};
@@ -185,6 +188,10 @@ pub(crate) struct EventAttribution {
     off_by_amount: BTreeSet<String>,
     /// The missing row may only have another value, which a duplicate causes too.
     may_be_changed: bool,
+    /// The comparison has assumed their answers, so the cell must not pass.
+    pub(crate) batch_questions: BTreeSet<Question>,
+    /// The comparison is undecided, and would pass with their answers.
+    pub(crate) attempt_questions: BTreeSet<Question>,
 }
 
 impl Rule for StateSpec {
@@ -288,7 +295,7 @@ impl StateSpec {
         names: SettingNames,
     ) -> (Examination, EventAttribution) {
         let (mut examination, attribution) =
-            self.compare_tables(history, references, is_ordered, names);
+            self.compare_or_ask(history, references, is_ordered, names);
         if examination.finding.result == FindingResult::Indeterminate {
             return (examination, attribution);
         }

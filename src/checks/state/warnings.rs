@@ -80,6 +80,7 @@ fn describe_dependence((table, dependence): &(String, Dependence)) -> String {
         Dependence::Columns(names) => format!("{table} without {}", format_ids(names)),
         Dependence::Totals(names) => format!("only the sums of {} in {table}", format_ids(names)),
         Dependence::LatestPerKey => format!("only the latest message of each key in {table}"),
+        Dependence::Snapshots(key) => format!("only the last snapshot of each {key} in {table}"),
         Dependence::Rows => format!("nothing in {table}"),
     }
 }

@@ -63,7 +63,7 @@ impl ServiceRun<'_> {
         let left_out = wording::skipped_cells(self.report);
         gaps.extend(left_out.map(|parts| format!("a part of the suite: the run is {parts}")));
         let mut undecided = self.cells_with(Outcome::Inconclusive);
-        undecided.retain(|cell| !wording::was_interrupted(cell));
+        undecided.retain(|cell| !wording::was_interrupted(cell) && !self.awaits_answer(cell));
         if !undecided.is_empty() {
             gaps.push(format!("{} (no verdict)", scenario_names(&self.scenarios_of(&undecided))));
         }

@@ -12,10 +12,10 @@ impl ServiceRun<'_> {
         is_explained: impl Fn(&CellReport) -> bool,
     ) -> Vec<InconclusiveGroup> {
         let mut cells = self.cells_with(Outcome::Inconclusive);
-        cells.retain(|cell| !is_explained(cell));
+        cells.retain(|cell| !is_explained(cell) && !self.awaits_answer(cell));
         // The summary counts these, and says why the run ended.
         cells.retain(|cell| !wording::was_not_run(self.report, cell));
-        let mut groups = Vec::new();
+        let mut groups = Vec::from_iter(self.question_group());
         for group in group_by_reason(&cells) {
             let [first, others @ ..] = group.as_slice() else { continue };
             let can_rerun = !self.injected_no_fault() && !wording::was_interrupted(first);
@@ -23,6 +23,7 @@ impl ServiceRun<'_> {
                 cause: first.cause,
                 reason: first.reason.clone(),
                 next_step: wording::next_step_for_cell(first).unwrap_or_default().to_owned(),
+                settings: Vec::new(),
                 scenario: self.scenario(first),
                 also_in: self.scenarios_of(others),
                 rerun: can_rerun.then(|| self.rerun(first)),

@@ -18,6 +18,7 @@ mod groups;
 pub(crate) mod matrix;
 pub(crate) mod page;
 mod queries;
+mod questions;
 pub(crate) mod result;
 pub(crate) mod risks;
 mod rows;

@@ -189,6 +189,9 @@ pub(crate) struct InconclusiveGroup {
     pub cause: Option<Cause>,
     pub reason: String,
     pub next_step: String,
+    /// The lines of YAML that answer its questions. The reason of each cell names them too.
+    #[serde(skip)]
+    pub settings: Vec<String>,
     pub scenario: Scenario,
     pub also_in: Vec<Scenario>,
     /// `None` if the whole run must be repeated.

@@ -294,6 +294,9 @@ impl InconclusiveGroup {
         section.limited_text("Reason", &self.reason, MAX_REASON_LINES);
         section.limited_text("Also in", &scenario_names(&self.also_in), MAX_LIST_LINES);
         section.text("Next", &self.next_step);
+        for line in &self.settings {
+            section.fields.push(("", Content::Unwrapped(format!("`{line}`"))));
+        }
         if let Some(rerun) = &self.rerun {
             section.rerun(rerun, detail);
         }

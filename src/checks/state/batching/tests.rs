@@ -139,3 +139,55 @@ fn a_row_without_an_id_names_the_event_that_wrote_it() {
     assert_eq!(Vec::from_iter(events.duplicated), ["e-0001"]);
     assert_eq!(Vec::from_iter(events.lost), ["e-0002"]);
 }
+
+/// The result of a run without the columns in question, and those columns.
+fn ask(spec: &StateSpec, runs: [Vec<Table>; 3]) -> (FindingResult, String) {
+    let [serial, burst, run] = runs.map(|mut tables| {
+        snapshots::sort_by_insertion(&mut tables);
+        history(&tables)
+    });
+    let spec = spec.learn_from(&Burst::of(&burst, [&serial; 2], true));
+    let (examination, attribution) = spec.compare(&run, [&serial; 2], true, SettingNames::KEYS);
+    let columns = attribution.batch_questions.iter().filter_map(Question::ignored_column);
+    (examination.finding.result, Vec::from_iter(columns.cloned()).join(","))
+}
+
+#[test]
+fn a_column_that_counts_writes_is_a_question_and_hides_no_wrong_sum() {
+    for (serial, burst, result, asked) in [
+        ("k=k-1 sum=204 v=2 by=13", "k=k-1 sum=204 v=1", Holds, "t.v"),
+        ("k=k-1 sum=204 v=2 by=13", "k=k-1 sum=103 v=1", Violated, "t.v"),
+        ("k=k-1 sum=204 v=2 by=13", "k=k-1 sum=204 v=3", Violated, ""),
+        ("k=k-1 n=2 by=13", "k=k-1 n=1", Violated, ""),
+    ] {
+        let runs = [(serial, 2), (burst, 1), (burst, 1)]
+            .map(|(rows, writes)| vec![Table { writes, ..owned("t", rows) }]);
+        assert_eq!(ask(&StateSpec::default(), runs), (result, asked.to_owned()), "{burst}");
+    }
+}
+
+#[test]
+fn versioned_snapshots_are_compared_by_the_last_one_of_each_key() {
+    let serial = "id=10 p=a sum=9 v=2 s=sent,id=8 p=a sum=5 v=1 s=sent,id=9 p=b sum=7 v=1 s=sent";
+    let burst = "id=1 p=a sum=9 v=1 s=sent,id=2 p=b sum=7 v=1 s=sent";
+    let published = |rows: &str| {
+        vec![owned("t", rows), Table { kind: TableKind::Output, ..owned("out", "key=a") }]
+    };
+    let mut spec = StateSpec { ignore: vec![String::from("t.id")], ..StateSpec::default() };
+    let unpublished = [serial, burst, burst].map(|rows| vec![owned("t", rows)]);
+    assert_eq!(ask(&spec, unpublished), (Violated, String::new()));
+    let stale = "id=1 p=a sum=5 v=1 s=sent,id=2 p=b sum=7 v=1 s=sent";
+    assert_eq!(ask(&spec, [serial, stale, stale].map(published)), (Violated, String::new()));
+    for asked in ["t.v", ""] {
+        for (run, result) in [
+            (burst.to_owned(), Holds),
+            (format!("{burst},id=0 p=a sum=4 v=0 s=sent"), Holds),
+            (format!("{burst},id=0 p=a sum=4 v=0 s=pending"), Violated),
+            (format!("{burst},id=3 p=a sum=13 v=2 s=sent"), Violated),
+        ] {
+            let runs = [serial, burst, run.as_str()].map(published);
+            assert_eq!(ask(&spec, runs), (result, asked.to_owned()), "{run}");
+        }
+        spec.ignore.push(String::from("t.v"));
+    }
+}

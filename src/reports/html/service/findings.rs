@@ -92,6 +92,10 @@ impl Page<'_> {
                     (field("Scenario", self.titled_link(&group.scenario)))
                     (field("Reason", prose(&group.reason)))
                     (field("Next", prose(&group.next_step)))
+                    @for line in &group.settings {
+                        dt { "Setting" }
+                        dd { code { (escape_line(line)) } }
+                    }
                     (field("Also in", self.links(&group.also_in)))
                     @if let Some(rerun) = &group.rerun { (rerun_field(rerun)) }
                 }

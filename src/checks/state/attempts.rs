@@ -1,0 +1,178 @@
+//! Finds the rows and columns that may only record failed attempts. Without faults every attempt
+//! succeeds, so its status or number is the same in all rows. A second effect can look alike, so
+//! these rules give questions and never a pass.
+
+use std::collections::BTreeSet;
+
+use super::changes::RowChange;
+use super::diff::{ColumnMask, constant_columns, rows};
+use super::questions::Question;
+use super::{StateSpec, footprints};
+use crate::evidence::History;
+use crate::evidence::event::Event;
+use crate::evidence::event::table::{Row, Table, TableKind};
+
+/// One table of a run with a fault. Both arrays hold the run first, and then its references.
+struct Candidate<'a> {
+    versions: &'a [Table; 3],
+    histories: [&'a History; 3],
+}
+
+impl StateSpec {
+    /// Takes a run and its two references.
+    pub(super) fn attempt_questions(&self, histories: [&History; 3]) -> BTreeSet<Question> {
+        let mut questions = BTreeSet::new();
+        if !histories[0].events().any(|event| matches!(event, Event::Fault(_))) {
+            return questions;
+        }
+        let mut tables = self.written_tables(histories);
+        tables.retain(|[_, first, _]| self.judges(first) && first.kind != TableKind::Dlq);
+        for versions in tables.iter().filter(|versions| versions[1].kind == TableKind::Database) {
+            // A table that is the service's only effect is what the test is about.
+            let label = versions[1].label();
+            if tables.iter().any(|[_, other, _]| other.writes > 0 && other.label() != label) {
+                let candidate = Candidate { versions, histories };
+                let found = candidate.counters(self).or_else(|| candidate.log(self));
+                questions.extend(found.unwrap_or_default());
+            }
+        }
+        questions
+    }
+}
+
+impl Candidate<'_> {
+    fn changes(&self, spec: &StateSpec) -> Vec<RowChange> {
+        let differences = spec.comparison(self.versions, self.histories).differences;
+        differences.unwrap_or_default().into_iter().map(|difference| difference.change).collect()
+    }
+
+    fn question_about(&self, column: &str) -> Question {
+        Question::AttemptColumn(format!("{}.{column}", self.versions[1].label()))
+    }
+
+    /// `None` unless only counters have grown, with notes such as the last error in their rows.
+    fn counters(&self, spec: &StateSpec) -> Option<BTreeSet<Question>> {
+        let constants = constant_columns(self.versions);
+        let mut questions = BTreeSet::new();
+        let mut counted_rows = BTreeSet::new();
+        let mut noted_rows = BTreeSet::new();
+        for change in self.changes(spec) {
+            let RowChange::Value { key, column, expected, actual, owners, .. } = change else {
+                return None;
+            };
+            let is_unset = constants.get(&column)?.is_none();
+            let count = actual.parse::<u64>().unwrap_or(0);
+            let counts_failures = (is_unset || expected == "0") && count > 0;
+            let counts_claims = expected == "1" && count > 1 && self.is_retried_job(&owners);
+            if counts_failures || counts_claims {
+                counted_rows.insert(key);
+            } else if is_unset {
+                noted_rows.insert(key);
+            } else {
+                return None;
+            }
+            questions.insert(self.question_about(&column));
+        }
+        (!counted_rows.is_empty() && noted_rows.is_subset(&counted_rows)).then_some(questions)
+    }
+
+    /// A counter that also counts a success may have counted a redelivery twice.
+    fn is_retried_job(&self, owners: &BTreeSet<String>) -> bool {
+        let [run, reference, _] = self.histories;
+        let label = self.versions[1].label();
+        let is_queue = footprints::queue_tables(reference).contains(label.as_str());
+        is_queue && owners.iter().all(|event| run.delivery_times(event).len() <= 1)
+    }
+
+    /// `None` unless the table has only gained rows with another outcome.
+    fn log(&self, spec: &StateSpec) -> Option<BTreeSet<Question>> {
+        // A log that numbers its attempts gives the successful one a higher number.
+        let mut numbers = constant_columns(self.versions);
+        numbers.retain(|_, value| matches!(value.as_deref(), Some("0" | "1")));
+        let numbered = numbers.keys().map(|column| BTreeSet::from([self.question_about(column)]));
+        let mut choices = std::iter::once(BTreeSet::new()).chain(numbered);
+        let mut questions =
+            choices.find(|ignored| self.has_only_other_outcomes(&spec.with_answers(ignored)))?;
+        questions.insert(Question::AttemptLog(self.versions[1].label()));
+        Some(questions)
+    }
+
+    fn has_only_other_outcomes(&self, spec: &StateSpec) -> bool {
+        let mut extra_count = 0;
+        for change in self.changes(spec) {
+            let RowChange::Count { expected: 0, actual, .. } = change else { return false };
+            extra_count += actual;
+        }
+        let [table, first, second] = self.versions;
+        let mask = ColumnMask::of(first, second, &spec.ignore);
+        let mut constants = constant_columns(self.versions);
+        constants.retain(|column, _| !mask.covers(column));
+        let has_other_outcome = |row: &&Row| {
+            constants.iter().any(|(column, usual)| row.values.get(column) != usual.as_ref())
+        };
+        extra_count > 0 && rows(table).iter().filter(has_other_outcome).count() >= extra_count
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::super::tests::{history_from, table};
+    use super::*;
+    use crate::checks::FindingResult::{self, Holds, Indeterminate, Violated};
+    use crate::names::setting_names::SettingNames;
+
+    const LOG: &str = "o=e-1 n=1 status=200 sum=5,o=e-2 n=1 status=200 sum=9";
+
+    fn fault() -> Event {
+        let stage = json!({"healed": {"proof": "", "verified": true}});
+        serde_json::from_value(json!({"fault": {"fault": "f", "stage": stage}})).expect("an event")
+    }
+
+    /// The result and the number of questions, whose answers must give a pass.
+    fn judge([serial, run]: [&str; 2], payments: &str, events: &[Event]) -> (FindingResult, usize) {
+        let reference = history_from(&[table("t", serial), table("payments", "o=e-1")], None, &[]);
+        let run = history_from(&[table("t", run), table("payments", payments)], None, events);
+        let compare =
+            |spec: &StateSpec| spec.compare(&run, [&reference; 2], true, SettingNames::FLAGS);
+        let (examination, attribution) = compare(&StateSpec::default());
+        let questions = attribution.attempt_questions;
+        let (answered, _) = compare(&StateSpec::default().with_answers(&questions));
+        assert_eq!(answered.finding.result == Holds, !questions.is_empty());
+        (examination.finding.result, questions.len())
+    }
+
+    #[test]
+    fn a_failed_attempt_is_a_question_but_a_second_success_fails() {
+        for (rows, expected) in [
+            ("o=e-2 n=1 status=503 sum=9,o=e-2 n=1 status=200 sum=9", (Indeterminate, 1)),
+            ("o=e-2 n=1 status=503 sum=9,o=e-2 n=2 status=200 sum=9", (Indeterminate, 2)),
+            ("o=e-2 n=1 status=200 sum=9,o=e-2 n=1 status=200 sum=9", (Violated, 0)),
+            ("o=e-2 n=1 status=200 sum=9,o=e-2 n=1 status=200 sum=13", (Violated, 0)),
+            ("o=e-2 n=1 status=503 sum=9", (Violated, 0)),
+        ] {
+            let run = format!("o=e-1 n=1 status=200 sum=5,{rows}");
+            assert_eq!(judge([LOG, &run], "o=e-1", &[fault()]), expected, "{rows}");
+        }
+    }
+
+    #[test]
+    fn a_question_needs_a_fault_and_no_other_difference() {
+        let run = format!("{LOG},o=e-2 n=1 status=503 sum=9");
+        assert_eq!(judge([LOG, &run], "o=e-1", &[]), (Violated, 0));
+        assert_eq!(judge([LOG, &run], "o=e-1,o=e-1", &[fault()]), (Violated, 0));
+    }
+
+    #[test]
+    fn a_count_of_errors_is_a_question_but_a_count_of_events_fails() {
+        for (versions, expected) in [
+            (["k=a n=0,k=b n=0", "k=a n=0,k=b n=2"], (Indeterminate, 1)),
+            (["k=a n=1,k=b n=1", "k=a n=1,k=b n=2"], (Violated, 0)),
+            (["k=a n=2,k=b n=2", "k=a n=2,k=b n=3"], (Violated, 0)),
+            (["k=a n=1,k=b n=0", "k=a n=1,k=b n=1"], (Violated, 0)),
+        ] {
+            assert_eq!(judge(versions, "o=e-1", &[fault()]), expected, "{versions:?}");
+        }
+    }
+}

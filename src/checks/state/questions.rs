@@ -1,0 +1,109 @@
+//! Differences that a correct service and a bug can both cause. Only the user knows which it is, so
+//! they prevent a pass, and name the setting that accepts them.
+
+use std::collections::BTreeSet;
+use std::fmt;
+
+use super::{EventAttribution, StateSpec};
+use crate::checks::{Examination, FindingResult};
+use crate::evidence::History;
+use crate::names::setting_names::SettingNames;
+
+/// Each has the name of its table or column, as a setting takes it.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Question {
+    BatchVersion(String),
+    AttemptColumn(String),
+    AttemptLog(String),
+}
+
+impl Question {
+    /// The entry of `ignore` that answers it.
+    pub(crate) fn ignored_column(&self) -> Option<&String> {
+        match self {
+            Self::BatchVersion(column) | Self::AttemptColumn(column) => Some(column),
+            Self::AttemptLog(_) => None,
+        }
+    }
+
+    /// The entry of `allow_extra` that answers it.
+    pub(crate) fn growing_table(&self) -> Option<&String> {
+        match self {
+            Self::AttemptLog(table) => Some(table),
+            Self::BatchVersion(_) | Self::AttemptColumn(_) => None,
+        }
+    }
+}
+
+impl fmt::Display for Question {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::BatchVersion(column) => write!(
+                f,
+                "{column} grows once for each batch, which is right for a version but not for a \
+                 count of events"
+            ),
+            Self::AttemptColumn(column) => write!(
+                f,
+                "{column} changes after a fault, which is right only if it records attempts"
+            ),
+            Self::AttemptLog(table) => write!(
+                f,
+                "{table} gets further rows after a fault, which is right only for a log of attempts"
+            ),
+        }
+    }
+}
+
+/// What was seen, and how to accept it.
+pub(crate) fn describe(questions: &BTreeSet<Question>, names: SettingNames) -> String {
+    let sentences = questions.iter().map(|question| {
+        let is_table = question.growing_table().is_some();
+        let setting = if is_table { names.allow_extra } else { names.ignore };
+        format!("{question} (if it is right, add it to {setting})")
+    });
+    Vec::from_iter(sentences).join("; ")
+}
+
+impl StateSpec {
+    pub(super) fn with_answers(&self, questions: &BTreeSet<Question>) -> Self {
+        let mut spec = self.clone();
+        spec.ignore.extend(questions.iter().filter_map(Question::ignored_column).cloned());
+        spec.allow_extra.extend(questions.iter().filter_map(Question::growing_table).cloned());
+        spec
+    }
+
+    /// Asks about attempts only if the comparison passes with the answers.
+    pub(super) fn compare_or_ask(
+        &self,
+        history: &History,
+        references: [&History; 2],
+        is_ordered: bool,
+        names: SettingNames,
+    ) -> (Examination, EventAttribution) {
+        let compare = |spec: &Self| spec.compare_tables(history, references, is_ordered, names);
+        let (examination, mut attribution) = compare(self);
+        attribution.batch_questions = self.batching.questions();
+        if examination.finding.result == FindingResult::Holds {
+            return (examination, attribution);
+        }
+        let questions = self.attempt_questions([history, references[0], references[1]]);
+        if questions.is_empty() {
+            return (examination, attribution);
+        }
+        let answered = compare(&self.with_answers(&questions));
+        match answered.0.finding.result {
+            FindingResult::Violated => (examination, attribution),
+            FindingResult::Indeterminate => answered,
+            FindingResult::Holds => {
+                let undecided = self.tally().finish_undecided(describe(&questions, names));
+                let asked = EventAttribution {
+                    batch_questions: attribution.batch_questions,
+                    attempt_questions: questions,
+                    ..EventAttribution::default()
+                };
+                (undecided, asked)
+            }
+        }
+    }
+}

@@ -1,0 +1,87 @@
+//! Combines the questions of all scenarios into one group, with the lines that answer them.
+
+use std::collections::BTreeSet;
+
+use super::ServiceRun;
+use super::result::InconclusiveGroup;
+use crate::checks::state::StateSpec;
+use crate::checks::state::questions::Question;
+use crate::names::Cause;
+use crate::names::setting_names::SettingNames;
+use crate::verdict::CellReport;
+
+impl ServiceRun<'_> {
+    /// Whether a cell lacks a verdict because of a question.
+    pub(super) fn awaits_answer(&self, cell: &CellReport) -> bool {
+        cell.cause == Some(Cause::NothingExamined)
+            && self.notes.get(&cell.id).is_some_and(|notes| !notes.questions.is_empty())
+    }
+
+    pub(super) fn question_group(&self) -> Option<InconclusiveGroup> {
+        let asking = self.scenarios.iter().filter(|one| self.awaits_answer(one.cell));
+        let cells = Vec::from_iter(asking.clone().map(|one| one.cell));
+        let (first, others) = cells.split_first()?;
+        let questions = BTreeSet::from_iter(self.notes.values().flat_map(|notes| &notes.questions));
+        // A scenario may ignore more than the user does.
+        let checks = asking.filter_map(|one| one.unit?.state_check());
+        let check = checks.min_by_key(|check| check.ignore.len()).cloned().unwrap_or_default();
+        let is_generated = SettingNames::of_property(&first.property) == SettingNames::FLAGS;
+        let (place, extra_key) = if is_generated {
+            ("in the service file, or as flags of the same names", "allow-extra")
+        } else {
+            ("in the `state` check", "allow_extra")
+        };
+        let observations = Vec::from_iter(questions.iter().map(ToString::to_string)).join("\n");
+        Some(InconclusiveGroup {
+            cause: first.cause,
+            reason: format!("{observations}\nnothing else differs in these scenarios"),
+            next_step: format!("if that is intended, accept it {place}; otherwise it is a bug"),
+            settings: setting_lines(&check, &questions, extra_key),
+            scenario: self.scenario(first),
+            also_in: self.scenarios_of(others),
+            rerun: None,
+        })
+    }
+}
+
+/// A key can occur only once, so each line repeats the entries that it already has.
+fn setting_lines(
+    check: &StateSpec,
+    questions: &BTreeSet<&Question>,
+    extra_key: &str,
+) -> Vec<String> {
+    let columns = BTreeSet::from_iter(questions.iter().filter_map(|one| one.ignored_column()));
+    let tables = BTreeSet::from_iter(questions.iter().filter_map(|one| one.growing_table()));
+    let mut lines = Vec::new();
+    for (key, present, added) in
+        [("ignore", &check.ignore, columns), (extra_key, &check.allow_extra, tables)]
+    {
+        if !added.is_empty() {
+            let kept = present.iter().filter(|name| !check.accepted.contains(name));
+            let entries = Vec::from_iter(kept.chain(added).map(|name| yaml_string(name)));
+            lines.push(format!("{key}: [{}]", entries.join(", ")));
+        }
+    }
+    lines
+}
+
+fn yaml_string(name: &str) -> String {
+    let is_plain = name.chars().all(|c| c.is_ascii_alphanumeric() || "_.".contains(c));
+    if is_plain { name.to_owned() } else { format!("'{}'", name.replace('\'', "''")) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_lines_keep_present_entries_and_quote_placeholders() {
+        let check = StateSpec { ignore: vec![String::from("t.host")], ..StateSpec::default() };
+        let version = Question::BatchVersion(String::from("topic {topic}-out.value.version"));
+        let log = Question::AttemptLog(String::from("attempts"));
+        assert_eq!(
+            setting_lines(&check, &BTreeSet::from([&version, &log]), "allow-extra"),
+            ["ignore: [t.host, 'topic {topic}-out.value.version']", "allow-extra: [attempts]"]
+        );
+    }
+}

@@ -1,0 +1,39 @@
+//! Keeps a cell from passing while the user has not answered its questions. The comparison leaves
+//! out what a burst has put in question, so that the same run can still find bugs and ask the rest.
+
+use std::collections::BTreeSet;
+
+use super::pass_rate::Repetitions;
+use super::unit::JudgedUnits;
+use super::validity::EvidenceProblem;
+use crate::checks::FindingResult;
+use crate::checks::state::questions::{Question, describe};
+use crate::names::Cause;
+use crate::names::setting_names::SettingNames;
+use crate::plan::Cell;
+
+fn of_burst(cell: &Cell, units: &JudgedUnits<'_>) -> BTreeSet<Question> {
+    let control_ids = cell.controls.iter().map(|control| &control.unit);
+    let judged = cell.subject_ids().chain(control_ids).filter_map(|id| units.get(id.as_str()));
+    let states = judged.filter_map(|unit| unit.state.as_ref());
+    states.flat_map(|state| &state.batch_questions).cloned().collect()
+}
+
+pub(super) fn obstacle(cell: &Cell, units: &JudgedUnits<'_>) -> Option<EvidenceProblem> {
+    let questions = of_burst(cell, units);
+    let reason = describe(&questions, SettingNames::of_property(&cell.property));
+    (!questions.is_empty()).then(|| EvidenceProblem::new(Cause::NothingExamined, reason))
+}
+
+/// Empty if a check would not pass with the answers either.
+pub(super) fn of_cell(cell: &Cell, units: &JudgedUnits<'_>) -> BTreeSet<Question> {
+    let Some(subject) = Repetitions::new(cell, units).representative() else {
+        return BTreeSet::new();
+    };
+    let Some(state) = &subject.state else { return BTreeSet::new() };
+    let would_pass = subject.findings.iter().all(|finding| {
+        let is_asked = finding.check == "state" && !state.attempt_questions.is_empty();
+        is_asked || finding.result == FindingResult::Holds
+    });
+    if would_pass { &of_burst(cell, units) | &state.attempt_questions } else { BTreeSet::new() }
+}
