@@ -37,6 +37,8 @@ mod pass_rate;
 mod pending_publishes;
 mod questions;
 mod receipts;
+#[cfg(feature = "servers")]
+pub(crate) mod repeats;
 mod run_report;
 pub(crate) mod script;
 mod self_reports;
@@ -54,8 +56,8 @@ mod validity;
 pub use run_report::{cell_has_failed, judge};
 #[cfg(feature = "servers")]
 pub(crate) use run_report::{
-    cell_has_failed_from, cell_outcome, cells_that_lack_only_their_fault, failed_cells,
-    fails_without_faults, judge_cell, judge_trials,
+    cell_has_failed_from, cell_outcome, failed_cells, fails_without_faults, judge_cell,
+    judge_trials,
 };
 pub(crate) use run_report::{count_outcomes, judge_with_notes};
 

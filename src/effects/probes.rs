@@ -13,6 +13,7 @@ use super::{EffectSource, rows};
 use crate::checks::state::StateSpec;
 use crate::checks::state::sources::store_alias;
 use crate::env::EnvError;
+use crate::evidence::event::STORE_COMMAND_PLACE;
 use crate::evidence::event::table::{Row, Table, TableKind};
 use crate::evidence::secrets::digest;
 use crate::plan::Unit;
@@ -20,7 +21,7 @@ use crate::suite::compose::containers_in;
 use crate::wait;
 
 /// Where the errors of these commands say that they happened.
-pub(crate) const ERROR_PLACE: &str = "outside store";
+pub(crate) const ERROR_PLACE: &str = STORE_COMMAND_PLACE;
 const MAX_ROWS: usize = 100_000;
 /// A probe can fail while the service holds a lock on its store.
 const ATTEMPTS: u32 = 3;

@@ -350,6 +350,10 @@ pub enum Event {
     Sealed { records: u64 },
 }
 
+/// The `place` of the trouble that a user's probe or reset command causes.
+#[cfg(feature = "servers")]
+pub(crate) const STORE_COMMAND_PLACE: &str = "outside store";
+
 /// The version of a server or client library that was actually running.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]

@@ -2,6 +2,7 @@
 //! verdict, and the units that run for them. Planning uses no server and no clock, so the same
 //! input gives the same plan, byte for byte.
 
+pub(crate) mod attempts;
 mod baseline;
 mod build;
 mod candidates;

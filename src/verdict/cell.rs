@@ -17,6 +17,7 @@ use crate::checks::{Finding, format_count};
 use crate::evidence::History;
 use crate::evidence::event::{AttestedComponent, Event};
 use crate::names::{Cause, EvidenceSource, Outcome, ServerKind};
+use crate::plan::attempts::first_attempt_id;
 use crate::plan::{Cell, ClientPin, Expectation};
 
 /// The longest event list in the report of a cell with a large workload.
@@ -369,15 +370,16 @@ fn expectation_report(expectation: &Expectation) -> ExpectationReport {
 }
 
 /// The histories of the cell's subjects, controls and baselines. Reports show the first, so a
-/// fault-free run that has `failed` precedes them.
+/// fault-free run that has `failed` precedes them. The first attempts of repeated units come last.
 fn history_refs(cell: &Cell, failed: Option<&String>, run: &RunRecord) -> Vec<HistoryRef> {
     if cell.unsupported.is_some() {
         return Vec::new();
     }
     let control_ids = cell.controls.iter().map(|control| &control.unit);
     let unit_ids = cell.subject_ids().chain(control_ids).cloned().chain(cell.baseline_ids());
+    let first_attempts = unit_ids.clone().filter_map(|id| first_attempt_id(&id));
     let unit_ids = failed.cloned().into_iter().chain(unit_ids.filter(|id| Some(id) != failed));
-    let references = unit_ids.filter_map(|unit| {
+    let references = unit_ids.chain(first_attempts).filter_map(|unit| {
         let unit_run = run.units.get(&unit)?;
         Some(HistoryRef { unit, path: unit_run.history.clone(), sha256: unit_run.sha256.clone() })
     });

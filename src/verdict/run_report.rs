@@ -70,7 +70,7 @@ pub(crate) fn judge_with_notes(
 }
 
 /// Judges small units in parallel, and large ones one at a time to bound memory.
-fn judge_units<'a>(
+pub(super) fn judge_units<'a>(
     plan: &'a Plan,
     run: &RunRecord,
     source: HistorySource<'_>,
@@ -160,29 +160,6 @@ pub(crate) fn judge_trials(
 ) -> Vec<CellReport> {
     let units = judge_units(plan, run, source, |_| true);
     plan.cells.iter().map(|cell| cell_report(cell, &units, run)).collect()
-}
-
-/// The ids of the cells that are inconclusive only because a fault of their subject was not
-/// confirmed, so that another attempt cannot hide a failure or a difference.
-#[cfg(feature = "servers")]
-pub(crate) fn cells_that_lack_only_their_fault(
-    plan: &Plan,
-    run: &RunRecord,
-    source: HistorySource<'_>,
-) -> BTreeSet<String> {
-    let is_subject = |unit: &Unit| plan.cells.iter().any(|cell| cell.subject == unit.id);
-    let subjects =
-        judge_units(plan, run, source, |unit| !unit.faults.is_empty() && is_subject(unit));
-    let lacks_only_its_fault = |cell: &&Cell| {
-        let Some(subject) = subjects.get(cell.subject.as_str()) else { return false };
-        if subject.unconfirmed_fault().is_none() || !subject.is_unsuspicious() {
-            return false;
-        }
-        let report = judge_cell(plan, cell, run, source);
-        report.cause == Some(crate::names::Cause::FaultNotLanded)
-            && report.controls.iter().all(|control| control.caught)
-    };
-    plan.cells.iter().filter(lacks_only_its_fault).map(|cell| cell.id.clone()).collect()
 }
 
 #[cfg(feature = "servers")]

@@ -327,12 +327,10 @@ impl<'a> JudgedUnit<'a> {
         }
     }
 
-    /// Whether nothing speaks against the subject.
+    /// Whether the subject stalled or failed, even if its evidence is invalid.
     #[cfg(feature = "servers")]
-    pub(super) fn is_unsuspicious(&self) -> bool {
-        state::is_as_expected(&self.findings)
-            && self.stalled.is_none()
-            && self.failures(&BTreeSet::new()).is_empty()
+    pub(super) fn has_symptom(&self) -> bool {
+        self.stalled.is_some() || !self.failures(&BTreeSet::new()).is_empty()
     }
 
     /// The reasons for a failure: a hang, a stall, and then the checks.

@@ -26,8 +26,8 @@ struct State {
     histories: HistoryFiles,
     /// The duration of each unit that has ended, in milliseconds.
     ended_units: BTreeMap<String, u64>,
-    /// The subject of each cell whose verdict was shown.
-    reported_cells: BTreeMap<String, String>,
+    /// The cells whose verdicts were shown, with the units that they had then.
+    reported_cells: Vec<Cell>,
 }
 
 /// What the units that have ended show about a cell.
@@ -53,8 +53,11 @@ impl LiveVerdicts {
         let mut state = self.state();
         state.histories = planned_histories(&self.out, &plan);
         // A cell that is repeated gets another verdict.
-        state.reported_cells.retain(|id, subject| {
-            plan.cells.iter().any(|cell| cell.id == *id && cell.subject == *subject)
+        state.reported_cells.retain(|reported| {
+            let cell = plan.cells.iter().find(|cell| cell.id == reported.id);
+            cell.is_some_and(|cell| {
+                cell.subject == reported.subject && cell.controls == reported.controls
+            })
         });
         state.plan = Some(plan);
     }
@@ -78,7 +81,7 @@ impl LiveVerdicts {
         let cells: Vec<&Cell> = plan.cells.iter().filter(|cell| is_shown(cell)).collect();
         let mut verdicts = Vec::new();
         for cell in &cells {
-            if state.reported_cells.contains_key(&cell.id) {
+            if state.reported_cells.iter().any(|reported| reported.id == cell.id) {
                 continue;
             }
             let outcome = match self.status(state, plan, cell, unit) {
@@ -86,7 +89,7 @@ impl LiveVerdicts {
                 CellStatus::Decided(outcome) => Some(outcome),
                 CellStatus::TooLarge => None,
             };
-            state.reported_cells.insert(cell.id.clone(), cell.subject.clone());
+            state.reported_cells.push(Cell::clone(cell));
             verdicts.push(CellVerdict {
                 ordinal: state.reported_cells.len(),
                 total: cells.len(),

@@ -10,6 +10,7 @@ use crate::checks::state::StateSpec;
 use crate::env::EnvError;
 use crate::evidence::History;
 use crate::evidence::source::{HistoryFiles, HistorySource};
+use crate::plan::attempts::second_attempt_id;
 use crate::plan::{Cell, Plan, Unit};
 use crate::run::execute::NextStageHook;
 use crate::verdict::{self, CellReport, RunRecord};
@@ -150,23 +151,17 @@ impl FinishedStages {
         (plan.units.len() > self.plan.units.len() && !self.fails_without_faults()).then_some(plan)
     }
 
-    /// The plan with a new subject for each cell that lacks only the confirmation of its fault, or
-    /// `None` if there is no such cell. No cell is repeated twice.
-    pub(crate) fn repeat_unconfirmed(&self) -> Option<Plan> {
-        let units = &self.plan.units;
+    /// The plan with a second attempt of each unit that an error of the runner has spoiled, or
+    /// `None` if there is none. Cells that an earlier call has `reviewed` are not judged again.
+    pub(crate) fn repeat_spoiled(&self, reviewed: &[Cell]) -> Option<Plan> {
+        let cells = Vec::from_iter(self.plan.cells.iter().filter(|cell| !reviewed.contains(cell)));
+        let ids = verdict::repeats::units_to_repeat(&self.plan, &cells, &self.run, self.source());
         let mut plan = self.plan.clone();
-        let unconfirmed =
-            verdict::cells_that_lack_only_their_fault(&self.plan, &self.run, self.source());
-        for cell in plan.cells.iter_mut().filter(|cell| unconfirmed.contains(&cell.id)) {
-            let Some(subject) = units.iter().find(|unit| unit.id == cell.subject) else { continue };
-            let is_repeated =
-                cell.rate.is_some() || units.iter().any(|unit| repeat_id(unit) == cell.subject);
-            if !is_repeated {
-                cell.subject = repeat_id(subject);
-                plan.units.push(Unit { id: repeat_id(subject), ..subject.clone() });
-            }
+        for unit in self.plan.units.iter().filter(|unit| ids.contains(&unit.id)) {
+            plan.units.push(Unit { id: second_attempt_id(&unit.id), ..unit.clone() });
         }
-        (plan.units.len() > units.len()).then_some(plan)
+        let plan = self.extended_by(plan);
+        (plan.units.len() > self.plan.units.len()).then_some(plan)
     }
 
     /// The plan with the fault-free runs that failed requests need for a verdict, or `None` if no
@@ -191,12 +186,9 @@ impl FinishedStages {
     pub(crate) fn extended_by(&self, mut next: Plan) -> Plan {
         next.units.retain(|unit| !self.has_unit(&unit.id));
         next.units.splice(..0, self.plan.units.iter().cloned());
+        next.use_second_attempts(self.plan.units.len());
         next
     }
-}
-
-fn repeat_id(unit: &Unit) -> String {
-    format!("{}+repeat", unit.id)
 }
 
 impl Pipeline<'_> {

@@ -32,8 +32,6 @@ enum Stage {
     Matrix,
     /// The scenarios that follow from the results of the matrix.
     Recoveries,
-    /// The scenarios whose fault did not fire.
-    Repeats,
     /// More runs without faults, if a scenario has failed.
     Bursts,
 }
@@ -43,6 +41,8 @@ pub(super) struct Exploration {
     pub test: ServiceTest,
     pub discovery: Discovery,
     stage: Stage,
+    /// The cells that were already considered for a second attempt.
+    reviewed_cells: Vec<Cell>,
     /// Used under `--against`.
     pub step: Step,
     poison_unit: Option<Unit>,
@@ -126,6 +126,7 @@ impl Exploration {
             test,
             discovery,
             stage: Stage::FaultFree,
+            reviewed_cells: Vec::new(),
             step: Step::default(),
             poison_unit,
             redrive_unit,
@@ -163,22 +164,28 @@ impl Exploration {
                 _ => self.plan_again(finished),
             };
         }
-        if let Some(plan) = finished.add_runs_without_failed_requests() {
+        if let Some(plan) = self.complete_stage(finished) {
             return Ok(Some(plan));
         }
         let (next, plan) = match self.stage {
             Stage::FaultFree => (Stage::Roles, self.plan_roles(finished)),
             Stage::Roles => (Stage::Matrix, self.plan_matrix(finished)?),
             Stage::Matrix => (Stage::Recoveries, self.plan_recoveries(finished)?),
-            Stage::Recoveries => match finished.repeat_unconfirmed() {
-                Some(plan) => (Stage::Repeats, Some(plan)),
-                None => (Stage::Bursts, finished.repeat_bursts()),
-            },
-            Stage::Repeats => (Stage::Bursts, finished.repeat_bursts()),
+            Stage::Recoveries => (Stage::Bursts, finished.repeat_bursts()),
             Stage::Bursts => return Ok(None),
         };
         self.stage = next;
         Ok(plan)
+    }
+
+    /// The plan with the units that the latest stage still needs for its verdicts, if any.
+    pub(super) fn complete_stage(&mut self, finished: &FinishedStages) -> Option<Plan> {
+        if let Some(plan) = finished.add_runs_without_failed_requests() {
+            return Some(plan);
+        }
+        let plan = finished.repeat_spoiled(&self.reviewed_cells);
+        self.reviewed_cells.clone_from(&finished.plan.cells);
+        plan
     }
 
     pub(super) fn start_again(&mut self, finished: &FinishedStages) -> Result<Plan, String> {

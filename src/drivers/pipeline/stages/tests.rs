@@ -34,8 +34,20 @@ fn subject_file(finished: &FinishedStages) -> PathBuf {
 
 /// Overwrites the subject's records of these types, which keeps the sequence numbers valid.
 fn erase(finished: &FinishedStages, types: &[&str]) {
-    let path = subject_file(finished);
-    let filler = json!({"listening": {"ports": []}});
+    erase_in(finished, &finished.plan.cells[0].subject, types);
+}
+
+fn erase_in(finished: &FinishedStages, unit: &str, types: &[&str]) {
+    overwrite(finished, unit, types, &json!({"listening": {"ports": []}}));
+}
+
+fn add_trouble(finished: &FinishedStages, unit: &str, cause: &str, place: &str) {
+    let trouble = json!({"trouble": {"cause": cause, "place": place, "detail": "timed out"}});
+    overwrite(finished, unit, &["health"], &trouble);
+}
+
+fn overwrite(finished: &FinishedStages, unit: &str, types: &[&str], filler: &Value) {
+    let path = finished.histories[unit].clone().unwrap();
     let mut edited = String::new();
     for line in fs::read_to_string(&path).unwrap().lines() {
         let mut record: Value = serde_json::from_str(line).unwrap();
@@ -51,9 +63,9 @@ fn erase(finished: &FinishedStages, types: &[&str]) {
 #[test]
 fn a_cell_that_lacks_only_its_fault_is_repeated_once() {
     let (_runs, out, finished) = saved_try("try-pass");
-    assert_eq!(finished.repeat_unconfirmed(), None);
+    assert_eq!(finished.repeat_spoiled(&[]), None);
     erase(&finished, &FAULT_RECORDS);
-    let plan = finished.repeat_unconfirmed().unwrap();
+    let plan = finished.repeat_spoiled(&[]).unwrap();
     assert_eq!(plan.units.len(), finished.plan.units.len() + 1);
 
     let repeated = FinishedStages::new(plan, 3, &out, &finished.run);
@@ -62,7 +74,7 @@ fn a_cell_that_lacks_only_its_fault_is_repeated_once() {
     assert_ne!(first_id, second_id);
     let history = fs::read_to_string(subject_file(&finished)).unwrap();
     fs::write(subject_file(&repeated), history.replace(first_id, second_id)).unwrap();
-    assert_eq!(repeated.repeat_unconfirmed(), None);
+    assert_eq!(repeated.repeat_spoiled(&[]), None);
 }
 
 #[test]
@@ -75,11 +87,63 @@ fn a_difference_without_a_fault_is_never_repeated_and_fails_only_with_evidence()
     let subject = finished.plan.units.iter_mut().find(|unit| unit.id == cell.subject).unwrap();
     subject.workers.get_mut("consumer").unwrap().count = 2;
     assert!(finished.failed_cells().contains(&cell.id), "two instances got every event");
-    assert_eq!(finished.repeat_unconfirmed(), None);
+    assert_eq!(finished.repeat_spoiled(&[]), None);
 
     erase(&finished, &["delivered"]);
     assert!(!finished.failed_cells().contains(&cell.id));
-    assert_eq!(finished.repeat_unconfirmed(), None);
+    assert_eq!(finished.repeat_spoiled(&[]), None);
+}
+
+#[test]
+fn a_control_is_repeated_alone_and_only_after_an_error_of_the_runner() {
+    for (cause, place, is_repeated) in [
+        ("environment", "teardown read", true),
+        ("environment", "outside store", false),
+        ("nothing_examined", "program", false),
+    ] {
+        let (_runs, _, finished) = saved_try("try-pass");
+        let mut cell = finished.plan.cells[0].clone();
+        add_trouble(&finished, &cell.controls[0].unit, cause, place);
+        cell.controls[0].unit = second_attempt_id(&cell.controls[0].unit);
+        let cells = finished.repeat_spoiled(&[]).map(|plan| plan.cells);
+        assert_eq!(cells, is_repeated.then_some(vec![cell]), "{place}");
+    }
+}
+
+#[test]
+fn later_stages_use_the_second_attempts_of_the_fault_free_runs() {
+    let (_runs, out, finished) = saved_try("try-pass");
+    let first_id = &finished.plan.cells[0].baseline;
+    let second_id = second_attempt_id(first_id);
+    erase_in(&finished, first_id, &["sockets"]);
+    let plan = finished.repeat_spoiled(&[]).unwrap();
+    let added = &plan.units[finished.plan.units.len()..];
+    assert_eq!(added.len(), 4, "two fault-free runs, the control and the subject");
+    assert!(added.iter().flat_map(Unit::predecessor_ids).all(|id| id.starts_with(&second_id)));
+    assert_eq!(plan.cells[0].baseline, second_id);
+
+    let mut next = saved::read_plan(&out).unwrap();
+    let subject = finished.unit(&next.cells[0].subject).unwrap();
+    let id = String::from("later@pulsar");
+    next.units.push(Unit { id: id.clone(), ..subject.clone() });
+    next.cells[1].subject = id;
+    let next = FinishedStages::new(plan, 3, &out, &finished.run).extended_by(next);
+    assert_eq!(next.cells[0].baseline, *first_id, "its subject was not repeated");
+    assert_eq!(next.cells[1].baseline, second_id);
+    assert_eq!(next.units.last().unwrap().predecessor_ids()[0], second_id);
+}
+
+#[test]
+fn an_error_of_the_runner_does_not_repeat_a_failure_away() {
+    for (name, is_repeated) in [("try-pass", true), ("try-fail", false)] {
+        for is_in_subject in [true, false] {
+            let (_runs, _, finished) = saved_try(name);
+            let cell = &finished.plan.cells[0];
+            let unit = if is_in_subject { &cell.subject } else { &cell.baseline };
+            add_trouble(&finished, unit, "environment", "teardown read");
+            assert_eq!(finished.repeat_spoiled(&[]).is_some(), is_repeated, "{unit}");
+        }
+    }
 }
 
 #[test]

@@ -47,7 +47,7 @@ impl Exploration {
                 None => self.plan_problems_on_old(&old, finished),
             };
         }
-        if let Some(plan) = finished.add_runs_without_failed_requests() {
+        if let Some(plan) = self.complete_stage(finished) {
             return Ok(Some(plan));
         }
         match std::mem::replace(&mut self.step, Step::Repeats) {

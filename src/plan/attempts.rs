@@ -1,0 +1,88 @@
+//! Names the second attempt of a unit, and makes a plan use it in place of the first.
+//!
+//! The fault-free runs of one workload and their controls form a family: their ids are equal up to
+//! the `@`. Each learns from the earlier ones, so the fault-free runs are only repeated together.
+
+#![cfg_attr(not(feature = "servers"), allow(dead_code))]
+
+use std::collections::BTreeSet;
+
+use super::{Plan, Unit};
+
+/// The ids of a family differ in their ends, so the tag goes before the versions.
+const TAG: &str = ".repeat@";
+
+pub(crate) fn second_attempt_id(id: &str) -> String {
+    id.replacen('@', TAG, 1)
+}
+
+/// `None` unless the id is that of a second attempt.
+pub(crate) fn first_attempt_id(id: &str) -> Option<String> {
+    is_second_attempt(id).then(|| id.replacen(TAG, "@", 1))
+}
+
+pub(crate) fn is_second_attempt(id: &str) -> bool {
+    id.contains(TAG)
+}
+
+pub(crate) fn family_of(id: &str) -> &str {
+    id.split_once('@').map_or(id, |(family, _)| family)
+}
+
+impl Unit {
+    pub(crate) fn is_compared_with_any(&self, families: &BTreeSet<&str>) -> bool {
+        self.predecessor_ids().iter().any(|id| families.contains(family_of(id)))
+    }
+}
+
+impl Plan {
+    /// Points the cells and the waiting units at the second attempts. Every stage needs this,
+    /// because a suite is always planned with first attempts. The first `finished` units have run.
+    pub(crate) fn use_second_attempts(&mut self, finished: usize) {
+        let references = self.units.iter().filter(|unit| unit.is_reference());
+        let replaced_ids = Vec::from_iter(references.filter_map(|unit| first_attempt_id(&unit.id)));
+        let replaced = BTreeSet::from_iter(replaced_ids.iter().map(|id| family_of(id)));
+        move_to_second_families(&mut self.units[finished..], &replaced);
+        let mut planned_ids = BTreeSet::new();
+        self.units.retain(|unit| planned_ids.insert(unit.id.clone()));
+
+        let latest_attempt = |id: &str| -> String {
+            planned_ids.get(&second_attempt_id(id)).cloned().unwrap_or_else(|| id.to_owned())
+        };
+        for cell in &mut self.cells {
+            let subject_id = latest_attempt(&cell.subject);
+            let subject = self.units.iter().find(|unit| unit.id == subject_id);
+            // A subject that is not repeated keeps the runs that it was compared with.
+            if subject.is_some_and(|unit| unit.is_compared_with_any(&replaced)) {
+                continue;
+            }
+            cell.subject = subject_id;
+            cell.baseline = latest_attempt(&cell.baseline);
+            for control in &mut cell.controls {
+                control.unit = latest_attempt(&control.unit);
+            }
+        }
+    }
+}
+
+fn move_to_second_families(waiting: &mut [Unit], replaced: &BTreeSet<&str>) {
+    let rename = |id: &mut String| {
+        if replaced.contains(family_of(id)) {
+            *id = second_attempt_id(id);
+        }
+    };
+    let compared = waiting.iter().filter(|unit| !unit.is_reference());
+    let awaited_ids = BTreeSet::from_iter(compared.flat_map(Unit::predecessor_ids));
+    for unit in waiting {
+        let serves_finished_subject =
+            unit.is_reference() && !is_second_attempt(&unit.id) && !awaited_ids.contains(&unit.id);
+        if serves_finished_subject {
+            continue;
+        }
+        rename(&mut unit.id);
+        unit.update_state_check(|spec| {
+            let references = spec.references.iter_mut().chain(&mut spec.small_references);
+            references.chain(&mut spec.burst).for_each(&rename);
+        });
+    }
+}
