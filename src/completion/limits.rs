@@ -35,7 +35,8 @@ limits! {
     /// The time for work that shows no progress, such as loading a cache. Longer activity may be
     /// how the service idles.
     BACKGROUND_WORK: Duration = Duration::from_secs(20);
-    /// How long a serial run publishes events one at a time. The rest then go together.
+    /// How long a serial run waits for the service's timers in total, or for the first write of
+    /// one event. The remaining events then go together.
     SERIAL_BUDGET: Duration = Duration::from_secs(30);
     /// How far a backoff or jitter may move a stored time.
     TIME_SLACK: Duration = Duration::from_secs(30);

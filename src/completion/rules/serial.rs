@@ -2,6 +2,9 @@
 //!
 //! The first event with a write is watched for the whole settle time. A later one is finished soon
 //! after it has had the writes that all earlier ones had.
+//!
+//! Only the service's own timers use up the budget. A busy machine slows the servers and the runner
+//! too, and must not change how many events run alone.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -50,11 +53,26 @@ pub(crate) struct Pacer {
     are_alike: bool,
     longest_pause: Duration,
     steps: usize,
+    /// The current event, at the previous decision.
+    previous: Step,
+    /// How long the current event has waited for the service's timers.
+    timer_waits: Duration,
+    /// The part of the budget that the finished events have used.
+    spent: Duration,
 }
 
 impl Pacer {
     pub(crate) fn new(settle_time: Duration) -> Self {
-        Self { settle_time, usual: None, are_alike: true, longest_pause: Duration::ZERO, steps: 0 }
+        Self {
+            settle_time,
+            usual: None,
+            are_alike: true,
+            longest_pause: Duration::ZERO,
+            steps: 0,
+            previous: Step::default(),
+            timer_waits: Duration::ZERO,
+            spent: Duration::ZERO,
+        }
     }
 
     /// Learns from a finished event of this run or of an earlier one.
@@ -77,17 +95,40 @@ impl Pacer {
         self.are_alike && self.usual.is_some()
     }
 
-    /// `elapsed` is the time of the serial run so far, and `step_time` that of the current event.
-    pub(crate) fn decide(&mut self, step: &Step, elapsed: Duration, step_time: Duration) -> Next {
+    /// Call it after each look at the service. `step_time` is the time since the latest publish.
+    pub(crate) fn decide(&mut self, step: &Step, step_time: Duration) -> Next {
+        self.note_timer_wait(step);
         if !self.is_finished(step) {
             // An event that has begun to write gets as long again, so that its footprint is whole.
             let limit = if step.writes.is_empty() { SERIAL_BUDGET } else { SERIAL_BUDGET * 2 };
-            return if elapsed > limit { Next::PublishAll } else { Next::Wait };
+            return if step_time > limit { Next::PublishAll } else { Next::Wait };
         }
         self.steps += 1;
-        let next_time = step_time.saturating_sub(step.quiet);
-        let has_room = self.steps < SERIAL_EVENTS && elapsed + next_time <= SERIAL_BUDGET;
+        self.previous = Step::default();
+        let timer_waits = std::mem::take(&mut self.timer_waits);
+        // Only a timer of an earlier event makes the last rest longer than the settle time.
+        let longer_rest = step.rested.min(self.allowed_pause()).saturating_sub(self.settle_time);
+        self.spent += timer_waits + longer_rest;
+        let has_room = self.steps < SERIAL_EVENTS && self.spent + timer_waits <= SERIAL_BUDGET;
         if has_room { Next::PublishOne } else { Next::PublishAll }
+    }
+
+    /// A pause counts up to the last look that saw no change, because a look can itself be slow.
+    fn note_timer_wait(&mut self, step: &Step) {
+        let previous = std::mem::replace(&mut self.previous, step.clone());
+        let has_changed =
+            step.writes != previous.writes || step.is_delivered != previous.is_delivered;
+        // The first delivery waits for the producer to start and for the group to form.
+        let is_starting = self.steps == 0 && !previous.is_delivered;
+        // A service that spins never rests.
+        let pause = previous.rested.max(previous.quiet / 2);
+        if has_changed && !is_starting && pause > SHORT_REACTION {
+            self.timer_waits += pause;
+        }
+    }
+
+    fn allowed_pause(&self) -> Duration {
+        self.longest_pause * PAUSE_PERCENT / 100
     }
 
     fn is_finished(&self, step: &Step) -> bool {
@@ -96,7 +137,7 @@ impl Pacer {
         }
         // A service that spins never rests.
         let has_rested = |time: Duration| step.rested >= time || step.quiet >= time * 2;
-        let pause = self.longest_pause * PAUSE_PERCENT / 100;
+        let pause = self.allowed_pause();
         let Some(usual) = &self.usual else {
             if !step.writes.is_empty() {
                 return has_rested(self.settle_time);
@@ -138,8 +179,34 @@ mod tests {
 
     /// For an event that took `work_s` until its last write, at the start of the run.
     fn decide(pacer: &Pacer, step: &Step, work_s: u64) -> Next {
-        let time = Duration::from_secs(work_s) + step.quiet;
-        pacer.clone().decide(step, time, time)
+        let mut pacer = pacer.clone();
+        let work = Duration::from_secs(work_s);
+        let waiting = Step { is_delivered: true, quiet: work, rested: work, ..Step::default() };
+        assert_eq!(pacer.decide(&waiting, work), Wait);
+        pacer.decide(step, work + step.quiet)
+    }
+
+    /// The first delivery takes 20 s, and the runner needs 4 s to read each write.
+    fn events_alone_under_load(pause_ms: u64) -> usize {
+        let mut pacer = Pacer::new(SETTLE);
+        let undelivered = Step { is_delivered: false, ..step(&[], 20_000) };
+        assert_eq!(pacer.decide(&undelivered, undelivered.quiet), Wait);
+        let paused = step(&[], pause_ms);
+        let written = step(&[("orders", 1)], 6000);
+        let step_time = paused.quiet + Duration::from_secs(4) + written.quiet;
+        loop {
+            assert_eq!(pacer.decide(&paused, paused.quiet), Wait);
+            if pacer.decide(&written, step_time) != PublishOne {
+                return pacer.steps;
+            }
+            pacer.learn(&written.writes, paused.quiet);
+        }
+    }
+
+    #[test]
+    fn only_the_timers_of_the_service_use_up_the_budget() {
+        assert_eq!(events_alone_under_load(2000), SERIAL_EVENTS);
+        assert_eq!(events_alone_under_load(5000), 6);
     }
 
     #[test]

@@ -110,7 +110,6 @@ struct SerialRun<'a> {
     context: &'a UnitContext,
     spec: &'a StateSpec,
     pacer: Pacer,
-    since_start: Stopwatch,
     /// The tables before the current event.
     tables: Vec<Table>,
     /// Only the first run of a pair gives rows their owners.
@@ -128,11 +127,10 @@ impl<'a> SerialRun<'a> {
             let counts = footprint.tables.iter().map(|table| (table.label.clone(), table.writes));
             pacer.learn(&counts.collect(), Duration::from_micros(footprint.longest_pause_us));
         }
-        let mut run = Self {
+        let run = Self {
             context,
             spec,
             pacer,
-            since_start: Stopwatch::start(context),
             tables: judged_tables(context, spec).await?,
             reads_rows: spec.references.is_empty() && spec.unsent.is_empty(),
             has_written: false,
@@ -142,7 +140,6 @@ impl<'a> SerialRun<'a> {
             let snapshot = run.snapshot().await?;
             ownership_of(context).advance(snapshot, None);
         }
-        run.since_start = Stopwatch::start(context);
         Ok(run)
     }
 
@@ -187,8 +184,7 @@ impl<'a> SerialRun<'a> {
                 rested: since_change.rested(context),
             };
             context.deadline.note_progress();
-            let elapsed = self.since_start.unstarved(context);
-            match self.pacer.decide(&step, elapsed, since_publish.unstarved(context)) {
+            match self.pacer.decide(&step, since_publish.unstarved(context)) {
                 Next::Wait => {}
                 next => break (next, tables),
             }
