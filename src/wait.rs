@@ -23,7 +23,7 @@ pub struct Deadline {
     at: Arc<Mutex<Instant>>,
     /// The time that is granted after each sign of progress.
     extension: Duration,
-    hard_limit: Instant,
+    hard_limit: Arc<Mutex<Instant>>,
     /// The time that did not count. It is added to `at` and `hard_limit`.
     postponement: Arc<Mutex<Duration>>,
 }
@@ -33,14 +33,14 @@ impl Deadline {
     pub fn within(limit: Duration) -> Self {
         let now = Instant::now();
         let at = Arc::new(Mutex::new(now + limit));
-        let hard_limit = now + limit * MAX_DEADLINE_FACTOR;
+        let hard_limit = Arc::new(Mutex::new(now + limit * MAX_DEADLINE_FACTOR));
         Self { at, extension: limit / 2, hard_limit, postponement: Arc::default() }
     }
 
     pub fn note_progress(&self) {
         let extended = Instant::now() + self.extension - self.postponement();
         let mut at = self.at.lock().unwrap_or_else(PoisonError::into_inner);
-        *at = extended.clamp(*at, self.hard_limit);
+        *at = extended.clamp(*at, self.hard_limit());
     }
 
     /// The current expiry time.
@@ -51,7 +51,23 @@ impl Deadline {
 
     /// Whether it cannot be extended further. A timeout then means slow work, not stuck work.
     pub fn is_at_hard_limit(&self) -> bool {
-        *self.at.lock().unwrap_or_else(PoisonError::into_inner) == self.hard_limit
+        *self.at.lock().unwrap_or_else(PoisonError::into_inner) == self.hard_limit()
+    }
+
+    fn hard_limit(&self) -> Instant {
+        *self.hard_limit.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Like progress, but the hard limit starts again too. Work that has a fixed number of
+    /// milestones still ends, however slow the machine is.
+    #[cfg(any(test, feature = "servers"))]
+    pub(crate) fn note_milestone(&self) {
+        let limit = self.extension * 2;
+        let renewed = Instant::now() + limit * MAX_DEADLINE_FACTOR - self.postponement();
+        let mut hard_limit = self.hard_limit.lock().unwrap_or_else(PoisonError::into_inner);
+        *hard_limit = renewed.max(*hard_limit);
+        drop(hard_limit);
+        self.note_progress();
     }
 
     fn postponement(&self) -> Duration {
@@ -77,7 +93,8 @@ impl Deadline {
 impl From<Instant> for Deadline {
     fn from(end: Instant) -> Self {
         let at = Arc::new(Mutex::new(end));
-        Self { at, extension: Duration::ZERO, hard_limit: end, postponement: Arc::default() }
+        let hard_limit = Arc::new(Mutex::new(end));
+        Self { at, extension: Duration::ZERO, hard_limit, postponement: Arc::default() }
     }
 }
 
@@ -201,12 +218,15 @@ mod tests {
         deadline.note_progress();
         assert_eq!(deadline.at(), first, "half a limit from now is earlier");
         let due = Deadline::within(Duration::ZERO);
-        let due = Deadline { extension: Duration::from_secs(30), hard_limit: first, ..due };
+        let hard_limit = Arc::new(Mutex::new(first));
+        let due = Deadline { extension: Duration::from_secs(30), hard_limit, ..due };
         due.note_progress();
         assert!(due.at() > Instant::now() && !due.is_at_hard_limit());
         let due = Deadline { extension: Duration::from_secs(90), ..due };
         due.note_progress();
         assert!(due.is_at_hard_limit() && due.at() == first);
+        due.note_milestone();
+        assert!(!due.is_at_hard_limit() && due.at() > first);
     }
 
     #[test]

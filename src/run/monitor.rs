@@ -11,6 +11,7 @@ use super::subjects::service::pipeline::subscriptions;
 use super::triggers::interaction;
 use super::{activity, feed};
 use crate::checks::ExtraEvidence;
+use crate::completion::limits::GROUP_EVENTS;
 use crate::effects::postgres::audit::EffectCounter;
 use crate::evidence::event::Event;
 use crate::names::TopicRole;
@@ -149,6 +150,7 @@ async fn watch_progress(context: &UnitContext) {
             service::stall::note_sample(context, has_progressed);
         }
         if has_progressed {
+            note_volume_progress(context, recorded_acks, acknowledged);
             recorded_effects = effects;
             recorded_acks = acknowledged;
             stalled_since = Instant::now();
@@ -167,6 +169,16 @@ async fn watch_progress(context: &UnitContext) {
         }
         drop(supervised);
         service::abort_if_unusable(context).await;
+    }
+}
+
+/// A large volume takes as long as the machine needs, if each group of its events ends in time.
+fn note_volume_progress(context: &UnitContext, earlier_acks: u64, acks: u64) {
+    // The services of a pipeline could pass messages around without end.
+    let most_acks = u64::from(context.unit.workload.events) * context.unit.workers.len() as u64;
+    let groups = |acks: u64| acks.min(most_acks) / GROUP_EVENTS as u64;
+    if context.unit.is_scaled() && groups(acks) > groups(earlier_acks) {
+        context.deadline.note_milestone();
     }
 }
 

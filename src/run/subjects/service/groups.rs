@@ -26,6 +26,7 @@ pub(super) async fn publish(context: &UnitContext) -> Result<(), EnvError> {
         };
         let done = wait::until("a group", context.deadline.clone(), LOCAL_POLL_INTERVAL, is_done);
         done.await.map_err(|timeout| EnvError::new("serial run", timeout))?;
+        context.deadline.note_milestone();
     }
     Ok(())
 }

@@ -192,6 +192,7 @@ impl<'a> SerialRun<'a> {
         if next == Next::PublishAll && step.writes.is_empty() {
             return Ok(next);
         }
+        context.deadline.note_milestone();
         self.tables = tables;
         self.pacer.learn(&step.writes, longest_pause);
         quiescence::note_footprint_pause(context, longest_pause);
