@@ -8,6 +8,7 @@ use crate::completion::limits::GROUP_EVENTS;
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::evidence::event::table::TableKind;
+use crate::evidence::starvation::Starvation;
 use crate::names::event_id::ordinal_of;
 use crate::names::interaction::Operation;
 
@@ -60,13 +61,84 @@ pub(super) fn stores_ids(history: &History) -> bool {
 }
 
 /// How long each event of a volume would take: the time between two events of the burst, and its
-/// share of the time for which a batch waits.
+/// share of the time for which a batch waits. Time that a busy machine can explain is left out.
 pub(super) fn time_per_event(serial: &History, burst: &History, events: u32) -> Duration {
     let is_work = |operation| !matches!(operation, Operation::Deliver | Operation::Acknowledge);
     let requests = steps::during_work(burst).into_iter();
     let of_events = requests.filter(|one| one.has_ids && is_work(one.interaction.operation));
-    let spans_us =
-        of_events.filter_map(|one| one.last_us.checked_sub(*one.first_times_us.first()?));
+    let spans_us = of_events
+        .filter_map(|one| Some(own_time_us(burst, *one.first_times_us.first()?, one.last_us)));
     let handling = Duration::from_micros(spans_us.max().unwrap_or(0)) / events.max(1);
-    handling + footprints::longest_pause(serial) / GROUP_EVENTS as u32
+    handling + median_pause(serial) / GROUP_EVENTS as u32
+}
+
+/// The part of a period that the service would also need on an idle machine. Each request passes
+/// the proxy and a server, whose waits for a CPU are not sampled. So each gap between two requests
+/// is excused by all that the service itself has starved around that time.
+fn own_time_us(history: &History, from_us: u64, to_us: u64) -> u64 {
+    let mut times_us = vec![from_us, to_us];
+    for event in history.events() {
+        if let Event::Requested(request) = event {
+            times_us.extend(request.times_by_event.values().flatten());
+            times_us.extend(&request.times_without_id);
+        }
+    }
+    times_us.retain(|at_us| (from_us..=to_us).contains(at_us));
+    times_us.sort_unstable();
+    let starvation = Starvation::of_ready_processes(history.records());
+    let own_us = |gap: &[u64]| (gap[1] - gap[0]).saturating_sub(starvation.during(gap[0], gap[1]));
+    times_us.windows(2).map(own_us).sum()
+}
+
+/// A timer delays most writes, unlike a moment of overload.
+fn median_pause(serial: &History) -> Duration {
+    let with_writes = footprints::of(serial).filter(|footprint| !footprint.tables.is_empty());
+    let mut pauses_us = Vec::from_iter(with_writes.map(|footprint| footprint.longest_pause_us));
+    pauses_us.sort_unstable();
+    Duration::from_micros(pauses_us.get(pauses_us.len() / 2).copied().unwrap_or(0))
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    fn history(events: &[Value]) -> History {
+        let mut text = String::new();
+        for (seq, event) in events.iter().enumerate() {
+            text += &json!({"seq": seq, "at_us": 1000, "event": event}).to_string();
+            text.push('\n');
+        }
+        History::parse(&text).expect("a history")
+    }
+
+    #[test]
+    fn starvation_excuses_slow_requests_but_not_a_sleep() {
+        let own_us = |times_us: &[u64], starved_us: u64| {
+            let requested = json!({"requested": {
+                "process": {"worker": "consumer", "incarnation": 1}, "target": {"topic": "out"},
+                "times_by_event": {}, "times_without_id": times_us,
+            }});
+            let starved = json!({"starved": {
+                "period_us": 1000, "starved_us": starved_us, "while_ready_us": starved_us,
+            }});
+            own_time_us(&history(&[requested, starved]), 0, 400)
+        };
+        assert_eq!(own_us(&[100, 200, 300], 0), 400);
+        assert_eq!(own_us(&[100, 200, 300], 100), 0);
+        assert_eq!(own_us(&[], 100), 300);
+    }
+
+    #[test]
+    fn one_long_pause_is_not_a_timer() {
+        let footprint = |pause_us: u64| {
+            json!({"footprint": {
+                "event": "e-0001", "began_us": 0, "ended_us": 0, "longest_pause_us": pause_us,
+                "tables": [{"label": "orders", "kind": "database", "writes": 1}],
+            }})
+        };
+        assert_eq!(median_pause(&history(&[900, 0, 0].map(footprint))).as_micros(), 0);
+        assert_eq!(median_pause(&history(&[900, 0, 800].map(footprint))).as_micros(), 800);
+    }
 }
