@@ -25,6 +25,7 @@ class Expectation:
     lost: set[str] = field(default_factory=set)
     duplicated: set[str] = field(default_factory=set)
     finding_parts: list[str] = field(default_factory=list)
+    risks: set[str] = field(default_factory=set)
     diagnosis: dict[str, str] = field(default_factory=dict)
 
 
@@ -46,10 +47,12 @@ def parse(line: str) -> Expectation:
                 expected.duplicated = set(events.split(","))
             case ["finding", text] if text:
                 expected.finding_parts.append(text)
+            case ["risk", name]:
+                expected.risks.add(name)
             case [("service" | "cause") as key, name]:
                 expected.diagnosis[key] = name
             case _:
-                keys = "checks=, lost=, duplicated=, finding=, service= or cause="
+                keys = "checks=, lost=, duplicated=, finding=, risk=, service= or cause="
                 sys.exit(f"invalid term `{term}`: expected {keys}")
     return expected
 
@@ -137,8 +140,10 @@ def main() -> None:
 
     problems = [problem for expected in expectations for problem in check(expected, cells, plan)]
     findings = report.get("service", {}).get("findings", [])
+    risks = {risk["risk"] for risk in report.get("service", {}).get("risks", [])}
     for expected in expectations:
         problems.extend(diagnosis_mismatches(expected, findings))
+        problems.extend(f"the risk {name} was not reported" for name in expected.risks - risks)
     if arguments.complete:
         listed = {expected.scenario for expected in expectations}
         problems.extend(f"{name}: has no expectation" for name in cells if name not in listed)

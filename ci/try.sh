@@ -6,10 +6,10 @@ work=$(mktemp -d -t "ackproof-${0##*/}.XXXXXX")
 checker=$(realpath "$(dirname "${BASH_SOURCE[0]}")/check_try.py")
 
 # has_result EXPECTATION COMMAND...: keeps the output only if the result differs. EXPECTATION is
-# `pass`, or a failure in the notation of fixtures/recordings/README.md.
+# `pass`, or a line in the notation of fixtures/recordings/README.md.
 has_result() {
   local expectation=$1 folder code=0 expected_code=1
-  [ "$expectation" != pass ] || expected_code=0
+  [[ ! $expectation =~ ^([^ ]+ +)?pass( |$) ]] || expected_code=0
   folder=$(mktemp -d -p "$work") || return
   "${@:2}" --dir "$folder/try" >"$folder/log" 2>&1 </dev/null || code=$?
   if [ "$code" != "$expected_code" ]; then
@@ -18,7 +18,7 @@ has_result() {
     return 1
   fi
   if [ "$expectation" != pass ] && ! python3 "$checker" "$folder/try/out" <<<"$expectation"; then
-    say "the run failed for another reason; the output is in $folder" >&2
+    say "the report is not as expected; the output is in $folder" >&2
     return 1
   fi
   rm -r "$folder"
