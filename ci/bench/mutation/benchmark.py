@@ -26,7 +26,7 @@ from pathlib import Path
 from typing import Any
 
 from operators import Group
-from subjects import HERE, SERVICES, Kind, Subject, all_subjects
+from subjects import HERE, Kind, Subject, all_subjects
 
 TARGET_RATE = 0.95
 TARGET_CAUSE_RATE = 45 / 48
@@ -114,13 +114,13 @@ def read_results(directory: Path) -> dict[str, Result]:
     return results
 
 
-def start(subject: Subject, binary: Path, directory: Path) -> Run:
+def start(subject: Subject, try_command: list[str], directory: Path) -> Run:
     folder = directory / subject.name.replace("/", ".")
     shutil.rmtree(folder, ignore_errors=True)
-    shutil.copytree(SERVICES, folder)
+    shutil.copytree(subject.design.folder, folder)
     for file, source in subject.changed_files.items():
         (folder / file).write_text(source)
-    command = [str(binary), "try", "--fail-fast", "--dir", "try", *subject.design.arguments()]
+    command = [*try_command, "--fail-fast", "--dir", "try", *subject.design.arguments()]
     with (folder / "log").open("w") as log:
         # With its own session, ackproof gets only one signal after Ctrl-C, and can clean up.
         process = subprocess.Popen(
@@ -147,13 +147,13 @@ def record(run: Run, directory: Path) -> None:
         shutil.rmtree(run.folder / "try")
 
 
-def run_all(subjects: list[Subject], binary: Path, directory: Path, jobs: int) -> None:
+def run_all(subjects: list[Subject], try_command: list[str], directory: Path, jobs: int) -> None:
     waiting = list(subjects)
     running: dict[int, Run] = {}
     try:
         while waiting or running:
             if waiting and len(running) < jobs:
-                run = start(waiting.pop(0), binary, directory)
+                run = start(waiting.pop(0), try_command, directory)
                 running[run.process.pid] = run
             elif exited := os.waitid(os.P_ALL, 0, os.WEXITED | os.WNOWAIT):
                 record(running.pop(exited.si_pid), directory)
@@ -247,6 +247,7 @@ def make_parser() -> argparse.ArgumentParser:
     add("--jobs", type=int, default=1, help="parallel runs, each with its own servers (default: 1)")
     add("--harmful-only", action="store_true", help="skip the originals and harmless mutants")
     add("--retry", action="store_true", help="also repeat the unexpected results and wrong causes")
+    add("--only", metavar="SCENARIO", help="pass this to `try`, and use DIR/only-SCENARIO")
     default_directory = HERE.parents[2] / "target/mutation"
     add("--dir", type=Path, default=default_directory, help="default: target/mutation")
     return parser
@@ -273,6 +274,11 @@ def main() -> int:
     if options.jobs < 1:
         parser.error(f"invalid --jobs {options.jobs}: expected at least 1")
 
+    try_command = [str(options.binary.resolve()), "try"]
+    if options.only:
+        try_command += ["--only", options.only]
+        # A later run of all scenarios must not resume from these results.
+        options.dir /= "only-" + re.sub(r"[^\w,-]", "_", options.only)
     results = read_results(options.dir)
 
     def is_pending(subject: Subject) -> bool:
@@ -282,7 +288,7 @@ def main() -> int:
         return result.outcome is Outcome.ERROR
 
     pending = [subject for subject in subjects if is_pending(subject)]
-    run_all(pending, options.binary.resolve(), options.dir, options.jobs)
+    run_all(pending, try_command, options.dir, options.jobs)
     print(f"the results and the kept output are in {options.dir}")
     return 0 if summarize(subjects, read_results(options.dir)) else 1
 

@@ -6,6 +6,7 @@ from enum import Enum
 
 import handler_operators
 import loop_operators
+import race_operators
 import retry_operators
 import setting_operators
 
@@ -15,6 +16,7 @@ class Group(Enum):
     LOOP = "loop"
     RETRY = "retry"
     SETTING = "setting"
+    RACE = "race"
 
 
 # Each of these gives at most one mutant of a program, so its name needs no call.
@@ -26,9 +28,12 @@ PROGRAM_OPERATORS = {
 
 
 def mutate(source: str, group: Group) -> Iterator[tuple[str, str]]:
-    """Yields the name, as GROUP/OPERATOR or a handler's CALL/OPERATOR, and the source."""
+    """Yields the name, as GROUP/OPERATOR, CALL/OPERATOR or FUNCTION/OPERATOR, and the source."""
     if group is Group.HANDLER:
         yield from handler_operators.mutate(source)
+        return
+    if group is Group.RACE:
+        yield from race_operators.mutate(source)
         return
     for name, operator in PROGRAM_OPERATORS[group].items():
         tree = ast.parse(source)

@@ -10,10 +10,12 @@ from operators import Group, mutate
 
 HERE = Path(__file__).resolve().parent
 SERVICES = HERE / "services"
+FAULT_FIXTURES = HERE.parents[2] / "fixtures/services/faults"
 
 MESSAGE = '{"id":"{event}","customer":"{key}","cents":{amount}}'
 POISON = MESSAGE.replace("{amount}", "-1")
 SCHEMA = "--schema schema.sql"
+RACE_SCHEMA = "--schema races.sql"
 OUTPUT = "--output {topic}-out --env OUTPUT={output}"
 HTTP = "--http api --env API_URL={http:api}"
 IDLE_EXIT = ("idle-exit",)
@@ -32,14 +34,39 @@ class Design:
     # The risks that the design rules out, besides the two that every service here does.
     denied_risks: tuple[str, ...] = ()
     groups: tuple[Group, ...] = (Group.HANDLER,)
+    message: str = MESSAGE
+    # A file that takes the place of the message.
+    samples: str | None = None
+    # For a program in FAULT_FIXTURES, the case whose fixed mode is mutated.
+    case: str | None = None
+
+    @property
+    def folder(self) -> Path:
+        return FAULT_FIXTURES if self.case else SERVICES
+
+    def command(self) -> list[str]:
+        program = self.programs["consumer"]
+        return [program, self.case, "fixed"] if self.case else [program]
 
     def arguments(self) -> list[str]:
         risks = ",".join(["tombstone", "malformed", *self.denied_risks])
+        workload = ("--samples", self.samples) if self.samples else ("--message", self.message)
         return [
-            *("--broker", self.broker, "--message", MESSAGE, "--deny", risks),
+            *("--broker", self.broker, *workload, "--deny", risks),
             *shlex.split(self.options),
-            *("--", "python3", self.programs["consumer"]),
+            *("--", "python3", *self.command()),
         ]
+
+
+def race_design(name: str, broker: str, options: str = "") -> Design:
+    return Design(
+        f"race-{name}",
+        broker,
+        {"consumer": f"{name}.py"},
+        f"{RACE_SCHEMA} {options}",
+        groups=(Group.RACE,),
+        samples=f"{name}.jsonl",
+    )
 
 
 DESIGNS = [
@@ -76,6 +103,18 @@ DESIGNS = [
         LOOPS_AND_SETTINGS,
     ),
     Design("buffer", "pulsar", {"consumer": "buffer.py"}, SCHEMA, IDLE_EXIT, LOOPS_AND_SETTINGS),
+    race_design("wallets", "kafka"),
+    race_design("clinic", "pulsar"),
+    race_design("shipping", "kafka", "--topic {topic},{topic}-payments"),
+    Design(
+        "race-seats",
+        "pulsar",
+        {"consumer": "races.py"},
+        RACE_SCHEMA,
+        groups=(Group.RACE,),
+        message='{"id":"{event}","customer":"{key}","concert":1}',
+        case="last-seat",
+    ),
 ]
 
 
@@ -119,9 +158,11 @@ def labelled_causes() -> dict[str, frozenset[str]]:
 def mutations(design: Design) -> Iterator[tuple[str, Group, dict[str, str]]]:
     """Yields each mutant's name, group and changed files."""
     for role, file in design.programs.items():
-        original = (SERVICES / file).read_text()
+        original = (design.folder / file).read_text()
         for group in design.groups:
             for mutation, source in mutate(original, group):
+                if design.case and not mutation.startswith(f"{design.case}/"):
+                    continue
                 yield f"{design.name}/{role}/{mutation}", group, {file: source}
 
 

@@ -12,6 +12,7 @@ SERVER: dict[str, Any] = {"bootstrap.servers": os.environ["BROKER"]}
 
 
 def next_offsets(*messages: Message) -> list[kafka.TopicPartition]:
+    """The messages must be of one topic."""
     last_records = {message.raw.partition(): message.raw for message in messages}
     return [
         kafka.TopicPartition(record.topic(), partition, record.offset() + 1)
@@ -37,7 +38,7 @@ def produce_and_wait(producer: kafka.Producer, topic: str, key: str, value: str)
 
 
 class Consumer(Client):
-    def __init__(self, topic: str) -> None:
+    def __init__(self, *topics: str) -> None:
         super().__init__()
         self.consumer = kafka.Consumer({
             **SERVER,
@@ -47,7 +48,7 @@ class Consumer(Client):
             "heartbeat.interval.ms": 1000,
         })
         self.membership: Any = None
-        self.consumer.subscribe([topic], on_assign=self.remember_membership)
+        self.consumer.subscribe(list(topics), on_assign=self.remember_membership)
         atexit.register(self.close)
 
     def remember_membership(self, *_: object) -> None:

@@ -36,7 +36,8 @@ class BenchmarkTest(unittest.TestCase):
         report = json.dumps({"cells": cells, "service": {"findings": findings, "risks": risks}})
         binary = self.directory / "ackproof"
         binary.write_text(
-            f"#!/bin/sh\nmkdir -p try/out\necho '{report}' >try/out/report.json\nexit {exit_code}"
+            '#!/bin/sh\necho "$@"\n'
+            f"mkdir -p try/out\necho '{report}' >try/out/report.json\nexit {exit_code}"
         )
         binary.chmod(0o755)
         command = [sys.executable, "-B", HERE / "benchmark.py", binary, "--dir", self.directory]
@@ -54,6 +55,12 @@ class BenchmarkTest(unittest.TestCase):
     def test_a_second_run_keeps_earlier_results(self) -> None:
         self.benchmark(0, HARMFUL)
         self.assertIn("caught 3 of 4", self.benchmark(1, "^http", "--harmful-only", "--jobs=2"))
+
+    def test_a_run_of_some_scenarios_has_its_own_results(self) -> None:
+        self.assertIn("caught 0 of 1", self.benchmark(0, HARMFUL, "--only", "overlap"))
+        log = self.directory / "only-overlap" / HARMFUL.replace("/", ".") / "log"
+        self.assertIn("try --only overlap ", log.read_text())
+        self.assertIn("caught 1 of 1", self.benchmark(1, HARMFUL))
 
     def test_a_failure_without_faults_is_a_catch(self) -> None:
         self.assertIn("caught 1 of 1", self.benchmark(1, HARMFUL, scenario="fault-free"))

@@ -6,6 +6,7 @@ import threading
 import unittest
 
 import handler_operators
+import race_operators
 from operators import PROGRAM_OPERATORS, Group, mutate
 from services.runtime import Client, request
 from subjects import HERE, SERVICES, Kind, Subject, all_subjects, harmless_names, read_labels
@@ -14,7 +15,7 @@ from tests.fakes import Servers
 SUBJECTS = list(all_subjects())
 MUTANTS = [subject for subject in SUBJECTS if subject.kind is not Kind.ORIGINAL]
 ORIGINALS = {subject.design.name: subject for subject in SUBJECTS if subject not in MUTANTS}
-# test_loop_mutants.py runs the others.
+# test_loop_mutants.py and check-races run the others.
 HANDLER_SUBJECTS = [subject for subject in SUBJECTS if Group.HANDLER in subject.design.groups]
 
 
@@ -42,6 +43,7 @@ class MutantsTest(unittest.TestCase):
     def test_there_are_enough_mutants_of_every_operator(self) -> None:
         self.assertGreaterEqual(len(MUTANTS), 100)
         operators = set(handler_operators.OPERATORS).union(*PROGRAM_OPERATORS.values())
+        operators.update(race_operators.OPERATORS)
         self.assertEqual({mutant.name.split("/")[-1] for mutant in MUTANTS}, operators)
 
     def test_names_are_unique_and_include_the_harmless_ones(self) -> None:
