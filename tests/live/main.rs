@@ -17,6 +17,7 @@ mod error_handling;
 mod extended;
 mod fault_space;
 mod http;
+mod races;
 mod scenarios;
 mod scripts;
 mod secrets;
