@@ -25,10 +25,19 @@ pub(super) fn skipped_events(histories: &[History]) -> BTreeSet<u32> {
 /// Those of the first serial run that the second confirms, so that timing does not change a plan.
 fn repeatable_footprints(histories: &[History]) -> Vec<&Footprint> {
     let [first, second, ..] = histories else { return Vec::new() };
-    let pairs = footprints::of(first).zip(footprints::of(second));
     let alike =
-        pairs.filter(|(one, other)| one.event == other.event && writes(one) == writes(other));
+        pairs(first, second).into_iter().filter(|(one, other)| writes(one) == writes(other));
     alike.map(|(footprint, _)| footprint).collect()
+}
+
+/// Both footprints of each event. With several topics, the runs have them in different orders.
+fn pairs<'a>(first: &'a History, second: &'a History) -> Vec<(&'a Footprint, &'a Footprint)> {
+    let others = Vec::from_iter(footprints::of(second));
+    let with_other = |one: &'a Footprint| {
+        let other = others.iter().copied().find(|other| other.event == one.event)?;
+        Some((one, other))
+    };
+    footprints::of(first).filter_map(with_other).collect()
 }
 
 fn writes(footprint: &Footprint) -> Vec<(&str, u64)> {
@@ -43,20 +52,23 @@ fn has_changed(table: &TableFootprint) -> bool {
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     use serde_json::{Value, json};
 
     use super::*;
     use crate::names::event_id::event_id;
 
-    /// Event n writes its tables between 10 n and 10 n + 9 microseconds.
-    fn serial_run(tables_by_event: &[&str], other_records: &[Value]) -> History {
+    /// A run that handles these events in this order. Each writes its tables once.
+    pub(in crate::drivers::service) fn serial_run(
+        tables_by_event: &[(u32, &str)],
+        other_records: &[Value],
+    ) -> History {
         let table = |label: &str| json!({"label": label, "kind": "database", "writes": 1});
-        let footprints = (1_u32..).zip(tables_by_event).map(|(ordinal, labels)| {
+        let footprints = tables_by_event.iter().map(|&(ordinal, labels)| {
             let tables = Vec::from_iter(labels.split_whitespace().map(table));
             json!({"footprint": {
                 "event": event_id(ordinal), "tables": tables, "longest_pause_us": 0,
-                "began_us": 10 * ordinal, "ended_us": 10 * ordinal + 9,
+                "began_us": 0, "ended_us": 0,
             }})
         });
         let events = footprints.chain(other_records.iter().cloned()).enumerate();
@@ -67,8 +79,10 @@ mod tests {
 
     #[test]
     fn an_event_is_skipped_if_both_runs_write_only_for_others() {
-        let skipped = |runs: [[&str; 3]; 2]| skipped_events(&runs.map(|run| serial_run(&run, &[])));
-        assert_eq!(skipped([["t", "", ""], ["t", "", "t"]]), BTreeSet::from([2]));
-        assert!(skipped([["", "", ""]; 2]).is_empty());
+        let skipped =
+            |runs: [[(u32, &str); 3]; 2]| skipped_events(&runs.map(|run| serial_run(&run, &[])));
+        let in_other_orders = [[(1, "t"), (2, ""), (3, "")], [(3, "t"), (1, "t"), (2, "")]];
+        assert_eq!(skipped(in_other_orders), BTreeSet::from([2]));
+        assert!(skipped([[(1, ""), (2, ""), (3, "")]; 2]).is_empty());
     }
 }
