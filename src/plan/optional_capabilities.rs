@@ -26,7 +26,7 @@ pub(super) fn missing_capability(
     });
     let programs = || scenario.workers.values().filter_map(|worker| worker.value.program.as_ref());
     let holds_back_events = scenario.faults.iter().any(
-        |fault| matches!(&fault.value, FaultSpec::Interaction(spec) if spec.later_events.is_some()),
+        |fault| matches!(&fault.value, FaultSpec::Interaction(spec) if spec.holds_back_events()),
     );
     let calls = scenario.workload.script.as_ref();
     let needs_topics = calls.is_some_and(script::Script::needs_topics_capability);

@@ -169,10 +169,13 @@ pub(super) fn is_streamed(unit: &Unit) -> bool {
 }
 
 fn is_sent_in_parts(unit: &Unit) -> bool {
-    let mut later_events =
-        unit.faults.iter().filter_map(|fault| fault.as_interaction()?.later_events);
+    let holds_back = unit
+        .faults
+        .iter()
+        .filter_map(FaultSpec::as_interaction)
+        .any(|spec| spec.holds_back_events());
     let rolls = unit.faults.iter().any(|fault| matches!(fault, FaultSpec::RollingRestart(_)));
-    is_streamed(unit) || unit.is_serial() || later_events.next().is_some() || rolls
+    is_streamed(unit) || unit.is_serial() || holds_back || rolls
 }
 
 pub(super) fn streams_to(context: &UnitContext, spec: &WorkerSpec) -> bool {

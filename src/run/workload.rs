@@ -18,6 +18,7 @@ use crate::names::event_id::{event_integer, event_uuid, ordinal_of};
 use crate::names::message_time::MessageTime;
 use crate::plan::Unit;
 use crate::spec::chaos::schedule::SplitMix64;
+use crate::spec::interaction::TopicOrder;
 use crate::suite::model::{RepeatPayload, WorkloadSubset};
 use crate::suite::program::{SampleMessage, read_samples_file, sample_for_event};
 use crate::suite::template::{self, MESSAGE_PLACEHOLDERS, TIME_PLACEHOLDERS};
@@ -130,7 +131,11 @@ pub(super) fn publishes<'a>(
 /// A broker keeps no order across topics. The two serial runs therefore handle one topic after
 /// another, in opposite orders, which shows the state that depends on that order.
 pub(super) fn goes_topic_by_topic(unit: &Unit) -> bool {
-    unit.is_serial() && event_topics(unit).len() > 1
+    (unit.is_serial() || topic_order(unit).is_some()) && event_topics(unit).len() > 1
+}
+
+fn topic_order(unit: &Unit) -> Option<TopicOrder> {
+    unit.faults.iter().find_map(|fault| fault.as_interaction()?.topic_order)
 }
 
 fn is_second_reference(unit: &Unit) -> bool {
@@ -152,7 +157,7 @@ fn publish_order(unit: &Unit) -> Box<dyn Iterator<Item = u32> + Send> {
         return order_of_keys(unit);
     }
     let mut ordinals: Vec<u32> = order_of_keys(unit).collect();
-    if is_second_reference(unit) {
+    if is_second_reference(unit) || topic_order(unit) == Some(TopicOrder::Reverse) {
         ordinals.sort_by_cached_key(|ordinal| Reverse(topic_of(unit, *ordinal)));
     } else {
         ordinals.sort_by_cached_key(|ordinal| topic_of(unit, *ordinal));

@@ -60,6 +60,20 @@ pub struct InteractionFault {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1))]
     pub(crate) later_events: Option<u32>,
+    /// Publishes the events topic by topic, and lets the program handle each topic before the next.
+    /// It needs the `state` check, and a reference producer with `streamed_workload`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) topic_order: Option<TopicOrder>,
+}
+
+/// The order in which a program gets its input topics.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum TopicOrder {
+    /// The first topic, and then the others by name, as in the first serial run.
+    Forward,
+    /// The opposite order, as in the second serial run.
+    Reverse,
 }
 
 /// The interaction and action of a script's fault. Its step gives the position and the duration.
@@ -187,7 +201,12 @@ impl InteractionFault {
             until_exit: false,
             then: None,
             later_events: None,
+            topic_order: None,
         }
+    }
+
+    pub(crate) fn holds_back_events(&self) -> bool {
+        self.later_events.is_some() || self.topic_order.is_some()
     }
 
     pub(crate) fn refuses_fetches(&self) -> bool {

@@ -72,6 +72,9 @@ fn misfits(spec: &InteractionFault) -> Vec<Misfit> {
         misfits
             .push(("until_exit", "`until_exit` requires `action: lasting_error` without `then`"));
     }
+    if spec.topic_order.is_some() && spec.later_events.is_some() {
+        misfits.push(("topic_order", "`topic_order` excludes `later_events`: remove one of them"));
+    }
     if spec.at_restart && spec.event.is_some() {
         misfits.push(("at_restart", "a process that is starting has no event: remove `event`"));
     }
