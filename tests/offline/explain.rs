@@ -275,6 +275,7 @@ fn scenarios_and_risks_are_explained_as_reports_spell_them() {
         ("error-write-order_lines-insert-early", "(INSERT) to the table `order_lines`"),
         ("relay-keeps-failing-publish-orders-out", "to the topic `orders-out`"),
         ("published-twice-topic-2", "input topic 2"),
+        ("commit-fails-path-2", "another code path"),
         ("http-pay-api-request-lost", "endpoint `pay-api`"),
         ("ack-timeout/past-limit", "clauses: "),
         ("past-limit", "--filter 'id(ack-timeout/past-limit)'"),

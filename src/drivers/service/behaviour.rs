@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use super::code_paths::{self, CodePath};
 use super::description::{REDRIVER, Service};
 use super::habits;
 use super::matrix::{Flow, Prelude, Setting};
@@ -30,6 +31,8 @@ const MAX_START_UP_STEPS: usize = 4;
 pub(super) struct Behaviour {
     /// The consumer, relay and producer, with valid events and without faults.
     pub normal: Observation,
+    /// The paths through the normal steps that the usual targets do not take.
+    pub code_paths: Vec<CodePath>,
     /// The further steps for a poison message.
     poison: Vec<Step>,
     redriver: Vec<Step>,
@@ -103,6 +106,7 @@ impl Behaviour {
         let redrive = [Deliver, Publish, Acknowledge].map(|one| step(REDRIVER, Broker, one));
         Self {
             normal: Observation { steps, irregular: BTreeSet::new() },
+            code_paths: Vec::new(),
             poison: service
                 .consumer
                 .poison
@@ -162,6 +166,7 @@ impl Behaviour {
             histories.iter().filter_map(|history| habits::start_up_time(history, service.entry));
         let mut behaviour = Self {
             normal,
+            code_paths: code_paths::find(service, histories),
             start_up_time: start_up_times.min().unwrap_or_default(),
             mock_calls,
             ack_delay_ms: ack_delays_ms.max().unwrap_or(0),

@@ -22,6 +22,19 @@ pub(super) fn skipped_events(histories: &[History]) -> BTreeSet<u32> {
     footprints.iter().filter_map(|footprint| ordinal_of(&footprint.event)).collect()
 }
 
+/// The events that wrote a table in this run which they did not write in the other.
+pub(super) fn events_with_more_effects(run: &History, other_run: &History) -> BTreeSet<u32> {
+    let mut events = BTreeSet::new();
+    for (own, other) in pairs(run, other_run) {
+        let is_new =
+            |table: &TableFootprint| other.tables.iter().all(|one| one.label != table.label);
+        if own.tables.iter().any(is_new) {
+            events.extend(ordinal_of(&own.event));
+        }
+    }
+    events
+}
+
 /// Those of the first serial run that the second confirms, so that timing does not change a plan.
 fn repeatable_footprints(histories: &[History]) -> Vec<&Footprint> {
     let [first, second, ..] = histories else { return Vec::new() };

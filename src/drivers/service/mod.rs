@@ -3,6 +3,7 @@
 
 pub(crate) mod against;
 mod behaviour;
+mod code_paths;
 mod coverage;
 pub(crate) mod description;
 pub(super) mod discovery;

@@ -73,6 +73,29 @@ impl Samples {
         self.targets(self.first_topic(), events).0
     }
 
+    /// The events that a further fault may hit, the best first. A superseded event is worth
+    /// a fault only if it can be of another kind than its successors.
+    pub(super) fn further_targets(&self, events: u32) -> Vec<u32> {
+        let mut candidates = candidates(&self.messages, events);
+        candidates.retain(|event| !self.skipped.contains(&event.ordinal));
+        candidates.retain(|event| !event.is_superseded || self.messages.len() > 1);
+        candidates
+            .sort_by_key(|event| (event.is_superseded, event.ordinal.abs_diff(PREFERRED_TARGET)));
+        candidates.iter().map(|event| event.ordinal).collect()
+    }
+
+    /// The event whose id this one carries.
+    pub(super) fn id_of(&self, event: u32) -> u32 {
+        sample_for_event(&self.messages, event).map_or(event, |(_, id_ordinal)| id_ordinal)
+    }
+
+    /// Whether it carries the id of an event in another topic.
+    pub(super) fn joins_topics(&self, event: u32) -> bool {
+        let topic_of =
+            |event: u32| sample_for_event(&self.messages, event).map(|(sample, _)| &sample.topic);
+        topic_of(event) != topic_of(self.id_of(event))
+    }
+
     /// `None` is the first topic, and sorts before the others.
     fn first_topic(&self) -> Option<&String> {
         self.messages.iter().map(|sample| sample.topic.as_ref()).min().flatten()

@@ -6,7 +6,7 @@ use std::fmt;
 
 use super::description::Service;
 use super::matrix::names::{self, RECOVERY_PREFIX, START_UP_PREFIX};
-use super::scenarios::{Candidate, without_topic};
+use super::scenarios::{Candidate, without_variant};
 use super::successors::{is_misspelled, nearest, successors, without_number};
 use crate::evidence::hashing::sha256_of;
 use crate::plan::shard::Shard;
@@ -121,7 +121,7 @@ impl Selection {
         let typed_only = self.only.iter().filter(|_| !self.is_last_failed);
         for selector in typed_only.chain(&self.skip) {
             // The real traffic can add the number of a statement or commit to a released id.
-            let stem = without_number(without_topic(selector));
+            let stem = without_number(without_variant(selector));
             if !typical.iter().any(|candidate| matches(stem, candidate))
                 && !names::is_possible(stem, service)
             {

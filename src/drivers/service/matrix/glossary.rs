@@ -97,6 +97,14 @@ pub(crate) fn explain(name: &str) -> Option<Explanation> {
         lines.push(("input", format!("The event is on input topic {number}.")));
         return Some(lines);
     }
+    if number.is_some()
+        && let Some(original) = stem.strip_suffix("-path")
+    {
+        let mut lines = explain_for_first_topic(original)?;
+        lines
+            .push(("input", String::from("The event takes another code path than the usual one.")));
+        return Some(lines);
+    }
     explain_for_first_topic(name)
 }
 

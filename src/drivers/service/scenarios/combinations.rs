@@ -5,6 +5,7 @@ use super::builders::{FAULT_ID, withhold};
 use super::{Candidate, Scenarios};
 use crate::checks::state::risks::Risk;
 use crate::drivers::generated::scenario::{KEYS, Scenario};
+use crate::drivers::service::code_paths::CodePath;
 use crate::drivers::service::matrix::{
     Combination, Disruption, Matrix, Position, Setting, Status, can_partition,
 };
@@ -35,25 +36,25 @@ const BEYOND_TIMEOUT_MS: u64 = 3000;
 impl Scenarios<'_> {
     /// Every combination that can run.
     pub(super) fn candidates_of(&self, matrix: &Matrix<'_>) -> Vec<(Combination, Candidate)> {
-        let mut candidates = Vec::new();
-        for combination in matrix.combinations() {
-            let status = matrix.status(combination);
-            if matches!(status, Status::LeftOut(_)) {
-                continue;
-            }
-            let builder = Builder { scenarios: self, matrix, combination };
-            let released = matrix.released_id(combination);
-            let candidate = Candidate {
-                keeps_released_id: released.as_ref().is_some_and(|id| !id.is_numbered),
-                released_id: released.map(|id| id.text),
-                is_default: status == Status::Runs,
-                is_prelude: builder.is_prelude(),
-                shows_start_up: builder.shows_start_up(),
-                ..Candidate::new(builder.scenario())
-            };
-            candidates.push((combination, candidate));
+        let with_candidate = |combination: Combination| {
+            let builder = Builder { scenarios: self, matrix, combination, path: None };
+            Some((combination, builder.candidate()?))
+        };
+        matrix.combinations().into_iter().filter_map(with_candidate).collect()
+    }
+
+    /// `None` if the combination cannot run, or if its usual event takes this path.
+    pub(super) fn candidate_on_path(
+        &self,
+        matrix: &Matrix<'_>,
+        combination: Combination,
+        path: &CodePath,
+    ) -> Option<Candidate> {
+        let usual = Builder { scenarios: self, matrix, combination, path: None };
+        if usual.event(self.service.events).is_some_and(|event| path.is_always_taken_by(event)) {
+            return None;
         }
-        candidates
+        Builder { path: Some(path), ..usual }.candidate()
     }
 }
 
@@ -61,11 +62,29 @@ struct Builder<'a> {
     scenarios: &'a Scenarios<'a>,
     matrix: &'a Matrix<'a>,
     combination: Combination,
+    /// `None` aims at the usual event.
+    path: Option<&'a CodePath>,
 }
 
 impl Builder<'_> {
+    fn candidate(&self) -> Option<Candidate> {
+        let status = self.matrix.status(self.combination);
+        if matches!(status, Status::LeftOut(_)) {
+            return None;
+        }
+        let released = self.matrix.released_id(self.combination);
+        Some(Candidate {
+            keeps_released_id: released.as_ref().is_some_and(|id| !id.is_numbered),
+            released_id: released.map(|id| id.text),
+            is_default: status == Status::Runs,
+            is_prelude: self.path.is_none() && self.is_prelude(),
+            shows_start_up: self.path.is_none() && self.shows_start_up(),
+            ..Candidate::new(self.scenario())
+        })
+    }
+
     fn scenario(&self) -> Scenario {
-        let Self { scenarios, matrix, combination } = *self;
+        let Self { scenarios, matrix, combination, .. } = *self;
         let Combination { disruption, position, .. } = combination;
         let mut scenario = self.without_own_fault();
         let mut fault = self.fault(&scenario);
@@ -96,7 +115,7 @@ impl Builder<'_> {
 
     /// The workload, and anything else that makes the worker take the step.
     fn without_own_fault(&self) -> Scenario {
-        let Self { scenarios, matrix, combination } = *self;
+        let Self { scenarios, matrix, combination, .. } = *self;
         let mut scenario = scenarios.without_fault("", "");
         match (matrix.flow.setting, combination.position) {
             (Setting::Poison, _) => scenario = scenarios.with_poison(scenario),
@@ -133,7 +152,8 @@ impl Builder<'_> {
         let setting = self.matrix.flow.setting;
         let is_recovery = matches!(setting, Setting::Recovery(_) | Setting::StartUp(_));
         let id = if is_recovery { RECOVERY_FAULT_ID } else { FAULT_ID };
-        let event = self.event(scenario.workload.events);
+        let event =
+            self.path.map(|path| path.target).or_else(|| self.event(scenario.workload.events));
         let nth = if self.waits_for_second_ack() { 2 } else { step.nth };
         InteractionFault {
             event,
@@ -141,6 +161,7 @@ impl Builder<'_> {
             at_restart: matches!(setting, Setting::StartUp(_)),
             nth: Some(nth).filter(|nth| *nth > 1),
             lasts: self.duration_ms().map(DurationSpec::Ms),
+            topic_order: self.path.and_then(CodePath::topic_order),
             ..disruption.fault_at(id, &step.interaction)
         }
     }
@@ -197,6 +218,7 @@ impl Builder<'_> {
     fn later_events(&self, scenario: &Scenario, fault: &InteractionFault) -> Option<u32> {
         let can_hold_back = self.matrix.service.can_hold_back
             && !matches!(self.matrix.flow.setting, Setting::Redrive)
+            && fault.topic_order.is_none()
             && scenario.workload.again.is_empty();
         // A request without an id may belong to the next event.
         let needed = match fault.event {

@@ -5,6 +5,7 @@ mod bad_messages;
 mod builders;
 mod combinations;
 mod delivery;
+mod other_paths;
 mod other_topics;
 mod roles;
 mod topology;
@@ -12,7 +13,7 @@ pub(super) mod traffic;
 pub(super) mod upgrade;
 
 pub(super) use self::bad_messages::MALFORMED;
-pub(super) use self::other_topics::without_topic;
+pub(super) use self::other_topics::without_variant;
 pub(super) use self::roles::{MISSING_DLQ, PLAIN_REDRIVE};
 use self::traffic::TrafficRun;
 use super::behaviour::Behaviour;
@@ -114,6 +115,7 @@ impl Scenarios<'_> {
         candidates.extend(self.for_inner_topics());
         for matrix in Matrix::all(self.service, self.behaviour) {
             candidates.extend(self.candidates_of(&matrix).into_iter().map(|(_, one)| one));
+            candidates.extend(self.for_other_paths(&matrix));
             if matrix.flow.is_main() {
                 candidates.extend(self.for_other_topics());
             }

@@ -1,6 +1,7 @@
 //! Repeats the crash scenarios of `try` for each further input topic, because a service usually has
 //! a separate handler for it.
 
+use super::other_paths::PATH_INFIX;
 use super::{Candidate, Scenarios};
 use crate::drivers::service::matrix::{Disruption, Matrix, Position};
 
@@ -11,6 +12,16 @@ const REPEATED: [Disruption; 3] =
 /// Separates the id of a repeated scenario from the number of its topic.
 const TOPIC_INFIX: &str = "-topic-";
 
+impl Candidate {
+    /// Tells it apart from the scenario that it repeats.
+    pub(super) fn into_variant(mut self, suffix: &str, remark: &str) -> Self {
+        self.name += suffix;
+        self.released_id = self.released_id.map(|id| id + suffix);
+        self.scenario.title = self.scenario.title.map(|title| format!("{title} ({remark})"));
+        self
+    }
+}
+
 impl Scenarios<'_> {
     pub(super) fn for_other_topics(&self) -> Vec<Candidate> {
         let mut repeated = Vec::new();
@@ -19,13 +30,8 @@ impl Scenarios<'_> {
             let suffix =
                 format!("{TOPIC_INFIX}{}", 1 + topics.take_while(|name| *name != topic).count());
             let scenarios = Scenarios { service: &service, behaviour: self.behaviour };
-            for mut candidate in scenarios.of_handler() {
-                candidate.name += &suffix;
-                candidate.released_id = candidate.released_id.map(|id| id + &suffix);
-                let title = candidate.scenario.title.take();
-                candidate.scenario.title = title.map(|title| format!("{title} ({topic})"));
-                repeated.push(candidate);
-            }
+            let candidates = scenarios.of_handler().into_iter();
+            repeated.extend(candidates.map(|candidate| candidate.into_variant(&suffix, topic)));
         }
         repeated
     }
@@ -48,6 +54,7 @@ impl Scenarios<'_> {
 }
 
 /// The id of the scenario that this one repeats, or else `id` itself.
-pub(in crate::drivers::service) fn without_topic(id: &str) -> &str {
-    id.split_once(TOPIC_INFIX).map_or(id, |(original, _)| original)
+pub(in crate::drivers::service) fn without_variant(id: &str) -> &str {
+    let parts = id.split_once(TOPIC_INFIX).or_else(|| id.rsplit_once(PATH_INFIX));
+    parts.map_or(id, |(original, _)| original)
 }
