@@ -103,6 +103,7 @@ impl ActiveFault<'_> {
     async fn keep_failing(&self) -> Result<(), EnvError> {
         let Self { spec, injection, process, duration, since } = *self;
         let unreachable = spec.unreachable_server();
+        let attempts = spec.min_attempts.map_or(OUTAGE_ATTEMPTS, u64::from);
         let outage = ActiveOutage {
             injection,
             process,
@@ -110,7 +111,7 @@ impl ActiveFault<'_> {
             unreachable: unreachable
                 .map(|server| (server, (server == ServerRole::Broker).then_some(process))),
             duration,
-            min_attempts: if spec.then.is_none() { OUTAGE_ATTEMPTS } else { 0 },
+            min_attempts: if spec.then.is_none() { attempts } else { 0 },
             since,
         };
         if spec.until_exit {

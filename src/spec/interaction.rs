@@ -46,9 +46,12 @@ pub struct InteractionFault {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) error: Option<RequestError>,
     /// How long the request is held, not counting time in which the program waits for a CPU. An
-    /// error lasts this long, or up to twice as long until four attempts have failed.
+    /// error lasts this long, or up to twice as long until `min_attempts` have failed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) lasts: Option<DurationSpec>,
+    /// The number of failed attempts for which a `lasting_error` or `outage` waits. Default: 4.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) min_attempts: Option<u32>,
     /// Ends a `lasting_error` early if the process exits.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) until_exit: bool,
@@ -198,6 +201,7 @@ impl InteractionFault {
             action,
             error: None,
             lasts: None,
+            min_attempts: None,
             until_exit: false,
             then: None,
             later_events: None,

@@ -5,9 +5,12 @@ use super::exploration::{cell_of, unit_of};
 use super::matrix::Prelude;
 use super::scenarios::Candidate;
 use super::selection::Entry;
+use crate::drivers::generated::scenario::Scenario;
 use crate::drivers::pipeline::stages::FinishedStages;
 use crate::evidence::History;
+use crate::evidence::event::FaultStage;
 use crate::plan::Cell;
+use crate::spec::FaultSpec;
 
 pub(super) fn observe(behaviour: &mut Behaviour, entries: &[Entry], finished: &FinishedStages) {
     let with_cell = entries.iter().filter_map(|Entry { candidate, .. }| {
@@ -55,13 +58,29 @@ fn observe_fault(
     has_failed: bool,
 ) {
     // After a failure, a second fault would only show the first bug again.
-    let prelude =
-        |is_wanted: bool| (is_wanted && !has_failed).then(|| Prelude(candidate.scenario.clone()));
+    let prelude = |is_wanted: bool| {
+        (is_wanted && !has_failed).then(|| as_it_ran(&candidate.scenario, history))
+    };
     behaviour.observe_recovery(history, prelude(candidate.is_prelude).as_ref());
     behaviour.observe_retries(history, &candidate.scenario.faults);
     if let Some(prelude) = prelude(candidate.shows_start_up) {
         behaviour.observe_start_up(history, prelude);
     }
+}
+
+/// A service usually gives up after a number of attempts, and the same time need not hold as many
+/// again.
+fn as_it_ran(scenario: &Scenario, history: &History) -> Prelude {
+    let mut scenario = scenario.clone();
+    if let Some(FaultSpec::Interaction(fault)) = scenario.faults.first_mut()
+        && fault.action.keeps_failing()
+    {
+        let stages = history.fault_steps(&fault.id);
+        let attempts =
+            stages.filter(|(_, stage)| matches!(stage, FaultStage::FrameStruck { .. })).count();
+        fault.min_attempts = Some(attempts as u32);
+    }
+    Prelude(scenario)
 }
 
 /// Whether the service was allowed to stop, and did not.
@@ -70,4 +89,33 @@ fn has_gone_on(candidate: &Candidate, cell: &Cell, finished: &FinishedStages) ->
     spec.is_some_and(|spec| {
         history_of(cell, finished).is_some_and(|history| !spec.rests_at_bad_message(&history))
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::drivers::service::impact::tests::serial_run;
+    use crate::drivers::service::matrix::tests::service;
+    use crate::names::interaction::{Dependency, Interaction, Operation};
+    use crate::spec::interaction::{Action, InteractionFault};
+
+    #[test]
+    fn a_lasting_error_is_repeated_with_as_many_attempts() {
+        let failure = json!({"fault": {"fault": "first", "stage": {"frame_struck": {
+            "process": {"worker": "consumer", "incarnation": 1},
+            "frame": "Query", "id": null, "bytes": 1, "events": [], "passed": 0,
+        }}}});
+        let history = serial_run(&[], &[(); 5].map(|()| failure.clone()));
+        for (action, expected) in [(Action::LastingError, Some(5)), (Action::Error, None)] {
+            let write = Interaction::any("consumer", Dependency::Database, Operation::Write);
+            let mut scenario = service(false).base_scenario("prelude");
+            scenario.faults =
+                vec![FaultSpec::Interaction(InteractionFault::new("first", write, action))];
+            let Prelude(repeated) = as_it_ran(&scenario, &history);
+            let fault = repeated.faults[0].as_interaction().expect("a fault");
+            assert_eq!(fault.min_attempts, expected);
+        }
+    }
 }

@@ -72,6 +72,11 @@ fn misfits(spec: &InteractionFault) -> Vec<Misfit> {
         misfits
             .push(("until_exit", "`until_exit` requires `action: lasting_error` without `then`"));
     }
+    let runs_its_course = spec.action.keeps_failing() && spec.then.is_none() && !spec.until_exit;
+    if spec.min_attempts.is_some() && !runs_its_course {
+        let message = "`min_attempts` requires a lasting error without `then` or `until_exit`";
+        misfits.push(("min_attempts", message));
+    }
     if spec.topic_order.is_some() && spec.later_events.is_some() {
         misfits.push(("topic_order", "`topic_order` excludes `later_events`: remove one of them"));
     }
