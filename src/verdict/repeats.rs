@@ -43,6 +43,21 @@ pub(crate) fn units_to_repeat(
     repeated_ids
 }
 
+/// Whether nothing but an unconfirmed fault keeps the cell from passing.
+pub(crate) fn lacks_only_its_fault(
+    plan: &Plan,
+    cell: &Cell,
+    run: &RunRecord,
+    source: HistorySource<'_>,
+) -> bool {
+    let ids = unit_ids_of(plan, cell);
+    let units = judge_units(plan, run, source, |unit| ids.contains(&unit.id));
+    let report = super::cell::cell_report(cell, &units, run);
+    report.cause == Some(Cause::FaultNotLanded)
+        && report.controls.iter().all(|control| control.caught)
+        && units.get(cell.subject.as_str()).is_some_and(|subject| !is_suspicious(subject, &units))
+}
+
 /// Its subject, its controls, and all fault-free runs that they are compared with.
 fn unit_ids_of(plan: &Plan, cell: &Cell) -> BTreeSet<String> {
     let mut ids = BTreeSet::from_iter(cell.baseline_ids());

@@ -10,7 +10,7 @@ use crate::checks::state::StateSpec;
 use crate::env::EnvError;
 use crate::evidence::History;
 use crate::evidence::source::{HistoryFiles, HistorySource};
-use crate::plan::attempts::second_attempt_id;
+use crate::plan::attempts::{is_second_attempt, second_attempt_id};
 use crate::plan::{Cell, Plan, Unit};
 use crate::run::execute::NextStageHook;
 use crate::verdict::{self, CellReport, RunRecord};
@@ -109,6 +109,15 @@ impl FinishedStages {
     /// The ids of the cells that have failed.
     pub(crate) fn failed_cells(&self) -> BTreeSet<String> {
         verdict::failed_cells(&self.plan, &self.plan.cells, &self.run, self.source())
+    }
+
+    /// The cells that lack only the confirmation of a fault, also in their second attempt.
+    pub(crate) fn unconfirmed_cells(&self) -> Vec<&Cell> {
+        let lacks_only_its_fault = |cell: &&Cell| {
+            verdict::repeats::lacks_only_its_fault(&self.plan, cell, &self.run, self.source())
+        };
+        let repeated = self.plan.cells.iter().filter(|cell| is_second_attempt(&cell.subject));
+        repeated.filter(lacks_only_its_fault).collect()
     }
 
     /// The selected cells, each with its own result.

@@ -42,6 +42,8 @@ pub(super) struct Behaviour {
     start_ups: Vec<(Prelude, Vec<Step>)>,
     /// The interactions that appeared only after a fault, and cannot be brought about again.
     pub sporadic: BTreeSet<Interaction>,
+    /// The ids of the scenarios that were given up, because their request did not come again.
+    pub unreached: BTreeSet<String>,
     /// They get no faults, because a correct service may use a fallback when a mock fails.
     pub mock_calls: BTreeSet<Interaction>,
     /// The longest time from the first delivery to the first ACK.
@@ -117,6 +119,7 @@ impl Behaviour {
             recoveries: Vec::new(),
             start_ups: Vec::new(),
             sporadic: BTreeSet::new(),
+            unreached: BTreeSet::new(),
             mock_calls: BTreeSet::new(),
             ack_delay_ms: 0,
             keys: KEYS as usize,

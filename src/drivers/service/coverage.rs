@@ -17,6 +17,7 @@ use crate::reports::service::facts::{self, Explored, Omission, ServiceFacts};
 use crate::reports::service::matrix::{action_label, interaction_label};
 
 const MATRIX_FILE: &str = "matrix.tsv";
+const UNREACHED: &str = "its request did not come again in two attempts";
 const MAX_LISTED_INTERACTIONS: usize = 8;
 
 impl Exploration {
@@ -84,7 +85,9 @@ impl Coverage<'_> {
                 continue;
             }
             let id = entry.candidate.scenario.id.clone();
-            scenarios.entry(omission(entry.choice)).or_default().insert(id);
+            if !self.scenarios.behaviour.unreached.contains(&id) {
+                scenarios.entry(omission(entry.choice)).or_default().insert(id);
+            }
         }
         let mut combinations = Vec::new();
         for matrix in self.matrices() {
@@ -118,6 +121,9 @@ impl Coverage<'_> {
             .chain(lines)
             .chain(self.long_timeouts())
             .chain(self.unending_retries())
+            .chain(
+                self.scenarios.behaviour.unreached.iter().map(|id| format!("{id} ({UNREACHED})")),
+            )
             .chain(self.untargeted_requests())
             .chain(self.unread_stores())
             .collect()
@@ -257,7 +263,11 @@ impl Coverage<'_> {
     }
 
     fn describe(&self, matrix: &Matrix<'_>, combination: Combination) -> facts::Combination {
+        let id = self.id_of(matrix.name(combination));
         let (coverage, detail) = match matrix.status(combination) {
+            _ if self.scenarios.behaviour.unreached.contains(&id) => {
+                (facts::Coverage::NotTested, UNREACHED.to_owned())
+            }
             Status::Runs => (facts::Coverage::Runs, String::new()),
             Status::EquivalentTo(other) => {
                 (facts::Coverage::Equivalent, self.id_of(matrix.name(other)))
@@ -286,7 +296,7 @@ impl Coverage<'_> {
         let fault = combination.disruption.fault_at("", &step.interaction);
         let name = matrix.name(combination);
         facts::Combination {
-            id: self.id_of(name.clone()),
+            id,
             name,
             interaction: interaction_label(&step.interaction, step.nth) + &setting,
             action: action_label(&fault).to_owned(),

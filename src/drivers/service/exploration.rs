@@ -171,7 +171,7 @@ impl Exploration {
             Stage::FaultFree => (Stage::Roles, self.plan_roles(finished)),
             Stage::Roles => (Stage::Matrix, self.plan_matrix(finished)?),
             Stage::Matrix => (Stage::Recoveries, self.plan_recoveries(finished)?),
-            Stage::Recoveries => (Stage::Bursts, finished.repeat_bursts()),
+            Stage::Recoveries => (Stage::Bursts, self.plan_bursts(finished)),
             Stage::Bursts => return Ok(None),
         };
         self.stage = next;

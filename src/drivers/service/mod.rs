@@ -21,6 +21,7 @@ mod scenarios;
 pub(crate) mod selection;
 mod steps;
 mod successors;
+mod unreached;
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};

@@ -19,7 +19,7 @@ use crate::spec::withhold::WithheldResource;
 
 /// One event arrives during the fault, and one after it.
 const LATER_EVENTS: u32 = 2;
-const RECOVERY_FAULT_ID: &str = "second-fault";
+pub(in crate::drivers::service) const RECOVERY_FAULT_ID: &str = "second-fault";
 /// Enough for other threads to react. A busy service gets more time.
 const SHORT_HOLD_MS: u64 = 1000;
 /// Longer than the usual polling interval of a relay, and than a graceful shutdown.

@@ -13,6 +13,7 @@ pub(super) mod traffic;
 pub(super) mod upgrade;
 
 pub(super) use self::bad_messages::MALFORMED;
+pub(super) use self::combinations::RECOVERY_FAULT_ID;
 pub(super) use self::other_topics::without_variant;
 pub(super) use self::roles::{MISSING_DLQ, PLAIN_REDRIVE};
 use self::traffic::TrafficRun;
