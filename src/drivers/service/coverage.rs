@@ -187,6 +187,11 @@ impl Coverage<'_> {
             (lacks_store, "faults at the database", "no statement was seen"),
             (lacks_calls, "faults at HTTP calls", "no event led to a call"),
             (has_one_message, "code that only other messages reach", "add --samples"),
+            (
+                service.samples.is_unpredictable,
+                "faults late in a workload",
+                "some events are skipped",
+            ),
             (!behaviour.acknowledges, "faults at the ACK", "the service acknowledges nothing"),
             (
                 !has_later_events,

@@ -27,8 +27,8 @@ pub(crate) struct Samples {
     pub earlier_event: u32,
     /// Messages that the service handles before the events. A suite lists them after the samples.
     pub setup: Vec<SampleMessage>,
-    /// Whether the target had to move, and the service skips other events of its sample. Any event
-    /// beyond those of the serial runs may then be skipped too.
+    /// Whether the service skips other events of the target's sample. Any event beyond those
+    /// of the serial runs may then be skipped too.
     pub is_unpredictable: bool,
     /// The events that changed nothing in the serial runs.
     skipped: BTreeSet<u32>,
@@ -59,14 +59,11 @@ impl Samples {
 
     /// Chooses the targets for a service that skips these events.
     pub(super) fn avoid(&mut self, skipped: BTreeSet<u32>, events: u32) {
-        self.skipped.clear();
-        let usual_target = self.target_among(events);
         self.skipped = skipped;
         (self.target_event, self.earlier_event) = self.targets(self.first_topic(), events);
         let count = self.messages.len().max(1) as u32;
-        let skips_same_sample =
+        self.is_unpredictable =
             self.skipped.iter().any(|event| event % count == self.target_event % count);
-        self.is_unpredictable = self.target_event != usual_target && skips_same_sample;
     }
 
     pub(super) fn target_among(&self, events: u32) -> u32 {
@@ -311,7 +308,7 @@ mod tests {
             samples.avoid(skipped.iter().copied().collect(), 10);
             (samples.target_event, samples.earlier_event, samples.is_unpredictable)
         };
-        assert_eq!(choice(&[1, 6, 10]), (7, 2, false));
+        assert_eq!(choice(&[1, 6, 10]), (7, 2, true));
         assert_eq!(choice(&[7]), (6, 1, true));
         assert_eq!(choice(&[1, 5, 7, 8]), (6, 4, true));
         assert_eq!(choice(&[6, 7, 8, 9, 10]), (5, 1, true));
