@@ -25,10 +25,21 @@ enum Choice {
     TryPlainText,
     Tls,
     PlainText,
+    /// One of its clients has used TLS, and another has rejected the certificate.
+    PlainTextAfterTls,
+    /// The first of those then left without TLS, so the other must fall back by itself.
+    TlsRequired,
+}
+
+impl Choice {
+    fn is_refusal(self) -> bool {
+        matches!(self, Self::PlainText | Self::PlainTextAfterTls)
+    }
 }
 
 pub(super) fn is_offered(program: &str) -> bool {
-    !matches!(CHOICES.lock().get(program), Some(Choice::TryPlainText | Choice::PlainText))
+    let choice = CHOICES.lock().get(program).copied().unwrap_or_default();
+    choice != Choice::TryPlainText && !choice.is_refusal()
 }
 
 /// Returns whether this reaction settles that the program gets no TLS.
@@ -36,7 +47,9 @@ pub(super) fn learn(program: &str, reaction: Reaction) -> bool {
     let mut choices = CHOICES.lock();
     let choice = choices.entry(program.to_owned()).or_default();
     *choice = match (*choice, reaction) {
-        (Choice::PlainText, _) => return false,
+        (Choice::PlainTextAfterTls, Reaction::LeftPlainText) => Choice::TlsRequired,
+        (Choice::PlainText | Choice::PlainTextAfterTls | Choice::TlsRequired, _) => return false,
+        (Choice::Tls, Reaction::FailedHandshake) => Choice::PlainTextAfterTls,
         (_, Reaction::FailedHandshake) | (Choice::TryPlainText, Reaction::UsedPlainText) => {
             Choice::PlainText
         }
@@ -44,7 +57,7 @@ pub(super) fn learn(program: &str, reaction: Reaction) -> bool {
         (Choice::TryTls, Reaction::LeftTls) => Choice::TryPlainText,
         (unchanged, _) => unchanged,
     };
-    *choice == Choice::PlainText
+    choice.is_refusal()
 }
 
 #[cfg(test)]
@@ -66,5 +79,13 @@ mod tests {
             assert_eq!(is_offered(program), expected, "{program}");
             assert_eq!(warnings, usize::from(!expected), "{program}");
         }
+    }
+
+    #[test]
+    fn a_client_that_requires_tls_keeps_it_beside_one_that_falls_back() {
+        for reaction in [UsedTls, FailedHandshake, LeftPlainText, FailedHandshake] {
+            learn("has two clients", reaction);
+        }
+        assert!(is_offered("has two clients"));
     }
 }
