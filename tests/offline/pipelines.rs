@@ -9,6 +9,7 @@ const STUBS: &str = r#"
 prepare() { "$@"; }
 jq() { :; }
 cargo() {
+  if [ "$1" = fetch ]; then return "$FETCH_CODE"; fi
   echo "cargo runs in $PWD with $CARGO_HOME"
   while [ "$1" != --target-dir ]; do shift; done
   [[ $2 == /* ]] || return 1
@@ -21,6 +22,10 @@ cargo() {
 /// Runs `ci/pipelines/run` in a repository that has ackproof as a submodule. Returns the standard
 /// output and the step's outputs, with `REPO` for the repository's path.
 fn run_script(argument: &str, expected_code: i32) -> String {
+    run_with_fetch_code(argument, expected_code, "0")
+}
+
+fn run_with_fetch_code(argument: &str, expected_code: i32, fetch_code: &str) -> String {
     let dir = tempfile::tempdir().unwrap();
     let repository = dir.path().canonicalize().unwrap();
     let scripts = repository.join("ackproof/ci");
@@ -38,7 +43,7 @@ fn run_script(argument: &str, expected_code: i32) -> String {
     bash.args(["-c", script, argument]).current_dir(&repository);
     bash.env_clear().env("PATH", std::env::var_os("PATH").unwrap());
     bash.env("HOME", &repository).env("GITHUB_OUTPUT", &outputs);
-    bash.env("CARGO_HOME", "cargo").env("CARGO_TARGET_DIR", "build");
+    bash.env("CARGO_HOME", "cargo").env("CARGO_TARGET_DIR", "build").env("FETCH_CODE", fetch_code);
     let output = bash.output().unwrap();
     assert_eq!(output.status.code(), Some(expected_code), "{output:?}");
     let mut text = String::from_utf8(output.stdout).unwrap();
@@ -53,6 +58,12 @@ fn cargo_runs_outside_the_repository_and_ackproof_inside_it() {
         let expected = "cargo runs in / with REPO/cargo\nackproof runs in REPO\n";
         assert!(text.starts_with(expected), "{argument}: {text}");
     }
+}
+
+#[test]
+fn cargo_runs_inside_a_repository_whose_mirror_it_needs() {
+    let text = run_with_fetch_code("suites", 7, "101");
+    assert!(text.starts_with("cargo runs in REPO with REPO/cargo\nackproof runs in REPO\n"), "{text}");
 }
 
 #[test]
