@@ -108,6 +108,7 @@ pub const CAPABILITIES: &[(&str, &[BrokerKind])] = &[
     ("streamed_workload", BOTH),
     ("raw_fields", BOTH),
     ("topics_and_schemas", BOTH),
+    ("chosen_partition", BOTH),
     (script::CAPABILITY, BOTH),
     (script::TOPICS_CAPABILITY, BOTH),
 ];
@@ -123,6 +124,7 @@ pub(crate) const OPTIONAL_CAPABILITIES: &[&str] = &[
     "streamed_workload",
     "raw_fields",
     "topics_and_schemas",
+    "chosen_partition",
     script::CAPABILITY,
     script::TOPICS_CAPABILITY,
 ];

@@ -158,6 +158,7 @@ pub const CAPABILITIES: &[(&str, &str)] = &[
     ("streamed_workload", "The producer takes its workload in chunks, and can be paced."),
     ("raw_fields", "The producer can publish binary keys, and binary or repeated headers."),
     ("topics_and_schemas", "The producer can publish to several topics, with Pulsar schemas."),
+    ("chosen_partition", "The producer can publish each message to a given partition."),
     ("scripted_calls", "The worker makes single client calls on request, so it can run scripts."),
     ("scripted_topics", "Its scripts can use several topics, and messages without a key or value."),
 ];
