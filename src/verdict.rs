@@ -36,6 +36,7 @@ pub(crate) mod notices;
 mod pass_rate;
 mod pending_publishes;
 mod questions;
+pub(crate) mod races;
 mod receipts;
 #[cfg(feature = "servers")]
 pub(crate) mod repeats;

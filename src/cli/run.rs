@@ -54,7 +54,7 @@ pub async fn run_plan(
 ) -> u8 {
     let extend_plan = second_stage.map(SecondStage::into_extender);
     let pipeline = Pipeline { extend_plan, ..Pipeline::new(runnable, options, command) };
-    let finished = match pipeline.run().await {
+    let finished = match pipeline.with_witness_runs().run().await {
         Ok(finished) => finished,
         Err(error) => return output::report_error(error),
     };

@@ -124,8 +124,10 @@ impl TryArguments {
             message =
                 prompt("Message template, with {event} for the id (default: {\"event_id\": …}):");
         }
+        let mut service = service_options.to_service(self, broker, message)?;
+        service.state.witness = service.can_hold_back;
         Ok(ServiceTest {
-            service: service_options.to_service(self, broker, message)?,
+            service,
             selection: Selection {
                 only: service_options.only.clone(),
                 skip: service_options.skip.clone(),

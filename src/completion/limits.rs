@@ -2,8 +2,8 @@
 //! `docs/limits.md`: `UPDATE_GOLDEN=1 cargo test --lib completion::limits` rewrites it.
 //!
 //! The judge applies `REACTION`, `UNKNOWN_TIMER`, `TIME_SLACK`, `SLOWNESS_FACTOR`,
-//! `DEADLINE_SHARE`, `CRASH_LOOP_EXITS` and `REDELIVERY_LOOP` to saved histories too, so another
-//! value needs a new `verdict::REVISION`.
+//! `DEADLINE_SHARE`, `CRASH_LOOP_EXITS`, `REDELIVERY_LOOP`, `SERIAL_EVENTS` and `WITNESS_EVENTS` to
+//! saved histories too, so another value needs a new `verdict::REVISION`.
 
 use std::time::Duration;
 
@@ -69,6 +69,8 @@ limits! {
     REDELIVERY_LOOP: usize = 10;
     /// The most events that a serial run publishes one at a time.
     SERIAL_EVENTS: usize = 20;
+    /// The most events that a witness run repeats in the order of their commits.
+    WITNESS_EVENTS: usize = 40;
     /// The events that the fault-free runs of a large volume get at a time. It is below the size of
     /// the usual buffers.
     GROUP_EVENTS: usize = 50;

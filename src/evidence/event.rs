@@ -8,6 +8,7 @@
 //! - `Claim*` records are self-reported by a worker. The runner observes all others itself.
 //! - A program is an unmodified service, which does not speak the worker protocol.
 
+pub(crate) mod checkpoint;
 pub(crate) mod decision;
 mod fault;
 pub(crate) mod footprint;
@@ -198,6 +199,8 @@ pub enum Event {
     Committed(CommittedWrite),
     /// What a service did in a serial run, from the publish of an event until it rested.
     Footprint(footprint::Footprint),
+    /// The state after one step of an overlap or a witness run.
+    Checkpoint(Box<checkpoint::Checkpoint>),
     /// Why the runner stopped waiting for a service.
     Decided(decision::Decision),
     /// The result of one of the `expect` queries of a `state` check.

@@ -138,7 +138,9 @@ impl History {
 
     /// A copy of the global records, without the contents of tables.
     pub(crate) fn outline(&self) -> Self {
-        let kept = self.global_records().filter(|record| !matches!(record.event, Event::Table(_)));
+        let kept = self
+            .global_records()
+            .filter(|record| !matches!(record.event, Event::Table(_) | Event::Checkpoint(_)));
         Self::from_records(kept.cloned().collect())
     }
 

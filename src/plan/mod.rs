@@ -37,6 +37,7 @@ pub(crate) mod shard;
 pub(crate) mod trial;
 mod unit;
 mod unsent;
+mod witness;
 
 #[cfg(test)]
 mod deviation_tests;
@@ -120,6 +121,8 @@ impl Plan {
             needed.extend(cell.subject_ids().cloned().chain(cell.baseline_ids()));
             needed.extend(cell.controls.iter().map(|control| control.unit.clone()));
         }
+        let subjects = self.units.iter().filter(|unit| needed.contains(&unit.id));
+        needed.extend(Vec::from_iter(subjects.flat_map(Unit::required_overlaps).cloned()));
         let cell_units = self.units.iter().filter(|unit| needed.contains(&unit.id));
         let references: Vec<String> = cell_units.flat_map(Unit::predecessor_ids).collect();
         needed.extend(references);

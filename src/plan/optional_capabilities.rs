@@ -3,6 +3,7 @@
 use super::ClientPin;
 use super::request::Request;
 use super::unit::UnitTarget;
+use crate::checks::CheckSpec;
 use crate::spec::{FaultSpec, script};
 use crate::suite::manifest::{ClientManifest, MissingCapability};
 use crate::suite::model::Scenario;
@@ -28,13 +29,18 @@ pub(super) fn missing_capability(
     let holds_back_events = scenario.faults.iter().any(
         |fault| matches!(&fault.value, FaultSpec::Interaction(spec) if spec.holds_back_events()),
     );
+    let is_overlap = scenario
+        .checks
+        .iter()
+        .any(|check| matches!(&check.value, CheckSpec::State(spec) if spec.is_overlap()));
     let calls = scenario.workload.script.as_ref();
     let needs_topics = calls.is_some_and(script::Script::needs_topics_capability);
     let is_needed = |name: &str| {
         scenario.needs.iter().any(|need| need.value == name)
             || (name == script::CAPABILITY && calls.is_some())
             || (name == script::TOPICS_CAPABILITY && needs_topics)
-            || (name == "streamed_workload" && holds_back_events)
+            || (name == "streamed_workload" && (holds_back_events || is_overlap))
+            || (name == "chosen_partition" && is_overlap)
             || programs().flat_map(|program| &program.samples).any(|sample| sample.needs(name))
             || scenario
                 .workload

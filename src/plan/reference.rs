@@ -98,7 +98,9 @@ impl Unit {
 
     /// Whether this fault-free run gets all events at once, and is compared with the serial runs.
     pub(crate) fn is_burst(&self) -> bool {
-        self.is_reference() && self.state_check().is_some_and(|spec| spec.references.len() == 2)
+        self.is_reference()
+            && !self.is_serial()
+            && self.state_check().is_some_and(|spec| spec.references.len() == 2)
     }
 
     pub(crate) fn update_state_check(&mut self, change: impl Fn(&mut StateSpec)) {
@@ -141,6 +143,7 @@ pub(super) fn add_reference_units(mut plan: Plan) -> Plan {
     plan.units.splice(..0, added.into_values());
     plan.units.iter_mut().filter(|unit| unit.state_check().is_some()).for_each(adapt_service_unit);
     plan.add_units_without_endangered_requests();
+    plan.link_overlaps();
     plan.without_unused_units()
 }
 
@@ -155,7 +158,9 @@ struct References {
 impl References {
     fn of(subject: &Unit, baseline_id: &str) -> Option<Self> {
         let serial = with_second_run(reference_unit(&subject.scaled_down(), baseline_id)?);
-        let burst = burst_unit(&serial[0], &ids_of(&serial));
+        let mut burst = burst_unit(&serial[0], &ids_of(&serial));
+        let witness = subject.state_check()?.witness;
+        burst.update_state_check(|spec| spec.witness = witness);
         let grouped = subject.is_scaled().then(|| reference_unit(subject, baseline_id)).flatten();
         Some(Self { serial, burst, grouped: grouped.map(with_second_run) })
     }
@@ -244,6 +249,10 @@ fn reference_unit(subject: &Unit, baseline_id: &str) -> Option<Unit> {
         ..subject.state_check()?.without_allowances()
     };
     let mut unit = subject.clone();
+    // Its witness runs have its two partitions, so it can share the usual references.
+    if unit.is_overlap() {
+        unit.topology.partitions = 1;
+    }
     keep_essential_workers(&mut unit);
     remove_bad_messages(&mut unit);
     remove_traffic(&mut unit);

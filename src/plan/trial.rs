@@ -79,7 +79,7 @@ impl Plan {
             rename(&mut unit.id);
             unit.update_state_check(|spec| {
                 let references = spec.references.iter_mut().chain(&mut spec.small_references);
-                references.chain(&mut spec.burst).for_each(&rename);
+                references.chain(&mut spec.burst).chain(&mut spec.overlaps).for_each(&rename);
             });
         }
         self

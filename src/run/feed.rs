@@ -175,7 +175,7 @@ fn is_sent_in_parts(unit: &Unit) -> bool {
         .filter_map(FaultSpec::as_interaction)
         .any(|spec| spec.holds_back_events());
     let rolls = unit.faults.iter().any(|fault| matches!(fault, FaultSpec::RollingRestart(_)));
-    is_streamed(unit) || unit.is_serial() || holds_back || rolls
+    is_streamed(unit) || unit.is_serial() || unit.is_overlap() || holds_back || rolls
 }
 
 pub(super) fn streams_to(context: &UnitContext, spec: &WorkerSpec) -> bool {
@@ -326,6 +326,7 @@ fn finalize(
     {
         abort(context, Cause::Environment, "workload", format!("{} {problem}", item.event));
     }
+    workload::choose_partition(&context.unit, &mut item);
     inputs.resolve_topic(&mut item);
     (planned, item)
 }

@@ -41,6 +41,8 @@ pub struct UnitProgress {
     pub(super) activity: super::activity::UnitActivity,
     pub(super) reference_link: super::references::ReferenceLink,
     pub(super) serial_rows: super::subjects::service::serial::SerialRows,
+    pub(super) statement_log: super::subjects::service::statements::StatementLog,
+    pub(super) gate: Mutex<super::subjects::service::schedule::Gate>,
     pub(super) chaos: super::triggers::chaos::ChaosState,
     pub(super) api: super::subjects::service::api::ApiState,
     pub(super) http: super::triggers::http::HttpState,

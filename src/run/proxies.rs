@@ -19,7 +19,7 @@ use super::request_log::RequestLog;
 use super::request_trace::{self, RequestTrace};
 use super::subjects::service::compose::ComposeUnit;
 use super::subjects::service::compose::stores::ProxiedServer;
-use super::subjects::service::redriver;
+use super::subjects::service::{redriver, schedule};
 use super::subjects::{self, service};
 use super::triggers::{chaos, frame, interaction};
 use super::workload;
@@ -209,7 +209,7 @@ impl UnitHooks {
         }
         if context.progress().feed.is_setting_up.load(Ordering::SeqCst) {
             subjects::of_process(&context, process).observe_frame(process, frame);
-            return None;
+            return schedule::frames::on_subscribe(&context, process, frame, meaning);
         }
         request_trace::note_frame(&context, server, process, meaning);
         feature_evidence::record(&context, process, frame);
@@ -227,7 +227,13 @@ impl UnitHooks {
             Some(injection) => record_interception(&context, &injection.fault),
             None => subjects::of_process(&context, process).observe_frame(process, frame),
         }
-        injection.or_else(|| redriver::pause_subscribe(&context, process, frame))
+        let follow_schedule = match server {
+            ServerKind::Postgres => schedule::frames::on_database_frame,
+            ServerKind::Kafka | ServerKind::Pulsar => schedule::frames::on_subscribe,
+        };
+        injection
+            .or_else(|| redriver::pause_subscribe(&context, process, frame))
+            .or_else(|| follow_schedule(&context, process, frame, meaning))
     }
 }
 
@@ -334,6 +340,9 @@ impl ProxyHooks for UnitHooks {
                 None if injection.fault == redriver::SUBSCRIBE_PAUSE => {
                     redriver::create_subscriptions(&context).await;
                 }
+                None if injection.fault == schedule::frames::INJECTION => {
+                    schedule::frames::wait_for_release(&context, process).await;
+                }
                 None => chaos::frames::on_held(&context, injection).await,
             }
         };
@@ -348,6 +357,7 @@ impl ProxyHooks for UnitHooks {
             }
             Some(fault) => frame::on_applied(&context, fault, process.clone(), frame, copies),
             None if injection.fault == redriver::SUBSCRIBE_PAUSE => {}
+            None if injection.fault == schedule::frames::INJECTION => {}
             None => chaos::frames::on_applied(&context, injection, process, frame, copies),
         }
     }

@@ -1,6 +1,6 @@
 //! Keeps a service's rows and messages out of its history, except for what judging needs.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{LazyLock, PoisonError, RwLock};
 
 use serde_json::Value;
@@ -24,8 +24,8 @@ use crate::verdict::state::keeps_key_order;
 const GENERATED_PROPERTIES: [&str; 5] =
     ["ce_id", "ce_type", "ce_dataschema", "ce_sequence", "trace"];
 
-/// A finding can show a row that only the fault-free runs have, and their histories have digests.
-static FAULT_FREE_ORIGINALS: RwLock<Originals> = RwLock::new(Originals::new());
+/// A finding can show a row that only an earlier unit has, whose history has digests.
+static KEPT_ORIGINALS: RwLock<Originals> = RwLock::new(Originals::new());
 
 pub(super) fn now_ms() -> i64 {
     jiff::Timestamp::now().as_millisecond()
@@ -98,12 +98,13 @@ fn to_burst<'a>(unit: &Unit, tables: Vec<&'a Table>, references: [&'a History; 2
 /// Records the final tables of a unit that started at `start_ms`.
 pub(super) fn record_tables(context: &UnitContext, mut tables: Vec<Table>, start_ms: i64) {
     let originals = conceal_tables(&context.unit, &mut tables);
-    if context.unit.is_serial() {
-        FAULT_FREE_ORIGINALS.write().unwrap_or_else(PoisonError::into_inner).extend(originals);
-    } else if let Some(spec) = learned_spec(context)
+    let unit = &context.unit;
+    if !unit.is_serial()
+        && !unit.is_overlap()
+        && let Some(spec) = learned_spec(context)
         && let [first, second] = likely_references(context, &tables).as_slice()
     {
-        let fault_free = FAULT_FREE_ORIGINALS.read().unwrap_or_else(PoisonError::into_inner);
+        let fault_free = KEPT_ORIGINALS.read().unwrap_or_else(PoisonError::into_inner);
         let disclosure = Disclosure {
             spec: &spec,
             references: [first, second],
@@ -120,9 +121,29 @@ pub(super) fn record_tables(context: &UnitContext, mut tables: Vec<Table>, start
             disclose(&Disclosure { spec: &learned, ..disclosure }, &mut tables);
         }
     }
+    if unit.is_serial() || unit.may_need_witnesses() {
+        keep(originals);
+    }
     for table in tables {
         context.recorder.record(Event::Table(table));
     }
+}
+
+fn keep(originals: Originals) {
+    KEPT_ORIGINALS.write().unwrap_or_else(PoisonError::into_inner).extend(originals);
+}
+
+/// Conceals the tables of a checkpoint. A later witness run may have to disclose some values.
+pub(super) fn conceal_for_later_runs(unit: &Unit, tables: &mut [Table]) {
+    keep(conceal_tables(unit, tables));
+}
+
+pub(super) fn disclose_digests(digests: &BTreeSet<String>) -> BTreeMap<String, String> {
+    let originals = KEPT_ORIGINALS.read().unwrap_or_else(PoisonError::into_inner);
+    digests
+        .iter()
+        .filter_map(|digest| Some((digest.clone(), originals.get(digest)?.show())))
+        .collect()
 }
 
 fn disclose(disclosure: &Disclosure<'_>, tables: &mut [Table]) {

@@ -2,13 +2,15 @@
 //! its seed, so every call gives the same bytes.
 
 pub(crate) mod fields;
+mod order;
 
-use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
+pub(super) use self::order::{choose_partition, goes_topic_by_topic};
+use self::order::{is_second_reference, publish_order, successor_of_bad_message};
 use super::script::shapes;
 use crate::evidence::event::PlannedEvent;
 use crate::evidence::hashing::sha256_of;
@@ -18,7 +20,6 @@ use crate::names::event_id::{event_integer, event_uuid, ordinal_of};
 use crate::names::message_time::MessageTime;
 use crate::plan::Unit;
 use crate::spec::chaos::schedule::SplitMix64;
-use crate::spec::interaction::TopicOrder;
 use crate::suite::model::{RepeatPayload, WorkloadSubset};
 use crate::suite::program::{SampleMessage, read_samples_file, sample_for_event};
 use crate::suite::template::{self, MESSAGE_PLACEHOLDERS, TIME_PLACEHOLDERS};
@@ -126,62 +127,6 @@ pub(super) fn publishes<'a>(
     let repeats = unit.workload.again.iter().map(|repeat| repeat.event).zip(repeat_publishes(unit));
     let messages = originals.chain(repeats.take_while(move |_| includes_repeat_publishes(subset)));
     Box::new(messages.map(|(ordinal, (planned, item))| Publish { ordinal, planned, item }))
-}
-
-/// A broker keeps no order across topics. The two serial runs therefore handle one topic after
-/// another, in opposite orders, which shows the state that depends on that order.
-pub(super) fn goes_topic_by_topic(unit: &Unit) -> bool {
-    (unit.is_serial() || topic_order(unit).is_some()) && event_topics(unit).len() > 1
-}
-
-fn topic_order(unit: &Unit) -> Option<TopicOrder> {
-    unit.faults.iter().find_map(|fault| fault.as_interaction()?.topic_order)
-}
-
-fn is_second_reference(unit: &Unit) -> bool {
-    unit.state_check().is_some_and(|check| check.references.len() == 1)
-}
-
-/// If the n-th event is a bad message, the good event that follows it.
-fn successor_of_bad_message(unit: &Unit, ordinal: u32) -> Option<u32> {
-    unit.state_check()?.bad_message_before.filter(|_| ordinal > unit.good_events())
-}
-
-fn publish_order(unit: &Unit) -> Box<dyn Iterator<Item = u32> + Send> {
-    let last = unit.workload.events;
-    if let Some(successor) = successor_of_bad_message(unit, last) {
-        let last_good = unit.good_events();
-        return Box::new((1..successor).chain(last_good + 1..=last).chain(successor..=last_good));
-    }
-    if !goes_topic_by_topic(unit) {
-        return order_of_keys(unit);
-    }
-    let mut ordinals: Vec<u32> = order_of_keys(unit).collect();
-    if is_second_reference(unit) || topic_order(unit) == Some(TopicOrder::Reverse) {
-        ordinals.sort_by_cached_key(|ordinal| Reverse(topic_of(unit, *ordinal)));
-    } else {
-        ordinals.sort_by_cached_key(|ordinal| topic_of(unit, *ordinal));
-    }
-    Box::new(ordinals.into_iter())
-}
-
-/// Partitions and concurrent requests keep only the order within each key. Their second fault-free
-/// run therefore reverses the keys, which shows the columns that depend on their order.
-fn order_of_keys(unit: &Unit) -> Box<dyn Iterator<Item = u32> + Send> {
-    let ordinals = 1..=unit.workload.events;
-    let is_ordered =
-        unit.topology.partitions == 1 && !unit.workload.uses(PublishAttribute::Concurrent);
-    if !is_second_reference(unit) || is_ordered || is_large(unit) {
-        return Box::new(ordinals);
-    }
-    let mut ordinals: Vec<u32> = ordinals.collect();
-    ordinals.sort_by_cached_key(|ordinal| {
-        let key = generate(unit, *ordinal).0.key;
-        // Messages without a key have no order among themselves.
-        let keyless_ordinal = key.is_empty().then_some(*ordinal);
-        Reverse((key, keyless_ordinal))
-    });
-    Box::new(ordinals.into_iter())
 }
 
 /// The events that the workload publishes a second time.

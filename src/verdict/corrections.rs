@@ -10,6 +10,7 @@ use super::pending_publishes::PendingPublishes;
 use super::receipts::{fault_reports, is_unconfirmed_service_kill};
 use super::script::model_setup;
 use super::self_reports::is_outside_workload;
+use super::state;
 use super::sweep_coverage::missed_crash_points;
 use super::unfired::has_unfired_fault;
 use super::unit::is_lost_during_cut;
@@ -38,6 +39,9 @@ pub(crate) fn applicable_rules(
     let unit_ids: BTreeSet<_> =
         cell.subject_ids().chain(control_ids).chain([&cell.baseline]).collect();
     let mut rules = BTreeSet::new();
+    let burst_id = cell.burst_id().filter(|_| revision < 6);
+    let burst = plan.units.iter().find(|unit| Some(&unit.id) == burst_id.as_ref());
+    rules.extend(burst.and_then(|unit| corrected_in_revision_6(unit, source)));
     for unit in plan.units.iter().filter(|unit| unit_ids.contains(&unit.id)) {
         if revision < 2 {
             rules.extend(corrected_in_revision_2(cell, unit, source));
@@ -51,11 +55,22 @@ pub(crate) fn applicable_rules(
         if revision < 5 {
             rules.extend(corrected_in_revision_5(unit, source));
         }
+        if revision < 6 && unit.state_check().is_some() {
+            rules.extend(corrected_in_revision_6(unit, source));
+        }
         if revision < 4 && !matches!(unit.kind, UnitKind::Control(_)) {
             rules.extend(client_rule_of_revision_4(unit, source));
         }
     }
     rules.into_iter().collect()
+}
+
+fn corrected_in_revision_6(unit: &Unit, source: HistorySource<'_>) -> Option<&'static str> {
+    let history = source.load_whole(&unit.id)?.ok()?;
+    let spec = state::learned_spec(unit, source)?;
+    let [first, second] = state::references(unit, &history, source)?;
+    spec.may_ask([&history, &first, &second])
+        .then_some("a batch version or a record of attempts is a question")
 }
 
 fn corrected_in_revision_5(unit: &Unit, source: HistorySource<'_>) -> Vec<&'static str> {

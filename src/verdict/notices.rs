@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use super::FaultReport;
+use super::{FaultReport, races};
 use crate::checks::queries::final_reads_done;
 use crate::checks::state::risks::{Assessment, Risk, RiskRun};
 use crate::checks::state::warnings::{self, Warning, WarningKind};
@@ -103,6 +103,9 @@ fn assess(
     history: &History,
     source: HistorySource<'_>,
 ) -> Option<[Assessment; RISK_COUNT]> {
+    if let Some(verdict) = races::overlap_verdict(unit, history, source) {
+        return Some(Risk::ALL.map(|risk| races::assess(&verdict, risk)));
+    }
     let spec = &super::state::learned_spec(unit, source)?;
     let [first, second] = super::state::references(unit, history, source)?;
     let mut raw_payloads = unit.workload.bytes.iter().filter(|raw| !raw.base64.is_empty());

@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use super::{Counts, EventAnomalies, SourcedCount};
+use super::{Counts, EventAnomalies, SourcedCount, races};
 use crate::checks::caveat::Caveat;
 use crate::checks::state::batching::Burst;
 use crate::checks::state::failed_requests::{Outcome, RequestRun, lacks_recovery};
@@ -109,7 +109,10 @@ fn compare_state(
     if let Some(outcome) = judge_failed_requests(unit, history, source, setting_names) {
         return Some((outcome.examination, outcome.attribution));
     }
-    let spec = learned_spec(unit, source)?;
+    if let Some(verdict) = races::overlap_verdict(unit, history, source) {
+        return Some((unit.state_check()?.examine_overlap(&verdict), EventAttribution::default()));
+    }
+    let spec = races::witnessed_spec(unit, history, source)?;
     // The burst is compared with both serial runs, and reports where those disagree.
     let reference = |index: usize| match spec.references.get(index).filter(|_| !spec.is_serial) {
         Some(id) => source.load_whole(id)?.ok(),
@@ -121,7 +124,10 @@ fn compare_state(
     let comparison = spec.compare(history, references, is_ordered, setting_names);
     // The groups of a volume can lose events too, and then differ from each other.
     let may_have_lost = unit.is_burst() || unit.is_scaled() && unit.kind == UnitKind::Subject;
-    if may_have_lost && comparison.0.finding.result == FindingResult::Indeterminate {
+    if may_have_lost
+        && spec.testimony.lack.is_none()
+        && comparison.0.finding.result == FindingResult::Indeterminate
+    {
         return spec.vanished_events([history, &first, &second]).or(Some(comparison));
     }
     Some(comparison)

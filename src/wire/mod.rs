@@ -304,7 +304,8 @@ impl ConnectionParser {
     /// Fakes the server's success response to a request that it will never receive. The response is
     /// empty if the client expects none, and `None` if the request is not supported.
     pub fn success_response(&self, request: &Frame) -> Option<Vec<u8>> {
-        if !fakeable_kinds(self.server?).contains(&request.kind) {
+        // Only the runner itself answers a subscription, to keep a consumer from one partition.
+        if !fakeable_kinds(self.server?).contains(&request.kind) && request.kind != "Subscribe" {
             return None;
         }
         self.dissector.success_response(&request.bytes)

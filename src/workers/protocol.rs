@@ -20,6 +20,8 @@ pub const LINE_BYTES_MAX: usize = 64 * 1024;
 pub(crate) const STREAMED_WORKLOAD: &str = "streamed_workload";
 /// The capability of a producer whose items can name their topic and its schema.
 pub(crate) const TOPICS_AND_SCHEMAS: &str = "topics_and_schemas";
+/// The capability of a producer whose items can name their partition.
+pub(crate) const CHOSEN_PARTITION: &str = "chosen_partition";
 
 /// More than the failpoints and call results of one delivery, in any pattern.
 const MESSAGES_PER_DELIVERY: u64 = 16;
@@ -207,6 +209,8 @@ pub struct ItemAttributes {
     deliver_after_ms: Option<u32>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     aborted_copy: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) partition: Option<u32>,
 }
 
 impl ItemAttributes {

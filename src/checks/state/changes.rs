@@ -101,7 +101,7 @@ impl StateSpec {
                 changes.ignored.push((first.label(), IgnoreReason::Requested));
                 continue;
             }
-            let comparison = self.comparison(&versions, histories);
+            let comparison = self.witnessed_comparison(&versions, histories);
             let is_judged = self.judges(first);
             let is_written_without_faults = first.writes > 0 || second.writes > 0;
             if is_judged && is_written_without_faults {

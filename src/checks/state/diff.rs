@@ -10,7 +10,7 @@ use crate::evidence::History;
 use crate::evidence::event::table::{EVENT_COLUMN, Row, Table, TableKind, is_within};
 
 /// Stands for an ignored value that must still be present.
-const ANY: &str = "(any value)";
+pub(super) const ANY: &str = "(any value)";
 /// Bounds the search for the expected row that is most like an unexpected one.
 const MAX_COUNTERPARTS: usize = 20;
 
@@ -21,7 +21,7 @@ type RowGroups<'a> = BTreeMap<MaskedRow<'a>, Vec<&'a Row>>;
 /// The values that match a row with its counterpart in the other fault-free run.
 type RowId<'a> = Vec<&'a String>;
 
-#[derive(Debug)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Difference {
     pub text: String,
     pub events: EventAttribution,

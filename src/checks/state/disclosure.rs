@@ -30,6 +30,12 @@ pub(crate) struct Original {
     pub(super) value: String,
 }
 
+impl Original {
+    pub(crate) fn show(&self) -> String {
+        show_column(&self.column, &self.value)
+    }
+}
+
 /// Replaces the values of rows, and the JSON keys that are data, with digests. `now_ms` decides
 /// which numbers are times, so it must be the same for all units that are compared.
 pub(crate) fn conceal(tables: &mut [Table], ignore: &[String], now_ms: i64) -> Originals {
@@ -92,8 +98,8 @@ impl Disclosure<'_> {
         restore(&mut versions);
         for text in self.shown_texts(&versions) {
             for concealed in digests_in(&text) {
-                let Some(Original { column, value }) = self.original(concealed) else { continue };
-                needed.insert(concealed.to_owned(), show_column(column, value));
+                let Some(original) = self.original(concealed) else { continue };
+                needed.insert(concealed.to_owned(), original.show());
             }
         }
         needed

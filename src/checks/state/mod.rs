@@ -29,6 +29,8 @@ pub(crate) mod order;
 pub(crate) mod ownership;
 pub(crate) mod pending;
 pub(crate) mod questions;
+#[cfg_attr(not(feature = "servers"), allow(dead_code))]
+pub(crate) mod races;
 mod references;
 #[cfg(test)]
 mod request_tests;
@@ -60,6 +62,8 @@ use serde::{Deserialize, Serialize};
 use self::batching::Batching;
 use self::diff::{Difference, rows};
 use self::questions::Question;
+use self::races::Schedule;
+use self::races::free_run::Testimony;
 use self::risks::Risk;
 pub(crate) use self::scale::WorkloadSize;
 use self::times::{RunPeriod, TimedValue};
@@ -124,6 +128,21 @@ pub struct StateSpec {
     /// Also compares the Kafka partition of each output message that has a key.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) compare_partitions: bool,
+    /// Compares the tables that depend on the order across keys or topics with a serial run in the
+    /// order of the commits, instead of ignoring their columns.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) witness: bool,
+    /// Overlaps pairs of events in two instances. After each step, the state must be that of some
+    /// serial run. It needs two partitions, a consumer with `count: 2`, and no fault.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) schedule: Option<Schedule>,
+    /// Set by the planner: the overlaps that decide what a witness run does not explain.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(skip)]
+    pub(crate) overlaps: Vec<String>,
+    /// Learned from the witness runs before a comparison.
+    #[serde(skip)]
+    pub(crate) testimony: Testimony,
     /// Set by `try --against`: the entries of `ignore` that the references need not have.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(skip)]
@@ -256,6 +275,9 @@ impl StateSpec {
             may_stop: None,
             allow_stored_failures: false,
             has_other_offsets: false,
+            witness: false,
+            schedule: None,
+            overlaps: Vec::new(),
             ..self.clone()
         }
     }
@@ -326,6 +348,7 @@ impl StateSpec {
         let histories = [history, references[0], references[1]];
         let unfinished = self.unfinished_run(histories, names);
         let unusable = unfinished.or_else(|| self.unusable_probe(histories, names));
+        let unusable = unusable.or_else(|| self.testimony.lack.as_ref().map(ToString::to_string));
         if let Some(reason) = unusable.or_else(|| self.unusable_reason(references[0], names)) {
             return (tally.finish_undecided(reason), EventAttribution::default());
         }
@@ -341,7 +364,7 @@ impl StateSpec {
                 ignored.push(reference.label());
                 continue;
             }
-            let comparison = self.comparison(&versions, histories);
+            let comparison = self.witnessed_comparison(&versions, histories);
             if !self.judges(reference) {
                 let warnings = comparison.differences.unwrap_or_default().into_iter().take(3);
                 notes.extend(warnings.map(|difference| format!("; warning: {}", difference.text)));

@@ -73,6 +73,11 @@ impl StateSpec {
         spec
     }
 
+    /// Whether the rules for versions or attempts apply to a run, which its references follow.
+    pub(crate) fn may_ask(&self, histories: [&History; 3]) -> bool {
+        self.batching.depends_on_batches() || !self.attempt_questions(histories).is_empty()
+    }
+
     /// Asks about attempts only if the comparison passes with the answers.
     pub(super) fn compare_or_ask(
         &self,

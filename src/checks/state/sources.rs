@@ -169,6 +169,9 @@ impl StateSpec {
         reference: &Table,
         differences: &[Difference],
     ) -> bool {
+        if self.testimony.has_ruled_on(table) {
+            return false;
+        }
         // Where writes cannot be counted, only a sum or a control shows a missing or extra one.
         let is_off_by_event = |difference: &Difference| {
             matches!(difference.change, RowChange::Value { off_by_event: Some(_), .. })

@@ -11,13 +11,19 @@ impl StateSpec {
     /// or that may be extra.
     pub(crate) fn versions_of(&self, table: &Table, references: [&History; 2]) -> [Table; 3] {
         let [first, second] = references.map(|history| version_in(history, table));
-        let mut versions = seeded::align([table.clone(), first, second]);
-        self.batching.apply(&mut versions);
+        let mut versions = self.comparable([table.clone(), first, second]);
         self.remove_extra_rows(&mut versions);
         versions
     }
 
-    /// The same with the values that the table discloses.
+    /// Gives the versions the same seed rows, and removes what depends on batching.
+    pub(super) fn comparable(&self, versions: [Table; 3]) -> [Table; 3] {
+        let mut versions = seeded::align(versions);
+        self.batching.apply(&mut versions);
+        versions
+    }
+
+    /// Like [`Self::versions_of`], with the values that the table discloses.
     pub(super) fn readable_versions(&self, table: &Table, references: [&History; 2]) -> [Table; 3] {
         let mut versions = self.versions_of(table, references);
         disclosure::restore(&mut versions);
@@ -45,7 +51,14 @@ impl StateSpec {
 
 /// The table as it is in this run. A missing table counts as empty.
 pub(super) fn version_in(history: &History, table: &Table) -> Table {
-    let version = recorded_tables(history).find(|version| version.label() == table.label());
+    version_among(recorded_tables(history), table)
+}
+
+pub(super) fn version_among<'a>(
+    mut tables: impl Iterator<Item = &'a Table>,
+    table: &Table,
+) -> Table {
+    let version = tables.find(|version| version.label() == table.label());
     version.cloned().unwrap_or_else(|| Table {
         rows: Some(Vec::new()),
         totals: Vec::new(),

@@ -32,7 +32,7 @@ use crate::evidence::secrets::externalize;
 use crate::names::BrokerKind;
 use crate::run::feed::inputs;
 use crate::suite::program::ProgramSpec;
-use crate::workers::protocol::STREAMED_WORKLOAD;
+use crate::workers::protocol::{CHOSEN_PARTITION, STREAMED_WORKLOAD};
 
 /// Each of the five keys has two events.
 const TEMPLATE_EVENTS: usize = 10;
@@ -289,6 +289,8 @@ impl ServiceOptions {
             others: Vec::new(),
             can_hold_back: consumer.request.is_some()
                 || producer.is_none() && producer_has(arguments, broker, STREAMED_WORKLOAD),
+            can_choose_partition: producer.is_none()
+                && producer_has(arguments, broker, CHOSEN_PARTITION),
             has_default_producer: producer.is_none() && is_rust_worker(arguments),
             volume: self.volume,
             old_version: None,

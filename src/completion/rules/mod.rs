@@ -6,6 +6,7 @@ pub(crate) mod handover;
 pub(crate) mod pending;
 pub(crate) mod rejection;
 pub(crate) mod rest;
+pub(crate) mod schedule;
 pub(crate) mod serial;
 pub(crate) mod stall;
 pub(crate) mod start_up;

@@ -347,7 +347,7 @@ impl Bisection<'_> {
         let cells: BTreeSet<_> = runnable.plan.cells.iter().map(|cell| cell.id.clone()).collect();
         let command = selection.run_command(&cells);
         let command = command.flag("--strict", true).images(options.images).into_words();
-        let run = Pipeline::new(&runnable, &options, command).run().await;
+        let run = Pipeline::new(&runnable, &options, command).with_witness_runs().run().await;
         let report = run.map_err(Untested::Fatal)?.report;
         if report.run.cancelled {
             return Err(Untested::Fatal(Error::Interrupted));

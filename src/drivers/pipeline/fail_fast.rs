@@ -94,7 +94,11 @@ impl FirstFailure {
     pub fn unit_ended(&self, unit: &str) -> NextAction {
         let mut state = self.state();
         state.ended_units.insert(unit.to_owned());
-        state.look_for_failure(&self.run, |cell| deciding_units(cell).any(|id| id == unit));
+        let has_witnesses =
+            state.plan.completes_witnesses(unit, &|id| state.ended_units.contains(id));
+        let overlaps = state.plan.units.iter().filter(|other| has_witnesses && other.is_overlap());
+        let ids = Vec::from_iter(overlaps.map(|other| other.id.clone()).chain([unit.to_owned()]));
+        state.look_for_failure(&self.run, |cell| deciding_units(cell).any(|id| ids.contains(&id)));
         if state.failed_cell.is_some() { NextAction::StartNoMore } else { NextAction::Continue }
     }
 }

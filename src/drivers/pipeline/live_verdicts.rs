@@ -78,6 +78,8 @@ impl LiveVerdicts {
         let mut guard = self.state();
         let state = &mut *guard;
         let Some(plan) = &state.plan else { return Vec::new() };
+        let has_ended = |id: &str| state.ended_units.contains_key(id);
+        let unit = unit.filter(|id| !plan.completes_witnesses(id, &has_ended));
         let cells: Vec<&Cell> = plan.cells.iter().filter(|cell| is_shown(cell)).collect();
         let mut verdicts = Vec::new();
         for cell in &cells {
@@ -132,7 +134,11 @@ impl LiveVerdicts {
             if subject.and_then(|unit| verdict::state::needs_runs_without(unit, source)).is_some() {
                 return CellStatus::Pending;
             }
-            return CellStatus::Decided(verdict::cell_outcome(plan, cell, &self.run, source));
+            let outcome = verdict::cell_outcome(plan, cell, &self.run, source);
+            let mut judged = plan.units.iter().filter(|unit| main_units.contains(&unit.id));
+            let lacks_witness = outcome == Outcome::Inconclusive
+                && judged.any(|unit| verdict::races::pending(unit, source).is_some());
+            return if lacks_witness { CellStatus::Pending } else { CellStatus::Decided(outcome) };
         }
         if is_main_unit && !is_large && verdict::cell_has_failed_from(plan, cell, &self.run, source)
         {

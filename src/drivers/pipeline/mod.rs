@@ -19,6 +19,7 @@ pub(crate) mod record;
 pub(crate) mod server_keeper;
 pub(crate) mod session;
 pub(crate) mod stages;
+pub(crate) mod witnesses;
 mod worker_builds;
 
 use std::collections::BTreeMap;
@@ -46,6 +47,7 @@ use crate::env::ports::PortAllocator;
 use crate::env::run_lock::RunLock;
 use crate::env::settings::ServerSettings;
 use crate::plan::Plan;
+use crate::plan::Unit;
 use crate::reports::RunDetails;
 use crate::reports::service::evidence::tests_only_services;
 use crate::reports::service::facts::ServiceFacts;
@@ -243,7 +245,9 @@ impl<'a> Pipeline<'a> {
                 // A stage without new cells only records traffic, and has no verdicts to show.
                 let ids = plan.cells.iter().map(|cell| &cell.id);
                 shows_verdicts |= ids.ne(known_cells.iter().map(|cell| &cell.id));
-                if shows_verdicts && plan.cells != known_cells {
+                if shows_verdicts
+                    && (plan.cells != known_cells || units.iter().any(Unit::is_witness))
+                {
                     progress::follow(&plan, &verdicts, &notices);
                     known_cells.clone_from(&plan.cells);
                 }

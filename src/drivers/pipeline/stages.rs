@@ -13,6 +13,7 @@ use crate::evidence::source::{HistoryFiles, HistorySource};
 use crate::plan::attempts::{is_second_attempt, second_attempt_id};
 use crate::plan::{Cell, Plan, Unit};
 use crate::run::execute::NextStageHook;
+use crate::verdict::races;
 use crate::verdict::{self, CellReport, RunRecord};
 
 /// Including the one that precedes every scenario.
@@ -83,7 +84,7 @@ impl FinishedStages {
         Self { plan, count, histories, run: run.clone() }
     }
 
-    fn source(&self) -> HistorySource<'_> {
+    pub(super) fn source(&self) -> HistorySource<'_> {
         HistorySource::Disk(&self.histories)
     }
 
@@ -139,9 +140,9 @@ impl FinishedStages {
         verdict::fails_without_faults(&self.plan, &self.run, self.source())
     }
 
-    /// The unit's `state` check, with what its burst has shown.
+    /// The unit's `state` check, with what its burst and its witness runs have shown.
     pub(crate) fn learned_spec(&self, unit: &Unit) -> Option<StateSpec> {
-        verdict::state::learned_spec(unit, self.source())
+        races::witnessed_spec(unit, &self.history(unit)?, self.source())
     }
 
     /// The plan with more bursts for the workload of each failed cell, or `None` if it has them.

@@ -9,6 +9,7 @@ use super::habits;
 use super::matrix::{Flow, Prelude, Setting};
 use super::pipeline::Intake;
 use super::steps::{self, Observation, Step};
+use crate::checks::state::races::sharing::Sharing;
 use crate::drivers::generated::scenario::{KEYS, PRODUCER};
 use crate::evidence::History;
 use crate::evidence::event::names::Consumed;
@@ -48,6 +49,7 @@ pub(super) struct Behaviour {
     pub mock_calls: BTreeSet<Interaction>,
     /// The longest time from the first delivery to the first ACK.
     pub ack_delay_ms: u64,
+    pub sharing: Sharing,
     /// The number of distinct message keys.
     pub keys: usize,
     /// A listening port that a second instance would also need.
@@ -122,6 +124,7 @@ impl Behaviour {
             unreached: BTreeSet::new(),
             mock_calls: BTreeSet::new(),
             ack_delay_ms: 0,
+            sharing: Sharing::default(),
             keys: KEYS as usize,
             fixed_port: None,
             acknowledges: true,
@@ -180,6 +183,9 @@ impl Behaviour {
             is_exclusive: histories.iter().flat_map(History::events).any(is_exclusive),
             ..Self::typical(service)
         };
+        if let [first, second, ..] = histories {
+            behaviour.sharing = Sharing::of(&service.state, [first, second]);
+        }
         if let [serial, .., burst] = histories {
             behaviour.timeouts_ms = habits::timeouts_ms(serial, service.entry);
             behaviour.may_add_keys =

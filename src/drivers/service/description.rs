@@ -37,6 +37,8 @@ pub(crate) struct Service {
     pub is_template: bool,
     /// Whether the producer can publish some events only during and after a fault.
     pub can_hold_back: bool,
+    /// Whether the producer can send the events of an overlap to different partitions.
+    pub can_choose_partition: bool,
     /// Whether the Rust worker publishes, whose options for batches and transactions are known.
     pub has_default_producer: bool,
     /// `--volume`. Without it, the speed of the service decides.

@@ -17,6 +17,7 @@ use crate::checks::state::StateSpec;
 use crate::drivers::pipeline::guide::Guide;
 use crate::drivers::pipeline::options::ProgressOutput;
 use crate::drivers::pipeline::stages::FinishedStages;
+use crate::drivers::pipeline::witnesses::WitnessPlanner;
 use crate::drivers::stderr;
 use crate::evidence::History;
 use crate::names::setting_names::SettingNames;
@@ -43,6 +44,7 @@ pub(super) struct Exploration {
     stage: Stage,
     /// The cells that were already considered for a second attempt.
     reviewed_cells: Vec<Cell>,
+    witnesses: WitnessPlanner,
     /// Used under `--against`.
     pub step: Step,
     poison_unit: Option<Unit>,
@@ -127,6 +129,7 @@ impl Exploration {
             discovery,
             stage: Stage::FaultFree,
             reviewed_cells: Vec::new(),
+            witnesses: WitnessPlanner::default(),
             step: Step::default(),
             poison_unit,
             redrive_unit,
@@ -180,7 +183,8 @@ impl Exploration {
 
     /// The plan with the units that the latest stage still needs for its verdicts, if any.
     pub(super) fn complete_stage(&mut self, finished: &FinishedStages) -> Option<Plan> {
-        if let Some(plan) = finished.add_runs_without_failed_requests() {
+        let with_references = finished.add_runs_without_failed_requests();
+        if let Some(plan) = with_references.or_else(|| self.witnesses.plan_next(finished)) {
             return Some(plan);
         }
         let plan = finished.repeat_spoiled(&self.reviewed_cells);
@@ -307,5 +311,7 @@ fn plan_selected(test: &ServiceTest, entries: &[Entry]) -> Result<Plan, String> 
         let option = if test.selection.is_last_failed { "--last-failed" } else { "--only" };
         return Err(format!("{option} matches no scenario of this service"));
     }
-    Ok(plan.keep_cells(&ids))
+    let mut plan = plan.keep_cells(&ids);
+    plan.add_first_witnesses();
+    Ok(plan)
 }

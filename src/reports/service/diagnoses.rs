@@ -37,6 +37,7 @@ fn describe_symptom(diagnosis: &Diagnosis) -> &'static str {
     let is_repeated =
         !matches!(kind, None | Some(CauseKind::OldEventApplied | CauseKind::DependsOnArrival));
     match diagnosis.symptom {
+        _ if kind == Some(CauseKind::Race) => "two instances race for the same data",
         Symptom::Stuck => "the service stalls or is in a crash loop",
         Symptom::Lost => "events are lost",
         Symptom::Duplicated => "events are processed twice",
@@ -65,6 +66,7 @@ struct Sentences {
 fn sentences(kind: CauseKind) -> Sentences {
     match kind {
         CauseKind::DependsOnArrival => DEPENDS_ON_ARRIVAL,
+        CauseKind::Race => RACE,
         CauseKind::AckBeforeWork => ACK_BEFORE_WORK,
         CauseKind::SplitCommit => SPLIT_COMMIT,
         CauseKind::DualWrite => DUAL_WRITE,
@@ -106,6 +108,13 @@ const DEPENDS_ON_ARRIVAL: Sentences = Sentences {
         when the service gets them one at a time.",
     fix: "Look for what the events of a batch or of several threads share: a reused buffer, a map \
         that keeps one event for each key, or a row that is read and then written without a lock.",
+};
+
+const RACE: Sentences = Sentences {
+    cause: "An event acts on what it has read, although another instance can change that data \
+        before it commits.",
+    fix: "Lock the row when you read it (SELECT ... FOR UPDATE), check and write in one atomic \
+        statement, or let a constraint refuse the second write.",
 };
 
 const ACK_BEFORE_WORK: Sentences = Sentences {

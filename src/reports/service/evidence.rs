@@ -18,7 +18,8 @@ use crate::reports::timeline::{self, EventTimeline};
 use crate::reports::{logs, wording};
 use crate::verdict::diagnosis::{Diagnosis, Stall, Symptom, diagnose};
 use crate::verdict::notices::Notice;
-use crate::verdict::state::{is_order_binding, learned_spec};
+use crate::verdict::races::witnessed_spec;
+use crate::verdict::state::is_order_binding;
 use crate::verdict::{CellReport, fault_free};
 
 /// Enough to reach back beyond a Java stack trace.
@@ -148,8 +149,11 @@ pub(crate) fn read_footprint(
 }
 
 fn read_changes(unit: &Unit, source: HistorySource<'_>) -> Option<StateChanges> {
-    let check = learned_spec(unit, source)?;
+    if unit.is_overlap() {
+        return None;
+    }
     let history = source.load_whole(&unit.id)?.ok()?;
+    let check = witnessed_spec(unit, &history, source)?;
     let [first, second] = crate::verdict::state::references(unit, &history, source)?;
     let references = [first.as_ref(), second.as_ref()];
     Some(check.changes(&history, references, is_order_binding(unit, &history)))

@@ -8,7 +8,7 @@ use super::result::{AtFault, CauseAndFix, Failure, ResultKind, ServiceFinding};
 use super::risks::fails_only_by_risks;
 use super::rows::diff_lines;
 use super::stall::StallKind;
-use super::{ServiceRun, comparison, queries};
+use super::{ServiceRun, comparison, queries, race};
 use crate::checks::format_ids;
 use crate::checks::state::expectations::describe_violation;
 use crate::names::Outcome;
@@ -74,7 +74,7 @@ impl ServiceRun<'_> {
             simplest.settle_hint(),
             simplest.timeout_hint(),
         ];
-        let timeline = simplest.scenario.timeline.as_ref();
+        let timeline = simplest.scenario.timeline.as_ref().filter(|_| diagnosis.race.is_none());
         Some(ServiceFinding {
             symptom: diagnosis.symptom,
             headline: headline(diagnosis),
@@ -113,6 +113,9 @@ impl Diagnosed<'_> {
         if let Some(kind) = stall_kind {
             let sentence = kind.describe(&cell.findings, diagnosed_event(self.diagnosis));
             return (ResultKind::Stall, sentence, Vec::new());
+        }
+        if let Some(race) = &self.diagnosis.race {
+            return (ResultKind::Race, race.to_string(), race::lines(race));
         }
         if self.diagnosis.symptom == Symptom::Unexpected && !violated_queries.is_empty() {
             let rows = queries::row_lines(violated_queries);

@@ -19,6 +19,7 @@ pub(crate) mod matrix;
 pub(crate) mod page;
 mod queries;
 mod questions;
+mod race;
 pub(crate) mod result;
 pub(crate) mod risks;
 mod rows;

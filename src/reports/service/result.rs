@@ -143,6 +143,8 @@ pub(crate) enum ResultKind {
     BurstComparison,
     /// Rows of the new version that differ from those of the old one.
     VersionComparison,
+    /// The statements of two events, and the state after them and after each of their orders.
+    Race,
     /// Queries, and the rows that they returned.
     Queries,
     /// One sentence about a stall. The cell's reason has the backlog.
@@ -156,7 +158,7 @@ impl ResultKind {
             Self::Comparison => Some("(- without faults, + in this scenario)"),
             Self::BurstComparison => Some("(- one at a time, + in a burst)"),
             Self::VersionComparison => Some("(- old version, + new version)"),
-            Self::Reason | Self::Queries | Self::Stall => None,
+            Self::Reason | Self::Race | Self::Queries | Self::Stall => None,
         }
     }
 }

@@ -63,6 +63,11 @@ pub(crate) fn advice(risk: Risk) -> Advice {
             fix: "Raise the timeout above the time of your slowest batch, or keep polling and \
                 sending heartbeats while a handler runs.",
         },
+        Risk::Interleaving => Advice {
+            headline: "an event can see another one half done",
+            fix: "A saga or SKIP LOCKED does this by design. Otherwise read, decide and write in \
+                one transaction, and lock the shared rows.",
+        },
         Risk::IdleExit => Advice {
             headline: "the service exits when no event arrives for a while",
             fix: "Poll again after an empty poll. If the service is meant to exit, make sure that \

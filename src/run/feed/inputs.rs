@@ -142,6 +142,7 @@ impl Inputs {
             if sample.base64.is_none() {
                 self.encode(&mut item).map_err(|problem| format!("a message {problem}"))?;
             }
+            workload::choose_partition(unit, &mut item);
             self.resolve_topic(&mut item);
             items.push(item);
         }

@@ -18,6 +18,7 @@ use crate::names::interaction::Operation;
 pub(crate) enum CauseKind {
     // A cause is listed before those that it explains.
     DependsOnArrival,
+    Race,
     AckBeforeWork,
     SplitCommit,
     DualWrite,

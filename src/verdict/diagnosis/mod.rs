@@ -31,8 +31,9 @@ pub(crate) use self::stall::Stall;
 pub(crate) use self::step::{Status, Step};
 pub(crate) use self::symptom::{Symptom, changed_tables};
 use self::trace::Trace;
-use super::{CellReport, fault_free};
+use super::{CellReport, fault_free, races};
 use crate::checks::state::changes::{RowChange, StateChanges, TableChanges};
+use crate::checks::state::races::overlap::Race;
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::evidence::source::HistorySource;
@@ -47,6 +48,7 @@ pub(crate) struct Diagnosis {
     pub(crate) symptom: Symptom,
     pub(crate) cause: Option<LikelyCause>,
     pub(crate) stall: Option<Stall>,
+    pub(crate) race: Option<Box<Race>>,
     /// Set in a pipeline, if the history shows which service is at fault.
     pub(crate) blame: Option<Blame>,
     /// Whether a run without faults has failed.
@@ -81,12 +83,19 @@ impl Diagnosis {
         self.blame.as_ref().map(|blame| blame.service.as_str())
     }
 
+    fn with_race(self, race: Box<Race>, trace: &Trace<'_>) -> Self {
+        let cause =
+            race.events().first().map(|event| LikelyCause::new(CauseKind::Race, trace, event));
+        Self { symptom: Symptom::WrongValue, cause, race: Some(race), ..self }
+    }
+
     pub(crate) fn without_history(cell: &CellReport, tables: &[TableChanges]) -> Self {
         let changed_rows = tables.iter().map(|table| table.rows.len()).sum();
         Self {
             symptom: Symptom::of_cell(cell, tables),
             cause: None,
             stall: None,
+            race: None,
             blame: None,
             needs_no_fault: false,
             event: None,
@@ -140,6 +149,9 @@ pub(crate) fn diagnose(
         diagnosis.cause = stall.cause(&trace);
         diagnosis.stall = Some(stall);
         return diagnosis;
+    }
+    if let Some(race) = races::race_of(unit, &history, source) {
+        return diagnosis.with_race(race, &trace);
     }
     if !diagnosis.symptom.is_about_rows() {
         return diagnosis;

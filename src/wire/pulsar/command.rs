@@ -4,6 +4,7 @@
 pub const CONNECT: u64 = 2;
 pub const CONNECTED: u64 = 3;
 pub const SUBSCRIBE: u64 = 4;
+pub const SUCCESS: u64 = 13;
 pub const PRODUCER: u64 = 5;
 pub const SEND: u64 = 6;
 pub const SEND_RECEIPT: u64 = 7;
@@ -43,7 +44,7 @@ pub fn name_and_id_field(command_type: u64) -> Option<(&'static str, u64)> {
         ACK => ("Ack", 8),
         11 => ("Flow", 0),
         12 => ("Unsubscribe", 2),
-        13 => ("Success", 1),
+        SUCCESS => ("Success", 1),
         ERROR => ("Error", 1),
         CLOSE_PRODUCER => ("CloseProducer", 2),
         CLOSE_CONSUMER => ("CloseConsumer", 2),

@@ -113,8 +113,7 @@ fn names_earlier(change: &Change<'_>) -> bool {
     ordinals.is_some_and(|(actual, expected)| actual < expected)
 }
 
-/// Whether a row of several events can have this value if another of them comes last, or if they
-/// share their writes. A sum cannot.
+/// Whether a row of several events can have this value if another of them comes last. A sum cannot.
 fn follows_order(versions: &Versions<'_>, change: &Change<'_>) -> bool {
     let writers = || versions.burst.owners.iter().filter(|one| change.owners.contains(&one.event));
     let is_shared = BTreeSet::from_iter(writers().map(|writer| &writer.key)).len() > 1;
@@ -123,10 +122,5 @@ fn follows_order(versions: &Versions<'_>, change: &Change<'_>) -> bool {
     }
     let is_amount =
         |value: &str| writers().any(|one| one.amount.is_some_and(|n| value.parse() == Ok(n)));
-    let [actual, first, _] = &versions.readable;
-    let counts_batches =
-        is_shared && actual.writes < first.writes && is_position(versions, change.actual);
-    change.actual.parse::<f64>().is_err()
-        || is_amount(change.actual) && is_amount(change.expected)
-        || counts_batches
+    change.actual.parse::<f64>().is_err() || is_amount(change.actual) && is_amount(change.expected)
 }

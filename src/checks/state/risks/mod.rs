@@ -48,10 +48,13 @@ pub(crate) enum Risk {
     SlowHandler,
     /// The service exits with code 0 when no event arrives for a while.
     IdleExit,
+    /// Two events that overlap leave a state that neither of their orders gives, although each
+    /// transaction is isolated.
+    Interleaving,
 }
 
 impl Risk {
-    pub(crate) const ALL: [Self; 11] = [
+    pub(crate) const ALL: [Self; 12] = [
         Self::Tombstone,
         Self::Malformed,
         Self::BlockingRetry,
@@ -63,6 +66,7 @@ impl Risk {
         Self::RefusedFetch,
         Self::SlowHandler,
         Self::IdleExit,
+        Self::Interleaving,
     ];
 
     /// Whether `may_stop` can name it.
@@ -84,6 +88,7 @@ impl Risk {
             Self::RefusedFetch => "refused-fetch",
             Self::SlowHandler => "slow-handler",
             Self::IdleExit => "idle-exit",
+            Self::Interleaving => "interleaving",
         }
     }
 }
@@ -114,6 +119,10 @@ pub(crate) enum Evidence {
     },
     Exited {
         worker: String,
+    },
+    Interleaved {
+        events: BTreeSet<String>,
+        columns: BTreeSet<String>,
     },
     Overtaken {
         place: String,
@@ -180,7 +189,7 @@ impl RiskRun<'_> {
             Risk::IdleExit if self.has_idle_gap && self.faults.is_empty() => {
                 waiting::idle_exit(self.histories[0])
             }
-            Risk::IdleExit => Assessment::NoEvidence,
+            Risk::IdleExit | Risk::Interleaving => Assessment::NoEvidence,
             Risk::BlockingRetry => Assessment::strongest(
                 faults.filter_map(|fault| waiting::blocking_retry(fault, self.histories)),
             ),
@@ -249,7 +258,7 @@ impl Evidence {
             }
             Self::KeptWaiting { .. } | Self::Exited { .. } => BTreeSet::new(),
             Self::Overtaken { earlier, later, .. } => [earlier.clone(), later.clone()].into(),
-            Self::Copied { events, .. } => events.clone(),
+            Self::Copied { events, .. } | Self::Interleaved { events, .. } => events.clone(),
         }
     }
 }
@@ -290,6 +299,12 @@ impl fmt::Display for Evidence {
             Self::Exited { worker } => {
                 write!(f, "`{worker}` exited with code 0 without any fault, and was started again")
             }
+            Self::Interleaved { events, columns } => write!(
+                f,
+                "{} overlapped, and neither of their orders gives the same {}",
+                format_ids(events),
+                format_ids(columns)
+            ),
             Self::Overtaken { place, earlier, later } => {
                 write!(f, "{later} reached {place} before {earlier}, an earlier event of its key")
             }

@@ -3,6 +3,7 @@
 
 use super::names::name_of;
 use super::{Disruption, Position};
+use crate::drivers::service::scenarios::overlaps::{OVERLAP_PREFIX, PAIRING_SUFFIXES};
 use crate::drivers::service::scenarios::traffic::{self, CRASH_SUFFIX, MIXES, TRAFFIC_PREFIX};
 use crate::names::interaction::{Dependency, Operation, tcp};
 use crate::spec::outage::Interruption;
@@ -11,7 +12,7 @@ use crate::spec::outage::Interruption;
 type Explanation = Vec<(&'static str, String)>;
 
 /// The scenarios outside the matrix.
-const WORKLOADS: [(&str, &str); 10] = [
+const WORKLOADS: [(&str, &str); 11] = [
     ("fault-free", "None. The other scenarios are compared with this one."),
     ("published-twice", "The latest event of a key is published again, as by a producer's retry."),
     ("old-event", "An earlier event of a key is published again, after newer ones."),
@@ -20,6 +21,7 @@ const WORKLOADS: [(&str, &str); 10] = [
     ("malformed", "An unparsable value arrives between good events."),
     ("broker-restart", "The broker is killed before an ACK reaches it, and is restarted."),
     ("rebalance-and-back", "The work moves to a second instance and back, while both run."),
+    ("overlap", "One instance holds an event, while a second handles one that shares its data."),
     ("missing-dlq", "The DLQ, or on Pulsar its subscription, is missing for the --poison message."),
     ("redrive-fault-free", "Valid events are in the DLQ, and --redrive moves them back."),
 ];
@@ -111,9 +113,21 @@ pub(crate) fn explain(name: &str) -> Option<Explanation> {
 fn explain_for_first_topic(name: &str) -> Option<Explanation> {
     match WORKLOADS.iter().find(|(workload, _)| *workload == name) {
         Some((_, fault)) => Some(vec![("fault", String::from(*fault))]),
+        None if name.starts_with(OVERLAP_PREFIX) => explain_overlap(name),
         None if name.starts_with(TRAFFIC_PREFIX) => explain_traffic(name),
         None => explain_short_id(name).or_else(|| explain_full_name(name)),
     }
+}
+
+fn explain_overlap(name: &str) -> Option<Explanation> {
+    let rest = name.strip_prefix(OVERLAP_PREFIX)?;
+    let digits = PAIRING_SUFFIXES.iter().find_map(|suffix| rest.strip_suffix(suffix));
+    let hold: u32 = digits.unwrap_or(rest).parse().ok()?;
+    let mut lines = explain_for_first_topic("overlap")?;
+    let point =
+        format!("Hold point {hold}, counting each commit and each first write after a read.");
+    lines.push(("request", point));
+    Some(lines)
 }
 
 fn explain_traffic(name: &str) -> Option<Explanation> {

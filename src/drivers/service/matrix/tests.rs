@@ -32,6 +32,7 @@ pub(in crate::drivers::service) fn service(has_roles: bool) -> Service {
         samples: Samples::new(Vec::new(), 10),
         is_template: true,
         can_hold_back: !has_roles,
+        can_choose_partition: !has_roles,
         has_default_producer: !has_roles,
         volume: None,
         old_version: None,

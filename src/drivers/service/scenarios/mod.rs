@@ -7,6 +7,7 @@ mod combinations;
 mod delivery;
 mod other_paths;
 mod other_topics;
+pub(super) mod overlaps;
 mod roles;
 mod topology;
 pub(super) mod traffic;
@@ -22,6 +23,8 @@ use super::description::Service;
 use super::matrix::Matrix;
 use crate::drivers::generated::scenario::Scenario;
 use crate::plan::trial::FAULT_FREE;
+
+const RACES: &str = "races between events that share data";
 
 pub(super) struct Scenarios<'a> {
     pub service: &'a Service,
@@ -87,7 +90,7 @@ impl Candidate {
 
 impl Scenarios<'_> {
     /// The scenarios outside the matrix, each group with its subject.
-    fn workloads(&self) -> [(&'static str, ToCandidate, Planned); 7] {
+    fn workloads(&self) -> [(&'static str, ToCandidate, Planned); 9] {
         let (slow, bad_message): (ToCandidate, ToCandidate) = if self.service.is_pipeline() {
             (Candidate::deferred, |scenario| Candidate {
                 has_bad_message: true,
@@ -103,6 +106,8 @@ impl Scenarios<'_> {
             ("bad messages", bad_message, self.bad_messages()),
             ("a broker restart", slow, self.broker_restart()),
             ("a second instance", slow, self.rebalance_and_back()),
+            (RACES, Candidate::new, self.overlaps()),
+            (RACES, Candidate::deferred, self.further_overlaps()),
             ("a failing DLQ", Candidate::new, self.missing_dlq()),
             ("an interrupted redrive", Candidate::new, self.plain_redrive()),
         ]

@@ -10,6 +10,10 @@ const MAX_PHRASES: usize = 6;
 const MAX_SENTENCES: usize = 4;
 
 pub(super) fn describe(cause: &LikelyCause, symptom: Symptom) -> String {
+    // The result already has the statements of both events.
+    if cause.kind == CauseKind::Race {
+        return String::new();
+    }
     if cause.kind == CauseKind::DependsOnArrival {
         let tables = format_ids(&cause.targets);
         return format!(

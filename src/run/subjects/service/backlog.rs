@@ -71,7 +71,7 @@ pub(super) fn running_consumers(context: &UnitContext) -> Vec<Process> {
 }
 
 /// Each instance must have its share of the partitions before the backlog arrives.
-async fn wait_for_all_instances(context: &UnitContext) {
+pub(super) async fn wait_for_all_instances(context: &UnitContext) {
     let progress = context.progress();
     let assigned =
         wait::until("every instance", context.deadline(), LOCAL_POLL_INTERVAL, || async {

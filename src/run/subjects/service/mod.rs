@@ -26,10 +26,12 @@ pub(in crate::run) mod redriver;
 pub(in crate::run) mod rejection;
 pub(in crate::run) mod requests;
 pub(in crate::run) mod rolling_restart;
+pub(in crate::run) mod schedule;
 mod sequence;
 pub(in crate::run) mod serial;
 pub(in crate::run) mod stall;
 pub(in crate::run) mod state_dir;
+pub(in crate::run) mod statements;
 pub(in crate::run) mod store_commands;
 pub(in crate::run) mod topics;
 

@@ -80,7 +80,9 @@ pub(in crate::run) async fn wait_until_finished(context: &UnitContext) -> Result
     }
     let fault_free_runs = context.fault_free_runs();
     inherit_pauses(context, &fault_free_runs);
-    let finishing = Finishing::new(context, spec, &fault_free_runs, quiet);
+    // In another order, the service need not write what those runs did.
+    let expected = if spec.schedule.is_some() { &[] } else { fault_free_runs.as_slice() };
+    let finishing = Finishing::new(context, spec, expected, quiet);
     finishing.run().await?;
     context.recorder.record(Event::Listening { ports: plain::listening_ports(context) });
     if is_plain(context, spec) {

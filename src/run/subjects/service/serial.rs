@@ -5,10 +5,10 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use super::api::sender;
-use super::{groups, plain, quiescence, workers_in_role};
+use super::{groups, plain, quiescence, schedule, workers_in_role};
 use crate::checks::state::ownership::Ownership;
 use crate::checks::state::{StateSpec, footprints};
-use crate::completion::limits::SERIAL_SILENCE;
+use crate::completion::limits::{BRIEF_REST, SERIAL_SILENCE};
 use crate::completion::rules::serial::{Next, Pacer, Step, Writes};
 use crate::effects;
 use crate::env::EnvError;
@@ -35,13 +35,16 @@ fn ownership_of(context: &UnitContext) -> MutexGuard<'_, Ownership> {
 pub(in crate::run) fn is_paced(context: &UnitContext) -> bool {
     let unit = &context.unit;
     let is_streamed = unit.workers.values().any(|spec| feed::streams_to(context, spec));
-    unit.is_serial() && (is_streamed || unit.takes_requests())
+    (unit.is_serial() || unit.is_overlap()) && (is_streamed || unit.takes_requests())
 }
 
 /// Holds the events back, before any producer starts.
 pub(in crate::run) fn prepare(context: &Arc<UnitContext>) {
     if !is_paced(context) {
         return;
+    }
+    if context.unit.schedule().is_some() {
+        return schedule::prepare(context);
     }
     if context.unit.is_scaled() {
         context.progress().feed.allow_up_to(0);
@@ -93,7 +96,7 @@ async fn publish_singly(context: &UnitContext) -> Result<(), EnvError> {
 }
 
 /// It starts once the services have subscribed, and have handled their set-up messages.
-async fn wait_for_producer(context: &UnitContext) -> Result<(), EnvError> {
+pub(super) async fn wait_for_producer(context: &UnitContext) -> Result<(), EnvError> {
     let has_started = || async {
         let mut producers = context.unit.workers.iter().filter(|(_, s)| s.role == Role::Producer);
         let is_sending = matches!(sender::has_finished(context, None), PollOutcome::NotYet(_));
@@ -152,6 +155,7 @@ impl<'a> SerialRun<'a> {
         let mut longest_pause = Duration::ZERO;
         let mut has_late_writes = false;
         let mut step = Step::default();
+        context.progress().statement_log.begin(&workload::generate(&context.unit, ordinal).1);
         context.progress().feed.release(ordinal);
         let (next, tables) = loop {
             wait_for_next_poll(context, step.quiet).await;
@@ -192,6 +196,7 @@ impl<'a> SerialRun<'a> {
         if next == Next::PublishAll && step.writes.is_empty() {
             return Ok(next);
         }
+        let statements = finish_statements(context, &step);
         context.deadline.note_milestone();
         self.tables = tables;
         self.pacer.learn(&step.writes, longest_pause);
@@ -210,6 +215,7 @@ impl<'a> SerialRun<'a> {
             ended_us: context.recorder.now_us(),
             longest_pause_us: wait::micros(longest_pause),
             tables,
+            ..statements
         }));
         Ok(next)
     }
@@ -265,6 +271,16 @@ impl<'a> SerialRun<'a> {
     }
 }
 
+/// A statement that comes well after the event's last write is a poll.
+fn finish_statements(context: &UnitContext, step: &Step) -> Footprint {
+    let idle =
+        if step.writes.is_empty() { Duration::ZERO } else { step.quiet.saturating_sub(BRIEF_REST) };
+    context
+        .progress()
+        .statement_log
+        .finish(context.recorder.now_us().saturating_sub(wait::micros(idle)))
+}
+
 async fn wait_for_next_poll(context: &UnitContext, quiet: Duration) {
     wait::sleep_until(Instant::now() + SERIAL_SILENCE).await;
     if quiet > SERIAL_SILENCE {
@@ -273,13 +289,16 @@ async fn wait_for_next_poll(context: &UnitContext, quiet: Duration) {
 }
 
 /// A heartbeat in any other table must not look like work.
-async fn judged_tables(context: &UnitContext, spec: &StateSpec) -> Result<Vec<Table>, EnvError> {
+pub(super) async fn judged_tables(
+    context: &UnitContext,
+    spec: &StateSpec,
+) -> Result<Vec<Table>, EnvError> {
     let mut tables = effects::activity(&context.effect_sources()).await?;
     tables.retain(|table| spec.judges(table));
     Ok(tables)
 }
 
-fn new_writes(spec: &StateSpec, before: &[Table], after: &[Table]) -> Writes {
+pub(super) fn new_writes(spec: &StateSpec, before: &[Table], after: &[Table]) -> Writes {
     let count = |table: &Table| {
         let earlier = before.iter().find(|earlier| earlier.label() == table.label());
         let writes = match table.kind {

@@ -24,6 +24,7 @@ mod outbox;
 mod phases;
 mod program;
 mod requests;
+mod schedule;
 mod script;
 mod stalls;
 mod workers;

@@ -113,6 +113,7 @@ pub(super) fn validate_state_check(validator: &mut Validator, route: &YamlPath, 
         let message = "this risk is not about a service that stops";
         validator.report(Rule::OutOfBounds, &route.key("may_stop"), message);
     }
+    super::schedule::validate(validator, route, spec);
     if let Some(size) = spec.scaled_from {
         validate_scale(validator, &route.key("scaled_from"), spec, size);
     }

@@ -185,7 +185,7 @@ impl<'a> Finishing<'a> {
             quiet: quiet.since.span(context),
             settle_time: learned_settle_time(context, self.spec),
             may_be_brief: self.spec.settle_s.is_none() && !has_duplicates(context),
-            is_serial_run: context.unit.is_serial(),
+            is_serial_run: context.unit.is_serial() || context.unit.is_overlap(),
             has_expected_state: quiet.has_expected_state == Some(true),
             has_expected_writes: self.control_writes.as_ref() == Some(&quiet.writes),
         }

@@ -1,0 +1,77 @@
+//! Reads from a run in which order its events took effect, and how often.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::evidence::History;
+use crate::evidence::event::trace::TracedAction;
+use crate::evidence::event::{CommittedWrite, Event};
+use crate::names::event_id::{event_id, ordinal_of};
+
+fn commits(history: &History) -> Vec<&CommittedWrite> {
+    let commits = history.events().filter_map(|event| match event {
+        Event::Committed(write) => Some(write),
+        _ => None,
+    });
+    let mut commits = Vec::from_iter(commits);
+    commits.sort_by_key(|write| write.committed_us);
+    commits
+}
+
+/// The events by their first commit that changed rows, and in the order of their key. `keys` has
+/// the key of each.
+pub(super) fn order(history: &History, keys: &BTreeMap<u32, u32>) -> Vec<u32> {
+    let commits = commits(history);
+    let mut latest_by_key = BTreeMap::new();
+    let mut times = BTreeSet::new();
+    for (event, key) in keys {
+        let id = event_id(*event);
+        let commit = commits.iter().find(|write| write.event == id);
+        let time_us = commit.map(|write| write.committed_us).or_else(|| handled_us(history, &id));
+        let latest_us = latest_by_key.entry(key).or_insert(0);
+        *latest_us = time_us.unwrap_or(0).max(*latest_us);
+        times.insert((*latest_us, *event));
+    }
+    times.into_iter().map(|(_, event)| event).collect()
+}
+
+/// For an event that changed no row with its id.
+fn handled_us(history: &History, id: &str) -> Option<u64> {
+    use TracedAction::{Ack, Commit, OffsetCommit};
+    let times = history.events().filter_map(|event| match event {
+        Event::Traced(step) if matches!(step.action, Commit | OffsetCommit | Ack) => {
+            (step.event == id).then_some(step.first_us)
+        }
+        _ => None,
+    });
+    times.min()
+}
+
+/// Whether an event committed between two commits of another.
+pub(super) fn are_interleaved(history: &History) -> bool {
+    let mut events = Vec::from_iter(commits(history).iter().flat_map(|one| ordinal_of(&one.event)));
+    events.dedup();
+    BTreeSet::from_iter(&events).len() < events.len()
+}
+
+pub(super) fn have_several_writers(history: &History) -> bool {
+    let processes = commits(history).into_iter().filter_map(|write| write.process.as_ref());
+    BTreeSet::from_iter(processes.map(|process| &process.worker)).len() > 1
+}
+
+/// Whether some event changed a table more or less often than any event does in a serial run. No
+/// order explains that.
+pub(super) fn show_loss_or_repeat(history: &History, serial: &[&History], label: &str) -> bool {
+    let events = Vec::from_iter(serial[0].planned_events().map(|planned| planned.event.as_str()));
+    let counts = |run: &History, ids: &[&str]| -> Vec<usize> {
+        let mut commits = commits(run);
+        let is_of_table = |change: &String| change.split_once(' ').is_some_and(|c| c.1 == label);
+        commits.retain(|write| write.changes.iter().any(is_of_table));
+        ids.iter().map(|id| commits.iter().filter(|write| write.event == *id).count()).collect()
+    };
+    let usual = |ids: &[&str]| BTreeSet::from_iter(serial.iter().flat_map(|run| counts(run, ids)));
+    let usual_per_event = usual(&events);
+    let has_odd_event =
+        counts(history, &events).iter().any(|count| !usual_per_event.contains(count));
+    // Commits without an id can only be counted together, and a batch needs fewer.
+    has_odd_event || counts(history, &[""]).first() > usual(&[""]).last()
+}

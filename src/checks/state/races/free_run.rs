@@ -1,0 +1,335 @@
+//! Judges the tables that depend on order, in a scenario in which the broker chooses that order.
+//!
+//! One witness run has the order of the commits. A correct service need not match it, for example
+//! if its events have several transactions. The overlaps then decide, unless an event was lost or
+//! repeated. A table without a ruling is compared with the references as usual.
+
+use std::borrow::Cow;
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::noise::{Columns, Comparer, Differences, State, shown_digests};
+use super::overlap::{Race, Undecided, Verdict};
+use super::sharing::{Sharing, keys_of};
+use super::{Lack, Schedule, Witnesses, checkpoints, commits, is_finished, publish_order};
+use crate::checks::state::changes::RowChange;
+use crate::checks::state::comparison::Comparison;
+use crate::checks::state::dead_letters::redriven_events;
+use crate::checks::state::diff::{Difference, is_reordering};
+use crate::checks::state::order::{breaks_key_order, spans_topics};
+use crate::checks::state::{StateSpec, footprints, recorded_tables, version_in};
+use crate::completion::limits::{SERIAL_EVENTS, WITNESS_EVENTS};
+use crate::evidence::History;
+use crate::evidence::event::table::{Table, TableKind, events_in};
+use crate::evidence::source::HistorySource;
+
+/// What witness runs show about one run. The default leaves everything to the references.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct Testimony {
+    /// By the label of a table.
+    rulings: BTreeMap<String, Ruling>,
+    /// The columns that vary in the same order too.
+    noise: BTreeSet<String>,
+    pub(crate) lack: Option<Lack>,
+    /// Set if the run fails because an overlap does.
+    pub(crate) race: Option<Box<Race>>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+enum Ruling {
+    /// A serial run has the same rows.
+    Explained,
+    /// None has, but the overlaps pass.
+    Excused,
+    /// None has, the transactions of several events alternated, and no overlap shows the same.
+    Undecided,
+    Wrong(Vec<Difference>),
+}
+
+impl Testimony {
+    pub(in crate::checks::state) fn has_ruled_on(&self, table: &Table) -> bool {
+        self.rulings.contains_key(&table.label())
+    }
+
+    /// Corrects the comparison of a table with the references.
+    fn amend(&self, table: &Table, comparison: &mut Comparison) {
+        let label = table.label();
+        let Some(ruling) = self.rulings.get(&label) else { return };
+        // Only the references can compare times, and only if the rows are otherwise theirs.
+        let is_time = |difference: &Difference| match &difference.change {
+            RowChange::Value { column, .. } => {
+                comparison.timed.contains(&format!("{label}.{column}"))
+            }
+            RowChange::Count { .. } => false,
+        };
+        let has_only_times =
+            comparison.differences.as_ref().is_ok_and(|all| all.iter().all(is_time));
+        match ruling {
+            Ruling::Wrong(differences) => comparison.differences = Ok(differences.clone()),
+            Ruling::Undecided => {
+                let reason = "events took turns with their transactions, and no serial run gives";
+                comparison.differences = Err(format!("{reason} the rows of {label}"));
+            }
+            Ruling::Explained | Ruling::Excused if has_only_times => {}
+            Ruling::Explained | Ruling::Excused => comparison.differences = Ok(Vec::new()),
+        }
+        comparison.ignored.retain(|column| self.noise.contains(column));
+    }
+}
+
+/// `is_ordered` is whether the broker promises to deliver in publish order.
+pub(crate) fn may_be_reordered(history: &History, is_ordered: bool) -> bool {
+    !is_ordered || !redriven_events(history).is_empty()
+}
+
+impl StateSpec {
+    /// Compares one table with the references, or with its witness if it depends on order.
+    pub(in crate::checks::state) fn witnessed_comparison(
+        &self,
+        versions: &[Table; 3],
+        histories: [&History; 3],
+    ) -> Comparison {
+        let mut comparison = self.comparison(versions, histories);
+        self.testimony.amend(&versions[0], &mut comparison);
+        comparison
+    }
+
+    pub(crate) fn hear_witnesses(
+        &self,
+        history: &History,
+        is_ordered: bool,
+        source: HistorySource<'_>,
+    ) -> Testimony {
+        if !may_be_reordered(history, is_ordered)
+            || !is_finished(history)
+            || breaks_key_order(history)
+        {
+            return Testimony::default();
+        }
+        let witnesses = Witnesses { references: &self.references, source };
+        let Some([first, second]) = witnesses.load_references() else {
+            return Testimony::default();
+        };
+        let references = [first.as_ref(), second.as_ref()];
+        if !references.into_iter().all(can_be_repeated) || Sharing::of(self, references).is_empty()
+        {
+            return Testimony::default();
+        }
+        let comparer = Comparer::new(self, history, references);
+        let mut hearing = Hearing { spec: self, history, references, witnesses, comparer };
+        hearing.run().unwrap_or_else(|lack| Testimony { lack: Some(lack), ..Testimony::default() })
+    }
+}
+
+/// Whether the workload is small and quick enough to run one event at a time.
+fn can_be_repeated(reference: &History) -> bool {
+    let events = reference.planned_events().count();
+    is_finished(reference)
+        && events <= WITNESS_EVENTS
+        && footprints::of(reference).count() >= events.min(SERIAL_EVENTS)
+}
+
+fn final_state(history: &History) -> State<'_> {
+    recorded_tables(history).collect()
+}
+
+/// What the overlaps of the same service have come to.
+#[derive(Default)]
+struct Overlaps {
+    has_passed: bool,
+    columns: Columns,
+    race: Option<Box<Race>>,
+}
+
+struct Hearing<'a> {
+    spec: &'a StateSpec,
+    history: &'a History,
+    references: [&'a History; 2],
+    witnesses: Witnesses<'a>,
+    comparer: Comparer<'a>,
+}
+
+impl<'a> Hearing<'a> {
+    fn run(&mut self) -> Result<Testimony, Lack> {
+        self.learn_noise()?;
+        let schedule =
+            Schedule::serial(&commits::order(self.history, &keys_of(self.references[0])));
+        let witness = self.find_witness(&schedule)?;
+        loop {
+            let Some(columns) = self.order_dependent_columns(&witness) else {
+                return Ok(Testimony::default());
+            };
+            let testimony = self.rule(&witness, columns)?;
+            let digests = shown_digests(&wrong_tables(&testimony));
+            if digests.is_empty() || testimony.race.is_some() || !self.comparer.disclosed.is_empty()
+            {
+                return Ok(testimony);
+            }
+            let repetition = self.witnesses.load(&schedule.repetition(digests))?;
+            if self.comparer.learn_noise(&final_state(&witness), &final_state(&repetition)) {
+                continue;
+            }
+            let disclosures = checkpoints(&repetition).into_iter().map(|one| one.disclosed.clone());
+            self.comparer.disclosed = disclosures.flatten().collect();
+            if self.comparer.disclosed.is_empty() {
+                return Ok(testimony);
+            }
+        }
+    }
+
+    fn learn_noise(&mut self) -> Result<(), Lack> {
+        let [first, second] = self.references.map(final_state);
+        let [order, second_order] = self.references.map(publish_order);
+        if order == second_order || self.comparer.are_equal(&first, &second) {
+            self.comparer.learn_noise(&first, &second);
+        } else {
+            let repetition = Schedule::serial(&order).repetition(BTreeSet::new());
+            self.comparer.learn_noise(&first, &final_state(&*self.witnesses.load(&repetition)?));
+        }
+        Ok(())
+    }
+
+    /// A reference is enough if it has the same state or the same order.
+    fn find_witness(&self, schedule: &Schedule) -> Result<Cow<'a, History>, Lack> {
+        let state = final_state(self.history);
+        let has_state = |run: &&History| self.comparer.are_equal(&state, &final_state(run));
+        let has_order = |run: &&History| Schedule::serial(&publish_order(run)) == *schedule;
+        let references = || self.references.into_iter();
+        match references().find(has_state).or_else(|| references().find(has_order)) {
+            Some(reference) => Ok(Cow::Borrowed(reference)),
+            None => self.witnesses.load(schedule),
+        }
+    }
+
+    /// The columns in which the serial runs differ. `None` if one of them seems to lose an event,
+    /// because a witness repeats such a bug.
+    fn order_dependent_columns(&self, witness: &History) -> Option<Columns> {
+        let first = final_state(self.references[0]);
+        let stored = |state: &State<'_>| -> BTreeSet<String> {
+            let judged = state.iter().copied().filter(|table| self.spec.judges(table));
+            events_in(judged).into_iter().cloned().collect()
+        };
+        let mut columns = Columns::default();
+        for other in [self.references[1], witness].map(final_state) {
+            let differences = self.comparer.compare(&other, &first).ok()?;
+            if stored(&other).len() != stored(&first).len() || is_one_sided(&differences) {
+                return None;
+            }
+            columns.add(&differences);
+        }
+        Some(columns)
+    }
+
+    fn rule(&self, witness: &History, mut columns: Columns) -> Result<Testimony, Lack> {
+        let [state, expected] = [self.history, witness].map(final_state);
+        let Ok(mut unexplained) = self.comparer.compare(&state, &expected) else {
+            return Ok(Testimony::default());
+        };
+        let versions = self.comparer.versions(&state, &expected);
+        let serial_runs = [self.references[0], self.references[1], witness];
+        let is_faulty =
+            |label: &String| commits::show_loss_or_repeat(self.history, &serial_runs, label);
+        let has_faulty_table = unexplained.keys().any(is_faulty);
+        let is_interleaved = commits::are_interleaved(self.history);
+        let is_stored = |table: &Table| table.kind == TableKind::Database;
+        let is_concurrent = (is_interleaved || commits::have_several_writers(self.history))
+            && state
+                .iter()
+                .any(|table| is_stored(table) && unexplained.contains_key(&table.label()));
+        let needs_overlaps = !unexplained.is_empty() && !has_faulty_table;
+        let overlaps = if needs_overlaps { self.overlaps()? } else { Overlaps::default() };
+        columns.merge(overlaps.columns);
+
+        let mut testimony = Testimony { noise: self.comparer.noise(), ..Testimony::default() };
+        for [table, serial, _] in versions.iter().filter(|one| !self.may_lose_rows(&one[0])) {
+            let label = table.label();
+            let differences = unexplained.remove(&label).unwrap_or_default();
+            let may_be_order = differences.iter().all(|one| columns.covers(&label, one))
+                && (is_concurrent || is_reordering(table, serial, &differences));
+            let race = overlaps.race.as_ref().filter(|race| race.tables().contains(&label));
+            let ruling = if differences.is_empty() {
+                columns.has_table(&label).then_some(Ruling::Explained)
+            } else if has_faulty_table {
+                columns.has_table(&label).then_some(Ruling::Wrong(differences))
+            } else if is_concurrent && (race.is_some() || may_be_order && overlaps.race.is_some()) {
+                testimony.race.clone_from(&overlaps.race);
+                Some(Ruling::Wrong(differences))
+            } else if may_be_order && overlaps.has_passed {
+                Some(Ruling::Excused)
+            } else if is_concurrent && is_interleaved && !columns.is_empty() && self.differs(table)
+            {
+                Some(Ruling::Undecided)
+            } else {
+                None
+            };
+            testimony.rulings.extend(ruling.map(|ruling| (label, ruling)));
+        }
+        // Neither this run nor its witness has written these, although another order does.
+        for table in self.references.into_iter().flat_map(recorded_tables) {
+            let label = table.label();
+            let is_unwritten = versions.iter().all(|one| one[0].label() != label);
+            if is_unwritten && columns.has_table(&label) && !self.may_lose_rows(table) {
+                testimony.rulings.insert(label, Ruling::Explained);
+            }
+        }
+        Ok(testimony)
+    }
+
+    fn against_references(&self, table: &Table) -> Result<Vec<Difference>, String> {
+        let [first, second] = self.references;
+        let table = version_in(self.history, table);
+        let versions = self.spec.readable_versions(&table, self.references);
+        self.spec.comparison(&versions, [self.history, first, second]).differences
+    }
+
+    fn differs(&self, table: &Table) -> bool {
+        !self.against_references(table).is_ok_and(|differences| differences.is_empty())
+    }
+
+    /// Whether the order of the topics decides which rows exist. A join that loses its result if
+    /// the wrong side is first looks like that, so only the user can accept it.
+    fn may_lose_rows(&self, table: &Table) -> bool {
+        spans_topics(self.history) && self.against_references(table).is_err()
+    }
+
+    fn overlaps(&self) -> Result<Overlaps, Lack> {
+        let source = self.witnesses.source;
+        let mut overlaps = Overlaps::default();
+        let mut missing: Option<Vec<_>> = None;
+        for loaded in self.spec.overlaps.iter().filter_map(|id| source.load_whole(id)) {
+            match loaded.map(|history| self.spec.judge_overlap(&history, source)) {
+                Ok(Ok(Verdict::Race(race))) => {
+                    return Ok(Overlaps { race: Some(race), ..Overlaps::default() });
+                }
+                Ok(Ok(Verdict::Explained(explanation))) => {
+                    overlaps.has_passed = true;
+                    overlaps.columns.merge(explanation.columns);
+                }
+                Ok(Err(Undecided::Lacks(Lack::Runs(runs)))) => {
+                    missing.get_or_insert_default().extend(runs);
+                }
+                Ok(Err(_)) => {}
+                // The overlap itself is still running.
+                Err(_) => missing = missing.or(Some(Vec::new())),
+            }
+        }
+        missing.map_or(Ok(overlaps), |runs| Err(Lack::Runs(runs)))
+    }
+}
+
+fn wrong_tables(testimony: &Testimony) -> Differences {
+    let wrong = testimony.rulings.iter().filter_map(|(label, ruling)| match ruling {
+        Ruling::Wrong(differences) => Some((label.clone(), differences.clone())),
+        Ruling::Explained | Ruling::Excused | Ruling::Undecided => None,
+    });
+    wrong.collect()
+}
+
+/// Whether one state is the other without some rows. Another order gives something in exchange.
+fn is_one_sided(differences: &Differences) -> bool {
+    let direction = |difference: &Difference| match difference.change {
+        RowChange::Count { expected, actual, .. } => Some(actual < expected),
+        RowChange::Value { .. } => None,
+    };
+    let directions = BTreeSet::from_iter(differences.values().flatten().map(direction));
+    directions.len() == 1 && !directions.contains(&None)
+}

@@ -1,0 +1,68 @@
+//! Adds to a plan the witness runs that its finished units need for their verdicts.
+
+use std::collections::BTreeSet;
+
+use super::Pipeline;
+use super::stages::{FinishedStages, Staging};
+use crate::plan::{Plan, Unit};
+use crate::suite::manifest::MissingCapability;
+use crate::verdict::races::{self, Pending};
+
+#[derive(Debug, Default)]
+pub(crate) struct WitnessPlanner {
+    /// The units that need nothing more.
+    settled: BTreeSet<String>,
+}
+
+impl WitnessPlanner {
+    /// The plan with the next witness runs, or `None` if it stays as it is.
+    pub(crate) fn plan_next(&mut self, finished: &FinishedStages) -> Option<Plan> {
+        let mut plan = finished.plan.clone();
+        let mut runs = Vec::new();
+        let mut has_skipped = false;
+        for cell in &mut plan.cells {
+            for id in Vec::from_iter(cell.subject_ids().cloned().chain(cell.burst_id())) {
+                let Some(unit) = finished.unit(&id).filter(|_| !self.settled.contains(&id)) else {
+                    continue;
+                };
+                let has_failed =
+                    || !finished.with_cells(|other| other.id == cell.id).failed_cells().is_empty();
+                match races::pending(unit, finished.source()) {
+                    Some(Pending::Witnesses(needed)) => {
+                        runs.extend(needed);
+                        continue;
+                    }
+                    Some(Pending::Skip(reason)) if !has_failed() => {
+                        let capability = String::from("overlap");
+                        let reason = reason.to_string();
+                        cell.unsupported = Some(MissingCapability {
+                            capability,
+                            reason,
+                            url: String::from("docs/races.md"),
+                        });
+                        has_skipped = true;
+                    }
+                    Some(Pending::Skip(_)) | None => {}
+                }
+                self.settled.insert(id);
+            }
+        }
+        (plan.add_witnesses(&runs) || has_skipped).then_some(plan)
+    }
+}
+
+impl Pipeline<'_> {
+    /// Lets a run without other stages add witness runs, if its suite asks for them.
+    pub(crate) fn with_witness_runs(self) -> Self {
+        let plan = &self.runnable.plan;
+        if self.extend_plan.is_some() || !plan.units.iter().any(Unit::may_need_witnesses) {
+            return self;
+        }
+        let mut with_subjects = Some(plan.clone());
+        let mut planner = WitnessPlanner::default();
+        Self { staging: Staging::ReferencesFirst, ..self }
+            .with_stages("cannot plan the witness runs", move |finished| {
+                Ok(with_subjects.take().or_else(|| planner.plan_next(finished)))
+            })
+    }
+}

@@ -1,0 +1,124 @@
+//! Shows a race: the statements of its two events side by side, the state that they left, and the
+//! state of each order.
+
+use super::page::TEXT_COLUMNS;
+use crate::checks::format_count;
+use crate::checks::state::changes::RowChange;
+use crate::checks::state::races::overlap::Race;
+use crate::evidence::event::checkpoint::Checkpoint;
+use crate::names::event_id::event_id;
+use crate::reports::text::escape_line;
+
+const MAX_STATEMENTS: usize = 24;
+const MAX_LINES_PER_STATEMENT: usize = 3;
+const MAX_VALUES: usize = 5;
+const SIDE_COLUMNS: usize = (TEXT_COLUMNS - 5) / 2;
+
+/// Escaped lines that fit in a field.
+pub(super) fn lines(race: &Race) -> Vec<String> {
+    [statement_lines(&race.step), state_lines(race)].concat()
+}
+
+fn statement_lines(step: &Checkpoint) -> Vec<String> {
+    let (Some(hold), [held, rival]) = (step.hold, step.events.as_slice()) else {
+        return Vec::new();
+    };
+    let mut statements = step.statements.clone();
+    // The server gets the held statement only when it is released.
+    if let Some((_, text)) = statements.get_mut(hold.statement) {
+        let text = std::mem::replace(text, String::from("(held)"));
+        statements.insert(hold.released_after.min(statements.len()), (*held, text));
+    }
+    statements.dedup();
+    let side_by_side =
+        |left: &str, right: &str| format!("  {left:SIDE_COLUMNS$} | {right}").trim_end().to_owned();
+    let mut lines = vec![side_by_side(&event_id(*held), &event_id(*rival))];
+    for (event, text) in statements.iter().take(MAX_STATEMENTS) {
+        for line in wrap(&escape_line(text)) {
+            let [left, right] = if event == held { [&line, ""] } else { ["", &line] };
+            lines.push(side_by_side(left, right));
+        }
+    }
+    lines.extend(omitted(statements.len(), MAX_STATEMENTS, "more statement"));
+    lines
+}
+
+/// A long statement keeps its end, which has its conditions and locks.
+fn wrap(text: &str) -> Vec<String> {
+    let mut lines: Vec<String> = Vec::new();
+    for word in text.split_whitespace().map(|word| shorten(word, SIDE_COLUMNS - 2)) {
+        match lines.last_mut() {
+            Some(line) if line.chars().count() + word.chars().count() < SIDE_COLUMNS - 2 => {
+                line.push(' ');
+                line.push_str(&word);
+            }
+            Some(_) => lines.push(format!("  {word}")),
+            None => lines.push(word),
+        }
+    }
+    if lines.len() > MAX_LINES_PER_STATEMENT {
+        lines.drain(1..=lines.len() - MAX_LINES_PER_STATEMENT);
+        lines[0].push_str(" …");
+    }
+    lines
+}
+
+fn shorten(text: &str, columns: usize) -> String {
+    if text.chars().count() <= columns {
+        return text.to_owned();
+    }
+    text.chars().take(columns - 1).chain(['…']).collect()
+}
+
+/// A value or a number of rows, after the overlap and after each order.
+struct Outcomes {
+    name: String,
+    actual: String,
+    by_order: Vec<String>,
+}
+
+fn state_lines(race: &Race) -> Vec<String> {
+    let mut all: Vec<Outcomes> = Vec::new();
+    for (order_index, order) in race.orders.iter().enumerate() {
+        for (table, change) in &order.changes {
+            let (name, actual, expected) = describe(table, change);
+            let index = all.iter().position(|known| known.name == name).unwrap_or_else(|| {
+                let by_order = vec![actual.clone(); race.orders.len()];
+                all.push(Outcomes { name, actual, by_order });
+                all.len() - 1
+            });
+            all[index].by_order[order_index] = expected;
+        }
+    }
+    let mut lines = Vec::new();
+    for Outcomes { name, actual, by_order } in all.iter().take(MAX_VALUES) {
+        lines.push(format!("  {name}"));
+        lines.push(format!("+   two instances: {actual}"));
+        for (order, value) in race.orders.iter().zip(by_order) {
+            let label = match race.orders.len() {
+                1 => String::from("one instance"),
+                _ => format!("{} first", event_id(order.first_event)),
+            };
+            lines.push(format!("-   {label}:  {value}"));
+        }
+    }
+    lines.extend(omitted(all.len(), MAX_VALUES, "more difference"));
+    lines.iter().map(|line| shorten(&escape_line(line), TEXT_COLUMNS)).collect()
+}
+
+/// Its name, and its actual and expected value.
+fn describe(table: &str, change: &RowChange) -> (String, String, String) {
+    match change {
+        RowChange::Value { key, column, expected, actual, .. } => {
+            (format!("{table}[{key}].{column}"), actual.clone(), expected.clone())
+        }
+        RowChange::Count { fields, expected, actual, .. } => {
+            let rows = |count: &usize| format_count(*count as u64, "row");
+            (format!("{table}: {}", fields.join(", ")), rows(actual), rows(expected))
+        }
+    }
+}
+
+fn omitted(total: usize, shown: usize, noun: &str) -> Option<String> {
+    (total > shown).then(|| format!("  and {}", format_count((total - shown) as u64, noun)))
+}

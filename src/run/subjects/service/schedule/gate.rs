@@ -1,0 +1,150 @@
+//! Decides which statements of a pair wait in the proxy. It has no clock and does no I/O.
+
+use std::collections::{BTreeSet, VecDeque};
+use std::mem::take;
+
+use crate::checks::state::races::holds::HoldPoints;
+use crate::evidence::event::Process;
+use crate::evidence::event::footprint::Statement;
+
+/// A service that polls for a lock sends any number.
+const MAX_STATEMENTS_PER_EVENT: usize = 60;
+
+/// The state of one step.
+#[derive(Debug, Default)]
+pub(in crate::run) struct Gate {
+    polls: BTreeSet<String>,
+    events: Vec<EventState>,
+    /// The point at which the first event is still to be held.
+    hold: Option<u32>,
+    /// The index of the statement that is being held.
+    pub(super) held: Option<usize>,
+    /// Only the event at the front may send statements, until it commits.
+    pub(super) turns: VecDeque<u32>,
+    pub(super) statements: Vec<(u32, String)>,
+    pub(super) commits: Vec<u32>,
+}
+
+#[derive(Debug, Default)]
+struct EventState {
+    event: u32,
+    points: HoldPoints,
+    statements: usize,
+    is_committing: bool,
+    paused: Option<Process>,
+}
+
+impl Gate {
+    pub(super) fn new(events: &[u32], hold: Option<u32>, polls: BTreeSet<String>) -> Self {
+        let events = events.iter().map(|&event| EventState { event, ..EventState::default() });
+        Self { polls, events: events.collect(), hold, ..Self::default() }
+    }
+
+    pub(super) fn events(&self) -> Vec<u32> {
+        self.events.iter().map(|state| state.event).collect()
+    }
+
+    pub(super) fn count_statements(&self, events: &[u32]) -> usize {
+        let selected = self.events.iter().filter(|state| events.contains(&state.event));
+        selected.map(|state| state.statements).sum()
+    }
+
+    /// Returns whether the statement must wait.
+    pub(super) fn on_statement(
+        &mut self,
+        event: u32,
+        process: &Process,
+        statement: &Statement,
+    ) -> bool {
+        let is_poll = !statement.has_id && self.polls.contains(&statement.text);
+        let position = self.events.iter().position(|state| state.event == event);
+        let Some(index) = position.filter(|_| !is_poll) else { return false };
+        let state = &mut self.events[index];
+        let point = state.points.advance(statement);
+        state.is_committing |= point.is_some_and(|point| point.is_commit);
+        state.statements += 1;
+        let is_held = index == 0 && point.is_some_and(|point| Some(point.number) == self.hold);
+        if is_held {
+            self.held = Some(self.statements.len());
+        }
+        if is_held || state.statements <= MAX_STATEMENTS_PER_EVENT {
+            self.statements.push((event, statement.text.clone()));
+        }
+        let must_wait = is_held || self.turns.front().is_some_and(|turn| *turn != event);
+        if must_wait {
+            state.paused = Some(process.clone());
+        }
+        must_wait
+    }
+
+    /// The server has confirmed a commit.
+    pub(super) fn on_commit(&mut self, event: u32) {
+        let Some(state) = self.events.iter_mut().find(|state| state.event == event) else { return };
+        if take(&mut state.is_committing) {
+            self.commits.push(event);
+            if self.turns.front() == Some(&event) {
+                self.turns.pop_front();
+            }
+        }
+    }
+
+    pub(super) fn release(&mut self) {
+        self.hold = None;
+        self.held = None;
+    }
+
+    pub(super) fn blocks(&self, process: &Process) -> bool {
+        let mut paused = self.events.iter().filter(|state| state.paused.as_ref() == Some(process));
+        let has_turn = |turn: &u32| paused.any(|state| state.event == *turn);
+        self.held.is_some() || !self.turns.front().is_none_or(has_turn)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn instance(event: u32) -> Process {
+        Process { worker: format!("consumer-{event}"), incarnation: 1 }
+    }
+
+    fn send(gate: &mut Gate, event: u32, text: &str) -> bool {
+        let statement = Statement {
+            text: text.to_owned(),
+            reads: text == "read",
+            writes: text.contains("write"),
+            commits: text.contains("commit"),
+            ..Statement::default()
+        };
+        gate.on_statement(event, &instance(event), &statement)
+    }
+
+    #[test]
+    fn only_the_first_event_waits_at_its_hold_point() {
+        let poll = "poll: write, commit";
+        let mut gate = Gate::new(&[1, 2], Some(2), [poll.to_owned()].into());
+        for text in [poll, "read", "write", "write"] {
+            assert!(!send(&mut gate, 1, text));
+        }
+        assert!(send(&mut gate, 1, "commit"));
+        for text in ["read", "write", "commit"] {
+            assert!(!send(&mut gate, 2, text));
+        }
+        assert!(gate.blocks(&instance(1)));
+        gate.release();
+        assert!(!gate.blocks(&instance(1)));
+    }
+
+    #[test]
+    fn a_turn_ends_at_the_commit_of_a_write() {
+        let mut gate = Gate::new(&[1, 2], None, BTreeSet::new());
+        gate.turns.extend([1, 2, 1]);
+        assert!(send(&mut gate, 2, "read"));
+        for (text, is_still_blocked) in [("commit", true), ("write, commit", false)] {
+            assert!(!send(&mut gate, 1, text));
+            gate.on_commit(1);
+            assert_eq!(gate.blocks(&instance(2)), is_still_blocked);
+        }
+        assert!(send(&mut gate, 1, "read"));
+    }
+}

@@ -1,0 +1,165 @@
+//! Describes a service's statements for its footprints: what each does, and which fields of the
+//! event's message it contains. That shows the events that look up the same data.
+
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use memchr::memmem;
+use serde_json::Value;
+
+use crate::evidence::event::footprint::{Footprint, KEY_FIELD, Statement};
+use crate::evidence::secrets::{digest, redact_log};
+use crate::names::interaction::Operation;
+use crate::wire::operation::{Meaning, Side};
+use crate::wire::{EVENT_ID_HEADER, Frame};
+use crate::workers::protocol::WorkItem;
+
+const MAX_FIELDS: usize = 64;
+const MAX_STATEMENTS: usize = 100;
+/// A quick poll would otherwise fill the footprint.
+const MAX_REPETITIONS: usize = 8;
+/// A write with one of these words also reads.
+const READING_WORDS: [&str; 7] = ["select", "call", "merge", "using", "eval", "evalsha", "fcall"];
+
+/// `None` for a response, and for the commit of a poll that found nothing.
+pub(super) fn describe(meaning: &Meaning) -> Option<Statement> {
+    let requests = || meaning.operations.iter().filter(|one| one.side != Side::Response);
+    let access = requests().find(|one| matches!(one.operation, Operation::Read | Operation::Write));
+    let commit =
+        requests().find(|one| one.operation == Operation::Commit && !one.object.is_empty());
+    let request = access.or(commit)?;
+    let sql = meaning.sql.as_ref().map(|sql| sql.without_values());
+    let text = match sql.or_else(|| meaning.statement.clone()) {
+        _ if access.is_none() => format!("COMMIT ({})", request.object),
+        Some(text) => redact_log(&text).into_owned(),
+        None => format!("{} {}", request.method, request.object),
+    };
+    let mut statement = Statement {
+        text,
+        table: request.object.clone(),
+        writes: meaning.requests(Operation::Write),
+        commits: commit.is_some(),
+        has_id: !request.events.is_empty(),
+        ..Statement::default()
+    };
+    statement.reads = meaning.requests(Operation::Read)
+        || statement.writes && READING_WORDS.iter().any(|word| statement.has_word(word));
+    Some(statement)
+}
+
+/// The statements for the event that a serial run is handling.
+#[derive(Debug, Default)]
+pub(in crate::run) struct StatementLog(Mutex<Option<Entries>>);
+
+#[derive(Debug, Default)]
+struct Entries {
+    /// The concealed name and the value of each field of the message.
+    fields: Vec<(String, String)>,
+    /// Each with the time at which it was last sent.
+    statements: Vec<(Statement, u64)>,
+}
+
+impl StatementLog {
+    fn lock(&self) -> MutexGuard<'_, Option<Entries>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn begin(&self, message: &WorkItem) {
+        let mut fields = Vec::from_iter(message.key.clone().map(|key| (KEY_FIELD.to_owned(), key)));
+        // The id is also known if the payload is not JSON.
+        let id = message.properties.get(EVENT_ID_HEADER).cloned();
+        fields.extend(id.map(|id| (EVENT_ID_HEADER.to_owned(), id)));
+        let payload = STANDARD.decode(&message.payload).unwrap_or_default();
+        add_fields("", &serde_json::from_slice(&payload).unwrap_or_default(), &mut fields);
+        *self.lock() = Some(Entries { fields, statements: Vec::new() });
+    }
+
+    pub(super) fn note(&self, mut statement: Statement, frame: &Frame, now_us: u64) {
+        let Some(Entries { fields, statements }) = &mut *self.lock() else { return };
+        let contained = fields.iter().filter(|(_, value)| contains(&frame.bytes, value));
+        statement.fields = contained.map(|(name, _)| name.clone()).collect();
+        let has_room = statements.len() < MAX_STATEMENTS;
+        let mut copies = statements.iter_mut().filter(|(earlier, _)| *earlier == statement);
+        match copies.nth(MAX_REPETITIONS) {
+            Some((_, sent_us)) => *sent_us = now_us,
+            None if has_room => statements.push((statement, now_us)),
+            None => {}
+        }
+    }
+
+    /// A footprint with only these statements. The event's work had ended by `idle_from_us`.
+    pub(super) fn finish(&self, idle_from_us: u64) -> Footprint {
+        let Entries { fields, statements } = self.lock().take().unwrap_or_default();
+        let polls =
+            statements.iter().filter(|(one, sent_us)| *sent_us > idle_from_us && !one.has_id);
+        Footprint {
+            fields: fields.into_iter().map(|(name, value)| (name, digest("", &value))).collect(),
+            polls: polls.map(|(statement, _)| statement.text.clone()).collect(),
+            statements: statements.into_iter().map(|(statement, _)| statement).collect(),
+            ..Footprint::default()
+        }
+    }
+}
+
+/// The keys of a JSON document can be data, so a field's name is concealed too.
+fn add_fields(path: &str, value: &Value, fields: &mut Vec<(String, String)>) {
+    match value {
+        _ if fields.len() >= MAX_FIELDS => {}
+        Value::Object(members) => {
+            for (name, member) in members {
+                add_fields(&format!("{path}.{name}"), member, fields);
+            }
+        }
+        Value::Array(items) => {
+            for (index, item) in items.iter().enumerate() {
+                add_fields(&format!("{path}.{index}"), item, fields);
+            }
+        }
+        Value::String(text) if !text.is_empty() => fields.push((digest(path, ""), text.clone())),
+        Value::Number(number) => fields.push((digest(path, ""), number.to_string())),
+        _ => {}
+    }
+}
+
+/// Whether a request has this value as a word, or as a binary parameter.
+fn contains(request: &[u8], value: &str) -> bool {
+    let is_word = |start: usize| {
+        let before = start.checked_sub(1).map(|index| request[index]);
+        let after = request.get(start + value.len()).copied();
+        // A parameter follows its length, and `$1` is a placeholder.
+        let follows_length = before.map(usize::from) == Some(value.len());
+        (follows_length || before.is_none_or(|byte| !byte.is_ascii_alphanumeric() && byte != b'$'))
+            && after.is_none_or(|byte| !byte.is_ascii_alphanumeric())
+    };
+    memmem::find_iter(request, value).any(is_word)
+        || binary_forms(value).iter().any(|form| memmem::find(request, form).is_some())
+}
+
+/// A UUID or an integer, as PostgreSQL and MySQL send it.
+fn binary_forms(value: &str) -> Vec<Vec<u8>> {
+    let digits = value.replace('-', "");
+    if let Some(uuid) = u128::from_str_radix(&digits, 16).ok().filter(|_| digits.len() == 32) {
+        return vec![uuid.to_be_bytes().to_vec()];
+    }
+    let Ok(number) = value.parse::<i64>() else { return Vec::new() };
+    let with_length = |length: u8| {
+        [&[0, 0, 0, length], &number.to_be_bytes()[8 - usize::from(length)..]].concat()
+    };
+    vec![with_length(2), with_length(4), with_length(8), number.to_le_bytes().to_vec()]
+}
+
+#[cfg(test)]
+mod tests {
+    use super::contains;
+
+    #[test]
+    fn a_value_is_found_as_a_word_or_a_parameter() {
+        assert!(contains(b"WHERE sku = 'MUG'", "MUG"));
+        assert!(contains(b"GET stock:12\r\n", "12"));
+        assert!(contains(&[0, 0, 0, 4, 0, 0, 1, 1], "257"));
+        assert!(contains(&[0xab; 16], "abababab-abab-abab-abab-abababababab"));
+        assert!(!contains(b"WHERE sku = 'MUGS'", "MUG"));
+        assert!(!contains(b"WHERE id = $1 LIMIT 10", "1"));
+    }
+}
