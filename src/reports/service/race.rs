@@ -122,3 +122,90 @@ fn describe(table: &str, change: &RowChange) -> (String, String, String) {
 fn omitted(total: usize, shown: usize, noun: &str) -> Option<String> {
     (total > shown).then(|| format!("  and {}", format_count((total - shown) as u64, noun)))
 }
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+    use crate::checks::state::races::overlap::SerialOrder;
+    use crate::evidence::event::checkpoint::Hold;
+
+    /// Both events send this query, and leave this value in the row that the other should have.
+    fn race(query: &str, value: &str) -> Race {
+        let statements = [(1, query), (1, "COMMIT"), (2, query), (2, "COMMIT")];
+        let step = Checkpoint {
+            events: vec![1, 2],
+            hold: Some(Hold { statement: 1, released_after: 4, is_overtaken: true }),
+            statements: statements.map(|(event, text)| (event, text.to_owned())).to_vec(),
+            ..Checkpoint::default()
+        };
+        let order = |first_event: u32, refused: u32| {
+            let change = RowChange::Value {
+                key: event_id(refused),
+                column: String::from("confirmed"),
+                expected: String::from("false"),
+                actual: value.to_owned(),
+                off_by_event: None,
+                owners: BTreeSet::new(),
+            };
+            SerialOrder { first_event, changes: vec![(String::from("bookings"), change)] }
+        };
+        Race { step, orders: vec![order(1, 2), order(2, 1)] }
+    }
+
+    #[test]
+    fn the_held_statement_comes_last_and_each_order_has_its_value() {
+        let shown = lines(&race("SELECT", "true"));
+        let unpadded = shown.iter().map(|line| Vec::from_iter(line.split_whitespace()).join(" "));
+        let expected = [
+            "e-0001 | e-0002",
+            "SELECT |",
+            "(held) |",
+            "| SELECT",
+            "| COMMIT",
+            "COMMIT |",
+            "bookings[e-0002].confirmed",
+            "+ two instances: true",
+            "- e-0001 first: false",
+            "- e-0002 first: true",
+            "bookings[e-0001].confirmed",
+            "+ two instances: true",
+            "- e-0001 first: true",
+            "- e-0002 first: false",
+        ];
+        assert_eq!(Vec::from_iter(unpadded), expected);
+    }
+
+    #[test]
+    fn control_characters_stay_escaped() {
+        let text = "a\u{1b}[2J\n\u{202e}b";
+        let shown = lines(&race(text, text)).concat();
+        assert!(!shown.contains(|c: char| c.is_control() || c == '\u{202e}'), "{shown:?}");
+        assert_eq!(shown.matches(r"a\u{1b}[2J\n\u{202e}b").count(), 6, "{shown}");
+    }
+
+    #[test]
+    fn long_texts_fit_the_page_and_a_statement_keeps_its_end() {
+        for word in ["é ", "é", "\u{1b}", "column_name, "] {
+            let long: String = word.chars().cycle().take(200).collect();
+            let shown = lines(&race(&format!("{long} NOWAIT"), &long));
+            assert_eq!(shown.concat().matches("NOWAIT").count(), 2, "{shown:#?}");
+            for line in &shown {
+                assert!(line.chars().count() <= TEXT_COLUMNS, "{line}");
+                let divider = line.chars().position(|c| c == '|');
+                assert!(divider.is_none_or(|column| column == SIDE_COLUMNS + 3), "{line}");
+            }
+        }
+    }
+
+    #[test]
+    fn a_hold_beyond_the_statements_of_an_edited_history_is_harmless() {
+        for (statement, is_shown) in [(1, true), (usize::MAX, false)] {
+            let mut edited = race("SELECT", "true");
+            edited.step.hold =
+                Some(Hold { statement, released_after: usize::MAX, is_overtaken: false });
+            assert_eq!(lines(&edited).concat().contains("(held)"), is_shown);
+        }
+    }
+}
