@@ -17,6 +17,7 @@ pub struct Checkpoint {
     /// The serial runs from which its witness runs are derived.
     pub(crate) references: Vec<String>,
     pub(crate) is_last: bool,
+    pub(crate) wrote_nothing: bool,
     /// Set if the first event was held.
     pub(crate) hold: Option<Hold>,
     /// The event and the text of each statement, in the order in which the proxy read them.
@@ -55,6 +56,10 @@ impl Checkpoint {
             events.reverse();
         }
         events
+    }
+
+    pub(crate) fn skips_locked_rows(&self) -> bool {
+        self.statements.iter().any(|(_, sql)| sql.to_uppercase().contains("SKIP LOCKED"))
     }
 
     /// Whether one event committed between two commits of the other.

@@ -1,5 +1,6 @@
 //! Reads from a run in which order its events took effect, and how often.
 
+use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::evidence::History;
@@ -58,20 +59,33 @@ pub(super) fn have_several_writers(history: &History) -> bool {
     BTreeSet::from_iter(processes.map(|process| &process.worker)).len() > 1
 }
 
-/// Whether some event changed a table more or less often than any event does in a serial run. No
-/// order explains that.
-pub(super) fn show_loss_or_repeat(history: &History, serial: &[&History], label: &str) -> bool {
+/// Whether some event changed these tables more or less often than any event does in a serial run.
+pub(super) fn have_unusual_event(
+    history: &History,
+    serial: &[&History],
+    labels: &[&String],
+) -> bool {
     let events = Vec::from_iter(serial[0].planned_events().map(|planned| planned.event.as_str()));
-    let counts = |run: &History, ids: &[&str]| -> Vec<usize> {
-        let mut commits = commits(run);
-        let is_of_table = |change: &String| change.split_once(' ').is_some_and(|c| c.1 == label);
-        commits.retain(|write| write.changes.iter().any(is_of_table));
-        ids.iter().map(|id| commits.iter().filter(|write| write.event == *id).count()).collect()
+    let by_event = |run: &History| -> BTreeSet<Vec<usize>> {
+        let commits = commits(run);
+        let by_table = |id: &&str| labels.iter().map(|label| count(&commits, id, label)).collect();
+        events.iter().map(by_table).collect()
     };
-    let usual = |ids: &[&str]| BTreeSet::from_iter(serial.iter().flat_map(|run| counts(run, ids)));
-    let usual_per_event = usual(&events);
-    let has_odd_event =
-        counts(history, &events).iter().any(|count| !usual_per_event.contains(count));
-    // Commits without an id can only be counted together, and a batch needs fewer.
-    has_odd_event || counts(history, &[""]).first() > usual(&[""]).last()
+    !by_event(history).is_subset(&serial.iter().copied().flat_map(by_event).collect())
+}
+
+/// Commits without an id can only be counted together. `Equal` is within the serial runs' range.
+pub(super) fn compare_unnamed(history: &History, serial: &[&History], label: &str) -> Ordering {
+    let unnamed = |run: &History| count(&commits(run), "", label);
+    let actual = unnamed(history);
+    let orderings = serial.iter().map(|run| actual.cmp(&unnamed(run)));
+    let common = orderings.reduce(|one, other| if one == other { one } else { Ordering::Equal });
+    common.unwrap_or(Ordering::Equal)
+}
+
+fn count(commits: &[&CommittedWrite], event: &str, label: &str) -> usize {
+    let is_of_table =
+        |change: &String| change.split_once(' ').is_some_and(|(_, name)| name == label);
+    let of_event = commits.iter().filter(|write| write.event == event);
+    of_event.filter(|write| write.changes.iter().any(is_of_table)).count()
 }

@@ -21,6 +21,7 @@ use crate::completion::limits::{SERIAL_EVENTS, WITNESS_EVENTS};
 use crate::evidence::History;
 use crate::evidence::event::table::{Table, TableKind, events_in};
 use crate::evidence::source::HistorySource;
+use crate::names::event_id::event_id;
 
 /// What witness runs show about one run. The default leaves everything to the references.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -72,7 +73,9 @@ impl Testimony {
             Ruling::Explained | Ruling::Excused if has_only_times => {}
             Ruling::Explained | Ruling::Excused => comparison.differences = Ok(Vec::new()),
         }
-        comparison.ignored.retain(|column| self.noise.contains(column));
+        if *ruling != Ruling::Excused {
+            comparison.ignored.retain(|column| self.noise.contains(column));
+        }
     }
 }
 
@@ -140,6 +143,19 @@ struct Overlaps {
     race: Option<Box<Race>>,
 }
 
+/// Why a run may differ from its witness.
+struct Signs {
+    /// Rows are missing or extra, with nothing in exchange.
+    has_odd_rows: bool,
+    /// An event changed a table more or less often than any event does in a serial run.
+    has_odd_commits: bool,
+    /// Each event changed the same tables as some event does in a serial run.
+    has_usual_paths: bool,
+    is_interleaved: bool,
+    /// Events ran at the same time, and stored rows differ.
+    is_concurrent: bool,
+}
+
 struct Hearing<'a> {
     spec: &'a StateSpec,
     history: &'a History,
@@ -204,14 +220,13 @@ impl<'a> Hearing<'a> {
     /// because a witness repeats such a bug.
     fn order_dependent_columns(&self, witness: &History) -> Option<Columns> {
         let first = final_state(self.references[0]);
-        let stored = |state: &State<'_>| -> BTreeSet<String> {
-            let judged = state.iter().copied().filter(|table| self.spec.judges(table));
-            events_in(judged).into_iter().cloned().collect()
-        };
         let mut columns = Columns::default();
-        for other in [self.references[1], witness].map(final_state) {
-            let differences = self.comparer.compare(&other, &first).ok()?;
-            if stored(&other).len() != stored(&first).len() || is_one_sided(&differences) {
+        for other in [self.references[1], witness] {
+            let differences = self.comparer.compare(&final_state(other), &first).ok()?;
+            if self.count_stored_events(other) != self.count_stored_events(self.references[0])
+                || drops_events(other, self.references[0])
+                || is_one_sided(&differences)
+            {
                 return None;
             }
             columns.add(&differences);
@@ -219,47 +234,73 @@ impl<'a> Hearing<'a> {
         Some(columns)
     }
 
+    fn count_stored_events(&self, history: &History) -> usize {
+        events_in(recorded_tables(history).filter(|table| self.spec.judges(table))).len()
+    }
+
+    fn signs(&self, witness: &History, unexplained: &Differences) -> Signs {
+        let history = self.history;
+        let serial = [self.references[0], self.references[1], witness];
+        let labels = Vec::from_iter(unexplained.keys());
+        let unnamed = |label: &String| commits::compare_unnamed(history, &serial, label);
+        let is_miscounted = |label: &&String| {
+            commits::have_unusual_event(history, &serial, &[label]) || unnamed(label).is_gt()
+        };
+        let is_interleaved = commits::are_interleaved(history);
+        let mut stored = recorded_tables(history).filter(|table| table.kind == TableKind::Database);
+        Signs {
+            has_odd_rows: is_one_sided(unexplained)
+                || self.count_stored_events(history) < self.count_stored_events(witness),
+            has_odd_commits: labels.iter().any(is_miscounted),
+            has_usual_paths: !commits::have_unusual_event(history, &serial, &labels)
+                && labels.iter().all(|label| unnamed(label).is_eq()),
+            is_interleaved,
+            is_concurrent: (is_interleaved || commits::have_several_writers(history))
+                && stored.any(|table| unexplained.contains_key(&table.label())),
+        }
+    }
+
     fn rule(&self, witness: &History, mut columns: Columns) -> Result<Testimony, Lack> {
         let [state, expected] = [self.history, witness].map(final_state);
         let Ok(mut unexplained) = self.comparer.compare(&state, &expected) else {
             return Ok(Testimony::default());
         };
-        let versions = self.comparer.versions(&state, &expected);
-        let serial_runs = [self.references[0], self.references[1], witness];
-        let is_faulty =
-            |label: &String| commits::show_loss_or_repeat(self.history, &serial_runs, label);
-        let has_faulty_table = unexplained.keys().any(is_faulty);
-        let is_interleaved = commits::are_interleaved(self.history);
-        let is_stored = |table: &Table| table.kind == TableKind::Database;
-        let is_concurrent = (is_interleaved || commits::have_several_writers(self.history))
-            && state
-                .iter()
-                .any(|table| is_stored(table) && unexplained.contains_key(&table.label()));
-        let needs_overlaps = !unexplained.is_empty() && !has_faulty_table;
+        let signs = self.signs(witness, &unexplained);
+        let is_faulty = signs.has_odd_rows || signs.has_odd_commits;
+        let needs_overlaps = !unexplained.is_empty() && (signs.is_concurrent || !is_faulty);
         let overlaps = if needs_overlaps { self.overlaps()? } else { Overlaps::default() };
+        // A saga may also write the same values again after a redelivery.
+        let may_be_saga =
+            signs.is_interleaved && !signs.has_odd_rows && !overlaps.columns.is_empty();
         columns.merge(overlaps.columns);
 
         let mut testimony = Testimony { noise: self.comparer.noise(), ..Testimony::default() };
+        let versions = self.comparer.versions(&state, &expected);
         for [table, serial, _] in versions.iter().filter(|one| !self.may_lose_rows(&one[0])) {
             let label = table.label();
             let differences = unexplained.remove(&label).unwrap_or_default();
-            let may_be_order = differences.iter().all(|one| columns.covers(&label, one))
-                && (is_concurrent || is_reordering(table, serial, &differences));
-            let race = overlaps.race.as_ref().filter(|race| race.tables().contains(&label));
+            let is_covered = differences.iter().all(|one| columns.covers(&label, one));
+            let may_be_order = is_covered
+                && signs.has_usual_paths
+                && (signs.is_concurrent || is_reordering(table, serial, &differences));
+            let has_race = overlaps
+                .race
+                .as_ref()
+                .is_some_and(|race| may_be_order || race.tables().contains(&label));
             let ruling = if differences.is_empty() {
                 columns.has_table(&label).then_some(Ruling::Explained)
-            } else if has_faulty_table {
-                columns.has_table(&label).then_some(Ruling::Wrong(differences))
-            } else if is_concurrent && (race.is_some() || may_be_order && overlaps.race.is_some()) {
+            } else if signs.is_concurrent && has_race {
                 testimony.race.clone_from(&overlaps.race);
                 Some(Ruling::Wrong(differences))
+            } else if is_faulty && may_be_saga && is_covered {
+                Some(Ruling::Undecided)
+            } else if is_faulty {
+                columns.has_table(&label).then_some(Ruling::Wrong(differences))
             } else if may_be_order && overlaps.has_passed {
                 Some(Ruling::Excused)
-            } else if is_concurrent && is_interleaved && !columns.is_empty() && self.differs(table)
-            {
-                Some(Ruling::Undecided)
             } else {
-                None
+                let took_turns = signs.is_concurrent && signs.is_interleaved && !columns.is_empty();
+                (took_turns && self.differs(table)).then_some(Ruling::Undecided)
             };
             testimony.rulings.extend(ruling.map(|ruling| (label, ruling)));
         }
@@ -294,6 +335,7 @@ impl<'a> Hearing<'a> {
     fn overlaps(&self) -> Result<Overlaps, Lack> {
         let source = self.witnesses.source;
         let mut overlaps = Overlaps::default();
+        let mut are_decided = true;
         let mut missing: Option<Vec<_>> = None;
         for loaded in self.spec.overlaps.iter().filter_map(|id| source.load_whole(id)) {
             match loaded.map(|history| self.spec.judge_overlap(&history, source)) {
@@ -307,11 +349,13 @@ impl<'a> Hearing<'a> {
                 Ok(Err(Undecided::Lacks(Lack::Runs(runs)))) => {
                     missing.get_or_insert_default().extend(runs);
                 }
-                Ok(Err(_)) => {}
+                Ok(Err(Undecided::NeverHeld | Undecided::NeverOverlapped)) => {}
+                Ok(Err(_)) => are_decided = false,
                 // The overlap itself is still running.
                 Err(_) => missing = missing.or(Some(Vec::new())),
             }
         }
+        overlaps.has_passed &= are_decided;
         missing.map_or(Ok(overlaps), |runs| Err(Lack::Runs(runs)))
     }
 }
@@ -322,6 +366,15 @@ fn wrong_tables(testimony: &Testimony) -> Differences {
         Ruling::Explained | Ruling::Excused | Ruling::Undecided => None,
     });
     wrong.collect()
+}
+
+/// Whether an event that writes in the reference writes nothing in another serial run.
+fn drops_events(serial: &History, reference: &History) -> bool {
+    let footprints = footprints::of(serial).filter(|footprint| footprint.tables.is_empty());
+    let mut idle = BTreeSet::from_iter(footprints.map(|footprint| footprint.event.clone()));
+    let steps = checkpoints(serial).into_iter().filter(|step| step.wrote_nothing);
+    idle.extend(steps.flat_map(|step| &step.events).copied().map(event_id));
+    footprints::of(reference).any(|usual| !usual.tables.is_empty() && idle.contains(&usual.event))
 }
 
 /// Whether one state is the other without some rows. Another order gives something in exchange.

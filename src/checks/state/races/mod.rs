@@ -29,9 +29,9 @@ use crate::evidence::event::Event;
 use crate::evidence::event::checkpoint::Checkpoint;
 use crate::evidence::hashing::sha256_of;
 use crate::evidence::source::HistorySource;
-use crate::names::Operation;
 use crate::names::event_id::ordinal_of;
 use crate::names::setting_names::SettingNames;
+use crate::names::{Cause, Operation};
 
 /// The order in which a service gets its events.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -55,6 +55,10 @@ pub(crate) struct Schedule {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     #[schemars(skip)]
     pub(crate) is_repetition: bool,
+    /// Set for a witness run whose first attempt met an error of the runner.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[schemars(skip)]
+    pub(crate) is_second_attempt: bool,
     /// Set for a repetition: the digests whose values a finding shows.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     #[schemars(skip)]
@@ -62,7 +66,7 @@ pub(crate) struct Schedule {
 }
 
 impl Schedule {
-    fn serial(order: &[u32]) -> Self {
+    pub(crate) fn serial(order: &[u32]) -> Self {
         Self { steps: order.iter().map(|event| vec![*event]).collect(), ..Self::default() }
     }
 
@@ -71,7 +75,7 @@ impl Schedule {
         Self { hold: None, ..self.clone() }
     }
 
-    fn repetition(&self, discloses: BTreeSet<String>) -> Self {
+    pub(crate) fn repetition(&self, discloses: BTreeSet<String>) -> Self {
         Self { is_repetition: true, discloses, ..self.clone() }
     }
 
@@ -125,6 +129,9 @@ impl<'a> Witnesses<'a> {
         let run = WitnessRun { references: self.references.to_vec(), schedule: schedule.clone() };
         match self.source.load_whole(&run.id()) {
             Some(Ok(history)) if has_followed_schedule(&history) => Ok(history),
+            Some(Ok(history)) if has_runner_error(&history) && !schedule.is_second_attempt => {
+                self.load(&Schedule { is_second_attempt: true, ..schedule.clone() })
+            }
             Some(Ok(_)) => Err(Lack::UnfinishedRun),
             Some(Err(_)) | None => Err(Lack::Runs(vec![run])),
         }
@@ -156,6 +163,12 @@ fn checkpoints(history: &History) -> Vec<&Checkpoint> {
         _ => None,
     });
     checkpoints.collect()
+}
+
+fn has_runner_error(history: &History) -> bool {
+    history.global_events().any(|event| {
+        matches!(event, Event::Trouble { cause: Cause::Environment | Cause::RunnerError, .. })
+    })
 }
 
 fn is_finished(history: &History) -> bool {

@@ -60,7 +60,7 @@ pub(crate) enum Undecided {
     NeverOverlapped,
     #[error(
         "the same events, one at a time and in the same order, leave different rows in {0}; if the \
-         service chooses them at random, add `ignore: [{0}]`"
+         service chooses them at random, check them with `expect`, and add the table to `ignore`"
     )]
     Random(String),
     #[error("{0}")]
@@ -106,7 +106,8 @@ impl StateSpec {
             Ok(Verdict::Race(race)) => {
                 tally.count_item();
                 race.events().iter().for_each(|event| tally.fail_event(event));
-                tally.finish(race)
+                tally.fail_check(race);
+                tally.finish("a race")
             }
         };
         examination.finding.expected = String::from("the state of a serial run after each pair");
@@ -245,7 +246,9 @@ impl Search<'_> {
                 continue;
             }
             let by_order = self.differences_from(&orders, step)?;
-            if found.is_none() && !is_mix_of_orders(&by_order) {
+            // Write skew across two columns is such a mix too.
+            let is_intended = self.steps[step].skips_locked_rows() && is_mix_of_orders(&by_order);
+            if found.is_none() && !is_intended {
                 return Ok(Path::Ends(DeadEnd { step, orders }));
             }
             by_order.iter().for_each(|differences| explanation.columns.add(differences));

@@ -2,7 +2,7 @@
 
 use super::model::Action::{self, Commit};
 use super::model::{
-    Database, IN_TURNS, SAGA, STALE_READ, Service, Write, draw_ticket, sell_last_seat,
+    Database, IN_TURNS, SAGA, STALE_READ, Service, Write, add_to_total, draw_ticket, sell_last_seat,
 };
 use crate::checks::Finding;
 use crate::checks::FindingResult::{Holds, Indeterminate, Violated};
@@ -133,4 +133,25 @@ fn an_unfinished_witness_explains_nothing() {
     let (testimony, finding) = judge(&mut service, &OVERTAKEN);
     assert_eq!(testimony.lack, Some(Lack::UnfinishedRun));
     assert_eq!(finding.result, Indeterminate);
+}
+
+#[test]
+fn a_lost_event_fails_although_its_table_depends_on_order() {
+    fn reserve_or_reject(event: u32, seen: &Database) -> Vec<Write> {
+        let name = if seen.sum("reserved") == 0 { "reserved" } else { "rejected" };
+        vec![(name, event_id(event), 1)]
+    }
+    let mut service = Service::new(&[reserve_or_reject]);
+    add_overlap(&mut service, &OVERTAKEN);
+    assert_eq!(judge(&mut service, &OVERTAKEN).1.result, Holds);
+    assert_eq!(judge(&mut service, &[Commit(2)]).1.result, Violated);
+}
+
+#[test]
+fn a_witness_that_drops_the_same_event_does_not_excuse_a_sum() {
+    fn add_unless_overtaken(event: u32, seen: &Database) -> Vec<Write> {
+        if event == 1 && seen.sum("totals") == 2 { Vec::new() } else { add_to_total(event, seen) }
+    }
+    let mut service = Service::new(&[add_unless_overtaken]);
+    assert_eq!(judge(&mut service, &OVERTAKEN).1.result, Violated);
 }

@@ -8,7 +8,7 @@ use crate::checks::state::races::{Schedule, WitnessRun};
 use crate::checks::state::tests::{history_from, table};
 use crate::evidence::History;
 use crate::evidence::event::checkpoint::{Checkpoint, Hold};
-use crate::evidence::event::footprint::{Footprint, Statement};
+use crate::evidence::event::footprint::{Footprint, Statement, TableFootprint};
 use crate::evidence::event::table::{Table, TableKind};
 use crate::evidence::event::{CallResult, CommittedWrite, Event, PlannedEvent, Process};
 use crate::evidence::source::HistorySource;
@@ -133,7 +133,13 @@ fn published(event: u32) -> Event {
 /// All events send the same query, so they share data.
 fn footprint(event: u32) -> Event {
     let statements = vec![Statement { reads: true, ..Statement::default() }];
-    Event::Footprint(Footprint { event: event_id(event), statements, ..Footprint::default() })
+    let tables = vec![TableFootprint::default()];
+    Event::Footprint(Footprint {
+        event: event_id(event),
+        statements,
+        tables,
+        ..Footprint::default()
+    })
 }
 
 /// Events 2 and 4 have the second partition and instance.
@@ -182,6 +188,7 @@ impl Run {
 
     fn step(&mut self, events: &[u32], actions: &[Action]) {
         self.records.extend(events.iter().copied().map(published));
+        let earlier_writes = self.database.writes.len();
         let mut commits = Vec::new();
         for action in actions {
             match *action {
@@ -198,11 +205,15 @@ impl Run {
                 Action::DeadLetter(event) => self.database.writes.push((DLQ, event_id(event), 0)),
             }
         }
+        // Only this lets an event go past an open transaction that has its rows.
+        let passes_lock = actions.iter().any(|action| matches!(action, Action::Execute(_)));
+        let query = if passes_lock { "SELECT SKIP LOCKED" } else { "SELECT" };
         self.checkpoints.push(Checkpoint {
+            wrote_nothing: self.database.writes.len() == earlier_writes,
             events: events.to_vec(),
             in_second_partition: events.iter().copied().filter(|one| is_second(*one)).collect(),
             references: REFERENCES.map(String::from).to_vec(),
-            statements: events.iter().map(|event| (*event, String::from("SELECT"))).collect(),
+            statements: events.iter().map(|event| (*event, query.to_owned())).collect(),
             commits,
             tables: self.database.tables(),
             ..Checkpoint::default()

@@ -27,7 +27,8 @@ pub(in crate::run) fn on_database_frame(
     meaning: &Meaning,
 ) -> Option<FrameInjection> {
     if context.unit.schedule().is_none() {
-        let statement = context.unit.is_serial().then(|| statements::describe(meaning))??;
+        let has_footprints = context.unit.is_serial() && !context.unit.is_scaled();
+        let statement = has_footprints.then(|| statements::describe(meaning))??;
         context.progress().statement_log.note(statement, frame, context.recorder.now_us());
         return None;
     }

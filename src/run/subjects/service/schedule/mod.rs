@@ -102,6 +102,7 @@ impl ScheduledRun<'_> {
         let polls = sharing::polls(self.references.iter()).into_iter().cloned().collect();
         let hold_point = self.schedule.hold.filter(|_| events.len() == 2);
         *gate_of(context) = Gate::new(events, hold_point, polls);
+        let before = self.tables.clone();
         let hold = match self.schedule.turns_of(events) {
             Some(turns) => self.alternate(events, turns).await.map(|()| None)?,
             None => self.publish_in_order(events).await?,
@@ -112,6 +113,7 @@ impl ScheduledRun<'_> {
             events: events.to_vec(),
             in_second_partition: &own & &self.schedule.second_partition,
             references: self.spec.references.clone(),
+            wrote_nothing: new_writes(self.spec, &before, &self.tables).is_empty(),
             hold,
             statements: if context.unit.is_overlap() { gate.statements } else { Vec::new() },
             commits: gate.commits,
