@@ -38,8 +38,12 @@ impl Sweep {
         if let Some(pattern) = &self.pattern {
             override_pattern(&mut loaded, pattern);
         }
-        let RunnablePlan { plan, manifests } =
+        let RunnablePlan { mut plan, manifests } =
             planning::plan_loaded(&loaded, &self.worker, self.request.clone())?;
+        // No stage follows the crash points, so they can have no witness runs.
+        for unit in &mut plan.units {
+            unit.update_state_check(|spec| spec.witness = false);
+        }
         let (recording_plan, target) = crash::plan_recording(&plan).map_err(Error::Usage)?;
         let recording = RunnablePlan { plan: recording_plan, manifests };
         Pipeline::new(&recording, options, command)

@@ -159,7 +159,7 @@ impl References {
     fn of(subject: &Unit, baseline_id: &str) -> Option<Self> {
         let serial = with_second_run(reference_unit(&subject.scaled_down(), baseline_id)?);
         let mut burst = burst_unit(&serial[0], &ids_of(&serial));
-        let witness = subject.state_check()?.witness;
+        let witness = subject.state_check()?.witness && subject.chaos().is_none();
         burst.update_state_check(|spec| spec.witness = witness);
         let grouped = subject.is_scaled().then(|| reference_unit(subject, baseline_id)).flatten();
         Some(Self { serial, burst, grouped: grouped.map(with_second_run) })

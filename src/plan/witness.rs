@@ -1,10 +1,11 @@
 //! Plans witness runs: copies of a serial run that get the events in another order.
 
-use super::{Cell, Plan, Unit};
+use super::{Plan, Unit, UnitKind};
 use crate::checks::state::StateSpec;
 use crate::checks::state::races::{Schedule, WitnessRun};
 use crate::names::{BrokerKind, Role};
 use crate::spec::FaultSpec;
+use crate::suite::program::ProgramSpec;
 
 impl Unit {
     /// Set for an overlap and for a witness run.
@@ -36,49 +37,77 @@ impl Unit {
         spec.map_or(&[], |spec| &spec.overlaps)
     }
 
+    fn has_same_service(&self, other: &Self) -> bool {
+        let is_run_by_other = |own: &ProgramSpec| {
+            other.programs().any(|program| program.command == own.command && program.env == own.env)
+        };
+        self.broker == other.broker
+            && self.server.pin == other.server.pin
+            && self.database.pin == other.database.pin
+            && self.programs().all(is_run_by_other)
+    }
+
+    /// For an overlap, its pairs in order. For references with the keys in opposite orders, a
+    /// repetition of the first.
+    #[cfg(feature = "servers")]
+    fn first_witness(&self) -> Option<WitnessRun> {
+        use crate::completion::limits::WITNESS_EVENTS;
+        let references = self.state_check()?.references.clone();
+        if self.is_overlap() {
+            return Some(WitnessRun { references, schedule: self.schedule()?.without_hold() });
+        }
+        let reverses_keys = self.is_burst() && self.topology.partitions > 1 && self.has_one_topic();
+        let events = self.workload.events;
+        (reverses_keys && events as usize <= WITNESS_EVENTS).then(|| {
+            let serial = Schedule::serial(&Vec::from_iter(1..=events));
+            WitnessRun { references, schedule: serial.repetition([].into()) }
+        })
+    }
+
+    fn has_one_topic(&self) -> bool {
+        self.programs().all(|program| program.topics.len() <= 1)
+    }
+
     /// Only a redrive changes the order of such a unit.
     fn has_one_log(&self) -> bool {
         self.broker == BrokerKind::Kafka
             && self.topology.partitions == 1
             && self.topology.dead_letter.is_none()
-            && self.programs().all(|program| program.topics.len() <= 1)
+            && self.has_one_topic()
     }
 }
 
 impl Plan {
-    /// Tells each subject the overlaps of its suite and versions.
+    /// Tells each subject the overlaps of its service and servers.
     pub(super) fn link_overlaps(&mut self) {
-        let is_overlap = |cell: &&Cell| {
-            self.units.iter().any(|unit| unit.id == cell.subject && unit.is_overlap())
-        };
-        let overlaps = Vec::from_iter(self.cells.iter().filter(is_overlap).cloned());
-        for cell in self.cells.iter().filter(|cell| !overlaps.contains(cell)) {
-            let is_related = |other: &&Cell| {
-                other.property == cell.property
-                    && other.broker == cell.broker
-                    && other.server_pin == cell.server_pin
-                    && other.database_pin == cell.database_pin
-            };
-            let ids = Vec::from_iter(overlaps.iter().filter(is_related).map(|one| &one.subject));
-            let is_subject = |unit: &&mut Unit| cell.subject_ids().any(|id| *id == unit.id);
-            for unit in self.units.iter_mut().filter(is_subject) {
-                if unit.may_need_witnesses() && !unit.has_one_log() {
-                    let ids = Vec::from_iter(ids.iter().copied().cloned());
-                    unit.update_state_check(|spec| spec.overlaps.clone_from(&ids));
-                }
+        let is_subject = |unit: &Unit| unit.kind == UnitKind::Subject;
+        let overlaps = self.units.iter().filter(|unit| is_subject(unit) && unit.is_overlap());
+        let overlaps = Vec::from_iter(overlaps.cloned());
+        for unit in self.units.iter_mut().filter(|unit| is_subject(unit) && !unit.is_overlap()) {
+            if unit.may_need_witnesses() && !unit.has_one_log() {
+                let related = overlaps.iter().filter(|overlap| overlap.has_same_service(unit));
+                let ids = Vec::from_iter(related.map(|overlap| overlap.id.clone()));
+                unit.update_state_check(|spec| spec.overlaps.clone_from(&ids));
             }
         }
     }
 
-    /// Adds the witness run that each overlap needs in any case, so that both run in one stage.
+    /// Keeps the overlaps of these scenarios from running on behalf of other ones.
+    #[cfg(feature = "servers")]
+    pub(crate) fn unlink_overlaps(&mut self, scenarios: &[String]) {
+        let cells = self.cells.iter().filter(|cell| scenarios.contains(&cell.scenario));
+        let ids = Vec::from_iter(cells.map(|cell| &cell.subject));
+        for unit in &mut self.units {
+            unit.update_state_check(|spec| spec.overlaps.retain(|id| !ids.contains(&id)));
+        }
+    }
+
+    /// Adds the witness runs that are likely to be needed, which saves a stage.
     #[cfg(feature = "servers")]
     pub(crate) fn add_first_witnesses(&mut self) {
-        let first_witness = |unit: &Unit| {
-            let references = unit.state_check()?.references.clone();
-            Some(WitnessRun { references, schedule: unit.schedule()?.without_hold() })
-        };
-        let overlaps = self.units.iter().filter(|unit| unit.is_overlap());
-        self.add_witnesses(&Vec::from_iter(overlaps.filter_map(first_witness)));
+        if self.units.iter().any(Unit::is_overlap) {
+            self.add_witnesses(&Vec::from_iter(self.units.iter().filter_map(Unit::first_witness)));
+        }
     }
 
     /// Whether this unit is the last of the planned witness runs and overlaps to end.

@@ -299,7 +299,9 @@ fn resolve_selectors(test: &mut ServiceTest, behaviour: &Behaviour, is_due: fn(&
 }
 
 fn plan_selected(test: &ServiceTest, entries: &[Entry]) -> Result<Plan, String> {
-    let plan = test.save_and_plan(&super::saved_scenarios(entries))?.plan;
+    let mut plan = test.save_and_plan(&super::saved_scenarios(entries))?.plan;
+    let unwanted = entries.iter().filter(|entry| !test.selection.may_run(entry));
+    plan.unlink_overlaps(&Vec::from_iter(unwanted.map(Entry::planned_id)));
     let selected = entries.iter().filter(|entry| entry.choice == Choice::Selected);
     let scenarios: BTreeSet<String> = selected.map(Entry::planned_id).collect();
     let cells = plan.cells.iter().filter(|cell| scenarios.contains(&cell.scenario));

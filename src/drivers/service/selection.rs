@@ -108,6 +108,11 @@ impl Selection {
         self.only.is_empty() || self.only.iter().any(|selector| selector == name)
     }
 
+    /// Whether a scenario may run because the verdict of another one needs it.
+    pub(super) fn may_run(&self, Entry { candidate, choice }: &Entry) -> bool {
+        *choice == Choice::Selected || candidate.is_default && !self.skips(&candidate.name)
+    }
+
     /// Whether `--skip` covers every name that starts with this.
     pub(super) fn skips(&self, name: &str) -> bool {
         self.skip.iter().any(|selector| name.starts_with(selector))

@@ -100,11 +100,18 @@ impl Exploration {
         self.fails_without_faults |= !self.has_scenarios();
         let names = BTreeSet::from_iter(problems.iter().map(|(cell, _)| cell.name()));
         let entries = self.behaviour.iter().flat_map(|behaviour| self.test.entries(behaviour));
-        let mut scenarios = Vec::from_iter(entries.map(|entry| entry.candidate.scenario));
-        scenarios.retain(|scenario| names.contains(scenario.id.as_str()));
+        // The overlaps can decide another scenario, on either version.
+        let needed = entries.filter(|entry| {
+            let scenario = &entry.candidate.scenario;
+            let is_overlap = scenario.state_check().is_some_and(|spec| spec.is_overlap());
+            names.contains(scenario.id.as_str()) || is_overlap && self.test.selection.may_run(entry)
+        });
+        let scenarios = Vec::from_iter(needed.map(|entry| entry.candidate.scenario));
         let old_plan = self.test.plan_on_old(old, &scenarios)?.plan;
         let mut plan = finished.plan.clone();
-        plan.absorb(old_plan.with_cells(|cell| cell.name() != FAULT_FREE));
+        plan.absorb(
+            old_plan.with_cells(|cell| cell.name() != FAULT_FREE && names.contains(cell.name())),
+        );
         self.step = Step::OldVersion(problems);
         Ok(Some(plan))
     }

@@ -134,9 +134,11 @@ impl Discovery {
         units.sort_by_key(|unit| (!unit.is_reference(), unit.has_bad_message()));
         for unit in units {
             let usage = &self.usage_by_unit[&unit.id];
-            self.rules.add_internal_topics(usage, unit.is_reference());
+            // In the order of a witness run, an event may meet an error.
+            let is_ordinary = unit.is_reference() && !unit.is_witness();
+            self.rules.add_internal_topics(usage, is_ordinary);
             let usage = &usage.without(&self.rules.internal_topics);
-            if unit.is_reference() {
+            if is_ordinary {
                 self.rules.note_ordinary_topics(usage);
             }
             self.rules.learn_after_errors(usage);
