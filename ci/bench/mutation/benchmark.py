@@ -120,7 +120,7 @@ def start(subject: Subject, try_command: list[str], directory: Path) -> Run:
     shutil.copytree(subject.design.folder, folder)
     for file, source in subject.changed_files.items():
         (folder / file).write_text(source)
-    command = [*try_command, "--fail-fast", "--dir", "try", *subject.design.arguments()]
+    command = [*try_command, "--fail-fast", "--dir", "run", *subject.design.arguments()]
     with (folder / "log").open("w") as log:
         # With its own session, ackproof gets only one signal after Ctrl-C, and can clean up.
         process = subprocess.Popen(
@@ -135,7 +135,7 @@ def start(subject: Subject, try_command: list[str], directory: Path) -> Run:
 
 
 def record(run: Run, directory: Path) -> None:
-    result = classify(run.process.wait(), run.folder / "try/out/report.json")
+    result = classify(run.process.wait(), run.folder / "run/out/report.json")
     seconds = time.monotonic() - run.began
     causes = ",".join(result.causes)
     line = f"{run.subject.name}\t{result.outcome.value}\t{result.scenario}\t{seconds:.0f}\t{causes}"
@@ -144,7 +144,7 @@ def record(run: Run, directory: Path) -> None:
     print(line, flush=True)
     if is_expected(run.subject, result) and run.subject.kind is not Kind.HARMLESS:
         # The log stays, because it shows why a mutant failed.
-        shutil.rmtree(run.folder / "try")
+        shutil.rmtree(run.folder / "run")
 
 
 def run_all(subjects: list[Subject], try_command: list[str], directory: Path, jobs: int) -> None:

@@ -37,7 +37,7 @@ class BenchmarkTest(unittest.TestCase):
         binary = self.directory / "ackproof"
         binary.write_text(
             '#!/bin/sh\necho "$@"\n'
-            f"mkdir -p try/out\necho '{report}' >try/out/report.json\nexit {exit_code}"
+            f"mkdir -p run/out\necho '{report}' >run/out/report.json\nexit {exit_code}"
         )
         binary.chmod(0o755)
         command = [sys.executable, "-B", HERE / "benchmark.py", binary, "--dir", self.directory]
@@ -45,7 +45,7 @@ class BenchmarkTest(unittest.TestCase):
         return f"{result.stdout}exit {result.returncode}"
 
     def test_only_exit_code_1_is_a_catch(self) -> None:
-        output = self.directory / HARMFUL.replace("/", ".") / "try"
+        output = self.directory / HARMFUL.replace("/", ".") / "run"
         for exit_code in (0, 3):
             self.assertIn(" 0.0%\nexit 1", self.benchmark(exit_code, HARMFUL, "--retry"))
             self.assertTrue(output.exists())
@@ -76,7 +76,7 @@ class BenchmarkTest(unittest.TestCase):
                 output = self.benchmark(1, HARMFUL, "--retry", causes=causes)
                 self.assertIn(f"{problem}: {HARMFUL} (replay), expected ack_before_work", output)
                 self.assertRegex(output, "caught 1 of 1.*\nright cause for 0 of 1.*\nexit 1")
-                self.assertTrue((self.directory / HARMFUL.replace("/", ".") / "try").exists())
+                self.assertTrue((self.directory / HARMFUL.replace("/", ".") / "run").exists())
 
     def test_only_a_denied_risk_is_a_cause(self) -> None:
         name = "transactions/consumer/publish/split"
