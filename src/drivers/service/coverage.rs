@@ -186,6 +186,7 @@ impl Coverage<'_> {
         let gaps = [
             (lacks_store, "faults at the database", "no statement was seen"),
             (lacks_calls, "faults at HTTP calls", "no event led to a call"),
+            (behaviour.sharing.is_partial, "races among later events", "they did not run alone"),
             (has_one_message, "code that only other messages reach", "add --samples"),
             (
                 service.samples.is_unpredictable,

@@ -31,6 +31,8 @@ pub(crate) struct Sharing {
     pub(super) groups: Vec<BTreeSet<u32>>,
     /// The hold points that lie within some event's work on that data.
     pub(crate) holds: BTreeSet<u32>,
+    /// Whether some events did not run alone, so that their data is unknown.
+    pub(crate) is_partial: bool,
 }
 
 /// What one event did in a serial run.
@@ -65,6 +67,7 @@ impl Sharing {
         let [works, repeated] = references.map(|history| works_of(history, &polls));
         let tables = Tables::of(spec, references[0]);
         let mut keys = keys_of(references[0]);
+        let is_partial = works.len() < keys.len();
         keys.retain(|event, _| works.iter().any(|work| work.event == *event));
         let spans_keys = |events: &BTreeSet<u32>| {
             BTreeSet::from_iter(events.iter().filter_map(|event| keys.get(event))).len() > 1
@@ -86,7 +89,7 @@ impl Sharing {
         let contested = tables.contested(&works);
         let sharing_works = works.iter().chain(&repeated).filter(is_sharing);
         let holds = sharing_works.flat_map(|work| useful_holds(work, &contested)).collect();
-        Self { keys, groups, holds }
+        Self { keys, groups, holds, is_partial }
     }
 
     pub(crate) fn is_empty(&self) -> bool {
