@@ -308,6 +308,6 @@ impl Connection<'_> {
     }
 
     fn success_response(&self, request: &Frame) -> Option<Vec<u8>> {
-        lock(self.parser.as_ref()?).success_response(request)
+        lock(self.parser.as_ref()?).fake_success(request)
     }
 }

@@ -304,11 +304,17 @@ impl ConnectionParser {
     /// Fakes the server's success response to a request that it will never receive. The response is
     /// empty if the client expects none, and `None` if the request is not supported.
     pub fn success_response(&self, request: &Frame) -> Option<Vec<u8>> {
-        // Only the runner itself answers a subscription, to keep a consumer from one partition.
-        if !fakeable_kinds(self.server?).contains(&request.kind) && request.kind != "Subscribe" {
-            return None;
-        }
-        self.dissector.success_response(&request.bytes)
+        self.can_fake(request).then(|| self.fake_success(request))?
+    }
+
+    /// Also answers a Pulsar subscription, which an overlap needs and no fault can name.
+    pub(crate) fn fake_success(&self, request: &Frame) -> Option<Vec<u8>> {
+        let is_supported = request.kind == "Subscribe" || self.can_fake(request);
+        is_supported.then(|| self.dissector.success_response(&request.bytes))?
+    }
+
+    fn can_fake(&self, request: &Frame) -> bool {
+        self.server.is_some_and(|server| fakeable_kinds(server).contains(&request.kind))
     }
 
     /// Makes a request fail, unless a real broker could not return this error for it.
