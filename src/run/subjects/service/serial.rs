@@ -155,8 +155,7 @@ impl<'a> SerialRun<'a> {
         let mut longest_pause = Duration::ZERO;
         let mut has_late_writes = false;
         let mut step = Step::default();
-        context.progress().statement_log.begin(&workload::generate(&context.unit, ordinal).1);
-        context.progress().feed.release(ordinal);
+        release(context, ordinal);
         let (next, tables) = loop {
             wait_for_next_poll(context, step.quiet).await;
             if context.progress().halt_reason().is_some() {
@@ -197,7 +196,6 @@ impl<'a> SerialRun<'a> {
             return Ok(next);
         }
         let statements = finish_statements(context, &step);
-        context.deadline.note_milestone();
         self.tables = tables;
         self.pacer.learn(&step.writes, longest_pause);
         quiescence::note_footprint_pause(context, longest_pause);
@@ -269,6 +267,13 @@ impl<'a> SerialRun<'a> {
         };
         self.tables.iter().filter_map(describe).collect()
     }
+}
+
+fn release(context: &UnitContext, ordinal: u32) {
+    context.deadline.note_milestone();
+    let (_, message) = workload::generate(&context.unit, ordinal);
+    context.progress().statement_log.begin(&message);
+    context.progress().feed.release(ordinal);
 }
 
 /// A statement that comes well after the event's last write is a poll.
