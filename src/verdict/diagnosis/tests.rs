@@ -307,6 +307,7 @@ fn a_cause_takes_in_its_consequences_but_no_unexplained_failure() {
     let trace = Trace::new(&history, &WORKERS, &[]);
     let kinds = [Some(DroppedAfterRetries), None, Some(StartsAtEnd), Some(AckAfterError), None];
     let diagnoses = kinds.map(|kind| Diagnosis {
+        race: None,
         symptom: Symptom::Lost,
         cause: kind.map(|kind| LikelyCause::new(kind, &trace, EVENT)),
         stall: None,
