@@ -63,7 +63,10 @@ fn cargo_runs_outside_the_repository_and_ackproof_inside_it() {
 #[test]
 fn cargo_runs_inside_a_repository_whose_mirror_it_needs() {
     let text = run_with_fetch_code("suites", 7, "101");
-    assert!(text.starts_with("cargo runs in REPO with REPO/cargo\nackproof runs in REPO\n"), "{text}");
+    assert!(
+        text.starts_with("cargo runs in REPO with REPO/cargo\nackproof runs in REPO\n"),
+        "{text}"
+    );
 }
 
 #[test]
