@@ -47,6 +47,8 @@ struct State {
     planned_up_to: u32,
     /// The last ordinal that may be sent for now. `None` means no limit.
     allowed_up_to: Option<u32>,
+    /// An event that waits, with all that are published after it, whatever their ordinals.
+    stop_before: Option<u32>,
     /// While a serial run publishes one event at a time, the ordinals that it has released.
     released: Option<Vec<u32>>,
     /// Whether [`record_encoded_workload`] has run.
@@ -68,7 +70,14 @@ impl WorkloadFeed {
 
     /// Holds back the events after this ordinal.
     pub(super) fn allow_up_to(&self, ordinal: u32) {
-        self.lock().allowed_up_to = Some(ordinal);
+        self.allow_group(ordinal, None);
+    }
+
+    /// Also stops before the `next` event, for a workload that is not published in order.
+    pub(super) fn allow_group(&self, highest: u32, next: Option<u32>) {
+        let mut state = self.lock();
+        state.allowed_up_to = Some(highest);
+        state.stop_before = next;
     }
 
     /// Holds back each event until it is released.
@@ -148,7 +157,7 @@ impl WorkloadFeed {
         let state = self.lock();
         let is_late = state.allowed_up_to.is_some_and(|allowed| ordinal > allowed);
         let is_unreleased = state.released.as_ref().is_some_and(|list| !list.contains(&ordinal));
-        !state.ended_early && (is_late || is_unreleased)
+        !state.ended_early && (is_late || is_unreleased || state.stop_before == Some(ordinal))
     }
 
     /// Calls `record` for each ordinal up to this one that is not planned yet. Returns whether the
@@ -405,6 +414,15 @@ mod tests {
         assert_eq!(feed.take_duplicate(&producer), Some(4));
         assert_eq!(feed.take_duplicate(&producer), None);
         assert_eq!(feed.duplicates_sent_to(&producer), 1);
+    }
+
+    #[test]
+    fn a_group_can_end_before_an_earlier_event_of_the_next_topic() {
+        let feed = WorkloadFeed::default();
+        feed.allow_group(5, Some(4));
+        assert_eq!([1, 3, 5, 2, 4].into_iter().find(|event| feed.holds_back(*event)), Some(4));
+        feed.allow_up_to(u32::MAX);
+        assert!(!feed.holds_back(4));
     }
 
     #[test]

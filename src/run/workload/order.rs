@@ -28,7 +28,7 @@ pub(super) fn successor_of_bad_message(unit: &Unit, ordinal: u32) -> Option<u32>
     unit.state_check()?.bad_message_before.filter(|_| ordinal > unit.good_events())
 }
 
-pub(super) fn publish_order(unit: &Unit) -> Box<dyn Iterator<Item = u32> + Send> {
+pub(in crate::run) fn publish_order(unit: &Unit) -> Box<dyn Iterator<Item = u32> + Send> {
     let last = unit.workload.events;
     if let Some(schedule) = unit.schedule() {
         let scheduled = schedule.steps.concat();

@@ -7,15 +7,19 @@ use crate::completion::rules::serial::is_group_done;
 use crate::env::EnvError;
 use crate::names::event_id::event_id;
 use crate::run::context::{LOCAL_POLL_INTERVAL, UnitContext};
+use crate::run::workload;
 use crate::wait::{self, PollOutcome};
 
 /// Returns when only the last group is left.
 pub(super) async fn publish(context: &UnitContext) -> Result<(), EnvError> {
     let progress = context.progress();
-    for last in (0..context.unit.workload.events).step_by(GROUP_EVENTS).skip(1) {
-        progress.feed.allow_up_to(last);
+    let order = Vec::from_iter(workload::publish_order(&context.unit));
+    let mut highest = 0;
+    for end in (GROUP_EVENTS..order.len()).step_by(GROUP_EVENTS) {
+        highest = order[end - GROUP_EVENTS..end].iter().copied().fold(highest, u32::max);
+        progress.feed.allow_group(highest, Some(order[end]));
         progress.supervisor.note_progress();
-        let event = event_id(last);
+        let event = event_id(order[end - 1]);
         let is_done = || async {
             let consumers = running_consumers(context);
             let has_reached =
