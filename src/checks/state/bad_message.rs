@@ -9,12 +9,13 @@ use super::comparison::Comparison;
 use super::dead_letters::{diverted_events, redriven_events};
 use super::diff::{Difference, rows};
 use super::metadata::contains_any;
+use super::races::sharing::Sharing;
 use super::risks::Risk;
 use super::{StateSpec, footprints, recorded_tables};
 use crate::checks::queries::{final_reads_done, retry_topic_backlog, source_positions};
 use crate::evidence::History;
 use crate::evidence::event::names::UsedNames;
-use crate::evidence::event::table::Table;
+use crate::evidence::event::table::{Table, events_in};
 use crate::evidence::event::{Event, Exit, FaultStage, ReadKind, Record, SettleStep};
 use crate::evidence::secrets::is_generated;
 use crate::names::TopicRole;
@@ -223,6 +224,9 @@ impl BadMessage {
             differences.retain(|difference| !self.explains(&difference.change, has_all_owners));
             if spec.may_stop == Some(Risk::BadField) {
                 differences.retain(|difference| self.harms_neighbour(difference, histories[0]));
+                if !differences.is_empty() && self.has_competed(spec, histories) {
+                    differences.retain(|difference| self.is_beyond_refusal(difference));
+                }
             }
             if reference.writes == 0 || counts_one_more_message(differences) {
                 differences.clear();
@@ -240,6 +244,28 @@ impl BadMessage {
             // No good event writes this row, so it may count the bad ones.
             RowChange::Value { owners, .. } => has_all_owners && owners.is_empty(),
         }
+    }
+
+    /// Whether the service has accepted a bad message, which may have taken what a good event
+    /// needed, such as the last item.
+    fn has_competed(&self, spec: &StateSpec, [run, first, second]: [&History; 3]) -> bool {
+        let is_usual = |table: &&Table| {
+            recorded_tables(first).any(|usual| usual.writes > 0 && usual.label() == table.label())
+        };
+        let stored = events_in(recorded_tables(run).filter(is_usual));
+        // A suite without witness runs keeps the verdict that it had.
+        spec.witness
+            && self.events.iter().any(|event| stored.contains(event))
+            && !Sharing::of(spec, [first, second]).is_empty()
+    }
+
+    /// A refusal does not give an event the amount of another, repeat it, or leave no effect.
+    fn is_beyond_refusal(&self, Difference { events, change, .. }: &Difference) -> bool {
+        let is_own_value = matches!(change, RowChange::Value { owners, .. } if owners.len() == 1);
+        let mut affected = events.lost.iter().chain(&events.off_by_amount);
+        is_own_value && events.off_by_amount.is_empty()
+            || !events.duplicated.is_empty()
+            || affected.any(|event| self.dropped.contains(event))
     }
 
     /// A service may accept a message with one bad field, which then changes totals and sequences.

@@ -358,3 +358,35 @@ fn a_stop_that_is_allowed_is_a_risk_and_skipping_events_is_a_failure() {
     assert_eq!(judge(&[first(), offset(1), timeout(30)]), (Holds, Some(true)));
     assert_eq!(judge(&[first(), offset(4), finished]).0, Violated);
 }
+
+#[test]
+fn an_accepted_bad_message_may_take_the_last_item_from_a_good_event() {
+    let inbox = |rows| stored(TableKind::Database, "inbox", rows);
+    let judge = |shares_data: bool, handled| {
+        let count = json!({
+            "text": "", "table": "payments", "reads": shares_data, "writes": false,
+            "commits": false, "has_id": false, "fields": [],
+        });
+        let mut usual = vec![inbox(ALL_PAID), payments(ALL_PAID)];
+        usual.extend([1, 2, 3].map(|ordinal| {
+            let footprint = json!({
+                "event": event_id(ordinal), "began_us": 0, "ended_us": 0, "longest_pause_us": 0,
+                "tables": [], "statements": [count],
+            });
+            (1, json!({"footprint": footprint}))
+        }));
+        let reference = history(3, &usual);
+        let sold = payments("order=e-0001, order=e-0004, order=e-0002");
+        let run = history(4, &[inbox(handled), sold, offset(4)]);
+        let spec = StateSpec {
+            bad_message_before: Some(2),
+            may_stop: Some(Risk::BadField),
+            witness: true,
+            ..StateSpec::default()
+        };
+        spec.compare(&run, [&reference; 2], true, SettingNames::KEYS).0.finding.result
+    };
+    assert_eq!(judge(true, ALL_PAID), Holds);
+    assert_eq!(judge(false, ALL_PAID), Violated);
+    assert_eq!(judge(true, "order=e-0001, order=e-0002"), Violated);
+}
