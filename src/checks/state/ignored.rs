@@ -82,7 +82,9 @@ fn has_new_values(references: [&Table; 2], column: &str) -> bool {
     });
     let is_key = references[0].primary_key.iter().any(|key| key == column);
     let is_from_workload = first.iter().any(|value| is_generated(value));
-    first.is_disjoint(&second) && !is_from_workload && (is_key || first.len() > 1)
+    // The ranges of a sequence overlap in a large volume.
+    let are_new = first.is_disjoint(&second) || is_key && first != second;
+    are_new && !is_from_workload && (is_key || first.len() > 1)
 }
 
 #[cfg(test)]
