@@ -65,7 +65,7 @@ impl Expectations {
         let own = own.filter(|own| sum(own) == progress.writes);
         let rest = match own {
             Some(_) if progress.is_acknowledged && self.has_most_writes(progress) => SERIAL_SILENCE,
-            Some(_) if progress.is_acknowledged => self.pause().max(SERIAL_SILENCE),
+            Some(_) if progress.is_acknowledged => self.pause().clamp(SERIAL_SILENCE, BRIEF_REST),
             Some(own) if own.iter().all(|writes| !writes.is_empty()) => {
                 self.pause().max(BRIEF_REST)
             }
