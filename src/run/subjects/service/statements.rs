@@ -1,6 +1,7 @@
 //! Describes a service's statements for its footprints: what each does, and which fields of the
 //! event's message it contains. That shows the events that look up the same data.
 
+use std::collections::BTreeSet;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use base64::Engine as _;
@@ -19,6 +20,8 @@ const MAX_FIELDS: usize = 64;
 const MAX_STATEMENTS: usize = 100;
 /// A quick poll would otherwise fill the footprint.
 const MAX_REPETITIONS: usize = 8;
+/// In PostgreSQL, these frames have the values of the statement that a later one runs.
+const PREPARING_KINDS: [&str; 2] = ["Parse", "Bind"];
 /// A write with one of these words also reads.
 const READING_WORDS: [&str; 7] = ["select", "call", "merge", "using", "eval", "evalsha", "fcall"];
 
@@ -56,6 +59,8 @@ pub(in crate::run) struct StatementLog(Mutex<Option<Entries>>);
 struct Entries {
     /// The concealed name and the value of each field of the message.
     fields: Vec<(String, String)>,
+    /// The names of the fields that the next statement is known to contain.
+    bound: BTreeSet<String>,
     /// Each with the time at which it was last sent.
     statements: Vec<(Statement, u64)>,
 }
@@ -72,13 +77,18 @@ impl StatementLog {
         fields.extend(id.map(|id| (EVENT_ID_HEADER.to_owned(), id)));
         let payload = STANDARD.decode(&message.payload).unwrap_or_default();
         add_fields("", &serde_json::from_slice(&payload).unwrap_or_default(), &mut fields);
-        *self.lock() = Some(Entries { fields, statements: Vec::new() });
+        *self.lock() = Some(Entries { fields, ..Entries::default() });
     }
 
-    pub(super) fn note(&self, mut statement: Statement, frame: &Frame, now_us: u64) {
-        let Some(Entries { fields, statements }) = &mut *self.lock() else { return };
-        let contained = fields.iter().filter(|(_, value)| contains(&frame.bytes, value));
-        statement.fields = contained.map(|(name, _)| name.clone()).collect();
+    pub(super) fn note(&self, frame: &Frame, meaning: &Meaning, now_us: u64) {
+        let Some(Entries { fields, bound, statements }) = &mut *self.lock() else { return };
+        let statement = describe(meaning);
+        if statement.is_some() || PREPARING_KINDS.contains(&frame.kind.as_str()) {
+            let contained = fields.iter().filter(|(_, value)| contains(&frame.bytes, value));
+            bound.extend(contained.map(|(name, _)| name.clone()));
+        }
+        let Some(mut statement) = statement else { return };
+        statement.fields = std::mem::take(bound);
         let has_room = statements.len() < MAX_STATEMENTS;
         let mut copies = statements.iter_mut().filter(|(earlier, _)| *earlier == statement);
         match copies.nth(MAX_REPETITIONS) {
@@ -90,7 +100,7 @@ impl StatementLog {
 
     /// A footprint with only these statements. The event's work had ended by `idle_from_us`.
     pub(super) fn finish(&self, idle_from_us: u64) -> Footprint {
-        let Entries { fields, statements } = self.lock().take().unwrap_or_default();
+        let Entries { fields, statements, .. } = self.lock().take().unwrap_or_default();
         let polls =
             statements.iter().filter(|(one, sent_us)| *sent_us > idle_from_us && !one.has_id);
         Footprint {
@@ -151,7 +161,24 @@ fn binary_forms(value: &str) -> Vec<Vec<u8>> {
 
 #[cfg(test)]
 mod tests {
-    use super::contains;
+    use super::*;
+    use crate::wire::operation::FrameOperation;
+
+    #[test]
+    fn a_statement_gets_the_values_that_were_bound_for_it() {
+        let fields = vec![(String::from("sku"), String::from("MUG"))];
+        let log = StatementLog(Mutex::new(Some(Entries { fields, ..Entries::default() })));
+        let read = Meaning::from_iter([FrameOperation::new(Operation::Read, Side::Request, &[])]);
+        for (kind, bytes) in [("Bind", "MUG"), ("Execute", ""), ("DataRow", "MUG"), ("Execute", "")]
+        {
+            let frame =
+                Frame { kind: kind.into(), id: None, events: Vec::new(), bytes: bytes.into() };
+            let meaning = if kind == "Execute" { read.clone() } else { Meaning::default() };
+            log.note(&frame, &meaning, 0);
+        }
+        let counts = log.finish(0).statements.into_iter().map(|statement| statement.fields.len());
+        assert_eq!(Vec::from_iter(counts), [1, 0]);
+    }
 
     #[test]
     fn a_value_is_found_as_a_word_or_a_parameter() {

@@ -27,9 +27,7 @@ pub(in crate::run) fn on_database_frame(
     meaning: &Meaning,
 ) -> Option<FrameInjection> {
     if context.unit.schedule().is_none() {
-        let has_footprints = context.unit.is_serial() && !context.unit.is_scaled();
-        let statement = has_footprints.then(|| statements::describe(meaning))??;
-        context.progress().statement_log.note(statement, frame, context.recorder.now_us());
+        context.progress().statement_log.note(frame, meaning, context.recorder.now_us());
         return None;
     }
     let event = event_of(context, process, meaning)?;
