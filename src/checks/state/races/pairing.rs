@@ -82,12 +82,22 @@ impl Sharing {
 
     /// The waiting events of other keys that share data with this one, the best first.
     fn partners(&self, event: u32, waiting: &BTreeSet<u32>) -> Vec<(u32, &BTreeSet<u32>)> {
-        let mut partners = Vec::new();
+        let mut partners = self.neighbours(event, waiting);
+        // Data that most events share must not take an event from its own partner, as in a join.
+        partners.retain(|(partner, group)| {
+            let best = self.neighbours(*partner, waiting).into_iter().next();
+            best.is_none_or(|(_, own)| own.contains(&event) || 2 * own.len() >= group.len())
+        });
+        partners
+    }
+
+    fn neighbours(&self, event: u32, waiting: &BTreeSet<u32>) -> Vec<(u32, &BTreeSet<u32>)> {
+        let mut neighbours = Vec::new();
         for group in self.groups.iter().filter(|group| group.contains(&event)) {
             let others = group.intersection(waiting);
             let of_other_keys = others.filter(|other| self.keys[other] != self.keys[&event]);
-            partners.extend(of_other_keys.map(|other| (*other, group)));
+            neighbours.extend(of_other_keys.map(|other| (*other, group)));
         }
-        partners
+        neighbours
     }
 }

@@ -180,3 +180,11 @@ fn every_pairing_is_an_order_that_two_partitions_allow() {
         }
     }
 }
+
+#[test]
+fn an_event_without_a_partner_leaves_the_sides_of_a_join_together() {
+    let keys = (1..=5).map(|event| (event, event)).collect();
+    let groups = vec![[2, 3].into(), [4, 5].into(), (1..=5).collect()];
+    let pairings = Sharing { keys, groups, ..Sharing::default() }.pairings();
+    assert_eq!(pairings[0].steps, [vec![1], vec![2, 3], vec![4, 5]]);
+}
