@@ -232,7 +232,9 @@ fn baseline_problem(id: &str, units: &JudgedUnits<'_>) -> Option<EvidenceProblem
     let status = units.get(id).map(|baseline| baseline.status(&BTreeSet::new()));
     let (cause, reason) = match status {
         Some(UnitStatus::Passed) => return None,
-        Some(UnitStatus::Invalid(problem)) if problem.cause == Cause::Cancelled => {
+        Some(UnitStatus::Invalid(problem) | UnitStatus::Inconclusive(problem))
+            if problem.cause == Cause::Cancelled =>
+        {
             return Some(problem);
         }
         // A damaged history does not show that the baseline failed.

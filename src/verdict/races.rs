@@ -60,7 +60,6 @@ pub(crate) enum Pending {
     Skip(Undecided),
 }
 
-#[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) fn pending(unit: &Unit, source: HistorySource<'_>) -> Option<Pending> {
     if !unit.is_overlap() && !runs_freely(unit) {
         return None;

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::facts::{UnitFacts, can_slice};
 use super::liveness::{UnfinishedWork, WorkState};
 use super::metrics::{self, EventCounters};
+use super::races::{self, Pending};
 use super::timeline::{Timeline, build_timeline};
 use super::unfired::UnfiredFault;
 use super::validity::EvidenceProblem;
@@ -23,6 +24,9 @@ use crate::names::setting_names::SettingNames;
 use crate::names::{Cause, EventSet};
 use crate::plan::{Plan, Unit, UnitKind};
 use crate::spec::FaultSpec;
+
+/// It names no unit, so that reports can group the cells that have this reason.
+const CANCELLED: &str = "the run was cancelled before all units finished";
 
 /// Units by id. Each is judged once, however many cells refer to it.
 pub(super) type JudgedUnits<'a> = BTreeMap<&'a str, JudgedUnit<'a>>;
@@ -51,7 +55,7 @@ pub(super) struct JudgedUnit<'a> {
     stalled: Option<UnfinishedWork>,
     /// How a protocol worker's client hung.
     pub hang: Option<String>,
-    /// Set if too little of the workload ran. It prevents a pass, but not a failure.
+    /// Set if a witness or part of the workload did not run. It prevents a pass, but not a failure.
     pub incomplete: Option<EvidenceProblem>,
 }
 
@@ -146,7 +150,8 @@ impl<'a> JudgedUnit<'a> {
                 .as_ref()
                 .and_then(|events| UnfiredFault::find(unit, history, events)),
             state: attribution,
-            incomplete: chaos::too_few_events(unit, &facts.counters),
+            incomplete: chaos::too_few_events(unit, &facts.counters)
+                .or_else(|| skipped_witness(unit, run, source)),
             ..Self::with_problems(unit, facts.problems)
         };
         judged.add_findings(facts.examinations);
@@ -421,14 +426,30 @@ fn unreadable_history(run: &RunRecord, error: &str) -> EvidenceProblem {
     EvidenceProblem::new(Cause::DamagedEvidence, format!("the history cannot be used: {error}"))
 }
 
+/// Set if the run ended early, before a witness run that this unit needs.
+fn skipped_witness(
+    unit: &Unit,
+    run: &RunRecord,
+    source: HistorySource<'_>,
+) -> Option<EvidenceProblem> {
+    let problem = early_end(run)?;
+    matches!(races::pending(unit, source)?, Pending::Witnesses(_)).then_some(problem)
+}
+
+fn early_end(run: &RunRecord) -> Option<EvidenceProblem> {
+    let reason = match &run.stopped_after {
+        Some(cell) => format!("a unit was skipped because {cell} failed (--fail-fast)"),
+        None => run.cancelled.then(|| CANCELLED.to_owned())?,
+    };
+    Some(EvidenceProblem::new(Cause::Cancelled, reason))
+}
+
 fn missing_history(unit: &Unit, run: &RunRecord) -> EvidenceProblem {
     let has_started = run.units.contains_key(&unit.id);
-    if !has_started && let Some(cell) = &run.stopped_after {
-        let reason = format!("a unit was skipped because {cell} failed (--fail-fast)");
-        EvidenceProblem::new(Cause::Cancelled, reason)
+    if !has_started && let Some(problem) = early_end(run) {
+        problem
     } else if run.cancelled {
-        // The unit is not named, so that reports can group the cells that have this reason.
-        EvidenceProblem::new(Cause::Cancelled, "the run was cancelled before all units finished")
+        EvidenceProblem::new(Cause::Cancelled, CANCELLED)
     } else if has_started {
         let reason = format!("the history of {} is missing", unit.id);
         EvidenceProblem::new(Cause::DamagedEvidence, reason)
