@@ -229,6 +229,17 @@ fn a_saved_run_with_interaction_faults_verifies_and_keeps_its_failure() {
 }
 
 #[test]
+fn a_saved_race_verifies_and_finds_its_witness_runs() {
+    let saved = SavedRuns::from_archives(&["revision-6"]);
+    let dir = saved.path("race/out");
+    run(&["verify", &dir]).expect_exit_code(0);
+    let judged = run(&["judge", &dir]);
+    assert_stdout(&judged, 1, "e-0004 and e-0005 overlapped");
+    assert_stdout(&judged, 1, "1 passed, 1 failed");
+    assert_stdout(&run(&["plan", &saved.path("race")]), 0, "try/overlap-1b@");
+}
+
+#[test]
 fn saved_serial_runs_verify_and_keep_their_verdicts() {
     let saved = SavedRuns::from_archives(&["revision-5"]);
     for (name, code, text) in [
