@@ -9,6 +9,7 @@ use crate::suite::program::ProgramSpec;
 
 impl Unit {
     /// Set for an overlap and for a witness run.
+    #[cfg_attr(not(feature = "servers"), allow(dead_code))]
     pub(crate) fn schedule(&self) -> Option<&Schedule> {
         self.state_check()?.schedule.as_ref()
     }
@@ -17,6 +18,7 @@ impl Unit {
         self.state_check().is_some_and(StateSpec::is_overlap)
     }
 
+    #[cfg_attr(not(feature = "servers"), allow(dead_code))]
     pub(crate) fn is_witness(&self) -> bool {
         self.schedule().is_some() && !self.is_overlap()
     }
