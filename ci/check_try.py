@@ -1,6 +1,6 @@
 """Compares the report of `ackproof try` with the expectations on stdin, one for each line.
 
-fixtures/recordings/README.md describes the notation. Exits with 1 and prints each mismatch.
+fixtures/testdata/recordings/README.md describes the notation. Exits with 1 and prints each mismatch.
 """
 
 import argparse

@@ -6,7 +6,7 @@ work=$(mktemp -d -t "ackproof-${0##*/}.XXXXXX")
 checker=$(realpath "$(dirname "${BASH_SOURCE[0]}")/check_try.py")
 
 # has_result EXPECTATION COMMAND...: keeps the output only if the result differs. EXPECTATION is
-# `pass`, or a line in the notation of fixtures/recordings/README.md.
+# `pass`, or a line in the notation of fixtures/testdata/recordings/README.md.
 has_result() {
   local expectation=$1 folder code=0 expected_code=1
   [[ ! $expectation =~ ^([^ ]+ +)?pass( |$) ]] || expected_code=0

@@ -1,5 +1,5 @@
-//! Fuzzes the parsers of the stores with mutations of `fixtures/wire/stores`, and the filter of
-//! their logs. These are private, so the library includes this file among its tests.
+//! Fuzzes the parsers of the stores with mutations of `fixtures/testdata/wire/stores`, and the
+//! filter of their logs. These are private, so the library includes this file among its tests.
 
 mod captures;
 mod chance;
@@ -43,7 +43,7 @@ fn long_run() -> ExitCode {
 
 fn read_captures() -> Vec<Capture> {
     let mut captures = Vec::new();
-    for entry in std::fs::read_dir("fixtures/wire/stores").expect("the captures") {
+    for entry in std::fs::read_dir("fixtures/testdata/wire/stores").expect("the captures") {
         let entry = entry.expect("a capture");
         let text = std::fs::read_to_string(entry.path()).expect("a readable capture");
         let file_name = entry.file_name().to_string_lossy().into_owned();

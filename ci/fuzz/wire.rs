@@ -1,5 +1,6 @@
-//! Fuzzes the proxy's frame parsers with mutations of the traffic captures in `fixtures/wire`.
-//! A connection fails if a parser panics, or if the forwarded bytes differ from the input.
+//! Fuzzes the proxy's frame parsers with mutations of the traffic captures in
+//! `fixtures/testdata/wire`. A connection fails if a parser panics, or if the forwarded bytes
+//! differ from the input.
 
 mod captures;
 mod chance;
@@ -82,7 +83,8 @@ fn fuzz(seed: u64, connections: u64, time_limit: Duration) -> std::io::Result<bo
 }
 
 fn read_captures() -> std::io::Result<Vec<(ServerKind, Vec<Chunk>)>> {
-    let mut entries = std::fs::read_dir("fixtures/wire")?.collect::<Result<Vec<_>, _>>()?;
+    let mut entries =
+        std::fs::read_dir("fixtures/testdata/wire")?.collect::<Result<Vec<_>, _>>()?;
     entries.sort_by_key(std::fs::DirEntry::file_name);
     let mut captures = Vec::new();
     for entry in entries {
@@ -97,7 +99,7 @@ fn read_captures() -> std::io::Result<Vec<(ServerKind, Vec<Chunk>)>> {
         captures.push((server, text.lines().map(parse_chunk).collect()));
     }
     if captures.is_empty() {
-        return Err(std::io::Error::other("no tapes in fixtures/wire"));
+        return Err(std::io::Error::other("no tapes in fixtures/testdata/wire"));
     }
     captures.push((ServerKind::Kafka, vec![parse_chunk(JOINING_HEARTBEAT)]));
     captures.push((ServerKind::Postgres, job_claim()));

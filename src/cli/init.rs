@@ -25,8 +25,8 @@ use crate::suite::rule::Rule;
 use crate::suite::schema::FileKind;
 use crate::verdict::command::shell_quote;
 
-const SUITE: &str = include_str!("../../fixtures/init/killed-before-ack.yaml");
-const PROFILE: &str = include_str!("../../fixtures/init/quick.yaml");
+const SUITE: &str = include_str!("../../fixtures/embedded/init/killed-before-ack.yaml");
+const PROFILE: &str = include_str!("../../fixtures/embedded/init/quick.yaml");
 
 /// The lines of [`SUITE`] that depend on the options.
 const BROKERS: &str = "    brokers: [kafka]\n";
@@ -204,10 +204,11 @@ fn choose_service<'a>(candidates: &[&'a Service]) -> Result<Option<&'a Service>,
 pub fn files(options: InitOptions) -> Vec<(&'static str, String)> {
     let pins = embedded::text("suites/pins.yaml")
         .replace("$schema=../fixtures/schemas/", "$schema=schemas/");
+    let with_local_schema = |text: &str| text.replace("$schema=../../", "$schema=../");
     vec![
-        ("at-least-once/killed-before-ack.yaml", suite(options)),
+        ("at-least-once/killed-before-ack.yaml", with_local_schema(&suite(options))),
         ("pins.yaml", pins),
-        ("profiles/quick.yaml", PROFILE.to_owned()),
+        ("profiles/quick.yaml", with_local_schema(PROFILE)),
         ("schemas/suite.schema.json", schema::text(FileKind::Suite)),
         ("schemas/pins.schema.json", schema::text(FileKind::Pins)),
         ("schemas/profile.schema.json", schema::text(FileKind::Profile)),

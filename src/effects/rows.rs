@@ -28,7 +28,7 @@ pub(crate) fn from_fields(
     normalize_row(spec, leaves.into_iter(), None)
 }
 
-/// Keep in step with `leaves` in `fixtures/schema`, which splits the documents in a table.
+/// Keep in step with `leaves` in `fixtures/embedded/sql`, which splits the documents in a table.
 fn add_leaves(path: String, document: Value, leaves: &mut Vec<(String, String)>) {
     match document {
         Value::Null => {}

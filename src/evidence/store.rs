@@ -272,8 +272,8 @@ mod tests {
 
     #[test]
     fn the_first_fields_agree_with_the_parsed_record() {
-        assert!(check_records(Path::new("fixtures/histories/records.ndjson")) > 50);
-        assert!(check_records(Path::new("fixtures/replays")) > 1000);
+        assert!(check_records(Path::new("fixtures/testdata/histories/records.ndjson")) > 50);
+        assert!(check_records(Path::new("fixtures/testdata/replays")) > 1000);
     }
 
     #[test]

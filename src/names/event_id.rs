@@ -2,7 +2,7 @@
 //! Integers and UUIDs have unusual prefixes, so that an ordinary value is not mistaken for an id.
 
 /// Keeps ids within PostgreSQL's `integer`. The audit trigger in
-/// `fixtures/schema/service_audit.sql` also depends on this value and on `UUID_PREFIX`.
+/// `fixtures/embedded/sql/service_audit.sql` also depends on this value and on `UUID_PREFIX`.
 const INTEGER_BASE: u32 = 1_770_000_000;
 /// Followed by the ordinal, as twelve digits.
 const UUID_PREFIX: &str = "e7e17000-0000-4000-8000-";

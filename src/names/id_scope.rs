@@ -12,7 +12,7 @@ const FIRST_INTEGER: u32 = 2_131_000_000;
 const INTEGER_SCOPES: u32 = 16_000;
 const INTEGERS_PER_SCOPE: u32 = 1_000;
 
-/// Keep in step with `audit_mentions` in `fixtures/schema/service_audit.sql`.
+/// Keep in step with `audit_mentions` in `fixtures/embedded/sql/service_audit.sql`.
 static SCOPED: LazyLock<Regex> = LazyLock::new(|| {
     let pattern = r"(?xi-u)
           e-(?<text>\d{4,7})-u[0-9a-f]{7}

@@ -119,7 +119,7 @@ mod tests {
 
     #[test]
     fn unchecked_events_are_summed_over_the_conclusive_cells() {
-        let sample = include_str!("../../fixtures/reports/fail-with-lost-event.json");
+        let sample = include_str!("../../fixtures/testdata/reports/fail-with-lost-event.json");
         let report: RunReport = serde_json::from_str(sample).unwrap();
         let counts = [(Outcome::Pass, 1), (Outcome::Fail, 2), (Outcome::Inconclusive, 8)];
         let cells = counts.map(|(outcome, count)| {

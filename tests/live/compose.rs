@@ -89,7 +89,7 @@ mod extended {
         listener.set_nonblocking(true).expect("non-blocking");
         listener.accept().expect("the control's connection");
 
-        let line = "try --compose fixtures/compose-isolation/compose.yaml --service app";
+        let line = "try --compose fixtures/testdata/compose-isolation/compose.yaml --service app";
         let variables = [
             ("BASE", base_image()),
             ("LISTENER_HOST", host.as_str()),
@@ -107,7 +107,10 @@ mod extended {
         assert!(logs.contains("pid 1 of daemon in /usr/sbin"), "{logs}");
         assert!(logs.contains("write survived a restart"), "{logs}");
         for name in ["written", ".venv"] {
-            assert!(!Path::new("fixtures/compose-isolation").join(name).exists(), "{name}");
+            assert!(
+                !Path::new("fixtures/testdata/compose-isolation").join(name).exists(),
+                "{name}"
+            );
         }
         for address in ["bridge", "gateway", "alias", "loopback"] {
             assert!(logs.contains(&format!("{address} closed")), "{address}: {logs}");

@@ -21,8 +21,9 @@ fn read_recursively(path: &Path) -> String {
 #[test]
 #[ignore = "needs a container engine"]
 fn secrets_that_a_consumer_prints_are_redacted_everywhere() {
-    let variables = [("ACKPROOF_HIDE", "fixtures/secrets/hide.txt"), ("PGPASSWORD", "FAKEenv777")];
-    let output = run_with_env(&["run", "fixtures/secrets"], &variables);
+    let variables =
+        [("ACKPROOF_HIDE", "fixtures/testdata/secrets/hide.txt"), ("PGPASSWORD", "FAKEenv777")];
+    let output = run_with_env(&["run", "fixtures/testdata/secrets"], &variables);
     output.expect_exit_code(3);
     let all_text = read_recursively(output.out_dir.path()) + &output.stdout + &output.stderr;
     for secret in ["FAKE", "ACME-", "BETA-"] {
@@ -40,12 +41,14 @@ fn the_output_of_try_has_only_the_rows_that_a_finding_shows() {
     let directory = tempfile::tempdir().expect("a temporary directory");
     let mut arguments = vec!["try", "--dir", directory.path().to_str().expect("UTF-8")];
     let options = "--broker kafka --only published-twice --settle 1 \
-        --schema fixtures/user-data/schema.sql --samples fixtures/user-data/samples.jsonl \
+        --schema fixtures/testdata/user-data/schema.sql \
+        --samples fixtures/testdata/user-data/samples.jsonl \
         --env API_TOKEN=CANARYenv9Lk2Hd5 --env STRIPE_KEY=sk_test_CANARYstripe8Dn4 \
         --env CACHE_URL=redis://app:CANARYurl3Wm7Tf1@{broker} \
         --env SENTRY_DSN=http://CANARYdsn5a6b7c8d@{broker}/1 \
         --env SLACK_WEBHOOK_URL=http://{broker_host}/services/T0/B0/CANARYhook7Ui1 \
-        -- python3 fixtures/user-data/consumer.py --password CANARYarg2Xo6Ev9 -a CANARYshort5Bv3";
+        -- python3 fixtures/testdata/user-data/consumer.py \
+        --password CANARYarg2Xo6Ev9 -a CANARYshort5Bv3";
     arguments.extend(["--reset", "true -a CANARYredis7Hq2 -pCANARYmysql3Lm9"]);
     arguments.extend(["--migrate", "true CANARYmigrate6Wd1"]);
     arguments.extend(options.split(' '));

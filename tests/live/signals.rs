@@ -118,7 +118,7 @@ fn after_ctrl_c_reports_are_valid_and_nothing_is_left() {
 #[ignore = "needs a container engine"]
 fn sigterm_during_a_worker_build_ends_all_build_processes() {
     let mut arguments = RUN_KAFKA_SCENARIO.to_vec();
-    arguments.extend(["--workers", "fixtures/hostile/slow-build"]);
+    arguments.extend(["--workers", "fixtures/testdata/hostile/slow-build"]);
     let (mut child, out_dir) = spawn_ackproof(&arguments);
     let mut progress = take_stderr(&mut child);
     wait_for_line(&mut progress, &["building"]);

@@ -1,6 +1,7 @@
 //! Tests every check on histories that pass, fail and are inconclusive. `check_cases` builds most
-//! of them in memory; the others are `fixtures/histories/<check>[.<variant>]/<result>/*.ndjson`.
-//! `UPDATE_GOLDEN=1 cargo test --test offline histories::` rewrites the two summaries there.
+//! of them in memory; the others are
+//! `fixtures/testdata/histories/<check>[.<variant>]/<result>/*.ndjson`. `UPDATE_GOLDEN=1 cargo test
+//! --test offline histories::` rewrites the two summaries there.
 
 mod check_cases;
 
@@ -52,7 +53,7 @@ impl ScopedCheck {
 }
 
 fn fixtures_dir() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures/histories")
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures/testdata/histories")
 }
 
 fn sorted_entries(directory: &Path) -> Vec<PathBuf> {

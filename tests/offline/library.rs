@@ -19,7 +19,7 @@ fn the_example_plans_a_suite() {
 fn the_example_judges_a_saved_run() {
     let runs = tempfile::tempdir().unwrap();
     let mut tar = Command::new("tar");
-    tar.args(["-xzf", "fixtures/saved-runs-4119861.tar.gz", "-C"]).arg(runs.path());
+    tar.args(["-xzf", "fixtures/testdata/saved-runs/4119861.tar.gz", "-C"]).arg(runs.path());
     assert!(tar.status().unwrap().success());
     assert!(example::has_passed(&runs.path().join("pass")).unwrap());
 }

@@ -1,4 +1,4 @@
-//! Judges the recorded runs of `try` in `fixtures/recordings` with the current code.
+//! Judges the recorded runs of `try` in `fixtures/testdata/recordings` with the current code.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
@@ -10,7 +10,7 @@ use tempfile::TempDir;
 
 use crate::binary::run;
 
-const RECORDINGS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/recordings");
+const RECORDINGS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/testdata/recordings");
 const CHECKER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/ci/check_try.py");
 
 fn files_ending_in(suffix: &str) -> BTreeSet<PathBuf> {

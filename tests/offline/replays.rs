@@ -120,7 +120,7 @@ fn every_bug_report_scenario_has_histories() {
 /// The stored files can be read and judged without this code. `UPDATE_GOLDEN=1` rewrites them.
 #[test]
 fn stored_histories_match_the_generated_ones() {
-    let fixtures_dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures/replays");
+    let fixtures_dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures/testdata/replays");
     for replay in replays() {
         for (name, history) in [("fixed", &replay.fixed), ("buggy", &replay.buggy)] {
             let path = fixtures_dir.join(replay.report).join(format!("{name}.ndjson"));

@@ -1,5 +1,6 @@
-//! Tests of `ackproof::reports`. They render the sample verdicts in `fixtures/reports/*.json` in
-//! every format, and compare the output with golden files, the JSON Schema and the rules of XML.
+//! Tests of `ackproof::reports`. They render the sample verdicts in
+//! `fixtures/testdata/reports/*.json` in every format, and compare the output with golden files,
+//! the JSON Schema and the rules of XML.
 
 mod diff;
 mod html;
@@ -31,7 +32,7 @@ const SAMPLES: [&str; 7] = [
 ];
 
 fn fixtures_dir() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures/reports")
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures/testdata/reports")
 }
 
 fn sample(name: &str) -> RunReport {
@@ -324,7 +325,7 @@ fn object_errors(schema: &Value, root: &Value, value: &Value, path: &str) -> Vec
 }
 
 fn report_schema() -> Value {
-    let text = fs::read_to_string(fixtures_dir().join("report.schema.json")).unwrap();
+    let text = fs::read_to_string("fixtures/reports/report.schema.json").unwrap();
     serde_json::from_str(&text).unwrap()
 }
 

@@ -113,7 +113,7 @@ fn conformance_documents_match_their_published_schema() {
 fn every_valid_file_matches_its_schema_after_expansion() {
     for path in [
         "suites",
-        "fixtures/init",
+        "fixtures/embedded/init",
         "fixtures/suites/valid",
         "fixtures/suites/violations",
         "fixtures/workers/rust/worker.yaml",
@@ -205,7 +205,7 @@ fn schema_rejects_unknown_and_invalid_values() {
 
 #[test]
 fn every_suite_names_its_schema_for_editors() {
-    let dirs = ["suites", "fixtures/init"];
+    let dirs = ["suites", "fixtures/embedded/init"];
     for path in dirs.into_iter().flat_map(|dir| yaml_files(Path::new(dir))) {
         let text = std::fs::read_to_string(&path).unwrap();
         let first_line = text.lines().next().unwrap();

@@ -1,6 +1,6 @@
-//! Tests the Kafka, Pulsar and PostgreSQL frame parsers on the traffic captures in `fixtures/wire`.
-//! Each `.wire` capture has its expected frames in a `.frames` file. The parser must forward every
-//! byte unchanged, even if the stream is split differently or corrupted.
+//! Tests the Kafka, Pulsar and PostgreSQL frame parsers on the traffic captures in
+//! `fixtures/testdata/wire`. Each `.wire` capture has its expected frames in a `.frames` file. The
+//! parser must forward every byte unchanged, even if the stream is split differently or corrupted.
 //!
 //! `ACKPROOF_WIRE=DIR ackproof run …` records captures.
 //! `UPDATE_GOLDEN=1 cargo test --test offline wire::` rewrites the `.frames` files.
@@ -29,8 +29,8 @@ const FORWARDED_KIND: &str = "free";
 
 /// The path, server and traffic of each capture, sorted by path.
 fn read_captures() -> Vec<(PathBuf, ServerKind, Vec<Chunk>)> {
-    let mut paths: Vec<PathBuf> = fs::read_dir("fixtures/wire")
-        .expect("fixtures/wire")
+    let mut paths: Vec<PathBuf> = fs::read_dir("fixtures/testdata/wire")
+        .expect("fixtures/testdata/wire")
         .map(|entry| entry.expect("an entry").path())
         .filter(|path| path.extension().is_some_and(|extension| extension == "wire"))
         .collect();

@@ -71,7 +71,7 @@ class Postgres:
         self.url = f"postgres://ackproof_worker:bench@127.0.0.1:{port}/ackproof"
         when_ready(lambda: self.sql("SELECT 1"))
         for name in ("roles.sql", "consumer.sql"):
-            self.sql((HERE.parents[2] / "fixtures/schema" / name).read_text())
+            self.sql((HERE.parents[2] / "fixtures/embedded/sql" / name).read_text())
         self.sql("ALTER ROLE ackproof_worker PASSWORD 'bench'")
 
     def sql(self, script: str) -> str:

@@ -1,5 +1,5 @@
 //! Compares encodings with the bytes of Confluent's own serialisers, which
-//! `fixtures/message-schemas/confluent.py` prints.
+//! `fixtures/testdata/message-schemas/confluent.py` prints.
 
 mod files;
 mod libraries;
@@ -14,7 +14,7 @@ const ORDER: &str = "shop/order.proto#Order";
 const LINE: &str = "shop/order.proto#shop.Refund.Line";
 
 fn load(source: &str) -> Result<Arc<MessageSchema>, String> {
-    load_schema(&format!("fixtures/message-schemas/{source}"), &[])
+    load_schema(&format!("fixtures/testdata/message-schemas/{source}"), &[])
 }
 
 fn encode(source: &str, value: &Value, schema_id: Option<u32>) -> Result<Vec<u8>, String> {
@@ -136,7 +136,8 @@ fn an_unusable_schema_is_explained() {
 
 #[test]
 fn a_json_or_string_schema_is_declared_and_changes_no_byte() {
-    let json = load_schema("json:fixtures/message-schemas/order.avsc", &[]).expect("a schema");
+    let json =
+        load_schema("json:fixtures/testdata/message-schemas/order.avsc", &[]).expect("a schema");
     let string = load_schema("string", &[]).expect("a schema");
     let (_, definition) = load(AVRO).expect("a schema").for_pulsar();
     assert_eq!(json.for_pulsar(), ("JSON", definition));

@@ -100,7 +100,7 @@ fn changes_that_are_not_recorded_fail_only_by_the_number_of_rows() {
 
 #[test]
 fn the_saved_form_of_a_seed_stays_readable() {
-    let saved = include_str!("../../../fixtures/seeded-tables.json");
+    let saved = include_str!("../../../fixtures/testdata/seeded-tables.json");
     let finding = compare(&serde_json::from_str(saved).expect("three tables")).0;
     assert!(format!("{finding:?}").contains("accounts.balance for k-2 is 201, expected 0"));
 }

@@ -11,7 +11,7 @@ use crate::plan::{Plan, Unit};
 use crate::run::feed::inputs::setup_items;
 use crate::run::workload;
 
-const AVRO: &str = "fixtures/message-schemas/order.avsc";
+const AVRO: &str = "fixtures/testdata/message-schemas/order.avsc";
 const TWO_TOPICS: &str = r#"{"topic": "orders", "value": "order {event}"}
     {"topic": "refunds", "value": "refund {event}"}"#;
 
@@ -127,7 +127,8 @@ fn mistakes_with_schemas_are_refused_before_anything_is_written() {
     for (options, expected) in [
         (
             format!(r#"--message '{{"id":{{integer}}}}' --message-schema {AVRO}"#),
-            "message 1 does not fit fixtures/message-schemas/order.avsc: `id` must be of type",
+            "message 1 does not fit fixtures/testdata/message-schemas/order.avsc: \
+             `id` must be of type",
         ),
         (format!("{valid} --message-schema out={AVRO}"), "names `out`, which is not an input"),
         (format!("{valid} --message-schema string"), "Kafka needs no schema for text"),

@@ -1,4 +1,5 @@
-//! Derives the scenarios of each run in `fixtures/recordings` again from its fault-free histories.
+//! Derives the scenarios of each run in `fixtures/testdata/recordings` again from its fault-free
+//! histories.
 
 use std::fs;
 use std::path::Path;
@@ -7,7 +8,7 @@ use std::process::Command;
 use super::tests::parse;
 use crate::drivers::generated;
 
-const RECORDINGS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/recordings");
+const RECORDINGS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/testdata/recordings");
 
 /// Packs the unpacked recording in `dir` as `ci/record` does, with another suite.
 fn replace_suite(definition: &Path, dir: &Path, suite: &str) {

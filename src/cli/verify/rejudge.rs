@@ -238,7 +238,7 @@ mod tests {
     fn corrected_run(run: &str, file: &str) -> (RejudgedRun, String) {
         let runs = tempfile::tempdir().unwrap();
         let mut tar = std::process::Command::new("tar");
-        tar.args(["-xzf", "fixtures/saved-runs-4119861.tar.gz", "-C"]).arg(runs.path());
+        tar.args(["-xzf", "fixtures/testdata/saved-runs/4119861.tar.gz", "-C"]).arg(runs.path());
         assert!(tar.status().unwrap().success());
         let dir = runs.path().join(run);
         let mut rejudged = RejudgedRun::load(&dir).unwrap();

@@ -11,7 +11,8 @@ use crate::verdict::command::shell_quote;
 /// The file name and content of a script.
 type Script = (&'static str, &'static str);
 
-const MONGODB: Script = ("ackproof-mongodb.sh", include_str!("../../../fixtures/init/mongodb.sh"));
+const MONGODB: Script =
+    ("ackproof-mongodb.sh", include_str!("../../../fixtures/embedded/init/mongodb.sh"));
 
 /// Stores that are read without a probe.
 const BUILT_IN_IMAGES: [&str; 7] =

@@ -198,7 +198,7 @@ mod tests {
     fn saved_sweep() -> (TempDir, Plan, LiveVerdicts) {
         let runs = tempfile::tempdir().expect("a directory");
         let mut tar = std::process::Command::new("tar");
-        tar.args(["-xzf", "fixtures/saved-runs-4119861.tar.gz", "-C"]).arg(runs.path());
+        tar.args(["-xzf", "fixtures/testdata/saved-runs/4119861.tar.gz", "-C"]).arg(runs.path());
         assert!(tar.status().expect("tar runs").success());
         let out = runs.path().join("sweep");
         let plan = saved::read_plan(&out).expect("a plan");

@@ -90,7 +90,7 @@ mod tests {
     fn saved_run() -> (tempfile::TempDir, PathBuf) {
         let runs = tempfile::tempdir().unwrap();
         let mut tar = std::process::Command::new("tar");
-        tar.args(["-xzf", "fixtures/saved-runs-4119861.tar.gz", "-C"]).arg(runs.path());
+        tar.args(["-xzf", "fixtures/testdata/saved-runs/4119861.tar.gz", "-C"]).arg(runs.path());
         assert!(tar.status().unwrap().success());
         let out = runs.path().join("pass");
         (runs, out)

@@ -86,7 +86,7 @@ mod tests {
     use super::*;
 
     fn saved() -> LastFailed {
-        LastFailed::read(Path::new("fixtures/last-failed")).expect("version 1")
+        LastFailed::read(Path::new("fixtures/testdata/last-failed")).expect("version 1")
     }
 
     #[test]

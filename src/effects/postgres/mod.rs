@@ -42,13 +42,13 @@ pub(crate) const WORKER: &str = "ackproof_worker";
 const WORKER_PASSWORD: &str = "ackproof-worker";
 const DATABASE: &str = "ackproof";
 const PORT: u16 = 5432;
-const ROLES_SQL: &str = include_str!("../../../fixtures/schema/roles.sql");
+const ROLES_SQL: &str = include_str!("../../../fixtures/embedded/sql/roles.sql");
 /// Run in each unit's schema, in this order.
 const UNIT_SCHEMA_SQL: [&str; 4] = [
-    include_str!("../../../fixtures/schema/consumer.sql"),
-    include_str!("../../../fixtures/schema/handling.sql"),
-    include_str!("../../../fixtures/schema/snapshots.sql"),
-    include_str!("../../../fixtures/schema/audit.sql"),
+    include_str!("../../../fixtures/embedded/sql/consumer.sql"),
+    include_str!("../../../fixtures/embedded/sql/handling.sql"),
+    include_str!("../../../fixtures/embedded/sql/snapshots.sql"),
+    include_str!("../../../fixtures/embedded/sql/audit.sql"),
 ];
 /// How an audited change alters the number of rows: 1, 0 or -1.
 const ROW_DELTA: &str = "((op = 'INSERT')::int - (op = 'DELETE')::int)";

@@ -7,7 +7,7 @@ use crate::env::EnvError;
 use crate::evidence::event::Event;
 use crate::names::RowStatus;
 
-const OUTBOX_SQL: &str = include_str!("../../../fixtures/schema/outbox.sql");
+const OUTBOX_SQL: &str = include_str!("../../../fixtures/embedded/sql/outbox.sql");
 const TABLE_PREFIX: &str = "outbox_";
 
 pub fn outbox_table_name(application: &str) -> String {

@@ -1,4 +1,4 @@
-//! Reads a large table as its changes since the first event. See `fixtures/schema/seeds.sql`.
+//! Reads a large table as its changes since the first event. See `fixtures/embedded/sql/seeds.sql`.
 
 use sqlx::{AssertSqlSafe, Row as _};
 

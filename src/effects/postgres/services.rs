@@ -18,11 +18,11 @@ use crate::evidence::event::Process;
 
 /// Installed in the unit's schema, in this order, when the first service needs it.
 const SERVICE_AUDIT_SQL: [&str; 5] = [
-    include_str!("../../../fixtures/schema/service_audit.sql"),
-    include_str!("../../../fixtures/schema/programs.sql"),
-    include_str!("../../../fixtures/schema/effect_tables.sql"),
-    include_str!("../../../fixtures/schema/state.sql"),
-    include_str!("../../../fixtures/schema/seeds.sql"),
+    include_str!("../../../fixtures/embedded/sql/service_audit.sql"),
+    include_str!("../../../fixtures/embedded/sql/programs.sql"),
+    include_str!("../../../fixtures/embedded/sql/effect_tables.sql"),
+    include_str!("../../../fixtures/embedded/sql/state.sql"),
+    include_str!("../../../fixtures/embedded/sql/seeds.sql"),
 ];
 
 /// The tables in which one service stores its effects.

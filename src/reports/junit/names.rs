@@ -85,7 +85,7 @@ mod tests {
     use crate::verdict::RunReport;
 
     fn report(pins: &[&str]) -> RunReport {
-        let sample = include_str!("../../../fixtures/reports/known.json");
+        let sample = include_str!("../../../fixtures/testdata/reports/known.json");
         let mut report: RunReport = serde_json::from_str(sample).expect("a valid report");
         let template = report.cells.remove(0);
         for pin in pins {

@@ -63,7 +63,7 @@ struct Run {
 
 impl Run {
     fn new() -> Self {
-        let sample = include_str!("../../../fixtures/reports/fail-with-lost-event.json");
+        let sample = include_str!("../../../fixtures/testdata/reports/fail-with-lost-event.json");
         let mut report: RunReport = serde_json::from_str(sample).expect("a report");
         let template = report.cells[0].clone();
         let fault: FaultReport = template.faults[0].clone();

@@ -26,7 +26,8 @@ fn play(parser: &mut ConnectionParser, reads: &[(Direction, &[u8])]) -> Vec<Stri
 /// The capture is of PyMongo, and also has a `ping` and an `endSessions`.
 #[test]
 fn the_commands_of_mongodb_are_exchanges() {
-    let capture = std::fs::read_to_string("fixtures/wire/stores/tcp-mongodb.wire").expect("a file");
+    let capture =
+        std::fs::read_to_string("fixtures/testdata/wire/stores/tcp-mongodb.wire").expect("a file");
     let mut parser = parser();
     let mut operations = Vec::new();
     for line in capture.lines() {

@@ -6,8 +6,8 @@ use std::path::Path;
 
 use super::database::DatabaseServer;
 
-const FIXTURES: &str = "fixtures/migrations";
-const DUMP_SCRIPT: &str = include_str!("../../../fixtures/migrations/dump.sh");
+const FIXTURES: &str = "fixtures/testdata/migrations";
+const DUMP_SCRIPT: &str = include_str!("../../../fixtures/testdata/migrations/dump.sh");
 const DUMP_OPTIONS: [&str; 7] = [
     "",
     "--clean",

@@ -1,4 +1,4 @@
--- Changes seeded tables in every way, and asserts what fixtures/schema/seeds.sql reports.
+-- Changes seeded tables in every way, and asserts what fixtures/embedded/sql/seeds.sql reports.
 -- The unit's schema and role are `seeded`.
 SET ROLE seeded;
 SET search_path = public;

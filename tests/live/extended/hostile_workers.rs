@@ -8,7 +8,8 @@ use crate::binary::run;
 use crate::engine::expect_cleaned_up;
 use crate::error_handling::KAFKA_SCENARIO;
 
-/// A folder of `fixtures/hostile`, its library name, the expected cause and part of the reason.
+/// A folder of `fixtures/testdata/hostile`, its library name, the expected cause and part of the
+/// reason.
 struct Case(&'static str, &'static str, &'static str, &'static str);
 
 /// Workers can share a run if their library names differ. One that sends a valid `hello` must keep
@@ -27,7 +28,7 @@ const RUNS: [&[Case]; 3] = [
 
 /// Copies the workers below `root` and returns the folder to pass as `--workers`.
 fn copy_workers(root: &Path, cases: &[Case]) -> String {
-    let source_dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures/hostile");
+    let source_dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures/testdata/hostile");
     let target_dir = root.join("hostile");
     fs::create_dir(&target_dir).expect("a directory");
     fs::copy(source_dir.join("worker.rs"), target_dir.join("worker.rs")).expect("copied");

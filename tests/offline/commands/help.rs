@@ -1,6 +1,7 @@
 //! Tests `--help`, the man page and the shell completions of every subcommand.
 //!
-//! `UPDATE_GOLDEN=1 cargo test --test offline help::` rewrites the texts in `fixtures/help`.
+//! `UPDATE_GOLDEN=1 cargo test --test offline help::` rewrites the texts in
+//! `fixtures/testdata/help`.
 
 use std::process::Command;
 
@@ -18,7 +19,7 @@ fn visible_subcommands() -> Vec<String> {
 fn assert_help_matches(name: &str, arguments: &[&str]) {
     let output = run_with_env(arguments, &[("COLUMNS", "100"), ("NO_COLOR", "1")]);
     output.expect_exit_code(0);
-    assert_golden(format!("fixtures/help/{name}.txt"), &output.stdout);
+    assert_golden(format!("fixtures/testdata/help/{name}.txt"), &output.stdout);
 }
 
 #[test]
@@ -42,7 +43,7 @@ fn every_short_help_fits_on_one_screen() {
         assert!(screen.lines().all(|line| line.chars().count() <= 80), "{screen}");
         screens += &format!("$ ackproof {line}\n{screen}");
     }
-    assert_golden(String::from("fixtures/help/summaries.txt"), &screens);
+    assert_golden(String::from("fixtures/testdata/help/summaries.txt"), &screens);
 }
 
 #[test]

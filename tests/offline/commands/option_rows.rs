@@ -73,7 +73,7 @@ pub(super) const NEEDS_SERVERS: &[(&str, &str)] = &[
 
 const SELECTION: &[Row] = &[
     ("paths", "suites", "fixtures/suites/valid"),
-    ("workers", "", "--workers fixtures/hostile/wrong-version"),
+    ("workers", "", "--workers fixtures/testdata/hostile/wrong-version"),
     (
         "profile",
         "suites fixtures/suites/kafka-only.yaml",

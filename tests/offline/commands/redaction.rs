@@ -7,7 +7,7 @@ use std::path::Path;
 use super::output_dirs::{NO_ENGINE, files_below};
 use crate::binary::{CliOutput, run, run_with_env};
 
-const HIDE: (&str, &str) = ("ACKPROOF_HIDE", "fixtures/secrets/hide.txt");
+const HIDE: (&str, &str) = ("ACKPROOF_HIDE", "fixtures/testdata/secrets/hide.txt");
 const PASSWORD: (&str, &str) = ("PGPASSWORD", "FAKEenv777");
 
 fn run_redacting(patterns: &str) -> CliOutput {
@@ -61,9 +61,10 @@ fn invalid_patterns_are_rejected_before_anything_is_written() {
 #[test]
 fn a_plan_shows_references_and_needs_no_variables() {
     assert_no_secrets(
-        run_with_env(&["plan", "fixtures/secrets"], &[NO_ENGINE, HIDE]).expect_exit_code(0),
+        run_with_env(&["plan", "fixtures/testdata/secrets"], &[NO_ENGINE, HIDE])
+            .expect_exit_code(0),
     );
-    let output = run_with_env(&["plan", "fixtures/secrets", "--json"], &[NO_ENGINE, HIDE]);
+    let output = run_with_env(&["plan", "fixtures/testdata/secrets", "--json"], &[NO_ENGINE, HIDE]);
     assert_no_secrets(output.expect_exit_code(0));
     for kept in ["{env:API_TOKEN}", r#""TOKEN_TTL": "30""#, r#""ADMIN_PASSWORD": "postgres""#] {
         assert!(output.stdout.contains(kept), "{kept}: {}", output.stdout);
@@ -73,7 +74,7 @@ fn a_plan_shows_references_and_needs_no_variables() {
 #[test]
 fn a_run_stores_no_secrets_and_rerun_asks_for_them() {
     let variables = [NO_ENGINE, HIDE, PASSWORD];
-    let first = run_with_env(&["run", "fixtures/secrets"], &variables);
+    let first = run_with_env(&["run", "fixtures/testdata/secrets"], &variables);
     assert_no_secrets(first.expect_exit_code(3));
     let first_dir = first.out_dir.path().to_str().unwrap();
     run(&["verify", first_dir]).expect_exit_code(0);
@@ -102,7 +103,7 @@ fn a_run_stores_no_messages_or_variables_and_rerun_reads_them_from_the_suite() {
     let dir = tempfile::tempdir().unwrap();
     let dir_name = dir.path().to_str().unwrap();
     let mut arguments = vec!["try", "--broker", "kafka", "--dir", dir_name];
-    arguments.extend(["--samples", "fixtures/user-data/samples.jsonl"]);
+    arguments.extend(["--samples", "fixtures/testdata/user-data/samples.jsonl"]);
     arguments.extend(["--env", "HOOK=http://{broker}/CANARYhook7Ui1"]);
     arguments.extend(["--reset", "true -pCANARY", "--", "true", "-a", "CANARY"]);
     let first = run_with_env(&arguments, &[NO_ENGINE]);

@@ -1,4 +1,5 @@
-//! Runs command lines that worked in a release, most from `fixtures/released/commands.json`.
+//! Runs command lines that worked in a release, most from
+//! `fixtures/testdata/released/commands.json`.
 
 use std::fs;
 use std::path::Path;
@@ -28,7 +29,7 @@ fn run_in_inputs(line: &str) -> CliOutput {
     let checkout = Path::new(env!("CARGO_MANIFEST_DIR"));
     let arguments: Vec<&str> = line.split(' ').collect();
     let (mut command, out_dir) = ackproof_command(&arguments);
-    command.current_dir(checkout.join("fixtures/released/inputs"));
+    command.current_dir(checkout.join("fixtures/testdata/released/inputs"));
     command.env("ACKPROOF_WORKERS", checkout.join("fixtures/workers/rust"));
     collect_output(command.output().unwrap(), out_dir)
 }
@@ -43,7 +44,7 @@ fn assert_runnable(printed: &CliOutput) {
 
 #[test]
 fn released_command_lines_still_work() {
-    let json = fs::read_to_string("fixtures/released/commands.json").unwrap();
+    let json = fs::read_to_string("fixtures/testdata/released/commands.json").unwrap();
     let cases: Vec<Case> = serde_json::from_str(&json).unwrap();
     for case in cases {
         let output = run_in_inputs(&case.command);

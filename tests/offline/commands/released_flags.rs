@@ -34,7 +34,7 @@ fn parser() -> Command {
 #[test]
 fn every_released_subcommand_and_flag_is_accepted() {
     let parser = parser();
-    let list = std::fs::read_to_string("fixtures/released/flags.txt").unwrap();
+    let list = std::fs::read_to_string("fixtures/testdata/released/flags.txt").unwrap();
     let mut checked_flags = 0;
     for line in list.lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
         let (path, entries) = line.split_once(':').unwrap();

@@ -11,7 +11,7 @@ fn every_released_service_file_key_is_accepted() {
     output.expect_exit_code(0);
     let schema: Value = serde_json::from_str(&output.stdout).unwrap();
     let top_level = &schema["properties"];
-    let list = std::fs::read_to_string("fixtures/released/service-keys.txt").unwrap();
+    let list = std::fs::read_to_string("fixtures/testdata/released/service-keys.txt").unwrap();
     let mut checked_keys = 0;
     for line in list.lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
         let (section, keys) = line.split_once(':').unwrap();

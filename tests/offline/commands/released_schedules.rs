@@ -1,7 +1,7 @@
 //! Tests that `chaos` draws the steps that a released binary drew for the same command line.
 //!
-//! The files in `fixtures/released/schedules` are never regenerated. If a test fails, put the new
-//! behaviour behind an option.
+//! The files in `fixtures/testdata/released/schedules` are never regenerated. If a test fails, put
+//! the new behaviour behind an option.
 
 use std::fs;
 
@@ -35,7 +35,7 @@ fn scenarios_and_steps(plan: &Value) -> Vec<Value> {
 #[test]
 fn released_command_lines_keep_their_schedules() {
     let mut checked_files = 0;
-    for file in fs::read_dir("fixtures/released/schedules").unwrap() {
+    for file in fs::read_dir("fixtures/testdata/released/schedules").unwrap() {
         let text = fs::read_to_string(file.unwrap().path()).unwrap();
         let entries: Vec<Value> =
             text.lines().map(|line| serde_json::from_str(line).unwrap()).collect();

@@ -25,7 +25,8 @@ impl SavedRuns {
         let dir = tempfile::tempdir().unwrap();
         for name in names {
             let mut tar = Command::new("tar");
-            tar.args(["-xzf", &format!("fixtures/saved-runs-{name}.tar.gz"), "-C"]).arg(dir.path());
+            tar.args(["-xzf", &format!("fixtures/testdata/saved-runs/{name}.tar.gz"), "-C"])
+                .arg(dir.path());
             assert!(tar.status().unwrap().success());
         }
         Self(dir)

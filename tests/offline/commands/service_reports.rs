@@ -20,14 +20,14 @@ impl SavedRun {
     fn unpack(archive: &str, folder: &str) -> Self {
         let root = tempfile::tempdir().unwrap();
         let mut tar = Command::new("tar");
-        tar.args(["-xzf", &format!("fixtures/{archive}.tar.gz"), "-C"]).arg(root.path());
+        tar.args(["-xzf", &format!("fixtures/testdata/{archive}.tar.gz"), "-C"]).arg(root.path());
         assert!(tar.status().unwrap().success());
         Self { dir: root.path().join(folder), root }
     }
 
     /// A `try` with the facts of version 1. Its service commits the inbox row before the payment.
     fn with_facts() -> Self {
-        Self::unpack("saved-runs-service", "split/out")
+        Self::unpack("saved-runs/service", "split/out")
     }
 
     fn run(&self, subcommand: &str, code: i32) -> CliOutput {
@@ -95,7 +95,7 @@ fn each_junit_failure_has_its_whole_finding() {
 
 #[test]
 fn an_early_ack_explains_a_takeover_that_could_not_happen() {
-    let saved = SavedRun::unpack("saved-runs-service", "early-ack/out");
+    let saved = SavedRun::unpack("saved-runs/service", "early-ack/out");
     let terminal = saved.run("judge", 1).stdout;
     assert!(terminal.contains("Explains: ack-timeout (inconclusive)"), "{terminal}");
     assert!(terminal.contains("1 failed, 1 inconclusive"), "{terminal}");
@@ -106,7 +106,7 @@ fn an_early_ack_explains_a_takeover_that_could_not_happen() {
 
 #[test]
 fn a_saved_pipeline_names_the_service_at_fault() {
-    let saved = SavedRun::unpack("saved-runs-systems", "dual-write/out");
+    let saved = SavedRun::unpack("saved-runs/systems", "dual-write/out");
     let terminal = saved.run("judge", 1).stdout;
     assert!(!terminal.contains("left out of the checks"), "{terminal}");
     let finding = &saved.result()["findings"][0];
@@ -118,7 +118,7 @@ fn a_saved_pipeline_names_the_service_at_fault() {
 
 #[test]
 fn a_large_table_is_judged_from_its_saved_changes() {
-    let saved = SavedRun::unpack("saved-runs-systems", "large-seed/out");
+    let saved = SavedRun::unpack("saved-runs/systems", "large-seed/out");
     let terminal = saved.run("judge", 0).stdout;
     assert!(terminal.contains("9 passed"), "{terminal}");
     saved.run("verify", 0);
@@ -138,7 +138,7 @@ fn a_run_without_facts_gets_its_matrix_from_the_plan() {
 
 #[test]
 fn verify_covers_the_result_and_the_facts_but_not_the_logs() {
-    let saved = SavedRun::unpack("saved-runs-revision-5", "child-rows/out");
+    let saved = SavedRun::unpack("saved-runs/revision-5", "child-rows/out");
     // Text is compared only in the current revision.
     let record = saved.dir.join("run.json");
     edit_json(&record, |run| run["revision"] = json!(REVISION));
@@ -188,9 +188,9 @@ fn the_optional_objects_fit_the_schema_and_the_released_type() {
     for (saved, key) in [
         (SavedRun::with_facts(), "service"),
         (SavedRun::unpack("recordings/kafka-swallow", "out"), "service"),
-        (SavedRun::unpack("saved-runs-revision-5", "burst-fails/out"), "service"),
-        (SavedRun::unpack("saved-runs-revision-5", "expect/out"), "service"),
-        (SavedRun::unpack("saved-runs-4119861", "sweep"), "crash_map"),
+        (SavedRun::unpack("saved-runs/revision-5", "burst-fails/out"), "service"),
+        (SavedRun::unpack("saved-runs/revision-5", "expect/out"), "service"),
+        (SavedRun::unpack("saved-runs/4119861", "sweep"), "crash_map"),
     ] {
         saved.run("judge", 1);
         let report = read_json(&saved.dir.join("report.json"));

@@ -87,7 +87,7 @@ fn the_manual_uses_standard_terms() {
 
 #[test]
 fn help_uses_standard_terms() {
-    check_files("fixtures/help", "txt", |text| vec![text.to_owned()]);
+    check_files("fixtures/testdata/help", "txt", |text| vec![text.to_owned()]);
 }
 
 #[test]

@@ -14,7 +14,7 @@ const LOG_LINE: &str = "cannot save the payment: deadlock detected";
 /// Judges a recorded run after `edit`, and returns its `index.html` and `junit.xml`.
 fn reports(archive: &str, edit: impl Fn(&Path)) -> [String; 2] {
     let dir = tempfile::tempdir().unwrap();
-    let archive = Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures").join(archive);
+    let archive = Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures/testdata").join(archive);
     let status = Command::new("tar").arg("-xzf").arg(archive).arg("-C").arg(dir.path()).status();
     assert!(status.unwrap().success());
     let out = dir.path().join("out");

@@ -9,7 +9,10 @@ use super::*;
 fn run_script(script: &str, step: &str, dir: &Path) {
     let python_bin = std::env::var("ACKPROOF_TEST_PYTHON_BIN").expect("set by ci/test");
     let mut command = Command::new(Path::new(&python_bin).join("python"));
-    command.current_dir("fixtures/message-schemas/properties").args(["-B", script, step]).arg(dir);
+    command
+        .current_dir("fixtures/testdata/message-schemas/properties")
+        .args(["-B", script, step])
+        .arg(dir);
     let output = command.output().expect("Python");
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
 }

@@ -20,8 +20,8 @@ use crate::env::EnvError;
 use crate::evidence::secrets::redact_log;
 use crate::process::container::upload::upload;
 
-const SEED_SCRIPT: &str = include_str!("../../../../fixtures/postgres/seed.sh");
-const SERVE_SCRIPT: &str = include_str!("../../../../fixtures/postgres/serve.sh");
+const SEED_SCRIPT: &str = include_str!("../../../../fixtures/embedded/postgres/seed.sh");
+const SERVE_SCRIPT: &str = include_str!("../../../../fixtures/embedded/postgres/serve.sh");
 const REPOSITORY: &str = "ackproof/postgres-seed";
 const ROOT: &str = "0";
 const SERVER_USER: &str = "postgres";

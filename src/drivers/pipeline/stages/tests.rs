@@ -19,7 +19,7 @@ const FAULT_RECORDS: [&str; 3] = ["fault", "intercepted", "probe"];
 fn saved_try(name: &str) -> (TempDir, PathBuf, FinishedStages) {
     let runs = tempfile::tempdir().unwrap();
     let mut tar = std::process::Command::new("tar");
-    tar.args(["-xzf", "fixtures/saved-runs-513970e8.tar.gz", "-C"]).arg(runs.path());
+    tar.args(["-xzf", "fixtures/testdata/saved-runs/513970e8.tar.gz", "-C"]).arg(runs.path());
     assert!(tar.status().unwrap().success());
     let out = runs.path().join(name).join("out");
     let mut plan = saved::read_plan(&out).unwrap();

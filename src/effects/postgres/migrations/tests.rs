@@ -86,7 +86,7 @@ fn every_pattern_in_the_table_compiles() {
 /// Each migration in the fixtures inserts a row into `applied`, which the real tool's dump lists.
 #[test]
 fn the_fixtures_run_in_the_order_of_their_real_tools() {
-    for entry in fs::read_dir("fixtures/migrations").expect("the fixtures") {
+    for entry in fs::read_dir("fixtures/testdata/migrations").expect("the fixtures") {
         let folder = entry.expect("an entry").path();
         let Ok(dump) = fs::read_to_string(folder.join("expected.sql")) else { continue };
         let expected: Vec<_> = dump

@@ -18,7 +18,8 @@ struct Connection {
 }
 
 fn capture(name: &str) -> Vec<(Direction, Vec<u8>)> {
-    let path = format!("{}/fixtures/wire/stores/mysql-{name}.wire", env!("CARGO_MANIFEST_DIR"));
+    let path =
+        format!("{}/fixtures/testdata/wire/stores/mysql-{name}.wire", env!("CARGO_MANIFEST_DIR"));
     let decode = |line: &str| {
         let direction =
             if line.starts_with('>') { Direction::ToServer } else { Direction::ToWorker };

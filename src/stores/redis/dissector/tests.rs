@@ -31,7 +31,8 @@ impl Connection {
 }
 
 fn capture(client: &str) -> Vec<(Direction, Vec<u8>)> {
-    let path = format!("{}/fixtures/wire/stores/redis-{client}.wire", env!("CARGO_MANIFEST_DIR"));
+    let path =
+        format!("{}/fixtures/testdata/wire/stores/redis-{client}.wire", env!("CARGO_MANIFEST_DIR"));
     let decode = |line: &str| {
         let direction = if line.starts_with('>') { ToServer } else { ToWorker };
         let byte = |start: usize| u8::from_str_radix(&line[start..start + 2], 16).expect("hex");

@@ -1,7 +1,7 @@
 //! The test cases of the checks: short histories, each with the result that a check must give.
 //! The expected results follow the design. They are never computed from a check's output.
 //!
-//! Renaming a group or a case changes `fixtures/histories/summary.txt`.
+//! Renaming a group or a case changes `fixtures/testdata/histories/summary.txt`.
 
 mod always_on;
 mod business_results;
