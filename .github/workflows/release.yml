@@ -28,7 +28,7 @@ jobs:
       # The image gets these plugins from this machine.
       - run: docker compose version && docker buildx version
       - run: ci/release --tag "$GITHUB_REF_NAME" --base "$BASE" ${{ matrix.parts }}
-      - run: ci/install-check --base "$BASE"
+      - run: ci/checks/install-check --base "$BASE"
       - uses: actions/upload-artifact@v7
         with:
           name: dist-${{ matrix.runner }}

@@ -1,5 +1,5 @@
 //! Checks the verdicts on the Compose example, and that a Compose service reaches the unit's
-//! servers but no listener on the host. `ci/services` runs the example with each bug.
+//! servers but no listener on the host. `ci/checks/services` runs the example with each bug.
 
 use std::net::{Ipv4Addr, TcpListener};
 use std::path::Path;

@@ -1,5 +1,5 @@
-//! Runs the scenarios of `try` for errors, outages, ownership and traffic. `ci/faults` runs them
-//! all, with a faulty and a correct program for each.
+//! Runs the scenarios of `try` for errors, outages, ownership and traffic. `ci/checks/faults` runs
+//! them all, with a faulty and a correct program for each.
 
 use serde_json::{Value, json};
 

@@ -1,5 +1,5 @@
-//! Overlaps the events of customers who compete for a seat. `ci/faults` has more races on both
-//! brokers, and `ci/systems` those on MySQL and Valkey.
+//! Overlaps the events of customers who compete for a seat. `ci/checks/faults` has more races on
+//! both brokers, and `ci/checks/systems` those on MySQL and Valkey.
 
 use serde_json::Value;
 

@@ -11,7 +11,7 @@ use tempfile::TempDir;
 use crate::binary::run;
 
 const RECORDINGS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/testdata/recordings");
-const CHECKER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/ci/check_try.py");
+const CHECKER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/ci/support/check_try.py");
 
 fn files_ending_in(suffix: &str) -> BTreeSet<PathBuf> {
     let paths = fs::read_dir(RECORDINGS).unwrap().map(|entry| entry.unwrap().path());

@@ -10,7 +10,7 @@ use crate::drivers::generated;
 
 const RECORDINGS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/testdata/recordings");
 
-/// Packs the unpacked recording in `dir` as `ci/record` does, with another suite.
+/// Packs the unpacked recording in `dir` as `ci/generate/record` does, with another suite.
 fn replace_suite(definition: &Path, dir: &Path, suite: &str) {
     let file = dir.join("try.yaml");
     fs::remove_file(&file).expect("a suite");
@@ -42,7 +42,8 @@ fn assert_same_suite(definition: &Path) {
     if std::env::var_os("UPDATE_GOLDEN").is_some() && derived != recorded {
         return replace_suite(definition, dir.path(), &derived);
     }
-    let advice = format!("{}: run ci/record if the change is intended", definition.display());
+    let advice =
+        format!("{}: run ci/generate/record if the change is intended", definition.display());
     for (derived_line, recorded_line) in derived.lines().zip(recorded.lines()) {
         assert_eq!(derived_line, recorded_line, "{advice}");
     }

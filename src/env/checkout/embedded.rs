@@ -1,4 +1,5 @@
-//! The files that `ci/build.rs` embeds in the executable, and their unpacked copy in the cache.
+//! The files that `ci/cargo/build.rs` embeds in the executable, and their unpacked copy in the
+//! cache.
 
 use std::fs;
 use std::io::{self, Write as _};

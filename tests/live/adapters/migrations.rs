@@ -1,5 +1,5 @@
 //! Loads migration folders and `pg_dump` output as `--schema` does, and compares the databases with
-//! those of the real tools. `ci/migrations` checks each `expected.sql` against its tool.
+//! those of the real tools. `ci/checks/migrations` checks each `expected.sql` against its tool.
 
 use std::fs;
 use std::path::Path;

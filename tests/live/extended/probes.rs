@@ -1,5 +1,5 @@
 //! Runs `try` on a service that has no PostgreSQL tables: its effects are in SQLite and in a topic.
-//! `ci/probes` runs the recipes for Valkey, MySQL and MongoDB.
+//! `ci/checks/probes` runs the recipes for Valkey, MySQL and MongoDB.
 
 use crate::try_and_chaos::{expect_cell, run_and_verify};
 

@@ -1,5 +1,5 @@
-//! Checks the verdicts of the `state` check on correct and faulty services. `ci/services` covers
-//! the other example services.
+//! Checks the verdicts of the `state` check on correct and faulty services. `ci/checks/services`
+//! covers the other example services.
 
 use serde_json::json;
 

@@ -1,5 +1,6 @@
 //! Tests pipelines from their API, one on MySQL and one on PostgreSQL. They need the images
-//! of `ci/images/compose-example mysql`. `ci/systems` has the other bugs, stores and drivers.
+//! of `ci/images/compose-example mysql`. `ci/checks/systems` has the other bugs, stores and
+//! drivers.
 
 use serde_json::{Value, json};
 

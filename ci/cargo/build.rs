@@ -9,16 +9,16 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::{env, fs, io};
 
-#[path = "../fixtures/workers/rust/build.rs"]
+#[path = "../../fixtures/workers/rust/build.rs"]
 mod client_versions;
-#[path = "../src/env/checkout/listing.rs"]
+#[path = "../../src/env/checkout/listing.rs"]
 mod listing;
 
 const WORKER_SOURCES: &str = "fixtures/workers/rust/src";
 const RELAY_SOURCE: &str = "src/process/relay/program.rs";
 
 fn main() -> io::Result<()> {
-    println!("cargo::rerun-if-changed=ci/build.rs");
+    println!("cargo::rerun-if-changed=ci/cargo/build.rs");
     if env::var_os("CARGO_FEATURE_SERVERS").is_none() {
         return Ok(());
     }

@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- The Java migration tools that ci/migrations runs. -->
+<!-- The Java migration tools that ci/checks/migrations runs. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>dev.ackproof</groupId>
