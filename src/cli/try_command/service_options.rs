@@ -407,8 +407,9 @@ impl ServiceOptions {
 
     fn state_check(&self, arguments: &TryArguments) -> StateSpec {
         let tables = arguments.effects.iter().flat_map(|list| list.split(','));
+        let lists = |name: &str| self.deny.iter().any(|listed| listed == name);
         let is_denied =
-            |risk: &Risk| self.deny.iter().any(|name| name == ALL_RISKS || name == risk.name());
+            |risk: &Risk| lists(risk.name()) || lists(ALL_RISKS) && risk.is_denied_by_all();
         StateSpec {
             tables: tables.map(|table| table.trim().to_owned()).collect(),
             ignore: self.ignore.clone(),

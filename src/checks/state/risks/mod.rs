@@ -79,6 +79,12 @@ impl Risk {
         Self::LeaderAck,
     ];
 
+    /// `--deny all` keeps the risks of 0.4.0, so that an upgrade does not fail a pipeline.
+    #[cfg(feature = "servers")]
+    pub(crate) fn is_denied_by_all(self) -> bool {
+        self <= Self::IdleExit
+    }
+
     /// Whether `may_stop` can name it.
     pub(crate) fn is_about_stopping(self) -> bool {
         matches!(self, Self::BadField | Self::ExpiredOffset | Self::RefusedFetch)

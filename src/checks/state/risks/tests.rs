@@ -426,3 +426,11 @@ fn copies_for_every_event_are_a_risk_and_one_of_them_is_enough() {
     assert_eq!(judge("order=e-0001, order=e-0002", &all_twice).0, Violated);
     assert_eq!(judge(ALL_PAID, &format!("{ALL_PAID}, order=e-0002")), (Violated, Some(false)));
 }
+
+#[cfg(feature = "servers")]
+#[test]
+fn the_risks_after_0_4_are_denied_only_by_name() {
+    let by_name = Risk::ALL.into_iter().filter(|risk| !risk.is_denied_by_all());
+    let names = Vec::from_iter(by_name.map(Risk::name));
+    assert_eq!(names, ["interleaving", "read-uncommitted", "start-latest", "leader-ack"]);
+}
