@@ -11,7 +11,6 @@ use serde::{Deserialize, Serialize};
 use super::{LeaseKind, Plan, ServerKey, Unit};
 use crate::names::BrokerKind;
 use crate::spec::FaultSpec;
-use crate::spec::admin::AdminAction;
 use crate::spec::cut::{NetworkFault, ServerRole};
 use crate::spec::script::Script;
 use crate::suite::manifest::MissingCapability;
@@ -26,8 +25,6 @@ pub(crate) const EXTERNAL_SOURCE: &str = "external";
 pub(crate) const BROKER_CONTROL: &str = "broker control";
 /// Apache Kafka's default for `group.min.session.timeout.ms`.
 const DEFAULT_MIN_SESSION_MS: u64 = 6000;
-/// The same for `log.cleaner.backoff.ms`. The wait for a compaction relies on it.
-const DEFAULT_CLEANER_BACKOFF_MS: u64 = 15_000;
 
 /// Declared values of the broker settings that scenarios rely on. Absent means Apache's default.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -42,19 +39,9 @@ pub(crate) struct BrokerSettings {
     keep_alive_s: Option<u64>,
     #[serde(rename = "delayedDeliveryTickTimeMillis", skip_serializing_if = "Option::is_none")]
     delay_tick_ms: Option<u64>,
-    #[serde(rename = "log.cleaner.backoff.ms", skip_serializing_if = "Option::is_none")]
-    cleaner_backoff_ms: Option<u64>,
-    /// Other products than Apache Kafka raise or ignore the topic settings that force a compaction.
-    #[serde(skip)]
-    pub(crate) is_other_product: bool,
 }
 
 impl BrokerSettings {
-    fn compacts_promptly(&self) -> bool {
-        self.cleaner_backoff_ms
-            .map_or(!self.is_other_product, |ms| ms <= DEFAULT_CLEANER_BACKOFF_MS)
-    }
-
     fn min_session_timeout_ms(&self) -> u64 {
         self.min_session_ms.unwrap_or(DEFAULT_MIN_SESSION_MS)
     }
@@ -168,14 +155,6 @@ fn unmet_on_kafka(unit: &Unit, settings: &BrokerSettings) -> Option<String> {
     });
     if leaves_group_configs {
         return Some("a share group or group configs, which outlive their group".into());
-    }
-    let awaits_compaction = unit.faults.iter().any(
-        |fault| matches!(fault, FaultSpec::Admin(admin) if admin.action == AdminAction::Compact),
-    );
-    // The author of any other suite has chosen the compaction for this cluster.
-    if awaits_compaction && unit.state_check().is_some() && !settings.compacts_promptly() {
-        let setting = format!("log.cleaner.backoff.ms: {DEFAULT_CLEANER_BACKOFF_MS}");
-        return Some(format!("Apache Kafka's log cleaner, with {}", required_setting(&setting)));
     }
     let session_ms = rejected_session_ms(unit, settings)?;
     Some(required_setting(&format!("group.min.session.timeout.ms: {session_ms}")))

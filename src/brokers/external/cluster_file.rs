@@ -166,8 +166,7 @@ impl ClusterFile {
     }
 
     pub(super) fn parse(text: &str) -> Result<Self, String> {
-        let mut file: Self = parse_document_with_line(&respell(text))?;
-        file.settings.is_other_product = !file.vendor.to_lowercase().starts_with("apache");
+        let file: Self = parse_document_with_line(&respell(text))?;
         if !file.address.is_empty() {
             file.parse_bootstrap_addresses()?;
         }

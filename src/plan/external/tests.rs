@@ -87,24 +87,3 @@ fn a_bound_on_a_duration_is_not_relaxed() {
     let need = unmet_need(&unit, &BrokerSettings::default()).unwrap();
     assert!(need.contains("group.min.session.timeout.ms: 1500"), "{need}");
 }
-
-#[test]
-fn another_product_must_declare_that_it_compacts_promptly() {
-    let mut unit = subject(&on_default_kafka(core_plan()), "ack-timeout/past-limit").clone();
-    unit.server.settings.clear();
-    let compaction = r#"{"id": "gap", "action": "compact", "topic": "source", "after": "flow"}"#;
-    unit.faults.push(FaultSpec::Admin(serde_json::from_str(compaction).unwrap()));
-    let other_product = BrokerSettings { is_other_product: true, ..BrokerSettings::default() };
-    assert_eq!(unmet_need(&unit, &other_product), None);
-    unit.checks.push(serde_json::from_str(r#"{"state": {}}"#).unwrap());
-    for (is_other_product, cleaner_backoff_ms, is_supported) in [
-        (false, None, true),
-        (false, Some(60_000), false),
-        (true, None, false),
-        (true, Some(15_000), true),
-    ] {
-        let settings =
-            BrokerSettings { is_other_product, cleaner_backoff_ms, ..BrokerSettings::default() };
-        assert_eq!(unmet_need(&unit, &settings).is_none(), is_supported, "{settings:?}");
-    }
-}
