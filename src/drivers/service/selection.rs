@@ -234,27 +234,21 @@ impl Selection {
             }
             _ if self.only.is_empty() && runs_unasked(candidate) => Choice::Selected,
             _ if is_successor(&candidate.name) => Choice::Selected,
-            true if candidate.is_prelude && self.may_select(RECOVERY_PREFIX) => Choice::Selected,
-            true if candidate.shows_start_up && self.may_select(START_UP_PREFIX) => {
-                Choice::Selected
-            }
+            false if self.only.is_empty() || !candidate.is_demoted => Choice::Equivalent,
+            _ if candidate.is_prelude && self.may_select(RECOVERY_PREFIX) => Choice::Selected,
+            _ if candidate.shows_start_up && self.may_select(START_UP_PREFIX) => Choice::Selected,
             true => Choice::NotSelected,
             false => Choice::Equivalent,
         };
         let mut choices: Vec<Choice> = candidates.iter().map(without_selectors).collect();
         for selector in &self.only {
             let matched = self.matched(selector, candidates);
-            // An equivalent runs if its selector names it, or would otherwise select nothing.
-            let is_wanted = |candidate: &Candidate| {
-                let released_id = candidate.released_id.as_deref().map(without_number);
-                candidate.is_default
-                    || *selector == candidate.scenario.id
-                    || released_id == Some(selector.as_str())
-            };
-            let has_wanted = matched.iter().any(|index| is_wanted(&candidates[*index]));
+            let has_usual = matched.iter().any(|index| candidates[*index].is_selected_by_prefix());
             for index in matched {
                 let candidate = &candidates[index];
-                if runs_unasked(candidate) || is_wanted(candidate) || !has_wanted {
+                // An equivalent runs if its selector names it, or would otherwise select nothing.
+                let is_named = *selector == candidate.scenario.id;
+                if runs_unasked(candidate) || candidate.is_demoted || is_named || !has_usual {
                     choices[index] = Choice::Selected;
                 }
             }

@@ -30,10 +30,10 @@ pub(super) fn successors<'a>(lost: &str, candidates: &'a [Candidate]) -> Vec<&'a
     };
     let with_stem = |stem| Vec::from_iter(candidates.iter().filter(|one| has_stem(one, stem)));
     let mut found = stems(lost).map(with_stem).find(|found| !found.is_empty()).unwrap_or_default();
-    if found.iter().any(|candidate| candidate.is_default) {
+    if found.iter().any(|candidate| candidate.is_selected_by_prefix()) {
         // The last word can be a position, at which an equivalent has shown the bug.
         let last_word = lost.rsplit('-').next();
-        found.retain(|one| one.is_default || one.name.rsplit('-').next() == last_word);
+        found.retain(|one| one.is_selected_by_prefix() || one.name.rsplit('-').next() == last_word);
     }
     found
 }

@@ -8,7 +8,7 @@ use super::Disruption::{
 };
 use super::Position::{Backlog, NewGroup, WithSuccessors};
 use super::flow::{has_same_server, is_database_commit, is_statement};
-use super::{Combination, Matrix};
+use super::{Combination, Matrix, Status};
 use crate::drivers::generated::scenario::PRODUCER;
 use crate::drivers::service::description::REDRIVER;
 use crate::drivers::service::pipeline::Intake;
@@ -24,6 +24,31 @@ impl Matrix<'_> {
             return self.at_other_position(combination);
         }
         self.outside_main_flow(combination).or_else(|| self.at_usual_position(combination))
+    }
+
+    /// Whether it has an equivalent now, but had none in 0.4.0.
+    pub(in crate::drivers::service) fn is_demoted(&self, combination: Combination) -> bool {
+        if self.service.is_pipeline() || self.status(combination) == Status::Runs {
+            return false;
+        }
+        let Combination { step, disruption, position } = combination;
+        let flow = &self.flow;
+        let interaction = &flow.steps[step].interaction;
+        let is_its_commit =
+            |other: &Interaction| is_database_commit(other) && has_same_server(other, interaction);
+        match (disruption, interaction.dependency, interaction.operation) {
+            _ if self.released_id(combination).is_some() => true,
+            (Slow, ..) if position == Backlog => is_database_commit(interaction),
+            _ if !combination.has_usual_position() => false,
+            _ if self.outside_main_flow(combination).is_some() => false,
+            (KilledBefore, _, Read | Write) => {
+                flow.next(step, |later| later.operation.is_durable()).is_none()
+            }
+            (Disconnected, Database, Read | Write) => flow.next(step, is_its_commit).is_none(),
+            (Disconnected, Database, _) | (KeepsFailing, Database, Read | Write) => true,
+            (Slow, Database, Read) => flow.first_work() == Some(step),
+            _ => false,
+        }
     }
 
     /// A position tests the consumer loop, which all steps share, so one step is enough.

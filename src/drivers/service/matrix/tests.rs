@@ -204,7 +204,8 @@ fn each_store_gets_its_own_faults_and_released_ids_stay_with_postgres() {
 #[test]
 fn a_lookup_does_not_shield_a_write_and_an_equivalent_runs_when_it_is_named() {
     let requests = [(Read, "pay"), (Write, "pay"), (Write, "sum"), (Commit, "pay")];
-    assert_eq!(selected(&requests, "keeps"), ["keeps-failing"]);
+    let lasting = ["keeps-failing-read-pay", "keeps-failing", "keeps-failing-write-sum"];
+    assert_eq!(selected(&requests, "keeps"), lasting);
     assert_eq!(selected(&requests, "keeps-failing-read-pay"), ["keeps-failing-read-pay"]);
     assert_eq!(selected(&requests, "keeps-failing"), ["keeps-failing"]);
     assert_eq!(selected(&requests, "sigterm-ack-early"), ["sigterm-ack-early"]);

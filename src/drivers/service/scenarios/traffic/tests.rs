@@ -96,6 +96,9 @@ fn a_crash_follows_only_the_traffic_that_the_service_has_survived() {
     behaviour.survived.insert(String::from("traffic-content"));
     assert!(selected_names(&behaviour, &thorough).contains(&crash));
     assert!(!selected_names(&behaviour, &Selection::default()).contains(&crash));
+    let by_prefix =
+        Selection { only: vec![String::from("traffic-content")], ..Selection::default() };
+    assert_eq!(selected_names(&behaviour, &by_prefix), ["content", "content-killed"]);
 }
 
 #[test]
