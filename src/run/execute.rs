@@ -314,7 +314,9 @@ async fn run_later_stages(
         save(shared.snapshot());
         let Some(added_units) = stage else { break };
         shared.start_no_more.send_replace(false);
-        pooled_leases(&added_units).iter().for_each(|lease| shared.servers.add(lease));
+        pooled_leases(&added_units)
+            .iter()
+            .for_each(|lease| shared.servers.add_for(lease, &added_units));
         let first = units.len();
         units.extend(added_units);
         announce(shared, units, first);

@@ -2,7 +2,7 @@
 //! versions and leases them to units.
 
 mod boot_slots;
-pub(super) mod broker_session;
+mod broker_session;
 mod changes;
 pub(super) mod custom_image;
 mod description;
@@ -121,6 +121,7 @@ type BootResult<T> = Result<T, ClassifiedError>;
 
 #[derive(Clone)]
 struct BootTask {
+    key: ServerKey,
     outcome: watch::Receiver<Option<BootResult<Arc<Server>>>>,
     /// Units with an exclusive lease take this in the order of their arrival.
     exclusive_use: Arc<Mutex<()>>,
@@ -301,6 +302,7 @@ impl Launcher {
     /// `suffix` makes their names unique in the run.
     fn spawn(&self, key: ServerKey, suffix: String) -> BootTask {
         let (sender, outcome) = watch::channel(None);
+        let task = BootTask { key: key.clone(), outcome, exclusive_use: Arc::default() };
         let launcher = self.clone();
         tokio::spawn(async move {
             let booted = match launcher.reuse(&key).await {
@@ -309,7 +311,7 @@ impl Launcher {
             };
             let _ = sender.send(Some(booted));
         });
-        BootTask { outcome, exclusive_use: Arc::default() }
+        task
     }
 
     async fn unless_cancelled<T>(

@@ -37,7 +37,6 @@ use crate::run::script::ScriptUnit;
 use crate::run::script::pool::WorkerKey;
 use crate::run::script::servers::ScriptServers;
 use crate::run::script::servers::cohort::Member;
-use crate::run::servers::broker_session::boot_key;
 use crate::run::servers::{ClassifiedError, Server};
 use crate::run::subjects::service::compose::ComposeUnit;
 use crate::run::subjects::service::{provision, redriver};
@@ -218,18 +217,12 @@ impl UnitTask<'_> {
         }
         let shared = self.shared;
         let mut compose = ComposeUnit::prepare(&mut unit, &shared.setup.boot).await?;
-        let [mut broker_lease, database_lease] = unit.leases();
-        if unit.lease == LeaseKind::Own {
-            broker_lease.0 = boot_key(&broker_lease, std::slice::from_ref(&unit));
-        }
-        let acquire_broker = async {
-            match self.start {
-                Start::Admitted { broker_copy: copy @ 1.., .. } => {
-                    shared.servers.acquire_copy(&unit.server, copy).await
-                }
-                _ => shared.servers.acquire(&broker_lease).await,
-            }
+        let [_, database_lease] = unit.leases();
+        let broker_copy = match self.start {
+            Start::Admitted { broker_copy, .. } => broker_copy,
+            Start::Early(_) => 0,
         };
+        let acquire_broker = shared.servers.acquire_broker(&unit, broker_copy);
         // The database comes first, because the number of its copies limits that of the networks.
         let acquire_private_database = Box::pin(async {
             let Some(compose) = &mut compose else {

@@ -1,7 +1,9 @@
 //! Gives a long session to the Kafka brokers that no unit kills. The short default lets a killed
 //! broker return quickly, but on a busy machine it expires, and the broker loses its partitions.
 
-use super::Lease;
+use std::sync::Arc;
+
+use super::{BootResult, Lease, Server, ServerPool};
 use crate::names::ServerKind;
 use crate::plan::external::cluster_file_of;
 use crate::plan::{LeaseKind, ServerKey, Unit};
@@ -9,27 +11,49 @@ use crate::spec::FaultSpec;
 use crate::spec::restart::ShutdownMode;
 
 const LONG_SESSION: (&str, &str) = ("broker.session.timeout.ms", "20000");
+/// Kafka's default. A heartbeat or registration that takes longer than the interval times out.
+const SLOW_HEARTBEAT: (&str, &str) = ("broker.heartbeat.interval.ms", "2000");
+
+impl ServerPool {
+    /// The broker of the unit's lease, or from 1 on that copy of it. A unit that kills a shared
+    /// broker with the long session, which a later stage can plan, gets one with the short session.
+    pub(in crate::run) async fn acquire_broker(
+        &self,
+        unit: &Unit,
+        copy: usize,
+    ) -> BootResult<Arc<Server>> {
+        let [lease, _] = unit.leases();
+        let needed_key = boot_key(&lease, std::slice::from_ref(unit));
+        if unit.lease == LeaseKind::Own {
+            return self.acquire(&(needed_key, LeaseKind::Own)).await;
+        }
+        let Some(pooled) = self.boot_task(&lease) else { return self.acquire(&lease).await };
+        let key = if may_kill_broker(unit) { &needed_key } else { &pooled.key };
+        if copy == 0 && *key == pooled.key {
+            return pooled.wait().await;
+        }
+        self.acquire_copy(key, copy).await
+    }
+}
 
 /// The key with which the server of a lease boots, if these units are planned.
-pub(in crate::run) fn boot_key((key, kind): &Lease, units: &[Unit]) -> ServerKey {
+pub(super) fn boot_key((key, kind): &Lease, units: &[Unit]) -> ServerKey {
     let is_lone_broker =
         key.kind == ServerKind::Kafka && key.nodes == 1 && cluster_file_of(key).is_none();
     let mut users = units.iter().filter(|unit| unit.server == *key && unit.lease == *kind);
     // An exclusive broker exists to be taken down, perhaps by a unit of a later stage.
     let may_be_killed = *kind == LeaseKind::Exclusive || users.any(may_kill_broker);
     let mut booted = key.clone();
-    if is_lone_broker && !may_be_killed {
-        let (name, value) = LONG_SESSION;
-        booted.settings.entry(name.to_owned()).or_insert_with(|| value.to_owned());
+    if is_lone_broker && !may_be_killed && !key.settings.contains_key(LONG_SESSION.0) {
+        for (name, value) in [LONG_SESSION, SLOW_HEARTBEAT] {
+            booted.settings.entry(name.to_owned()).or_insert_with(|| value.to_owned());
+        }
     }
     booted
 }
 
-/// The later stages of a service restart the broker of its fault-free runs.
 fn may_kill_broker(unit: &Unit) -> bool {
-    unit.state_check().is_some()
-        || !unit.server_wide_steps().is_empty()
-        || unit.faults.iter().any(leaves_session_open)
+    !unit.server_wide_steps().is_empty() || unit.faults.iter().any(leaves_session_open)
 }
 
 fn leaves_session_open(fault: &FaultSpec) -> bool {
