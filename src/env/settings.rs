@@ -28,7 +28,7 @@ const WIRE: &str = "ACKPROOF_WIRE";
 /// The directory of the image recipes in a checkout.
 pub(crate) const RECIPES: &str = "ci/images";
 /// Generous, because a server boots several times more slowly on a busy machine.
-const DEFAULT_BOOT_DEADLINE: Duration = Duration::from_secs(120);
+pub(crate) const DEFAULT_BOOT_DEADLINE: Duration = Duration::from_secs(120);
 
 /// The settings that apply to all servers of a run.
 #[derive(Debug, Clone, PartialEq, Eq)]

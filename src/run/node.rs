@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use super::servers::custom_image::probe_version;
 use super::servers::{BootSetup, NO_ADDRESSES, broker_kind, interrupted, server_spec};
@@ -14,10 +14,12 @@ use crate::containers::image::ResolvedImage;
 use crate::containers::spec::{ClusterMember, ServerAddresses};
 use crate::effects::postgres::EffectsDatabase;
 use crate::env::EnvError;
+use crate::env::health::{cpu_count, load_1m};
+use crate::env::settings::DEFAULT_BOOT_DEADLINE;
 use crate::names::{BrokerKind, EvidenceSource};
 use crate::plan::ServerKey;
 use crate::proxy::{ProxyListener, TcpProxy};
-use crate::wait::{self, PollOutcome};
+use crate::wait::{self, Deadline, PollOutcome};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// Another process can take a port between its allocation and its use.
@@ -260,7 +262,12 @@ impl Node {
         let container = self.container();
         let name = format!("{} {}", container.spec().kind, container.spec().pin);
         let condition = format!("{name} to be ready");
-        let outcome = wait::until(&condition, Instant::now() + timeout, POLL_INTERVAL, || async {
+        let deadline = Deadline::within(timeout);
+        let outcome = wait::until(&condition, deadline.clone(), POLL_INTERVAL, || async {
+            // A server that waits for a CPU is slow, not stuck. Another limit is the user's choice.
+            if timeout == DEFAULT_BOOT_DEADLINE && load_1m() > cpu_count() as f64 {
+                deadline.note_progress();
+            }
             if let Some(exit) = describe_exit(&container).await {
                 return PollOutcome::Done(Err(exit));
             }
