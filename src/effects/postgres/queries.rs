@@ -5,6 +5,7 @@ use sqlx::{AssertSqlSafe, Connection as _, Row as _};
 
 use super::{UnitDatabase, acquire_with_retry};
 use crate::env::EnvError;
+use crate::evidence::event::trace::UNDEFINED_TABLE;
 
 const BEGIN_SQL: &str = "SET TRANSACTION READ ONLY; SET LOCAL statement_timeout = '30s'";
 /// Sets the path of the logins in `$1`. A client can also choose its path when it connects, so the
@@ -26,8 +27,6 @@ const SEARCH_PATH_SQL: &str = "
              FROM unnest($1::text[]) AS login)),
         quote_ident($2::text),
         (SELECT string_agg(quote_ident(other), ', ') FROM unnest($3::text[]) AS other)), true)";
-/// On PostgreSQL and MySQL.
-const UNDEFINED_TABLE: [&str; 2] = ["42P01", "42S02"];
 /// The SQLSTATE class of errors in the text of a query. Their messages quote no stored value.
 pub(crate) const SYNTAX_CLASS: &str = "42";
 

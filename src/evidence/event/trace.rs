@@ -39,6 +39,9 @@ pub(crate) enum TracedAction {
     Nack,
 }
 
+/// The SQLSTATEs of a missing table, on PostgreSQL and MySQL. No fault injects these.
+pub(crate) const UNDEFINED_TABLE: [&str; 2] = ["42P01", "42S02"];
+
 /// Such as `SQLSTATE 40P01` or `error READONLY`.
 pub(crate) fn describe_error_code(code: &str) -> String {
     let is_sqlstate = code.len() == 5;

@@ -7,11 +7,8 @@ use crate::checks::state::changes::TableChanges;
 use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::evidence::event::table::TableKind;
-use crate::evidence::event::trace::{RequestTarget, TracedAction, TracedStep};
+use crate::evidence::event::trace::{RequestTarget, TracedAction, TracedStep, UNDEFINED_TABLE};
 use crate::names::interaction::Operation::{Acknowledge, Commit, Deliver, Write};
-
-/// On PostgreSQL and MySQL. No fault injects these.
-const UNDEFINED_TABLE: [&str; 2] = ["42P01", "42S02"];
 
 /// A service may provoke that error on purpose, but then does so without faults too, or recovers.
 pub(super) fn missing_table(trace: &Trace<'_>, serial: &Trace<'_>) -> Option<LikelyCause> {

@@ -111,15 +111,16 @@ impl Flow<'_> {
     /// A statement whose lasting error reaches the same retry loop as that of this database step.
     /// `None` for the first write of a transaction.
     pub(super) fn retried_with(&self, step: usize) -> Option<usize> {
-        let own = &self.steps[step].interaction;
+        let request = &self.steps[step].interaction;
         let first_change = self.first_change(step);
-        let is_change =
-            |other: &Interaction| has_same_server(other, own) && other.operation != Operation::Read;
-        match own.operation {
+        let is_change = |other: &Interaction| {
+            has_same_server(other, request) && other.operation != Operation::Read
+        };
+        match request.operation {
             _ if first_change == Some(step) => None,
             Operation::Read => first_change,
             Operation::Commit => {
-                self.previous(step, |other| has_same_server(other, own) && is_statement(other))
+                self.previous(step, |other| has_same_server(other, request) && is_statement(other))
             }
             _ => self
                 .previous(step, is_change)

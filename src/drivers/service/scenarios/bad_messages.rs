@@ -5,12 +5,13 @@ use std::collections::BTreeMap;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
+use super::topology::LATE_PRODUCER;
 use super::traffic::CRASH_SUFFIX;
 use super::{Candidate, Planned, RECOVERY_FAULT_ID, Scenarios, require};
 use crate::checks::state::risks::Risk;
 use crate::drivers::generated::scenario::{FLOW, PRODUCER, Scenario, phase};
 use crate::drivers::generated::traffic::{Property, Traffic};
-use crate::names::{BrokerKind, TopicRole};
+use crate::names::BrokerKind;
 use crate::run::feed::inputs::with_typical_values;
 use crate::run::workload::fields;
 use crate::spec::FaultSpec;
@@ -22,7 +23,6 @@ use crate::suite::workload::{AttributeRule, PublishAttribute, RawPayload};
 pub(in crate::drivers::service) const MALFORMED: &str = "malformed";
 /// Invalid as JSON, Avro and Protobuf. It is plain text, so that an error table can store it.
 const UNPARSABLE: &str = "{\"unparsable";
-const LATE_PRODUCER: &str = "second-producer";
 /// Longer than the usual poll timeout of 1 s, so that the last event is in another poll.
 const LATE_INTERVAL_MS: u32 = 1500;
 /// Of a larger message, this many fields are chosen at even distances.
@@ -70,16 +70,10 @@ impl Scenarios<'_> {
     /// the offset back, and so undo the early ACK.
     fn restart_before(&self, scenario: &mut Scenario, event: u32) {
         let consumer = [self.service.entry];
-        let late_producer = self.producer_of(event..=scenario.workload.events);
-        scenario.workers.insert(PRODUCER, self.producer_of(1..event));
-        scenario.workers.insert(LATE_PRODUCER, late_producer);
-        let exit_of = |producer: &str| PhaseEndCondition::Exited(producer.to_owned());
-        scenario.phases = vec![
-            phase(FLOW, &self.service.workers_and(PRODUCER), exit_of(PRODUCER), &[]),
-            phase("handled", &[], PhaseEndCondition::Acknowledged(TopicRole::Source), &consumer),
-            phase("backlog", &[LATE_PRODUCER], exit_of(LATE_PRODUCER), &[]),
-            phase("restart", &consumer, PhaseEndCondition::Drained, &[]),
-        ];
+        self.pause_before(scenario, event, &consumer);
+        let published = PhaseEndCondition::Exited(LATE_PRODUCER.to_owned());
+        scenario.phases.push(phase("backlog", &[LATE_PRODUCER], published, &[]));
+        scenario.phases.push(phase("restart", &consumer, PhaseEndCondition::Drained, &[]));
     }
 
     /// The target and the next event of its topic, or else the previous one and the target.

@@ -44,9 +44,9 @@ impl Recoveries {
         normal: &Observation,
     ) {
         let [FaultSpec::Interaction(fault)] = candidate.scenario.faults.as_slice() else { return };
-        let own =
+        let worker_requests =
             steps::interactions(history).filter(|one| one.interaction.worker == fault.at.worker);
-        let requests = Vec::from_iter(own.cloned());
+        let requests = Vec::from_iter(worker_requests.cloned());
         // The runner, not the service, brings an event back from a DLQ.
         let is_redriven = history.events().any(|event| matches!(event, Event::Redriven { .. }));
         if candidate.shows_start_up {

@@ -23,6 +23,7 @@ use crate::suite::model::PhaseEndCondition;
 const ABORT_INTERVAL: (&str, &str) =
     ("transaction.abort.timed.out.transaction.cleanup.interval.ms", "4000");
 const HANDLED: &str = "handled";
+pub(super) const LATE_PRODUCER: &str = "second-producer";
 
 impl Scenarios<'_> {
     fn uses_broker_transactions(&self) -> bool {
@@ -132,20 +133,25 @@ impl Scenarios<'_> {
     /// Publishes the events from the target on only when the earlier ones are acknowledged, and the
     /// `restarted` workers are back.
     fn pause_before_target(&self, scenario: &mut Scenario, restarted: &[&str]) {
-        let first_late = self.service.target_event().max(2);
-        scenario.workers.insert(PRODUCER, self.producer_of(1..first_late));
-        let late_producer = self.producer_of(first_late..=self.service.events);
-        scenario.workers.insert("second-producer", late_producer);
-        let start = self.service.workers_and(PRODUCER);
-        scenario.phases = vec![
-            phase(FLOW, &start, PhaseEndCondition::Exited(PRODUCER.to_owned()), &[]),
-            phase(HANDLED, &[], PhaseEndCondition::Acknowledged(TopicRole::Source), restarted),
-        ];
+        self.pause_before(scenario, self.service.target_event().max(2), restarted);
         if !restarted.is_empty() {
             let assigned = PhaseEndCondition::Assigned(self.service.entry.to_owned());
             scenario.phases.push(phase("restart", restarted, assigned, &[]));
         }
-        scenario.phases.push(phase("later", &["second-producer"], PhaseEndCondition::Drained, &[]));
+        scenario.phases.push(phase("later", &[LATE_PRODUCER], PhaseEndCondition::Drained, &[]));
+    }
+
+    /// Runs until the earlier events are acknowledged, and then stops these workers. The caller
+    /// adds a phase in which `LATE_PRODUCER` publishes the rest.
+    pub(super) fn pause_before(&self, scenario: &mut Scenario, event: u32, stopped: &[&str]) {
+        scenario.workers.insert(PRODUCER, self.producer_of(1..event));
+        let late_producer = self.producer_of(event..=scenario.workload.events);
+        scenario.workers.insert(LATE_PRODUCER, late_producer);
+        let start = self.service.workers_and(PRODUCER);
+        scenario.phases = vec![
+            phase(FLOW, &start, PhaseEndCondition::Exited(PRODUCER.to_owned()), &[]),
+            phase(HANDLED, &[], PhaseEndCondition::Acknowledged(TopicRole::Source), stopped),
+        ];
     }
 
     /// One key has an event before each handover and after the last.
