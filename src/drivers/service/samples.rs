@@ -81,6 +81,21 @@ impl Samples {
         candidates.iter().map(|event| event.ordinal).collect()
     }
 
+    /// The events with an effect whose successor in their topic is skipped, the best first.
+    pub(super) fn before_skipped(&self, events: u32) -> Vec<u32> {
+        let all = candidates(&self.messages, events);
+        let is_skipped = |event: &Candidate| self.skipped.contains(&event.ordinal);
+        let precedes_skipped = |event: &&Candidate| {
+            let mut later = all.iter().filter(|other| other.ordinal > event.ordinal);
+            !is_skipped(event)
+                && later.find(|other| other.topic == event.topic).is_some_and(is_skipped)
+        };
+        let mut found = Vec::from_iter(all.iter().filter(precedes_skipped));
+        // A later event of its key can hide a loss, and a late event has the fewest of those.
+        found.sort_by_key(|event| (event.is_superseded, events - event.ordinal));
+        found.iter().map(|event| event.ordinal).collect()
+    }
+
     /// The event whose id this one carries.
     pub(super) fn id_of(&self, event: u32) -> u32 {
         sample_for_event(&self.messages, event).map_or(event, |(_, id_ordinal)| id_ordinal)

@@ -13,7 +13,7 @@ use crate::spec::outage::Interruption;
 type Explanation = Vec<(&'static str, String)>;
 
 /// The scenarios outside the matrix.
-const WORKLOADS: [(&str, &str); 18] = [
+const WORKLOADS: [(&str, &str); 19] = [
     ("fault-free", "None. The other scenarios are compared with this one."),
     ("published-twice", "The latest event of a key is published again, as by a producer's retry."),
     ("old-event", "An earlier event of a key is published again, after newer ones."),
@@ -22,6 +22,7 @@ const WORKLOADS: [(&str, &str); 18] = [
     ("malformed", "An unparsable value arrives between good events."),
     ("tombstone-killed", "SIGKILL while the event before a message without a value is held."),
     ("malformed-killed", "SIGKILL while the event before an unparsable value is held."),
+    ("filtered-killed", "SIGKILL while the event before one that the service skips is held."),
     ("broker-restart", "The broker is killed before an ACK reaches it, and is restarted."),
     ("rebalance-and-back", "The work moves to a second instance and back, while both run."),
     ("idle-member", "Two members share one Kafka partition, and the idle one then takes over."),

@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 
 use super::{Combination, Disruption, Matrix, Position, Setting};
 use crate::drivers::service::description::Service;
+use crate::drivers::service::scenarios::FILTERED_KILLED;
 use crate::drivers::service::scenarios::interrupted::{EVICTED, KILLED_AGAIN, RETRY_OVERTAKEN};
 use crate::drivers::service::scenarios::overlaps::OVERLAP_PREFIX;
 use crate::names::interaction::{Dependency, Interaction, Operation};
@@ -60,7 +61,7 @@ pub(in crate::drivers::service) fn missing_option(
 /// Whether the service could have a scenario whose name starts with this.
 pub(in crate::drivers::service) fn is_possible(selector: &str, service: &Service) -> bool {
     let has_inner_topics = service.is_pipeline() || service.takes_requests();
-    let observed_stems = [OVERLAP_PREFIX, EVICTED, KILLED_AGAIN, RETRY_OVERTAKEN];
+    let observed_stems = [OVERLAP_PREFIX, EVICTED, KILLED_AGAIN, RETRY_OVERTAKEN, FILTERED_KILLED];
     if observed_stems.iter().any(|stem| overlaps(selector, stem))
         || has_inner_topics && LATE_STEMS.iter().any(|stem| overlaps(selector, stem))
     {

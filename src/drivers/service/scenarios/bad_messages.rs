@@ -1,4 +1,5 @@
-//! Scenarios in which a tombstone, an unparsable value or a bad field arrives between good events.
+//! Scenarios in which a tombstone, an unparsable value or a bad field arrives between good events,
+//! and those in which a crash follows a message that the service skips.
 
 use std::collections::BTreeMap;
 
@@ -15,12 +16,14 @@ use crate::names::BrokerKind;
 use crate::run::feed::inputs::with_typical_values;
 use crate::run::workload::fields;
 use crate::spec::FaultSpec;
+use crate::spec::interaction::InteractionFault;
 use crate::suite::handler::EventSelector;
 use crate::suite::model::PhaseEndCondition;
 use crate::suite::program::sample_for_event;
 use crate::suite::workload::{AttributeRule, PublishAttribute, RawPayload};
 
 pub(in crate::drivers::service) const MALFORMED: &str = "malformed";
+pub(in crate::drivers::service) const FILTERED_KILLED: &str = "filtered-killed";
 /// Invalid as JSON, Avro and Protobuf. It is plain text, so that an error table can store it.
 const UNPARSABLE: &str = "{\"unparsable";
 /// Longer than the usual poll timeout of 1 s, so that the last event is in another poll.
@@ -38,9 +41,7 @@ impl Scenarios<'_> {
     /// The ACK of a skipped message must not cover the unfinished event before it.
     pub(super) fn for_skipped_messages(&self) -> Vec<Candidate> {
         let Some((held, successor)) = self.neighbours_in_topic() else { return Vec::new() };
-        let Some(mut kill) = self.kill_before_effect(held) else { return Vec::new() };
-        // The request need not come: a service may dead-letter the whole poll.
-        RECOVERY_FAULT_ID.clone_into(&mut kill.id);
+        let Some(kill) = self.kill_before_effect(held) else { return Vec::new() };
         let mut candidates = Vec::new();
         for mut scenario in self.bad_messages_before(successor).unwrap_or_default() {
             // A service that stops at the message does not acknowledge it.
@@ -52,10 +53,7 @@ impl Scenarios<'_> {
             if let Some(title) = &mut scenario.title {
                 title.push_str(", and a crash interrupts the one before it");
             }
-            scenario.faults.push(FaultSpec::Interaction(kill.clone()));
-            if held > 1 && self.behaviour.acknowledges {
-                self.restart_before(&mut scenario, held);
-            }
+            self.add_kill(&mut scenario, kill.clone());
             let is_default = !is_premature;
             candidates.push(Candidate {
                 is_default,
@@ -66,9 +64,29 @@ impl Scenarios<'_> {
         candidates
     }
 
-    /// Makes this event the first of a backlog. The commit of an earlier one could otherwise move
-    /// the offset back, and so undo the early ACK.
-    fn restart_before(&self, scenario: &mut Scenario, event: u32) {
+    /// The same for a valid event that the fault-free runs have filtered out.
+    pub(super) fn for_filtered_event(&self) -> Option<Candidate> {
+        let Self { service, behaviour } = self;
+        if service.takes_requests() || service.producer.is_some() || !behaviour.acknowledges {
+            return None;
+        }
+        let mut held_events = service.samples.before_skipped(service.events).into_iter();
+        let kill = held_events.find_map(|event| self.kill_before_effect(event))?;
+        let title = "An event is filtered out, and a crash interrupts the one before it";
+        let mut scenario = self.without_fault(FILTERED_KILLED, title);
+        self.consumer_program(&mut scenario)?.backlog = behaviour.has_group;
+        self.add_kill(&mut scenario, kill);
+        Some(Candidate { is_default: !service.is_pipeline(), ..Candidate::new(scenario) })
+    }
+
+    /// Also makes the held event the first of a backlog. The commit of an earlier one could
+    /// otherwise move the offset back, and so undo the early ACK.
+    fn add_kill(&self, scenario: &mut Scenario, mut kill: InteractionFault) {
+        // The request need not come: a service may dead-letter the whole poll, or merge its events.
+        RECOVERY_FAULT_ID.clone_into(&mut kill.id);
+        let first_late = kill.event.filter(|event| *event > 1 && self.behaviour.acknowledges);
+        scenario.faults.push(FaultSpec::Interaction(kill));
+        let Some(event) = first_late else { return };
         let consumer = [self.service.entry];
         self.pause_before(scenario, event, &consumer);
         let published = PhaseEndCondition::Exited(LATE_PRODUCER.to_owned());
@@ -194,5 +212,30 @@ impl Scenarios<'_> {
             phase(FLOW, &start, PhaseEndCondition::Exited(PRODUCER.to_owned()), &[]),
             phase("later", &[LATE_PRODUCER], PhaseEndCondition::Drained, &[]),
         ];
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::drivers::service::behaviour::Behaviour;
+    use crate::drivers::service::matrix::tests::service;
+
+    fn held_event(skipped: &[u32]) -> Option<u32> {
+        let mut service = service(false);
+        service.samples.avoid(skipped.iter().copied().collect(), service.events);
+        let behaviour = Behaviour::typical(&service);
+        let scenarios = Scenarios { service: &service, behaviour: &behaviour };
+        match scenarios.for_filtered_event()?.scenario.faults.pop()? {
+            FaultSpec::Interaction(kill) => kill.event,
+            _ => None,
+        }
+    }
+
+    #[test]
+    fn a_crash_interrupts_the_event_before_a_filtered_one() {
+        assert_eq!(held_event(&[3, 8, 9]), Some(7));
+        assert_eq!(held_event(&[1]), None);
+        assert_eq!(held_event(&[]), None);
     }
 }

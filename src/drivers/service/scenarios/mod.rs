@@ -14,7 +14,7 @@ mod topology;
 pub(super) mod traffic;
 pub(super) mod upgrade;
 
-pub(super) use self::bad_messages::MALFORMED;
+pub(super) use self::bad_messages::{FILTERED_KILLED, MALFORMED};
 pub(super) use self::combinations::RECOVERY_FAULT_ID;
 pub(super) use self::other_topics::without_variant;
 pub(super) use self::roles::{MISSING_DLQ, PLAIN_REDRIVE};
@@ -158,6 +158,7 @@ impl Scenarios<'_> {
             }
         }
         candidates.extend(self.for_skipped_messages());
+        candidates.extend(self.for_filtered_event());
         candidates.extend(self.for_interrupted_recoveries());
         candidates.extend(self.for_traffic());
         candidates.extend(self.for_upgrade());
