@@ -102,6 +102,8 @@ fn sentences(kind: CauseKind) -> Sentences {
         CauseKind::SkippedAfterError => SKIPPED_AFTER_ERROR,
         CauseKind::MissingTable => MISSING_TABLE,
         CauseKind::NoRetry => NO_RETRY,
+        CauseKind::EndlessRetry => ENDLESS_RETRY,
+        CauseKind::StopsAfterRebalance => STOPS_AFTER_REBALANCE,
     }
 }
 
@@ -167,7 +169,8 @@ const MARKED_DESPITE_ERROR: Sentences = Sentences {
 const MARKED_BEFORE_WORK: Sentences = Sentences {
     cause: "The event's row is marked or deleted before its work is done, and is not picked up \
         again.",
-    fix: "Mark or delete the row only after the work has succeeded, or in the same transaction.",
+    fix: "Mark or delete the row only after the work has succeeded, or in the same transaction. \
+        A claim must expire, so that another worker picks the row up after a crash.",
 };
 
 const SKIPPED_ON_REDELIVERY: Sentences = Sentences {
@@ -324,6 +327,18 @@ const NO_RETRY: Sentences = Sentences {
     cause: "After a failed request the service keeps running, but no retry reaches the server.",
     fix: "After an error, reconnect and retry, or exit. Check that the error does not end only the \
         consumer's thread.",
+};
+
+const ENDLESS_RETRY: Sentences = Sentences {
+    cause: "A message that can never succeed is retried without end, and never dead-lettered.",
+    fix: "Send it to the DLQ after a limited number of attempts, and then acknowledge it. Check \
+        that a restart or a redelivery does not reset the count.",
+};
+
+const STOPS_AFTER_REBALANCE: Sentences = Sentences {
+    cause: "After a rebalance the service keeps running, but fetches no more events.",
+    fix: "Keep polling, and resume paused partitions after every assignment, also if the rebalance \
+        has interrupted a recovery. If the consumer cannot go on, exit.",
 };
 
 const SKIPPED_AFTER_ERROR: Sentences = Sentences {

@@ -54,6 +54,8 @@ pub(crate) enum CauseKind {
     DuplicateFails,
     MissingRollback,
     NoRetry,
+    EndlessRetry,
+    StopsAfterRebalance,
 }
 
 impl CauseKind {

@@ -3,6 +3,7 @@
 
 use super::case::Case;
 use super::cause::{CauseKind, LikelyCause};
+use super::queue::{abandoned_claim, dequeue, queued_work};
 use super::step::{ChangeKind, ErrorKind, Status, Step, count_effects};
 use super::trace::is_newer;
 use crate::evidence::event::table::TableKind;
@@ -29,7 +30,7 @@ pub(super) fn cause(case: &Case<'_>) -> Option<LikelyCause> {
         .or_else(|| attempt.partial_commit())
         .or_else(|| attempt.marked_despite_error())
         .or_else(|| attempt.ignored_failure());
-    let Some(kind) = kind else { return attempt.skipped() };
+    let Some(kind) = kind else { return attempt.skipped().or_else(|| abandoned_claim(case)) };
     Some(attempt.covered_by_later_ack(kind).unwrap_or_else(|| case.cause(kind)))
 }
 
@@ -61,59 +62,6 @@ fn starts_at_end(case: &Case<'_>) -> Option<LikelyCause> {
             && deliveries.iter().all(|delivery| delivery.process != step.process)
     })?;
     Some(case.cause(CauseKind::StartsAtEnd).related_to(later))
-}
-
-/// The commit that updates or deletes a row which the event has queued, as in an outbox.
-fn dequeue(steps: &[Step]) -> Option<&Step> {
-    let enqueue = steps.iter().find(|step| step.uses_store() && step.has_effect())?;
-    let created = enqueue.changes().iter().filter(|change| change.kind == ChangeKind::Create);
-    let queues: Vec<&str> = created.map(|change| change.target.as_str()).collect();
-    steps.iter().filter(|step| step.first_us > enqueue.first_us).rfind(|step| {
-        let mut changes = step.changes().iter().filter(|change| change.kind != ChangeKind::Create);
-        changes.any(|change| queues.contains(&change.target.as_str()))
-    })
-}
-
-/// The causes in a relay or a background job, which gets its work from the store.
-fn queued_work(case: &Case<'_>) -> Option<LikelyCause> {
-    let Some(mark) = dequeue(case.steps) else { return skipped_by_cursor(case) };
-    let work: Vec<&Step> = case.steps.iter().filter(|step| step.is_work()).collect();
-    let last_publish = work.iter().rfind(|step| step.operation == Publish);
-    let blocked_publish = last_publish.filter(|step| case.has_topic_target() && is_blocked(step));
-    let usually_works_later = dequeue(case.usual).is_some_and(|usual_mark| {
-        let mut later = case.usual.iter().filter(|step| step.first_us > usual_mark.first_us);
-        later.any(|step| case.changes_a_target(step) || step.is(Publish) && case.has_topic_target())
-    });
-    match blocked_publish {
-        // A publish that is sent before the mark can also fail after it.
-        Some(publish) if publish.first_us < mark.first_us || !usually_works_later => {
-            Some(case.cause(CauseKind::UnconfirmedPublish))
-        }
-        _ => usually_works_later.then(|| case.cause(CauseKind::MarkedBeforeWork)),
-    }
-}
-
-/// A relay never published this event, but one that began later and committed earlier.
-fn skipped_by_cursor(case: &Case<'_>) -> Option<LikelyCause> {
-    let period = |steps: &[Step]| {
-        let write = steps.iter().find(|step| step.is(Write))?;
-        Some((write.first_us, steps.iter().find(|step| step.has_effect())?.first_us))
-    };
-    let (begin_us, commit_us) = period(case.steps).filter(|_| case.has_topic_target())?;
-    let publish = case.trace.all_steps().find(|step| {
-        let steps = case.trace.steps(&step.event);
-        step.is(Publish)
-            && step.first_us < commit_us
-            && period(steps).is_some_and(|(other_begin_us, _)| other_begin_us > begin_us)
-            && !steps.iter().any(|other| other.is(Deliver) && other.process == step.process)
-            && case.steps.iter().all(|event_step| event_step.process != step.process)
-            && case.trace.exit(&step.process).is_none()
-    })?;
-    Some(case.cause(CauseKind::CursorSkipsRow).related_to(publish))
-}
-
-fn is_blocked(step: &Step) -> bool {
-    step.is_failure() || step.status == Status::Held
 }
 
 /// Whether the event had failed and was published for a retry, so that this ACK does not end it.
@@ -186,19 +134,37 @@ impl<'a> Attempt<'a> {
         let is_pending = latest.is_some_and(|step| step.status == Status::Held)
             && self.case.trace.exit(self.process).is_some();
         let is_late = |step: &&Step| step.last_us > ack_us;
-        let blocked_later = self.work.iter().find(|step| is_late(step) && is_blocked(step));
+        let blocked_later = self.work.iter().find(|step| is_late(step) && step.is_blocked());
         if let Some(unfinished) = blocked_later.or(latest.filter(|_| is_pending)) {
-            // A client sends from its buffer, so a publish may have been requested before the ACK.
             return Some(match unfinished.operation {
                 Publish if unfinished.ends_transaction && unfinished.is_failure() => {
                     CauseKind::AckAfterError
                 }
-                Publish => CauseKind::UnconfirmedPublish,
+                Publish => self.ack_before_confirmation(unfinished),
                 _ => CauseKind::AckBeforeWork,
             });
         }
         let starts_later = latest.is_none() && (self.usually_acks_first() || !self.work.is_empty());
         (starts_later || self.acks_before_commit()).then_some(CauseKind::AckBeforeWork)
+    }
+
+    /// A client sends from its buffer, so their order does not show whether the publish was
+    /// requested before the ACK. Other work between them does, and a crash shows a checked result.
+    fn ack_before_confirmation(&self, publish: &Step) -> CauseKind {
+        let between = self.ack.first_us..publish.first_us;
+        let mut other_work = self.work.iter().filter(|step| step.operation != Publish);
+        let works_between = other_work.any(|step| between.contains(&step.first_us));
+        if works_between || publish.is_failure() && self.has_crashed() {
+            CauseKind::AckBeforeWork
+        } else if self.case.has_target(TableKind::Dlq) && publish.status == Status::Held {
+            CauseKind::DeadLetterNotStored
+        } else {
+            CauseKind::UnconfirmedPublish
+        }
+    }
+
+    fn has_crashed(&self) -> bool {
+        matches!(self.case.trace.exit(self.process), Some(Exit::Code(code)) if code != 0)
     }
 
     /// As without faults, the ACK followed the statements and preceded their commit.
@@ -353,7 +319,10 @@ impl<'a> Attempt<'a> {
             return is_dropped.then_some(CauseKind::DroppedAfterRetries);
         };
         if failure.operation == Publish {
-            return self.is_responsible().then_some(CauseKind::UnconfirmedPublish);
+            let is_noticed = self.has_crashed() && self.is_shutting_down();
+            let kind =
+                if is_noticed { CauseKind::AckAtShutdown } else { CauseKind::UnconfirmedPublish };
+            return self.is_responsible().then_some(kind);
         }
         // The retry has succeeded, or the event was passed on to a retry topic or a DLQ.
         let is_handled =

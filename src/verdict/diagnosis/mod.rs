@@ -9,6 +9,7 @@ mod injections;
 mod loss;
 mod ownership;
 mod pipeline;
+mod queue;
 mod repetition;
 mod shared_id;
 mod stall;

@@ -11,6 +11,8 @@ use crate::names::interaction::Operation;
 
 const ERROR_WORDS: [&str; 6] = ["error", "exception", "fail", "fatal", "panic", "refused"];
 const MAX_LINE_CHARS: usize = 300;
+/// A fault explains a second attempt, but not a third.
+const LOOP_ATTEMPTS: u64 = 3;
 
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(crate) struct Stall {
@@ -57,6 +59,13 @@ impl Stall {
     }
 
     pub(super) fn cause(&self, trace: &Trace<'_>) -> Option<LikelyCause> {
+        let event = self.event.as_deref()?;
+        self.after_error(trace)
+            .or_else(|| endless_retry(trace, event))
+            .or_else(|| stops_after_rebalance(trace, event))
+    }
+
+    fn after_error(&self, trace: &Trace<'_>) -> Option<LikelyCause> {
         let Some(failure) = self.failure.as_ref().filter(|step| step.is_work()) else {
             return skipped_after_error(trace, self.event.as_deref()?);
         };
@@ -90,6 +99,33 @@ fn skipped_after_error(trace: &Trace<'_>, event: &str) -> Option<LikelyCause> {
     let is_shown = has_recovered && failure.has_id && trace.exit(&delivery.process).is_none();
     is_shown
         .then(|| LikelyCause::new(CauseKind::SkippedAfterError, trace, event).related_to(failure))
+}
+
+/// The poison message is attempted again and again, and never passed on although it could be.
+fn endless_retry(trace: &Trace<'_>, event: &str) -> Option<LikelyCause> {
+    let steps = trace.steps(event);
+    let deliveries = steps.iter().filter(|step| step.is(Operation::Deliver)).count() as u64;
+    let failures: u64 = steps.iter().filter(|step| step.is_failure()).map(|step| step.count).sum();
+    let gives_up =
+        |step: &Step| matches!(step.operation, Operation::Publish | Operation::Acknowledge);
+    let is_shown = trace.planned(event)?.poison
+        && deliveries.max(failures) >= LOOP_ATTEMPTS
+        && trace.absent.is_empty()
+        && !steps.iter().any(gives_up);
+    is_shown.then(|| LikelyCause::new(CauseKind::EndlessRetry, trace, event))
+}
+
+/// A consumer that still runs had fetched before it was removed from its group, but not since.
+fn stops_after_rebalance(trace: &Trace<'_>, event: &str) -> Option<LikelyCause> {
+    let mut records = trace.history.records().iter();
+    let eviction = records.rfind(|record| matches!(record.event, Event::Evicted { .. }))?;
+    let deliveries = trace.all_steps().filter(|step| step.is(Operation::Deliver));
+    let last = deliveries.max_by_key(|step| step.first_us)?;
+    let has_failed = trace.steps(event).iter().any(Step::is_failure);
+    let is_shown =
+        last.first_us < eviction.at_us && trace.exit(&last.process).is_none() && !has_failed;
+    is_shown
+        .then(|| LikelyCause::new(CauseKind::StopsAfterRebalance, trace, event).related_to(last))
 }
 
 /// An event that failed or was begun comes before those that only wait in the same backlog.

@@ -114,6 +114,10 @@ impl Step {
         self.is_work() && self.error_kind() == Some(ErrorKind::Other)
     }
 
+    pub(super) fn is_blocked(&self) -> bool {
+        self.is_failure() || self.status == Status::Held
+    }
+
     /// Whether the process cannot know that the work is done.
     pub(super) fn is_unconfirmed(&self) -> bool {
         self.is_failure() || self.is_work() && self.status == Status::Unanswered

@@ -206,6 +206,28 @@ fn a_failed_commit_of_a_broker_transaction_is_no_unconfirmed_publish() {
 }
 
 #[test]
+fn a_publish_is_not_blamed_for_an_ack_that_would_come_anyway() {
+    let cases = [
+        ("a ack 2, a call 2, a error-publish 2", Some(AckBeforeWork)),
+        ("a call 2, a ack 2, a error-publish 2, a crash", Some(AckBeforeWork)),
+        ("a call 2, a error-publish 2, a ack 2, a crash", Some(AckAtShutdown)),
+        ("a call 2, a error-publish 2, a ack 2, a exit", Some(UnconfirmedPublish)),
+        ("a call 2, a ack 2, a error-publish 2", Some(UnconfirmedPublish)),
+    ];
+    assert_causes(copies(TableKind::Output, "out", 0), "a call 2, a publish 2, a ack 2", &cases);
+}
+
+#[test]
+fn a_claim_that_outlives_its_process_is_an_early_mark() {
+    let claimed = "a commit 2 jobs, a ack 2, a update 2 jobs";
+    let usual = format!("{claimed}, a commit 2 payments, a update 2 jobs");
+    let killed = format!("{claimed}, a killed");
+    let unclaimed = "a commit 2 jobs, a ack 2, a killed";
+    let cases = [(killed.as_str(), Some(MarkedBeforeWork)), (claimed, None), (unclaimed, None)];
+    assert_causes(payments(0), &usual, &cases);
+}
+
+#[test]
 fn the_consumer_is_not_blamed_for_its_relay() {
     let output = || copies(TableKind::Output, "out", 0);
     let refused = "a commit 2 outbox, a ack 2, relay error-publish 2, relay delete 2 outbox";
@@ -291,6 +313,12 @@ fn a_stall_names_its_first_event_and_the_last_error() {
         ("a write 2", None),
         ("a error-write 4, a commit 4 payments, a ack 4", Some(SkippedAfterError)),
         ("a commit 4 payments, a ack 4", None),
+        ("a poison 2, a deliver 2, a deliver 2", Some(EndlessRetry)),
+        ("a poison 2, a deliver 2, a deliver 2, a publish 2", None),
+        ("a deliver 2, a deliver 2", None),
+        ("a evicted", Some(StopsAfterRebalance)),
+        ("a evicted, a deliver 2", None),
+        ("a killed, a evicted", None),
     ] {
         let history = history(&format!("a deliver 123, a ack 1, {items}"));
         let trace = Trace::new(&history, &WORKERS, &faults());

@@ -142,6 +142,9 @@ fn related_event(cause: &LikelyCause) -> Option<String> {
         CauseKind::SkippedAfterError => {
             format!("While it waits, a request for {event} fails, and {process} never starts it.")
         }
+        CauseKind::StopsAfterRebalance => {
+            format!("{process} is removed from its group, and receives nothing after that.")
+        }
         CauseKind::CursorSkipsRow => {
             format!("{process} publishes {event}, which began later and committed earlier.")
         }

@@ -30,8 +30,9 @@ pub(crate) fn history(items: &str) -> History {
         let key = format!("k-{}", partition + 1);
         let position = format!("t/{partition}@{ordinal}");
         let event = format!("e-000{ordinal}");
+        let is_poison = items.contains(&format!("poison {ordinal}"));
         let planned = json!({"event": event, "key": key, "payload_sha256": "", "properties": {},
-            "poison": false, "amount": 10 * ordinal});
+            "poison": is_poison, "amount": 10 * ordinal});
         let entry = json!({"topic": "source", "why": "final", "position": position,
             "event": event, "payload_sha256": "", "payload_bytes": 1, "properties": {}});
         records.extend([(0, json!({"planned": planned})), (0, json!({"log_entry": entry}))]);
@@ -67,6 +68,8 @@ fn contents(words: &[&str], event: &str, at_us: u64) -> Vec<Value> {
     };
     vec![match words[1] {
         "commit" => return committed("INSERT"),
+        "update" => return committed("UPDATE"),
+        "poison" => return Vec::new(),
         "delete" => return committed("DELETE"),
         "deliver" => json!({"delivered": {"process": process, "event": event}}),
         "write" => traced(json!("statement")),
@@ -93,6 +96,8 @@ fn contents(words: &[&str], event: &str, at_us: u64) -> Vec<Value> {
             "longest_pause_us": 0, "tables": []}}),
         "join" => json!({"joined": {"process": process}}),
         "killed" => exited(json!({"signal": 9})),
+        "crash" => exited(json!({"code": 1})),
+        "evicted" => json!({"evicted": {"group": "work", "members": 1}}),
         "exit" => exited(json!({"code": 0})),
         "new-group" => fault(json!({"withheld": {"piece": "", "proof": "", "absent": true}})),
         _ => fault(json!({"frame_struck": {"process": process, "bytes": 1,
