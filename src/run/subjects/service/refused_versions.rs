@@ -1,4 +1,4 @@
-//! Ends a fault-free run in which Kafka refuses the version of a request that a consumer needs.
+//! Ends a fault-free run in which Kafka refuses the version of a request that a service needs.
 //! The broker only closes the connection, so the client usually retries for ever.
 
 use std::fmt;
@@ -12,15 +12,17 @@ use crate::names::{BrokerKind, Cause};
 use crate::run::activity::Stopwatch;
 use crate::run::context::{UnitContext, abort};
 
+const PRODUCE: i16 = 0;
 const FETCH: i16 = 1;
 const OFFSET_COMMIT: i16 = 8;
 /// The key and name of each needed API, and the API whose use shows that the client got past it.
-const NEEDED: [(i16, &str, i16); 5] = [
+const NEEDED: [(i16, &str, i16); 6] = [
     (FETCH, "Fetch", FETCH),
     (2, "ListOffsets", FETCH),
     (9, "OffsetFetch", FETCH),
     (11, "JoinGroup", FETCH),
     (OFFSET_COMMIT, "OffsetCommit", OFFSET_COMMIT),
+    (PRODUCE, "Produce", PRODUCE),
 ];
 
 #[derive(Debug, Default)]
@@ -71,15 +73,27 @@ pub(super) async fn check(context: &UnitContext) {
     }
 }
 
+/// Kafka 4 advertises Produce from v0 for the sake of librdkafka, but refuses it below v3. It is
+/// recognised by having Produce v12 and lacking Fetch v3.
+fn served_range(served: &ServedVersions, api: i16) -> Option<RangeInclusive<i16>> {
+    let advertised = |api: i16| served.iter().find(|(key, _)| *key == api).map(|(_, range)| range);
+    let range = advertised(api)?;
+    let lacks_old_fetch = advertised(FETCH).is_some_and(|fetch| !fetch.contains(&3));
+    if api == PRODUCE && range.contains(&0) && range.contains(&12) && lacks_old_fetch {
+        return Some(3..=*range.end());
+    }
+    Some(range.clone())
+}
+
 fn find_refusal(requests: &[(i16, i16)], served: &ServedVersions) -> Option<Refusal> {
-    let range_of = |api: i16| served.iter().find(|(key, _)| *key == api).map(|(_, range)| range);
+    let range_of = |api: i16| served_range(served, api);
     let works = |api: i16| {
         let is_served = |version: &i16| range_of(api).is_none_or(|range| range.contains(version));
         requests.iter().any(|(key, version)| *key == api && is_served(version))
     };
     NEEDED.into_iter().find_map(|(api, name, later_api)| {
         let (_, version) = requests.iter().find(|(key, _)| *key == api)?;
-        let refusal = Refusal { api: name, version: *version, served: range_of(api)?.clone() };
+        let refusal = Refusal { api: name, version: *version, served: range_of(api)? };
         (!works(api) && !works(later_api)).then_some(refusal)
     })
 }
@@ -104,15 +118,19 @@ mod tests {
 
     #[test]
     fn a_refused_version_counts_unless_the_client_gets_past_it() {
-        let served = vec![(FETCH, 4..=18), (2, 1..=10), (OFFSET_COMMIT, 2..=9)];
+        let served = vec![(PRODUCE, 0..=13), (FETCH, 4..=18), (2, 1..=10), (OFFSET_COMMIT, 2..=9)];
         for (requests, expected) in [
             ([(2, 0), (FETCH, 3)], Some(("Fetch", 3))),
             ([(FETCH, 4), (OFFSET_COMMIT, 1)], Some(("OffsetCommit", 1))),
+            ([(FETCH, 4), (PRODUCE, 2)], Some(("Produce", 2))),
+            ([(FETCH, 4), (PRODUCE, 3)], None),
             ([(FETCH, 3), (FETCH, 4)], None),
             ([(2, 0), (FETCH, 4)], None),
         ] {
             let refusal = find_refusal(&requests, &served);
             assert_eq!(refusal.map(|refusal| (refusal.api, refusal.version)), expected);
         }
+        let kafka_3 = vec![(PRODUCE, 0..=11), (FETCH, 0..=17)];
+        assert!(find_refusal(&[(PRODUCE, 2)], &kafka_3).is_none());
     }
 }
