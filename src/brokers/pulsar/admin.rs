@@ -9,6 +9,7 @@ use serde::de::DeserializeOwned;
 use tokio::sync::Mutex;
 
 use super::external::ExternalCluster;
+use super::message_cache::MessageCache;
 use super::{POLL_INTERVAL, SETTLE_TIMEOUT};
 use crate::brokers::{AdminOutcome, BrokerError};
 use crate::names::BrokerKind;
@@ -32,6 +33,7 @@ pub(super) struct AdminClient {
     pub(super) service_port: Option<u16>,
     /// The topics that existed without partitions when they were last read.
     pub(super) unpartitioned_topics: Mutex<BTreeSet<String>>,
+    pub(super) messages: MessageCache,
 }
 
 /// The status and body of a response.
@@ -103,6 +105,7 @@ impl AdminClient {
             external_cluster: None,
             service_port: None,
             unpartitioned_topics: Mutex::default(),
+            messages: MessageCache::default(),
         })
     }
 

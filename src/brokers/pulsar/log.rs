@@ -8,10 +8,10 @@ use futures_util::{StreamExt, stream};
 
 use super::admin::broker_error;
 use super::chunks::ChunkAssembler;
-use super::entry::EntryMetadata;
+use super::entry::{EntryMetadata, contents};
 use super::reader::{EntryContent, Reader};
 use super::topic::Topic;
-use crate::brokers::BrokerError;
+use crate::brokers::{BrokerError, StoredMessage};
 use crate::evidence::cursor::EntryId;
 use crate::names::TopicRole;
 
@@ -39,19 +39,41 @@ pub(super) async fn read<T: 'static>(
     for (name, internal) in topic.internal_stats().await? {
         let ids =
             internal.entry_ids().map_err(|error| broker_error("read internalStats", &error))?;
-        let chunks = ChunkAssembler::default();
-        let mut partition = PartitionScan {
-            topic,
-            name: &name,
-            role,
-            unread: &ids,
-            chunks,
-            split,
-            sink: &mut *sink,
-        };
-        partition.read_all().await?;
+        read_entries(topic, &name, role, &ids, split, &mut *sink).await?;
     }
     Ok(())
+}
+
+/// Like [`read`] for the content of the messages, but fetches only the entries that are new.
+pub(super) async fn read_messages(
+    topic: &Topic<'_>,
+    role: TopicRole,
+) -> Result<Vec<StoredMessage>, BrokerError> {
+    let mut messages = Vec::new();
+    for (name, internal) in topic.internal_stats().await? {
+        let ids =
+            internal.entry_ids().map_err(|error| broker_error("read internalStats", &error))?;
+        let mut entries = topic.admin.messages.take(&name, &ids);
+        let unread = &ids[entries.len()..];
+        let mut sink = |entry: Vec<StoredMessage>| entries.push(entry);
+        read_entries(topic, &name, role, unread, contents, &mut sink).await?;
+        messages.extend(entries.concat());
+        topic.admin.messages.insert(name, ids, entries);
+    }
+    Ok(messages)
+}
+
+async fn read_entries<T: 'static>(
+    topic: &Topic<'_>,
+    name: &str,
+    role: TopicRole,
+    unread: &[EntryId],
+    split: Split<T>,
+    sink: &mut Sink<'_, T>,
+) -> Result<(), BrokerError> {
+    let chunks = ChunkAssembler::default();
+    let mut partition = PartitionScan { topic, name, role, unread, chunks, split, sink };
+    partition.read_all().await
 }
 
 struct PartitionScan<'a, 's, T: 'static> {

@@ -14,6 +14,7 @@ mod entry;
 mod external;
 mod legacy_properties;
 mod log;
+mod message_cache;
 mod namespace;
 mod reader;
 mod stats;
@@ -152,6 +153,8 @@ impl Broker for PulsarObserver {
     }
 
     async fn probe_ready(&self) -> Result<(), BrokerError> {
+        // The broker may have restarted.
+        self.admin.messages.clear();
         // The health check passes while the tenant is still missing, so it is not enough.
         let health = self.admin.request(Method::GET, &["brokers", "health"], None).await?;
         if !health.is_success() {
@@ -380,10 +383,7 @@ impl Broker for PulsarObserver {
         names: &UnitNames,
         topic: TopicRole,
     ) -> Result<Vec<StoredMessage>, BrokerError> {
-        let mut messages = Vec::new();
-        let mut sink = |part: Vec<StoredMessage>| messages.extend(part);
-        self::log::read(&self.topic(names.topic(topic)), topic, entry::contents, &mut sink).await?;
-        Ok(messages)
+        self::log::read_messages(&self.topic(names.topic(topic)), topic).await
     }
 
     async fn administer(
@@ -407,6 +407,7 @@ impl Broker for PulsarObserver {
     }
 
     async fn remove(&self, names: &UnitNames) -> Result<(), BrokerError> {
+        self.admin.messages.forget_namespace(namespace_of(names));
         self.delete_namespace(namespace_of(names)).await
     }
 }
