@@ -64,6 +64,11 @@ impl<'a> Topic<'a> {
 
     /// The statistics of each partition. Empty if the topic is absent.
     pub async fn stats(&self) -> Result<Vec<TopicStats>, BrokerError> {
+        // As in `internal_stats`, this saves the request for the partitions.
+        let was_unpartitioned = self.admin.unpartitioned_topics.lock().await.contains(self.name);
+        if was_unpartitioned && let Ok(Some(stats)) = self.partition_stats(self.name).await {
+            return Ok(vec![stats]);
+        }
         let mut stats = Vec::new();
         for partition in self.partition_names().await? {
             stats.extend(self.partition_stats(&partition).await?);
