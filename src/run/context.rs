@@ -131,6 +131,7 @@ impl UnitContext {
             unit: &self.unit,
             broker: self.broker.as_ref(),
             names: &self.names,
+            polled_logs: &self.progress().polled_logs,
             observed_dlqs: Box::new(move || error_paths::observed_dlqs(self)),
             copies_in: Box::new(move |topic: &str| {
                 self.progress().supervisor.copies.in_topic(topic)

@@ -40,6 +40,7 @@ pub struct UnitProgress {
     pub(super) supervisor: super::supervisor_state::SupervisorState,
     pub(super) activity: super::activity::UnitActivity,
     pub(super) reference_link: super::references::ReferenceLink,
+    pub(super) polled_logs: crate::effects::topics::PolledLogs,
     pub(super) serial_rows: super::subjects::service::serial::SerialRows,
     pub(super) statement_log: super::subjects::service::statements::StatementLog,
     pub(super) gate: Mutex<super::subjects::service::schedule::Gate>,
