@@ -102,7 +102,7 @@ impl Drop for ClientCache {
 }
 
 /// Closing a client can block.
-fn close(clients: impl Send + 'static) {
+pub(super) fn close(clients: impl Send + 'static) {
     tokio::task::spawn_blocking(move || drop(clients));
 }
 

@@ -10,7 +10,7 @@ use tokio::sync::mpsc;
 
 use super::client::{self, ObserverConsumer, OffsetRanges};
 use super::failure::RequestFailure;
-use super::{KafkaObserver, run_blocking};
+use super::{KafkaObserver, client_cache, run_blocking};
 use crate::brokers::{BrokerError, LogSink, StoredMessage};
 use crate::evidence::event::LogEntry;
 use crate::names::TopicRole;
@@ -159,6 +159,15 @@ impl LazyConsumer {
         match &mut self.created {
             Some(consumer) => Ok(consumer),
             empty => Ok(empty.insert((self.create)(&self.bootstrap, &self.group)?)),
+        }
+    }
+}
+
+/// A consumer closes in polls of 100 ms, for which the result of a read need not wait.
+impl Drop for LazyConsumer {
+    fn drop(&mut self) {
+        if self.created.is_some() && tokio::runtime::Handle::try_current().is_ok() {
+            client_cache::close(self.created.take());
         }
     }
 }
