@@ -40,6 +40,10 @@ impl Default for EffectCounter {
 }
 
 impl EffectCounter {
+    fn has_seen_up_to(&self, seq: i64) -> bool {
+        self.unseen.first().is_none_or(|(start, _)| *start > seq)
+    }
+
     /// Adds a run of consecutive rows, which lies within one unseen range.
     fn add(&mut self, first: i64, last: i64, effects: i64) {
         let index = self.unseen.partition_point(|(_, end)| *end < first);
@@ -78,11 +82,18 @@ impl UnitDatabase {
     }
 
     async fn update_own_count(&self, counter: &mut EffectCounter) -> Result<u64, EnvError> {
-        let sql = String::from("SELECT pg_postmaster_start_time()::text");
-        let rows = self.fetch_sql(sql, "read the start time").await?;
+        let sql = "SELECT pg_postmaster_start_time()::text, \
+                   coalesce(pg_sequence_last_value($1::regclass), 0)";
+        let query = sqlx::query(sql).bind(format!("{}.audit_seq_seq", self.schema));
+        let rows = self.fetch(query, "read the start time").await?;
+        let last_seq: i64 = rows.first().map_or(i64::MAX, |row| row.get(1));
         let server_start_time: String = rows.first().map(|row| row.get(0)).unwrap_or_default();
         if server_start_time != counter.server_start_time {
             *counter = EffectCounter { server_start_time, ..EffectCounter::default() };
+        }
+        // Most polls find nothing new, and the next query is planned each time.
+        if counter.has_seen_up_to(last_seq) {
+            return Ok(unsigned(counter.total));
         }
         let sql = format!(
             "SELECT min(seq), max(seq), \
@@ -179,6 +190,16 @@ impl UnitDatabase {
 #[cfg(test)]
 mod tests {
     use super::EffectCounter;
+
+    #[test]
+    fn a_number_that_has_not_committed_keeps_the_counter_reading() {
+        let mut counter = EffectCounter::default();
+        assert!(counter.has_seen_up_to(0));
+        counter.add(2, 3, 2);
+        assert!(!counter.has_seen_up_to(3));
+        counter.add(1, 1, 1);
+        assert!(counter.has_seen_up_to(3) && !counter.has_seen_up_to(4));
+    }
 
     #[test]
     fn a_row_that_commits_late_is_still_counted() {
