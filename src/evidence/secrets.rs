@@ -148,7 +148,12 @@ pub(super) fn redact_record(line: String) -> String {
     // Every message has a field `key`, which is not a secret name.
     let is_message_key =
         |offset| line[..offset].ends_with(",\"") && line[offset..].starts_with("key\":");
-    let may_have_secret_name = detect::has_hint(&line, is_message_key);
+    // Neither is the kind `frame_passed`, which is among the most frequent.
+    let is_kind = |offset: usize| {
+        line[..offset].ends_with("{\"frame_") && line[offset..].starts_with("passed\":")
+    };
+    let may_have_secret_name =
+        detect::has_hint(&line, |offset| is_message_key(offset) || is_kind(offset));
     if user_patterns().is_empty() && !may_have_secret_name && !known::has_hint(&line) {
         return line;
     }
@@ -246,6 +251,12 @@ mod tests {
             assert_eq!(redact(text), redacted);
             assert_eq!(redact(redacted), redacted, "redaction is idempotent");
         }
+    }
+
+    #[test]
+    fn a_secret_in_a_frame_record_is_redacted() {
+        let line = r#"{"event":{"frame_passed":{"name":"password=abc"}}}"#;
+        assert_eq!(redact_record(line.to_owned()), line.replace("abc", MASK));
     }
 
     #[test]
