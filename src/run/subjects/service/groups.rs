@@ -1,15 +1,19 @@
 //! Publishes a large volume to a fault-free run in small groups, so that no buffer of the service
 //! fills. One event at a time would take too long.
 
+use std::time::Duration;
+
 use super::backlog::running_consumers;
 use super::plain;
 use crate::completion::limits::GROUP_EVENTS;
 use crate::completion::rules::serial::is_group_done;
 use crate::env::EnvError;
 use crate::names::event_id::event_id;
-use crate::run::context::{LOCAL_POLL_INTERVAL, UnitContext};
+use crate::run::context::UnitContext;
 use crate::run::{references, workload};
 use crate::wait::{self, PollOutcome};
+
+const POLL_INTERVAL: Duration = Duration::from_millis(25);
 
 /// Returns when only the last group is left.
 pub(super) async fn publish(context: &UnitContext) -> Result<(), EnvError> {
@@ -29,7 +33,7 @@ pub(super) async fn publish(context: &UnitContext) -> Result<(), EnvError> {
                 && is_group_done(&progress.supervisor.status(), has_reached);
             PollOutcome::when(is_done || progress.halt_reason().is_some(), String::new)
         };
-        let done = wait::until("a group", context.deadline.clone(), LOCAL_POLL_INTERVAL, is_done);
+        let done = wait::until("a group", context.deadline.clone(), POLL_INTERVAL, is_done);
         done.await.map_err(|timeout| EnvError::new("serial run", timeout))?;
         context.deadline.note_milestone();
         // The other runs of the volume may start now.
