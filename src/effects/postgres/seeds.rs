@@ -28,9 +28,21 @@ impl UnitDatabase {
         relation: &str,
     ) -> Result<(), EnvError> {
         let purpose = format!("read the changes of table {}", table.label());
-        let sql = format!("SELECT * FROM {}.seed_summary($1::regclass)", self.schema);
-        let query = sqlx::query(AssertSqlSafe(sql)).bind(relation);
-        let Some(summary) = self.fetch(query, &purpose).await?.pop() else { return Ok(()) };
+        // Only the first row has the whole summary. Without changes, its ordinality is NULL.
+        let sql = format!(
+            "SELECT change.*, initial_rows, final_rows, is_complete, \
+                 CASE WHEN coalesce(ordinality, 1) = 1 THEN columns END AS columns, \
+                 CASE WHEN coalesce(ordinality, 1) = 1 THEN digests END AS digests \
+             FROM {0}.seed_summary($1::regclass) \
+             LEFT JOIN {0}.seed_changes($1::regclass, $2, CASE WHEN is_complete AND has_changes \
+                 AND abs(final_rows - initial_rows) <= $2 THEN written END) \
+                 WITH ORDINALITY AS change ON true \
+             ORDER BY ordinality",
+            self.schema
+        );
+        let query = sqlx::query(AssertSqlSafe(sql)).bind(relation).bind(MAX_ROWS as i64);
+        let changes = self.fetch(query, &purpose).await?;
+        let Some(summary) = changes.first() else { return Ok(()) };
         let columns: Vec<String> = summary.get("columns");
         let hashes: Vec<String> = summary.get("digests");
         let digests = columns.iter().zip(&hashes);
@@ -47,10 +59,8 @@ impl UnitDatabase {
         }
         let mut added = Vec::new();
         let mut are_too_many = seed.initial_rows.abs_diff(seed.final_rows) > MAX_ROWS as u64;
-        if summary.get::<bool, _>("has_changes") && !are_too_many {
-            let sql = format!("SELECT * FROM {}.seed_changes($1::regclass, $2)", self.schema);
-            let query = sqlx::query(AssertSqlSafe(sql)).bind(relation).bind(MAX_ROWS as i64);
-            for change in self.fetch(query, &purpose).await? {
+        if summary.get::<Option<i64>, _>("ordinality").is_some() {
+            for change in changes {
                 match change.get::<Option<bool>, _>("is_removed") {
                     Some(true) => seed.removed.push(self.to_row(spec, &change)),
                     Some(false) => added.push(self.to_row(spec, &change)),

@@ -45,7 +45,7 @@ RESET IntervalStyle;
 CREATE FUNCTION pg_temp.changes(root regclass) RETURNS text LANGUAGE sql AS $$
     SELECT CASE WHEN NOT is_complete THEN 'unknown' ELSE (
         SELECT string_agg(coalesce(sign || n, 'too many'), ' ' ORDER BY n::integer)
-        FROM seeded.seed_changes(root, 5),
+        FROM seeded.seed_changes(root, 5, (SELECT written FROM seeded.seed_summary(root))),
         LATERAL (SELECT CASE WHEN is_removed THEN '-' ELSE '+' END AS sign,
                         "values"[array_position(paths, 'n')] AS n) change) END
     FROM seeded.seed_summary(root)
