@@ -23,7 +23,7 @@ use crate::evidence::event::Event;
 use crate::evidence::hashing::{root_hash, sha256_of_file};
 use crate::evidence::limits::checked_file_size;
 use crate::evidence::source::HistoryFiles;
-use crate::evidence::store::history_path;
+use crate::evidence::store::find_history;
 use crate::plan::{PLAN_VERSION, Plan};
 use crate::reports::service::facts::{FACTS_VERSION, ServiceFacts};
 use crate::verdict::{REVISION, RunRecord, RunReport, UnitRun};
@@ -183,8 +183,7 @@ fn read_run_file(dir: &Path) -> Result<RunFile, EvidenceError> {
     if is_unfinished {
         for unit in read_plan(dir)?.units {
             if let Entry::Vacant(entry) = record.units.entry(unit.id)
-                && let Some(unit_run) =
-                    recover_unit(dir, &record.id, entry.key(), unit.workload.events)
+                && let Some(unit_run) = recover_unit(dir, &record.id, entry.key())
             {
                 entry.insert(unit_run);
             }
@@ -200,8 +199,8 @@ fn parse_facts(path: &Path, facts: Value) -> Result<ServiceFacts, EvidenceError>
 }
 
 /// Rebuilds the entry of a unit whose history was sealed after the last checkpoint of a killed run.
-fn recover_unit(dir: &Path, run_id: &str, unit_id: &str, events: u32) -> Option<UnitRun> {
-    let name = history_path(unit_id, events);
+fn recover_unit(dir: &Path, run_id: &str, unit_id: &str) -> Option<UnitRun> {
+    let name = find_history(dir, unit_id);
     let path = evidence_path(dir, &name).ok()?;
     let history = History::read_global(&path).ok()?;
     let first = history.records().first()?;

@@ -10,7 +10,6 @@ use super::planning::RunnablePlan;
 use super::{Error, planning, render_problems};
 use crate::crash::{self, SweepMode, SweepTarget};
 use crate::evidence::event::Event;
-use crate::evidence::store::history_path;
 use crate::plan::{self, Plan, Request};
 use crate::suite::LoadedFiles;
 use crate::suite::effective_scenario::EffectiveScenario;
@@ -75,7 +74,7 @@ impl Sweep {
         let event_id = history.planned_events().nth(index).map(|planned| planned.event.clone());
         let frames = crash::recorded_round_trips(&history, &event_id.unwrap_or_default());
         if frames.is_empty() {
-            let path = history_path(&unit.id, unit.workload.events);
+            let path = unit.history_path();
             return Err(format!("no frame of `{worker}` refers to event {event}: see {path}"));
         }
         let every_point =

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 
 use super::History;
 use super::slices::SlicedHistory;
-use super::store::is_compressed;
+use super::store::{is_compressed, is_large};
 
 /// Maps a unit id to its history file, or to the reason why that file cannot be used.
 pub(crate) type HistoryFiles = BTreeMap<String, Result<PathBuf, String>>;
@@ -42,6 +42,10 @@ impl<'a> HistorySource<'a> {
     pub(crate) fn compressed_file(self, unit: &str) -> Option<&'a PathBuf> {
         let Self::Disk(files) = self else { return None };
         files.get(unit)?.as_ref().ok().filter(|path| is_compressed(path))
+    }
+
+    pub(crate) fn is_large(self, unit: &str) -> bool {
+        self.compressed_file(unit).is_some_and(|path| is_large(path))
     }
 
     /// Loads a history in slices if that is allowed and possible, and otherwise whole.

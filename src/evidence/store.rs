@@ -12,8 +12,8 @@ use super::history::{OrderValidator, parse_record};
 use super::index::is_per_event;
 use super::limits::{self, MAX_WINDOW_LOG, ReadTotals};
 
-/// The history of a workload with at least this many events is compressed.
-const COMPRESS_FROM_EVENTS: u32 = 10_000;
+/// About the compressed size of 10,000 events.
+const LARGE_FILE_BYTES: u64 = 2 * 1024 * 1024;
 /// For histories, this level is both faster and smaller than the default.
 pub(super) const COMPRESSION_LEVEL: i32 = 1;
 pub(super) const BUFFER_BYTES: usize = 128 * 1024;
@@ -21,8 +21,18 @@ pub(super) const BUFFER_BYTES: usize = 128 * 1024;
 const READ_AHEAD_BYTES: usize = 32 * BUFFER_BYTES;
 
 /// The path of a unit's history, relative to the output directory.
-pub(crate) fn history_path(unit: &str, events: u32) -> String {
-    format!("histories/{unit}.ndjson{}", if events < COMPRESS_FROM_EVENTS { "" } else { ".zst" })
+pub(crate) fn history_path(unit: &str, is_compressed: bool) -> String {
+    format!("histories/{unit}.ndjson{}", if is_compressed { ".zst" } else { "" })
+}
+
+/// The [`history_path`] of a unit that has run. Releases differ in the units that they compress.
+pub(crate) fn find_history(out: &Path, unit: &str) -> String {
+    history_path(unit, out.join(history_path(unit, true)).exists())
+}
+
+/// Whether a history takes too much memory to be loaded beside others.
+pub(crate) fn is_large(path: &Path) -> bool {
+    is_compressed(path) && path.metadata().is_ok_and(|file| file.len() >= LARGE_FILE_BYTES)
 }
 
 /// The unit that a file in `histories/` is named after.
@@ -286,9 +296,12 @@ mod tests {
     }
 
     #[test]
-    fn only_large_histories_are_compressed() {
-        assert_eq!(history_path("a.zst", 9_999), "histories/a.zst.ndjson");
-        assert_eq!(history_path("a", 10_000), "histories/a.ndjson.zst");
+    fn a_history_is_found_whether_or_not_it_is_compressed() {
+        let out = tempfile::tempdir().unwrap();
+        std::fs::create_dir(out.path().join("histories")).unwrap();
+        File::create(out.path().join(history_path("a", true))).unwrap();
+        assert_eq!(find_history(out.path(), "a.zst"), "histories/a.zst.ndjson");
+        assert_eq!(find_history(out.path(), "a"), "histories/a.ndjson.zst");
         assert_eq!(
             ["a.ndjson", "a.ndjson.zst", "a.zst"].map(unit_of_file),
             [Some("a"), Some("a"), None]

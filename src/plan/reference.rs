@@ -12,6 +12,7 @@ use crate::checks::drained::DrainedSpec;
 use crate::checks::state::StateSpec;
 use crate::checks::{CheckSpec, PinSubject};
 use crate::evidence::hashing::sha256_of;
+use crate::evidence::store::history_path;
 use crate::names::Role;
 use crate::spec::FaultSpec;
 use crate::spec::admin::AdminAction;
@@ -19,6 +20,8 @@ use crate::suite::handler::EventSelector;
 use crate::suite::model::{Phase, PhaseEndCondition, ResourcePresence, WorkerSpec};
 use crate::suite::workload::PublishAttribute;
 
+/// The history of a workload with at least this many events is compressed.
+const COMPRESS_FROM_EVENTS: u32 = 10_000;
 const ID_PREFIX: &str = "reference-";
 /// For two runs without a burst: those of a large volume and, up to 0.3.0, of any workload.
 const PAIR_PREFIX: &str = "fault-free-";
@@ -84,6 +87,13 @@ impl Unit {
     /// Whether its workload is too large for a serial run.
     pub(crate) fn is_scaled(&self) -> bool {
         self.state_check().is_some_and(|spec| spec.scaled_from.is_some())
+    }
+
+    /// The file that it writes, relative to the output directory. Uncompressed, the runs of a
+    /// volume would be most of the output of `try`.
+    #[cfg_attr(not(feature = "servers"), allow(dead_code))]
+    pub(crate) fn history_path(&self) -> String {
+        history_path(&self.id, self.is_scaled() || self.workload.events >= COMPRESS_FROM_EVENTS)
     }
 
     /// The same unit with the small workload that it is scaled from, if there is one.

@@ -15,7 +15,7 @@ use super::capacity::Machine;
 use super::workload;
 use crate::evidence::History;
 use crate::evidence::event::Event;
-use crate::evidence::store::history_path;
+use crate::evidence::store::find_history;
 use crate::names::Role;
 use crate::plan::external::cluster_file_of;
 use crate::plan::{LeaseKind, Unit, UnitKind};
@@ -85,7 +85,7 @@ impl Admission {
             let Some(command) = command_of(unit).filter(is_unknown) else { continue };
             // The second run of a pair refers to the first.
             let mut references = fault_free_runs(unit, out);
-            let own_path = out.join(history_path(&unit.id, unit.workload.events));
+            let own_path = out.join(unit.history_path());
             references.extend(History::read_global(&own_path).ok());
             if references.len() == 2 && fixed_port(&references).is_none() {
                 self.without_fixed_port().insert(command);
@@ -303,16 +303,11 @@ fn shares_outside_store(program: &ProgramSpec) -> bool {
 
 /// The global records of the fault-free runs that a unit is compared with.
 pub(super) fn fault_free_runs(unit: &Unit, out: &Path) -> Vec<History> {
-    finished_runs(unit, super::references::ids_of(unit), out)
+    finished_runs(super::references::ids_of(unit), out)
 }
 
-pub(super) fn finished_runs(unit: &Unit, ids: &[String], out: &Path) -> Vec<History> {
-    let path_of = |id: &String| {
-        let spec = unit.state_check().filter(|spec| !spec.references.contains(id));
-        let small = spec.and_then(|spec| spec.scaled_from);
-        history_path(id, small.map_or(unit.workload.events, |size| size.events))
-    };
-    let paths = ids.iter().map(|id| out.join(path_of(id)));
+pub(super) fn finished_runs(ids: &[String], out: &Path) -> Vec<History> {
+    let paths = ids.iter().map(|id| out.join(find_history(out, id)));
     paths.filter_map(|path| History::read_global(&path).ok()).collect()
 }
 

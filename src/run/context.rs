@@ -147,7 +147,7 @@ impl UnitContext {
     /// The global records of those of these units that have ended.
     pub(super) fn finished_runs(&self, ids: &[String]) -> Vec<History> {
         let out = self.logs.ancestors().nth(2).unwrap_or(&self.logs);
-        admission::finished_runs(&self.unit, ids, out)
+        admission::finished_runs(ids, out)
     }
 
     /// The address of the broker's proxy.

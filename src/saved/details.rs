@@ -7,7 +7,7 @@ use rayon::prelude::*;
 use super::combine::effective_results;
 use super::parts::{RunPart, SavedRun};
 use crate::evidence::source::HistorySource;
-use crate::evidence::store::is_compressed;
+use crate::evidence::store::is_large;
 use crate::reports::RunDetails;
 use crate::reports::service::ServiceRun;
 use crate::reports::service::comparison::read_changes;
@@ -68,7 +68,7 @@ impl SavedRun {
             ScenarioEvidence::read(dir, &part.evidence.plan, cell, source)
         };
         let mut files = self.parts.iter().flat_map(|part| part.evidence.files.values().flatten());
-        if files.any(|file| is_compressed(file)) {
+        if files.any(|file| is_large(file)) {
             cells.iter().map(read).collect()
         } else {
             cells.par_iter().map(read).collect()

@@ -78,7 +78,7 @@ pub(super) fn judge_units<'a>(
 ) -> JudgedUnits<'a> {
     let selected = plan.units.iter().filter(|unit| is_selected(unit));
     let (large, small): (Vec<&Unit>, Vec<&Unit>) =
-        selected.partition(|unit| source.compressed_file(&unit.id).is_some());
+        selected.partition(|unit| source.is_large(&unit.id));
     let judge_unit = |unit: &'a Unit| (unit.id.as_str(), JudgedUnit::new(plan, unit, run, source));
     let mut units: JudgedUnits<'a> = small.into_par_iter().map(judge_unit).collect();
     units.extend(large.into_iter().map(judge_unit));

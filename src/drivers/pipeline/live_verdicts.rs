@@ -144,7 +144,7 @@ impl LiveVerdicts {
         }
         let source = HistorySource::Disk(&state.histories);
         let mut units = main_units.iter().chain(&controls);
-        let is_large = units.any(|id| source.compressed_file(id).is_some());
+        let is_large = units.any(|id| source.is_large(id));
         if have_ended(&controls) {
             if is_large {
                 return CellStatus::TooLarge;

@@ -15,7 +15,6 @@ use crate::drivers::stderr;
 use crate::env::settings::{JUNIT_NAMES, parse_junit_names};
 use crate::evidence::hashing::sha256_of;
 use crate::evidence::source::HistoryFiles;
-use crate::evidence::store::history_path;
 use crate::plan::Plan;
 use crate::reports::service::facts::ServiceFacts;
 use crate::reports::{self, RunDetails};
@@ -28,7 +27,7 @@ use crate::verdict::{REVISION, RunRecord, RunReport};
 pub(crate) fn planned_histories(dir: &Path, plan: &Plan) -> HistoryFiles {
     let mut files = HistoryFiles::new();
     for unit in &plan.units {
-        files.insert(unit.id.clone(), Ok(dir.join(history_path(&unit.id, unit.workload.events))));
+        files.insert(unit.id.clone(), Ok(dir.join(unit.history_path())));
     }
     files
 }

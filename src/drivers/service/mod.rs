@@ -230,7 +230,7 @@ impl ServiceTest {
     pub(crate) fn derive_suite(&self, out: &std::path::Path) -> Option<String> {
         use crate::evidence::History;
         let history_of = |unit: &Unit| {
-            let path = crate::evidence::store::history_path(&unit.id, unit.workload.events);
+            let path = crate::evidence::store::find_history(out, &unit.id);
             History::read(&out.join(path)).ok()
         };
         // A plan of `try` starts with the units of its first stage.

@@ -17,7 +17,6 @@ use tokio::task::JoinHandle;
 
 use super::unit_task::{Recorded, Start};
 use super::{SharedState, parking};
-use crate::evidence::store::history_path;
 use crate::plan::Unit;
 use crate::reports::progress::ProgressEvent;
 use crate::run::references::{self, Status};
@@ -146,7 +145,7 @@ impl Attempt {
             return;
         }
         let out = &shared.setup.out;
-        let history = history_path(&self.unit.id, self.unit.workload.events);
+        let history = self.unit.history_path();
         // The attempt may have ended before it had these.
         let _ = std::fs::remove_file(out.join(history));
         let _ = std::fs::remove_dir_all(out.join("logs").join(&self.unit.id));

@@ -27,7 +27,6 @@ use crate::env::{EnvError, health};
 use crate::evidence::Recorder;
 use crate::evidence::event::{Event, HISTORY_VERSION};
 use crate::evidence::hashing::sha256_of_file;
-use crate::evidence::store::history_path;
 use crate::names::Cause;
 use crate::plan::{LeaseKind, Unit};
 use crate::reports::progress::{ProgressEvent, UnitEnding};
@@ -87,7 +86,7 @@ pub(super) async fn record(
         Start::Early(head_start) => usize::MAX - head_start.number,
     };
     provision::assign_id_scope(&mut unit, &shared.setup.boot.run, id_scope);
-    let history = history_path(&unit.id, unit.workload.events);
+    let history = unit.history_path();
     let path = shared.setup.out.join(&history);
     let write_failed = |error: std::io::Error| {
         UnitEnding::Trouble(format!("cannot write {}: {error}", path.display()))
