@@ -7,6 +7,7 @@ use crate::checks::caveat::Caveat;
 use crate::checks::state::batching::Burst;
 use crate::checks::state::failed_requests::{Outcome, RequestRun, lacks_recovery};
 use crate::checks::state::order::{breaks_key_order, spans_topics};
+use crate::checks::state::races::overlap::Undecided;
 use crate::checks::state::sources::{uses_database, written_stores};
 use crate::checks::state::{EventAttribution, StateSpec, expectations, recorded_tables};
 use crate::checks::{AlwaysOn, Examination, Extent, Finding, FindingResult};
@@ -110,7 +111,12 @@ fn compare_state(
         return Some((outcome.examination, outcome.attribution));
     }
     if let Some(verdict) = races::overlap_verdict(unit, history, source) {
-        return Some((unit.state_check()?.examine_overlap(&verdict), EventAttribution::default()));
+        let examination = unit.state_check()?.examine_overlap(&verdict);
+        let mut attribution = EventAttribution::default();
+        if let Err(Undecided::Asks(questions)) = verdict {
+            attribution.attempt_questions = questions;
+        }
+        return Some((examination, attribution));
     }
     let spec = races::witnessed_spec(unit, history, source)?;
     // The burst is compared with both serial runs, and reports where those disagree.

@@ -2,7 +2,7 @@
 //! succeeds, so its status or number is the same in all rows. A second effect can look alike, so
 //! these rules give questions and never a pass.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::changes::RowChange;
 use super::diff::{ColumnMask, constant_columns, rows};
@@ -12,10 +12,15 @@ use crate::evidence::History;
 use crate::evidence::event::Event;
 use crate::evidence::event::table::{Row, Table, TableKind};
 
-/// One table of a run with a fault. Both arrays hold the run first, and then its references.
+/// One table of a run with a fault or a conflict. Both arrays hold the run first, and then its
+/// references.
 struct Candidate<'a> {
     versions: &'a [Table; 3],
     histories: [&'a History; 3],
+    /// The columns that have one value while every attempt succeeds.
+    constants: BTreeMap<String, Option<String>>,
+    /// Whether the service was seen to react to a conflict.
+    has_conflict: bool,
 }
 
 impl StateSpec {
@@ -31,16 +36,38 @@ impl StateSpec {
             // A table that is the service's only effect is what the test is about.
             let label = versions[1].label();
             if tables.iter().any(|[_, other, _]| other.writes > 0 && other.label() != label) {
-                let candidate = Candidate { versions, histories };
-                let found = candidate.counters(self).or_else(|| candidate.log(self));
-                questions.extend(found.unwrap_or_default());
+                let constants = constant_columns(versions);
+                let candidate = Candidate { versions, histories, constants, has_conflict: false };
+                questions.extend(candidate.questions(self).unwrap_or_default());
             }
         }
         questions
     }
+
+    /// `None` if a table of an overlap differs by more than a record of a conflict. `serial` has
+    /// its rows after every step of a witness run, because a stock can also end at 0.
+    pub(super) fn conflict_questions(
+        &self,
+        versions: &[Table; 3],
+        serial: Table,
+        histories: [&History; 3],
+    ) -> Option<BTreeSet<Question>> {
+        let lasting = constant_columns(&[versions[0].clone(), serial.clone(), serial]);
+        let mut constants = constant_columns(versions);
+        constants.retain(|column, _| lasting.contains_key(column));
+        let candidate = Candidate { versions, histories, constants, has_conflict: true };
+        if candidate.changes(self).is_empty() {
+            return Some(BTreeSet::new());
+        }
+        candidate.questions(self).filter(|_| versions[0].kind == TableKind::Database)
+    }
 }
 
 impl Candidate<'_> {
+    fn questions(&self, spec: &StateSpec) -> Option<BTreeSet<Question>> {
+        self.counters(spec).or_else(|| self.log(spec))
+    }
+
     fn changes(&self, spec: &StateSpec) -> Vec<RowChange> {
         let differences = spec.comparison(self.versions, self.histories).differences;
         differences.unwrap_or_default().into_iter().map(|difference| difference.change).collect()
@@ -52,7 +79,6 @@ impl Candidate<'_> {
 
     /// `None` unless only counters have grown, with notes such as the last error in their rows.
     fn counters(&self, spec: &StateSpec) -> Option<BTreeSet<Question>> {
-        let constants = constant_columns(self.versions);
         let mut questions = BTreeSet::new();
         let mut counted_rows = BTreeSet::new();
         let mut noted_rows = BTreeSet::new();
@@ -60,10 +86,11 @@ impl Candidate<'_> {
             let RowChange::Value { key, column, expected, actual, owners, .. } = change else {
                 return None;
             };
-            let is_unset = constants.get(&column)?.is_none();
+            let is_unset = self.constants.get(&column)?.is_none();
             let count = actual.parse::<u64>().unwrap_or(0);
             let counts_failures = (is_unset || expected == "0") && count > 0;
-            let counts_claims = expected == "1" && count > 1 && self.is_retried_job(&owners);
+            let is_retried = self.has_conflict || self.is_retried_job(&owners);
+            let counts_claims = expected == "1" && count > 1 && is_retried;
             if counts_failures || counts_claims {
                 counted_rows.insert(key);
             } else if is_unset {
@@ -87,7 +114,7 @@ impl Candidate<'_> {
     /// `None` unless the table has only gained rows with another outcome.
     fn log(&self, spec: &StateSpec) -> Option<BTreeSet<Question>> {
         // A log that numbers its attempts gives the successful one a higher number.
-        let mut numbers = constant_columns(self.versions);
+        let mut numbers = self.constants.clone();
         numbers.retain(|_, value| matches!(value.as_deref(), Some("0" | "1")));
         let numbered = numbers.keys().map(|column| BTreeSet::from([self.question_about(column)]));
         let mut choices = std::iter::once(BTreeSet::new()).chain(numbered);
@@ -105,7 +132,7 @@ impl Candidate<'_> {
         }
         let [table, first, second] = self.versions;
         let mask = ColumnMask::of(first, second, &spec.ignore);
-        let mut constants = constant_columns(self.versions);
+        let mut constants = self.constants.clone();
         constants.retain(|column, _| !mask.covers(column));
         let has_other_outcome = |row: &&Row| {
             constants.iter().any(|(column, usual)| row.values.get(column) != usual.as_ref())

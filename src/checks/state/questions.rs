@@ -45,11 +45,13 @@ impl fmt::Display for Question {
             ),
             Self::AttemptColumn(column) => write!(
                 f,
-                "{column} changes after a fault, which is right only if it records attempts"
+                "{column} changes after a fault or a conflict, which is right only if it records \
+                 attempts"
             ),
             Self::AttemptLog(table) => write!(
                 f,
-                "{table} gets further rows after a fault, which is right only for a log of attempts"
+                "{table} gets further rows after a fault or a conflict, which is right only for a \
+                 log of attempts"
             ),
         }
     }
@@ -73,6 +75,11 @@ impl StateSpec {
         spec
     }
 
+    pub(super) fn has_answered(&self, question: &Question) -> bool {
+        question.ignored_column().is_some_and(|column| self.ignore.contains(column))
+            || question.growing_table().is_some_and(|table| self.allow_extra.contains(table))
+    }
+
     /// Whether the rules for versions or attempts apply to a run, which its references follow.
     pub(crate) fn may_ask(&self, histories: [&History; 3]) -> bool {
         self.batching.depends_on_batches() || !self.attempt_questions(histories).is_empty()
@@ -86,13 +93,14 @@ impl StateSpec {
         is_ordered: bool,
         names: SettingNames,
     ) -> (Examination, EventAttribution) {
+        let histories = [history, references[0], references[1]];
         let compare = |spec: &Self| spec.compare_tables(history, references, is_ordered, names);
         let (examination, mut attribution) = compare(self);
         attribution.batch_questions = self.batching.questions();
         if examination.finding.result == FindingResult::Holds {
             return (examination, attribution);
         }
-        let questions = self.attempt_questions([history, references[0], references[1]]);
+        let questions = &self.attempt_questions(histories) | &self.testimony.questions;
         if questions.is_empty() {
             return (examination, attribution);
         }

@@ -19,6 +19,7 @@ use crate::checks::state::comparison::Comparison;
 use crate::checks::state::dead_letters::redriven_events;
 use crate::checks::state::diff::{Difference, is_reordering, rows};
 use crate::checks::state::order::{breaks_key_order, spans_topics};
+use crate::checks::state::questions::Question;
 use crate::checks::state::{StateSpec, footprints, recorded_tables, version_in};
 use crate::completion::limits::{SERIAL_EVENTS, WITNESS_EVENTS};
 use crate::evidence::History;
@@ -36,6 +37,8 @@ pub(crate) struct Testimony {
     pub(crate) lack: Option<Lack>,
     /// Set if the run fails because an overlap does.
     pub(crate) race: Option<Box<Race>>,
+    /// Those of the overlaps, if this run can have had conflicts too.
+    pub(crate) questions: BTreeSet<Question>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -168,6 +171,7 @@ fn can_be_repeated(reference: &History) -> bool {
 struct Overlaps {
     has_passed: bool,
     columns: Columns,
+    questions: BTreeSet<Question>,
     race: Option<Box<Race>>,
 }
 
@@ -299,6 +303,9 @@ impl<'a> Hearing<'a> {
         columns.merge(overlaps.columns);
 
         let mut testimony = Testimony { noise: self.comparer.noise(), ..Testimony::default() };
+        if signs.is_concurrent {
+            testimony.questions = overlaps.questions;
+        }
         let versions = self.comparer.versions(&state, &expected);
         for [table, serial, _] in versions.iter().filter(|one| !self.may_lose_rows(&one[0])) {
             let label = table.label();
@@ -379,6 +386,10 @@ impl<'a> Hearing<'a> {
                     missing.get_or_insert_default().extend(runs);
                 }
                 Err(Undecided::NeverHeld | Undecided::NeverOverlapped) => {}
+                Err(Undecided::Asks(questions)) => {
+                    overlaps.questions.extend(questions);
+                    are_decided = false;
+                }
                 Err(_) => are_decided = false,
             }
         }

@@ -71,7 +71,7 @@ pub(super) fn shown_digests(differences: &Differences) -> BTreeSet<String> {
 }
 
 pub(super) struct Comparer<'a> {
-    spec: &'a StateSpec,
+    pub(super) spec: &'a StateSpec,
     /// The run that is judged.
     history: &'a History,
     references: [&'a History; 2],
@@ -164,6 +164,27 @@ impl<'a> Comparer<'a> {
         judged.map(to_versions).collect()
     }
 
+    /// Like [`Self::versions`], without the noise and with the disclosed values.
+    pub(super) fn readable_versions(
+        &self,
+        actual: &State<'_>,
+        expected: &State<'_>,
+    ) -> Vec<[Table; 3]> {
+        let mut tables = self.versions(actual, expected);
+        for versions in &mut tables {
+            versions.iter_mut().for_each(|table| self.mask(table));
+            self.spec.remove_extra_rows(versions);
+            versions[0].disclosed.clone_from(&self.disclosed);
+            disclosure::restore(versions);
+        }
+        tables
+    }
+
+    /// The judged run, and then its references.
+    pub(super) fn histories(&self) -> [&'a History; 3] {
+        [self.history, self.references[0], self.references[1]]
+    }
+
     /// An error if a table cannot be compared.
     pub(super) fn compare(
         &self,
@@ -171,13 +192,8 @@ impl<'a> Comparer<'a> {
         expected: &State<'_>,
     ) -> Result<Differences, String> {
         let mut differences = Differences::new();
-        for mut versions in self.versions(actual, expected) {
-            versions.iter_mut().for_each(|table| self.mask(table));
-            self.spec.remove_extra_rows(&mut versions);
-            versions[0].disclosed.clone_from(&self.disclosed);
-            disclosure::restore(&mut versions);
-            let histories = [self.history, self.references[0], self.references[1]];
-            let of_table = self.spec.comparison(&versions, histories).differences?;
+        for versions in self.readable_versions(actual, expected) {
+            let of_table = self.spec.comparison(&versions, self.histories()).differences?;
             if !of_table.is_empty() {
                 differences.insert(versions[0].label(), of_table);
             }

@@ -5,11 +5,14 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use super::noise::{Columns, Comparer, Differences, State, shown_digests};
-use super::{Lack, Schedule, Witnesses, checkpoints, has_followed_schedule, state_after};
+use super::{
+    Lack, Schedule, Witnesses, checkpoints, conflicts, has_followed_schedule, state_after,
+};
 use crate::checks::state::batching::Dependence;
 use crate::checks::state::changes::RowChange;
 use crate::checks::state::dead_letters::dlq_events;
 use crate::checks::state::diff::rows;
+use crate::checks::state::questions::{Question, describe};
 use crate::checks::state::{StateSpec, recorded_tables};
 use crate::checks::{Examination, format_count, format_ids};
 use crate::evidence::History;
@@ -17,6 +20,7 @@ use crate::evidence::event::checkpoint::Checkpoint;
 use crate::evidence::event::table::{Table, TableKind};
 use crate::evidence::source::HistorySource;
 use crate::names::event_id::event_id;
+use crate::names::setting_names::SettingNames;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Verdict {
@@ -66,6 +70,8 @@ pub(crate) enum Undecided {
     Random(String),
     #[error("{0}")]
     Incomparable(String),
+    #[error("{}", describe(.0, SettingNames::KEYS))]
+    Asks(BTreeSet<Question>),
 }
 
 impl Race {
@@ -115,7 +121,24 @@ impl StateSpec {
         examination
     }
 
+    /// Asks about a record of conflicts only if the later pairs pass with the answers.
     pub(crate) fn judge_overlap(
+        &self,
+        history: &History,
+        source: HistorySource<'_>,
+    ) -> Result<Verdict, Undecided> {
+        let questions = match self.search_witnesses(history, source) {
+            Err(Undecided::Asks(questions)) => questions,
+            verdict => return verdict,
+        };
+        match self.with_answers(&questions).judge_overlap(history, source) {
+            Ok(Verdict::Explained(_)) => Err(Undecided::Asks(questions)),
+            Err(Undecided::Asks(further)) => Err(Undecided::Asks(&questions | &further)),
+            verdict => verdict,
+        }
+    }
+
+    fn search_witnesses(
         &self,
         history: &History,
         source: HistorySource<'_>,
@@ -365,6 +388,11 @@ impl Search<'_> {
         let varying = self.comparer.compare(&repeated, &state).map_err(Undecided::Incomparable)?;
         if !varying.is_empty() {
             return Err(Undecided::Random(Vec::from_iter(varying.into_keys()).join(", ")));
+        }
+        for serial in self.witnesses.load_all(orders)? {
+            if let Some(questions) = conflicts::questions(&self.comparer, &serial, *step) {
+                return Err(Undecided::Asks(questions));
+            }
         }
         let mut race = Race { step: self.steps[*step].clone(), orders: Vec::new() };
         for (schedule, differences) in orders.iter().zip(self.differences_from(orders, *step)?) {

@@ -34,6 +34,9 @@ pub(super) enum Action {
     /// Runs the event's next part, and commits. After its last part, the event starts again.
     Commit(u32),
     DeadLetter(u32),
+    /// Sends its statement again.
+    Retry(u32),
+    LogConflict(u32),
 }
 
 /// Event 2 runs between the read and the write of event 1.
@@ -132,7 +135,8 @@ fn published(event: u32) -> Event {
 
 /// All events send the same query, so they share data.
 fn footprint(event: u32) -> Event {
-    let statements = vec![Statement { reads: true, ..Statement::default() }];
+    let statements =
+        vec![Statement { text: String::from("SELECT"), reads: true, ..Statement::default() }];
     let tables = vec![TableFootprint::default()];
     Event::Footprint(Footprint {
         event: event_id(event),
@@ -190,6 +194,7 @@ impl Run {
         self.records.extend(events.iter().copied().map(published));
         let earlier_writes = self.database.writes.len();
         let mut commits = Vec::new();
+        let mut senders = events.to_vec();
         for action in actions {
             match *action {
                 Action::Read(event) => {
@@ -202,6 +207,10 @@ impl Run {
                     self.commit(event);
                     commits.push(event);
                 }
+                Action::Retry(event) => senders.push(event),
+                Action::LogConflict(event) => {
+                    self.database.writes.push(("conflicts", event_id(event), 1));
+                }
                 Action::DeadLetter(event) => self.database.writes.push((DLQ, event_id(event), 0)),
             }
         }
@@ -210,7 +219,7 @@ impl Run {
             events: events.to_vec(),
             in_second_partition: events.iter().copied().filter(|one| is_second(*one)).collect(),
             references: REFERENCES.map(String::from).to_vec(),
-            statements: events.iter().map(|event| (*event, String::from("SELECT"))).collect(),
+            statements: senders.iter().map(|event| (*event, String::from("SELECT"))).collect(),
             commits,
             tables: self.database.tables(),
             ..Checkpoint::default()

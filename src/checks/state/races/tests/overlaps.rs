@@ -1,12 +1,13 @@
 //! Each result that an overlap can have.
 
-use super::model::Action::{self, Commit, DeadLetter, Execute, Read};
+use super::model::Action::{self, Commit, DeadLetter, Execute, LogConflict, Read, Retry};
 use super::model::{
     Database, IN_TURNS, Part, SAGA, STALE_READ, Service, Write, add_to_total, draw_ticket,
     sell_last_seat,
 };
 use crate::checks::FindingResult::{Holds, Indeterminate, Violated};
 use crate::checks::state::changes::RowChange;
+use crate::checks::state::questions::Question;
 use crate::checks::state::races::Lack;
 use crate::checks::state::races::overlap::{Explanation, Race, Undecided, Verdict};
 use crate::checks::state::recorded_tables;
@@ -245,4 +246,15 @@ fn a_join_in_which_neither_side_marks_the_other_is_no_try_lock() {
         writes
     }
     assert_eq!(race_of(&[store_and_mark], &STALE_READ).tables().len(), 2);
+}
+
+#[test]
+fn a_record_of_a_conflict_is_a_question_only_after_a_retry_that_ends_right() {
+    let retried = [Commit(2), LogConflict(1), Retry(1), Commit(1)];
+    let log = Question::AttemptLog(String::from("conflicts"));
+    assert_eq!(verdict_of(&[sell_last_seat], &retried), Err(Undecided::Asks([log].into())));
+    let stale = [Read(1), Commit(2), LogConflict(1), Retry(1), Commit(1)];
+    assert_eq!(race_of(&[sell_last_seat], &stale).tables().len(), 2);
+    let unaware = [Commit(2), LogConflict(1), Commit(1)];
+    assert_eq!(race_of(&[sell_last_seat], &unaware).tables().len(), 1);
 }
