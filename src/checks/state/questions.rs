@@ -15,13 +15,16 @@ pub(crate) enum Question {
     BatchVersion(String),
     AttemptColumn(String),
     AttemptLog(String),
+    Metric(String),
 }
 
 impl Question {
     /// The entry of `ignore` that answers it.
     pub(crate) fn ignored_column(&self) -> Option<&String> {
         match self {
-            Self::BatchVersion(column) | Self::AttemptColumn(column) => Some(column),
+            Self::BatchVersion(column) | Self::AttemptColumn(column) | Self::Metric(column) => {
+                Some(column)
+            }
             Self::AttemptLog(_) => None,
         }
     }
@@ -30,7 +33,7 @@ impl Question {
     pub(crate) fn growing_table(&self) -> Option<&String> {
         match self {
             Self::AttemptLog(table) => Some(table),
-            Self::BatchVersion(_) | Self::AttemptColumn(_) => None,
+            _ => None,
         }
     }
 }
@@ -47,6 +50,10 @@ impl fmt::Display for Question {
                 f,
                 "{column} changes after a fault or a conflict, which is right only if it records \
                  attempts"
+            ),
+            Self::Metric(table) => write!(
+                f,
+                "{table} does not count each event exactly once, which is right only for a metric"
             ),
             Self::AttemptLog(table) => write!(
                 f,
