@@ -130,7 +130,7 @@ fn state_rules_of_revision_6(unit: &Unit, source: HistorySource<'_>) -> Vec<&'st
         unit.is_serial() && spec.deny.contains(&Risk::IdleExit) && idle_exit(&history).is_some();
     let has_copies = unit.is_reference() && has_copied_output(&history);
     let rules = [
-        (may_ask, "a batch version or a record of attempts is a question"),
+        (may_ask, "a difference that only the user can judge is a question"),
         (has_excused_stall, "a recorded stall at a bad message is not measured again"),
         (is_unfinished, "a missing ACK fails a serial run"),
         (is_unfinished && has_poison, "the first serial run decides on a poison message's loop"),

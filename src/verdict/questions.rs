@@ -12,15 +12,15 @@ use crate::names::Cause;
 use crate::names::setting_names::SettingNames;
 use crate::plan::Cell;
 
-fn of_burst(cell: &Cell, units: &JudgedUnits<'_>) -> BTreeSet<Question> {
+fn assumed(cell: &Cell, units: &JudgedUnits<'_>) -> BTreeSet<Question> {
     let control_ids = cell.controls.iter().map(|control| &control.unit);
     let judged = cell.subject_ids().chain(control_ids).filter_map(|id| units.get(id.as_str()));
     let states = judged.filter_map(|unit| unit.state.as_ref());
-    states.flat_map(|state| &state.batch_questions).cloned().collect()
+    states.flat_map(|state| &state.assumed_questions).cloned().collect()
 }
 
 pub(super) fn obstacle(cell: &Cell, units: &JudgedUnits<'_>) -> Option<EvidenceProblem> {
-    let questions = of_burst(cell, units);
+    let questions = assumed(cell, units);
     let reason = describe(&questions, SettingNames::of_property(&cell.property));
     (!questions.is_empty()).then(|| EvidenceProblem::new(Cause::NothingExamined, reason))
 }
@@ -35,5 +35,5 @@ pub(super) fn of_cell(cell: &Cell, units: &JudgedUnits<'_>) -> BTreeSet<Question
         let is_asked = finding.check == "state" && !state.attempt_questions.is_empty();
         is_asked || finding.result == FindingResult::Holds
     });
-    if would_pass { &of_burst(cell, units) | &state.attempt_questions } else { BTreeSet::new() }
+    if would_pass { &assumed(cell, units) | &state.attempt_questions } else { BTreeSet::new() }
 }

@@ -15,7 +15,7 @@ pub(super) const ANY: &str = "(any value)";
 const MAX_COUNTERPARTS: usize = 20;
 
 /// A row's values by column, after masking.
-type MaskedRow<'a> = BTreeMap<&'a str, &'a str>;
+pub(super) type MaskedRow<'a> = BTreeMap<&'a str, &'a str>;
 /// A table's rows, grouped by their masked values.
 type RowGroups<'a> = BTreeMap<MaskedRow<'a>, Vec<&'a Row>>;
 /// The values that match a row with its counterpart in the other fault-free run.
@@ -307,7 +307,7 @@ fn unexpected_rows<'a>(
     differences
 }
 
-fn changed_fields(actual: &MaskedRow<'_>, expected: &MaskedRow<'_>) -> Vec<FieldChange> {
+pub(super) fn changed_fields(actual: &MaskedRow<'_>, expected: &MaskedRow<'_>) -> Vec<FieldChange> {
     let columns: BTreeSet<&str> = actual.keys().chain(expected.keys()).copied().collect();
     let changed = columns.into_iter().filter(|column| actual.get(column) != expected.get(column));
     let change = |column: &str| FieldChange {

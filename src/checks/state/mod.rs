@@ -14,6 +14,7 @@ mod diff;
 pub(crate) mod disclosure;
 #[cfg(test)]
 mod disclosure_tests;
+mod doubts;
 #[cfg_attr(not(feature = "servers"), allow(dead_code))]
 pub(crate) mod error_topics;
 pub(crate) mod expectations;
@@ -209,7 +210,7 @@ pub(crate) struct EventAttribution {
     /// The missing row may only have another value, which a duplicate causes too.
     may_be_changed: bool,
     /// The comparison has assumed their answers, so the cell must not pass.
-    pub(crate) batch_questions: BTreeSet<Question>,
+    pub(crate) assumed_questions: BTreeSet<Question>,
     /// The comparison is undecided, and would pass with their answers.
     pub(crate) attempt_questions: BTreeSet<Question>,
 }

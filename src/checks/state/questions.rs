@@ -16,23 +16,26 @@ pub(crate) enum Question {
     AttemptColumn(String),
     AttemptLog(String),
     Metric(String),
+    FewerCopies(String),
+    SwappedColumn(String),
 }
 
 impl Question {
     /// The entry of `ignore` that answers it.
     pub(crate) fn ignored_column(&self) -> Option<&String> {
         match self {
-            Self::BatchVersion(column) | Self::AttemptColumn(column) | Self::Metric(column) => {
-                Some(column)
-            }
-            Self::AttemptLog(_) => None,
+            Self::BatchVersion(column)
+            | Self::AttemptColumn(column)
+            | Self::Metric(column)
+            | Self::SwappedColumn(column) => Some(column),
+            Self::AttemptLog(_) | Self::FewerCopies(_) => None,
         }
     }
 
     /// The entry of `allow_extra` that answers it.
     pub(crate) fn growing_table(&self) -> Option<&String> {
         match self {
-            Self::AttemptLog(table) => Some(table),
+            Self::AttemptLog(table) | Self::FewerCopies(table) => Some(table),
             _ => None,
         }
     }
@@ -54,6 +57,16 @@ impl fmt::Display for Question {
             Self::Metric(table) => write!(
                 f,
                 "{table} does not count each event exactly once, which is right only for a metric"
+            ),
+            Self::FewerCopies(topic) => write!(
+                f,
+                "{topic} lacks one of an event's identical messages, which is right only if they \
+                 are copies"
+            ),
+            Self::SwappedColumn(column) => write!(
+                f,
+                "{column} has the value of one request under the generated id of another, which is \
+                 right only if it depends on their order"
             ),
             Self::AttemptLog(table) => write!(
                 f,
@@ -87,9 +100,11 @@ impl StateSpec {
             || question.growing_table().is_some_and(|table| self.allow_extra.contains(table))
     }
 
-    /// Whether the rules for versions or attempts apply to a run, which its references follow.
+    /// Whether any rule for questions applies to a run, which its references follow.
     pub(crate) fn may_ask(&self, histories: [&History; 3]) -> bool {
-        self.batching.depends_on_batches() || !self.attempt_questions(histories).is_empty()
+        self.batching.depends_on_batches()
+            || !self.attempt_questions(histories).is_empty()
+            || !self.doubts(histories).is_empty()
     }
 
     /// Asks about attempts only if the comparison passes with the answers.
@@ -103,8 +118,9 @@ impl StateSpec {
         let histories = [history, references[0], references[1]];
         let compare = |spec: &Self| spec.compare_tables(history, references, is_ordered, names);
         let (examination, mut attribution) = compare(self);
-        attribution.batch_questions = self.batching.questions();
+        attribution.assumed_questions = self.batching.questions();
         if examination.finding.result == FindingResult::Holds {
+            attribution.assumed_questions.extend(self.doubts(histories));
             return (examination, attribution);
         }
         let questions = &self.attempt_questions(histories) | &self.testimony.questions;
@@ -118,7 +134,7 @@ impl StateSpec {
             FindingResult::Holds => {
                 let undecided = self.tally().finish_undecided(describe(&questions, names));
                 let asked = EventAttribution {
-                    batch_questions: attribution.batch_questions,
+                    assumed_questions: attribution.assumed_questions,
                     attempt_questions: questions,
                     ..EventAttribution::default()
                 };

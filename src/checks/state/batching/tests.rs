@@ -148,7 +148,7 @@ fn ask(spec: &StateSpec, runs: [Vec<Table>; 3]) -> (FindingResult, String) {
     });
     let spec = spec.learn_from(&Burst::of(&burst, [&serial; 2], true));
     let (examination, attribution) = spec.compare(&run, [&serial; 2], true, SettingNames::KEYS);
-    let columns = attribution.batch_questions.iter().filter_map(Question::ignored_column);
+    let columns = attribution.assumed_questions.iter().filter_map(Question::ignored_column);
     (examination.finding.result, Vec::from_iter(columns.cloned()).join(","))
 }
 
