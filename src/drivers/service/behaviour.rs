@@ -52,6 +52,8 @@ pub(super) struct Behaviour {
     pub mock_calls: BTreeSet<Interaction>,
     /// The longest time from the first delivery to the first ACK.
     pub ack_delay_ms: u64,
+    /// The workers that get the last event on only some of their topics.
+    pub partly_reached: BTreeSet<String>,
     pub sharing: Sharing,
     /// The number of distinct message keys.
     pub keys: usize,
@@ -129,6 +131,7 @@ impl Behaviour {
             unreached: BTreeSet::new(),
             mock_calls: BTreeSet::new(),
             ack_delay_ms: 0,
+            partly_reached: BTreeSet::new(),
             sharing: Sharing::default(),
             keys: KEYS as usize,
             fixed_port: None,
@@ -197,6 +200,7 @@ impl Behaviour {
             behaviour.timeouts_ms = habits::timeouts_ms(serial, service.entry);
             behaviour.may_add_keys =
                 habits::may_add_keys(serial) && service.consumer.probes.is_empty();
+            behaviour.partly_reached = habits::partly_reached(serial, service.events);
             behaviour.stores_ids = habits::stores_ids(serial);
             behaviour.time_per_event = habits::time_per_event(serial, burst, service.events);
         }

@@ -1,5 +1,6 @@
 //! Reads from the fault-free runs how fast a service is, and which further traffic it can be given.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::steps;
@@ -7,9 +8,10 @@ use crate::checks::state::{footprints, recorded_tables};
 use crate::completion::limits::GROUP_EVENTS;
 use crate::evidence::History;
 use crate::evidence::event::Event;
-use crate::evidence::event::table::TableKind;
+use crate::evidence::event::names::Consumed;
+use crate::evidence::event::table::{TableKind, events_in};
 use crate::evidence::starvation::Starvation;
-use crate::names::event_id::ordinal_of;
+use crate::names::event_id::{event_id, ordinal_of};
 use crate::names::interaction::Operation;
 
 /// The timeouts with which a worker joined its group, the shortest first.
@@ -22,6 +24,21 @@ pub(super) fn timeouts_ms(history: &History, wanted: &str) -> Vec<u32> {
     timeouts_ms.sort_unstable();
     timeouts_ms.dedup();
     timeouts_ms
+}
+
+/// The later services of a pipeline that read several topics, of which one lacks this event.
+pub(super) fn partly_reached(history: &History, event: u32) -> BTreeSet<String> {
+    let inputs = Vec::from_iter(Consumed::all_in(history).filter(|input| input.messages > 0));
+    let event = event_id(event);
+    let mut workers = BTreeSet::new();
+    for input in &inputs {
+        let topics = inputs.iter().filter(|other| other.worker == input.worker).count();
+        let outputs = recorded_tables(history).filter(|table| table.aliases.contains(&input.topic));
+        if topics > 1 && !events_in(outputs).contains(&event) {
+            workers.insert(input.worker.clone());
+        }
+    }
+    workers
 }
 
 /// The time from a worker's first start until it asked for messages.

@@ -76,8 +76,9 @@ impl Matrix<'_> {
         // A consumer may leave a lost ACK to its next one.
         let needs_later_event = self.can_lose_ack(combination);
         if needs_later_event && self.flow.intake == Intake::Subscriptions {
-            let gets_last = self.step(combination).events.contains(&self.service.events);
-            let reason = "the last event does not reach that service";
+            let gets_last = self.step(combination).events.contains(&self.service.events)
+                && !self.behaviour.partly_reached.contains(self.flow.worker);
+            let reason = "the last event does not reach each topic of that service";
             tested_if(gets_last, "a failed ACK between services", reason)?;
         }
         tested_if(!needs_later_event || self.service.events > 1, "a failed ACK", "add a sample")
