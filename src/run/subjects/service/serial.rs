@@ -121,6 +121,10 @@ struct SerialRun<'a> {
     /// The events that ended without a write, with the time since each was delivered. The service
     /// has either skipped or buffered them.
     unwritten: BTreeMap<String, Stopwatch>,
+    /// The same for the first of them since the latest write.
+    first_unwritten: Option<Stopwatch>,
+    /// The number of the latest event that was acknowledged before any write.
+    early_ack: Option<usize>,
 }
 
 impl<'a> SerialRun<'a> {
@@ -138,6 +142,8 @@ impl<'a> SerialRun<'a> {
             reads_rows: spec.references.is_empty() && spec.unsent.is_empty(),
             has_written: false,
             unwritten: BTreeMap::new(),
+            first_unwritten: None,
+            early_ack: None,
         };
         if run.reads_rows {
             let snapshot = run.snapshot().await?;
@@ -162,15 +168,14 @@ impl<'a> SerialRun<'a> {
                 return Ok(Next::PublishAll);
             }
             let pause = since_change.unstarved(context);
-            let tables = judged_tables(context, self.spec).await?;
-            let writes = new_writes(self.spec, &self.tables, &tables);
+            let (tables, writes) = self.read_writes(count).await?;
             // The proxy does not recognise every delivery.
             let is_delivered = count_delivered(context) >= count || !writes.is_empty();
             if writes != step.writes {
                 if step.is_delivered {
                     longest_pause = longest_pause.max(pause);
                 }
-                if let Some(delay) = self.note_late_writes().await? {
+                if let Some(delay) = self.note_late_writes(count).await? {
                     has_late_writes = true;
                     longest_pause = longest_pause.max(delay);
                 }
@@ -204,6 +209,7 @@ impl<'a> SerialRun<'a> {
         let snapshot = if needs_rows { self.snapshot().await? } else { Vec::new() };
         if step.writes.is_empty() && !self.judged_events(&snapshot).contains(&event) {
             self.unwritten.insert(event.clone(), since_change);
+            self.first_unwritten.get_or_insert(since_change);
         }
         let owner = (!has_late_writes).then_some(event.as_str());
         let tables = self.describe_tables(snapshot, owner, &step.writes);
@@ -218,15 +224,33 @@ impl<'a> SerialRun<'a> {
         Ok(next)
     }
 
+    /// The tables, and their writes since the `count`-th event was published.
+    async fn read_writes(&mut self, count: usize) -> Result<(Vec<Table>, Writes), EnvError> {
+        // The ACK is read first, so that the tables have every write that preceded it.
+        let has_ack = !self.context.unit.takes_requests() && is_acknowledged(self.context, count);
+        let tables = judged_tables(self.context, self.spec).await?;
+        let writes = new_writes(self.spec, &self.tables, &tables);
+        if writes.is_empty() && has_ack {
+            self.early_ack = Some(count);
+        }
+        Ok((tables, writes))
+    }
+
     /// If rows have appeared for events that seemed skipped, returns the longest delay.
-    async fn note_late_writes(&mut self) -> Result<Option<Duration>, EnvError> {
+    async fn note_late_writes(&mut self, count: usize) -> Result<Option<Duration>, EnvError> {
         if self.unwritten.is_empty() {
             return Ok(None);
         }
         let snapshot = self.snapshot().await?;
         let written = self.judged_events(&snapshot);
+        // Without ids, a write after an ACK may be for any event since the previous write.
+        let may_be_late = written.is_empty() && self.early_ack == Some(count);
+        let unnamed = self.first_unwritten.take().filter(|_| may_be_late);
         let deliveries = written.into_iter().filter_map(|event| self.unwritten.remove(event));
-        let delay = deliveries.map(|since_delivery| since_delivery.unstarved(self.context)).max();
+        let delay = deliveries
+            .chain(unnamed)
+            .map(|since_delivery| since_delivery.unstarved(self.context))
+            .max();
         // This cannot wait for the footprint: after the last event, the run may end before that.
         quiescence::note_footprint_pause(self.context, delay.unwrap_or_default());
         Ok(delay)
