@@ -4,18 +4,18 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::diff::{ColumnMask, MaskedRow, always_has_copies, changed_fields};
+use super::failed_requests::sent_requests;
 use super::questions::Question;
 use super::risks::Risk;
 use super::{StateSpec, has_copied_output};
 use crate::evidence::History;
-use crate::evidence::event::Event;
 use crate::evidence::event::table::{Table, TableKind};
 
 impl StateSpec {
     /// Takes a run and its two references.
     pub(super) fn doubts(&self, histories: [&History; 3]) -> BTreeSet<Question> {
         let mut questions = BTreeSet::new();
-        let follows_ids = has_serial_requests(histories[0]);
+        let follows_ids = sent_requests(histories[0]).next().is_some();
         // Denying the risk declares that they are copies.
         let may_need_copies =
             has_copied_output(histories[1]) && !self.deny.contains(&Risk::OutputCopies);
@@ -41,19 +41,6 @@ impl StateSpec {
         }
         questions
     }
-}
-
-/// A generated id is traced to its request only if no other is in flight.
-fn has_serial_requests(history: &History) -> bool {
-    let mut last_end_us: Option<u64> = None;
-    for record in history.global_records() {
-        let Event::RequestSent(request) = &record.event else { continue };
-        if last_end_us.is_some_and(|end_us| request.sent_us < end_us) {
-            return false;
-        }
-        last_end_us = Some(record.at_us);
-    }
-    last_end_us.is_some()
 }
 
 fn has_fewer_copies(mask: &ColumnMask, versions: &[Table; 3]) -> bool {

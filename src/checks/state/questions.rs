@@ -36,7 +36,10 @@ impl Question {
     pub(crate) fn growing_table(&self) -> Option<&String> {
         match self {
             Self::AttemptLog(table) | Self::FewerCopies(table) => Some(table),
-            _ => None,
+            Self::BatchVersion(_)
+            | Self::AttemptColumn(_)
+            | Self::Metric(_)
+            | Self::SwappedColumn(_) => None,
         }
     }
 }

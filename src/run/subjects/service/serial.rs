@@ -247,10 +247,7 @@ impl<'a> SerialRun<'a> {
         let may_be_late = written.is_empty() && self.early_ack == Some(count);
         let unnamed = self.first_unwritten.take().filter(|_| may_be_late);
         let deliveries = written.into_iter().filter_map(|event| self.unwritten.remove(event));
-        let delay = deliveries
-            .chain(unnamed)
-            .map(|since_delivery| since_delivery.unstarved(self.context))
-            .max();
+        let delay = deliveries.chain(unnamed).map(|since| since.unstarved(self.context)).max();
         // This cannot wait for the footprint: after the last event, the run may end before that.
         quiescence::note_footprint_pause(self.context, delay.unwrap_or_default());
         Ok(delay)
